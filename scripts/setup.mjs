@@ -70,6 +70,7 @@ async function build() {
     'package.json',
     'scripts/bundle.mjs',
     'scripts/bundle-page.mjs',
+    'scripts/generate-codecs.ts',
     'tsconfig.json',
     'tsconfig.build.json',
     ...filesBelow('proto'),

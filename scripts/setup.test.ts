@@ -27,7 +27,7 @@ function checkout(): string {
     'package-lock.json': '{ "packages": {} }',
     ...Object.fromEntries(
       ['buf.gen.yaml', 'package.json', 'tsconfig.json', 'tsconfig.build.json', 'proto/a', 'src/a']
-        .concat('scripts/bundle.mjs', 'scripts/bundle-page.mjs')
+        .concat('scripts/bundle.mjs', 'scripts/bundle-page.mjs', 'scripts/generate-codecs.ts')
         .map((name) => [name, '']),
     ),
   };

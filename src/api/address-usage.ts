@@ -1,7 +1,7 @@
-import { create } from '@bufbuild/protobuf';
 import { anyIs, anyPack, anyUnpack, type Any } from '@bufbuild/protobuf/wkt';
 
 import { Code, SwarmError, errorText } from '../base/index.js';
+import { create } from './codec/index.js';
 import { ipBits, type IpAddress, type Subnet } from './ip.js';
 import { netextra } from './messages.js';
 

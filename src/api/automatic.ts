@@ -1,5 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
+import { create } from './codec/index.js';
 import { AnnotationsSchema, ServiceSpecSchema, UpdateStatus_UpdateState, VersionSchema } from './messages.js';
 import { readSince } from './read-specs.js';
 import type { Cluster, Service, ServiceSpec, Version } from './messages.js';

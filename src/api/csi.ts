@@ -1,5 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
+import { create } from './codec/index.js';
 import {
   VolumeAccessMode_Scope as Scope,
   VolumeAccessMode_Sharing as Sharing,

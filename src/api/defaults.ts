@@ -1,5 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
+import { create } from './codec/index.js';
 import {
   ContainerSpec_DNSConfigSchema,
   ContainerSpec_PullOptionsSchema,

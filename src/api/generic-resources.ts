@@ -1,6 +1,5 @@
-import { create } from '@bufbuild/protobuf';
-
 import { Code, SwarmError } from '../base/index.js';
+import { create } from './codec/index.js';
 import {
   DiscreteGenericResourceSchema,
   GenericResourceSchema,

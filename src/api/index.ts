@@ -5,6 +5,7 @@ export * from './authorization.js';
 export * from './automatic.js';
 export * from './read-specs.js';
 export * from './bootstrap-keys.js';
+export * from './codec/index.js';
 export * from './constraint.js';
 export * from './csi.js';
 export * from './defaults.js';

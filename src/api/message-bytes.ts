@@ -1,16 +1,9 @@
-import {
-  create,
-  fromBinary,
-  toBinary,
-  type DescField,
-  type DescMessage,
-  type Message,
-  type MessageInitShape,
-  type MessageShape,
-} from '@bufbuild/protobuf';
+import type { DescField, DescMessage, Message, MessageInitShape, MessageShape } from '@bufbuild/protobuf';
 import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 
 import { Code, Pace, SwarmError, errorText, type Clock } from '../base/index.js';
+
+import { create, fromBinary, toScratchBytes } from './codec/index.js';
 
 /** Lists with fewer items are encoded in one go. */
 const ITEMS_AT_ONCE = 64;
@@ -21,9 +14,10 @@ const BYTES_AT_ONCE = 64 * 1024;
 /** The only field of a reply that may be long: the list of objects. */
 type ListField = DescField & { readonly fieldKind: 'list'; readonly message: DescMessage };
 
+/** The result is for short-lived use: see `scratchBytes`. */
 export function encodeMessage<D extends DescMessage>(schema: D, message: MessageInitShape<D>): Uint8Array {
   try {
-    return toBinary(schema, create(schema, message));
+    return toScratchBytes(schema, create(schema, message));
   } catch (error) {
     throw unencodable(error);
   }

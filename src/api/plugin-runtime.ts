@@ -1,5 +1,4 @@
-import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
-
+import { create, fromBinary, toBinary } from './codec/index.js';
 import { GenericRuntimeSpecSchema, PluginSpecSchema, type PluginSpec, type TaskSpec } from './messages.js';
 
 /** Kind and type of the runtime for engine plugins. Source: Docker Engine. */

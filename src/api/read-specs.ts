@@ -1,5 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
+import { create } from './codec/index.js';
 import { MetaSchema, type Meta, type Version } from './messages.js';
 
 /** An object whose spec callers read and change. */

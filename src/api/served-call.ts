@@ -1,4 +1,4 @@
-import { fromBinary, type DescMessage, type DescMethod, type Message } from '@bufbuild/protobuf';
+import type { DescMessage, DescMethod, Message } from '@bufbuild/protobuf';
 
 import {
   Code,
@@ -12,6 +12,7 @@ import {
   type Logger,
   type Timer,
 } from '../base/index.js';
+import { fromBinary } from './codec/index.js';
 import type { AdmittedCaller } from './authorization.js';
 import { encodeLongList, encodeMessage } from './message-bytes.js';
 import type { CallContext } from './rpc.js';

@@ -1,5 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
+import { create } from './codec/index.js';
 import { AnnotationsSchema, NodeSpec_Availability, type Node, type NodeSpec, type Task } from './messages.js';
 
 /**

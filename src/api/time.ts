@@ -1,5 +1,6 @@
-import { create } from '@bufbuild/protobuf';
 import { DurationSchema, TimestampSchema, type Duration, type Timestamp } from '@bufbuild/protobuf/wkt';
+
+import { create } from './codec/index.js';
 
 /** A timestamp from milliseconds since the epoch (fractions kept to the nanosecond). */
 export function timestampFromMs(ms: number): Timestamp {

@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { NodeRole, RootCASchema, type PeerIdentity, type RootCA } from '../api/index.js';
+import { create, NodeRole, RootCASchema, type PeerIdentity, type RootCA } from '../api/index.js';
 import { Code, newId, SwarmError, NEVER, type Random } from '../base/index.js';
 import { peerIdentityOf, parseCertificates } from './certificate.js';
 import { createCsr } from './csr.js';

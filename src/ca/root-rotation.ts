@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { IssuanceStatus_State, IssuanceStatusSchema, type Node, type RootCA } from '../api/index.js';
+import { create, IssuanceStatus_State, IssuanceStatusSchema, type Node, type RootCA } from '../api/index.js';
 import {
   canceled,
   Code,

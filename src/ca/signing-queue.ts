@@ -1,6 +1,5 @@
-import { create } from '@bufbuild/protobuf';
-
 import {
+  create,
   IssuanceStatus_State,
   IssuanceStatusSchema,
   NodeSpec_Membership,

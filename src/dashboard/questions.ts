@@ -1,7 +1,6 @@
-import { create } from '@bufbuild/protobuf';
 import { anyPack, anyUnpack } from '@bufbuild/protobuf/wkt';
 
-import { netextra, type ExplainTaskResponse, type Network } from '../api/index.js';
+import { create, netextra, type ExplainTaskResponse, type Network } from '../api/index.js';
 import { Code, errorText, isSwarmError } from '../base/index.js';
 import { oneTaskFacts, serviceFacts } from './facts.js';
 import { CALL_TIMEOUT_MS, type Manager } from './manager.js';

@@ -1,6 +1,6 @@
-import { create, fromBinary, toBinary, type DescMessage, type MessageInitShape } from '@bufbuild/protobuf';
+import type { DescMessage, MessageInitShape } from '@bufbuild/protobuf';
 
-import { gossip } from '../api/index.js';
+import { create, fromBinary, toBinary, gossip } from '../api/index.js';
 import { sameBytes } from '../base/index.js';
 import { Broadcasts } from './broadcasts.js';
 

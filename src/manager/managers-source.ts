@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { PeerSchema, WeightedPeerSchema, type WeightedPeer } from '../api/index.js';
+import { create, PeerSchema, WeightedPeerSchema, type WeightedPeer } from '../api/index.js';
 import type { RaftGroup } from './raft-group/index.js';
 
 /** Weight of every manager in the list that agents get. Source: SwarmKit. */

@@ -126,7 +126,8 @@ describe('the state of a stopped Docker manager', () => {
     await ready(cluster.start(manager));
     expect(manager.nodeId).toBe(nodeId);
     expect(memberIds()).toEqual(raftIds);
-    expect(manager.life?.node.cluster()).toMatchObject({ id, rootCa });
+    const imported = manager.life?.node.cluster();
+    expect([imported?.id, imported?.rootCa]).toEqual([id, rootCa]);
     expect(cluster.view((tx) => TABLE_NAMES.map((table) => tx.count(table)))).toEqual(counts);
     await createService('more', 2n);
     await cluster.until(() => running().length === 6, 120_000, 'all run');

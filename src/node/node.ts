@@ -1,5 +1,3 @@
-import { create } from '@bufbuild/protobuf';
-
 import {
   Agent,
   checkTaskTemplates,
@@ -10,6 +8,7 @@ import {
   type ContainerAttachments,
 } from '../agent/index.js';
 import {
+  create,
   PeerSchema,
   type Cluster,
   type CsiPlugins,

@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { PeerSchema, type Peer, type WeightedPeer } from '../api/index.js';
+import { create, PeerSchema, type Peer, type WeightedPeer } from '../api/index.js';
 import { Code, isSwarmError, SwarmError, type Disk } from '../base/index.js';
 
 const FILE_MODE = 0o600;

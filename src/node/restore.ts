@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { BackupBasis, RaftMemberSchema, type Cluster, type PeerIdentity } from '../api/index.js';
+import { create, BackupBasis, RaftMemberSchema, type Cluster, type PeerIdentity } from '../api/index.js';
 import { Code, errorText, newId, SwarmError, type Logger, type Random } from '../base/index.js';
 import {
   clusterSigner,

@@ -1,6 +1,6 @@
-import { create, fromBinary, toBinary, type DescMessage, type MessageShape } from '@bufbuild/protobuf';
+import type { DescMessage, MessageShape } from '@bufbuild/protobuf';
 
-import { formatIp, gossip, parseIp, withoutPrefixLength } from '../api/index.js';
+import { create, fromBinary, toBinary, formatIp, gossip, parseIp, withoutPrefixLength } from '../api/index.js';
 import type { TableEntry } from '../gossip/index.js';
 import { virtualAddressOf } from './names.js';
 import { PROTOCOLS, type BalancedService, type PublishedPort } from './rules.js';

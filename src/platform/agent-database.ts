@@ -1,10 +1,8 @@
 import { closeSync, openSync } from 'node:fs';
 import { DatabaseSync, type StatementSync } from 'node:sqlite';
 
-import { fromBinary, toBinary } from '@bufbuild/protobuf';
-
 import { storedForm, type AgentDatabase, type DatabaseWrite, type StoredTask } from '../agent/index.js';
-import { TaskSchema, TaskStatusSchema } from '../api/index.js';
+import { fromBinary, toBinary, TaskSchema, TaskStatusSchema } from '../api/index.js';
 import { Code, SwarmError, errorText, NEVER, Pace, type Clock } from '../base/index.js';
 import { SystemClock } from './clock.js';
 

@@ -1,5 +1,3 @@
-import { create } from '@bufbuild/protobuf';
-
 import {
   ExitError,
   TemporaryError,
@@ -9,7 +7,14 @@ import {
   type Dependencies,
   type Executor,
 } from '../agent/exec/index.js';
-import { ContainerStatusSchema, LogStream, NodeDescriptionSchema, TaskSchema, timestampFromMs } from '../api/index.js';
+import {
+  create,
+  ContainerStatusSchema,
+  LogStream,
+  NodeDescriptionSchema,
+  TaskSchema,
+  timestampFromMs,
+} from '../api/index.js';
 import type {
   ContainerStatus,
   EncryptionKey,

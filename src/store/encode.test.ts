@@ -4,8 +4,15 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 
 import { arbitraryMessage } from '../api/arbitrary-message.test-helper.js';
-import { ConfigSchema, SecretSchema, ServiceSchema, TaskSchema, TaskState, timestampFromMs } from '../api/index.js';
-import { encodedServiceBytes } from './encode.js';
+import {
+  ConfigSchema,
+  encodedLength,
+  SecretSchema,
+  ServiceSchema,
+  TaskSchema,
+  TaskState,
+  timestampFromMs,
+} from '../api/index.js';
 import { encodeObject } from './encode.test-helper.js';
 import { deepFreeze } from './freeze.js';
 
@@ -48,9 +55,12 @@ it('the size of a service is that of the general encoder, also if its specs are 
   fc.assert(
     fc.property(arbitraryMessage(ServiceSchema), (service) => {
       const expected = toBinary(ServiceSchema, service).length;
-      expect(encodedServiceBytes(service)).toBe(expected);
+      expect(encodedLength(ServiceSchema, service)).toBe(expected);
       deepFreeze(service.spec);
-      expect([encodedServiceBytes(service), encodedServiceBytes(service)]).toEqual([expected, expected]);
+      expect([encodedLength(ServiceSchema, service), encodedLength(ServiceSchema, service)]).toEqual([
+        expected,
+        expected,
+      ]);
     }),
   );
 });

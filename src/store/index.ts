@@ -1,6 +1,6 @@
 export * from './by.js';
 export { StoreDecoder } from './decoder.js';
-export { encodedServiceBytes, encodeStoreParts } from './encode.js';
+export { encodeStoreParts } from './encode.js';
 export { deepFreeze } from './freeze.js';
 export * from './memory-store.js';
 export { MergedRequests } from './merged-requests.js';

@@ -1,6 +1,5 @@
-import { create } from '@bufbuild/protobuf';
-
 import {
+  create,
   CSI_CALL_TIMEOUT_MS,
   NodeCSIInfoSchema,
   createClient,

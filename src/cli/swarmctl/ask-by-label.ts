@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { ServiceSpecSchema, withLabels, type Service } from '../../api/index.js';
+import { create, ServiceSpecSchema, withLabels, type Service } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
 import { onLatest } from './on-latest.js';
 import { resolveService } from './resolve.js';

@@ -1,6 +1,5 @@
-import { create } from '@bufbuild/protobuf';
-
 import {
+  create,
   NodeRole,
   NodeSpec_Availability,
   NodeSpecSchema,

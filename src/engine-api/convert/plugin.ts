@@ -1,6 +1,10 @@
-import { create } from '@bufbuild/protobuf';
-
-import { GlobalServiceSchema, PluginPrivilegeSchema, PluginSpecSchema, type ServiceSpec } from '../../api/index.js';
+import {
+  create,
+  GlobalServiceSchema,
+  PluginPrivilegeSchema,
+  PluginSpecSchema,
+  type ServiceSpec,
+} from '../../api/index.js';
 import { ApiError, type JsonObject } from '../http/index.js';
 import { flag, list, message, text, texts } from './codec.js';
 

@@ -1,5 +1,11 @@
-import { TaskSpecSchema, TaskState, type NetworkAttachment, type Task, type TaskStatus } from '../../api/index.js';
-import { create } from '@bufbuild/protobuf';
+import {
+  create,
+  TaskSpecSchema,
+  TaskState,
+  type NetworkAttachment,
+  type Task,
+  type TaskStatus,
+} from '../../api/index.js';
 
 import { timeText } from './codec.js';
 import { annotations, objectHeader, versionToJson } from './common.js';

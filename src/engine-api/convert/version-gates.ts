@@ -1,6 +1,10 @@
-import { create } from '@bufbuild/protobuf';
-
-import { ReplicatedServiceSchema, type ContainerSpec, type ServiceSpec, type TaskSpec } from '../../api/index.js';
+import {
+  create,
+  ReplicatedServiceSchema,
+  type ContainerSpec,
+  type ServiceSpec,
+  type TaskSpec,
+} from '../../api/index.js';
 import type { ApiVersion } from '../http/index.js';
 import { noConfigTarget, noCredentialSource } from './container.js';
 

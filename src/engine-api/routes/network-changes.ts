@@ -1,6 +1,5 @@
-import { create } from '@bufbuild/protobuf';
-
 import {
+  create,
   DriverSchema,
   networkDriverScope,
   NO_NETWORK_PLUGINS,

@@ -1,6 +1,5 @@
-import { create } from '@bufbuild/protobuf';
-
 import {
+  create,
   ContainerSpec_PullOptionsSchema,
   sameEndpointSpec,
   UpdateServiceRequest_Rollback,

@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { VolumeSpecSchema } from '../../api/index.js';
+import { create, VolumeSpecSchema } from '../../api/index.js';
 import { Code, isSwarmError } from '../../base/index.js';
 import { volumeAvailabilityFromJson, volumeSpecFromJson, volumeToJson } from '../convert/index.js';
 import {

@@ -1,9 +1,8 @@
-import { create } from '@bufbuild/protobuf';
 import { TimestampSchema, type Timestamp } from '@bufbuild/protobuf/wkt';
 
 import { LogThrottle } from '../../agent/exec/index.js';
 import type { ControllerLogMessage, LogSelection } from '../../agent/exec/index.js';
-import { LogAttrSchema, LogStream } from '../../api/index.js';
+import { create, LogAttrSchema, LogStream } from '../../api/index.js';
 import { sleep, type Clock } from '../../base/index.js';
 import { logFrames, parseLogLine, rawLines, type Frame, type Query } from '../../platform/docker-client/index.js';
 import { containerPath, type Engine } from './engine.js';

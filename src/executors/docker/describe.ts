@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { NodeDescriptionSchema, discreteResource, namedResource } from '../../api/index.js';
+import { create, NodeDescriptionSchema, discreteResource, namedResource } from '../../api/index.js';
 import type { GenericResource, NodeDescription } from '../../api/index.js';
 import type { EngineGenericResource, EngineInfo, EnginePlugin } from '../../platform/docker-client/index.js';
 import type { DockerExecutorOptions } from './options.js';

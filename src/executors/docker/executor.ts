@@ -1,5 +1,3 @@
-import { create } from '@bufbuild/protobuf';
-
 import type {
   Controller,
   Dependencies,
@@ -9,6 +7,7 @@ import type {
   UsageSample,
 } from '../../agent/exec/index.js';
 import {
+  create,
   isIngressNetwork,
   NETWORK_COPY_LABEL,
   pluginSpecOf,

@@ -1,8 +1,6 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 
-import { create } from '@bufbuild/protobuf';
-
 import {
   ExitError,
   HEALTH_UNKNOWN,
@@ -14,7 +12,7 @@ import {
   unhealthyExit,
 } from '../../agent/exec/index.js';
 import type { Controller, ControllerLogMessage, Dependencies, Health, HealthCheck } from '../../agent/exec/index.js';
-import { ContainerStatusSchema, Mount_Type, PortStatusSchema, stopGraceMs } from '../../api/index.js';
+import { create, ContainerStatusSchema, Mount_Type, PortStatusSchema, stopGraceMs } from '../../api/index.js';
 import type { ContainerStatus, LogSubscriptionOptions, PortStatus, Task } from '../../api/index.js';
 import { Code, LinkedController, SwarmError, canceled, sleep } from '../../base/index.js';
 import { makeDirectories } from '../../platform/make-directory.js';

@@ -1,9 +1,7 @@
 import { readdir, rm } from 'node:fs/promises';
 
-import { create } from '@bufbuild/protobuf';
-
 import type { Dependencies, Executor, UsageSample } from '../../agent/exec/index.js';
-import { TaskSchema, type NodeDescription, type Task } from '../../api/index.js';
+import { create, TaskSchema, type NodeDescription, type Task } from '../../api/index.js';
 import { forAll } from '../for-all.js';
 import { ProcessController } from './controller.js';
 import { describeHost } from './host.js';

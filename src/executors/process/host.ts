@@ -1,9 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { arch, cpus, hostname, totalmem } from 'node:os';
 
-import { create } from '@bufbuild/protobuf';
-
-import { NodeDescriptionSchema } from '../../api/index.js';
+import { create, NodeDescriptionSchema } from '../../api/index.js';
 import type { NodeDescription } from '../../api/index.js';
 import { resolveAccount, type Account } from '../../platform/accounts.js';
 import type { ProcessExecutorOptions } from './options.js';

@@ -1,6 +1,7 @@
-import { create, equals } from '@bufbuild/protobuf';
+import { equals } from '@bufbuild/protobuf';
 
 import {
+  create,
   EndpointSchema,
   type Endpoint,
   type Endpoint_VirtualIP,

@@ -1,8 +1,7 @@
 import { timingSafeEqual } from 'node:crypto';
 
-import { create } from '@bufbuild/protobuf';
-
 import {
+  create,
   AnnotationsSchema,
   ConfigSchema,
   SecretSchema,

@@ -1,8 +1,11 @@
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 
-import { create, equals, fromBinary, toBinary } from '@bufbuild/protobuf';
+import { equals } from '@bufbuild/protobuf';
 
 import {
+  create,
+  fromBinary,
+  toBinary,
   asByPerson,
   AnnotationsSchema,
   ExtensionSchema,

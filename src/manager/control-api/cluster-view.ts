@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { ClusterSchema, type Cluster, type ClusterSpec, type RootCA } from '../../api/index.js';
+import { create, ClusterSchema, type Cluster, type ClusterSpec, type RootCA } from '../../api/index.js';
 
 /** Shown when the cluster sets none. Source: SwarmKit. */
 const DEFAULT_ADDRESS_POOL: readonly string[] = ['10.0.0.0/8'];

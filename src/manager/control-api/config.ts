@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { ConfigSchema, type Config } from '../../api/index.js';
+import { create, ConfigSchema, type Config } from '../../api/index.js';
 import { newId } from '../../base/index.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import { commit, written, type ControlContext, type Handlers } from './deps.js';

@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { ExtensionSchema, type Extension } from '../../api/index.js';
+import { create, ExtensionSchema, type Extension } from '../../api/index.js';
 import { newId } from '../../base/index.js';
 import { TABLE_NAMES, by, type ReadTransaction } from '../../store/index.js';
 import { commit, written, type ControlContext, type Handlers } from './deps.js';

@@ -1,7 +1,7 @@
-import { create } from '@bufbuild/protobuf';
 import type { Any } from '@bufbuild/protobuf/wkt';
 
 import {
+  create,
   addressUsageExtra,
   asksForAddressUsage,
   isIngressNetwork,

@@ -1,4 +1,5 @@
 import {
+  create,
   NodeRole,
   NodeSpecSchema,
   NodeSpec_Membership,
@@ -17,7 +18,6 @@ import {
   noteRead,
   seenAt,
 } from '../../api/index.js';
-import { create } from '@bufbuild/protobuf';
 
 import { Code, Pace, SwarmError } from '../../base/index.js';
 import { by, isTooLarge, type ReadTransaction, type WriteTransaction } from '../../store/index.js';

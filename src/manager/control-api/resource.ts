@@ -1,7 +1,6 @@
-import { create } from '@bufbuild/protobuf';
 import type { Any } from '@bufbuild/protobuf/wkt';
 
-import { ResourceSchema, type Annotations, type Resource, type Version } from '../../api/index.js';
+import { create, ResourceSchema, type Annotations, type Resource, type Version } from '../../api/index.js';
 import { newId } from '../../base/index.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import { commit, written, type ControlContext, type Handlers } from './deps.js';

@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { SecretSchema, type Secret } from '../../api/index.js';
+import { create, SecretSchema, type Secret } from '../../api/index.js';
 import { newId } from '../../base/index.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import { commit, written, type ControlContext, type Handlers } from './deps.js';

@@ -1,6 +1,6 @@
-import { create } from '@bufbuild/protobuf';
-
 import {
+  create,
+  encodedLength,
   JobStatusSchema,
   ServiceSchema,
   UpdateServiceRequest_Rollback,
@@ -18,7 +18,7 @@ import {
   noteRead,
 } from '../../api/index.js';
 import { newId } from '../../base/index.js';
-import { by, deepFreeze, encodedServiceBytes, TRANSACTION_BYTES_MAX, type ReadTransaction } from '../../store/index.js';
+import { by, deepFreeze, TRANSACTION_BYTES_MAX, type ReadTransaction } from '../../store/index.js';
 import { commit, written, type ControlContext, type Handlers, type ServiceChange, type ServiceReview } from './deps.js';
 import { alreadyExists, failedPrecondition, invalidArgument, missing, notFound } from './errors.js';
 import { choice, commonChecks, commonChoices, firstChoice, oneOf, passing, type Check } from './filters.js';
@@ -106,9 +106,10 @@ export function reviewService(
 
 /** Refuses a change whose label asks only for a plan. The error contains the plan. Docker has no such label. */
 async function refusePlan(control: ControlContext, change: ServiceChange, signal: AbortSignal): Promise<void> {
-  const { [PLAN_LABEL]: wish, ...labels } = change.spec?.annotations?.labels ?? {};
   const annotations = change.spec?.annotations;
+  const wish = annotations?.labels[PLAN_LABEL];
   if (wish === undefined || wish === 'false' || control.plan === undefined || annotations === undefined) return;
+  const { [PLAN_LABEL]: _wish, ...labels } = annotations.labels;
   const spec = change.spec && { ...change.spec, annotations: { ...annotations, labels } };
   const text = await control.plan({ ...change, spec }, signal);
   throw failedPrecondition(`only planned, because of the label ${PLAN_LABEL}; nothing was changed\n${text}`);
@@ -186,7 +187,7 @@ function restored(
 
 function checkSize(service: Service): void {
   deepFreeze(service.spec);
-  const bytes = encodedServiceBytes(service);
+  const bytes = encodedLength(ServiceSchema, service);
   if (bytes <= SERVICE_BYTES_MAX) return;
   const what = service.previousSpec === undefined ? '' : ' with its previous spec';
   throw invalidArgument(`the service is too large: ${bytes} bytes${what}, ${SERVICE_BYTES_MAX} are allowed`);

@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { AnnotationsSchema, VolumeSchema, type Volume, noteRead, seenAt } from '../../api/index.js';
+import { create, AnnotationsSchema, VolumeSchema, type Volume, noteRead, seenAt } from '../../api/index.js';
 import { Code, SwarmError, newId } from '../../base/index.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import { commit, written, type ControlContext, type Handlers } from './deps.js';

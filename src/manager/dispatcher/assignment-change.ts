@@ -1,6 +1,5 @@
-import { create } from '@bufbuild/protobuf';
-
 import {
+  create,
   AssignmentChangeSchema,
   AssignmentChange_AssignmentAction as Action,
   AssignmentSchema,

@@ -1,7 +1,8 @@
-import { create, equals } from '@bufbuild/protobuf';
+import { equals } from '@bufbuild/protobuf';
 import type { Timestamp } from '@bufbuild/protobuf/wkt';
 
 import {
+  create,
   NodeDescriptionSchema,
   NodeStatusSchema,
   NodeStatus_State as NodeState,

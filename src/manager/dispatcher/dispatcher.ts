@@ -1,6 +1,5 @@
-import { create } from '@bufbuild/protobuf';
-
 import {
+  create,
   callingNode,
   Dispatcher as DispatcherService,
   HeartbeatResponseSchema,

@@ -1,6 +1,5 @@
-import { toBinary } from '@bufbuild/protobuf';
-
 import {
+  encodedLength,
   NodeDescriptionSchema,
   NodeStatus_State as NodeState,
   msFromDuration,
@@ -154,7 +153,7 @@ export class LeaderTerm {
     if (this.#facts.managers.length === 0) {
       throw new SwarmError(Code.UNAVAILABLE, 'the managers of the cluster are not known yet');
     }
-    if (description !== undefined && toBinary(NodeDescriptionSchema, description).length > DESCRIPTION_BYTES_MAX) {
+    if (description !== undefined && encodedLength(NodeDescriptionSchema, description) > DESCRIPTION_BYTES_MAX) {
       throw new SwarmError(
         Code.INVALID_ARGUMENT,
         `the description of node ${nodeId} is larger than ${DESCRIPTION_BYTES_MAX} bytes`,

@@ -1,6 +1,5 @@
-import { create } from '@bufbuild/protobuf';
-
 import {
+  create,
   AssignmentsMessageSchema,
   AssignmentsMessage_Type as MessageType,
   SessionMessageSchema,

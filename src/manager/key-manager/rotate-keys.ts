@@ -1,6 +1,10 @@
-import { create } from '@bufbuild/protobuf';
-
-import { EncryptionKeySchema, EncryptionKey_Algorithm, type Cluster, type EncryptionKey } from '../../api/index.js';
+import {
+  create,
+  EncryptionKeySchema,
+  EncryptionKey_Algorithm,
+  type Cluster,
+  type EncryptionKey,
+} from '../../api/index.js';
 import type { Random } from '../../base/index.js';
 
 /** The subsystems that use the keys: gossip between engines, and encryption of overlay networks. */

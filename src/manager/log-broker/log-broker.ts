@@ -1,6 +1,5 @@
-import { create } from '@bufbuild/protobuf';
-
 import {
+  create,
   callingNode,
   LogBroker as LogBrokerService,
   Logs as LogsService,

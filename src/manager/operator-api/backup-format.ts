@@ -1,6 +1,11 @@
-import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
-
-import { BackupFileHeaderSchema, type BackupFileHeader, type BackupHeader } from '../../api/index.js';
+import {
+  create,
+  fromBinary,
+  toBinary,
+  BackupFileHeaderSchema,
+  type BackupFileHeader,
+  type BackupHeader,
+} from '../../api/index.js';
 import { Code, SwarmError, type Random } from '../../base/index.js';
 import type { BackupCrypto, ScryptCost } from './backup-crypto.js';
 

@@ -1,7 +1,9 @@
-import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 
 import {
+  create,
+  fromBinary,
+  toBinary,
   BackupEndSchema,
   BackupPieceSchema,
   ClusterSnapshotSchema,

@@ -1,6 +1,6 @@
-import { equals, fromBinary } from '@bufbuild/protobuf';
+import { equals } from '@bufbuild/protobuf';
 
-import { BackupHeaderSchema, BackupPieceSchema, type BackupPiece } from '../../api/index.js';
+import { fromBinary, BackupHeaderSchema, BackupPieceSchema, type BackupPiece } from '../../api/index.js';
 import { Code, isSwarmError, SwarmError, type Disk, type DiskFile } from '../../base/index.js';
 import type { BackupCrypto } from './backup-crypto.js';
 import {

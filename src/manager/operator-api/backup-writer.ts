@@ -1,6 +1,4 @@
-import { toBinary } from '@bufbuild/protobuf';
-
-import { BackupPieceSchema, type BackupPiece } from '../../api/index.js';
+import { toBinary, BackupPieceSchema, type BackupPiece } from '../../api/index.js';
 import { Code, SwarmError, type Disk, type DiskFile, type Random } from '../../base/index.js';
 import type { BackupCrypto, ScryptCost } from './backup-crypto.js';
 import { encodeFileHeader, PIECE_FRAME_BYTES, pieceNonce, SCRYPT_COST } from './backup-format.js';

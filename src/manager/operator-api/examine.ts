@@ -1,6 +1,7 @@
-import { create, type MessageInitShape } from '@bufbuild/protobuf';
+import type { MessageInitShape } from '@bufbuild/protobuf';
 
 import {
+  create,
   durationFromMs,
   ExaminationSchema,
   IssuanceStatus_State,

@@ -1,6 +1,5 @@
-import { create } from '@bufbuild/protobuf';
-
 import {
+  create,
   EndpointSchema,
   msFromTimestamp,
   NodeSpec_Availability,

@@ -1,5 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-import { raftpb } from '../../api/index.js';
+import { create, raftpb } from '../../api/index.js';
 import { EMPTY_CONF_STATE, type ConfState } from '../../raft/index.js';
 
 /** Converts a configuration to its form in snapshots and messages. */

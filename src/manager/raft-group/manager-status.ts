@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { ManagerStatusSchema, RaftMemberStatus_Reachability, type ManagerStatus } from '../../api/index.js';
+import { create, ManagerStatusSchema, RaftMemberStatus_Reachability, type ManagerStatus } from '../../api/index.js';
 import type { GroupMember } from './raft-group.js';
 
 /** A member as node objects show it. */

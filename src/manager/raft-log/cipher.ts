@@ -1,6 +1,11 @@
-import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
 import { WireType } from '@bufbuild/protobuf/wire';
-import { MaybeEncryptedRecord_Algorithm, MaybeEncryptedRecordSchema } from '../../api/index.js';
+import {
+  create,
+  fromBinary,
+  toBinary,
+  MaybeEncryptedRecord_Algorithm,
+  MaybeEncryptedRecordSchema,
+} from '../../api/index.js';
 import {
   Code,
   type Random,

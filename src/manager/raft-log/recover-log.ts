@@ -1,5 +1,4 @@
-import { fromBinary } from '@bufbuild/protobuf';
-import { raftpb } from '../../api/index.js';
+import { fromBinary, raftpb } from '../../api/index.js';
 import type { Disk } from '../../base/index.js';
 import type { HardState } from '../../raft/index.js';
 import { decodeEntry } from './entry-codec.js';

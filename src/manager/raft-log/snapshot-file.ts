@@ -1,6 +1,8 @@
-import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import {
+  create,
+  fromBinary,
+  toBinary,
   type ClusterSnapshot,
   ClusterSnapshotSchema,
   raftpb,

@@ -1,5 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-import { type RaftMember, RaftMemberSchema } from '../../api/index.js';
+import { create, type RaftMember, RaftMemberSchema } from '../../api/index.js';
 import { Code, type Random, SwarmError } from '../../base/index.js';
 import { ConfChangeType, type RaftId } from '../../raft/index.js';
 import { lostLeadership, RAFT_TEXTS } from '../raft-group/index.js';

@@ -1,5 +1,6 @@
-import { create, toBinary } from '@bufbuild/protobuf';
 import {
+  create,
+  toBinary,
   ClusterSnapshotSchema,
   raftpb,
   type RaftMember,

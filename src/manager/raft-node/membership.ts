@@ -1,5 +1,11 @@
-import { create, fromBinary } from '@bufbuild/protobuf';
-import { type ClusterSnapshot, ClusterSnapshotSchema, type RaftMember, RaftMemberSchema } from '../../api/index.js';
+import {
+  create,
+  fromBinary,
+  type ClusterSnapshot,
+  ClusterSnapshotSchema,
+  type RaftMember,
+  RaftMemberSchema,
+} from '../../api/index.js';
 import {
   asV2,
   ConfChangeType,

@@ -1,6 +1,4 @@
-import { fromBinary } from '@bufbuild/protobuf';
-
-import { RaftMemberSchema } from '../../api/index.js';
+import { fromBinary, RaftMemberSchema } from '../../api/index.js';
 import type { MemberState } from './initial-state.js';
 import { type LogDeps, loadState } from './load-state.js';
 

@@ -1,6 +1,7 @@
-import { create, fromBinary } from '@bufbuild/protobuf';
 import { BinaryReader, WireType } from '@bufbuild/protobuf/wire';
 import {
+  create,
+  fromBinary,
   ClusterSnapshotSchema,
   SnapshotSchema,
   type StoreSnapshot,

@@ -1,5 +1,12 @@
-import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
-import { isUnspecifiedHost, type RaftMember, RaftMemberSchema, splitHostPort } from '../../api/index.js';
+import {
+  create,
+  fromBinary,
+  toBinary,
+  isUnspecifiedHost,
+  type RaftMember,
+  RaftMemberSchema,
+  splitHostPort,
+} from '../../api/index.js';
 import { Code, SwarmError, Pace } from '../../base/index.js';
 import { EMPTY_CONF_STATE, type AnyConfChange, type Entry } from '../../raft/index.js';
 import { fromWireConfState } from '../raft-group/index.js';

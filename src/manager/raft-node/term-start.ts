@@ -1,5 +1,4 @@
-import { toBinary } from '@bufbuild/protobuf';
-import { type RaftMember, RaftMemberSchema } from '../../api/index.js';
+import { toBinary, type RaftMember, RaftMemberSchema } from '../../api/index.js';
 import type { Random } from '../../base/index.js';
 import {
   confChangeEntry,

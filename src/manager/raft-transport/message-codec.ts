@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { raftpb } from '../../api/index.js';
+import { create, raftpb } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
 import {
   MessageType,

@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { ServiceSchema, type Service, type Task } from '../../api/index.js';
+import { create, ServiceSchema, type Service, type Task } from '../../api/index.js';
 import type { Pace, Random } from '../../base/index.js';
 import type { ObjectEvent } from '../../store/index.js';
 import { ClusterState } from './cluster-state.js';

@@ -1,7 +1,6 @@
-import { fromBinary } from '@bufbuild/protobuf';
 import { xsalsa20poly1305 } from '@noble/ciphers/salsa.js';
 
-import { MaybeEncryptedRecord_Algorithm, MaybeEncryptedRecordSchema } from '../../api/index.js';
+import { fromBinary, MaybeEncryptedRecord_Algorithm, MaybeEncryptedRecordSchema } from '../../api/index.js';
 import type { WebCrypto } from '../../ca/index.js';
 import { openFernet } from './fernet.js';
 

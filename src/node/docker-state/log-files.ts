@@ -1,7 +1,6 @@
-import { fromBinary } from '@bufbuild/protobuf';
 import { BinaryReader, WireType } from '@bufbuild/protobuf/wire';
 
-import { raftpb, RaftMemberSchema, type RaftMember } from '../../api/index.js';
+import { fromBinary, raftpb, RaftMemberSchema, type RaftMember } from '../../api/index.js';
 import { isSwarmError, type Disk } from '../../base/index.js';
 import type { Entry, HardState } from '../../raft/index.js';
 import { crc32c, damaged, decodeEntry } from '../../manager/raft-log/index.js';

@@ -1,7 +1,6 @@
-import { fromBinary } from '@bufbuild/protobuf';
 import { BinaryReader, WireType } from '@bufbuild/protobuf/wire';
 
-import { raftpb } from '../../api/index.js';
+import { fromBinary, raftpb } from '../../api/index.js';
 import { Code, isSwarmError, type Clock, type Disk, type Logger } from '../../base/index.js';
 import { fromWireConfState } from '../../manager/raft-group/index.js';
 import { crc32c, damaged, listSnapshots, type SnapshotContents } from '../../manager/raft-log/index.js';

@@ -1,6 +1,5 @@
-import { create } from '@bufbuild/protobuf';
-
 import {
+  create,
   OfferedNode_Answer,
   PushImageRequestSchema,
   type OfferedNode,

@@ -1,7 +1,7 @@
-import { create } from '@bufbuild/protobuf';
 import { Option } from 'commander';
 
 import {
+  create,
   CAConfigSchema,
   ClusterSpecSchema,
   NodeStatus_State,

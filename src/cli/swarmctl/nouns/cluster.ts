@@ -1,7 +1,8 @@
-import { create, type MessageInitShape } from '@bufbuild/protobuf';
+import type { MessageInitShape } from '@bufbuild/protobuf';
 import { Option } from 'commander';
 
 import {
+  create,
   CAConfigSchema,
   ClusterSchema,
   ClusterSpecSchema,

@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { AnnotationsSchema, ClusterSpecSchema, HOLD_LABEL, isHeld, type Cluster } from '../../../api/index.js';
+import { create, AnnotationsSchema, ClusterSpecSchema, HOLD_LABEL, isHeld, type Cluster } from '../../../api/index.js';
 import { onLatest } from '../on-latest.js';
 import type { Noun } from '../program.js';
 import type { Session } from '../session.js';

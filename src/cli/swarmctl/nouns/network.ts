@@ -1,7 +1,7 @@
-import { create } from '@bufbuild/protobuf';
 import { Option } from 'commander';
 
 import {
+  create,
   AnnotationsSchema,
   DriverSchema,
   IPAMConfig_AddressFamily,

@@ -1,7 +1,8 @@
-import { create, type DescMessage } from '@bufbuild/protobuf';
+import type { DescMessage } from '@bufbuild/protobuf';
 import { Option } from 'commander';
 
 import {
+  create,
   AnnotationsSchema,
   ConfigSchema,
   ConfigSpecSchema,

@@ -1,8 +1,7 @@
-import { create } from '@bufbuild/protobuf';
 import { AnySchema, type Any } from '@bufbuild/protobuf/wkt';
 import { Option } from 'commander';
 
-import { AnnotationsSchema, ExtensionSchema, ResourceSchema, type Resource } from '../../../api/index.js';
+import { create, AnnotationsSchema, ExtensionSchema, ResourceSchema, type Resource } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import { forEach } from '../each.js';
 import { listOption, type Noun, type Program } from '../program.js';

@@ -1,7 +1,8 @@
-import { create, equals } from '@bufbuild/protobuf';
+import { equals } from '@bufbuild/protobuf';
 import { Option } from 'commander';
 
 import {
+  create,
   AnnotationsSchema,
   VolumeSchema,
   VolumeSecretSchema,

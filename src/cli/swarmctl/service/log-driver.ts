@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { DriverSchema, type Driver } from '../../../api/index.js';
+import { create, DriverSchema, type Driver } from '../../../api/index.js';
 import { UsageError } from '../usage-error.js';
 import { parseOptions } from '../values/pairs.js';
 

@@ -1,6 +1,5 @@
-import { create } from '@bufbuild/protobuf';
-
 import {
+  create,
   RestartPolicy_RestartCondition,
   RestartPolicySchema,
   UpdateConfig_FailureAction,

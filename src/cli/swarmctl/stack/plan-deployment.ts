@@ -1,7 +1,5 @@
-import { create } from '@bufbuild/protobuf';
-
 import { checkTaskTemplates } from '../../../agent/index.js';
-import { StoreSnapshotSchema, type Service, type StoreSnapshot } from '../../../api/index.js';
+import { create, StoreSnapshotSchema, type Service, type StoreSnapshot } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
 import type { Router } from '../../../engine-api/index.js';
 import { nameOf, runOf, stackOf } from '../../../manager/automation/index.js';

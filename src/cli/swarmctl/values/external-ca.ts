@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { ExternalCA_CAProtocol, ExternalCASchema, type ExternalCA } from '../../../api/index.js';
+import { create, ExternalCA_CAProtocol, ExternalCASchema, type ExternalCA } from '../../../api/index.js';
 import { badValue } from '../usage-error.js';
 import { splitList } from './csv.js';
 import { splitPair } from './pairs.js';

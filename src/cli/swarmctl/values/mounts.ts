@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { Mount_TmpfsOptionsSchema, Mount_Type, MountSchema, type Mount } from '../../../api/index.js';
+import { create, Mount_TmpfsOptionsSchema, Mount_Type, MountSchema, type Mount } from '../../../api/index.js';
 import { badValue } from '../usage-error.js';
 import { parseSize } from './amounts.js';
 

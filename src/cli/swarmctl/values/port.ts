@@ -1,6 +1,5 @@
-import { create } from '@bufbuild/protobuf';
-
 import {
+  create,
   PortConfig_Protocol,
   PortConfigSchema,
   type PortConfig,

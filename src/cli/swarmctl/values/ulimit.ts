@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { ContainerSpec_UlimitSchema, type ContainerSpec_Ulimit } from '../../../api/index.js';
+import { create, ContainerSpec_UlimitSchema, type ContainerSpec_Ulimit } from '../../../api/index.js';
 import { badValue } from '../usage-error.js';
 
 /** Docker's names for the limits of Linux. */

@@ -1,6 +1,5 @@
-import { create } from '@bufbuild/protobuf';
-
 import {
+  create,
   Endpoint_VirtualIPSchema,
   EndpointSpec_ResolutionMode,
   needsIngress,

@@ -1,6 +1,5 @@
-import { create } from '@bufbuild/protobuf';
-
 import {
+  create,
   DEFAULT_IPAM_DRIVER,
   DriverSchema,
   IPAMConfig_AddressFamily,
