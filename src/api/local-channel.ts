@@ -1,13 +1,11 @@
-import {
-  create,
-  type DescMessage,
-  type DescMethod,
-  type DescMethodBiDiStreaming,
-  type DescMethodClientStreaming,
-  type DescMethodServerStreaming,
-  type DescMethodUnary,
-  type MessageInitShape,
-  type MessageShape,
+import type {
+  DescMessage,
+  DescMethodBiDiStreaming,
+  DescMethodClientStreaming,
+  DescMethodServerStreaming,
+  DescMethodUnary,
+  MessageInitShape,
+  MessageShape,
 } from '@bufbuild/protobuf';
 
 import {
@@ -21,8 +19,9 @@ import {
   type Clock,
   type Timer,
 } from '../base/index.js';
+import { create } from './codec/index.js';
 import type { BoundService, CallContext, CallOptions, PeerIdentity, RpcChannel } from './rpc.js';
-import { methodPath, ServiceTable, type AnyHandler } from './service-table.js';
+import { ServiceTable } from './service-table.js';
 
 /**
  * Calls handlers of the same process without encoding. Messages are shared, so neither side may change one after
@@ -57,7 +56,7 @@ export class LocalChannel implements RpcChannel {
   ): Promise<MessageShape<O>> {
     using call = this.#begin(options);
     try {
-      const answer = this.#handler(method)(create(method.input, request), call.context);
+      const answer = this.#table.handlerOf(method)(create(method.input, request), call.context);
       const reply = await orAborted(answer as Promise<MessageInitShape<O>>, call.context.signal);
       return create(method.output, reply);
     } catch (error) {
@@ -88,7 +87,7 @@ export class LocalChannel implements RpcChannel {
   ): Promise<MessageShape<O>> {
     using call = this.#begin(options);
     try {
-      const answer = this.#handler(method)(messages(method.input, requests), call.context);
+      const answer = this.#table.handlerOf(method)(messages(method.input, requests), call.context);
       const reply = await orAborted(answer as Promise<MessageInitShape<O>>, call.context.signal);
       return create(method.output, reply);
     } catch (error) {
@@ -109,7 +108,7 @@ export class LocalChannel implements RpcChannel {
     using call = this.#begin(options);
     const { signal } = call.context;
     try {
-      const replies = this.#handler(method)(input(signal), call.context) as AsyncIterable<MessageInitShape<O>>;
+      const replies = this.#table.handlerOf(method)(input(signal), call.context) as AsyncIterable<MessageInitShape<O>>;
       for await (const reply of untilAborted(replies, signal)) yield create(method.output, reply);
     } catch (error) {
       throw toSwarmError(error);
@@ -117,10 +116,6 @@ export class LocalChannel implements RpcChannel {
       // A reader that stops early must end the handler too.
       call.abort(canceled('the call'));
     }
-  }
-
-  #handler(method: DescMethod): AnyHandler {
-    return this.#table.find(methodPath(method)).handler;
   }
 
   #begin(options: CallOptions): Call {

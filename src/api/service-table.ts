@@ -29,6 +29,7 @@ export function methodPath(method: DescMethod): string {
 /** The methods that a server offers, by gRPC path. */
 export class ServiceTable {
   readonly #methods = new Map<string, ServedMethod>();
+  readonly #handlers = new Map<DescMethod, AnyHandler>();
   readonly #services = new Set<string>();
 
   constructor(services: readonly BoundService[]) {
@@ -36,7 +37,9 @@ export class ServiceTable {
       this.#services.add(service.typeName);
       for (const method of service.methods) {
         const handler = handlers[method.localName] as AnyHandler | undefined;
-        if (handler !== undefined) this.#methods.set(methodPath(method), { method, handler });
+        if (handler === undefined) continue;
+        this.#methods.set(methodPath(method), { method, handler });
+        this.#handlers.set(method, handler);
       }
     }
   }
@@ -44,6 +47,11 @@ export class ServiceTable {
   /** The method at the path. Throws Unimplemented with the texts of grpc-go, which callers may match. */
   find(path: string): ServedMethod {
     return this.#methods.get(path) ?? this.#fail(path);
+  }
+
+  /** As {@link find}, without building the path. */
+  handlerOf(method: DescMethod): AnyHandler {
+    return this.#handlers.get(method) ?? this.find(methodPath(method)).handler;
   }
 
   #fail(path: string): never {

@@ -11,8 +11,10 @@ const TOP_BIT = 1n << BigInt(ID_BYTES * 8 - 1);
  * varies. The leading character, which is therefore not evenly distributed, is dropped.
  */
 export function newId(random: Random): string {
-  const { buffer, byteOffset } = random.bytes(ID_BYTES);
-  const view = new DataView(buffer, byteOffset, ID_BYTES);
-  const value = (view.getBigUint64(0) << 72n) | (view.getBigUint64(8) << 8n) | BigInt(view.getUint8(16));
-  return (value | TOP_BIT).toString(36).slice(1, ID_LENGTH + 1);
+  const value = BigInt(`0x${Buffer.from(random.bytes(ID_BYTES)).toString('hex')}`);
+  const digits = (value | TOP_BIT).toString(36);
+  // Not a slice of the digits: V8 compares slices slowly, and ids are the keys of every table.
+  const codes: number[] = [];
+  for (let at = 1; at <= ID_LENGTH; at++) codes.push(digits.charCodeAt(at));
+  return String.fromCharCode(...codes);
 }

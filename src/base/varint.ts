@@ -1,6 +1,8 @@
 /** Maximum size of a 64-bit varint, in bytes. */
 export const VARINT_BYTES_MAX = 10;
 
+const SMALL_MAX = BigInt(Number.MAX_SAFE_INTEGER);
+
 /** The number before a field, which names the field and the kind of its value. */
 export function tagOf(fieldNumber: number, wireType: number): number {
   return fieldNumber * 8 + wireType;
@@ -8,7 +10,7 @@ export function tagOf(fieldNumber: number, wireType: number): number {
 
 /** Writes a protobuf varint at `start`. Returns where it ends. */
 export function writeVarint(bytes: Uint8Array, start: number, value: number | bigint): number {
-  const isSmall = typeof value === 'number' || value <= BigInt(Number.MAX_SAFE_INTEGER);
+  const isSmall = typeof value === 'number' || value <= SMALL_MAX;
   return isSmall ? writeSmall(bytes, start, Number(value)) : writeLarge(bytes, start, value);
 }
 
@@ -57,10 +59,9 @@ function writeSmall(bytes: Uint8Array, start: number, value: number): number {
   return at;
 }
 
+/** Writes the lowest 28 bits, then the others: arithmetic with bigints is slow. */
 function writeLarge(bytes: Uint8Array, start: number, value: bigint): number {
-  let at = start;
-  let rest = value;
-  for (; rest >= 0x80n; rest >>= 7n) bytes[at++] = Number(rest & 0x7fn) | 0x80;
-  bytes[at++] = Number(rest);
-  return at;
+  const low = Number(BigInt.asUintN(28, value));
+  for (let at = 0; at < 4; at++) bytes[start + at] = (low >>> (7 * at)) | 0x80;
+  return writeSmall(bytes, start + 4, Number(value >> 28n));
 }

@@ -1,5 +1,5 @@
-import { orAborted } from './cancellation.js';
-import type { Clock } from './clock.js';
+import { offAbort, onAbort } from './cancellation.js';
+import type { Clock, Timer } from './clock.js';
 
 /**
  * A level-triggered notification: several `notify` calls between two `wait`s count as one, and a notification before
@@ -10,33 +10,47 @@ export class WakeUp {
   #waiter: (() => void) | undefined;
 
   notify(): void {
-    this.#notified = true;
-    this.#waiter?.();
+    const waiter = this.#waiter;
     this.#waiter = undefined;
+    this.#notified = true;
+    waiter?.();
   }
 
   /** Resolves at the next notification; one waiter at a time. */
-  async wait(signal: AbortSignal): Promise<void> {
-    signal.throwIfAborted();
-    if (!this.#notified) {
-      await orAborted(
-        new Promise<void>((resolve) => {
-          this.#waiter = resolve;
-        }),
-        signal,
-      );
-    }
-    this.#notified = false;
+  wait(signal: AbortSignal): Promise<void> {
+    return this.#wait(signal, undefined);
   }
 
   /** As {@link wait}, but also resolves at `wakeAtMs` on the clock's `monotonicMs` scale (undefined = never). */
-  async waitUntil(clock: Clock, wakeAtMs: number | undefined, signal: AbortSignal): Promise<void> {
-    if (wakeAtMs === undefined) return this.wait(signal);
+  waitUntil(clock: Clock, wakeAtMs: number | undefined, signal: AbortSignal): Promise<void> {
+    if (wakeAtMs === undefined || this.#notified || signal.aborted) return this.#wait(signal, undefined);
     const timer = clock.setTimer(Math.max(0, wakeAtMs - clock.monotonicMs()), () => this.notify());
-    try {
-      await this.wait(signal);
-    } finally {
-      timer.cancel();
-    }
+    return this.#wait(signal, timer);
   }
+
+  /** Not an async function: nearly every change passes through several waits, and each promise counts. */
+  #wait(signal: AbortSignal, timer: Timer | undefined): Promise<void> {
+    if (signal.aborted) return Promise.reject(signal.reason as Error);
+    if (this.#notified) {
+      this.#notified = false;
+      return Promise.resolve();
+    }
+    return new Promise<void>((resolve, reject) => {
+      const giveUp = (): void => {
+        timer?.cancel();
+        reject(signal.reason as Error);
+      };
+      onAbort(signal, giveUp);
+      this.#waiter = () => {
+        offAbort(signal, giveUp);
+        timer?.cancel();
+        resolve();
+      };
+    }).then(this.#woken);
+  }
+
+  /** Notifications until the waiter goes on belong to the same wait. */
+  readonly #woken = (): void => {
+    this.#notified = false;
+  };
 }

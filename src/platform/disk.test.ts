@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 
 import { Code } from '../base/index.js';
 import { NodeDisk } from './disk.js';
@@ -32,4 +32,18 @@ test('a directory that the kernel does not allow is refused at once', async () =
     code: Code.NOT_FOUND,
     message: 'could not make directory /proc/missing/deeper: no such file or directory',
   });
+});
+
+test('a file is closed only after the writes under way, and refuses later ones', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'swarmkit-disk-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const disk = new NodeDisk();
+  const file = await disk.open(`${directory}/file`, { create: true, mode: 0o600, writeThrough: true });
+  let isWritten = false;
+  const writing = file.write(0, [new Uint8Array(2 ** 23), new Uint8Array([1])]).then(() => (isWritten = true));
+  await file.close();
+  expect(isWritten).toBe(true);
+  await writing;
+  await expect(file.write(0, [new Uint8Array(1)])).rejects.toThrow(`could not write ${directory}/file`);
+  expect(await disk.readFile(`${directory}/file`)).toHaveLength(2 ** 23 + 1);
 });

@@ -1,4 +1,4 @@
-import { constants } from 'node:fs';
+import { constants, writev } from 'node:fs';
 import { access, type FileHandle, open, readdir, readFile, rename, rm, statfs } from 'node:fs/promises';
 import { getSystemErrorMessage } from 'node:util';
 import {
@@ -110,6 +110,9 @@ export class NodeDisk implements Disk {
 }
 
 class NodeFile implements DiskFile {
+  /** Writes under way. The handle does not know them, and must not be closed before they end. */
+  readonly #writes = new Set<Promise<void>>();
+
   constructor(
     readonly path: string,
     readonly handle: FileHandle,
@@ -132,16 +135,16 @@ class NodeFile implements DiskFile {
     });
   }
 
-  async write(position: number, chunks: readonly Uint8Array[]): Promise<void> {
-    await attempt('write', this.path, async () => {
-      let at = position;
-      let rest = chunks.filter((chunk) => chunk.length > 0);
-      while (rest.length > 0) {
-        const { bytesWritten } = await this.handle.writev(rest, at);
-        at += bytesWritten;
-        rest = withoutFirstBytes(rest, bytesWritten);
-      }
+  /** With callbacks: the handle's own method costs several times as much, and every change of the swarm waits here. */
+  write(position: number, chunks: readonly Uint8Array[]): Promise<void> {
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    this.#writes.add(promise);
+    writeAll(this.handle, position, chunks, (error) => {
+      this.#writes.delete(promise);
+      if (error === null) resolve();
+      else reject(failure('write', this.path, error));
     });
+    return promise;
   }
 
   async truncate(length: number): Promise<void> {
@@ -153,7 +156,21 @@ class NodeFile implements DiskFile {
   }
 
   async close(): Promise<void> {
+    while (this.#writes.size > 0) await Promise.allSettled(this.#writes);
     await attempt('close', this.path, () => this.handle.close());
+  }
+}
+
+/** Calls `end` with null, or with the error. */
+function writeAll(handle: FileHandle, at: number, chunks: readonly Uint8Array[], end: (error: unknown) => void): void {
+  if (chunks.every((chunk) => chunk.length === 0)) return end(null);
+  try {
+    writev(handle.fd, chunks, at, (error, written) => {
+      if (error !== null) end(error);
+      else writeAll(handle, at + written, withoutFirstBytes(chunks, written), end);
+    });
+  } catch (error) {
+    end(error);
   }
 }
 
@@ -175,11 +192,15 @@ async function attempt<T>(verb: string, path: string, work: () => Promise<T>): P
   try {
     return await work();
   } catch (error) {
-    if (error instanceof SwarmError) throw error;
-    const { code: reason = '', errno, message } = error as NodeJS.ErrnoException;
-    const text = `could not ${verb} ${path}: ${errno === undefined ? message : getSystemErrorMessage(errno)}`;
-    throw new SwarmError(CODES[reason] ?? Code.INTERNAL, text, { details: { path, reason }, cause: error });
+    throw failure(verb, path, error);
   }
+}
+
+function failure(verb: string, path: string, error: unknown): SwarmError {
+  if (error instanceof SwarmError) return error;
+  const { code: reason = '', errno, message } = error as NodeJS.ErrnoException;
+  const text = `could not ${verb} ${path}: ${errno === undefined ? message : getSystemErrorMessage(errno)}`;
+  return new SwarmError(CODES[reason] ?? Code.INTERNAL, text, { details: { path, reason }, cause: error });
 }
 
 function parentOf(path: string): string {

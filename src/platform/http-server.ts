@@ -249,7 +249,9 @@ function listenOptions(address: HttpAddress): {
 function incoming(request: IncomingMessage, signal: AbortSignal, upgraded?: Socket): IncomingRequest {
   const { path, query } = targetOf(request.url ?? '/');
   const headers = new Map<string, string>();
-  for (const [name, value] of Object.entries(request.headers)) {
+  const given = request.headers;
+  for (const name in given) {
+    const value = given[name];
     if (value !== undefined) headers.set(name, Array.isArray(value) ? value.join(', ') : value);
   }
   let body: Promise<Uint8Array> | undefined;
@@ -283,7 +285,7 @@ function release(request: IncomingMessage): void {
 
 /** The path (still encoded) and the query of a request target, which may be a complete URL. */
 function targetOf(target: string): { readonly path: string; readonly query: URLSearchParams } {
-  const own = target.replace(/^https?:\/\/[^/?]*/, '');
+  const own = target.startsWith('/') ? target : target.replace(/^https?:\/\/[^/?]*/, '');
   const at = own.indexOf('?');
   const path = at < 0 ? own : own.slice(0, at);
   return { path: path === '' ? '/' : path, query: new URLSearchParams(at < 0 ? '' : own.slice(at + 1)) };

@@ -6,6 +6,7 @@ import {
   LOCAL_APPLY_THREAD,
   message,
   MessageType,
+  NONE,
   sameHardState,
   type Entry,
   type HardState,
@@ -136,7 +137,9 @@ function appendMessage(raft: RaftState, ready: Ready): Message {
     from: raft.id,
     entries,
     snapshot,
-    ...hardState,
+    term: hardState?.term ?? 0n,
+    vote: hardState?.vote ?? NONE,
+    commit: hardState?.commit ?? 0n,
     responses: [...raft.messagesAfterAppend, ...own],
   });
 }

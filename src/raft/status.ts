@@ -19,8 +19,10 @@ export interface Status extends BasicStatus {
 
 /** Cheap enough for frequent calls. */
 export function basicStatusOf(raft: RaftState): BasicStatus {
-  const { id, leadTransferee } = raft;
-  return { id, ...raft.hardState, ...raft.softState, applied: raft.log.applied, leadTransferee };
+  const { id, leadTransferee, log } = raft;
+  const { term, vote, commit } = raft.hardState;
+  const { lead, role } = raft.softState;
+  return { id, term, vote, commit, lead, role, applied: log.applied, leadTransferee };
 }
 
 /** Copies everything. */

@@ -1,7 +1,6 @@
-import { create } from '@bufbuild/protobuf';
-
 import { Code, concatBytes, SwarmError, toSwarmError, type Clock } from '../base/index.js';
 import {
+  create,
   MetaSchema,
   StoreSnapshotSchema,
   timestampFromMs,
@@ -240,9 +239,9 @@ export class MemoryStore implements ReplicatedStore {
 
   #stamp(): Stamp {
     const index = this.#proposer === undefined ? this.#version + 1n : this.#proposer.headIndex();
-    const now = timestampFromMs(this.#clock.nowMs());
-    const version = create(VersionSchema, { index });
-    const meta = deepFreeze(create(MetaSchema, { version, createdAt: now, updatedAt: now }));
+    const now = Object.freeze(timestampFromMs(this.#clock.nowMs()));
+    const version = Object.freeze(create(VersionSchema, { index }));
+    const meta = Object.freeze(create(MetaSchema, { version, createdAt: now, updatedAt: now }));
     return { meta, checkSequence: this.#proposer !== undefined };
   }
 

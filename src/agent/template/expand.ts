@@ -1,6 +1,4 @@
-import { create } from '@bufbuild/protobuf';
-
-import { NodeDescriptionSchema, TaskSchema, clashOfMounts, taskName } from '../../api/index.js';
+import { create, NodeDescriptionSchema, TaskSchema, clashOfMounts, taskName } from '../../api/index.js';
 import type { Config, ContainerSpec, Driver, Mount, NodeDescription, Secret, Task, TaskSpec } from '../../api/index.js';
 import { Code, SwarmError, errorText, isSwarmError } from '../../base/index.js';
 import { Template, type FunctionMap } from './evaluator.js';
@@ -86,6 +84,8 @@ export function expandPayload(
 
 /** Checks the templates of a spec with a sample task. Returns the error, if there is one. */
 export function checkTaskTemplates(spec: TaskSpec): string | undefined {
+  if (spec.runtime.case !== 'container') return undefined;
+  if (!hasTemplates(spec.runtime.value)) return clashOfMounts(spec.runtime.value.mounts);
   const task = create(TaskSchema, {
     id: 'taskid',
     serviceId: 'serviceid',

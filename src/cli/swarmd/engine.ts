@@ -101,12 +101,10 @@ export async function runEngine(
     { log, routes: engineRoutes(context, events) },
   );
   const resumed = Promise.withResolvers<void>();
+  let isResumed = false;
   // Requests wait until the node of a previous run is ready, or its time-out has passed.
   const answers: Pick<Router, 'handle'> = {
-    handle: async (request) => {
-      await resumed.promise;
-      return router.handle(request);
-    },
+    handle: (request) => (isResumed ? router.handle(request) : resumed.promise.then(() => router.handle(request))),
   };
   const access = await engineAccess(flags, address, { disk, log, environment: process.env });
   if (address.kind === 'unix') {
@@ -117,6 +115,7 @@ export async function runEngine(
     await Promise.all([
       events.run(signal),
       node.resume(signal, resumption).then(() => {
+        isResumed = true;
         resumed.resolve();
         log.info({ 'engine.api': url }, 'Engine API is served');
       }),

@@ -1,7 +1,7 @@
-import { create, type DescMessage, type MessageInitShape, type MessageShape } from '@bufbuild/protobuf';
+import type { DescMessage, MessageInitShape, MessageShape } from '@bufbuild/protobuf';
 import type { Duration, Timestamp } from '@bufbuild/protobuf/wkt';
 
-import { durationFromNs, isTime, nsFromDuration } from '../../api/index.js';
+import { create, durationFromNs, isTime, nsFromDuration } from '../../api/index.js';
 import { ApiError, JsonObject, type JsonValue } from '../http/index.js';
 
 /** Converts a protocol value to and from its form in Docker's JSON. */
@@ -170,6 +170,9 @@ export interface MessageCodec<T> {
 /** One JSON key and the message field that it stands for. */
 interface FieldCodec<T> {
   readonly key: string;
+  readonly lowerKey: string;
+  /** Whether an absent key sets the field too. */
+  readonly isReadAlways: boolean;
   read(json: JsonObject, into: Record<string, unknown>): void;
   write(message: T, into: Record<string, unknown>): void;
 }
@@ -186,7 +189,7 @@ export function message<D extends DescMessage>(
   return {
     fromJson: (json) => {
       const init: Record<string, unknown> = {};
-      for (const field of table) field.read(json, init);
+      for (const field of table) if (field.isReadAlways || json.hasLower(field.lowerKey)) field.read(json, init);
       return create(schema, init as MessageInitShape<D>);
     },
     toJson: (value) => {
@@ -207,6 +210,8 @@ type FieldBuilder<T> = <K extends keyof T & string>(
 function fieldBuilder<T>(): FieldBuilder<T> {
   return (key, name, codec, empty = 'omit') => ({
     key,
+    lowerKey: key.toLowerCase(),
+    isReadAlways: codec.absent !== undefined,
     read: (json, into) => {
       if (json.has(key)) into[name] = codec.decode(json, key);
       else if (codec.absent !== undefined) into[name] = codec.absent;

@@ -1,6 +1,5 @@
-import { create } from '@bufbuild/protobuf';
-
 import {
+  create,
   discreteResource,
   EndpointSpec_ResolutionMode,
   EndpointSpecSchema,
@@ -248,15 +247,11 @@ export function serviceSpecFromJson(json: JsonObject, version: ApiVersion, rando
     annotations: given.name === '' ? { ...given, name: randomName() } : given,
     task: isBeside ? { ...task, networks: list(networkAttachment).decode(json, 'Networks') } : task,
     mode: task.runtime.case === 'generic' ? pluginMode(json.object('Mode')) : modeFromJson(json.object('Mode')),
+    update: optional(updateConfig).decode(json, 'UpdateConfig'),
+    rollback: optional(updateConfig).decode(json, 'RollbackConfig'),
+    endpoint: endpoint === undefined ? undefined : endpointSpec.fromJson(endpoint),
   });
-  const update = optional(updateConfig).decode(json, 'UpdateConfig');
-  const rollback = optional(updateConfig).decode(json, 'RollbackConfig');
-  return dropUnknownTo(version, {
-    ...spec,
-    ...(update === undefined ? {} : { update }),
-    ...(rollback === undefined ? {} : { rollback }),
-    ...(endpoint === undefined ? {} : { endpoint: endpointSpec.fromJson(endpoint) }),
-  });
+  return dropUnknownTo(version, spec);
 }
 
 function taskSpecFromJson(json: JsonObject | undefined): TaskSpec {
@@ -274,7 +269,7 @@ function taskSpecFromJson(json: JsonObject | undefined): TaskSpec {
   const pidsLimit = json.object('Resources')?.object('Limits')?.integer('Pids') ?? 0n;
   return {
     ...taskSpec.fromJson(json),
-    ...(requirements === undefined ? {} : { resources: requirements }),
+    resources: requirements,
     runtime:
       runtime === 'plugin'
         ? pluginRuntime(pluginSpec.fromJson(what))

@@ -153,11 +153,16 @@ export class JsonObject {
     value: Readonly<Record<string, JsonValue>>,
     readonly path: string,
   ) {
-    for (const [key, given] of Object.entries(value)) this.#byLowerKey.set(key.toLowerCase(), given);
+    for (const key of Object.keys(value)) this.#byLowerKey.set(key.toLowerCase(), value[key] as JsonValue);
   }
 
   has(key: string): boolean {
-    return (this.#byLowerKey.get(key.toLowerCase()) ?? null) !== null;
+    return this.hasLower(key.toLowerCase());
+  }
+
+  /** As {@link has}, for a key in lower case. */
+  hasLower(lowerKey: string): boolean {
+    return (this.#byLowerKey.get(lowerKey) ?? null) !== null;
   }
 
   string(key: string): string {

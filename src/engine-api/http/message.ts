@@ -83,6 +83,10 @@ export function isPassOn(answer: HttpAnswer): answer is PassOn {
   return 'passOn' in answer;
 }
 
+/** Versions that were parsed before: a request compares its own with a dozen others. The form bounds their number. */
+const PARSED = new Map<string, ApiVersion>();
+const REAL_VERSION = /^1\.\d\d$/;
+
 /** A version of the Engine API, `major.minor`. */
 export class ApiVersion {
   private constructor(
@@ -93,8 +97,13 @@ export class ApiVersion {
 
   /** Parses a version as Docker does: missing parts count as 0. */
   static parse(text: string): ApiVersion {
-    const [major = '0', minor = '0'] = text.split('.');
-    return new ApiVersion(Number(major || '0'), Number(minor || '0'), text);
+    let version = PARSED.get(text);
+    if (version === undefined) {
+      const [major = '0', minor = '0'] = text.split('.');
+      version = new ApiVersion(Number(major || '0'), Number(minor || '0'), text);
+      if (REAL_VERSION.test(text)) PARSED.set(text, version);
+    }
+    return version;
   }
 
   lessThan(other: string): boolean {

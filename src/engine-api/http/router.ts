@@ -48,8 +48,12 @@ export class RouteTable {
   /** The index of the route in the list, and its parameters; undefined if no route matches. */
   find(method: string, path: string): { readonly at: number; readonly params: Record<string, string> } | undefined {
     const found = this.#routes.find(method as Method, path);
-    if (found === null || Object.values(found.params).includes('')) return undefined;
-    const params = Object.fromEntries(Object.entries(found.params).map(([name, value]) => [name, value ?? '']));
+    if (found === null) return undefined;
+    const params: Record<string, string> = {};
+    for (const name in found.params) {
+      if (found.params[name] === '') return undefined;
+      params[name] = found.params[name] ?? '';
+    }
     return { at: (found.store as { readonly at: number }).at, params };
   }
 }
@@ -84,21 +88,17 @@ export class Router {
     const found = this.#table.find(incoming.method, path);
     const route = found === undefined ? undefined : this.#routes[found.at];
     if (found === undefined || route === undefined) return jsonResponse(404, { message: 'page not found' });
-    const { signal } = incoming;
-    const version = ApiVersion.parse(prefixed === null ? await this.#offeredVersion(signal) : (prefixed[1] as string));
+    const offered = (await this.#options.offeredVersion?.(incoming.signal)) ?? this.#options.apiVersion;
+    const version = ApiVersion.parse(prefixed === null ? offered : (prefixed[1] as string));
     const refused = this.#refuseVersion(version);
-    if (refused !== undefined) return this.#withHeaders(refused, signal);
+    if (refused !== undefined) return this.#withHeaders(refused, offered);
     const request: HttpRequest = { ...incoming, path, params: found.params, version };
     try {
-      const answer = await this.#withHeaders(await route.handler(request), signal);
+      const answer = this.#withHeaders(await route.handler(request), offered);
       return isPassOn(answer) ? { ...answer, version } : answer;
     } catch (error) {
-      return this.#withHeaders(this.#errorResponse(request, error), signal);
+      return this.#withHeaders(this.#errorResponse(request, error), offered);
     }
-  }
-
-  async #offeredVersion(signal: AbortSignal): Promise<string> {
-    return (await this.#options.offeredVersion?.(signal)) ?? this.#options.apiVersion;
   }
 
   #refuseVersion(version: ApiVersion): HttpResponse | undefined {
@@ -124,9 +124,9 @@ export class Router {
     return status === 304 ? { status } : jsonResponse(status, { message });
   }
 
-  async #withHeaders<T extends HttpAnswer>(response: T, signal: AbortSignal): Promise<T> {
+  #withHeaders<T extends HttpAnswer>(response: T, offeredVersion: string): T {
     const headers = {
-      'Api-Version': await this.#offeredVersion(signal),
+      'Api-Version': offeredVersion,
       'Docker-Experimental': 'false',
       Ostype: 'linux',
       Server: `Docker/${this.#options.productVersion} (linux)`,

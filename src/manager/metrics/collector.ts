@@ -21,7 +21,8 @@ const COUNTED = {
 
 type CountedTable = keyof typeof COUNTED;
 
-const TABLES = ['node', 'task', 'service', 'network', 'secret', 'config'] as const;
+/** Tables whose objects are counted by state. */
+const TABLES = ['node', 'task'] as const;
 
 export interface MetricsCollectorDeps {
   readonly store: Store;
@@ -42,7 +43,6 @@ export class MetricsCollector implements Component {
   readonly #deps: MetricsCollectorDeps;
   #nodes = zeros(NodeStatus_State);
   #tasks = zeros(TaskState);
-  #objects = zeroObjects();
   #leads = false;
   /** When tasks were assigned, by task id. */
   readonly #assignedMs = new Map<string, number>();
@@ -69,7 +69,7 @@ export class MetricsCollector implements Component {
       name: `swarm_manager_${plural}_total`,
       help: `The number of ${plural} in the cluster object store`,
       labels: {},
-      value: this.#objects[table as CountedTable],
+      value: this.#leads ? this.#deps.store.view((tx) => tx.count(table as CountedTable)) : 0,
     }));
     return [
       ...byState('swarm_manager_nodes', 'The number of nodes', this.#nodes, NodeStatus_State),
@@ -112,7 +112,6 @@ export class MetricsCollector implements Component {
     this.#reset();
     for (const node of tx.find('node', by.all())) add(this.#nodes, nodeState(node), 1);
     for (const task of tx.find('task', by.all())) add(this.#tasks, taskState(task), 1);
-    for (const table of Object.keys(COUNTED) as CountedTable[]) this.#objects[table] = tx.count(table);
   }
 
   #add(event: ObjectEvent): void {
@@ -123,8 +122,6 @@ export class MetricsCollector implements Component {
       this.#timeAssignment(event.object, event.kind === 'remove');
       if (event.kind === 'update') add(this.#tasks, taskState(event.oldObject), -1);
       add(this.#tasks, taskState(event.object), event.kind === 'remove' ? -1 : 1);
-    } else if (event.kind !== 'update' && isCounted(event.table)) {
-      this.#objects[event.table] += event.kind === 'create' ? 1 : -1;
     }
   }
 
@@ -149,7 +146,6 @@ export class MetricsCollector implements Component {
     this.#assignedMs.clear();
     this.#nodes = zeros(NodeStatus_State);
     this.#tasks = zeros(TaskState);
-    this.#objects = zeroObjects();
   }
 }
 
@@ -160,10 +156,6 @@ type Counts = Map<number, number>;
 
 function zeros(states: StateEnum): Counts {
   return new Map(Object.values(states).flatMap((state) => (typeof state === 'number' ? [[state, 0] as const] : [])));
-}
-
-function zeroObjects(): Record<CountedTable, number> {
-  return { service: 0, network: 0, secret: 0, config: 0 };
 }
 
 /** Also counts states that only newer versions know, under their number. */
@@ -184,8 +176,4 @@ function nodeState(node: Objects['node']): number {
 
 function taskState(task: Objects['task']): TaskState {
   return task.status?.state ?? TaskState.NEW;
-}
-
-function isCounted(table: string): table is CountedTable {
-  return table in COUNTED;
 }

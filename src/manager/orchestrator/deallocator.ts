@@ -40,11 +40,14 @@ class DeallocatorWork implements Reconciler {
   }
 
   /**
-   * Of the task events, only removals matter, and only while a marked object waits for them. Objects that are marked
-   * later are checked anyway.
+   * Other objects matter only while a marked one waits for them, and tasks only when they are removed. Objects that are
+   * marked later are checked anyway.
    */
-  readonly filter = (event: ObjectEvent): boolean =>
-    event.table !== 'task' || (event.kind === 'remove' && this.#services.size + this.#networks.size > 0);
+  readonly filter = (event: ObjectEvent): boolean => {
+    const isWaiting = this.#services.size + this.#networks.size > 0;
+    if (event.table !== 'service' && event.table !== 'network') return isWaiting && event.kind === 'remove';
+    return isWaiting || event.object.pendingDelete || (event.kind === 'update' && event.oldObject.pendingDelete);
+  };
 
   observe(event: ObjectEvent): void {
     if (event.table === 'task') this.#look = true;

@@ -1,9 +1,9 @@
-import { fromBinary, toBinary } from '@bufbuild/protobuf';
+import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InternalRaftRequestSchema, raftpb } from '../../api/index.js';
 import type { Entry, EntryType } from '../../raft/index.js';
-import { decodeEntry, encodeEntry } from './entry-codec.js';
+import { decodeEntry, encodeEntry, encodeHardState } from './entry-codec.js';
 import { encodeRequest } from '../raft-node/proposals.js';
 
 const uint64 = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
@@ -56,4 +56,13 @@ describe('a transaction', () => {
       }),
     );
   });
+});
+
+it('a hard state is written as the general encoder writes it', () => {
+  const number = fc.oneof(uint64, fc.bigInt({ min: 0n, max: 300n }));
+  fc.assert(
+    fc.property(fc.record({ term: number, vote: number, commit: number }), (state) => {
+      expect(encodeHardState(state)).toEqual(toBinary(raftpb.HardStateSchema, create(raftpb.HardStateSchema, state)));
+    }),
+  );
 });

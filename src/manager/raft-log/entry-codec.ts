@@ -1,13 +1,18 @@
 import { BinaryReader, WireType } from '@bufbuild/protobuf/wire';
 import { raftpb } from '../../api/index.js';
 import { scratchBytes, tagOf, VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../base/index.js';
-import { EntryType, NO_BYTES, type Entry } from '../../raft/index.js';
+import { EntryType, NO_BYTES, type Entry, type HardState } from '../../raft/index.js';
 
 const { Type: TYPE, Term: TERM, Index: INDEX, Data: DATA } = raftpb.EntrySchema.field;
 const TYPE_TAG = tagOf(TYPE.number, WireType.Varint);
 const TERM_TAG = tagOf(TERM.number, WireType.Varint);
 const INDEX_TAG = tagOf(INDEX.number, WireType.Varint);
 const DATA_TAG = tagOf(DATA.number, WireType.LengthDelimited);
+
+const { term: STATE_TERM, vote: VOTE, commit: COMMIT } = raftpb.HardStateSchema.field;
+const STATE_TERM_TAG = tagOf(STATE_TERM.number, WireType.Varint);
+const VOTE_TAG = tagOf(VOTE.number, WireType.Varint);
+const COMMIT_TAG = tagOf(COMMIT.number, WireType.Varint);
 
 const TYPES: ReadonlyMap<number, EntryType> = new Map(Object.values(EntryType).map((type) => [type, type]));
 
@@ -19,22 +24,33 @@ const HEAD_BYTES_MAX = 4 + 4 * VARINT_BYTES_MAX;
  * buffer by doubling: this runs for every transaction, and some are large.
  */
 export function encodeEntry({ Type, Term, Index }: Omit<Entry, 'Data'>, data: Uint8Array): Uint8Array {
-  const head = new Uint8Array(HEAD_BYTES_MAX);
+  const bytes = scratchBytes(HEAD_BYTES_MAX + data.length);
   let at = 0;
-  at = writeVarint(head, at, TYPE_TAG);
-  at = writeVarint(head, at, Type);
-  at = writeVarint(head, at, TERM_TAG);
-  at = writeVarint(head, at, Term);
-  at = writeVarint(head, at, INDEX_TAG);
-  at = writeVarint(head, at, Index);
+  at = writeVarint(bytes, at, TYPE_TAG);
+  at = writeVarint(bytes, at, Type);
+  at = writeVarint(bytes, at, TERM_TAG);
+  at = writeVarint(bytes, at, Term);
+  at = writeVarint(bytes, at, INDEX_TAG);
+  at = writeVarint(bytes, at, Index);
   if (data.length > 0) {
-    at = writeVarint(head, at, DATA_TAG);
-    at = writeVarint(head, at, data.length);
+    at = writeVarint(bytes, at, DATA_TAG);
+    at = writeVarint(bytes, at, data.length);
   }
-  const bytes = scratchBytes(at + data.length);
-  bytes.set(head.subarray(0, at));
   bytes.set(data, at);
-  return bytes;
+  return bytes.subarray(0, at + data.length);
+}
+
+/** Encodes a `raftpb.HardState`. By hand too, because nearly every write has one. */
+export function encodeHardState({ term, vote, commit }: HardState): Uint8Array {
+  const bytes = scratchBytes(HEAD_BYTES_MAX);
+  let at = 0;
+  at = writeVarint(bytes, at, STATE_TERM_TAG);
+  at = writeVarint(bytes, at, term);
+  at = writeVarint(bytes, at, VOTE_TAG);
+  at = writeVarint(bytes, at, vote);
+  at = writeVarint(bytes, at, COMMIT_TAG);
+  at = writeVarint(bytes, at, commit);
+  return bytes.subarray(0, at);
 }
 
 /** Decodes a `raftpb.Entry`. @throws RangeError for malformed bytes. */

@@ -1,3 +1,4 @@
+import { scratchBytes } from '../../base/index.js';
 import { crc32c } from './crc32c.js';
 
 /** The kinds of records. The numbers are part of the file format. */
@@ -53,10 +54,11 @@ export const PAYLOAD_BYTES_MAX = 64 * 2 ** 20;
 
 const LAST_OF_BATCH = 1;
 
-/** Encodes one batch, which counts as a whole or not at all. `records` must not be empty. */
+/** Encodes one batch, which counts as a whole or not at all. `records` must not be empty. For short-lived use. */
 export function encodeBatch(records: readonly NewRecord[], batch: bigint, salt: number): Uint8Array {
-  const bytes = new Uint8Array(records.reduce((total, record) => total + framedBytes(record.payload.length), 0));
-  const view = new DataView(bytes.buffer);
+  const length = records.reduce((total, record) => total + framedBytes(record.payload.length), 0);
+  const bytes = scratchBytes(length).fill(0);
+  const view = new DataView(bytes.buffer, bytes.byteOffset, length);
   let at = 0;
   for (const [position, { kind, payload }] of records.entries()) {
     view.setUint32(at + 4, payload.length, true);

@@ -1,9 +1,8 @@
-import { create, toBinary } from '@bufbuild/protobuf';
-import { raftpb } from '../../api/index.js';
+import { create, toBinary, raftpb } from '../../api/index.js';
 import { Code, type Disk, type Random, randomInt, SwarmError, toSwarmError } from '../../base/index.js';
 import { EntryType, type Entry, type HardState } from '../../raft/index.js';
 import type { EntryCipher } from './cipher.js';
-import { decodeEntry, encodeEntry } from './entry-codec.js';
+import { decodeEntry, encodeEntry, encodeHardState } from './entry-codec.js';
 import { type EntryLocation, EntryTable } from './entry-table.js';
 import { encodeBatch, framedBytes, type NewRecord, parseRecord, RecordKind } from './record.js';
 import { recoverLog } from './recover-log.js';
@@ -353,10 +352,7 @@ function baseRecord(index: bigint, term: bigint): NewRecord {
 }
 
 function hardStateRecord(hardState: HardState): NewRecord {
-  return {
-    kind: RecordKind.HARD_STATE,
-    payload: toBinary(raftpb.HardStateSchema, create(raftpb.HardStateSchema, { ...hardState })),
-  };
+  return { kind: RecordKind.HARD_STATE, payload: encodeHardState(hardState) };
 }
 
 /** Only user data is sealed. Membership changes and empty entries are not, as in SwarmKit. */

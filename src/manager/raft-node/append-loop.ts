@@ -1,4 +1,4 @@
-import { LONG_STEP, Pace, type Clock, WakeUp, NEVER } from '../../base/index.js';
+import { LONG_STEP, Pace, type Clock, WakeUp, NEVER, type Timer } from '../../base/index.js';
 import type { Entry, HardState, Message, Snapshot } from '../../raft/index.js';
 import type { Durations } from './durations.js';
 import type { MemoryLog } from './memory-log.js';
@@ -44,6 +44,7 @@ export class AppendLoop {
   #queue: Message[] = [];
   #hardState: HardState;
   #quietSinceMs: number;
+  #quietTimer: Timer | undefined;
   #busySinceMs: number | undefined;
   #cutters: ((baseIndex: bigint) => void)[] = [];
 
@@ -81,6 +82,15 @@ export class AppendLoop {
 
   /** Writes until the signal aborts. Rejects when the disk fails. */
   async run(signal: AbortSignal): Promise<void> {
+    try {
+      await this.#writeUntil(signal);
+    } finally {
+      this.#quietTimer?.cancel();
+      this.#quietTimer = undefined;
+    }
+  }
+
+  async #writeUntil(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       if (this.#cutters.length > 0) await this.#cut();
       if (this.#queue.length === 0) {
@@ -114,12 +124,17 @@ export class AppendLoop {
     await segments.append([], { term, vote, commit: this.#commitUpTo(segments.lastIndex) });
   }
 
-  async #rest(signal: AbortSignal): Promise<void> {
+  #rest(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
-    const quietMs = clock.monotonicMs() - this.#quietSinceMs;
-    if (!this.#isCommitSaved && quietMs >= QUIET_MS) return this.saveCommit();
-    const wakeAtMs = this.#isCommitSaved ? undefined : clock.monotonicMs() + QUIET_MS - quietMs;
-    await this.#wakeUp.waitUntil(clock, wakeAtMs, signal);
+    if (this.#isCommitSaved) return this.#wakeUp.wait(signal);
+    const restMs = QUIET_MS - (clock.monotonicMs() - this.#quietSinceMs);
+    if (restMs <= 0) return this.saveCommit();
+    // An earlier timer serves too: it only makes the loop look again.
+    this.#quietTimer ??= clock.setTimer(restMs, () => {
+      this.#quietTimer = undefined;
+      this.#wakeUp.notify();
+    });
+    return this.#wakeUp.wait(signal);
   }
 
   get #isCommitSaved(): boolean {

@@ -11,8 +11,8 @@ const PENDING_BYTES_MAX = 256 * 2 ** 20;
 /** The list is shortened once this many positions at its start are free. */
 const MOVE_TOGETHER_AT = 1_024;
 
-/** Maximum size of tag and id, in bytes. */
-const HEAD_BYTES_MAX = 11;
+/** Room for tag and id. */
+const HEAD = new Uint8Array(11);
 
 /** Wire tag of `InternalRaftRequest.id`: field 1, varint. */
 const ID_TAG = 8;
@@ -85,11 +85,10 @@ export function encodeRequest(id: bigint, actions: Uint8Array): Uint8Array {
 
 /** Encodes by hand, because the general encoder grows its buffer by doubling. */
 function joined(id: bigint, actions: Uint8Array): Uint8Array {
-  const head = new Uint8Array(HEAD_BYTES_MAX);
-  head[0] = ID_TAG;
-  const end = writeVarint(head, 1, id);
+  HEAD[0] = ID_TAG;
+  const end = writeVarint(HEAD, 1, id);
   const data = new Uint8Array(end + actions.length);
-  data.set(head.subarray(0, end));
+  data.set(HEAD.subarray(0, end));
   data.set(actions, end);
   return data;
 }
