@@ -7,6 +7,7 @@ export * from './code.js';
 export * from './component.js';
 export * from './deadline.js';
 export * from './disk.js';
+export * from './grouped.js';
 export * from './id.js';
 export * from './logger.js';
 export * from './pace.js';

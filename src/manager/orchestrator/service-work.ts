@@ -1,5 +1,5 @@
 import { type Cluster, DirtyCheck, type Service, type Task, TaskState } from '../../api/index.js';
-import { instantOf, type Pace } from '../../base/index.js';
+import { groupedBy, instantOf, type Pace } from '../../base/index.js';
 import {
   by,
   type Batch,
@@ -133,8 +133,9 @@ export class ServiceWork implements Reconciler {
     this.#initialTasks = initial;
   }
 
-  /** Skips events of tasks on their way to RUNNING, unless they belong to an update or a job. */
+  /** Skips services of other modes, and tasks on their way to RUNNING, unless they belong to an update or a job. */
   readonly filter = (event: ObjectEvent): boolean => {
+    if (event.table === 'service') return this.#rules.concerns(event.object);
     if (event.table !== 'task' || event.kind === 'remove') return true;
     const task = event.object;
     if (hasStopped(task) || task.jobIteration !== undefined || this.updates.isRunning(task.serviceId)) return true;
@@ -216,7 +217,8 @@ export class ServiceWork implements Reconciler {
       this.restarts.forget(serviceId);
       const tasks = this.deps.store.view((tx) => tx.find('task', by.service(serviceId)));
       removed += tasks.length;
-      for (const task of tasks) {
+      // Node by node, so that each agent gets one message.
+      for (const task of groupedBy(tasks, ({ nodeId }) => nodeId)) {
         this.desire(batch, task, TaskState.REMOVE);
         if (pace.isDue()) await pace.rest();
       }

@@ -60,6 +60,11 @@ export class ClusterState {
     return this.#tasks.get(id);
   }
 
+  /** Number of tasks that wait for their first decision. */
+  get queued(): number {
+    return this.#queue.size;
+  }
+
   /** Whether {@link takeQueue} has something to try. */
   get hasWork(): boolean {
     return this.#queue.size > 0 || (this.#roomGrew && this.#refused.size > 0);

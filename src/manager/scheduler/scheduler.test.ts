@@ -451,3 +451,58 @@ describe('cluster volumes', () => {
     expect(world.task('t').status?.err).toBe('no suitable node (cannot fulfill requested CSI volume mounts on 1 node)');
   });
 });
+
+describe('many tasks at once', () => {
+  const ids = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
+  const inState = (id: string, state: TaskState, err = ''): Task => {
+    const pending = task(id);
+    return { ...pending, status: { ...pending.status!, state, err } };
+  };
+  const createAll = ({ store }: World, tasks: readonly Task[]): Promise<number> =>
+    store.batch((batch) => {
+      for (const each of tasks) batch.update((tx) => tx.create('task', each));
+    });
+
+  it('are written node by node', async () => {
+    await using world = await start({ nodes: ids('n', 4).map((id) => node(id)) });
+    using events = world.store.watch({ tables: ['task'], commits: false, filter: ({ kind }) => kind === 'update' });
+    await createAll(
+      world,
+      ids('t', 100).map((id) => task(id)),
+    );
+    await world.settle();
+    const nodeIds = events.take().map((event) => (event.kind === 'update' ? (event.object as Task).nodeId : ''));
+    expect(nodeIds).toHaveLength(100);
+    expect(nodeIds.filter((id, at) => id !== nodeIds[at - 1])).toHaveLength(4);
+  });
+
+  it('wait for the last one that the allocator has', async () => {
+    await using world = await start({ nodes: [node('n')] });
+    const coming = ids('t', 201);
+    await createAll(
+      world,
+      coming.map((id) => inState(id, TaskState.NEW)),
+    );
+    await createAll(world, [inState('gone', TaskState.NEW)]);
+    for (const id of coming) {
+      expect(world.assigned()).toEqual([]);
+      await world.store.update((tx) => tx.update('task', { ...world.task(id), status: task(id).status }));
+      if (id === 't9') await world.store.update((tx) => tx.remove('task', 'gone'));
+      await world.settle();
+    }
+    expect(world.assigned()).toHaveLength(201);
+  });
+
+  it.each([
+    ['a few new tasks', 199, '', 0],
+    ['new tasks that lack an address', 200, 'no address is free', 0],
+    ['an allocator that does not go on', 200, '', 50],
+  ])('do not wait long for %s', async (_what, count, err, waitMs) => {
+    await using world = await start({ nodes: [node('n')] });
+    await createAll(world, [...ids('t', count).map((id) => inState(id, TaskState.NEW, err)), task('ready')]);
+    await world.settle();
+    expect(world.assigned()).toHaveLength(waitMs === 0 ? 1 : 0);
+    await world.clock.advance(waitMs);
+    expect(world.assigned()).toEqual(['ready>n']);
+  });
+});

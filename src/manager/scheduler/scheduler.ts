@@ -1,4 +1,13 @@
-import { Pace, toSwarmError, WakeUp, type Clock, type Component, type Logger, type Random } from '../../base/index.js';
+import {
+  groupedBy,
+  Pace,
+  toSwarmError,
+  WakeUp,
+  type Clock,
+  type Component,
+  type Logger,
+  type Random,
+} from '../../base/index.js';
 import type { Task } from '../../api/index.js';
 import {
   by,
@@ -11,6 +20,7 @@ import {
   type Store,
 } from '../../store/index.js';
 import { ClusterState } from './cluster-state.js';
+import { ComingTasks } from './coming-tasks.js';
 import { AssignedStatuses, commitDecision, type CommitOutcome } from './commit.js';
 import { placeTasks, type Assignment, type Decision } from './place-tasks.js';
 import { releaseIdleVolumes } from './idle-volumes.js';
@@ -19,6 +29,9 @@ import { EFFORT_PER_TURN, fitOf, PlacementTrial, verdictsOn, type NodeVerdict } 
 
 /** Maximum number of rounds whose commits are in progress. The next round waits for one of them. */
 const ROUNDS_MAX = 16;
+
+/** Number of decisions after which they are written. Until then, no agent can start with them. */
+const WRITTEN_TOGETHER = 2_500;
 
 /** Pause after a failed commit, so that the scheduler does not keep calling a log that refuses writes. */
 const RETRY_MS = 1000;
@@ -41,6 +54,7 @@ export class Scheduler implements Component {
   readonly #wakeUp = new WakeUp();
   readonly #rounds = new Set<Promise<void>>();
   #state = new ClusterState();
+  #coming = new ComingTasks();
   #retryAtMs = 0;
 
   constructor(deps: SchedulerDeps) {
@@ -85,6 +99,7 @@ export class Scheduler implements Component {
   #begin(tx: ReadTransaction): Reconciler {
     const state = new ClusterState();
     this.#state = state;
+    this.#coming = new ComingTasks();
     let unread = objectsOf(tx);
     return {
       tables: ['task', 'node', 'volume', 'service'],
@@ -111,11 +126,14 @@ export class Scheduler implements Component {
     if (!hasWork()) return undefined;
     const nowMs = this.#deps.clock.monotonicMs();
     if (this.#retryAtMs > nowMs) return this.#retryAtMs;
+    const gatheredMs = this.#coming.waitUntil(nowMs, state.queued >= WRITTEN_TOGETHER);
+    if (gatheredMs !== undefined) return gatheredMs;
     await this.#round(state, pace);
     return hasWork() ? nowMs : undefined;
   }
 
   #apply(state: ClusterState, event: ObjectEvent): void {
+    this.#coming.observe(event);
     const note = state.apply(event, this.#deps.clock.monotonicMs());
     if (note?.recentFailures !== FAILURES_MAX) return;
     const { task } = note;
@@ -154,24 +172,41 @@ export class Scheduler implements Component {
       service: (id: string) => store.view((tx) => tx.get('service', id)),
     };
     let effort = 0;
+    let unwritten: Decision[] = [];
     for (const chunk of placeTasks(state, context)) {
       // If the log refuses the first of these decisions, all of them may have to be taken back.
       for (const decision of chunk.decisions) decisions.add(decision);
-      for (const decision of chunk.decisions) {
-        const outcome = this.#commit(batch, decision);
-        if (outcome === 'written' || outcome === 'unchanged') continue;
-        if (decision.kind === 'assign') {
-          decisions.delete(decision);
-          this.#giveUp(state, decision);
-        }
-        if (outcome === 'too-large') state.drop(decision.task.id);
+      unwritten.push(...chunk.decisions);
+      if (unwritten.length >= WRITTEN_TOGETHER) {
+        await this.#write(state, batch, { unwritten, decisions }, pace);
+        unwritten = [];
       }
       effort += chunk.effort;
       if (effort < EFFORT_PER_TURN) continue;
       effort = 0;
       await pace.rest();
     }
+    await this.#write(state, batch, { unwritten, decisions }, pace);
     releaseIdleVolumes(batch, state.volumes);
+  }
+
+  /** Writes node by node, so that an agent gets its tasks in one message instead of one for each transaction. */
+  async #write(
+    state: ClusterState,
+    batch: Batch,
+    { unwritten, decisions }: { readonly unwritten: readonly Decision[]; readonly decisions: Set<Decision> },
+    pace: Pace,
+  ): Promise<void> {
+    for (const decision of groupedBy(unwritten, (each) => (each.kind === 'assign' ? each.nodeId : ''))) {
+      if (pace.isDue()) await pace.rest();
+      const outcome = this.#commit(batch, decision);
+      if (outcome === 'written' || outcome === 'unchanged') continue;
+      if (decision.kind === 'assign') {
+        decisions.delete(decision);
+        this.#giveUp(state, decision);
+      }
+      if (outcome === 'too-large') state.drop(decision.task.id);
+    }
   }
 
   #commit(batch: Batch, decision: Decision): CommitOutcome {
