@@ -232,7 +232,7 @@ describe('assignments', () => {
     await start().agent.ready;
     await clock.settle();
     dispatcher.send(change(taskItem(newTask('t1', using))));
-    await clock.settle();
+    await clock.advance(20);
     expect(dispatcher.state('t1')).toBe('PREPARING');
     lead();
     dispatcher.send(change({ case: 'volume', value: volume }));

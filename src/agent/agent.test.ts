@@ -22,6 +22,22 @@ describe('statuses', () => {
     expect(clock.monotonicMs()).toBe(0);
   });
 
+  it('on the way to running wait a moment for the next one; those that last do not', async () => {
+    const { dispatcher, start, clock } = world({ script: ({ id }) => (id === 'slow' ? { startMs: 1_000 } : {}) });
+    await start().agent.ready;
+    await clock.settle();
+    dispatcher.send(change(taskItem(newTask('slow'))));
+    await clock.advance(19);
+    expect(dispatcher.state('slow')).toBe('none');
+    await clock.advance(1);
+    expect([dispatcher.state('slow'), dispatcher.seen.reports.length]).toEqual(['STARTING', 1]);
+    dispatcher.send(change(taskItem({ ...newTask('held'), desiredState: TaskState.READY })));
+    await clock.settle();
+    expect([dispatcher.state('held'), dispatcher.seen.reports.length]).toEqual(['READY', 2]);
+    await clock.advance(980);
+    expect([dispatcher.state('slow'), dispatcher.seen.reports.length]).toEqual(['RUNNING', 3]);
+  });
+
   it('share one call until none arrives for a while; stock managers get a call for each batch', async () => {
     const { dispatcher, start, clock } = world();
     dispatcher.complete = [taskItem(newTask('t0'))];
@@ -29,7 +45,7 @@ describe('statuses', () => {
     await clock.settle();
     dispatcher.send(change(taskItem(newTask('t1'))));
     await clock.advance(4_000);
-    expect(dispatcher.seen.reports.length).toBeGreaterThan(2);
+    expect(dispatcher.seen.reports).toHaveLength(2);
     expect([dispatcher.seen.reportCalls, dispatcher.seen.reportStreams]).toEqual([1, 1]);
     await clock.advance(2_000);
     expect(dispatcher.seen.reportStreams).toBe(0);

@@ -139,7 +139,7 @@ export class Agent implements Component {
       database,
       clock,
       log,
-      onStatus: (taskId, status) => this.#reporter.report(taskId, status),
+      onStatus: (taskId, status) => this.#reporter.report(taskId, status, this.#worker.isPassing(taskId, status)),
       onTask: (taskId) => this.#worker.stored(taskId),
     });
     this.#worker = new Worker({

@@ -9,13 +9,13 @@ const TASKS_PER_COMMIT = 256;
 const RETRY_MS = 1000;
 
 /** The newest changes of one task that wait to be written. */
-interface Pending {
-  readonly deleted: boolean;
-  readonly task?: Task;
-  readonly status?: TaskStatus;
-  readonly unassigned?: boolean;
+class Pending {
+  deleted = false;
+  task: Task | undefined;
+  status: TaskStatus | undefined;
+  unassigned: boolean | undefined;
   /** Whether task and status were announced already, although they could not be stored. */
-  readonly told?: boolean;
+  told: boolean | undefined;
 }
 
 export interface JournalDeps {
@@ -42,20 +42,26 @@ export class Journal implements Component {
   }
 
   putTask(task: Task): void {
-    this.#put(task.id, { task, unassigned: false });
+    const pending = this.#changed(task.id);
+    pending.task = task;
+    pending.unassigned = false;
   }
 
   putStatus(taskId: string, status: TaskStatus): void {
-    this.#put(taskId, { status, told: false });
+    const pending = this.#changed(taskId);
+    pending.status = status;
+    pending.told = false;
   }
 
   /** Marks the start of the task's removal. If that is interrupted, the next start continues it. */
   unassign(taskId: string): void {
-    this.#put(taskId, { unassigned: true });
+    this.#changed(taskId).unassigned = true;
   }
 
   delete(taskId: string): void {
-    this.#pending.set(taskId, { deleted: true });
+    const pending = new Pending();
+    pending.deleted = true;
+    this.#pending.set(taskId, pending);
     this.#wakeUp.notify();
   }
 
@@ -76,25 +82,41 @@ export class Journal implements Component {
     while (this.#pending.size > 0 && (await this.#commit()));
   }
 
-  #put(taskId: string, change: Omit<Pending, 'deleted'>): void {
-    this.#pending.set(taskId, { deleted: false, ...this.#pending.get(taskId), ...change });
+  /** The waiting changes of a task, for the caller to add one. */
+  #changed(taskId: string): Pending {
+    let pending = this.#pending.get(taskId);
+    if (pending === undefined) {
+      pending = new Pending();
+      this.#pending.set(taskId, pending);
+    }
     this.#wakeUp.notify();
+    return pending;
+  }
+
+  #take(): ReadonlyMap<string, Pending> {
+    const waiting = this.#pending;
+    if (waiting.size <= TASKS_PER_COMMIT) {
+      this.#pending = new Map();
+      return waiting;
+    }
+    const batch = new Map<string, Pending>();
+    for (const [taskId, pending] of waiting) {
+      if (batch.size >= TASKS_PER_COMMIT) break;
+      batch.set(taskId, pending);
+      waiting.delete(taskId);
+    }
+    return batch;
   }
 
   async #commit(): Promise<boolean> {
-    const batch: [taskId: string, pending: Pending][] = [];
-    for (const entry of this.#pending) {
-      if (batch.length >= TASKS_PER_COMMIT) break;
-      batch.push(entry);
-    }
-    for (const [taskId] of batch) this.#pending.delete(taskId);
+    const batch = this.#take();
     let stored = true;
     try {
-      await this.#deps.database.commit(batch.flatMap(([taskId, pending]) => writesOf(taskId, pending)));
+      await this.#deps.database.commit(writesOf(batch));
     } catch (error) {
       stored = false;
       this.#deps.log.error({ error: errorText(error) }, 'cannot write the task database, will retry');
-      for (const [taskId, pending] of batch) this.#restore(taskId, { ...pending, told: true });
+      for (const [taskId, pending] of batch) this.#restore(taskId, pending);
     }
     for (const [taskId, { task, status, told }] of batch) {
       if (task !== undefined && told !== true) this.#deps.onTask(taskId);
@@ -107,15 +129,23 @@ export class Journal implements Component {
   #restore(taskId: string, failed: Pending): void {
     const newer = this.#pending.get(taskId);
     if (newer?.deleted === true) return;
-    this.#pending.set(taskId, { ...failed, ...newer, deleted: failed.deleted });
+    this.#pending.set(taskId, {
+      deleted: failed.deleted,
+      task: newer?.task ?? failed.task,
+      status: newer?.status ?? failed.status,
+      unassigned: newer?.unassigned ?? failed.unassigned,
+      told: newer?.told ?? true,
+    });
   }
 }
 
-function writesOf(taskId: string, pending: Pending): DatabaseWrite[] {
+function writesOf(batch: ReadonlyMap<string, Pending>): DatabaseWrite[] {
   const writes: DatabaseWrite[] = [];
-  if (pending.deleted) writes.push({ kind: 'delete', taskId });
-  if (pending.task !== undefined) writes.push({ kind: 'task', task: pending.task });
-  if (pending.status !== undefined) writes.push({ kind: 'status', taskId, status: pending.status });
-  if (pending.unassigned === true) writes.push({ kind: 'unassign', taskId });
+  for (const [taskId, { deleted, task, status, unassigned }] of batch) {
+    if (deleted) writes.push({ kind: 'delete', taskId });
+    if (task !== undefined) writes.push({ kind: 'task', task });
+    if (status !== undefined) writes.push({ kind: 'status', taskId, status });
+    if (unassigned === true) writes.push({ kind: 'unassign', taskId });
+  }
   return writes;
 }

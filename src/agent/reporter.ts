@@ -1,6 +1,5 @@
-import { create } from '@bufbuild/protobuf';
-
 import {
+  create,
   UpdateTaskStatusRequestSchema,
   UpdateTaskStatusRequest_TaskStatusUpdateSchema,
   createClient,
@@ -27,6 +26,9 @@ const TEXT_MAX = 1_000_000;
 /** Time without reports until their call ends, in milliseconds. An open call costs both sides memory. */
 const QUIET_MS = 5_000;
 
+/** How long a status may wait that the next one is about to replace, in milliseconds. Each costs managers a write. */
+const PASSING_MS = 20;
+
 type Update = UpdateTaskStatusRequest_TaskStatusUpdate;
 
 /** Sends the reports of one session. */
@@ -45,6 +47,8 @@ export class Reporter {
   readonly #statuses = new Map<string, TaskStatus>();
   readonly #volumes = new Set<string>();
   readonly #wakeUp = new WakeUp();
+  /** When the waiting statuses must be sent. */
+  #dueAtMs = Infinity;
   readonly #clock: Clock;
   readonly #log: Logger;
 
@@ -58,17 +62,24 @@ export class Reporter {
     return this.#statuses.size;
   }
 
-  /** Queues a status, unless the queued one is further ahead. */
-  report(taskId: string, status: TaskStatus): void {
+  /**
+   * Queues a status, unless the queued one is further ahead.
+   * @param isPassing whether the task is about to leave this state by itself.
+   */
+  report(taskId: string, status: TaskStatus, isPassing = false): void {
     const queued = this.#statuses.get(taskId);
     if (queued === status || (queued !== undefined && queued.state > status.state)) return;
     this.#statuses.set(taskId, status);
+    const dueAtMs = this.#clock.monotonicMs() + (isPassing ? PASSING_MS : 0);
+    if (dueAtMs >= this.#dueAtMs) return;
+    this.#dueAtMs = dueAtMs;
     this.#wakeUp.notify();
   }
 
   /** Drops the queued status of a task that managers have deleted. */
   forget(taskId: string): void {
     this.#statuses.delete(taskId);
+    if (this.#statuses.size === 0) this.#dueAtMs = Infinity;
   }
 
   /** Queues the report that a volume is no longer in use on this node. */
@@ -92,16 +103,21 @@ export class Reporter {
     using reports = new Reports(calls, this.#clock, signal);
     let endsAtMs = 0;
     for (;;) {
-      while (this.#statuses.size > 0) {
+      while (this.#isDue) {
         await this.#send(reports, sessionId, this.#take());
         endsAtMs = this.#clock.monotonicMs() + QUIET_MS;
       }
       if (this.#volumes.size > 0) await this.#sendVolumes(target, signal);
-      if (this.#statuses.size > 0) continue;
+      if (this.#isDue) continue;
       const isOver = this.#clock.monotonicMs() >= endsAtMs;
       if (isOver) reports.close();
-      await this.#wakeUp.waitUntil(this.#clock, isOver ? undefined : endsAtMs, signal);
+      const wakeAtMs = Math.min(this.#dueAtMs, isOver ? Infinity : endsAtMs);
+      await this.#wakeUp.waitUntil(this.#clock, wakeAtMs === Infinity ? undefined : wakeAtMs, signal);
     }
+  }
+
+  get #isDue(): boolean {
+    return this.#dueAtMs <= this.#clock.monotonicMs();
   }
 
   #take(): Update[] {
@@ -113,6 +129,7 @@ export class Reporter {
       updates.push(create(UpdateTaskStatusRequest_TaskStatusUpdateSchema, { taskId, status }));
       this.#statuses.delete(taskId);
     }
+    if (this.#statuses.size === 0) this.#dueAtMs = Infinity;
     return updates;
   }
 
@@ -152,6 +169,7 @@ export class Reporter {
     for (const { taskId, status } of updates) {
       if (status !== undefined && !this.#statuses.has(taskId)) this.#statuses.set(taskId, status);
     }
+    if (this.#statuses.size > 0) this.#dueAtMs = 0;
     this.#wakeUp.notify();
   }
 

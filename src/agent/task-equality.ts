@@ -15,10 +15,7 @@ export function sameDefinition(a: Task, b: Task): boolean {
 
 /** A shallow copy of the task without status, meta and desired state. */
 export function definitionOf(task: Task): Task {
-  const definition: Task = { ...task, desiredState: TaskState.NEW };
-  delete definition.status;
-  delete definition.meta;
-  return definition;
+  return { ...task, desiredState: TaskState.NEW, status: undefined, meta: undefined };
 }
 
 /** Whether two statuses are equal, apart from the time. */
@@ -29,9 +26,7 @@ export function sameStatus(a: TaskStatus, b: TaskStatus): boolean {
 }
 
 function withoutTimestamp(status: TaskStatus): TaskStatus {
-  const copy = { ...status };
-  delete copy.timestamp;
-  return copy;
+  return { ...status, timestamp: undefined };
 }
 
 /** Whether two versions of a node are equal for an executor. Ignores status and meta. */
@@ -40,8 +35,5 @@ export function sameNode(a: Node, b: Node): boolean {
 }
 
 function withoutProgress(node: Node): Node {
-  const copy = { ...node };
-  delete copy.status;
-  delete copy.meta;
-  return copy;
+  return { ...node, status: undefined, meta: undefined };
 }

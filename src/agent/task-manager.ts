@@ -1,6 +1,5 @@
-import { create } from '@bufbuild/protobuf';
-
 import {
+  create,
   ContainerStatusSchema,
   TaskState,
   TaskStatusSchema,
@@ -250,8 +249,8 @@ export class TaskManager {
       state: settlement.state,
       message: settlement.message ?? present.message,
       err: settlement.err ?? present.err,
-      ...(container === undefined ? {} : { runtimeStatus: { case: 'container', value: container } }),
-      ...(portStatus === undefined ? {} : { portStatus }),
+      runtimeStatus: container === undefined ? present.runtimeStatus : { case: 'container', value: container },
+      portStatus: portStatus ?? present.portStatus,
     };
     if (sameStatus(status, present)) return;
     status.timestamp = timestampFromMs(this.#deps.clock.nowMs());

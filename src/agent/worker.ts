@@ -161,6 +161,12 @@ export class Worker {
     }
   }
 
+  /** Whether this status of a task is only a step on its way to running. */
+  isPassing(taskId: string, { state, err }: TaskStatus): boolean {
+    const task = this.#tasks.get(taskId)?.manager?.task;
+    return task !== undefined && err === '' && state < task.desiredState && state < TaskState.RUNNING;
+  }
+
   /** Calls the listener for every task that starts from now on, until disposed. */
   onTaskStarted(listener: (task: WorkerTask) => void): Disposable {
     this.#listeners.add(listener);
