@@ -1,11 +1,10 @@
 import { Load, type Convergence } from './converge.js';
-import type { Fleet } from './fleet.js';
-import { pause, type Manager, type ManagerKind, type ManagerOptions } from './manager.js';
+import { pause, type ManagerKind } from './manager.js';
 import { rowOf, type Row } from './row.js';
-import { medianOf, ofEach, Surroundings } from './surroundings.js';
+import { inTurns, medianOf, mediansOf, Surroundings, type Swarm } from './surroundings.js';
 
 /** Numbers of simulated agents. */
-const AGENTS = selected('BENCH_AGENTS', [100, 10]);
+const AGENTS = selected('BENCH_AGENTS', [100]);
 
 /**
  * Numbers of replicas, and of measurements for each; the result is the median. A repeated number measures the manager
@@ -14,8 +13,11 @@ const AGENTS = selected('BENCH_AGENTS', [100, 10]);
 const REPLICAS = selected('BENCH_REPLICAS', [1, 1000, 10_000, 1000]);
 const ROUNDS: Readonly<Record<number, number>> = { 1: 5, 1000: 3, 10_000: 3 };
 
-/** Pause before each load, in milliseconds. Managers gather services that are created in quick succession. */
-const PAUSE_MS = 100;
+/** Number of new swarms of each kind. The results are medians over all of them. */
+const SWARMS = Number(process.env['BENCH_SWARMS'] ?? 3);
+
+/** Pause before each load, in milliseconds, for the other swarm to come to rest. */
+const PAUSE_MS = 300;
 
 /** Replicas of the first load. It is not measured, as it includes one-time costs. */
 const WARM_UP_REPLICAS = 100;
@@ -23,6 +25,8 @@ const WARM_UP_REPLICAS = 100;
 interface Measured extends Convergence {
   readonly removedMs: number;
 }
+
+type Rounds = Partial<Record<ManagerKind, Measured[]>>;
 
 /**
  * Measures the time from the creation of a service until all its tasks run, with real connections to agents with
@@ -32,44 +36,37 @@ export async function run(): Promise<Row[]> {
   await using surroundings = await Surroundings.create();
   const rows: Row[] = [];
   for (const agents of AGENTS) {
-    const { ours, stock } = await ofEach(surroundings, (kind) => measureAll(surroundings, kind, agents, REPLICAS));
+    const runs: Rounds[][] = [];
+    while (runs.length < SWARMS) runs.push(await surroundings.swarms(agents, (swarms) => measureAll(swarms, REPLICAS)));
     for (const [index, replicas] of REPLICAS.entries()) {
-      const measured = ours[index];
+      const { ours, stock } = mediansOf(...runs.map((loads) => loads[index] ?? {}));
       const again = REPLICAS.indexOf(replicas) < index ? ' again' : '';
-      if (measured === undefined) continue;
-      rows.push(...rowsOf(`${replicas}${again}, ${agents} agents`, measured, stock?.[index]));
+      rows.push(...rowsOf(`${replicas}${again}, ${agents} agents`, ours, stock));
     }
     const most = Math.max(...REPLICAS);
-    const [watched] = await measureAll(surroundings, 'ours', agents, [most], { isWatched: true });
-    if (watched !== undefined) rows.push(...loopRowsOf(`${most}, ${agents} agents`, watched));
+    const [watched] = await surroundings.swarm(
+      'ours',
+      agents,
+      (manager, fleet) => measureAll([{ kind: 'ours', manager, fleet }], [most]),
+      { isWatched: true },
+    );
+    rows.push(...loopRowsOf(`${most}, ${agents} agents`, medianOf(watched?.ours ?? [])));
   }
   return rows;
 }
 
-function measureAll(
-  surroundings: Surroundings,
-  kind: ManagerKind,
-  agents: number,
-  loads: readonly number[],
-  options?: ManagerOptions,
-): Promise<Measured[]> {
-  const measure = async (manager: Manager, fleet: Fleet): Promise<Measured[]> => {
-    const load = new Load(manager, fleet);
-    await load.create(1, WARM_UP_REPLICAS);
-    await load.remove();
-    const results: Measured[] = [];
-    for (const replicas of loads) {
-      const rounds: Measured[] = [];
-      for (let round = 0; round < (ROUNDS[replicas] ?? 1); round++) {
-        await pause(PAUSE_MS);
-        const convergence = await load.create(1, replicas);
-        rounds.push({ ...convergence, removedMs: await load.remove() });
-      }
-      results.push(medianOf(rounds));
-    }
-    return results;
-  };
-  return surroundings.swarm(kind, agents, measure, options);
+async function measureAll(swarms: readonly Swarm[], sizes: readonly number[]): Promise<Rounds[]> {
+  const loads = swarms.map(({ kind, manager, fleet }) => ({ kind, load: new Load(manager, fleet) }));
+  const measure = (replicas: number, rounds: number): Promise<Rounds> =>
+    inTurns(loads, rounds, async ({ load }) => {
+      await pause(PAUSE_MS);
+      const convergence = await load.create(1, replicas);
+      return { ...convergence, removedMs: await load.remove() };
+    });
+  await measure(WARM_UP_REPLICAS, 1);
+  const results: Rounds[] = [];
+  for (const replicas of sizes) results.push(await measure(replicas, ROUNDS[replicas] ?? 1));
+  return results;
 }
 
 function rowsOf(load: string, ours: Measured, stock: Measured | undefined): Row[] {

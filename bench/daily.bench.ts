@@ -1,11 +1,10 @@
 import { epochMs, markVariable } from './agent-messages.js';
 import { Load } from './converge.js';
-import type { Fleet } from './fleet.js';
 import type { EngineClient } from './engine-client.js';
 import { Floor } from './floor.js';
 import { pause, type Manager, type ManagerKind } from './manager.js';
 import { rowOf, type Row } from './row.js';
-import { median, Surroundings } from './surroundings.js';
+import { median, Surroundings, type Swarm } from './surroundings.js';
 
 const AGENTS = 100;
 const TASKS = Number(process.env['BENCH_TASKS'] ?? 10_000);
@@ -30,12 +29,6 @@ const ATTEMPTS_MAX = 5;
 
 const CALLS = ['create', 'update', 'scale'] as const;
 
-interface Swarm {
-  readonly kind: ManagerKind;
-  readonly manager: Manager;
-  readonly fleet: Fleet;
-}
-
 /** Times and processor time of a manager's calls, in milliseconds. */
 interface Answers {
   readonly times: Map<string, number[]>;
@@ -48,16 +41,11 @@ interface Answers {
  */
 export async function run(): Promise<Row[]> {
   await using surroundings = await Surroundings.create();
-  await using stack = new AsyncDisposableStack();
-  const swarms: Swarm[] = [];
-  for (const [at, kind] of surroundings.kinds.entries()) {
-    const addr = `127.0.0.1:${22_377 + at}`;
-    const manager = stack.use(await surroundings.start(kind, kind, { addr }));
-    await manager.init();
-    await manager.drain();
-    swarms.push({ kind, manager, fleet: stack.use(await surroundings.fleet(manager, AGENTS)) });
-  }
-  const floor = stack.use(await Floor.start(surroundings));
+  await using floor = await Floor.start(surroundings);
+  return await surroundings.swarms(AGENTS, (swarms) => measureAll(swarms, floor));
+}
+
+async function measureAll(swarms: readonly Swarm[], floor: Floor): Promise<Row[]> {
   await measure(swarms, floor, 'warm-up', WARM_UP_ROUNDS);
   const idle = [...(await measure(swarms, floor, 'idle', ROUNDS)), ...(await measureClients(swarms, floor, ''))];
   for (let round = 0; round < CLIENTS_WARM_UP_ROUNDS; round++) {

@@ -1,24 +1,34 @@
 /** Answers each request after one synced write of its body. Its arguments are a socket and a file. */
-import { constants, open } from 'node:fs/promises';
+import { constants, openSync, write, writeSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
-import { buffer } from 'node:stream/consumers';
 
-/** Written in advance, so that records do not change the length of the file. */
+/** Written in advance, so that records do not change the length of the file. They begin anew at its end. */
 const FILE_BYTES = 2 ** 20;
 
 const [socketPath, path = ''] = process.argv.slice(2);
-const file = open(path, constants.O_RDWR | constants.O_CREAT | constants.O_DSYNC).then(async (opened) => {
-  await opened.write(new Uint8Array(FILE_BYTES), 0, FILE_BYTES, 0);
-  return opened;
-});
+let file: number | undefined;
 let end = 0;
 
-async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-  const record = await buffer(request);
-  const start = end;
-  end += record.length;
-  if (record.length > 0) await (await file).write(record, 0, record.length, start);
-  response.end('OK');
+function open(): number {
+  const opened = openSync(path, constants.O_RDWR | constants.O_CREAT | constants.O_DSYNC);
+  writeSync(opened, new Uint8Array(FILE_BYTES));
+  return opened;
 }
 
-createServer((request, response) => void answer(request, response)).listen(socketPath);
+function store(record: Buffer, response: ServerResponse): void {
+  file ??= open();
+  if (end + record.length > FILE_BYTES) end = 0;
+  write(file, record, 0, record.length, end, (error) => {
+    response.statusCode = error === null ? 201 : 500;
+    response.end('OK');
+  });
+  end += record.length;
+}
+
+function answer(request: IncomingMessage, response: ServerResponse): void {
+  const chunks: Buffer[] = [];
+  request.on('data', (chunk: Buffer) => chunks.push(chunk));
+  request.on('end', () => (chunks.length === 0 ? response.end('OK') : store(Buffer.concat(chunks), response)));
+}
+
+createServer(answer).listen(socketPath);

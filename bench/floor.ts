@@ -13,6 +13,8 @@ const POLL_MS = 2;
 
 /** An empty server in Node.js, beside which no manager in Node.js can be faster or smaller. */
 export class Floor implements AsyncDisposable {
+  readonly kind = 'floor';
+
   private constructor(
     readonly child: Child,
     readonly api: EngineClient,

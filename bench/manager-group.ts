@@ -94,7 +94,7 @@ export class ManagerGroup implements AsyncDisposable {
 
   #startOne(at: number): Promise<Manager> {
     return this.#surroundings.start(this.#kind, `${this.#name}-${at}`, {
-      addr: `127.0.0.${at + 1}:${PORT}`,
+      addr: `127.0.${this.#kind === 'ours' ? 1 : 0}.${at + 1}:${PORT}`,
     });
   }
 }
@@ -108,14 +108,14 @@ async function agrees(api: EngineClient, size: number): Promise<boolean> {
 
 /** Creates configs of this size with several concurrent clients. Returns the time in milliseconds. */
 export async function writeConfigs(
-  manager: Manager,
+  { api }: { readonly api: EngineClient },
   { count, clients, bytes, prefix }: { count: number; clients: number; bytes: number; prefix: string },
 ): Promise<number> {
   const data = Buffer.alloc(bytes, 'x').toString('base64');
   const startedMs = performance.now();
   let next = 0;
   await eachOf(clients, async () => {
-    using writer = await ConfigWriter.connect(manager.api.socketPath);
+    using writer = await ConfigWriter.connect(api.socketPath);
     while (next < count) await writer.write(`${prefix}-${next++}`, data);
   });
   return performance.now() - startedMs;

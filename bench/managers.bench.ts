@@ -1,18 +1,10 @@
 import { measureFailovers, type Failovers } from './failover.js';
-import { eachOf, hasSnapshot, ManagerGroup, writeConfigs } from './manager-group.js';
+import { eachOf, hasSnapshot, ManagerGroup } from './manager-group.js';
 import { pause, type ManagerKind } from './manager.js';
 import { rowOf, type Row } from './row.js';
 import { median, ofEach, Surroundings } from './surroundings.js';
+import { writeRows } from './writes.js';
 
-const WRITES = 2_000;
-const WRITE_BYTES = 1_024;
-/** Number of writes before the measurement, so that the code is compiled. */
-const WARM_UP_WRITES = 2_000;
-/** Number of rounds, each with new swarms of both kinds. The results are medians. */
-const WRITE_ROUNDS = 3;
-/** Numbers of concurrent clients. The repeated ones measure managers that have been busy. */
-const CLIENTS = [1, 1, 16, 64, 64];
-const WRITES_BEFORE_AGAIN = 20_000;
 /** Numbers of managers, such as `BENCH_MANAGERS=1,3`. Failover needs three. */
 const SIZES = (process.env['BENCH_MANAGERS'] ?? '1').split(',').map(Number);
 /** The parts of the benchmark to run. */
@@ -35,61 +27,6 @@ export async function run(): Promise<Row[]> {
   if (PARTS.includes('failover') && SIZES.some((size) => size >= 3)) rows.push(...(await failoverRows(surroundings)));
   if (PARTS.includes('recovery')) rows.push(...(await recoveryRows(surroundings)));
   return rows;
-}
-
-interface Writes {
-  readonly perSecond: number;
-  readonly leaderCpuMs: number;
-}
-
-async function writeRows(surroundings: Surroundings, size: number): Promise<Row[]> {
-  const rounds: Awaited<ReturnType<typeof measureRound>>[] = [];
-  for (let round = 0; round < WRITE_ROUNDS; round++) rounds.push(await measureRound(surroundings, size, round));
-  const name = size === 1 ? 'one manager' : `${size} managers`;
-  return CLIENTS.flatMap((clients, at) => {
-    const of = (kind: ManagerKind, figure: keyof Writes): number | undefined => {
-      const values = rounds.flatMap((round) => round[kind]?.[at]?.[figure] ?? []);
-      return values.length === 0 ? undefined : median(values);
-    };
-    const again = isAgain(at) ? ' again' : '';
-    const row = (what: string, unit: string, figure: keyof Writes): Row =>
-      rowOf(`${name}, ${clients} clients${again}: ${what}`, unit, of('ours', figure), of('stock', figure));
-    return [row('writes', '1/s', 'perSecond'), row('leader CPU per write', 'ms', 'leaderCpuMs')];
-  });
-}
-
-function isAgain(at: number): boolean {
-  return CLIENTS.indexOf(CLIENTS[at] ?? 0) < at;
-}
-
-function measureRound(
-  surroundings: Surroundings,
-  size: number,
-  round: number,
-): Promise<Readonly<Record<ManagerKind, Writes[] | undefined>>> {
-  return ofEach(surroundings, (kind) => measureWrites(surroundings, kind, size, `${kind}-writes-${size}-${round}`));
-}
-
-async function measureWrites(
-  surroundings: Surroundings,
-  kind: ManagerKind,
-  size: number,
-  directory: string,
-): Promise<Writes[]> {
-  await using group = await ManagerGroup.start(surroundings, kind, size, directory);
-  const leader = group.managers[await group.leader()] ?? group.first;
-  const write = (clients: number, count: number, prefix: string): Promise<number> =>
-    writeConfigs(leader, { count, clients, bytes: WRITE_BYTES, prefix });
-  await write(8, WARM_UP_WRITES, 'warm-up');
-  const results: Writes[] = [];
-  for (const [at, clients] of CLIENTS.entries()) {
-    if (isAgain(at)) await write(clients, WRITES_BEFORE_AGAIN, `before-c${at}`);
-    const before = leader.child.usage().cpuSeconds;
-    const elapsedMs = await write(clients, WRITES, `c${at}`);
-    const cpuSeconds = leader.child.usage().cpuSeconds - before;
-    results.push({ perSecond: (WRITES * 1_000) / elapsedMs, leaderCpuMs: (cpuSeconds * 1_000) / WRITES });
-  }
-  return results;
 }
 
 async function failoverRows(surroundings: Surroundings): Promise<Row[]> {

@@ -1,10 +1,9 @@
 import { Floor } from './floor.js';
-import type { ManagerKind } from './manager.js';
+import { pause, type Manager, type ManagerKind, type ManagerOptions } from './manager.js';
 import { rowOf, type Row } from './row.js';
-import { pause } from './manager.js';
-import { median, medianOf, ofEach, Surroundings } from './surroundings.js';
+import { inTurns, median, mediansOf, Surroundings } from './surroundings.js';
 
-const ROUNDS = 5;
+const ROUNDS = 9;
 
 /** Idle time before the memory is measured, in milliseconds. Node.js returns memory after some 20 seconds. */
 const IDLE_MS = Number(process.env['BENCH_IDLE_MS'] ?? 30_000);
@@ -15,29 +14,27 @@ interface Start {
   readonly restartMs: number;
 }
 
-interface Measured {
-  readonly starts: readonly Start[];
-  readonly idleRssMib: number;
-}
-
 /**
  * Measures the time from the start of the process until it answers, until a new swarm is ready, and until an existing
  * swarm is ready again. Also measures the memory of a manager with nothing to do.
  */
 export async function run(): Promise<Row[]> {
   await using surroundings = await Surroundings.create();
-  const { ours, stock } = await ofEach(surroundings, (kind) => measure(surroundings, kind));
+  const kinds = surroundings.kinds.map((kind) => ({ kind }));
+  const { ours, stock } = mediansOf(
+    await inTurns(kinds, ROUNDS, ({ kind }, round) => measureStart(surroundings, kind, nameOf(kind, round))),
+  );
   const floors = await measureFloors(surroundings);
-  const row = (name: string, of: keyof Start): Row =>
-    rowOf(name, 'ms', medianOf(ours.starts)[of], stock && medianOf(stock.starts)[of]);
+  const idle = await measureIdle(surroundings);
+  const row = (name: string, of: keyof Start): Row => rowOf(name, 'ms', ours[of], stock?.[of]);
   const floor = 'the same: floor of Node.js';
   return [
     row('start: process to Engine API answers', 'pingMs'),
-    rowOf(floor, 'ms', median(floors.pingMs), stock && medianOf(stock.starts).pingMs),
+    rowOf(floor, 'ms', median(floors.pingMs), stock?.pingMs),
     row('start: swarm init to ready', 'initMs'),
     row('start: process with a swarm to ready', 'restartMs'),
-    rowOf('start: idle manager RSS', 'MiB', ours.idleRssMib, stock?.idleRssMib),
-    rowOf(floor, 'MiB', median(floors.rssMib), stock?.idleRssMib),
+    rowOf('start: idle manager RSS', 'MiB', idle.get('ours'), idle.get('stock')),
+    rowOf(floor, 'MiB', median(floors.rssMib), idle.get('stock')),
   ];
 }
 
@@ -51,13 +48,21 @@ async function measureFloors(surroundings: Surroundings): Promise<{ pingMs: numb
   return floors;
 }
 
-async function measure(surroundings: Surroundings, kind: ManagerKind): Promise<Measured> {
-  const starts: Start[] = [];
-  for (let round = 0; round < ROUNDS; round++) starts.push(await measureStart(surroundings, kind, nameOf(kind, round)));
-  await using manager = await surroundings.start(kind, nameOf(kind, 0));
-  await manager.untilActive();
+/** Memory in MiB. The managers are idle at the same time. */
+async function measureIdle(surroundings: Surroundings): Promise<ReadonlyMap<ManagerKind, number>> {
+  await using stack = new AsyncDisposableStack();
+  const managers: Manager[] = [];
+  for (const kind of surroundings.kinds) {
+    const manager = stack.use(await surroundings.start(kind, nameOf(kind, 0), optionsOf(kind)));
+    await manager.untilActive();
+    managers.push(manager);
+  }
   await pause(IDLE_MS);
-  return { starts, idleRssMib: manager.child.usage().rssMib };
+  return new Map(managers.map(({ kind, child }) => [kind, child.usage().rssMib]));
+}
+
+function optionsOf(kind: ManagerKind): ManagerOptions {
+  return { addr: `127.0.0.1:${kind === 'ours' ? 22_378 : 22_377}` };
 }
 
 function nameOf(kind: ManagerKind, round: number): string {
@@ -66,7 +71,7 @@ function nameOf(kind: ManagerKind, round: number): string {
 
 async function measureStart(surroundings: Surroundings, kind: ManagerKind, name: string): Promise<Start> {
   const first = await firstStart(surroundings, kind, name);
-  await using manager = await surroundings.start(kind, name);
+  await using manager = await surroundings.start(kind, name, optionsOf(kind));
   await manager.untilActive();
   return { ...first, restartMs: manager.sinceStartMs() };
 }
@@ -76,7 +81,7 @@ async function firstStart(
   kind: ManagerKind,
   name: string,
 ): Promise<{ readonly pingMs: number; readonly initMs: number }> {
-  await using manager = await surroundings.start(kind, name);
+  await using manager = await surroundings.start(kind, name, optionsOf(kind));
   const pingMs = manager.sinceStartMs();
   await manager.init();
   return { pingMs, initMs: manager.sinceStartMs() - pingMs };

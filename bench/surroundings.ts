@@ -8,6 +8,19 @@ import { Fleet } from './fleet.js';
 import { hasStock, Manager, type ManagerKind, type ManagerOptions } from './manager.js';
 import { NetworkNamespace } from './network-namespace.js';
 
+/** A manager with its simulated agents. */
+export interface Swarm {
+  readonly kind: ManagerKind;
+  readonly manager: Manager;
+  readonly fleet: Fleet;
+}
+
+/** A result of each kind of manager that this machine can run. */
+export interface OfEach<T> {
+  readonly ours: T;
+  readonly stock: T | undefined;
+}
+
 /** A directory for managers and agents and, if possible, a separate network. */
 export class Surroundings implements AsyncDisposable {
   #count = 0;
@@ -57,6 +70,19 @@ export class Surroundings implements AsyncDisposable {
     return await use(manager, fleet);
   }
 
+  /** As {@link swarm}, for all kinds at once. They take turns then, so that other programs disturb them alike. */
+  async swarms<T>(agents: number, use: (swarms: readonly Swarm[]) => Promise<T>): Promise<T> {
+    await using stack = new AsyncDisposableStack();
+    const swarms: Swarm[] = [];
+    for (const [at, kind] of this.kinds.entries()) {
+      const manager = stack.use(await this.start(kind, undefined, { addr: `127.0.0.1:${22_377 + at}` }));
+      await manager.init();
+      await manager.drain();
+      swarms.push({ kind, manager, fleet: stack.use(await this.fleet(manager, agents)) });
+    }
+    return await use(swarms);
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     process.off('exit', this.#clearUp);
     await this.namespace[Symbol.asyncDispose]();
@@ -78,7 +104,7 @@ export function unmountBelow(directory: string): void {
 export async function ofEach<T>(
   surroundings: Surroundings,
   measure: (kind: ManagerKind) => Promise<T>,
-): Promise<{ readonly ours: T; readonly stock: T | undefined }> {
+): Promise<OfEach<T>> {
   const results = new Map<ManagerKind, T>();
   for (const kind of surroundings.kinds) {
     const result = await measure(kind);
@@ -86,6 +112,28 @@ export async function ofEach<T>(
     results.set(kind, result);
   }
   return { ours: results.get('ours') as T, stock: results.get('stock') };
+}
+
+/** Measures the contenders in turn, several times. Each goes first equally often. */
+export async function inTurns<C extends { readonly kind: string }, T>(
+  contenders: readonly C[],
+  rounds: number,
+  measure: (contender: C, round: number) => Promise<T>,
+): Promise<Partial<Record<C['kind'], T[]>>> {
+  const results: Partial<Record<C['kind'], T[]>> = {};
+  for (let round = 0; round < rounds; round++) {
+    for (const contender of round % 2 === 0 ? contenders : contenders.toReversed()) {
+      const result = await measure(contender, round);
+      (results[contender.kind as C['kind']] ??= []).push(result);
+    }
+  }
+  return results;
+}
+
+/** The medians of each kind, over all results of {@link inTurns}. */
+export function mediansOf<T extends object>(...results: Partial<Record<ManagerKind, T[]>>[]): OfEach<T> {
+  const of = (kind: ManagerKind): T[] => results.flatMap((result) => result[kind] ?? []);
+  return { ours: medianOf(of('ours')), stock: of('stock').length === 0 ? undefined : medianOf(of('stock')) };
 }
 
 export function median(values: readonly number[]): number {

@@ -12,7 +12,7 @@ const QUICK = {
     BENCH_IDLE_MS: '3000',
     BENCH_TASKS: '0',
     BENCH_ROUNDS: '10',
-    BENCH_AGENTS: '100',
+    BENCH_SWARMS: '1',
     BENCH_REPLICAS: '1,1000',
   },
 };

@@ -1,0 +1,90 @@
+import type { Child } from './child.js';
+import type { EngineClient } from './engine-client.js';
+import { Floor } from './floor.js';
+import { ManagerGroup, writeConfigs } from './manager-group.js';
+import type { ManagerKind } from './manager.js';
+import { rowOf, type Row } from './row.js';
+import { inTurns, median, type Surroundings } from './surroundings.js';
+
+const WRITES = 2_000;
+const WRITE_BYTES = 1_024;
+
+/** The writes of one measurement are made in this many turns. */
+const TURNS = 4;
+
+/** Number of writes before the measurement, so that the code is compiled. */
+const WARM_UP_WRITES = 2_000;
+
+/** Number of rounds, each with new swarms of both kinds. The results are medians. */
+const ROUNDS = 3;
+
+/** Numbers of concurrent clients. The repeated ones measure managers that have been busy. */
+const CLIENTS = [1, 1, 16, 64, 64];
+const WRITES_BEFORE_AGAIN = 20_000;
+const WARM_UP_CLIENTS = 8;
+
+/** A leader, or the empty server. */
+interface Server {
+  readonly kind: ManagerKind | 'floor';
+  readonly api: EngineClient;
+  readonly child: Child;
+}
+
+interface Turn {
+  readonly elapsedMs: number;
+  readonly cpuMs: number;
+}
+
+type Turns = Partial<Record<Server['kind'], Turn[]>>;
+
+/** Measures durable writes at a swarm with this many managers. */
+export async function writeRows(surroundings: Surroundings, size: number): Promise<Row[]> {
+  const rounds: Turns[][] = [];
+  while (rounds.length < ROUNDS) rounds.push(await measureRound(surroundings, size, rounds.length));
+  return CLIENTS.flatMap((clients, at) => {
+    const perWrite = (kind: Server['kind'], figure: keyof Turn): number | undefined => {
+      const measured = rounds.map((round) => round[at]?.[kind]).filter((turns) => turns !== undefined);
+      const totals = measured.map((turns) => turns.reduce((sum, turn) => sum + turn[figure], 0));
+      return totals.length === 0 ? undefined : median(totals) / WRITES;
+    };
+    const perSecond = (kind: Server['kind']): number | undefined => {
+      const writeMs = perWrite(kind, 'elapsedMs');
+      return writeMs && 1_000 / writeMs;
+    };
+    const name = `${size === 1 ? 'one manager' : `${size} managers`}, ${clients} clients${isAgain(at) ? ' again' : ''}`;
+    const floor = rowOf('the same: floor of Node.js', '1/s', perSecond('floor'), perSecond('stock'));
+    return [
+      rowOf(`${name}: writes`, '1/s', perSecond('ours'), perSecond('stock')),
+      ...(size === 1 && clients === 1 ? [floor] : []),
+      rowOf(`${name}: leader CPU per write`, 'ms', perWrite('ours', 'cpuMs'), perWrite('stock', 'cpuMs')),
+    ];
+  });
+}
+
+function isAgain(at: number): boolean {
+  return CLIENTS.indexOf(CLIENTS[at] ?? 0) < at;
+}
+
+async function measureRound(surroundings: Surroundings, size: number, round: number): Promise<Turns[]> {
+  await using stack = new AsyncDisposableStack();
+  const servers: Server[] = [];
+  for (const kind of surroundings.kinds) {
+    const group = stack.use(await ManagerGroup.start(surroundings, kind, size, `${kind}-writes-${size}-${round}`));
+    servers.push(group.managers[await group.leader()] ?? group.first);
+  }
+  if (size === 1) servers.push(stack.use(await Floor.start(surroundings)));
+  const write = (clients: number, count: number, turns: number, name: string): Promise<Turns> =>
+    inTurns(servers, turns, async (server, turn) => {
+      const before = server.child.usage().cpuSeconds;
+      const load = { count: count / turns, clients, bytes: WRITE_BYTES, prefix: `${name}-${turn}` };
+      const elapsedMs = await writeConfigs(server, load);
+      return { elapsedMs, cpuMs: (server.child.usage().cpuSeconds - before) * 1_000 };
+    });
+  await write(WARM_UP_CLIENTS, WARM_UP_WRITES, 1, 'warm-up');
+  const results: Turns[] = [];
+  for (const [at, clients] of CLIENTS.entries()) {
+    if (isAgain(at)) await write(Math.max(clients, WARM_UP_CLIENTS), WRITES_BEFORE_AGAIN, 1, `before-c${at}`);
+    results.push(await write(clients, WRITES, TURNS, `c${at}`));
+  }
+  return results;
+}
