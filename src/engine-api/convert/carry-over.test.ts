@@ -228,3 +228,16 @@ describe('a change by an older client', () => {
     expect(carryOver(ApiVersion.parse('1.41'), given, undefined)).toBe(given);
   });
 });
+
+it('a client that does not know swap keeps the limits for it, unless it sends others', () => {
+  const version = ApiVersion.parse('1.41');
+  const specOf = (more: object): ServiceSpec => {
+    const Resources = { Limits: { MemoryBytes: 8 }, ...more };
+    const json = new JsonObject({ TaskTemplate: { ContainerSpec: { Image: 'a' }, Resources } }, '');
+    return serviceSpecFromJson(json, version, () => 'web');
+  };
+  const current = specOf({ SwapBytes: 5, MemorySwappiness: 60 });
+  const after = (more: object): unknown => carryOver(version, specOf(more), current).task?.resources;
+  expect(after({})).toMatchObject({ swapBytes: 5n, memorySwappiness: 60n });
+  expect(after({ SwapBytes: 0 })).toMatchObject({ swapBytes: 0n, memorySwappiness: 60n });
+});

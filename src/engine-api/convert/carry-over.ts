@@ -60,9 +60,9 @@ function carryTask(version: ApiVersion, given: TaskSpec, current: TaskSpec): Tas
   if (version.lessThan('1.40') && task.placement !== undefined && placement !== undefined) {
     task.placement = { ...task.placement, maxReplicas: placement.maxReplicas };
   }
-  if (version.lessThan('1.52') && resources !== undefined) {
-    const { swapBytes, memorySwappiness } = resources;
-    if (task.resources !== undefined) task.resources = { ...kept({ swapBytes, memorySwappiness }), ...task.resources };
+  if (version.lessThan('1.52') && resources !== undefined && task.resources !== undefined) {
+    const { swapBytes = resources.swapBytes, memorySwappiness = resources.memorySwappiness } = task.resources;
+    task.resources = { ...task.resources, swapBytes, memorySwappiness };
   }
   if (task.resources !== undefined) {
     const { resources: own, ...others } = task;
