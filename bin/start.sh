@@ -29,10 +29,6 @@ if [ -z "$node" ]; then
 fi
 # glibc has a pool of memory for each thread by default, of which some megabytes stay unused.
 export MALLOC_ARENA_MAX="${MALLOC_ARENA_MAX:-1}"
-# The reasons for these flags were measured (docs/performance.md).
-# A small young generation: a quarter less memory with 10,000 tasks, and no slower.
-flags=--max-semi-space-size=8
-# No full garbage collections only because a new program's memory grows. An idle one still gives memory back.
-flags="$flags --initial-old-space-size=96"
+# A small young generation: a quarter less memory with 10,000 tasks, and no slower (docs/performance.md).
 # Behind "--", Node.js leaves flags that it has too, such as --env-file, to the program.
-exec "$node" $flags -- "$script" "$@"
+exec "$node" --max-semi-space-size=8 -- "$script" "$@"
