@@ -25,17 +25,10 @@ const HEAD_BYTES_MAX = 4 + 4 * VARINT_BYTES_MAX;
  */
 export function encodeEntry({ Type, Term, Index }: Omit<Entry, 'Data'>, data: Uint8Array): Uint8Array {
   const bytes = scratchBytes(HEAD_BYTES_MAX + data.length);
-  let at = 0;
-  at = writeVarint(bytes, at, TYPE_TAG);
-  at = writeVarint(bytes, at, Type);
-  at = writeVarint(bytes, at, TERM_TAG);
-  at = writeVarint(bytes, at, Term);
-  at = writeVarint(bytes, at, INDEX_TAG);
-  at = writeVarint(bytes, at, Index);
-  if (data.length > 0) {
-    at = writeVarint(bytes, at, DATA_TAG);
-    at = writeVarint(bytes, at, data.length);
-  }
+  let at = writeNumber(bytes, 0, TYPE_TAG, Type);
+  at = writeNumber(bytes, at, TERM_TAG, Term);
+  at = writeNumber(bytes, at, INDEX_TAG, Index);
+  if (data.length > 0) at = writeNumber(bytes, at, DATA_TAG, data.length);
   bytes.set(data, at);
   return bytes.subarray(0, at + data.length);
 }
@@ -43,14 +36,15 @@ export function encodeEntry({ Type, Term, Index }: Omit<Entry, 'Data'>, data: Ui
 /** Encodes a `raftpb.HardState`. By hand too, because nearly every write has one. */
 export function encodeHardState({ term, vote, commit }: HardState): Uint8Array {
   const bytes = scratchBytes(HEAD_BYTES_MAX);
-  let at = 0;
-  at = writeVarint(bytes, at, STATE_TERM_TAG);
-  at = writeVarint(bytes, at, term);
-  at = writeVarint(bytes, at, VOTE_TAG);
-  at = writeVarint(bytes, at, vote);
-  at = writeVarint(bytes, at, COMMIT_TAG);
-  at = writeVarint(bytes, at, commit);
+  let at = writeNumber(bytes, 0, STATE_TERM_TAG, term);
+  at = writeNumber(bytes, at, VOTE_TAG, vote);
+  at = writeNumber(bytes, at, COMMIT_TAG, commit);
   return bytes.subarray(0, at);
+}
+
+/** Writes a tag and the number after it. Returns where they end. */
+function writeNumber(bytes: Uint8Array, at: number, tag: number, value: number | bigint): number {
+  return writeVarint(bytes, writeVarint(bytes, at, tag), value);
 }
 
 /** Decodes a `raftpb.Entry`. @throws RangeError for malformed bytes. */
