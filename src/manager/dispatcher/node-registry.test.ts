@@ -23,6 +23,19 @@ describe('NodeRegistry', () => {
     expect(Math.max(...periods) - Math.min(...periods)).toBeGreaterThan(500);
   });
 
+  it('lets the heartbeats of many nodes fall on few moments, within the same limits', () => {
+    const registry = registryWith();
+    const { sessionId } = registry.open('node', 0);
+    const moments = new Set<number>();
+    for (let nowMs = 0.5; nowMs < 1000; nowMs += 1) {
+      const periodMs = registry.beat('node', sessionId, nowMs);
+      expect(Math.abs(periodMs - 5000)).toBeLessThanOrEqual(500);
+      moments.add(nowMs + periodMs);
+    }
+    expect([...moments].filter((atMs) => atMs % 100 !== 0)).toEqual([]);
+    expect(moments.size).toBeGreaterThan(15);
+  });
+
   it('uses the period of the cluster, and the default when that is missing or not positive', () => {
     const registry = registryWith(EXACT);
     const { sessionId } = registry.open('node', 0);

@@ -15,6 +15,12 @@ const LONG_GRACE_FACTOR = 2;
 /** Maximum epsilon as a share of the period, so that no period is zero or negative. */
 const EPSILON_RATIO_MAX = 0.1;
 
+/**
+ * Heartbeats are due at multiples of this time, in milliseconds. Answering many together costs a fraction of waking up
+ * for each.
+ */
+const HEARTBEAT_STEP_MS = 100;
+
 /** A node without a heartbeat for too long. */
 export interface ExpiredNode {
   readonly nodeId: string;
@@ -191,7 +197,7 @@ export class NodeRegistry {
   }
 
   #extend(nodeId: string, nowMs: number): number {
-    const periodMs = this.#choosePeriodMs();
+    const periodMs = this.#inStep(this.#choosePeriodMs(), nowMs);
     const { patientUntilMs = 0 } = this.#nodes.get(nodeId) ?? {};
     this.#heartbeats.set(nodeId, Math.max(nowMs + periodMs * this.#settings.graceMultiplier, patientUntilMs));
     return periodMs;
@@ -201,9 +207,19 @@ export class NodeRegistry {
     return this.#choosePeriodMs() * this.#settings.graceMultiplier * LONG_GRACE_FACTOR;
   }
 
+  get #epsilonMs(): number {
+    return Math.min(this.#settings.heartbeatEpsilonMs, this.#periodMs * EPSILON_RATIO_MAX);
+  }
+
   #choosePeriodMs(): number {
-    const epsilonMs = Math.min(this.#settings.heartbeatEpsilonMs, this.#periodMs * EPSILON_RATIO_MAX);
-    return this.#periodMs + (this.#random.float() * 2 - 1) * epsilonMs;
+    return this.#periodMs + (this.#random.float() * 2 - 1) * this.#epsilonMs;
+  }
+
+  /** Lets a period end on a step. It moves towards the nominal period, so that it stays within the epsilon. */
+  #inStep(periodMs: number, nowMs: number): number {
+    if (this.#epsilonMs < HEARTBEAT_STEP_MS) return periodMs;
+    const round = periodMs > this.#periodMs ? Math.floor : Math.ceil;
+    return round((nowMs + periodMs) / HEARTBEAT_STEP_MS) * HEARTBEAT_STEP_MS - nowMs;
   }
 }
 
