@@ -6,7 +6,10 @@ import { TABLE_NAMES, type TableName } from './tables.js';
 const QUEUE_MAX = 1_000_000;
 
 /** Calls back at once, or soon: see `MemoryStoreDeps.giveWay`. */
-export type GiveWay = (next: () => void) => void;
+export type GiveWay = (next: () => void, origin: Origin) => void;
+
+/** Where a commit comes from: a single transaction, as clients make them, a batch, or another manager. */
+export type Origin = 'transaction' | 'batch' | 'log';
 
 /**
  * Publishes changes to subscribers. They are grouped by table, so that each event is offered only where it may matter.
@@ -19,6 +22,7 @@ export class Publisher {
   readonly #giveWay: GiveWay | undefined;
   /** Subscribers with new events that still wait to be woken. */
   #asleep = new Set<Subscriber>();
+  #origin: Origin = 'log';
 
   constructor(giveWay?: GiveWay) {
     this.#giveWay = giveWay;
@@ -38,8 +42,9 @@ export class Publisher {
   }
 
   /** Publishes the changes of one transaction, in order, then its commit. */
-  publish(events: readonly ObjectEvent[], version: bigint): void {
+  publish(events: readonly ObjectEvent[], version: bigint, origin: Origin = 'log'): void {
     if (events.length === 0) return;
+    this.#origin = origin;
     for (const event of events) {
       for (const subscriber of this.#byTable.get(event.table) as Set<Subscriber>) subscriber.offer(event);
     }
@@ -59,7 +64,7 @@ export class Publisher {
       const woken = this.#asleep;
       this.#asleep = new Set();
       for (const each of woken) each.wake();
-    });
+    }, this.#origin);
   }
 }
 

@@ -28,6 +28,12 @@ import {
  */
 const LOOP_RESOLUTION_MS = 100;
 
+/**
+ * How long the components wait after a client's write, in milliseconds. A client on this machine then finds a free
+ * processor for its answer, and writes in quick succession wake them only once.
+ */
+const ANSWER_MS = 1;
+
 /** The real implementations that a node needs. */
 export interface World {
   readonly deps: NodeDeps;
@@ -79,7 +85,7 @@ export async function createWorld(flags: DaemonFlags, engineTls?: EngineTls): Pr
     deps: {
       disk: new NodeDisk(),
       clock,
-      giveWay: (next) => void clock.setTimer(0, next),
+      giveWay: (next, origin) => void clock.setTimer(origin === 'transaction' ? ANSWER_MS : 0, next),
       random,
       log,
       network,
