@@ -2,7 +2,7 @@ import { create } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
 
 import { SecretSchema, ServiceSchema } from '../api/index.js';
-import { deepFreeze, sameMessage } from './freeze.js';
+import { deepFreeze, freezeChanged, sameMessage } from './freeze.js';
 
 describe('deepFreeze', () => {
   it('freezes messages, lists, maps and oneofs, and passes over bytes', () => {
@@ -32,6 +32,16 @@ describe('deepFreeze', () => {
     const inner = { deep: { value: 1 } };
     deepFreeze({ shared: Object.freeze(inner) });
     expect(Object.isFrozen(inner.deep)).toBe(false);
+  });
+});
+
+describe('freezeChanged', () => {
+  it('freezes the new version and all that is new in it', () => {
+    const old = deepFreeze(create(ServiceSchema, { spec: { annotations: { name: 'web' } } }));
+    const { endpoint } = create(ServiceSchema, { endpoint: { ports: [{ publishedPort: 80 }] } });
+    const changed = freezeChanged({ ...old, endpoint }, old);
+    expect([changed, changed.spec, changed.endpoint?.ports[0]].map(Object.isFrozen)).toEqual([true, true, true]);
+    expect(changed.endpoint?.ports).toHaveLength(1);
   });
 });
 

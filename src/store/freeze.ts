@@ -16,6 +16,12 @@ export function deepFreeze<T>(value: T): T {
   return value;
 }
 
+/** As {@link deepFreeze}, for a new version of a frozen message. Most of their parts are the same. */
+export function freezeChanged<T extends object>(message: T, frozen: T): T {
+  for (const name in message) if (message[name] !== frozen[name]) deepFreeze(message[name]);
+  return Object.freeze(message);
+}
+
 /** Whether two messages are equal in fields, lists, maps, bytes and unknown fields. */
 export function sameMessage(a: unknown, b: unknown): boolean {
   if (a === b) return true;

@@ -51,4 +51,23 @@ describe('HeadTable', () => {
     expect(named(table, 'blue')).toEqual(['a']);
     expect(table.size).toBe(1);
   });
+
+  it.each([1, 300, 1500, 5000])('finds the right ones while commits are %i changes behind', (behind) => {
+    const table = newTable();
+    const waiting: Node[] = [];
+    const colors = new Map<string, string>();
+    for (let change = 0; change < 9000; change++) {
+      const [id, color] = [`n${(change * 7) % 4001}`, change % 3 === 0 ? 'red' : 'blue'];
+      colors.set(id, color);
+      const node = nodeOf(id, color);
+      table.stage(id, node);
+      const oldest = waiting.push(node) > behind ? waiting.shift() : undefined;
+      if (oldest !== undefined) table.commit(oldest.id, oldest);
+      if (change % 2900 !== 0) continue;
+      expect(named(table, 'red')).toEqual([...colors.keys()].filter((each) => colors.get(each) === 'red').sort());
+      expect(table.size).toBe(colors.size);
+    }
+    for (const node of waiting) table.commit(node.id, node);
+    expect(table.stagedCount).toBe(0);
+  });
 });

@@ -10,9 +10,11 @@ const UNINDEXED_MAX = 2_000;
 
 /** State of an id that differs from the committed one. Without an object, the id is removed. */
 interface Staged<T> {
-  readonly object: T | undefined;
+  readonly id: string;
+  object: T | undefined;
   /** Changes of this id that are neither committed nor undone. */
-  readonly changes: number;
+  changes: number;
+  isUnindexed: boolean;
 }
 
 /**
@@ -23,7 +25,8 @@ export class HeadTable<T extends StoredObject> {
   readonly #staged = new Map<string, Staged<T>>();
   /** The staged objects, indexed for searches. Updated on demand, because most transactions search nothing. */
   readonly #objects: Table<T>;
-  readonly #unindexed = new Set<string>();
+  /** Also has those that were committed or undone meanwhile: they have no changes left. */
+  #unindexed: Staged<T>[] = [];
   #sizeDifference = 0;
 
   constructor(
@@ -49,12 +52,12 @@ export class HeadTable<T extends StoredObject> {
 
   /** Stages a new state of an id; undefined removes it. Must be followed by {@link commit} or {@link undo}. */
   stage(id: string, object: T | undefined): void {
-    this.#set(id, object, (this.#staged.get(id)?.changes ?? 0) + 1);
+    this.#set(id, object, 1);
   }
 
   /** Undoes the newest change of an id: its state is `object` again. */
   undo(id: string, object: T | undefined): void {
-    this.#set(id, object, (this.#staged.get(id)?.changes ?? 0) - 1);
+    this.#set(id, object, -1);
   }
 
   /** Commits the oldest change of an id, or a state that was never staged. */
@@ -65,8 +68,7 @@ export class HeadTable<T extends StoredObject> {
     const staged = this.#staged.get(id);
     if (staged === undefined) return;
     this.#sizeDifference = sizeBefore - this.committed.size;
-    if (staged.changes > 1) this.#staged.set(id, { ...staged, changes: staged.changes - 1 });
-    else this.#forget(id);
+    if (--staged.changes === 0) this.#forget(staged);
   }
 
   /** The matching objects, each once, in the order of their ids. */
@@ -79,30 +81,37 @@ export class HeadTable<T extends StoredObject> {
     return [...unchanged, ...staged].sort((a, b) => (a.id < b.id ? -1 : 1));
   }
 
-  #set(id: string, object: T | undefined, changes: number): void {
-    this.#sizeDifference += Number(object !== undefined) - Number(this.get(id) !== undefined);
-    if (changes <= 0) {
-      this.#forget(id);
-      return;
+  #set(id: string, object: T | undefined, changes: 1 | -1): void {
+    let staged = this.#staged.get(id);
+    if (staged === undefined) {
+      staged = { id, object: this.committed.get(id), changes: 0, isUnindexed: false };
+      this.#staged.set(id, staged);
     }
-    this.#staged.set(id, { object, changes });
-    this.#unindexed.add(id);
-    if (this.#unindexed.size >= UNINDEXED_MAX) this.#indexed();
+    this.#sizeDifference += Number(object !== undefined) - Number(staged.object !== undefined);
+    staged.object = object;
+    staged.changes += changes;
+    if (staged.changes <= 0) return this.#forget(staged);
+    if (staged.isUnindexed) return;
+    staged.isUnindexed = true;
+    if (this.#unindexed.push(staged) < UNINDEXED_MAX) return;
+    this.#unindexed = this.#unindexed.filter((each) => each.changes > 0);
+    if (this.#unindexed.length > UNINDEXED_MAX / 2) this.#indexed();
   }
 
   #indexed(): Table<T> {
-    for (const id of this.#unindexed) {
-      const object = this.#staged.get(id)?.object;
-      if (object === undefined) this.#objects.remove(id);
-      else this.#objects.put(object);
+    for (const staged of this.#unindexed) {
+      if (staged.changes <= 0) continue;
+      staged.isUnindexed = false;
+      if (staged.object === undefined) this.#objects.remove(staged.id);
+      else this.#objects.put(staged.object);
     }
-    this.#unindexed.clear();
+    this.#unindexed = [];
     return this.#objects;
   }
 
-  #forget(id: string): void {
+  #forget({ id }: Staged<T>): void {
     this.#staged.delete(id);
-    this.#unindexed.delete(id);
-    this.#objects.remove(id);
+    if (this.#objects.size > 0) this.#objects.remove(id);
+    if (this.#staged.size === 0) this.#unindexed = [];
   }
 }

@@ -2,7 +2,7 @@ import { Code, SwarmError } from '../base/index.js';
 import type { Annotations, Meta } from '../api/index.js';
 import type { By } from './by.js';
 import type { Change } from './change.js';
-import { deepFreeze } from './freeze.js';
+import { deepFreeze, freezeChanged } from './freeze.js';
 import type { HeadTable } from './head-table.js';
 import { UNIQUE_NAMES } from './indexes.js';
 import type { WriteTransaction } from './store.js';
@@ -63,7 +63,7 @@ export class Transaction implements WriteTransaction {
     const old = this.#table(table).get(object.id);
     if (old === undefined) throw storeError('not-found', table, { id: object.id });
     this.#checkSequence(table, old, object);
-    this.#change({ table, id: object.id, old, new: deepFreeze(this.#stamped(old, object)) });
+    this.#change({ table, id: object.id, old, new: freezeChanged(this.#stamped(old, object), old) });
   }
 
   remove(table: TableName, id: string): void {
