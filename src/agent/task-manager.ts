@@ -8,7 +8,7 @@ import {
   timestampFromMs,
 } from '../api/index.js';
 import type { PortStatus, Task, TaskStatus } from '../api/index.js';
-import { canceled, errorText } from '../base/index.js';
+import { canceled, errorText, LinkedController } from '../base/index.js';
 import type { Clock, Logger } from '../base/index.js';
 import type { Controller } from './exec/index.js';
 import type { RetryQueue, RunQueue } from './run-queue.js';
@@ -17,6 +17,9 @@ import { isToStayStopped, nextStep, outcomeOf, settle } from './task-state-machi
 import type { Operation, Outcome, Settlement, Step } from './task-state-machine.js';
 
 type ActiveStep = Exclude<Step, { kind: 'pause' }>;
+
+const DONE: Outcome = { kind: 'done' };
+const NO_RUNTIME_STATUS: RuntimeStatus = {};
 
 /** Shared by the task managers of one worker. */
 export interface TaskManagerDeps {
@@ -41,9 +44,10 @@ interface Watch {
 }
 
 interface RunningOperation {
-  readonly abort: AbortController;
+  readonly abort: LinkedController;
   readonly operation: Operation | undefined;
-  readonly ended: Promise<void>;
+  /** Set while somebody waits for its end. */
+  end: PromiseWithResolvers<void> | undefined;
 }
 
 /**
@@ -108,9 +112,10 @@ export class TaskManager {
     this.#closed = true;
     this.#cancelRetry?.();
     this.#cancelRetry = undefined;
+    const end = this.#operation && (this.#operation.end ??= Promise.withResolvers());
     this.#operation?.abort.abort(canceled('the task manager'));
     this.#watch?.abort.abort(canceled('the task manager'));
-    await Promise.all([this.#operation?.ended, this.#watch?.ended]);
+    await Promise.all([end?.promise, this.#watch?.ended]);
   }
 
   /** Aborts the current operation, unless the updated task would start the same one again. */
@@ -136,19 +141,18 @@ export class TaskManager {
       if (isToStayStopped(taskState(this.#task), this.#task.desiredState)) this.#keepStopped();
       return;
     }
-    if (step.kind === 'advance' && this.#definition === undefined && step.to < TaskState.STARTING) {
-      this.#apply(settle(taskState(this.#task), step, { kind: 'done' }), {});
+    if (step.kind === 'advance' && this.#definition === undefined && !this.#needsRuntimeStatus(step.to, DONE)) {
+      this.#apply(settle(taskState(this.#task), step, DONE), NO_RUNTIME_STATUS);
       this.#schedule();
       return;
     }
-    const abort = new AbortController();
+    const abort = new LinkedController();
     const operation = step.kind === 'operate' ? step.operation : undefined;
     const definition = this.#definition;
     this.#definition = undefined;
     // Register the operation before it starts, because a controller may call back at once.
-    let ended = (): void => undefined;
-    this.#operation = { abort, operation, ended: new Promise((resolve) => (ended = resolve)) };
-    void this.#run(step, definition, abort.signal).then(ended);
+    this.#operation = { abort, operation, end: undefined };
+    void this.#run(step, definition, abort.signal);
   };
 
   #keepStopped(): void {
@@ -175,6 +179,7 @@ export class TaskManager {
       );
       retry = true;
     }
+    this.#operation?.end?.resolve();
     this.#operation = undefined;
     if (this.#closed) return;
     if (retry && !signal.aborted) this.#cancelRetry = this.#deps.retries.add(() => this.#schedule());
@@ -183,35 +188,33 @@ export class TaskManager {
 
   /** Runs a step and applies its result. Returns whether to retry after the delay. */
   async #perform(step: ActiveStep, signal: AbortSignal): Promise<boolean> {
-    const outcome = await this.#attempt(step, signal);
+    let outcome = DONE;
+    if (step.kind === 'operate') {
+      const { operation } = step;
+      const { beforeStart, beforeCompletion } = this.#deps;
+      try {
+        if (operation === 'start' && beforeStart !== undefined) await beforeStart(signal);
+        await this.controller[operation](signal);
+        // If it was told to stop meanwhile, it has not completed. Managers do not restart all tasks that have.
+        if (operation === 'wait') await beforeCompletion?.(signal);
+      } catch (error) {
+        outcome = this.#outcomeOf(operation, error, signal);
+      }
+    }
     const settlement = settle(taskState(this.#task), step, outcome);
-    const runtime =
-      outcome.kind !== 'canceled' && settlement.state >= TaskState.STARTING
-        ? await this.#runtimeStatus(outcome, signal)
-        : {};
+    const runtime = this.#needsRuntimeStatus(settlement.state, outcome)
+      ? await this.#runtimeStatus(outcome, signal)
+      : NO_RUNTIME_STATUS;
     if (!this.#closed) this.#apply(settlement, runtime);
     return settlement.retry;
   }
 
-  async #attempt(step: ActiveStep, signal: AbortSignal): Promise<Outcome> {
-    if (step.kind === 'operate') {
-      try {
-        if (step.operation === 'start') await this.#deps.beforeStart?.(signal);
-        await this.controller[step.operation](signal);
-        // If it was told to stop meanwhile, it has not completed. Managers do not restart all tasks that have.
-        if (step.operation === 'wait') await this.#deps.beforeCompletion?.(signal);
-      } catch (error) {
-        const outcome = outcomeOf(error, signal.aborted);
-        if (outcome.kind === 'fatal') {
-          this.#deps.log.debug(
-            { 'task.id': this.#task.id, operation: step.operation, error: outcome.error },
-            'task failed',
-          );
-        }
-        return outcome;
-      }
+  #outcomeOf(operation: Operation, error: unknown, { aborted }: AbortSignal): Outcome {
+    const outcome = outcomeOf(error, aborted);
+    if (outcome.kind === 'fatal') {
+      this.#deps.log.debug({ 'task.id': this.#task.id, operation, error: outcome.error }, 'task failed');
     }
-    return { kind: 'done' };
+    return outcome;
   }
 
   async #updateController(definition: Task, signal: AbortSignal): Promise<void> {
@@ -224,11 +227,15 @@ export class TaskManager {
     }
   }
 
+  #needsRuntimeStatus(state: TaskState, { kind }: Outcome): boolean {
+    if (kind === 'canceled' || state < TaskState.STARTING) return false;
+    const { controller } = this;
+    return kind !== 'done' || controller.containerStatus !== undefined || controller.portStatus !== undefined;
+  }
+
   /** The controller's report about the container. A failure to get it does not fail the task. */
   async #runtimeStatus(outcome: Outcome, signal: AbortSignal): Promise<RuntimeStatus> {
     const { controller } = this;
-    if (controller.containerStatus === undefined && controller.portStatus === undefined && outcome.kind === 'done')
-      return {};
     const present = statusOf(this.#task);
     const known = present.runtimeStatus.case === 'container' ? present.runtimeStatus.value : undefined;
     const told = await quietly(controller.containerStatus?.(signal));

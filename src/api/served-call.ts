@@ -2,6 +2,7 @@ import type { DescMessage, DescMethod, Message } from '@bufbuild/protobuf';
 
 import {
   Code,
+  LinkedController,
   SwarmError,
   errorText,
   consume,
@@ -36,7 +37,7 @@ const CALL_ENDED = new SwarmError(Code.CANCELED, 'the call has ended');
 export class ServedCall {
   readonly #wire: IncomingCall;
   readonly #environment: CallEnvironment;
-  readonly #controller = new AbortController();
+  readonly #controller = new LinkedController();
   #deadline: Timer | undefined;
   #finished = false;
 

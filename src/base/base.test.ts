@@ -11,7 +11,9 @@ import {
   monotonicAt,
   NEVER,
   newId,
+  onAbort,
   orAborted,
+  scratchBytes,
   SwarmError,
   WakeUp,
 } from './index.js';
@@ -87,6 +89,26 @@ test('a controller with two parents aborts with the first, for its reason', () =
   call.abort(new Error('the caller has gone'));
   expect(linked.signal.reason).toEqual(new Error('the service stops'));
   expect(new LinkedController(NEVER, service.signal).signal.reason).toEqual(new Error('the service stops'));
+});
+
+test('a linked controller tells listeners, waits and children once, however often it aborts', async () => {
+  const linked = new LinkedController();
+  const child = new LinkedController(linked.signal);
+  const told: string[] = [];
+  const wait = orAborted(new Promise(() => undefined), child.signal);
+  onAbort(linked.signal, () => told.push('callback'));
+  linked.signal.addEventListener('abort', () => told.push('listener'));
+  linked.abort(new Error('first'));
+  linked.abort(new Error('second'));
+  expect(told.sort()).toEqual(['callback', 'listener']);
+  await expect(wait).rejects.toThrow('first');
+});
+
+test('scratch bytes have the length asked for, and never overlap', () => {
+  const lengths = Array.from({ length: 250 }, (_, at) => (at * 977) % 9000);
+  const arrays = lengths.map((length, at) => scratchBytes(length).fill(at));
+  expect(arrays.map(({ length }) => length)).toEqual(lengths);
+  expect(arrays.every((bytes, at) => bytes.every((byte) => byte === at))).toBe(true);
 });
 
 test('a signal has one listener, however many wait for it', async () => {

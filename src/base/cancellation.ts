@@ -50,24 +50,28 @@ export function offAbort(signal: AbortSignal, callback: () => void): void {
   (signal as Watched)[CALLBACKS]?.delete(callback);
 }
 
-/** A controller that also aborts with the first of its parents, until disposed. */
+/**
+ * A controller that also aborts with the first of its parents, until disposed. It calls the callbacks of {@link
+ * onAbort} itself, because adding a listener takes longer than many an operation.
+ */
 export class LinkedController implements Disposable {
   readonly #controller = new AbortController();
+  readonly signal: AbortSignal = this.#controller.signal;
+  readonly #callbacks = new Set<() => void>();
   readonly #parents: readonly AbortSignal[];
-  readonly #onAbort = (): void => this.#controller.abort(this.#parents.find(({ aborted }) => aborted)?.reason);
+  readonly #onAbort = (): void => this.abort(this.#parents.find(({ aborted }) => aborted)?.reason);
 
   constructor(...parents: readonly AbortSignal[]) {
+    (this.signal as Watched)[CALLBACKS] = this.#callbacks;
     this.#parents = parents;
     if (parents.some(({ aborted }) => aborted)) this.#onAbort();
     else for (const parent of parents) onAbort(parent, this.#onAbort);
   }
 
-  get signal(): AbortSignal {
-    return this.#controller.signal;
-  }
-
   abort(reason: unknown): void {
+    if (this.signal.aborted) return;
     this.#controller.abort(reason);
+    for (const callback of this.#callbacks) callback();
   }
 
   /** Stops following the parents. Does not abort. */

@@ -26,6 +26,13 @@ describe('CryptoRandom', () => {
     for (let i = 0; i < 1000; i++) expect([0, 1, 2]).toContain(randomInt(random, 3));
   });
 
+  it('spreads numbers over the whole range, down to their last bits', () => {
+    const random = new CryptoRandom();
+    const floats = Array.from({ length: 2000 }, () => random.float());
+    expect(new Set(floats.map((float) => Math.floor(float * 16))).size).toBe(16);
+    expect(new Set(floats.map((float) => (float * 2 ** 53) % 16)).size).toBe(16);
+  });
+
   it('never returns the same bytes twice, whatever the request size', () => {
     const random = new CryptoRandom();
     const drawn = Array.from({ length: 2000 }, () => Buffer.from(random.bytes(16)).toString('hex'));

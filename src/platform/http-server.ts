@@ -3,7 +3,7 @@ import { unlink } from 'node:fs/promises';
 import { connect, type AddressInfo, type ListenOptions, type Socket } from 'node:net';
 import { once } from 'node:events';
 
-import { canceled, Code, errorText, SwarmError } from '../base/index.js';
+import { canceled, Code, errorText, LinkedController, SwarmError } from '../base/index.js';
 import {
   ApiError,
   isPassOn,
@@ -71,7 +71,7 @@ export interface Gateway {
 
 /** A request in progress. */
 interface Call {
-  readonly controller: AbortController;
+  readonly controller: LinkedController;
   readonly response: ServerResponse;
   /** Whether its answer may go on for ever. */
   isStreamed: boolean;
@@ -171,7 +171,7 @@ export class HttpServer {
 
   /** `upgraded`: the connection of an upgrade request. */
   async #serve(request: IncomingMessage, response: ServerResponse, upgraded?: Socket): Promise<void> {
-    const controller = new AbortController();
+    const controller = new LinkedController();
     const call: Call = { controller, response, isStreamed: false };
     if (this.#isStopping) controller.abort(canceled('the API server'));
     if (!this.#server.listening) response.shouldKeepAlive = false;

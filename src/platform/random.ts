@@ -9,21 +9,22 @@ const POOL_BYTES = 4096;
 
 /** Random values from the operating system, fetched in advance. Every byte is used only once. */
 export class CryptoRandom implements Random {
-  readonly #pool = Buffer.alloc(POOL_BYTES);
+  readonly #pool = new Uint8Array(POOL_BYTES);
+  readonly #words = new DataView(this.#pool.buffer);
   #used = POOL_BYTES;
 
   bytes(count: number): Uint8Array {
     if (count > POOL_BYTES) return randomFillSync(new Uint8Array(count));
     const start = this.#take(count);
-    const bytes = new Uint8Array(this.#pool.subarray(start, start + count));
+    const bytes = this.#pool.slice(start, start + count);
     // Clear the bytes in the pool, because they may become a key.
     this.#pool.fill(0, start, start + count);
     return bytes;
   }
 
   float(): number {
-    const word = this.#pool.readBigUInt64LE(this.#take(8));
-    return Number(word >> 11n) / FLOAT_STEPS;
+    const start = this.#take(8);
+    return (this.#words.getUint32(start) * 2 ** 21 + (this.#words.getUint32(start + 4) >>> 11)) / FLOAT_STEPS;
   }
 
   /** Reserves unused bytes in the pool. Returns their offset. */

@@ -38,15 +38,29 @@ export interface RouterOptions {
 /** A request before routing. */
 export type IncomingRequest = Omit<HttpRequest, 'version' | 'params' | 'path'> & { readonly path: string };
 
+interface FoundRoute {
+  /** Index of the route in the list. */
+  readonly at: number;
+  readonly params: Readonly<Record<string, string>>;
+}
+
 export class RouteTable {
   readonly #routes = findMyWay({ ignoreTrailingSlash: false, maxParamLength: 1024 });
+  /** Routes without parameters, by method and path. They need no search. */
+  readonly #plain = new Map<string, FoundRoute>();
 
   constructor(routes: readonly Pick<Route, 'method' | 'path'>[]) {
-    for (const [at, { method, path }] of routes.entries()) this.#routes.on(method, path, () => undefined, { at });
+    for (const [at, { method, path }] of routes.entries()) {
+      this.#routes.on(method, path, () => undefined, { at });
+      if (!/[:*]/.test(path)) this.#plain.set(method + path, { at, params: {} });
+    }
   }
 
-  /** The index of the route in the list, and its parameters; undefined if no route matches. */
-  find(method: string, path: string): { readonly at: number; readonly params: Record<string, string> } | undefined {
+  find(method: string, path: string): FoundRoute | undefined {
+    return this.#plain.get(method + path) ?? this.#search(method, path);
+  }
+
+  #search(method: string, path: string): FoundRoute | undefined {
     const found = this.#routes.find(method as Method, path);
     if (found === null) return undefined;
     const params: Record<string, string> = {};
