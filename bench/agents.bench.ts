@@ -1,12 +1,8 @@
-import { fileURLToPath } from 'node:url';
-
-import { Child } from './child.js';
-import type { HeartbeatsRequest, Served } from './empty-heartbeats.js';
+import { quietAndBusy } from './busy.js';
+import type { Child } from './child.js';
 import { pause, type ManagerKind } from './manager.js';
 import { rowOf, type Row } from './row.js';
 import { ofEach, Surroundings } from './surroundings.js';
-
-const EMPTY_HEARTBEATS = fileURLToPath(new URL('empty-heartbeats.js', import.meta.url));
 
 const AGENTS = Number(process.env['BENCH_AGENTS'] ?? 2_000);
 
@@ -19,7 +15,7 @@ const MEASURED_MS = 30_000;
 
 interface Idle {
   /** Processor time per second, in milliseconds. */
-  readonly cpuMs: number;
+  readonly cpuMs: { readonly quiet: number; readonly busy: number };
   readonly agentKib: number;
 }
 
@@ -30,8 +26,8 @@ export async function run(): Promise<Row[]> {
   const row = (name: string, unit: string, of: (idle: Idle) => number): Row =>
     rowOf(`${AGENTS} idle agents: ${name}`, unit, of(ours), stock && of(stock));
   return [
-    row('processor time of the manager per second', 'ms', ({ cpuMs }) => cpuMs),
-    rowOf('the same: floor of Node.js', 'ms', await measureFloor(surroundings), stock?.cpuMs),
+    row('processor time of the manager per second', 'ms', ({ cpuMs }) => cpuMs.quiet),
+    row('the same beside busy programs', 'ms', ({ cpuMs }) => cpuMs.busy),
     row('memory of the manager per agent', 'KiB', ({ agentKib }) => agentKib),
   ];
 }
@@ -44,19 +40,8 @@ async function measure(surroundings: Surroundings, kind: ManagerKind): Promise<I
   for (let joined = 0; joined < AGENTS; joined += AGENTS_EACH) {
     stack.use(await surroundings.fleet(manager, Math.min(AGENTS_EACH, AGENTS - joined)));
   }
-  const cpuMs = await idleCpuMs(manager.child);
+  const cpuMs = await quietAndBusy(() => idleCpuMs(manager.child));
   return { cpuMs, agentKib: ((manager.child.usage().rssMib - alone.rssMib) * 1_024) / AGENTS };
-}
-
-/** Measures a server that answers as many heartbeats, and does nothing else. */
-async function measureFloor({ directory, namespace }: Surroundings): Promise<number> {
-  const start = (name: string): Promise<Child> =>
-    Child.start(name, [process.execPath, EMPTY_HEARTBEATS], { namespace, logPath: `${directory}/${name}.log` });
-  const ask = <T>(child: Child, request: HeartbeatsRequest): Promise<T> => child.ask<T>(request);
-  await using server = await start('heartbeat-server');
-  await using agents = await start('heartbeat-agents');
-  await ask(agents, { kind: 'beat', served: await ask<Served>(server, { kind: 'serve' }), agents: AGENTS });
-  return await idleCpuMs(server);
 }
 
 /** Returns the processor time per second, in milliseconds. */

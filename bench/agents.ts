@@ -1,12 +1,19 @@
 /** A process with many agents and simulated tasks. Requests arrive over its IPC channel. */
 import { create } from '@bufbuild/protobuf';
 
-import { Agent, MemoryAgentDatabase, Remotes, type ImageStore, type UsageSample } from '../src/agent/index.js';
+import {
+  Agent,
+  MemoryAgentDatabase,
+  Remotes,
+  type ImageStore,
+  type UsageSample,
+  type Dependencies,
+} from '../src/agent/index.js';
 import { PeerSchema, type RpcNetwork, type Task } from '../src/api/index.js';
 import { errorText, SILENT_LOGGER } from '../src/base/index.js';
 import { CertificateClient, KeyFiles, networkConnector, type SecurityConfig } from '../src/ca/index.js';
 import { createRpcNetwork, CryptoRandom, PinoLogger, SystemClock, WEB_CRYPTO } from '../src/platform/index.js';
-import { SimDisk, SimExecutor, type SimController } from '../src/sim/index.js';
+import { SimController, SimDisk, SimExecutor } from '../src/sim/index.js';
 import { epochMs, type FleetAnswer, type FleetRequest } from './agent-messages.js';
 
 /** Maximum number of agents that request certificates at the same time. */
@@ -87,6 +94,11 @@ class BenchExecutor extends SimExecutor {
   usage(): Promise<UsageSample> {
     return Promise.resolve({ tasks: new Map() });
   }
+
+  override controller(task: Task, dependencies: Dependencies): SimController {
+    tally.created(task);
+    return new CountedController(task, dependencies, this);
+  }
 }
 
 function markOf({ spec }: Task): string {
@@ -94,32 +106,31 @@ function markOf({ spec }: Task): string {
   return variable.slice(variable.indexOf('=') + 1);
 }
 
-/** Makes a simulated task count itself. */
-function watch(controller: SimController): void {
-  const { task } = controller;
-  let runs = false;
-  const start = controller.start.bind(controller);
-  const shutdown = controller.shutdown.bind(controller);
-  const remove = controller.remove.bind(controller);
-  const stopped = (): void => {
-    if (runs) tally.stopped(task);
-    runs = false;
-  };
-  tally.created(task);
-  controller.start = async (signal) => {
-    await start(signal);
-    runs = true;
-    tally.started(task);
-  };
-  controller.shutdown = async (signal) => {
-    await shutdown(signal);
-    stopped();
-  };
-  controller.remove = async () => {
-    await remove();
-    stopped();
-    tally.removed(task);
-  };
+/** A simulated task that counts itself. */
+class CountedController extends SimController {
+  #runs = false;
+
+  override async start(signal: AbortSignal): Promise<void> {
+    await super.start(signal);
+    this.#runs = true;
+    tally.started(this.task);
+  }
+
+  override async shutdown(signal: AbortSignal): Promise<void> {
+    await super.shutdown(signal);
+    this.#stopped();
+  }
+
+  override async remove(): Promise<void> {
+    await super.remove();
+    this.#stopped();
+    tally.removed(this.task);
+  }
+
+  #stopped(): void {
+    if (this.#runs) tally.stopped(this.task);
+    this.#runs = false;
+  }
 }
 
 async function joinAll(request: FleetRequest & { readonly kind: 'join' }): Promise<FleetAnswer> {
@@ -148,7 +159,6 @@ async function joinOne(
 
 function agentDeps(addr: string, security: SecurityConfig, index: number): ConstructorParameters<typeof Agent>[1] {
   const executor = new BenchExecutor({ hostname: `sim-${String(index).padStart(3, '0')}` }, { clock });
-  executor.intercept = watch;
   const remotes = new Remotes([create(PeerSchema, { addr })]);
   return {
     connect: () => {

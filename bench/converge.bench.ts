@@ -1,7 +1,7 @@
 import { Load, type Convergence } from './converge.js';
 import { pause, type ManagerKind } from './manager.js';
 import { rowOf, type Row } from './row.js';
-import { inTurns, medianOf, mediansOf, Surroundings, type Swarm } from './surroundings.js';
+import { inTurns, median, medianOf, mediansOf, Surroundings, type Swarm } from './surroundings.js';
 
 /** Numbers of simulated agents. */
 const AGENTS = selected('BENCH_AGENTS', [100]);
@@ -21,6 +21,9 @@ const PAUSE_MS = 300;
 
 /** Replicas of the first load. It is not measured, as it includes one-time costs. */
 const WARM_UP_REPLICAS = 100;
+
+/** The load for which the agents are also measured alone. */
+const FLOOR_REPLICAS = 1000;
 
 interface Measured extends Convergence {
   readonly removedMs: number;
@@ -42,6 +45,9 @@ export async function run(): Promise<Row[]> {
       const { ours, stock } = mediansOf(...runs.map((loads) => loads[index] ?? {}));
       const again = REPLICAS.indexOf(replicas) < index ? ' again' : '';
       rows.push(...rowsOf(`${replicas}${again}, ${agents} agents`, ours, stock));
+      if (replicas !== FLOOR_REPLICAS || again !== '') continue;
+      const name = `replicas ${replicas}, ${agents} agents: all run, floor of the agents`;
+      rows.push(rowOf(name, 'ms', await measureFloor(surroundings, agents), stock?.lastMs));
     }
     const most = Math.max(...REPLICAS);
     const [watched] = await surroundings.swarm(
@@ -67,6 +73,22 @@ async function measureAll(swarms: readonly Swarm[], sizes: readonly number[]): P
   const results: Rounds[] = [];
   for (const replicas of sizes) results.push(await measure(replicas, ROUNDS[replicas] ?? 1));
   return results;
+}
+
+/** The time that new agents need when all tasks are waiting for them, in milliseconds. */
+async function measureFloor(surroundings: Surroundings, agents: number): Promise<number> {
+  const times: number[] = [];
+  for (let swarm = 0; swarm < SWARMS; swarm++) {
+    await surroundings.swarm('ours', agents, async (manager, fleet) => {
+      const load = new Load(manager, fleet);
+      await load.create(1, WARM_UP_REPLICAS);
+      for (let round = 0; round < (ROUNDS[FLOOR_REPLICAS] ?? 1); round++) {
+        await load.remove();
+        times.push(await load.startPrepared(FLOOR_REPLICAS));
+      }
+    });
+  }
+  return median(times);
 }
 
 function rowsOf(load: string, ours: Measured, stock: Measured | undefined): Row[] {

@@ -5,6 +5,9 @@ import { pause, type Manager } from './manager.js';
 /** Minimum interval between two requests to the manager, in milliseconds. */
 const POLL_MS = 5;
 
+/** Time for the manager to send the tasks that it has assigned, in milliseconds. */
+const SENDING_MS = 500;
+
 /** Costs until all tasks of a load are running. */
 export interface Convergence {
   /** Time from the request until agents run the first and the last task. */
@@ -56,6 +59,32 @@ export class Load {
         names.map((name) => this.#manager.api.post('/services/create', serviceSpec(name, replicas, mark, 0))),
       );
     });
+  }
+
+  /**
+   * Measures the agents alone, in milliseconds: they are stopped while the manager sends them the tasks of a service,
+   * and the manager is stopped while they start them. No manager can have these tasks running sooner.
+   */
+  async startPrepared(replicas: number): Promise<number> {
+    const mark = `round-${++this.#marks}`;
+    const [manager, agents] = [this.#manager.child.process, this.#fleet.child.process];
+    const running = this.#fleet.ask({ kind: 'untilRunning', mark, tasks: replicas });
+    agents.kill('SIGSTOP');
+    try {
+      await this.#manager.api.post('/services/create', serviceSpec(`service-${mark}`, replicas, mark, 0));
+      await this.#poll(async () => {
+        const tasks = await this.#manager.api.get<readonly { readonly NodeID?: string }[]>('/tasks');
+        return tasks.filter(({ NodeID }) => NodeID).length === replicas;
+      });
+      await pause(SENDING_MS);
+      manager.kill('SIGSTOP');
+      const startMs = epochMs();
+      agents.kill('SIGCONT');
+      return (await running).lastMs - startMs;
+    } finally {
+      agents.kill('SIGCONT');
+      manager.kill('SIGCONT');
+    }
   }
 
   /** Changes the environment of all tasks of the first service. */

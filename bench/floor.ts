@@ -11,22 +11,24 @@ const PROGRAM = fileURLToPath(new URL('empty-server.js', import.meta.url));
 
 const POLL_MS = 2;
 
+/** A `blocking` one waits for the disk on its own thread, which a manager must not do. */
+export type FloorKind = 'floor' | 'blocking';
+
 /** An empty server in Node.js, beside which no manager in Node.js can be faster or smaller. */
 export class Floor implements AsyncDisposable {
-  readonly kind = 'floor';
-
   private constructor(
+    readonly kind: FloorKind,
     readonly child: Child,
     readonly api: EngineClient,
     /** Time from the start of the process to its first answer. */
     readonly pingMs: number,
   ) {}
 
-  static async start(surroundings: Surroundings): Promise<Floor> {
+  static async start(surroundings: Surroundings, kind: FloorKind = 'floor'): Promise<Floor> {
     const directory = await mkdtemp(`${surroundings.directory}/floor-`);
     const socketPath = `${directory}/socket`;
     const startedMs = wallClock.monotonicMs();
-    const child = await Child.start('floor', [process.execPath, PROGRAM, socketPath, `${directory}/records`], {
+    const child = await Child.start('floor', [process.execPath, PROGRAM, socketPath, `${directory}/records`, kind], {
       namespace: surroundings.namespace,
       logPath: `${directory}/log`,
     });
@@ -35,7 +37,7 @@ export class Floor implements AsyncDisposable {
       if (!child.running) throw new Error('the empty server ended; see its log');
       await pause(POLL_MS);
     }
-    return new Floor(child, api, wallClock.monotonicMs() - startedMs);
+    return new Floor(kind, child, api, wallClock.monotonicMs() - startedMs);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { cpus, totalmem } from 'node:os';
 
 import * as agents from './agents.bench.js';
+import { keepBusy } from './busy.js';
 import { stopAll } from './child.js';
 import * as classic from './classic.bench.js';
 import * as converge from './converge.bench.js';
@@ -44,7 +45,8 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   classic,
 };
 
-const given = process.argv.slice(2);
+const isBusy = process.argv.includes('--busy');
+const given = process.argv.slice(2).filter((argument) => argument !== '--busy');
 const unknown = given.filter((name) => BENCHMARKS[name] === undefined);
 if (unknown.length > 0) {
   process.stderr.write(`bench: no benchmark ${unknown.join(', ')}: there are ${Object.keys(BENCHMARKS).join(', ')}\n`);
@@ -81,11 +83,12 @@ function givesLargePages(): boolean {
   }
 }
 
+if (isBusy) keepBusy();
 const rows: Row[] = [];
 for (const name of given.length === 0 ? Object.keys(BENCHMARKS) : given) {
   process.stderr.write(`running ${name} …\n`);
   rows.push(...((await BENCHMARKS[name]?.run()) ?? []));
 }
 const processors = cpus();
-const machine = `${processors.length} × ${processors[0]?.model ?? 'processor'}, ${Math.round(totalmem() / 2 ** 30)} GiB, Node ${process.version}${givesLargePages() ? ', pages of 64 KB' : ''}`;
+const machine = `${processors.length} × ${processors[0]?.model ?? 'processor'}, ${Math.round(totalmem() / 2 ** 30)} GiB, Node ${process.version}${givesLargePages() ? ', pages of 64 KB' : ''}${isBusy ? ', beside busy programs' : ''}`;
 process.stdout.write(`${machine}\n\n${renderTable(rows)}`);

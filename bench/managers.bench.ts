@@ -1,8 +1,9 @@
+import { quietAndBusy } from './busy.js';
 import { measureFailovers, type Failovers } from './failover.js';
 import { eachOf, hasSnapshot, ManagerGroup } from './manager-group.js';
 import { pause, type ManagerKind } from './manager.js';
 import { rowOf, type Row } from './row.js';
-import { median, ofEach, Surroundings } from './surroundings.js';
+import { median, medianOf, ofEach, Surroundings } from './surroundings.js';
 import { writeRows } from './writes.js';
 
 /** Numbers of managers, such as `BENCH_MANAGERS=1,3`. Failover needs three. */
@@ -55,8 +56,11 @@ async function recoveryRows(surroundings: Surroundings): Promise<Row[]> {
   const rows: Row[] = [];
   for (const [at, { name, prepare }] of cases.entries()) {
     const { ours, stock } = await ofEach(surroundings, (kind) => measureRecovery(surroundings, kind, at, prepare));
-    rows.push(rowOf(`${name}: until ready`, 'ms', ours.readyMs, stock?.readyMs));
-    rows.push(rowOf(`${name}: RSS`, 'MiB', ours.rssMib, stock?.rssMib));
+    rows.push(
+      rowOf(`${name}: until ready`, 'ms', ours.quiet.readyMs, stock?.quiet.readyMs),
+      rowOf('the same beside busy programs', 'ms', ours.busy.readyMs, stock?.busy.readyMs),
+      rowOf(`${name}: RSS`, 'MiB', ours.quiet.rssMib, stock?.quiet.rssMib),
+    );
   }
   return rows;
 }
@@ -66,9 +70,13 @@ async function measureRecovery(
   kind: ManagerKind,
   number: number,
   prepare: (group: ManagerGroup) => Promise<void>,
-): Promise<Recovery> {
+): Promise<{ readonly quiet: Recovery; readonly busy: Recovery }> {
   await using group = await ManagerGroup.start(surroundings, kind, 1, `${kind}-recovery-${number}`);
   await prepare(group);
+  return await quietAndBusy(() => measureRestarts(group));
+}
+
+async function measureRestarts(group: ManagerGroup): Promise<Recovery> {
   const rounds: Recovery[] = [];
   for (let round = 0; round < RESTARTS; round++) {
     await group.first.kill();
@@ -76,10 +84,7 @@ async function measureRecovery(
     await manager.untilActive();
     rounds.push({ readyMs: manager.sinceStartMs(), rssMib: manager.child.usage().rssMib });
   }
-  return {
-    readyMs: median(rounds.map(({ readyMs }) => readyMs)),
-    rssMib: median(rounds.map(({ rssMib }) => rssMib)),
-  };
+  return medianOf(rounds);
 }
 
 /** Creates log entries without lasting objects and without a snapshot. */

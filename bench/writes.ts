@@ -1,6 +1,6 @@
 import type { Child } from './child.js';
 import type { EngineClient } from './engine-client.js';
-import { Floor } from './floor.js';
+import { Floor, type FloorKind } from './floor.js';
 import { ManagerGroup, writeConfigs } from './manager-group.js';
 import type { ManagerKind } from './manager.js';
 import { rowOf, type Row } from './row.js';
@@ -23,9 +23,11 @@ const CLIENTS = [1, 1, 16, 64, 64];
 const WRITES_BEFORE_AGAIN = 20_000;
 const WARM_UP_CLIENTS = 8;
 
+const FLOORS: readonly FloorKind[] = ['floor', 'blocking'];
+
 /** A leader, or the empty server. */
 interface Server {
-  readonly kind: ManagerKind | 'floor';
+  readonly kind: ManagerKind | FloorKind;
   readonly api: EngineClient;
   readonly child: Child;
 }
@@ -52,10 +54,13 @@ export async function writeRows(surroundings: Surroundings, size: number): Promi
       return writeMs && 1_000 / writeMs;
     };
     const name = `${size === 1 ? 'one manager' : `${size} managers`}, ${clients} clients${isAgain(at) ? ' again' : ''}`;
-    const floor = rowOf('the same: floor of Node.js', '1/s', perSecond('floor'), perSecond('stock'));
+    const floors = [
+      rowOf('the same: floor of Node.js', '1/s', perSecond('floor'), perSecond('stock')),
+      rowOf('the same: floor if the disk blocks the thread', '1/s', perSecond('blocking'), perSecond('stock')),
+    ];
     return [
       rowOf(`${name}: writes`, '1/s', perSecond('ours'), perSecond('stock')),
-      ...(size === 1 && clients === 1 ? [floor] : []),
+      ...(size === 1 && clients === 1 ? floors : []),
       rowOf(`${name}: leader CPU per write`, 'ms', perWrite('ours', 'cpuMs'), perWrite('stock', 'cpuMs')),
     ];
   });
@@ -72,7 +77,7 @@ async function measureRound(surroundings: Surroundings, size: number, round: num
     const group = stack.use(await ManagerGroup.start(surroundings, kind, size, `${kind}-writes-${size}-${round}`));
     servers.push(group.managers[await group.leader()] ?? group.first);
   }
-  if (size === 1) servers.push(stack.use(await Floor.start(surroundings)));
+  for (const kind of size === 1 ? FLOORS : []) servers.push(stack.use(await Floor.start(surroundings, kind)));
   const write = (clients: number, count: number, turns: number, name: string): Promise<Turns> =>
     inTurns(servers, turns, async (server, turn) => {
       const before = server.child.usage().cpuSeconds;

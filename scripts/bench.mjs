@@ -1,8 +1,7 @@
 // Builds the benchmarks and runs the named ones (default: all) with this package's Node.js.
 // Options: --quick measures what people notice first, within two minutes; --busy keeps all processors busy meanwhile.
-import { spawn, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 
 /** What `--quick` runs, unless benchmarks or variables are given. */
@@ -23,15 +22,19 @@ const node = existsSync(tool('node')) ? tool('node') : process.execPath;
 
 const given = process.argv.slice(2);
 const isQuick = given.includes('--quick');
-const isBusy = given.includes('--busy');
-const named = given.filter((argument) => argument !== '--quick' && argument !== '--busy');
+const named = given.filter((argument) => !argument.startsWith('--'));
+const passed = given.filter((argument) => argument !== '--quick');
 
 run('npm', ['run', '--silent', 'build']);
 run(tool('tsc'), ['-p', 'tsconfig.bench.json']);
-if (isBusy) keepBusy(availableParallelism());
 run(
   node,
-  ['--expose-gc', `${root}dist-bench/bench/main.js`, ...(isQuick && named.length === 0 ? QUICK.benchmarks : named)],
+  [
+    '--expose-gc',
+    `${root}dist-bench/bench/main.js`,
+    ...(isQuick && named.length === 0 ? QUICK.benchmarks : []),
+    ...passed,
+  ],
   {
     ...(isQuick ? QUICK.environment : {}),
     ...process.env,
@@ -41,11 +44,4 @@ run(
 function run(command, args, env = process.env) {
   const { status, signal } = spawnSync(command, args, { cwd: root, stdio: 'inherit', env });
   if (status !== 0) process.exit(status ?? (signal === null ? 1 : 130));
-}
-
-/** Starts programs that never wait. They end when this one has ended, even if it was killed. */
-function keepBusy(count) {
-  process.stdout.write(`${count} other programs keep the processors busy\n`);
-  const loop = `while (process.ppid === ${process.pid});`;
-  for (let started = 0; started < count; started++) spawn(node, ['-e', loop], { stdio: 'ignore' }).unref();
 }
