@@ -44,14 +44,18 @@ interface FoundRoute {
   readonly params: Readonly<Record<string, string>>;
 }
 
+type RouteName = Pick<Route, 'method' | 'path'>;
+
 export class RouteTable {
-  readonly #routes = findMyWay({ ignoreTrailingSlash: false, maxParamLength: 1024 });
+  readonly #routes: readonly RouteName[];
   /** Routes without parameters, by method and path. They need no search. */
   readonly #plain = new Map<string, FoundRoute>();
+  /** Built at the first search, because that takes some milliseconds. */
+  #tree: ReturnType<typeof treeOf> | undefined;
 
-  constructor(routes: readonly Pick<Route, 'method' | 'path'>[]) {
+  constructor(routes: readonly RouteName[]) {
+    this.#routes = routes;
     for (const [at, { method, path }] of routes.entries()) {
-      this.#routes.on(method, path, () => undefined, { at });
       if (!/[:*]/.test(path)) this.#plain.set(method + path, { at, params: {} });
     }
   }
@@ -61,7 +65,8 @@ export class RouteTable {
   }
 
   #search(method: string, path: string): FoundRoute | undefined {
-    const found = this.#routes.find(method as Method, path);
+    this.#tree ??= treeOf(this.#routes);
+    const found = this.#tree.find(method as Method, path);
     if (found === null) return undefined;
     const params: Record<string, string> = {};
     for (const name in found.params) {
@@ -70,6 +75,12 @@ export class RouteTable {
     }
     return { at: (found.store as { readonly at: number }).at, params };
   }
+}
+
+function treeOf(routes: readonly RouteName[]): findMyWay.Instance<findMyWay.HTTPVersion.V1> {
+  const tree = findMyWay({ ignoreTrailingSlash: false, maxParamLength: 1024 });
+  for (const [at, { method, path }] of routes.entries()) tree.on(method, path, () => undefined, { at });
+  return tree;
 }
 
 const VERSION_PREFIX = /^\/v([0-9.]+)(\/.*)$/;
