@@ -46,6 +46,8 @@ export class Child implements AsyncDisposable {
     options: {
       readonly namespace: NetworkNamespace;
       readonly logPath: string;
+      /** Leaves out the channel for {@link ask}, which delays the start of Node.js. */
+      readonly isSilent?: boolean;
       readonly environment?: Readonly<Record<string, string>>;
     },
   ): Promise<Child> {
@@ -53,7 +55,7 @@ export class Child implements AsyncDisposable {
     try {
       const [program, ...args] = options.namespace.command(command);
       const child = spawn(program, args, {
-        stdio: ['ignore', log.fd, log.fd, 'ipc'],
+        stdio: ['ignore', log.fd, log.fd, options.isSilent === true ? 'ignore' : 'ipc'],
         env: { ...process.env, ...options.environment },
         serialization: 'advanced',
       });

@@ -31,6 +31,7 @@ export class Floor implements AsyncDisposable {
     const child = await Child.start('floor', [process.execPath, PROGRAM, socketPath, `${directory}/records`, kind], {
       namespace: surroundings.namespace,
       logPath: `${directory}/log`,
+      isSilent: true,
     });
     const api = new EngineClient(socketPath);
     while ((await api.get('/_ping').catch(() => '')) !== 'OK') {

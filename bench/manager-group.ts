@@ -60,6 +60,11 @@ export class ManagerGroup implements AsyncDisposable {
     return join(this.#surroundings.directory, `${this.#name}-${at}`);
   }
 
+  /** The directory with a manager's log and snapshots. */
+  raftDirectoryOf(at: number): string {
+    return join(this.directoryOf(at), this.#kind === 'stock' ? 'data' : '', 'swarm', 'raft');
+  }
+
   /** Index of the leader, found by its address in the list of nodes. */
   async leader(): Promise<number> {
     const nodes = await this.first.api.get<readonly ListedNode[]>('/nodes');

@@ -91,6 +91,7 @@ export class Manager implements AsyncDisposable {
       {
         namespace,
         logPath: `${directory}/log`,
+        isSilent: !isWatched,
         environment: { NODE_OPTIONS: `${isWatched ? `--import=${LOOP_DELAY}` : ''} ${SWARMD_NODE_OPTIONS}` },
       },
     );

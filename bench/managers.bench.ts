@@ -1,3 +1,6 @@
+import { execFileSync } from 'node:child_process';
+import { cpSync, rmSync } from 'node:fs';
+
 import { quietAndBusy } from './busy.js';
 import { measureFailovers, type Failovers } from './failover.js';
 import { eachOf, hasSnapshot, ManagerGroup } from './manager-group.js';
@@ -73,13 +76,20 @@ async function measureRecovery(
 ): Promise<{ readonly quiet: Recovery; readonly busy: Recovery }> {
   await using group = await ManagerGroup.start(surroundings, kind, 1, `${kind}-recovery-${number}`);
   await prepare(group);
-  return await quietAndBusy(() => measureRestarts(group));
+  await group.first.kill();
+  const prepared = `${group.directoryOf(0)}-prepared`;
+  cpSync(group.raftDirectoryOf(0), prepared, { recursive: true });
+  return await quietAndBusy(() => measureRestarts(group, prepared));
 }
 
-async function measureRestarts(group: ManagerGroup): Promise<Recovery> {
+/** Each restart begins with the prepared files: after replaying a long log, a stock manager makes a snapshot. */
+async function measureRestarts(group: ManagerGroup, prepared: string): Promise<Recovery> {
   const rounds: Recovery[] = [];
   for (let round = 0; round < RESTARTS; round++) {
     await group.first.kill();
+    rmSync(group.raftDirectoryOf(0), { recursive: true });
+    cpSync(prepared, group.raftDirectoryOf(0), { recursive: true });
+    execFileSync('sync');
     const manager = await group.restart(0);
     await manager.untilActive();
     rounds.push({ readyMs: manager.sinceStartMs(), rssMib: manager.child.usage().rssMib });
@@ -99,6 +109,7 @@ async function fillLog(group: ManagerGroup): Promise<void> {
       await api.delete(`/configs/${name}`);
     }
   });
+  if (hasSnapshot(group.directoryOf(0))) throw new Error('the manager made a snapshot, so its log is short');
 }
 
 /** Creates many pending tasks, and then enough log entries for a manager to apply the new snapshot interval. */
