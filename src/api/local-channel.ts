@@ -15,6 +15,7 @@ import {
   canceled,
   orAborted,
   toSwarmError,
+  TransientSet,
   untilAborted,
   type Clock,
   type Timer,
@@ -30,7 +31,7 @@ import { ServiceTable } from './service-table.js';
  */
 export class LocalChannel implements RpcChannel {
   readonly #table: ServiceTable;
-  readonly #calls = new Set<Call>();
+  readonly #calls = new TransientSet<Call>();
   #closed: SwarmError | undefined;
   readonly #self: () => PeerIdentity | undefined;
   readonly #clock: Clock | undefined;
@@ -127,11 +128,16 @@ export class LocalChannel implements RpcChannel {
 class Call implements Disposable {
   readonly context: CallContext;
   readonly #controller: LinkedController;
-  readonly #calls: Set<Call>;
+  readonly #calls: TransientSet<Call>;
   readonly #deadline: Timer | undefined;
 
   /** @param calls the set that lists this call until its end. */
-  constructor(options: CallOptions, calls: Set<Call>, peer: PeerIdentity | undefined, clock: Clock | undefined) {
+  constructor(
+    options: CallOptions,
+    calls: TransientSet<Call>,
+    peer: PeerIdentity | undefined,
+    clock: Clock | undefined,
+  ) {
     this.#controller = new LinkedController(options.signal);
     if (options.timeoutMs !== undefined) {
       this.#deadline = clock?.setTimer(options.timeoutMs, () =>

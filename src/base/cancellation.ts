@@ -1,5 +1,6 @@
 import { Code } from './code.js';
 import { SwarmError } from './swarm-error.js';
+import { TransientSet } from './transient-set.js';
 
 /**
  * The reason for stopping a component in the ordinary way. It has no stack trace: every operation that ends creates a
@@ -23,7 +24,7 @@ export const NEVER: AbortSignal = Object.assign(new AbortController().signal, { 
 const CALLBACKS = Symbol('callbacks');
 
 interface Watched extends AbortSignal {
-  [CALLBACKS]?: Set<() => void>;
+  [CALLBACKS]?: TransientSet<() => void>;
 }
 
 /**
@@ -38,7 +39,8 @@ export function onAbort(signal: AbortSignal, callback: () => void): void {
     known.add(callback);
     return;
   }
-  const callbacks = new Set([callback]);
+  const callbacks = new TransientSet<() => void>();
+  callbacks.add(callback);
   watched[CALLBACKS] = callbacks;
   const callAll = (): void => {
     for (const one of callbacks) one();
@@ -57,7 +59,7 @@ export function offAbort(signal: AbortSignal, callback: () => void): void {
 export class LinkedController implements Disposable {
   readonly #controller = new AbortController();
   readonly signal: AbortSignal = this.#controller.signal;
-  readonly #callbacks = new Set<() => void>();
+  readonly #callbacks = new TransientSet<() => void>();
   readonly #parents: readonly AbortSignal[];
   readonly #onAbort = (): void => this.abort(this.#parents.find(({ aborted }) => aborted)?.reason);
 

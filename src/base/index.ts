@@ -18,5 +18,6 @@ export * from './run-together.js';
 export * from './scratch.js';
 export * from './swarm-error.js';
 export * from './text.js';
+export * from './transient-set.js';
 export * from './varint.js';
 export * from './wake-up.js';

@@ -3,6 +3,7 @@ import { access, type FileHandle, open, readdir, readFile, rename, rm, statfs } 
 import { getSystemErrorMessage } from 'node:util';
 import {
   Code,
+  TransientSet,
   type Disk,
   type DiskEntry,
   type DiskFile,
@@ -111,7 +112,7 @@ export class NodeDisk implements Disk {
 
 class NodeFile implements DiskFile {
   /** Writes under way. The handle does not know them, and must not be closed before they end. */
-  readonly #writes = new Set<Promise<void>>();
+  readonly #writes = new TransientSet<Promise<void>>();
 
   constructor(
     readonly path: string,

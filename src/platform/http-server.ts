@@ -3,7 +3,7 @@ import { unlink } from 'node:fs/promises';
 import { connect, type AddressInfo, type ListenOptions, type Socket } from 'node:net';
 import { once } from 'node:events';
 
-import { canceled, Code, errorText, LinkedController, SwarmError } from '../base/index.js';
+import { canceled, Code, errorText, LinkedController, SwarmError, TransientSet } from '../base/index.js';
 import {
   ApiError,
   isPassOn,
@@ -82,7 +82,7 @@ export class HttpServer {
   readonly #router: Pick<Router, 'handle'>;
   readonly #gateway: Gateway | undefined;
   readonly #server: Server;
-  readonly #calls = new Set<Call>();
+  readonly #calls = new TransientSet<Call>();
   /** TLS connections. The HTTP server does not know them before the end of the handshake. */
   readonly #secured = new Set<Socket>();
   #isStopping = false;

@@ -22,7 +22,7 @@ interface Staged<T> {
  * quorum. Stores only the differences, so an idle store needs no extra memory.
  */
 export class HeadTable<T extends StoredObject> {
-  readonly #staged = new Map<string, Staged<T>>();
+  #staged = new Map<string, Staged<T>>();
   /** The staged objects, indexed for searches. Updated on demand, because most transactions search nothing. */
   readonly #objects: Table<T>;
   /** Also has those that were committed or undone meanwhile: they have no changes left. */
@@ -110,8 +110,10 @@ export class HeadTable<T extends StoredObject> {
   }
 
   #forget({ id }: Staged<T>): void {
-    this.#staged.delete(id);
     if (this.#objects.size > 0) this.#objects.remove(id);
-    if (this.#staged.size === 0) this.#unindexed = [];
+    if (this.#staged.size > 1) return void this.#staged.delete(id);
+    // A new map dies young, with all the tables that it outgrows: see `TransientSet`.
+    this.#staged = new Map();
+    this.#unindexed = [];
   }
 }

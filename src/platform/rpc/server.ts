@@ -12,7 +12,7 @@ import {
   type ServedCall,
   type ServedMethod,
 } from '../../api/index.js';
-import { Code, SwarmError, codeName, type Clock, type Logger } from '../../base/index.js';
+import { Code, SwarmError, codeName, TransientSet, type Clock, type Logger } from '../../base/index.js';
 import { callerOf } from './peer.js';
 import { PeerLog } from './peer-log.js';
 import { beginServerCall, refuseStream } from './server-call.js';
@@ -45,8 +45,8 @@ export class Http2RpcServer implements RpcServer {
   readonly #deps: ServerDeps;
   readonly #complaints: PeerLog;
   readonly #sockets = new Set<Socket>();
-  readonly #sessions = new Map<ServerHttp2Session, Set<ServedCall>>();
-  readonly #running = new Set<Promise<void>>();
+  readonly #sessions = new Map<ServerHttp2Session, TransientSet<ServedCall>>();
+  readonly #running = new TransientSet<Promise<void>>();
   #closed: Promise<void> | undefined;
 
   constructor(addr: string, server: Http2Server, services: readonly BoundService[], gate: Gate, deps: ServerDeps) {
@@ -117,7 +117,7 @@ export class Http2RpcServer implements RpcServer {
       );
     }
     const environment = this.#environment(caller);
-    const calls = new Set<ServedCall>();
+    const calls = new TransientSet<ServedCall>();
     this.#sessions.set(session, calls);
     session.on('close', () => this.#sessions.delete(session));
     session.on('error', () => undefined);
