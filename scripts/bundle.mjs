@@ -1,5 +1,6 @@
 // Bundles the programs with all their imports into a few files in dist/programs. Node.js needs 0.7 s to load the hundreds
 // of separate modules.
+import assert from 'node:assert';
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
@@ -151,12 +152,14 @@ async function importPackage(id) {
 
 /** The code of a module with the same exports as `module`, which calls `load` when one of them is used. */
 function facade(module, load) {
-  // A module that is itself a function, such as node:events, must be loaded at once.
-  if (typeof module === 'function') return `module.exports = ${load};`;
+  // A module that is itself a class, such as node:events, must be loaded at once. node:assert is only called.
+  const isCalled = module === assert;
+  if (typeof module === 'function' && !isCalled) return `module.exports = ${load};`;
   return [
     'let loaded;',
-    `for (const name of ${JSON.stringify(Object.getOwnPropertyNames(module))})`,
-    `  Object.defineProperty(exports, name, { enumerable: true, get: () => (loaded ??= ${load})[name] });`,
+    isCalled ? `module.exports = (...given) => (loaded ??= ${load})(...given);` : '',
+    `for (const name of ${JSON.stringify(isCalled ? Object.keys(module) : Object.getOwnPropertyNames(module))})`,
+    `  Object.defineProperty(module.exports, name, { enumerable: true, get: () => (loaded ??= ${load})[name] });`,
   ].join('\n');
 }
 

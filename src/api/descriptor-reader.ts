@@ -1,4 +1,8 @@
-import { BinaryReader, WireType } from '@bufbuild/protobuf/wire';
+import { WireType } from '@bufbuild/protobuf/wire';
+
+import { VarintReader } from '../base/index.js';
+
+const LENGTH_DELIMITED: number = WireType.LengthDelimited;
 
 /** A length-delimited field in an encoded message: it starts at `begin`, and its content is between `from` and `to`. */
 export interface Section {
@@ -10,29 +14,30 @@ export interface Section {
 
 /** Finds parts of an encoded FileDescriptorProto without decoding the others. */
 export class DescriptorReader {
+  /** The length-delimited fields of the file itself. */
+  readonly declarations: readonly Section[];
   readonly #bytes: Buffer;
-  readonly #reader: BinaryReader;
 
   constructor(encoded: string) {
     this.#bytes = Buffer.from(encoded, 'base64');
-    this.#reader = new BinaryReader(this.#bytes);
+    this.declarations = this.sections({ from: 0, to: this.#bytes.length });
   }
 
-  /** The length-delimited fields of the file, or of another field. */
-  sections({ from, to }: Pick<Section, 'from' | 'to'> = { from: 0, to: this.#bytes.length }): readonly Section[] {
+  /** The length-delimited fields within a field. All others are varints. */
+  sections({ from, to }: Pick<Section, 'from' | 'to'>): readonly Section[] {
     const found: Section[] = [];
-    const reader = this.#reader;
-    reader.pos = from;
-    while (reader.pos < to) {
-      const begin = reader.pos;
-      const [no, wireType] = reader.tag();
-      if (wireType !== WireType.LengthDelimited) {
-        reader.skip(wireType, no);
+    const reader = new VarintReader(this.#bytes);
+    reader.at = from;
+    while (reader.at < to) {
+      const begin = reader.at;
+      const tag = reader.number();
+      if ((tag & 7) !== LENGTH_DELIMITED) {
+        reader.skipNumber();
         continue;
       }
-      const length = reader.uint32();
-      found.push({ no, begin, from: reader.pos, to: reader.pos + length });
-      reader.pos += length;
+      const end = reader.endOfString();
+      found.push({ no: tag >>> 3, begin, from: reader.at, to: end });
+      reader.at = end;
     }
     return found;
   }
@@ -46,8 +51,8 @@ export class DescriptorReader {
     return this.#bytes.toString('hex', from, to);
   }
 
-  /** A message with only these fields, in base64. */
-  encode(sections: readonly Section[]): string {
-    return Buffer.concat(sections.map(({ begin, to }) => this.#bytes.subarray(begin, to))).toString('base64');
+  /** A message with only these fields. */
+  encode(sections: readonly Section[]): Uint8Array {
+    return Buffer.concat(sections.map(({ begin, to }) => this.#bytes.subarray(begin, to)));
   }
 }

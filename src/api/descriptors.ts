@@ -1,5 +1,7 @@
 import {
+  createFileRegistry,
   createRegistry,
+  fromBinary,
   type DescEnum,
   type DescFile,
   type DescMessage,
@@ -7,6 +9,8 @@ import {
   type Registry,
 } from '@bufbuild/protobuf';
 import * as library from '@bufbuild/protobuf/codegenv2';
+import { protoCamelCase } from '@bufbuild/protobuf/reflect';
+import { FileDescriptorProtoSchema, type DescriptorProto } from '@bufbuild/protobuf/wkt';
 
 import { DescriptorReader, type Section } from './descriptor-reader.js';
 
@@ -18,7 +22,7 @@ export type { GenEnum, GenExtension, GenFile, GenMessage, GenService } from '@bu
 
 export const fileDesc: typeof library.fileDesc = (encoded, imports = []) => {
   const reader = new DescriptorReader(encoded);
-  const hasExtensions = reader.sections().some(({ no }) => no === FILE.extension);
+  const hasExtensions = reader.declarations.some(({ no }) => no === FILE.extension);
   return hasExtensions ? library.fileDesc(encoded, imports) : (new LazyFile(reader, imports) as unknown as DescFile);
 };
 
@@ -67,7 +71,7 @@ class LazyFile {
   constructor(reader: DescriptorReader, imports: readonly DescFile[]) {
     this.#reader = reader;
     this.#imports = imports;
-    const sections = reader.sections();
+    const sections = reader.declarations;
     const scope = reader.text(sections.find(({ no }) => no === FILE.package));
     const of = (wanted: number): readonly Section[] => sections.filter(({ no }) => no === wanted);
     this.messages = of(FILE.message).map((section) => {
@@ -134,7 +138,7 @@ class LazyFile {
     const imported = { ...others, services: [], extensions: [] } as unknown as DescFile;
     const isWanted = (section: Section): boolean =>
       section.no < FILE.message || section.no > FILE.extension || section.begin === declaration.begin;
-    const file = library.fileDesc(this.#reader.encode(this.#reader.sections().filter(isWanted)), [imported]);
+    const file = describeFile(this.#reader.encode(this.#reader.declarations.filter(isWanted)), imported);
     for (const message of file.messages) this.#link(message);
     return file;
   }
@@ -177,6 +181,20 @@ class LazyFile {
     const options = this.#reader.sections(message).find(({ no }) => no === MESSAGE.options);
     return options !== undefined && this.#reader.hex(options) === MAP_ENTRY;
   }
+}
+
+/** As the library's `fileDesc`, but from bytes: its decoder of base64 is slow. */
+function describeFile(encoded: Uint8Array, imported: DescFile): DescFile {
+  const proto = fromBinary(FileDescriptorProtoSchema, encoded);
+  proto.dependency = [imported.proto.name];
+  proto.messageType.forEach(addJsonNames);
+  return createFileRegistry(proto, () => imported).getFile(proto.name) as DescFile;
+}
+
+/** Generated code leaves out the names that follow from those of the fields. */
+function addJsonNames(message: DescriptorProto): void {
+  for (const field of message.field) field.jsonName ||= protoCamelCase(field.name);
+  message.nestedType.forEach(addJsonNames);
 }
 
 type Desc = DescMessage | DescEnum | DescService;

@@ -13,45 +13,39 @@ const TABLES = makeTables();
 export function crc32c(bytes: Uint8Array, seed = 0, start = 0, end = bytes.length): number {
   let crc = ~seed;
   let at = start;
+  // No helper functions: until V8 has optimized this loop, their calls would take most of its time.
   for (const last = end - STRIDE; at <= last; at += STRIDE) {
-    const word =
-      crc ^
-      (byteAt(bytes, at) |
-        (byteAt(bytes, at + 1) << 8) |
-        (byteAt(bytes, at + 2) << 16) |
-        (byteAt(bytes, at + 3) << 24));
     crc =
-      entry(7, word & 0xff) ^
-      entry(6, (word >>> 8) & 0xff) ^
-      entry(5, (word >>> 16) & 0xff) ^
-      entry(4, word >>> 24) ^
-      entry(3, byteAt(bytes, at + 4)) ^
-      entry(2, byteAt(bytes, at + 5)) ^
-      entry(1, byteAt(bytes, at + 6)) ^
-      entry(0, byteAt(bytes, at + 7));
+      (TABLES[0x700 | ((crc ^ (bytes[at] as number)) & 0xff)] as number) ^
+      (TABLES[0x600 | (((crc >>> 8) ^ (bytes[at + 1] as number)) & 0xff)] as number) ^
+      (TABLES[0x500 | (((crc >>> 16) ^ (bytes[at + 2] as number)) & 0xff)] as number) ^
+      (TABLES[0x400 | ((crc >>> 24) ^ (bytes[at + 3] as number))] as number) ^
+      (TABLES[0x300 | (bytes[at + 4] as number)] as number) ^
+      (TABLES[0x200 | (bytes[at + 5] as number)] as number) ^
+      (TABLES[0x100 | (bytes[at + 6] as number)] as number) ^
+      (TABLES[bytes[at + 7] as number] as number);
   }
-  for (; at < end; at++) crc = (crc >>> 8) ^ entry(0, (crc ^ byteAt(bytes, at)) & 0xff);
+  for (; at < end; at++) crc = (crc >>> 8) ^ (TABLES[(crc ^ (bytes[at] as number)) & 0xff] as number);
   return ~crc >>> 0;
 }
 
-function byteAt(bytes: Uint8Array, at: number): number {
-  return bytes[at] as number;
-}
-
-function entry(table: number, value: number): number {
-  return TABLES[table * 256 + value] as number;
-}
-
+/** The checksum is linear, so the words of single bits give those of all bytes. */
 function makeTables(): Int32Array {
   const tables = new Int32Array(STRIDE * 256);
-  for (let value = 0; value < 256; value++) {
-    let crc = value;
-    for (let bit = 0; bit < 8; bit++) crc = (crc & 1) === 1 ? (crc >>> 1) ^ POLYNOMIAL : crc >>> 1;
-    tables[value] = crc;
-  }
-  for (let at = 256; at < tables.length; at++) {
-    const previous = tables[at - 256] as number;
-    tables[at] = (previous >>> 8) ^ (tables[previous & 0xff] as number);
+  let crc = POLYNOMIAL;
+  for (let start = 0; start < tables.length; start += 256) {
+    const table = tables.subarray(start, start + 256);
+    for (let bit = 0x80; bit > 0; bit >>= 1) {
+      table[bit] = crc;
+      crc = (crc & 1) === 1 ? (crc >>> 1) ^ POLYNOMIAL : crc >>> 1;
+    }
+    addSums(table);
   }
   return tables;
+}
+
+function addSums(table: Int32Array): void {
+  for (let byte = 1; byte < 256; byte++) {
+    table[byte] = (table[byte & -byte] as number) ^ (table[byte & (byte - 1)] as number);
+  }
 }

@@ -139,9 +139,10 @@ function hasLaterBatch(
 /** Where the zeros at the end of a file begin; at least `from`. */
 function endOfContent(bytes: Uint8Array, from: number): number {
   let end = bytes.length;
-  while (end - ZEROS.length >= from && Buffer.compare(bytes.subarray(end - ZEROS.length, end), ZEROS) === 0) {
-    end -= ZEROS.length;
+  for (let step = ZEROS.length; step >= 1; step /= 8) {
+    while (end - step >= from && Buffer.compare(bytes.subarray(end - step, end), ZEROS.subarray(0, step)) === 0) {
+      end -= step;
+    }
   }
-  while (end > from && bytes[end - 1] === 0) end--;
   return end;
 }

@@ -10,7 +10,6 @@ const SHORT_ESCAPES: Readonly<Record<string, string>> = {
   '\\': '\\\\',
 };
 
-const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u;
 const SEQUENCE_BYTES_MAX = 4;
 
 /** Bytes as Go's `%q` prints them: text with escapes, bytes that are not UTF-8 as `\x`. */
@@ -40,7 +39,8 @@ function characterAt(bytes: Uint8Array, at: number): { readonly text: string; re
 function escaped(character: string): string {
   const short = SHORT_ESCAPES[character];
   if (short !== undefined) return short;
-  if (PRINTABLE.test(character)) return character;
+  // Not a constant: compiling it takes a millisecond of every start.
+  if (/^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u.test(character)) return character;
   const code = character.codePointAt(0) ?? 0;
   if (code < 0x80) return `\\x${pad(code, 2)}`;
   return code < 0x1_0000 ? `\\u${pad(code, 4)}` : `\\U${pad(code, 8)}`;
