@@ -1,29 +1,36 @@
+import { errorText } from '../src/base/index.js';
 import { quietAndBusy } from './busy.js';
-import type { Child } from './child.js';
-import { pause, type ManagerKind } from './manager.js';
+import { pause, type Manager, type ManagerKind } from './manager.js';
 import { rowOf, type Row } from './row.js';
-import { ofEach, Surroundings } from './surroundings.js';
+import { Surroundings } from './surroundings.js';
 
 const AGENTS = Number(process.env['BENCH_AGENTS'] ?? 2_000);
 
 /** Agents in one process. More would delay their heartbeats. */
 const AGENTS_EACH = 1_000;
 
-/** Rest after the agents have joined, and duration of the measurement, in milliseconds. */
+/** Docker's default, and a longer period while the agents join, which leaves the processors to that. */
+const PERIOD_MS = 5_000;
+const JOINING_PERIOD_MS = 40_000;
+
+/** Rest before a measurement, and its duration, in milliseconds. */
 const REST_MS = 10_000;
 const MEASURED_MS = 30_000;
 
 interface Idle {
   /** Processor time per second, in milliseconds. */
-  readonly cpuMs: { readonly quiet: number; readonly busy: number };
+  readonly cpuMs: { readonly quiet: number | undefined; readonly busy: number | undefined };
   readonly agentKib: number;
 }
 
 /** Measures what many agents without tasks cost their manager: heartbeats and open streams. */
 export async function run(): Promise<Row[]> {
   await using surroundings = await Surroundings.create();
-  const { ours, stock } = await ofEach(surroundings, (kind) => measure(surroundings, kind));
-  const row = (name: string, unit: string, of: (idle: Idle) => number): Row =>
+  const ours = await measure(surroundings, 'ours');
+  const stock = surroundings.kinds.includes('stock')
+    ? await measure(surroundings, 'stock').catch((error: unknown) => noFigure('stock', errorText(error)))
+    : undefined;
+  const row = (name: string, unit: string, of: (idle: Idle) => number | undefined): Row =>
     rowOf(`${AGENTS} idle agents: ${name}`, unit, of(ours), stock && of(stock));
   return [
     row('processor time of the manager per second', 'ms', ({ cpuMs }) => cpuMs.quiet),
@@ -36,18 +43,29 @@ async function measure(surroundings: Surroundings, kind: ManagerKind): Promise<I
   await using stack = new AsyncDisposableStack();
   const manager = stack.use(await surroundings.start(kind, kind));
   await manager.init();
+  await manager.setHeartbeatPeriod(JOINING_PERIOD_MS);
   const alone = manager.child.usage();
   for (let joined = 0; joined < AGENTS; joined += AGENTS_EACH) {
     stack.use(await surroundings.fleet(manager, Math.min(AGENTS_EACH, AGENTS - joined)));
+    process.stderr.write(`${kind}: ${Math.min(joined + AGENTS_EACH, AGENTS)} agents have joined\n`);
   }
-  const cpuMs = await quietAndBusy(() => idleCpuMs(manager.child));
-  return { cpuMs, agentKib: ((manager.child.usage().rssMib - alone.rssMib) * 1_024) / AGENTS };
+  await manager.setHeartbeatPeriod(PERIOD_MS);
+  await pause(JOINING_PERIOD_MS);
+  const agentKib = ((manager.child.usage().rssMib - alone.rssMib) * 1_024) / AGENTS;
+  return { cpuMs: await quietAndBusy(() => idleCpuMs(manager)), agentKib };
 }
 
 /** Returns the processor time per second, in milliseconds. */
-async function idleCpuMs(child: Child): Promise<number> {
+async function idleCpuMs(manager: Manager): Promise<number | undefined> {
+  const version = await manager.newestNodeVersion();
   await pause(REST_MS);
-  const before = child.usage().cpuSeconds;
+  const before = manager.child.usage().cpuSeconds;
   await pause(MEASURED_MS);
-  return ((child.usage().cpuSeconds - before) * 1e6) / MEASURED_MS;
+  const cpuMs = ((manager.child.usage().cpuSeconds - before) * 1e6) / MEASURED_MS;
+  if ((await manager.newestNodeVersion()) === version) return cpuMs;
+  return noFigure(manager.kind, `agents lost their sessions while it used ${cpuMs.toFixed(0)} ms per second`);
+}
+
+function noFigure(kind: ManagerKind, reason: string): undefined {
+  process.stderr.write(`${kind} has no figure: ${reason}\n`);
 }

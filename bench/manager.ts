@@ -29,10 +29,13 @@ interface SwarmInfo {
   readonly JoinTokens: { readonly Worker: string; readonly Manager: string };
 }
 
-interface NodeInfo {
-  readonly ID: string;
+interface Versioned {
   readonly Version: { readonly Index: number };
   readonly Spec: object;
+}
+
+interface NodeInfo extends Versioned {
+  readonly ID: string;
 }
 
 export interface ManagerOptions {
@@ -150,6 +153,19 @@ export class Manager implements AsyncDisposable {
       ...node.Spec,
       Availability: 'drain',
     });
+  }
+
+  /** Agents learn the new period with their next heartbeat. */
+  async setHeartbeatPeriod(periodMs: number): Promise<void> {
+    const { Version, Spec } = await this.api.get<Versioned>('/swarm');
+    const Dispatcher = { HeartbeatPeriod: periodMs * 1e6 };
+    await this.api.post(`/swarm/update?version=${Version.Index}`, { ...Spec, Dispatcher });
+  }
+
+  /** The version of the node that changed last. It grows when a node loses or renews its session. */
+  async newestNodeVersion(): Promise<number> {
+    const nodes = await this.api.get<readonly NodeInfo[]>('/nodes');
+    return nodes.reduce((newest, { Version }) => Math.max(newest, Version.Index), 0);
   }
 
   async workerToken(): Promise<string> {
