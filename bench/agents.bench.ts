@@ -27,9 +27,8 @@ interface Idle {
 export async function run(): Promise<Row[]> {
   await using surroundings = await Surroundings.create();
   const ours = await measure(surroundings, 'ours');
-  const stock = surroundings.kinds.includes('stock')
-    ? await measure(surroundings, 'stock').catch((error: unknown) => noFigure('stock', errorText(error)))
-    : undefined;
+  const hasStock = surroundings.kinds.includes('stock');
+  const stock = hasStock ? await orNoFigure('stock', measure(surroundings, 'stock')) : undefined;
   const row = (name: string, unit: string, of: (idle: Idle) => number | undefined): Row =>
     rowOf(`${AGENTS} idle agents: ${name}`, unit, of(ours), stock && of(stock));
   return [
@@ -52,20 +51,22 @@ async function measure(surroundings: Surroundings, kind: ManagerKind): Promise<I
   await manager.setHeartbeatPeriod(PERIOD_MS);
   await pause(JOINING_PERIOD_MS);
   const agentKib = ((manager.child.usage().rssMib - alone.rssMib) * 1_024) / AGENTS;
-  return { cpuMs: await quietAndBusy(() => idleCpuMs(manager)), agentKib };
+  return { cpuMs: await quietAndBusy(() => orNoFigure(kind, idleCpuMs(manager))), agentKib };
 }
 
 /** Returns the processor time per second, in milliseconds. */
-async function idleCpuMs(manager: Manager): Promise<number | undefined> {
+async function idleCpuMs(manager: Manager): Promise<number> {
   const version = await manager.newestNodeVersion();
   await pause(REST_MS);
   const before = manager.child.usage().cpuSeconds;
   await pause(MEASURED_MS);
   const cpuMs = ((manager.child.usage().cpuSeconds - before) * 1e6) / MEASURED_MS;
-  if ((await manager.newestNodeVersion()) === version) return cpuMs;
-  return noFigure(manager.kind, `agents lost their sessions while it used ${cpuMs.toFixed(0)} ms per second`);
+  process.stderr.write(`${manager.kind}: ${cpuMs.toFixed(0)} ms per second\n`);
+  if ((await manager.newestNodeVersion()) !== version) throw new Error('agents lost their sessions');
+  return cpuMs;
 }
 
-function noFigure(kind: ManagerKind, reason: string): undefined {
-  process.stderr.write(`${kind} has no figure: ${reason}\n`);
+/** Thousands of agents can be too much for a manager. The other figures still count then. */
+function orNoFigure<T>(kind: ManagerKind, figure: Promise<T>): Promise<T | undefined> {
+  return figure.catch((error: unknown) => void process.stderr.write(`${kind} has no figure: ${errorText(error)}\n`));
 }

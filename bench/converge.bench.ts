@@ -1,4 +1,4 @@
-import { Load, type Convergence } from './converge.js';
+import { Load, threadRows, type Convergence } from './converge.js';
 import { pause, type ManagerKind } from './manager.js';
 import { rowOf, type Row } from './row.js';
 import { inTurns, median, medianOf, mediansOf, Surroundings, type Swarm } from './surroundings.js';
@@ -97,6 +97,7 @@ function rowsOf(load: string, ours: Measured, stock: Measured | undefined): Row[
   return [
     row('first runs', 'ms', 'firstMs'),
     row('all run', 'ms', 'lastMs'),
+    ...threadRows(ours, stock),
     row('manager shows all running', 'ms', 'shownMs'),
     row('manager CPU', 's', 'managerCpuSeconds'),
     row('agents CPU', 's', 'agentsCpuSeconds'),

@@ -1,6 +1,7 @@
 import { epochMs, markVariable, type FleetAnswer } from './agent-messages.js';
 import type { Fleet } from './fleet.js';
 import { pause, type Manager } from './manager.js';
+import { rowOf, type Row } from './row.js';
 
 /** Minimum interval between two requests to the manager, in milliseconds. */
 const POLL_MS = 5;
@@ -13,6 +14,9 @@ export interface Convergence {
   /** Time from the request until agents run the first and the last task. */
   readonly firstMs: number;
   readonly lastMs: number;
+  /** Time until then that the manager's main thread ran, and that it waited for a processor. */
+  readonly threadRanMs: number;
+  readonly threadWaitedMs: number;
   /** Time until the manager reports all tasks as running. */
   readonly shownMs: number;
   readonly managerCpuSeconds: number;
@@ -38,6 +42,14 @@ interface ServiceInfo {
   readonly Version: { readonly Index: number };
   readonly Spec: { readonly Name: string };
   readonly ServiceStatus: { readonly RunningTasks: number };
+}
+
+/** Where our manager's one thread spent the time until all tasks ran, each beside the whole time of stock. */
+export function threadRows(ours: Convergence, stock: Convergence | undefined): Row[] {
+  return [
+    rowOf("of that, the manager's thread ran", 'ms', ours.threadRanMs, stock?.lastMs),
+    rowOf('of that, it waited for a processor', 'ms', ours.threadWaitedMs, stock?.lastMs),
+  ];
 }
 
 /** Creates services on a manager, and measures the time until the agents run their tasks. */
@@ -117,8 +129,10 @@ export class Load {
     const running: Promise<FleetAnswer> = this.#fleet.ask({ kind: 'untilRunning', mark, tasks });
     await this.#manager.loopDelays();
     const before = { manager: this.#manager.child.usage(), agents: this.#fleet.usage() };
+    const threadBefore = this.#manager.child.mainThread();
     const startMs = epochMs();
     const [{ firstMs, lastMs }] = await Promise.all([running, act(mark)]);
+    const thread = this.#manager.child.mainThread();
     // Status requests are expensive for a Docker manager. Wait until the agents have reported all tasks.
     await this.#poll(async () => {
       const services = await this.#services();
@@ -130,6 +144,8 @@ export class Load {
     return {
       firstMs: firstMs - startMs,
       lastMs: lastMs - startMs,
+      threadRanMs: thread.ranMs - threadBefore.ranMs,
+      threadWaitedMs: thread.waitedMs - threadBefore.waitedMs,
       shownMs,
       managerCpuSeconds: after.manager.cpuSeconds - before.manager.cpuSeconds,
       agentsCpuSeconds: after.agents.cpuSeconds - before.agents.cpuSeconds,

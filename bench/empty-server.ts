@@ -1,6 +1,6 @@
 /**
- * Answers each request after one synced write of its body. Its arguments are a socket, a file and a kind: as `blocking`,
- * it waits for the disk on its own thread.
+ * Answers each request after one synced write of its body. Its arguments are a socket, a file and a kind: as `keeper`,
+ * it also does what no manager can leave out for a config.
  */
 import { constants, openSync, write, writeSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
@@ -9,6 +9,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 const FILE_BYTES = 2 ** 20;
 
 const [socketPath, path = '', kind] = process.argv.slice(2);
+const keeper = kind === 'keeper' ? await import('./config-keeper.js') : undefined;
 let file: number | undefined;
 let end = 0;
 
@@ -18,18 +19,15 @@ function open(): number {
   return opened;
 }
 
-function store(record: Buffer, response: ServerResponse): void {
+function store(body: Buffer, response: ServerResponse): void {
+  const { record, text } = keeper?.keep(body, response) ?? { record: body, text: 'OK' };
   file ??= open();
   if (end + record.length > FILE_BYTES) end = 0;
-  const at = end;
-  end += record.length;
-  const stored = (error: Error | null): void => {
+  write(file, record, 0, record.length, end, (error) => {
     response.statusCode = error === null ? 201 : 500;
-    response.end('OK');
-  };
-  if (kind !== 'blocking') return write(file, record, 0, record.length, at, stored);
-  writeSync(file, record, 0, record.length, at);
-  stored(null);
+    response.end(text);
+  });
+  end += record.length;
 }
 
 function answer(request: IncomingMessage, response: ServerResponse): void {

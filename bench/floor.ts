@@ -11,8 +11,8 @@ const PROGRAM = fileURLToPath(new URL('empty-server.js', import.meta.url));
 
 const POLL_MS = 2;
 
-/** A `blocking` one waits for the disk on its own thread, which a manager must not do. */
-export type FloorKind = 'floor' | 'blocking';
+/** A `keeper` also decodes, keeps and encrypts configs. */
+export type FloorKind = 'floor' | 'keeper';
 
 /** An empty server in Node.js, beside which no manager in Node.js can be faster or smaller. */
 export class Floor implements AsyncDisposable {

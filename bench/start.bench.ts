@@ -3,7 +3,7 @@ import { pause, type Manager, type ManagerKind, type ManagerOptions } from './ma
 import { rowOf, type Row } from './row.js';
 import { inTurns, median, mediansOf, Surroundings } from './surroundings.js';
 
-const ROUNDS = 9;
+const ROUNDS = Number(process.env['BENCH_STARTS'] ?? 21);
 
 /** Idle time before the memory is measured, in milliseconds. Node.js returns memory after some 20 seconds. */
 const IDLE_MS = Number(process.env['BENCH_IDLE_MS'] ?? 30_000);

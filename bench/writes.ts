@@ -10,7 +10,7 @@ const WRITES = 2_000;
 const WRITE_BYTES = 1_024;
 
 /** The writes of one measurement are made in this many turns. */
-const TURNS = 4;
+const TURNS = 10;
 
 /** Number of writes before the measurement, so that the code is compiled. */
 const WARM_UP_WRITES = 2_000;
@@ -23,7 +23,7 @@ const CLIENTS = [1, 1, 16, 64, 64];
 const WRITES_BEFORE_AGAIN = 20_000;
 const WARM_UP_CLIENTS = 8;
 
-const FLOORS: readonly FloorKind[] = ['floor', 'blocking'];
+const FLOORS: readonly FloorKind[] = ['floor', 'keeper'];
 
 /** A leader, or the empty server. */
 interface Server {
@@ -56,7 +56,7 @@ export async function writeRows(surroundings: Surroundings, size: number): Promi
     const name = `${size === 1 ? 'one manager' : `${size} managers`}, ${clients} clients${isAgain(at) ? ' again' : ''}`;
     const floors = [
       rowOf('the same: floor of Node.js', '1/s', perSecond('floor'), perSecond('stock')),
-      rowOf('the same: floor if the disk blocks the thread', '1/s', perSecond('blocking'), perSecond('stock')),
+      rowOf('the same: floor if it decodes, keeps and encrypts', '1/s', perSecond('keeper'), perSecond('stock')),
     ];
     return [
       rowOf(`${name}: writes`, '1/s', perSecond('ours'), perSecond('stock')),
@@ -78,8 +78,9 @@ async function measureRound(surroundings: Surroundings, size: number, round: num
     servers.push(group.managers[await group.leader()] ?? group.first);
   }
   for (const kind of size === 1 ? FLOORS : []) servers.push(stack.use(await Floor.start(surroundings, kind)));
+  const managers = servers.slice(0, surroundings.kinds.length);
   const write = (clients: number, count: number, turns: number, name: string): Promise<Turns> =>
-    inTurns(servers, turns, async (server, turn) => {
+    inTurns(clients <= WARM_UP_CLIENTS ? servers : managers, turns, async (server, turn) => {
       const before = server.child.usage().cpuSeconds;
       const load = { count: count / turns, clients, bytes: WRITE_BYTES, prefix: `${name}-${turn}` };
       const elapsedMs = await writeConfigs(server, load);

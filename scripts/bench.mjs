@@ -8,6 +8,7 @@ import { fileURLToPath } from 'node:url';
 const QUICK = {
   benchmarks: ['start', 'daily', 'converge'],
   environment: {
+    BENCH_STARTS: '5',
     BENCH_IDLE_MS: '3000',
     BENCH_TASKS: '0',
     BENCH_ROUNDS: '10',
