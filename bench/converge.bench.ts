@@ -1,5 +1,6 @@
 import { Load, threadRows, type Convergence } from './converge.js';
 import { pause, type ManagerKind } from './manager.js';
+import { IS_QUICK } from './quick.js';
 import { rowOf, type Row } from './row.js';
 import { inTurns, median, medianOf, mediansOf, Surroundings, type Swarm } from './surroundings.js';
 
@@ -45,10 +46,11 @@ export async function run(): Promise<Row[]> {
       const { ours, stock } = mediansOf(...runs.map((loads) => loads[index] ?? {}));
       const again = REPLICAS.indexOf(replicas) < index ? ' again' : '';
       rows.push(...rowsOf(`${replicas}${again}, ${agents} agents`, ours, stock));
-      if (replicas !== FLOOR_REPLICAS || again !== '') continue;
+      if (IS_QUICK || replicas !== FLOOR_REPLICAS || again !== '') continue;
       const name = `replicas ${replicas}, ${agents} agents: all run, floor of the agents`;
       rows.push(rowOf(name, 'ms', await measureFloor(surroundings, agents), stock?.lastMs));
     }
+    if (IS_QUICK) continue;
     const most = Math.max(...REPLICAS);
     const [watched] = await surroundings.swarm(
       'ours',

@@ -3,6 +3,7 @@ import { Load } from './converge.js';
 import type { EngineClient } from './engine-client.js';
 import { Floor } from './floor.js';
 import { pause, type Manager, type ManagerKind } from './manager.js';
+import { IS_QUICK } from './quick.js';
 import { rowOf, type Row } from './row.js';
 import { median, Surroundings, type Swarm } from './surroundings.js';
 
@@ -19,7 +20,7 @@ const PAUSE_MS = 100;
 /** Clients that create services at the same time, and how many each of them creates in a round. */
 const CLIENTS = 16;
 const CREATED_EACH = 5;
-const CLIENTS_ROUNDS = 5;
+const CLIENTS_ROUNDS = IS_QUICK ? 3 : 5;
 
 /** Rounds of these clients until the manager is warmed up. */
 const CLIENTS_WARM_UP_ROUNDS = 30;
@@ -48,6 +49,7 @@ export async function run(): Promise<Row[]> {
 async function measureAll(swarms: readonly Swarm[], floor: Floor): Promise<Row[]> {
   await measure(swarms, floor, 'warm-up', WARM_UP_ROUNDS);
   const idle = [...(await measure(swarms, floor, 'idle', ROUNDS)), ...(await measureClients(swarms, floor, ''))];
+  if (IS_QUICK) return idle;
   for (let round = 0; round < CLIENTS_WARM_UP_ROUNDS; round++) {
     for (const { api } of [...swarms.map(({ manager }) => manager), floor]) await createFromClients(api, round);
   }

@@ -46,7 +46,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
 };
 
 const isBusy = process.argv.includes('--busy');
-const given = process.argv.slice(2).filter((argument) => argument !== '--busy');
+const given = process.argv.slice(2).filter((argument) => argument !== '--busy' && argument !== '--quick');
 const unknown = given.filter((name) => BENCHMARKS[name] === undefined);
 if (unknown.length > 0) {
   process.stderr.write(`bench: no benchmark ${unknown.join(', ')}: there are ${Object.keys(BENCHMARKS).join(', ')}\n`);

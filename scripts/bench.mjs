@@ -10,7 +10,6 @@ const QUICK = {
   environment: {
     BENCH_STARTS: '5',
     BENCH_IDLE_MS: '3000',
-    BENCH_TASKS: '0',
     BENCH_ROUNDS: '10',
     BENCH_SWARMS: '1',
     BENCH_REPLICAS: '1,1000',
@@ -24,7 +23,6 @@ const node = existsSync(tool('node')) ? tool('node') : process.execPath;
 const given = process.argv.slice(2);
 const isQuick = given.includes('--quick');
 const named = given.filter((argument) => !argument.startsWith('--'));
-const passed = given.filter((argument) => argument !== '--quick');
 
 run('npm', ['run', '--silent', 'build']);
 run(tool('tsc'), ['-p', 'tsconfig.bench.json']);
@@ -34,7 +32,7 @@ run(
     '--expose-gc',
     `${root}dist-bench/bench/main.js`,
     ...(isQuick && named.length === 0 ? QUICK.benchmarks : []),
-    ...passed,
+    ...given,
   ],
   {
     ...(isQuick ? QUICK.environment : {}),
