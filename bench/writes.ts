@@ -9,8 +9,8 @@ import { inTurns, median, type Surroundings } from './surroundings.js';
 const WRITES = 2_000;
 const WRITE_BYTES = 1_024;
 
-/** The writes of one measurement are made in this many turns. */
-const TURNS = 10;
+/** Writes are made in turns of these many. With many clients, short turns would measure how they connect. */
+const TURN_WRITES = { oneClient: 200, more: 500 };
 
 /** Number of writes before the measurement, so that the code is compiled. */
 const WARM_UP_WRITES = 2_000;
@@ -79,18 +79,20 @@ async function measureRound(surroundings: Surroundings, size: number, round: num
   }
   for (const kind of size === 1 ? FLOORS : []) servers.push(stack.use(await Floor.start(surroundings, kind)));
   const managers = servers.slice(0, surroundings.kinds.length);
-  const write = (clients: number, count: number, turns: number, name: string): Promise<Turns> =>
-    inTurns(clients <= WARM_UP_CLIENTS ? servers : managers, turns, async (server, turn) => {
+  const write = (clients: number, count: number, name: string): Promise<Turns> => {
+    const each = clients === 1 ? TURN_WRITES.oneClient : TURN_WRITES.more;
+    return inTurns(clients <= WARM_UP_CLIENTS ? servers : managers, count / each, async (server, turn) => {
       const before = server.child.usage().cpuSeconds;
-      const load = { count: count / turns, clients, bytes: WRITE_BYTES, prefix: `${name}-${turn}` };
+      const load = { count: each, clients, bytes: WRITE_BYTES, prefix: `${name}-${turn}` };
       const elapsedMs = await writeConfigs(server, load);
       return { elapsedMs, cpuMs: (server.child.usage().cpuSeconds - before) * 1_000 };
     });
-  await write(WARM_UP_CLIENTS, WARM_UP_WRITES, 1, 'warm-up');
+  };
+  await write(WARM_UP_CLIENTS, WARM_UP_WRITES, 'warm-up');
   const results: Turns[] = [];
   for (const [at, clients] of CLIENTS.entries()) {
-    if (isAgain(at)) await write(Math.max(clients, WARM_UP_CLIENTS), WRITES_BEFORE_AGAIN, 1, `before-c${at}`);
-    results.push(await write(clients, WRITES, TURNS, `c${at}`));
+    if (isAgain(at)) await write(Math.max(clients, WARM_UP_CLIENTS), WRITES_BEFORE_AGAIN, `before-c${at}`);
+    results.push(await write(clients, WRITES, `c${at}`));
   }
   return results;
 }
