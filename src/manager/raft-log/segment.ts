@@ -7,7 +7,7 @@ export const FORMAT_VERSION = 1;
 
 export const HEADER_BYTES = 64;
 
-/** Compared at once, because a segment ends with a mebibyte of zeros. */
+/** Compared at once, because a segment ends with a mebibyte of zeros. The length must be a power of 8. */
 const ZEROS = new Uint8Array(4096);
 
 /** First bytes of a file. They distinguish a segment from a snapshot. */
