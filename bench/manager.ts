@@ -29,9 +29,9 @@ interface SwarmInfo {
   readonly JoinTokens: { readonly Worker: string; readonly Manager: string };
 }
 
-interface Versioned {
+interface Versioned<Spec = object> {
   readonly Version: { readonly Index: number };
-  readonly Spec: object;
+  readonly Spec: Spec;
 }
 
 interface NodeInfo extends Versioned {
@@ -156,10 +156,18 @@ export class Manager implements AsyncDisposable {
   }
 
   /** Agents learn the new period with their next heartbeat. */
-  async setHeartbeatPeriod(periodMs: number): Promise<void> {
-    const { Version, Spec } = await this.api.get<Versioned>('/swarm');
-    const Dispatcher = { HeartbeatPeriod: periodMs * 1e6 };
-    await this.api.post(`/swarm/update?version=${Version.Index}`, { ...Spec, Dispatcher });
+  setHeartbeatPeriod(periodMs: number): Promise<void> {
+    return this.#updateSwarm('Dispatcher', { HeartbeatPeriod: periodMs * 1e6 });
+  }
+
+  setSnapshotInterval(entries: number): Promise<void> {
+    return this.#updateSwarm('Raft', { SnapshotInterval: entries });
+  }
+
+  async #updateSwarm(section: string, fields: object): Promise<void> {
+    const { Version, Spec } = await this.api.get<Versioned<Readonly<Record<string, object>>>>('/swarm');
+    const changed = { ...Spec, [section]: { ...Spec[section], ...fields } };
+    await this.api.post(`/swarm/update?version=${Version.Index}`, changed);
   }
 
   /** The version of the node that changed last. It grows when a node loses or renews its session. */

@@ -99,7 +99,7 @@ async function measureRestarts(group: ManagerGroup, prepared: string): Promise<R
 
 /** Creates log entries without lasting objects and without a snapshot. */
 async function fillLog(group: ManagerGroup): Promise<void> {
-  await setSnapshotInterval(group, LOG_ENTRIES * 10);
+  await group.first.setSnapshotInterval(LOG_ENTRIES * 10);
   const { api } = group.first;
   let next = 0;
   await eachOf(FILLING_CLIENTS, async () => {
@@ -128,23 +128,12 @@ async function fillSnapshot(group: ManagerGroup): Promise<void> {
     const tasks = await api.get<readonly { readonly Status: { readonly Err?: string } }[]>('/tasks');
     return tasks.filter(({ Status }) => Status.Err !== undefined).length === SNAPSHOT_TASKS;
   });
-  await setSnapshotInterval(group, 1);
+  await group.first.setSnapshotInterval(1);
   for (let last = 0; last < LAST_ENTRIES; last++) {
     await api.post('/configs/create', { Name: `last-${last}`, Data: 'eA==' });
   }
   await until('the snapshot is written', async () => hasSnapshot(group.directoryOf(0)));
-  await setSnapshotInterval(group, 1_000_000);
-}
-
-async function setSnapshotInterval({ first }: ManagerGroup, interval: number): Promise<void> {
-  const swarm = await first.api.get<{
-    readonly Version: { readonly Index: number };
-    readonly Spec: { readonly Raft: object };
-  }>('/swarm');
-  await first.api.post(`/swarm/update?version=${swarm.Version.Index}`, {
-    ...swarm.Spec,
-    Raft: { ...swarm.Spec.Raft, SnapshotInterval: interval },
-  });
+  await group.first.setSnapshotInterval(1_000_000);
 }
 
 async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
