@@ -5,8 +5,13 @@
 import { constants, openSync, write, writeSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 
+import { raisePriority } from '../src/platform/priority.js';
+
 /** Written in advance, so that records do not change the length of the file. They begin anew at its end. */
 const FILE_BYTES = 2 ** 20;
+
+// As swarmd does, or this would be no floor beside busy programs.
+raisePriority();
 
 const [socketPath, path = '', kind] = process.argv.slice(2);
 const keeper = kind === 'keeper' ? await import('./config-keeper.js') : undefined;

@@ -1,4 +1,6 @@
+import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import { getPriority } from 'node:os';
 
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
 
@@ -108,6 +110,17 @@ describe('our workers, with tasks as processes', () => {
     const tasks = await running(await create('web', 4, ['sleep', '1000']), 4);
     expect(new Set(tasks.map((task) => task.NodeID)).size).toBe(2);
     for (const pid of pids(tasks)) expect(existsSync(`/proc/${pid}`)).toBe(true);
+  });
+
+  it('go first on a busy machine, unlike their tasks and health checks', async () => {
+    const usual = getPriority();
+    const Healthcheck = { Test: ['CMD-SHELL', `test "$(nice)" = ${usual}`], Interval: 100_000_000 };
+    const ContainerSpec = { Image: 'none', Command: ['sleep', '1000'], Healthcheck };
+    const tasks = await running(await create('modest', 2, [], { ContainerSpec }), 2);
+    expect(pids(tasks).map((pid) => getPriority(pid))).toEqual([usual, usual]);
+    const mayRaise = spawnSync('nice', ['-n', '-10', 'nice'], { encoding: 'utf8' }).stdout === '-10\n';
+    const isRaised = usual === 0 && process.getuid?.() === 0 && mayRaise;
+    for (const { program } of workers) expect(getPriority(program.pid)).toBe(isRaised ? -10 : usual);
   });
 
   it('end the processes of a service that is removed', async () => {

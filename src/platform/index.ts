@@ -17,5 +17,6 @@ export * from './logger.js';
 export { DockerMachineEngine } from './machine-engine.js';
 export * from './metrics.js';
 export * from './plugins.js';
+export * from './priority.js';
 export * from './random.js';
 export * from './rpc/index.js';

@@ -4,7 +4,7 @@ import { joinHostPort, splitHostPort, type ExternalCA } from '../../api/index.js
 import { canceled, Code, errorText, SwarmError, type Logger } from '../../base/index.js';
 import { parseUnlockKey, tlsProblemOf } from '../../ca/index.js';
 import type { NodeOptions } from '../../node/index.js';
-import { NodeDisk } from '../../platform/index.js';
+import { NodeDisk, raisePriority } from '../../platform/index.js';
 import { createNode } from './create-node.js';
 import type { DashboardFlags, ServedDashboard } from './dashboard.js';
 import { checkEarlierState } from './earlier-state.js';
@@ -63,6 +63,8 @@ const STOP_TIMEOUT_MS = 15_000;
 
 /** Runs the daemon until a stop signal. Returns the exit code. */
 export async function runDaemon(given: DaemonFlags): Promise<number> {
+  // First, so that the threads for the disk inherit it.
+  raisePriority();
   // Many components listen to the same stop signal. This is by design, so disable Node's leak warning.
   setMaxListeners(0);
   const outside = { disk: new NodeDisk(), environment: process.env };

@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 
 import { LinkedController, canceled, sleep } from '../../base/index.js';
 import type { Clock } from '../../base/index.js';
+import { withUsualPriority } from '../../platform/priority.js';
 import { signalGroup } from './system-process.js';
 
 const SIGKILL = 9;
@@ -15,7 +16,9 @@ export async function probe(
   signal: AbortSignal,
 ): Promise<boolean> {
   signal.throwIfAborted();
-  const child = spawn('/bin/sh', [script], { cwd: '/', env: { ...environment }, detached: true, stdio: 'ignore' });
+  const child = withUsualPriority(() =>
+    spawn('/bin/sh', [script], { cwd: '/', env: { ...environment }, detached: true, stdio: 'ignore' }),
+  );
   const ended = new Promise<boolean>((resolve) => {
     child.once('exit', (code) => resolve(code === 0));
     child.once('error', () => resolve(false));

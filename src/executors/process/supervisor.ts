@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 
 import { Code, SwarmError, orAborted, sleep, NEVER } from '../../base/index.js';
+import { withUsualPriority } from '../../platform/priority.js';
 import { isMissing, parseIfWhole, readIfExists, replaceFile } from './files.js';
 import type { LiveDirectory } from './live-directory.js';
 import type { TaskPaths } from './paths.js';
@@ -66,12 +67,14 @@ export class Supervisor {
   /** Runs the task's script. Resolves when the task's program is about to start. */
   async start(environment: Readonly<Record<string, string>>): Promise<void> {
     if (await this.isStarted()) return;
-    const child = spawn('/bin/sh', [this.paths.script], {
-      cwd: '/',
-      env: { ...environment },
-      detached: true,
-      stdio: ['pipe', 'pipe', 'ignore'],
-    });
+    const child = withUsualPriority(() =>
+      spawn('/bin/sh', [this.paths.script], {
+        cwd: '/',
+        env: { ...environment },
+        detached: true,
+        stdio: ['pipe', 'pipe', 'ignore'],
+      }),
+    );
     const begun = firstLine(child);
     const ended = new Promise<void>((resolve) => child.once('exit', () => resolve()));
     const { pid } = child;
