@@ -3,13 +3,13 @@ import { Load } from './converge.js';
 import type { EngineClient } from './engine-client.js';
 import { Floor } from './floor.js';
 import { pause, type Manager, type ManagerKind } from './manager.js';
-import { IS_QUICK } from './quick.js';
+import { IS_QUICK, setting } from './quick.js';
 import { rowOf, type Row } from './row.js';
 import { median, Surroundings, type Swarm } from './surroundings.js';
 
 const AGENTS = 100;
-const TASKS = Number(process.env['BENCH_TASKS'] ?? 10_000);
-const ROUNDS = Number(process.env['BENCH_ROUNDS'] ?? 40);
+const TASKS = setting('BENCH_TASKS', { usual: 10_000, quick: 0 });
+const ROUNDS = setting('BENCH_ROUNDS', { usual: 40, quick: 10 });
 
 /** Calls before the first measurement. */
 const WARM_UP_ROUNDS = 10;
@@ -49,11 +49,7 @@ export async function run(): Promise<Row[]> {
 async function measureAll(swarms: readonly Swarm[], floor: Floor): Promise<Row[]> {
   await measure(swarms, floor, 'warm-up', WARM_UP_ROUNDS);
   const idle = [...(await measure(swarms, floor, 'idle', ROUNDS)), ...(await measureClients(swarms, floor, ''))];
-  if (IS_QUICK) return idle;
-  for (let round = 0; round < CLIENTS_WARM_UP_ROUNDS; round++) {
-    for (const { api } of [...swarms.map(({ manager }) => manager), floor]) await createFromClients(api, round);
-  }
-  idle.push(...(await measureClients(swarms, floor, ' again')));
+  if (!IS_QUICK) idle.push(...(await measureClientsAgain(swarms, floor)));
   if (TASKS === 0) return idle;
   for (const { manager, fleet } of swarms) await new Load(manager, fleet).create(1, TASKS);
   return [...idle, ...(await measure(swarms, floor, `at ${TASKS} tasks`, ROUNDS))];
@@ -129,6 +125,14 @@ async function measureClients(swarms: readonly Swarm[], floor: Floor, state: str
     rowOf(`${name}: floor of Node.js`, 'ms', median(times.floor), stock),
     rowOf(name, 'ms', median(times.ours), stock),
   ];
+}
+
+/** The same at managers that are warmed up. */
+async function measureClientsAgain(swarms: readonly Swarm[], floor: Floor): Promise<readonly Row[]> {
+  for (let round = 0; round < CLIENTS_WARM_UP_ROUNDS; round++) {
+    for (const { api } of [...swarms.map(({ manager }) => manager), floor]) await createFromClients(api, round);
+  }
+  return measureClients(swarms, floor, ' again');
 }
 
 /** Returns how long each call took, in milliseconds. Removes the services. */

@@ -1,12 +1,13 @@
 import { Floor } from './floor.js';
 import { pause, type Manager, type ManagerKind, type ManagerOptions } from './manager.js';
+import { setting } from './quick.js';
 import { rowOf, type Row } from './row.js';
 import { inTurns, median, mediansOf, Surroundings } from './surroundings.js';
 
-const ROUNDS = Number(process.env['BENCH_STARTS'] ?? 21);
+const ROUNDS = setting('BENCH_STARTS', { usual: 21, quick: 5 });
 
 /** Idle time before the memory is measured, in milliseconds. Node.js returns memory after some 20 seconds. */
-const IDLE_MS = Number(process.env['BENCH_IDLE_MS'] ?? 30_000);
+const IDLE_MS = setting('BENCH_IDLE_MS', { usual: 30_000, quick: 3_000 });
 
 interface Start {
   readonly pingMs: number;

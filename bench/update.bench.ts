@@ -1,5 +1,6 @@
 import { Load, threadRows, type Convergence } from './converge.js';
 import { pause, type ManagerKind } from './manager.js';
+import { setting } from './quick.js';
 import { rowOf, type Row } from './row.js';
 import { inTurns, mediansOf, Surroundings, type Swarm } from './surroundings.js';
 
@@ -18,7 +19,7 @@ const REPLICAS_EACH = 5;
 const ROUNDS = 3;
 
 /** Number of new swarms of each kind. The results are medians over all of them. */
-const SWARMS = Number(process.env['BENCH_SWARMS'] ?? 3);
+const SWARMS = setting('BENCH_SWARMS', { usual: 3, quick: 1 });
 
 /** Pause before each load, in milliseconds, for the other swarm to come to rest. */
 const PAUSE_MS = 300;

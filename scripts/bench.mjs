@@ -4,17 +4,8 @@ import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
-/** What `--quick` runs, unless benchmarks or variables are given. */
-const QUICK = {
-  benchmarks: ['start', 'daily', 'converge'],
-  environment: {
-    BENCH_STARTS: '5',
-    BENCH_IDLE_MS: '3000',
-    BENCH_ROUNDS: '10',
-    BENCH_SWARMS: '1',
-    BENCH_REPLICAS: '1,1000',
-  },
-};
+/** What `--quick` runs, unless benchmarks are given. */
+const QUICK = ['start', 'daily', 'converge'];
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const tool = (name) => `${root}node_modules/.bin/${name}`;
@@ -26,21 +17,14 @@ const named = given.filter((argument) => !argument.startsWith('--'));
 
 run('npm', ['run', '--silent', 'build']);
 run(tool('tsc'), ['-p', 'tsconfig.bench.json']);
-run(
-  node,
-  [
-    '--expose-gc',
-    `${root}dist-bench/bench/main.js`,
-    ...(isQuick && named.length === 0 ? QUICK.benchmarks : []),
-    ...given,
-  ],
-  {
-    ...(isQuick ? QUICK.environment : {}),
-    ...process.env,
-  },
-);
+run(node, [
+  '--expose-gc',
+  `${root}dist-bench/bench/main.js`,
+  ...(isQuick && named.length === 0 ? QUICK : []),
+  ...given,
+]);
 
-function run(command, args, env = process.env) {
-  const { status, signal } = spawnSync(command, args, { cwd: root, stdio: 'inherit', env });
+function run(command, args) {
+  const { status, signal } = spawnSync(command, args, { cwd: root, stdio: 'inherit' });
   if (status !== 0) process.exit(status ?? (signal === null ? 1 : 130));
 }
