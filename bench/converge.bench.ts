@@ -1,6 +1,6 @@
 import { Load, threadRows, type Convergence } from './converge.js';
 import { pause, type ManagerKind } from './manager.js';
-import { IS_QUICK, setting } from './quick.js';
+import { IS_QUICK, SWARMS } from './quick.js';
 import { rowOf, type Row } from './row.js';
 import { inTurns, median, medianOf, mediansOf, Surroundings, type Swarm } from './surroundings.js';
 
@@ -13,9 +13,6 @@ const AGENTS = selected('BENCH_AGENTS', [100]);
  */
 const REPLICAS = selected('BENCH_REPLICAS', IS_QUICK ? [1, 1000] : [1, 1000, 10_000, 1000]);
 const ROUNDS: Readonly<Record<number, number>> = { 1: 5, 1000: 3, 10_000: 3 };
-
-/** Number of new swarms of each kind. The results are medians over all of them. */
-const SWARMS = setting('BENCH_SWARMS', { usual: 3, quick: 1 });
 
 /** Pause before each load, in milliseconds, for the other swarm to come to rest. */
 const PAUSE_MS = 300;

@@ -1,6 +1,9 @@
 /** Whether only what people notice first is measured: no floors of the agents, warmed-up managers or event loops. */
 export const IS_QUICK = process.argv.includes('--quick');
 
+/** Number of new swarms of each kind. The results are medians over all of them. */
+export const SWARMS = setting('BENCH_SWARMS', { usual: 3, quick: 1 });
+
 /** The value of an environment variable, or else the one for this kind of run. */
 export function setting(
   variable: string,

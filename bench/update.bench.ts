@@ -1,6 +1,6 @@
 import { Load, threadRows, type Convergence } from './converge.js';
 import { pause, type ManagerKind } from './manager.js';
-import { setting } from './quick.js';
+import { SWARMS } from './quick.js';
 import { rowOf, type Row } from './row.js';
 import { inTurns, mediansOf, Surroundings, type Swarm } from './surroundings.js';
 
@@ -17,9 +17,6 @@ const WAVE = 10;
 const SERVICES = 200;
 const REPLICAS_EACH = 5;
 const ROUNDS = 3;
-
-/** Number of new swarms of each kind. The results are medians over all of them. */
-const SWARMS = setting('BENCH_SWARMS', { usual: 3, quick: 1 });
 
 /** Pause before each load, in milliseconds, for the other swarm to come to rest. */
 const PAUSE_MS = 300;
