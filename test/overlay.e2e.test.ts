@@ -1,3 +1,4 @@
+import { open } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 
 import { create } from '@bufbuild/protobuf';
@@ -347,6 +348,26 @@ requires({ root: true, netns: true })('the part of a network on this machine', (
       (await runCommand('ip', ['-n', namespaceOf(id), '-br', 'link'])).stdout;
     expect(await links(next)).toMatch(/^vx-next@/m);
     expect(await links(left)).not.toMatch(/^vx-/m);
+  });
+
+  it('leaves no device behind, although a process still uses its namespace', async () => {
+    const plan = planned('held');
+    const space = new Space(plan);
+    await runCommand('ip', ['link', 'add', 'away', 'type', 'bridge']);
+    await runCommand('ip', ['link', 'set', 'away', 'up']);
+    await space.make();
+    await new Tunnel(plan, plan.subnets[0]).open('127.0.0.1', 4789);
+    await space.connect({ bridge: 'away', subnet: '172.31.0.0/16', gateway: '172.31.0.1' });
+    const held = await open(`/run/netns/${space.namespace}`);
+    onTestFinished(async () => {
+      await held.close();
+      await runCommand('ip', ['link', 'delete', 'away']);
+    });
+    await removeSpace(space.namespace);
+    expect((await runCommand('ip', ['-br', 'link'])).stdout).not.toMatch(/^s[uw]-held/m);
+    const inside = await runCommand('nsenter', [`--net=/proc/${process.pid}/fd/${held.fd}`, 'ip', '-br', 'link']);
+    expect(inside.stdout).toMatch(/^lo /m);
+    expect(inside.stdout).not.toMatch(/^vx-/m);
   });
 
   it('is made again while the kernel still removes it', async () => {

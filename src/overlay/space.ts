@@ -2,7 +2,7 @@ import { existsSync, readdirSync, statSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 
 import { formatIp, ipBits, parseSubnet } from '../api/index.js';
-import { BRIDGE, OUT, type OverlayPlan } from './plan.js';
+import { BRIDGE, OUT, TUNNEL_PREFIX, type OverlayPlan } from './plan.js';
 import { allLinks, NAMESPACES, runBatch, runTool, runToolInside } from './tools.js';
 
 /** The namespace's end of the link to the containers. */
@@ -43,7 +43,21 @@ export function namespaces(): readonly string[] {
 
 /** Removes a namespace with its contents. Containers lose their devices. */
 export async function removeSpace(namespace: string): Promise<void> {
-  if (existsSync(`${NAMESPACES}/${namespace}`)) await runTool('ip', ['netns', 'delete', namespace]);
+  if (!existsSync(`${NAMESPACES}/${namespace}`)) return;
+  // The name may be a left-over without a namespace behind it.
+  await disconnect(namespace).catch(() => undefined);
+  await runTool('ip', ['netns', 'delete', namespace]);
+}
+
+/**
+ * Removes the devices that lead out of a namespace, with their other ends. The kernel would do so only some time after
+ * the last process has let go of the namespace.
+ */
+async function disconnect(namespace: string): Promise<void> {
+  const names = (await allLinks(namespace)).map(({ ifname }) => ifname);
+  const outward = names.filter((name) => name === CONTAINERS || name === OUT || name.startsWith(TUNNEL_PREFIX));
+  const lines = outward.map((name) => `link delete ${name}`);
+  await runBatch(lines, namespace, true);
 }
 
 /**
@@ -70,7 +84,7 @@ export class Space {
   async make(): Promise<void> {
     const { parent, uplink, subnets, mtu } = this.#plan;
     await removeSpace(this.namespace);
-    // The kernel removes the other ends of a namespace's devices only some time later.
+    // If somebody else has removed the namespace, the other ends of its devices may still exist.
     await removeLinks([parent, uplink]);
     await runTool('ip', ['netns', 'add', this.namespace]);
     // The machine must not answer ARP requests for its own addresses on this device.
