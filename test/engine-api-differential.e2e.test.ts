@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 
 import { startPair, type ComparedPair } from './support/differential.js';
 import { compare } from './support/differential-compare.js';
@@ -32,20 +32,35 @@ import { useLab } from './support/lab.js';
 import { requires } from './support/requirements.js';
 
 /**
+ * More than the rows may wait together. A Docker manager often needs 30 s for each of the two promotions, and up to a
+ * minute to notice the loss of its quorum.
+ */
+const TWO_MANAGERS_MS = 420_000;
+
+/**
  * Sends the same requests to a Docker engine and to our daemon. Every difference without a stated reason is a failure.
  */
 requires({ root: true, dockerd: true, netns: true })('the Engine API answers as a stock engine does', () => {
   const lab = useLab();
   let first: ComparedPair;
+  let testSignal: AbortSignal;
 
   beforeAll(async () => {
     first = await startPair(lab);
+  });
+  beforeEach(({ signal }) => {
+    testSignal = signal;
   });
 
   /** Sends all rows, as later ones depend on earlier ones. Then it reports all differences together. */
   async function expectSame(rows: readonly Row[], pair = first): Promise<void> {
     const found: string[] = [];
-    for (const row of rows) found.push(...(await compare(row, ...pair)));
+    const signal = testSignal;
+    for (const row of rows) {
+      found.push(...(await compare(row, ...pair)));
+      // After a time-out, further rows would change the swarm of the next test.
+      signal.throwIfAborted();
+    }
     expect(found.join('\n')).toBe('');
   }
 
@@ -91,7 +106,7 @@ requires({ root: true, dockerd: true, netns: true })('the Engine API answers as 
       await expectSame(TOO_LATE, second);
     });
 
-    test('two managers: joining, roles, and the loss of the quorum', async () => {
+    test('two managers: joining, roles, and the loss of the quorum', { timeout: TWO_MANAGERS_MS }, async () => {
       await freshSwarm();
       await expectSame(TOKENS);
       await expectSame(SECOND_JOINS, second);
