@@ -1,7 +1,7 @@
 import { openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
-import { getHeapCodeStatistics } from 'node:v8';
+import { getHeapSpaceStatistics } from 'node:v8';
 import { Script } from 'node:vm';
 
 /** A run saves its compiled code if there is this much more of it than when it was last saved. */
@@ -31,7 +31,7 @@ export function runProgram(path: string, parts: readonly string[] = [], saveAfte
   const loaded = new Map<string, object>();
   const save = (): void => {
     if (unsaved.length === 0) return;
-    const bytes = getHeapCodeStatistics().bytecode_and_metadata_size;
+    const bytes = compiledBytes();
     for (const script of unsaved) script.save(bytes);
     unsaved = [];
   };
@@ -53,6 +53,11 @@ export function runProgram(path: string, parts: readonly string[] = [], saveAfte
     run(Object.assign(require, outside), file, exports);
     return exports;
   }
+}
+
+/** The size of the space in which V8 keeps bytecode. The exact figure would take a walk through the whole heap. */
+function compiledBytes(): number {
+  return getHeapSpaceStatistics().find(({ space_name: name }) => name === 'trusted_space')?.space_used_size ?? 0;
 }
 
 class CompiledScript {
