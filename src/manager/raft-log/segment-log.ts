@@ -257,7 +257,9 @@ export class SegmentLog {
       const tail = this.#tail;
       const start = tail.end;
       const bytes = encodeBatch(records, this.#nextBatch, tail.segment.salt);
-      await tail.file.write(start, this.#withGrowth(tail, bytes));
+      const written = tail.file.write(start, this.#withGrowth(tail, bytes));
+      this.#deps.cipher.prepare?.();
+      await written;
       tail.end += bytes.length;
       this.#nextBatch++;
       this.#state = { kind: 'idle' };
