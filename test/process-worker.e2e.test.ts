@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { getPriority } from 'node:os';
 
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
@@ -120,7 +120,8 @@ describe('our workers, with tasks as processes', () => {
     expect(pids(tasks).map((pid) => getPriority(pid))).toEqual([usual, usual]);
     const mayRaise = spawnSync('nice', ['-n', '-10', 'nice'], { encoding: 'utf8' }).stdout === '-10\n';
     const isRaised = usual === 0 && process.getuid?.() === 0 && mayRaise;
-    for (const { program } of workers) expect(getPriority(program.pid)).toBe(isRaised ? -10 : usual);
+    const threads = workers.flatMap(({ program }) => readdirSync(`/proc/${program.pid}/task`));
+    expect(new Set(threads.map((thread) => getPriority(Number(thread))))).toEqual(new Set([isRaised ? -10 : usual]));
   });
 
   it('end the processes of a service that is removed', async () => {

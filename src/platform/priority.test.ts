@@ -6,7 +6,8 @@ const thread = vi.hoisted(() => ({ nice: 0, mayRaise: true }));
 
 vi.mock('node:os', () => ({
   getPriority: () => thread.nice,
-  setPriority: (nice: number) => {
+  setPriority: (nice: number, ofOtherThread?: number) => {
+    if (ofOtherThread !== undefined) return;
     if (nice < thread.nice && !thread.mayRaise) throw new Error('permission denied');
     thread.nice = nice;
   },

@@ -1,3 +1,4 @@
+import { readdirSync } from 'node:fs';
 import { getPriority, setPriority } from 'node:os';
 
 const USUAL_NICE = 0;
@@ -8,9 +9,8 @@ const RAISED_NICE = -10;
 let isRaised = false;
 
 /**
- * Lets this thread, and those that it starts from now on, go first when processors are scarce. All work waits for this
- * one thread, which otherwise gets no more time than each of V8's compilers or any busy program. Only root can do so,
- * and a nice value that the operator has chosen stays.
+ * Lets this program go first when processors are scarce. All work waits for one thread, which otherwise gets no more
+ * time than any busy program. Only root can do so, and a nice value that the operator has chosen stays.
  */
 export function raisePriority(): void {
   // Others do not even try: their hardened units may end a program for this system call.
@@ -18,8 +18,10 @@ export function raisePriority(): void {
   try {
     setPriority(RAISED_NICE);
     isRaised = true;
+    // On Linux each thread has its own value, and a garbage collection waits for the slowest of V8's helpers.
+    for (const thread of readdirSync('/proc/self/task')) setPriority(Number(thread), RAISED_NICE);
   } catch {
-    // In a container, root lacks CAP_SYS_NICE.
+    // In a container, root lacks CAP_SYS_NICE. Other systems lack /proc, and have one value for all threads.
   }
 }
 
