@@ -383,7 +383,9 @@ requires({ root: true, netns: true })('the part of a network on this machine', (
     const links = await Promise.all(
       plans.map(async (plan) => {
         const space = new Space(plan);
-        for (let round = 0; round < 3; round++) {
+        for (let round = 0; round < 4; round++) {
+          // Unlike `make`, this leaves the devices to the kernel.
+          if (round >= 2) await runCommand('ip', ['netns', 'delete', space.namespace]);
           await space.make();
           await new Tunnel(plan, plan.subnets[0]).open('127.0.0.1', 4789);
           await space.connect(bridge);
