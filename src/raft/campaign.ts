@@ -1,3 +1,4 @@
+import { sameBytes } from '../base/index.js';
 import { becomeCandidate, becomePreCandidate } from './become.js';
 import { isConfChangeEntry } from './conf-change.js';
 import { hex, messageTypeName } from './describe/names.js';
@@ -104,7 +105,7 @@ export function ignoresForLease(raft: RaftState, request: Message): boolean {
 }
 
 function isTransfer(context: Uint8Array): boolean {
-  return context.length === TRANSFER_CONTEXT.length && TRANSFER_CONTEXT.every((byte, at) => byte === context[at]);
+  return sameBytes(context, TRANSFER_CONTEXT);
 }
 
 function responseTo(type: MessageType): MessageType {
