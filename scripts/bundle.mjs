@@ -30,7 +30,7 @@ if (Number.parseInt(process.versions.node) < 24) throw new Error('needs Node.js 
 
 rmSync(directory, { recursive: true, force: true });
 mkdirSync(directory);
-await writeModule('compiled-code.cjs', 'dist/cli/compiled-code.js', 'cjs');
+await writeModule('launch.cjs', 'dist/cli/launch.js', 'cjs');
 await writeModule('simulation.js', 'dist/simulation.js', 'esm');
 const packageFiles = {};
 for (const id of Object.keys(ON_USE)) {
@@ -40,7 +40,7 @@ for (const id of Object.keys(ON_USE)) {
 for (const [name, module] of Object.entries(PROGRAMS)) {
   const [first, ...parts] = await writeParts(name, `dist/cli/${module}.js`, packageFiles);
   const later = JSON.stringify([...parts, ...Object.values(packageFiles)]);
-  const run = `require('./compiled-code.cjs').runProgram(require.resolve('./${first}'), ${later});\n`;
+  const run = `require('./launch.cjs').launch(require.resolve('./${first}'), ${later});\n`;
   writeFileSync(`${directory}/${name}.cjs`, run);
 }
 await bundlePage();
