@@ -74,10 +74,6 @@ export interface ManagerAccess {
   readonly nodeId: string;
 }
 
-interface Clients extends Pick<ManagerAccess, 'control' | 'ca' | 'logs'> {
-  readonly channel: RpcChannel;
-}
-
 /** The part of {@link LocalNode} that the routes use. */
 export type LocalSwarm = Pick<
   LocalNode,
@@ -107,7 +103,8 @@ export class LocalNode {
   readonly #host: StartHost;
   #runner: NodeRunner | undefined;
   #start: SavedStart | undefined;
-  #clients: Clients | undefined;
+  /** Kept for as long as the manager's channel, as every request needs it. */
+  #manager: (ManagerAccess & { readonly channel: RpcChannel }) | undefined;
   #control: Promise<unknown> = Promise.resolve();
   #stopping = false;
   readonly #listeners = new Set<() => void>();
@@ -270,20 +267,17 @@ export class LocalNode {
     const channel = node?.control();
     const store = node?.store();
     if (node === undefined || channel === undefined || store === undefined) throw this.#notManager();
-    return { ...this.#clientsOf(channel), store, nodeId: node.view().nodeId };
-  }
-
-  /** Cached per channel, as every request needs them. */
-  #clientsOf(channel: RpcChannel): Clients {
-    if (this.#clients?.channel !== channel) {
-      this.#clients = {
+    if (this.#manager?.channel !== channel) {
+      this.#manager = {
         channel,
         control: createClient(Control, channel),
         ca: createClient(CA, channel),
         logs: createClient(Logs, channel),
+        store,
+        nodeId: node.view().nodeId,
       };
     }
-    return this.#clients;
+    return this.#manager;
   }
 
   /** Calls the listener after every change of the node's state, until disposed. */

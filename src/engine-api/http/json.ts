@@ -33,8 +33,18 @@ function keepIntegers(_key: string, value: unknown, context: { readonly source?:
 
 /** Prints JSON like Go's encoder without HTML escaping. Bigints become integers; undefined values are omitted. */
 export function printJson(value: unknown): string {
+  if (isFlat(value)) return JSON.stringify(value);
   return JSON.stringify(value, (_key, part: unknown) =>
     typeof part === 'bigint' ? (JSON as unknown as { rawJSON(text: string): unknown }).rawJSON(part.toString()) : part,
+  );
+}
+
+/** Whether this is an object of texts, as the answers to most changes are. It needs no replacer, which is slow. */
+function isFlat(value: unknown): boolean {
+  return (
+    typeof value === 'object' &&
+    value !== null &&
+    Object.values(value).every((part) => typeof part === 'string' || part === null)
   );
 }
 

@@ -4,6 +4,7 @@ import type { ReadTransaction, WriteTransaction } from '../../store/index.js';
 import { Acts, type ActKind, type AutomationDeps } from './acts.js';
 import { isEndedRun, preparedCron, removeRuns, startWanted } from './cron-requests.js';
 import { CronJobs } from './cron.js';
+import { hasOwnLabels } from './labels.js';
 import {
   preparedPayload,
   storeNewVersion,
@@ -53,6 +54,7 @@ export class Automation {
   }
 
   prepared(tx: ReadTransaction, spec: ServiceSpec, old: Service | undefined): ServiceSpec {
+    if (!hasOwnLabels(spec.annotations) && !hasOwnLabels(old?.spec?.annotations)) return withPresentData(tx, spec);
     checkService(spec, old?.spec);
     return this.#written(withPresentData(tx, spec), old);
   }
@@ -83,6 +85,7 @@ export class Automation {
     requested: ServiceSpec | undefined,
     change: { readonly before: Service | undefined; readonly after: Service },
   ): void {
+    if (!hasOwnLabels(requested?.annotations)) return;
     startWanted(tx, requested, change, this.#deps);
     goBackIfWanted(tx, requested, change.before, this.#restoring);
   }

@@ -1,7 +1,7 @@
 import type { ServiceSpec } from '../../api/index.js';
 import { isSwarmError, type SwarmError } from '../../base/index.js';
 import { cronSettings } from './cron-settings.js';
-import { unknownLabels } from './labels.js';
+import { hasOwnLabels, unknownLabels } from './labels.js';
 import { versionsKept, type PayloadSpec } from './payload-versions.js';
 import { stackWishes } from './stack-settings.js';
 
@@ -38,6 +38,7 @@ export function payloadProblem(spec: PayloadSpec | undefined): string | undefine
 
 /** Warnings for labels of an accepted service that have our prefix but no effect. */
 export function labelWarnings(spec: ServiceSpec | undefined): readonly string[] {
+  if (!hasOwnLabels(spec?.annotations)) return [];
   const problem = serviceProblem(spec);
   return [...unknownLabels(spec?.annotations), ...(problem === undefined ? [] : [`without effect: ${problem}`])];
 }
