@@ -130,6 +130,16 @@ describe('requests', () => {
     agent.destroy();
   });
 
+  test('keep their own bodies, whether these arrive at once, in parts or in chunks', async () => {
+    handler = async ({ body }) => ({ status: 200, body: `<${new TextDecoder().decode(await body())}>` });
+    const post = 'POST / HTTP/1.1\r\nHost: x\r\n';
+    const whole = `${post}Content-Length: 3\r\n\r\none`;
+    const chunked = `${post}Transfer-Encoding: chunked\r\n\r\n1\r\nt\r\n2\r\nwo\r\n0\r\n\r\n`;
+    const begun = `${post}Content-Length: 5\r\nConnection: close\r\n\r\nthr`;
+    const answer = await raw(whole + whole + chunked + begun, (socket) => setTimeout(() => socket.write('ee'), 20));
+    expect(answer.match(/<\w*>/g)).toEqual(['<one>', '<one>', '<two>', '<three>']);
+  });
+
   test('by HEAD get the headers and no body', async () => {
     handler = async () => ({ status: 200, headers: { 'Content-Type': 'text/plain' }, body: 'hello' });
     const answer = await raw('HEAD /_ping HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n');

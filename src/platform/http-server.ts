@@ -298,11 +298,14 @@ function targetOf(target: string): { readonly path: string; readonly query: URLS
 function readBody(request: IncomingMessage): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
+    const announced = Number(request.headers['content-length']);
     let length = 0;
     request.on('data', (chunk: Buffer) => {
       length += chunk.length;
       if (length <= BODY_BYTES_MAX) {
         chunks.push(chunk);
+        // Node.js can end the stream while the call waits for the disk.
+        if (length === announced && chunks.length === 1) resolve(chunk);
         return;
       }
       chunks.length = 0;

@@ -196,6 +196,14 @@ test('64-bit integers are printed exactly', () => {
   expect(printJson({ Index: 18_446_744_073_709_551_615n, Html: '<&>', Gone: undefined })).toBe(
     '{"Index":18446744073709551615,"Html":"<&>"}',
   );
+  const others = [7n, [7n], { ID: 'a', Version: { Index: 7n } }, { ID: 'a', Warnings: null }, null];
+  expect(others.map(printJson)).toEqual([
+    '7',
+    '[7]',
+    '{"ID":"a","Version":{"Index":7}}',
+    '{"ID":"a","Warnings":null}',
+    'null',
+  ]);
 });
 
 /** Runs timers at once. */

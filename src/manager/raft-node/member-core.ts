@@ -89,6 +89,13 @@ export class MemberCore {
     return result;
   }
 
+  /** As {@link act}, but collects the resulting work as soon as the caller has returned. */
+  actSoon<T>(work: (raw: RawNode) => T): T {
+    const result = this.#do(work);
+    void Promise.resolve().then(() => this.collect());
+    return result;
+  }
+
   /** As {@link act}, but collects the resulting work at once. */
   actNow(work: (raw: RawNode) => void): void {
     this.#do(work);

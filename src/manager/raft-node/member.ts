@@ -8,6 +8,7 @@ import {
   type HardState,
   type Message,
   type RaftId,
+  type RawNode,
   type ReadState,
   type Snapshot,
 } from '../../raft/index.js';
@@ -234,7 +235,10 @@ export class Member implements CoreOwner, TransportListener {
     if (!this.isLeading) throw lostLeadership();
     const data = encodeRequest(this.#nextRequestId, actions);
     this.pending.checkRoom(data.length);
-    if (this.core.act((raw) => raw.propose(data)) !== undefined) throw lostLeadership();
+    const propose = (raw: RawNode): unknown => raw.propose(data);
+    // The first proposal does not wait for others to join it. They can gather while it is written.
+    const refusal = this.pending.length === 0 ? this.core.actSoon(propose) : this.core.act(propose);
+    if (refusal !== undefined) throw lostLeadership();
     this.#nextRequestId = BigInt.asUintN(64, this.#nextRequestId + 1n);
     const { lastIndex: index, view } = this.core;
     this.pending.push({ index, term: view.term, bytes: data.length, outcome });

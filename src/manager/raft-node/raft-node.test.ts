@@ -1,5 +1,5 @@
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import {
   ConfigSchema,
   InternalRaftRequestSchema,
@@ -110,6 +110,17 @@ describe('a new RaftNode', () => {
     await Promise.all(proposed);
     expect(order).toEqual(Array.from({ length: 50 }, (_, at) => BigInt(at + 3)));
     expect(running.store.ids).toEqual(ids(1, 50));
+    await running.stop();
+  });
+
+  it('commits a lone proposal without waiting for a round of the event loop', async () => {
+    const running = await start();
+    await clock.advance(0);
+    const setTimer = clock.setTimer.bind(clock);
+    const later = vi.spyOn(clock, 'setTimer').mockImplementation((ms, callback) => setTimer(ms + 1, callback));
+    expect(await proposeCreation(running.node, running.store, 'lone')).toBe(3n);
+    later.mockRestore();
+    await clock.advance(1);
     await running.stop();
   });
 
