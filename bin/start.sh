@@ -1,5 +1,5 @@
-# Sourced by the programs beside it: runs the compiled program named like $file, or $script, with the Node.js that npm
-# brought, else with the one in PATH.
+# Sourced by the programs beside it: runs the compiled program named like $file, or $script, with the Node.js in
+# $SWARMKIT_NODE, else with the one that npm brought, else with the one in PATH.
 here=${file%/*}
 name=${file##*/}
 script=${script:-$here/../dist/programs/$name.cjs}
@@ -7,9 +7,20 @@ if [ ! -f "$script" ]; then
   echo "$name: not built yet: run 'npm ci && npm run build' in $(readlink -f "$here/..") first" >&2
   exit 1
 fi
-node=
+# Sets $version.
+is_new_enough() {
+  version=$("$1" --version 2>/dev/null) || version=none
+  major=${version#v}
+  [ "${major%%.*}" -ge 24 ] 2>/dev/null
+}
+node=$SWARMKIT_NODE
+if [ -n "$node" ]; then
+  if ! is_new_enough "$node"; then
+    printf '%s\n' "$name: SWARMKIT_NODE must name a Node.js 24 or later that runs here: try '$node --version', or unset it" >&2
+    exit 1
+  fi
 # npm's binary needs glibc, which Alpine Linux does not have.
-if [ -e /lib64/ld-linux-x86-64.so.2 ] || [ -e /lib/ld-linux-aarch64.so.1 ]; then
+elif [ -e /lib64/ld-linux-x86-64.so.2 ] || [ -e /lib/ld-linux-aarch64.so.1 ]; then
   # In a checkout and after "npm install -g" below this package, else beside it.
   for found in "$here"/../node_modules/node-linux-*/bin/node "$here"/../../node-linux-*/bin/node; do
     if [ -x "$found" ]; then
@@ -19,9 +30,7 @@ if [ -e /lib64/ld-linux-x86-64.so.2 ] || [ -e /lib/ld-linux-aarch64.so.1 ]; then
   done
 fi
 if [ -z "$node" ]; then
-  version=$(node --version 2>/dev/null) || version=none
-  major=${version#v}
-  if [ "$version" = none ] || [ "${major%%.*}" -lt 24 ]; then
+  if ! is_new_enough node; then
     echo "$name: needs Node.js 24 or later, and PATH has ${version}: install it from https://nodejs.org (on Linux with glibc, npm install --include=optional brings it)" >&2
     exit 1
   fi
@@ -32,6 +41,6 @@ export MALLOC_ARENA_MAX="${MALLOC_ARENA_MAX:-1}"
 # A small young generation: a quarter less memory with 10,000 tasks, and no slower (docs/performance.md).
 heap=--max-semi-space-size=8
 # Without room to grow, a new manager collects all garbage several times during its first load.
-[ "$name" != swarmd ] || heap="$heap --initial-old-space-size=96"
+[ "$name" != swarmd ] || heap="$heap --initial-old-space-size=64"
 # Behind "--", Node.js leaves flags that it has too, such as --env-file, to the program.
 exec "$node" $heap -- "$script" "$@"

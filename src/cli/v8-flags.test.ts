@@ -42,8 +42,8 @@ it('tunes the compilers after the start, and goes back to the usual flags on req
 });
 
 it('lets a program with a larger heap use saved code', () => {
-  expect(tagWith('--initial-old-space-size=96')).not.toBe(tagWith());
-  expect(tagsWith('--initial-old-space-size=96')).toEqual(tagsWith());
+  expect(tagWith('--initial-old-space-size=64')).not.toBe(tagWith());
+  expect(tagsWith('--initial-old-space-size=64')).toEqual(tagsWith());
 });
 
 it('keeps a value from the command line', () => {
