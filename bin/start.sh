@@ -1,5 +1,5 @@
-# Sourced by the programs beside it: runs the compiled program named like $file, or $script, with the Node.js in
-# $SWARMKIT_NODE, else with the one that npm brought, else with the one in PATH.
+# Sourced by the programs beside it: runs the compiled program named like $file, or $script, with the Node.js that npm
+# brought, else with the one in PATH.
 here=${file%/*}
 name=${file##*/}
 script=${script:-$here/../dist/programs/$name.cjs}
@@ -7,20 +7,9 @@ if [ ! -f "$script" ]; then
   echo "$name: not built yet: run 'npm ci && npm run build' in $(readlink -f "$here/..") first" >&2
   exit 1
 fi
-# Sets $version.
-is_new_enough() {
-  version=$("$1" --version 2>/dev/null) || version=none
-  major=${version#v}
-  [ "${major%%.*}" -ge 24 ] 2>/dev/null
-}
-node=$SWARMKIT_NODE
-if [ -n "$node" ]; then
-  if ! is_new_enough "$node"; then
-    printf '%s\n' "$name: SWARMKIT_NODE must name a Node.js 24 or later that runs here: try '$node --version', or unset it" >&2
-    exit 1
-  fi
+node=
 # npm's binary needs glibc, which Alpine Linux does not have.
-elif [ -e /lib64/ld-linux-x86-64.so.2 ] || [ -e /lib/ld-linux-aarch64.so.1 ]; then
+if [ -e /lib64/ld-linux-x86-64.so.2 ] || [ -e /lib/ld-linux-aarch64.so.1 ]; then
   # In a checkout and after "npm install -g" below this package, else beside it.
   for found in "$here"/../node_modules/node-linux-*/bin/node "$here"/../../node-linux-*/bin/node; do
     if [ -x "$found" ]; then
@@ -30,7 +19,9 @@ elif [ -e /lib64/ld-linux-x86-64.so.2 ] || [ -e /lib/ld-linux-aarch64.so.1 ]; th
   done
 fi
 if [ -z "$node" ]; then
-  if ! is_new_enough node; then
+  version=$(node --version 2>/dev/null) || version=none
+  major=${version#v}
+  if [ "$version" = none ] || [ "${major%%.*}" -lt 24 ]; then
     echo "$name: needs Node.js 24 or later, and PATH has ${version}: install it from https://nodejs.org (on Linux with glibc, npm install --include=optional brings it)" >&2
     exit 1
   fi

@@ -9,8 +9,7 @@ const QUICK = ['start', 'daily', 'converge'];
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const tool = (name) => `${root}node_modules/.bin/${name}`;
-// The floors run with the same Node.js as swarmd.
-const node = process.env.SWARMKIT_NODE || (existsSync(tool('node')) ? tool('node') : process.execPath);
+const node = existsSync(tool('node')) ? tool('node') : process.execPath;
 
 const given = process.argv.slice(2);
 const isQuick = given.includes('--quick');

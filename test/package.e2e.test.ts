@@ -51,18 +51,6 @@ requires({ cli: true })('the package', () => {
     expect(existsSync(`${home}/node_modules/swarmkit-ts/dist/programs/dashboard/page.js`)).toBe(true);
   });
 
-  it('runs with the Node.js that SWARMKIT_NODE names, and refuses one that is too old or missing', async () => {
-    const own = `${home}/own node`;
-    writeFileSync(own, `#!/bin/sh\n[ "$1" = --version ] || echo own\nexec '${NODE}' "$@"\n`, { mode: 0o755 });
-    const runWith = (node: string): Promise<CommandResult> =>
-      runCommand(`${bin}/swarmd`, ['--version'], { env: { PATH: path, SWARMKIT_NODE: node } });
-    expect(await runWith(own)).toEqual({ code: 0, stdout: expect.stringMatching(/^own\n\d+\.\d+/), stderr: '' });
-    for (const node of [`${home}/old/node`, `${home}/missing`, '/bin/true']) {
-      const stderr = `swarmd: SWARMKIT_NODE must name a Node.js 24 or later that runs here: try '${node} --version', or unset it\n`;
-      expect(await runWith(node)).toEqual({ code: 1, stdout: '', stderr });
-    }
-  });
-
   it('reports wrong usage of swarmd as of swarmctl', async () => {
     for (const program of ['swarmd', 'swarmctl']) {
       const stderr = expect.stringMatching(new RegExp(`^${program}: [^\\n]*start[^\\n]*\\n$`));
