@@ -21,7 +21,7 @@ import {
 import { Code, newId, SwarmError, type Random } from '../../base/index.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import type { CronRun } from './cron-plan.js';
-import { CRON_OF_LABEL, CRON_TIME_LABEL, NAMESPACE_LABEL } from './labels.js';
+import { CRON_OF_LABEL, CRON_TIME_LABEL, NAMESPACE_LABEL, isOwnLabel } from './labels.js';
 
 /** How often a run retries a failed task, unless the service specifies something else. */
 const ATTEMPTS = 3n;
@@ -86,7 +86,7 @@ function runSpec(runName: string, { service, tasks, timeMs }: NewRun): ServiceSp
   if (spec === undefined) return undefined;
   const name = spec.annotations?.name ?? '';
   const { update: _, rollback: __, ...kept } = spec;
-  const own = Object.keys(spec.annotations?.labels ?? {}).filter((label) => label.startsWith('com.swarmkit.'));
+  const own = Object.keys(spec.annotations?.labels ?? {}).filter(isOwnLabel);
   const time = timeMs === undefined ? BY_HAND : new Date(timeMs).toISOString();
   const labelled = withLabels(kept, {
     ...Object.fromEntries(own.map((label) => [label, undefined])),

@@ -63,16 +63,20 @@ export function wrongLabel(label: string, value: string, problem: string): Swarm
   return new SwarmError(Code.INVALID_ARGUMENT, `label ${label}=${JSON.stringify(value)}: ${problem}${hint}`);
 }
 
+export function isOwnLabel(label: string): boolean {
+  return label.startsWith(PREFIX);
+}
+
 /** Whether any label has our prefix. Most services have none, and need none of the work that they ask for. */
 export function hasOwnLabels(annotations: Annotations | undefined): boolean {
-  for (const label in annotations?.labels) if (label.startsWith(PREFIX)) return true;
+  for (const label in annotations?.labels) if (isOwnLabel(label)) return true;
   return false;
 }
 
 /** Warnings for labels of a service that have our prefix but no effect. */
 export function unknownLabels(annotations: Annotations | undefined): readonly string[] {
   return Object.keys(annotations?.labels ?? {})
-    .filter((label) => label.startsWith(PREFIX) && !Object.hasOwn(SERVICE_LABELS, label))
+    .filter((label) => isOwnLabel(label) && !Object.hasOwn(SERVICE_LABELS, label))
     .map((label) => `label ${label} has no effect: the swarm knows ${knownLabels()}`);
 }
 
