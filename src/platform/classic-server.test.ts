@@ -122,7 +122,7 @@ describe.each(['a manager', 'a replica'])('%s', (who) => {
     engine.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
       socket.write('HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n');
       socket.unshift(head);
-      void text(socket).then((typed) => {
+      void text(socket.iterator({ destroyOnReturn: false })).then((typed) => {
         seen.push(request.url ?? '', typed);
         socket.write('still ');
         setImmediate(() => socket.end('there'));

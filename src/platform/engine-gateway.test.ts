@@ -14,6 +14,7 @@ import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
@@ -243,12 +244,50 @@ describe('an upgraded connection', () => {
     socket.write(`HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n${first}`);
   };
 
+  /** The body and all that follows it. Which of the two has the body depends on the version of Node.js. */
+  const received = async (request: IncomingMessage, socket: Socket): Promise<string> =>
+    (await text(request)) + (await text(socket.iterator({ destroyOnReturn: false })));
+
+  /** Sends the headers of a request, and gives the server time to see them without the body. */
+  const begin = async (path: string, length: number): Promise<Socket> => {
+    const socket = connect({ path: socketPath, allowHalfOpen: true });
+    const headers = `Host: x\r\nConnection: Upgrade\r\nUpgrade: tcp\r\nContent-Length: ${length}`;
+    socket.write(`POST ${path} HTTP/1.1\r\n${headers}\r\n\r\n`);
+    await sleep(20);
+    return socket;
+  };
+
+  test.each([4, 2 ** 20])('waits for a body of %i bytes that comes after the headers', async (length) => {
+    upgrade = (request, socket, head) => {
+      accept(socket);
+      if (head.length > 0) socket.unshift(head);
+      void received(request, socket).then((all) => socket.end(`${all.length} ${all.slice(-6)}`));
+    };
+    const socket = await begin('/pass/start', length);
+    socket.end(`${'b'.repeat(length)}typed`);
+    expect(await text(socket)).toMatch(new RegExp(`^HTTP/1.1 101 .*\r\n\r\n${length + 5} btyped$`, 's'));
+  });
+
+  test('is closed after the answer of our own route to such a body', async () => {
+    const socket = await begin('/ours', 4);
+    socket.write('text');
+    expect(await text(socket)).toMatch(/^HTTP\/1.1 200 .*\{"ours":"text"\}\n$/s);
+  });
+
+  test('is closed without asking the engine if the client ends within the body', async () => {
+    let isAsked = false;
+    upgrade = () => (isAsked = true);
+    const socket = await begin('/pass/start', 4);
+    expect(await text(socket.end('te'))).not.toContain(' 101 ');
+    expect(isAsked).toBe(false);
+  });
+
   test('carries bytes both ways, even after one side has ended', async () => {
     const seen = Promise.withResolvers<string>();
     upgrade = (request, socket, head) => {
       accept(socket, `${request.method} ${request.url} `);
       socket.unshift(head);
-      void text(socket).then((body) => {
+      void received(request, socket).then((body) => {
         seen.resolve(body);
         socket.end('bye');
       });

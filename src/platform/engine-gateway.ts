@@ -1,5 +1,6 @@
 import type { ClientRequest, IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 
@@ -139,7 +140,7 @@ function join({ message, engine }: Reply, { answer, response, upgraded, signal }
   if (engine === undefined || upgraded === undefined) throw new Error('only a connection can be upgraded');
   const own = { connection: 'Upgrade', upgrade: message.headers.upgrade ?? 'tcp' };
   response.writeHead(101, message.statusMessage, { ...responseHeaders(message, answer), ...own }).flushHeaders();
-  response.detachSocket(upgraded);
+  response.detachSocket(upgraded as Socket);
   upgraded.pipe(engine);
   engine.pipe(upgraded, { end: false });
   engine.on('error', () => undefined);
@@ -157,7 +158,7 @@ function join({ message, engine }: Reply, { answer, response, upgraded, signal }
  * Sends the rest, then closes. Reads and discards further input, because otherwise the client could lose the end of the
  * answer.
  */
-function finish(client: Socket): void {
+function finish(client: Duplex): void {
   client.resume();
   client.end(() => setTimeout(() => client.destroy(), LINGER_MS).unref());
 }

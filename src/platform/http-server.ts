@@ -2,6 +2,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { unlink } from 'node:fs/promises';
 import { connect, type AddressInfo, type ListenOptions, type Socket } from 'node:net';
 import { once } from 'node:events';
+import type { Duplex } from 'node:stream';
 
 import { canceled, Code, errorText, LinkedController, SwarmError, TransientSet } from '../base/index.js';
 import {
@@ -58,7 +59,7 @@ export interface Passage {
   /** The body, if the handler has read or replaced it. Undefined while it can still be read from the request. */
   readonly body?: Uint8Array;
   /** The connection of an upgrade request, positioned after the request. */
-  readonly upgraded?: Socket;
+  readonly upgraded?: Duplex;
   /** Aborts when the client disconnects or the server stops. */
   readonly signal: AbortSignal;
 }
@@ -101,10 +102,10 @@ export class HttpServer {
       });
     }
     if (gateway !== undefined) {
-      this.#server.on('upgrade', (request, socket: Socket, head) => {
-        socket.on('error', () => socket.destroy());
-        if (head.length > 0) socket.unshift(head);
-        void this.#serve(request, answerOn(request, socket), socket);
+      this.#server.on('upgrade', (request, connection, head) => {
+        connection.on('error', () => connection.destroy());
+        if (head.length > 0) connection.unshift(head);
+        void this.#serve(request, answerOn(request, connection), connection);
       });
     }
     // A client may close its half of the connection after the request and still wait for the answer.
@@ -170,7 +171,7 @@ export class HttpServer {
   }
 
   /** `upgraded`: the connection of an upgrade request. */
-  async #serve(request: IncomingMessage, response: ServerResponse, upgraded?: Socket): Promise<void> {
+  async #serve(request: IncomingMessage, response: ServerResponse, upgraded?: Duplex): Promise<void> {
     const controller = new LinkedController();
     const call: Call = { controller, response, isStreamed: false };
     if (this.#isStopping) controller.abort(canceled('the API server'));
@@ -212,7 +213,7 @@ export class HttpServer {
   async #pass(
     answer: PassOn,
     asked: IncomingRequest,
-    { upgraded, ...rest }: Omit<Passage, 'answer' | 'body' | 'upgraded'> & { readonly upgraded: Socket | undefined },
+    { upgraded, ...rest }: Omit<Passage, 'answer' | 'body' | 'upgraded'> & { readonly upgraded: Duplex | undefined },
   ): Promise<HttpResponse | undefined> {
     if (this.#gateway === undefined) throw new Error('there is no engine to pass a request on to');
     const isRead = upgraded !== undefined || rest.request.readableDidRead;
@@ -246,7 +247,7 @@ function listenOptions(address: HttpAddress): {
   }
 }
 
-function incoming(request: IncomingMessage, signal: AbortSignal, upgraded?: Socket): IncomingRequest {
+function incoming(request: IncomingMessage, signal: AbortSignal, upgraded?: Duplex): IncomingRequest {
   const { path, query } = targetOf(request.url ?? '/');
   const headers = new Map<string, string>();
   const given = request.headers;

@@ -1,24 +1,25 @@
 import { ServerResponse, type IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
+import type { Duplex, Readable } from 'node:stream';
 
 import { canceled } from '../base/index.js';
 import { ApiError } from '../engine-api/index.js';
 
 /**
- * Creates a response for an upgrade request, for which Node.js provides only the socket. The connection ends with the
- * response, unless the socket is detached before.
+ * Creates a response for an upgrade request, for which Node.js provides only the connection. That ends with the
+ * response, unless it is detached before.
  */
-export function answerOn(request: IncomingMessage, socket: Socket): ServerResponse {
+export function answerOn(request: IncomingMessage, connection: Duplex): ServerResponse {
   const response = new ServerResponse(request);
   response.shouldKeepAlive = false;
-  response.assignSocket(socket);
-  socket.on('drain', () => response.emit('drain'));
-  response.once('finish', () => socket.destroySoon());
+  response.assignSocket(connection as Socket);
+  connection.on('drain', () => response.emit('drain'));
+  response.once('finish', () => connection.end(() => connection.destroy()));
   return response;
 }
 
 /** Reads the body of an upgrade request, and nothing after it. */
-export async function bodyOn(request: IncomingMessage, socket: Socket, bytesMax: number): Promise<Uint8Array> {
+export async function bodyOn(request: IncomingMessage, connection: Duplex, bytesMax: number): Promise<Uint8Array> {
   if (request.headers['transfer-encoding'] !== undefined) {
     throw new ApiError(
       'invalid-parameter',
@@ -31,23 +32,28 @@ export async function bodyOn(request: IncomingMessage, socket: Socket, bytesMax:
   }
   const chunks: Buffer[] = [];
   for (let missing = length; missing > 0; ) {
-    const chunk = (socket.read(Math.min(missing, socket.readableLength || 1)) ?? undefined) as Buffer | undefined;
-    if (chunk === undefined) await readable(socket);
+    // Node.js 26 puts the body into the request. Version 24 ends the request at once and leaves it in the connection.
+    const source = request.complete && request.readableLength === 0 ? connection : request;
+    const chunk = (source.read(Math.min(missing, source.readableLength || 1)) ?? undefined) as Buffer | undefined;
+    if (chunk === undefined) await readable(source, connection);
     else chunks.push(chunk);
     missing -= chunk?.length ?? 0;
   }
   return Buffer.concat(chunks);
 }
 
-function readable(socket: Socket): Promise<void> {
+/** Waits for more of the source. Throws Canceled if the connection ends first. */
+function readable(source: Readable, connection: Duplex): Promise<void> {
   return new Promise((resolve, reject) => {
     const settle = (act: () => void) => (): void => {
-      socket.off('readable', onReadable).off('end', onEnd).off('close', onEnd);
+      source.off('readable', onReadable);
+      connection.off('end', onEnd).off('close', onEnd);
       act();
     };
     const onReadable = settle(resolve);
     const onEnd = settle(() => reject(canceled('the request')));
-    socket.once('readable', onReadable).once('end', onEnd).once('close', onEnd);
-    if (socket.readableEnded || socket.destroyed) onEnd();
+    source.once('readable', onReadable);
+    connection.once('end', onEnd).once('close', onEnd);
+    if (connection.readableEnded || connection.destroyed) onEnd();
   });
 }
