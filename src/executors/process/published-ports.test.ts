@@ -17,7 +17,7 @@ afterEach(() => {
 /** Answers with `word` and the received text, once the client has finished sending. */
 async function listen(word: string): Promise<number> {
   const server = createServer({ allowHalfOpen: true }, (socket) => {
-    void text(socket).then((said) => socket.end(`${word} ${said}`));
+    void text(socket.iterator({ destroyOnReturn: false })).then((said) => socket.end(`${word} ${said}`));
   });
   servers.push(server.listen(0, '127.0.0.1'));
   await once(server, 'listening');
