@@ -58,9 +58,23 @@ export class AppendLoop {
 
   /** Queues a MsgStorageAppend. */
   push(message: Message): void {
+    if (this.#onlyCommits(message)) return this.#noteCommit(message.commit);
     this.openChanges.add(message.entries);
     this.#queue.push(message);
     this.#wakeUp.notify();
+  }
+
+  /** Whether the message needs no write and no answer. One such follows each write of a leader. */
+  #onlyCommits({ term, vote, snapshot, entries, responses }: Message): boolean {
+    if (entries.length > 0 || responses.length > 0 || snapshot !== undefined) return false;
+    const isSamePromise = term === this.#hardState.term && vote === this.#hardState.vote;
+    return isSamePromise && this.isIdle && this.openChanges.first === undefined;
+  }
+
+  #noteCommit(commit: bigint): void {
+    this.#hardState = { ...this.#hardState, commit };
+    this.#quietSinceMs = this.#deps.clock.monotonicMs();
+    if (this.#quietTimer === undefined) this.#wakeUp.notify();
   }
 
   get isIdle(): boolean {

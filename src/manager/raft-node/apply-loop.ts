@@ -63,11 +63,7 @@ export class ApplyLoop {
 
   /** Applies everything in the queue. */
   applyWaiting(): Promise<void> {
-    this.#working ??= this.#work().finally(() => {
-      this.#working = undefined;
-      if (this.#queue.length > 0 && this.#isRunning) this.#begin();
-    });
-    return this.#working;
+    return (this.#working ??= this.#work());
   }
 
   #begin(): void {
@@ -79,15 +75,19 @@ export class ApplyLoop {
     // Let the caller that queued the first message finish.
     await Promise.resolve();
     const pace = new Pace(this.#deps.clock, NEVER);
-    for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) {
-      this.#busySinceMs = this.#deps.clock.monotonicMs();
-      for (const entry of next.entries) {
-        if (this.#isHalted) return;
-        this.#deps.apply(entry);
-        if (pace.isDue(LONG_STEP)) await pace.rest();
+    try {
+      for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) {
+        this.#busySinceMs = this.#deps.clock.monotonicMs();
+        for (const entry of next.entries) {
+          if (this.#isHalted) return;
+          this.#deps.apply(entry);
+          if (pace.isDue(LONG_STEP)) await pace.rest();
+        }
+        this.#busySinceMs = undefined;
+        this.#deps.applied(next.responses);
       }
-      this.#busySinceMs = undefined;
-      this.#deps.applied(next.responses);
+    } finally {
+      this.#working = undefined;
     }
   }
 }

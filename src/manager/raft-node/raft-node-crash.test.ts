@@ -102,7 +102,7 @@ async function reopen(disk: SimDisk): Promise<readonly string[]> {
 }
 
 describe('a RaftNode killed at any moment', () => {
-  const ROUNDS = [1, 3, 1, 5, 2, 4, 1];
+  const ROUNDS = [1, 3, 1, 5, 2, 4, 1, 6, 1];
 
   const UNSYNCED: readonly Unsynced[] = [
     { kind: 'lost' },
