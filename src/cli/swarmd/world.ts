@@ -4,6 +4,7 @@ import type { NodeDeps } from '../../node/index.js';
 import { PRODUCT_VERSION } from '../product.js';
 import { overlayRefusal } from './create-node.js';
 import { createExecutor } from './executor.js';
+import { answersFirst } from './give-way.js';
 import type { DaemonFlags } from './daemon.js';
 import { joinCsiPlugins, parseCsiPlugins, SocketCsiPlugins } from '../../executors/csi-plugins.js';
 import {
@@ -27,12 +28,6 @@ import {
  * resolution would cause most of the load of an idle manager.
  */
 const LOOP_RESOLUTION_MS = 100;
-
-/**
- * How long the components wait after a client's write, in milliseconds. A client on this machine then finds a free
- * processor for its answer, and writes in quick succession wake them only once.
- */
-const ANSWER_MS = 1;
 
 /** The real implementations that a node needs. */
 export interface World {
@@ -85,7 +80,7 @@ export async function createWorld(flags: DaemonFlags, engineTls?: EngineTls): Pr
     deps: {
       disk: new NodeDisk(),
       clock,
-      giveWay: (next, origin) => void clock.setTimer(origin === 'transaction' ? ANSWER_MS : 0, next),
+      giveWay: answersFirst(clock),
       random,
       log,
       network,
