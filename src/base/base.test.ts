@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { getEventListeners } from 'node:events';
 
 import { expect, test } from 'vitest';
@@ -24,6 +25,14 @@ test.each([0x00, 0x7f, 0xff])('ids have the same length for all random bytes (%i
   const id = newId({ bytes: (count) => new Uint8Array(count).fill(byte), float: () => 0 });
   expect(id).toMatch(/^[0-9a-z]{25}$/);
   expect(id).toHaveLength(ID_LENGTH);
+});
+
+test('an id has the digits of its random number in base 36, without the first and the last', () => {
+  for (let seed = 0; seed < 500; seed++) {
+    const bytes = createHash('sha256').update(String(seed)).digest().subarray(0, 17);
+    const digits = (BigInt(`0x${bytes.toString('hex')}`) | (1n << 135n)).toString(36);
+    expect(newId({ bytes: () => bytes, float: () => 0 })).toBe(digits.slice(1, -1));
+  }
 });
 
 test('errors print as grpc-go prints them', () => {

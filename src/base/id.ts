@@ -4,17 +4,37 @@ import type { Random } from './random.js';
 export const ID_LENGTH = 25;
 
 const ID_BYTES = 17;
-const TOP_BIT = 1n << BigInt(ID_BYTES * 8 - 1);
+const DIGITS = '0123456789abcdefghijklmnopqrstuvwxyz';
+
+/** Digits that one division yields. Its remainder, with one more byte, must fit into 31 bits. */
+const DIGITS_PER_DIVISION = 4;
+const DIVISOR = 36 ** DIGITS_PER_DIVISION;
 
 /**
- * A new object id: 25 characters of `0-9a-z` from 17 random bytes. The top bit is always set, so that the width never
- * varies. The leading character, which is therefore not evenly distributed, is dropped.
+ * A new object id: 25 characters of `0-9a-z` from 17 random bytes. The top bit is always set, so that the number always
+ * has 27 digits. The first, which is therefore not evenly distributed, and the last are dropped.
  */
 export function newId(random: Random): string {
-  const value = BigInt(`0x${Buffer.from(random.bytes(ID_BYTES)).toString('hex')}`);
-  const digits = (value | TOP_BIT).toString(36);
-  // Not a slice of the digits: V8 compares slices slowly, and ids are the keys of every table.
+  const number = new Uint8Array(random.bytes(ID_BYTES));
+  number[0] = (number[0] as number) | 0x80;
+  divide(number, 36);
   const codes: number[] = [];
-  for (let at = 1; at <= ID_LENGTH; at++) codes.push(digits.charCodeAt(at));
-  return String.fromCharCode(...codes);
+  let rest = 0;
+  for (let made = 0; made < ID_LENGTH; made++) {
+    rest = made % DIGITS_PER_DIVISION === 0 ? divide(number, DIVISOR) : Math.trunc(rest / 36);
+    codes.push(DIGITS.charCodeAt(rest % 36));
+  }
+  // Not joined from parts: V8 compares such texts slowly, and ids are the keys of every table.
+  return String.fromCharCode(...codes.reverse());
+}
+
+/** Divides a big-endian number in place, and returns the remainder. With a bigint, an id takes five times as long. */
+function divide(number: Uint8Array, divisor: number): number {
+  let rest = 0;
+  for (let at = 0; at < number.length; at++) {
+    rest = (rest << 8) | (number[at] as number);
+    number[at] = Math.trunc(rest / divisor);
+    rest %= divisor;
+  }
+  return rest;
 }

@@ -25,6 +25,8 @@ const BODY_BYTES_MAX = 16 * 2 ** 20;
 /** Largest accepted request line with headers, as in Docker. Clients may list many objects in the request line. */
 const HEADER_BYTES_MAX = 2 ** 20;
 
+const IDLE_CONNECTION_MS = 60_000;
+
 /** How long a closing server lets calls go on that have no answer yet. Most need milliseconds. */
 const CALL_GRACE_MS = 500;
 /** How long it then waits for the ends of answers before it cuts the connections. */
@@ -88,12 +90,19 @@ export class HttpServer {
   readonly #secured = new Set<Socket>();
   #isStopping = false;
 
-  private constructor(router: Pick<Router, 'handle'>, gateway: Gateway | undefined, { tls }: HttpAccess) {
+  private constructor(
+    address: HttpAddress,
+    router: Pick<Router, 'handle'>,
+    gateway: Gateway | undefined,
+    { tls }: HttpAccess,
+  ) {
     this.#router = router;
     this.#gateway = gateway;
     // A forwarded request may carry an image of any size or an interactive session, so there is no time-out.
     const requestTimeout = gateway === undefined ? {} : { requestTimeout: 0 };
-    const options = { keepAliveTimeout: 60_000, maxHeaderSize: HEADER_BYTES_MAX, ...requestTimeout };
+    // The kernel closes the connections of a local client that is gone, so these need no timer.
+    const keepAliveTimeout = address.kind === 'unix' ? 0 : IDLE_CONNECTION_MS;
+    const options = { keepAliveTimeout, maxHeaderSize: HEADER_BYTES_MAX, ...requestTimeout };
     this.#server = createHttpServer(options, tls, (request, response) => void this.#serve(request, response));
     if (tls !== undefined) {
       this.#server.on('connection', (socket: Socket) => {
@@ -119,7 +128,7 @@ export class HttpServer {
     gateway?: Gateway,
     access: HttpAccess = {},
   ): Promise<HttpServer> {
-    const server = new HttpServer(router, gateway, access);
+    const server = new HttpServer(address, router, gateway, access);
     if (address.kind === 'unix') await removeStaleSocket(address.path);
     const { where, options } = listenOptions(address);
     try {
@@ -301,18 +310,19 @@ function readBody(request: IncomingMessage): Promise<Uint8Array> {
     const chunks: Buffer[] = [];
     const announced = Number(request.headers['content-length']);
     let length = 0;
+    const settle = (): void => resolve(chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks));
     request.on('data', (chunk: Buffer) => {
       length += chunk.length;
       if (length <= BODY_BYTES_MAX) {
         chunks.push(chunk);
         // Node.js can end the stream while the call waits for the disk.
-        if (length === announced && chunks.length === 1) resolve(chunk);
+        if (length === announced) settle();
         return;
       }
       chunks.length = 0;
       reject(new ApiError('too-large', `http: request body too large (limit ${BODY_BYTES_MAX} bytes)`));
     });
-    request.on('end', () => resolve(chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks)));
+    if (!(announced > 0)) request.on('end', settle);
     request.on('error', reject);
     request.on('close', () => {
       if (!request.readableEnded) reject(canceled('the request'));

@@ -30,14 +30,15 @@ const kept = new WeakMap<object, Uint8Array>();
 export class Writer {
   readonly #ordinary = Buffer.allocUnsafeSlow(BUFFER_BYTES);
   #buffer = this.#ordinary;
-  #at = 0;
+  /** Not `#at`: until V8 has optimized code fully, it writes such fields slowly. */
+  private at = 0;
 
   /** Encodes a message. The result is valid until the next call. */
   encode<T>(write: Write<T>, message: T): Uint8Array {
-    this.#at = 0;
+    this.at = 0;
     try {
       write(this, message);
-      return new Uint8Array(this.#buffer.buffer, 0, this.#at);
+      return new Uint8Array(this.#buffer.buffer, 0, this.at);
     } finally {
       this.#buffer = this.#ordinary;
     }
@@ -59,7 +60,7 @@ export class Writer {
     this.#room(2 * VARINT_BYTES_MAX);
     if (tag !== NO_TAG) this.#number(tag);
     if (value <= 0xffff_ffffn) this.#number(Number(value));
-    else this.#at = writeVarint(this.#buffer, this.#at, value);
+    else this.at = writeVarint(this.#buffer, this.at, value);
   }
 
   int64(tag: number, value: bigint): void {
@@ -75,7 +76,7 @@ export class Writer {
     if (!Number.isFinite(Math.fround(value))) throw unusual();
     this.#room(2 * VARINT_BYTES_MAX);
     this.#number(tag);
-    this.#at = this.#buffer.writeFloatLE(value, this.#at);
+    this.at = this.#buffer.writeFloatLE(value, this.at);
   }
 
   bytes(tag: number, value: Uint8Array): void {
@@ -90,7 +91,7 @@ export class Writer {
     const length = Buffer.byteLength(value);
     this.#head(tag, length);
     this.#room(length);
-    this.#at += this.#buffer.write(value, this.#at, length);
+    this.at += this.#buffer.write(value, this.at, length);
   }
 
   message<T>(tag: number, write: Write<T>, message: T): void {
@@ -105,8 +106,8 @@ export class Writer {
     if (known !== undefined) return this.bytes(tag, known);
     const start = this.#begin(tag);
     write(this, message);
-    if (this.#at - start >= KEPT_BYTES_MIN && Object.isFrozen(message)) {
-      kept.set(message, new Uint8Array(this.#buffer.subarray(start, this.#at)));
+    if (this.at - start >= KEPT_BYTES_MIN && Object.isFrozen(message)) {
+      kept.set(message, new Uint8Array(this.#buffer.subarray(start, this.at)));
     }
     this.#end(start);
   }
@@ -140,34 +141,34 @@ export class Writer {
   /** Begins a value whose length is not known yet. Returns where it starts. */
   #begin(tag: number): number {
     this.#head(tag, 0);
-    return this.#at;
+    return this.at;
   }
 
   /** Puts the length before the value. Only one byte is reserved for it, so a longer value moves. */
   #end(start: number): void {
-    const length = this.#at - start;
+    const length = this.at - start;
     if (length < 0x80) {
       this.#buffer[start - 1] = length;
       return;
     }
     const moved = Math.floor((31 - Math.clz32(length)) / 7);
     this.#room(moved);
-    this.#buffer.copyWithin(start + moved, start, this.#at);
-    this.#at = start - 1;
+    this.#buffer.copyWithin(start + moved, start, this.at);
+    this.at = start - 1;
     this.#number(length);
-    this.#at += length;
+    this.at += length;
   }
 
   #isAsciiWritten(tag: number, value: string): boolean {
-    const before = this.#at;
+    const before = this.at;
     const { length } = value;
     this.#head(tag, length);
     this.#room(length);
     const buffer = this.#buffer;
-    const start = this.#at;
+    const start = this.at;
     let all = 0;
     for (let at = 0; at < length; at++) all |= buffer[start + at] = value.charCodeAt(at);
-    this.#at = all < 0x80 ? start + length : before;
+    this.at = all < 0x80 ? start + length : before;
     return all < 0x80;
   }
 
@@ -181,20 +182,20 @@ export class Writer {
   #number(value: number): void {
     const buffer = this.#buffer;
     let rest = value;
-    for (; rest >= 0x80; rest >>>= 7) buffer[this.#at++] = rest | 0x80;
-    buffer[this.#at++] = rest;
+    for (; rest >= 0x80; rest >>>= 7) buffer[this.at++] = rest | 0x80;
+    buffer[this.at++] = rest;
   }
 
   #raw(bytes: Uint8Array): void {
     this.#room(bytes.length);
-    this.#buffer.set(bytes, this.#at);
-    this.#at += bytes.length;
+    this.#buffer.set(bytes, this.at);
+    this.at += bytes.length;
   }
 
   #room(bytes: number): void {
-    if (this.#at + bytes <= this.#buffer.length) return;
-    const larger = Buffer.allocUnsafeSlow(Math.max(this.#at + bytes + BUFFER_BYTES, 2 * this.#buffer.length));
-    this.#buffer.copy(larger, 0, 0, this.#at);
+    if (this.at + bytes <= this.#buffer.length) return;
+    const larger = Buffer.allocUnsafeSlow(Math.max(this.at + bytes + BUFFER_BYTES, 2 * this.#buffer.length));
+    this.#buffer.copy(larger, 0, 0, this.at);
     this.#buffer = larger;
   }
 }

@@ -143,6 +143,7 @@ function firstValue(text: string): string {
 }
 
 function checkContentType(given: string): void {
+  if (given === 'application/json') return;
   const type = (given.split(';')[0] as string).trim().toLowerCase();
   if (type === 'application/json') return;
   if (!/^[^\s/;]+(\/[^\s/;]+)?$/.test(type)) {

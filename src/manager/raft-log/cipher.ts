@@ -137,16 +137,15 @@ function encodeEnvelope(data: Uint8Array, nonce: Uint8Array): Uint8Array {
   const envelope = scratchBytes(ENVELOPE_BYTES_MAX + data.length + nonce.length);
   let at = writeVarint(envelope, 0, ALGORITHM_TAG);
   at = writeVarint(envelope, at, MaybeEncryptedRecord_Algorithm.AES_256_GCM);
-  for (const [tag, value] of [
-    [DATA_TAG, data],
-    [NONCE_TAG, nonce],
-  ] as const) {
-    at = writeVarint(envelope, at, tag);
-    at = writeVarint(envelope, at, value.length);
-    envelope.set(value, at);
-    at += value.length;
-  }
-  return envelope.subarray(0, at);
+  at = writeBytes(envelope, at, DATA_TAG, data);
+  return envelope.subarray(0, writeBytes(envelope, at, NONCE_TAG, nonce));
+}
+
+/** Writes a field of bytes. Returns where it ends. */
+function writeBytes(envelope: Uint8Array, at: number, tag: number, value: Uint8Array): number {
+  const start = writeVarint(envelope, writeVarint(envelope, at, tag), value.length);
+  envelope.set(value, start);
+  return start + value.length;
 }
 
 interface Envelope {
