@@ -2,7 +2,7 @@
  * Time in each round of the event loop for new calls, and the same again for delayed ones. The rest is for the network
  * and timers.
  */
-const ROOM_MS = 4;
+const ROOM_MS = 2;
 
 /** Maximum number of calls per round. It is enough for short calls, and only a few of them may have to wait again. */
 const CALLS_PER_ROUND = 64;

@@ -43,6 +43,15 @@ describe('listServiceStatuses', () => {
     expect(await counts(f)).toEqual([5n, 2n, 0n]);
   });
 
+  it.each([1_000, 2_001])('counts each of %i tasks once', async (count) => {
+    const f = await withService({ case: 'global', value: {} });
+    await addTasks(
+      f,
+      Array.from({ length: count }, () => [RUNNING, RUNNING]),
+    );
+    expect(await counts(f)).toEqual([BigInt(count), BigInt(count), 0n]);
+  });
+
   it('does not count running tasks on a node that is down', async () => {
     const f = await withService({ case: 'replicated', value: { replicas: 1n } });
     await f.put('node', node('lost', { status: { state: NodeStatus_State.DOWN } }));

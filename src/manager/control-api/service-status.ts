@@ -3,6 +3,9 @@ import { NodeStatus_State, TaskState, taskState, type Service, type Task } from 
 import { by, type ReadTransaction } from '../../store/index.js';
 import type { ControlContext, Handlers } from './deps.js';
 
+/** Other work may run after this many tasks of one service. */
+const COUNTED_TOGETHER = 1_000;
+
 interface ServiceStatus {
   readonly serviceId: string;
   desiredTasks: bigint;
@@ -17,9 +20,17 @@ export function serviceStatusHandlers(control: ControlContext): Handlers<'listSe
       const statuses: ServiceStatus[] = [];
       const pace = new Pace(control.clock, signal);
       for (const serviceId of services) {
-        const { status, tasks } = control.store.view((tx) => serviceStatus(tx, serviceId));
+        const [service, tasks] = control.store.view((tx) => [
+          tx.get('service', serviceId),
+          tx.find('task', by.service(serviceId)),
+        ]);
+        const status = { serviceId, desiredTasks: declaredTasks(service), runningTasks: 0n, completedTasks: 0n };
+        for (let at = 0; at <= tasks.length; at += COUNTED_TOGETHER) {
+          const part = tasks.slice(at, at + COUNTED_TOGETHER);
+          control.store.view((tx) => addTasks(tx, status, service, part));
+          if (pace.isDue(part.length + 1)) await pace.rest();
+        }
         statuses.push(status);
-        if (pace.isDue(tasks + 1)) await pace.rest();
       }
       return { statuses };
     },
@@ -30,15 +41,12 @@ export function serviceStatusHandlers(control: ControlContext): Handlers<'listSe
  * Counts desired, running and completed tasks. A removed service desires none, even while its tasks still stop. For a
  * job, only the current iteration counts. Tasks on a node that is down do not count as running.
  */
-function serviceStatus(tx: ReadTransaction, serviceId: string): { status: ServiceStatus; tasks: number } {
-  const service = tx.get('service', serviceId);
-  const tasks = tx.find('task', by.service(serviceId));
-  const status: ServiceStatus = {
-    serviceId,
-    desiredTasks: declaredTasks(service),
-    runningTasks: 0n,
-    completedTasks: 0n,
-  };
+function addTasks(
+  tx: ReadTransaction,
+  status: ServiceStatus,
+  service: Service | undefined,
+  tasks: readonly Task[],
+): void {
   const mode = service?.spec?.mode.case;
   const onEveryNode = mode === 'global' || mode === 'globalJob';
   const iteration = service?.jobStatus === undefined ? undefined : (service.jobStatus.jobIteration?.index ?? 0n);
@@ -49,7 +57,6 @@ function serviceStatus(tx: ReadTransaction, serviceId: string): { status: Servic
     if (state === TaskState.RUNNING && !isDown(tx, task.nodeId)) status.runningTasks++;
     if (onEveryNode && isDesired(task, state)) status.desiredTasks++;
   }
-  return { status, tasks: tasks.length };
 }
 
 function isDown(tx: ReadTransaction, nodeId: string): boolean {
