@@ -4,14 +4,17 @@
  */
 import { setFlagsFromString } from 'node:v8';
 
-/** After how many calls V8 first optimizes a function, and how many more it waits after the function met a new type. */
+/**
+ * The flags for this version of V8. `versions` are those that are known to have the flag with this usual value: 13 is in
+ * Node.js 24, and 14 in 25 and 26.
+ */
 export const COMPILER_FLAGS = [
-  { name: 'invocation-count-for-maglev', usual: 400, tuned: 30 },
-  { name: 'minimum-invocations-after-ic-update', usual: 500, tuned: 30 },
-] as const;
-
-/** The major versions of V8 that are known to have these flags and usual values: those of Node.js 24 to 26. */
-const KNOWN_VERSIONS = new Set([13, 14]);
+  // After how many calls V8 first optimizes a function, and how many more it waits after the function met a new type.
+  { name: 'invocation-count-for-maglev', usual: 400, tuned: 30, versions: [13, 14] },
+  { name: 'minimum-invocations-after-ic-update', usual: 500, tuned: 30, versions: [13, 14] },
+  // When it optimizes again, fully. That takes a processor away from the first loads, and saves them little.
+  { name: 'invocation-count-for-turbofan', usual: 10_000, tuned: 40_000, versions: [13] },
+].filter(({ versions }) => versions.includes(Number.parseInt(process.versions.v8)));
 
 /** `bin/start.sh` gives this flag to `swarmd`. V8 reads it only while it creates the heap. */
 const HEAP_FLAG = '--initial-old-space-size';
@@ -22,7 +25,7 @@ const TUNE_AFTER_MS = 500;
 /** Tunes the compilers soon. Returns a function that runs work under the usual flags, to load or save code. */
 export function tuneV8(afterMs = TUNE_AFTER_MS): <T>(work: () => T) => T {
   if (process.execArgv.some((flag) => flag.startsWith(HEAP_FLAG))) setFlagsFromString(`${HEAP_FLAG}=0`);
-  const flags = KNOWN_VERSIONS.has(Number.parseInt(process.versions.v8)) ? COMPILER_FLAGS.filter(isLeftToUs) : [];
+  const flags = COMPILER_FLAGS.filter(isLeftToUs);
   let isTuned = false;
   const set = (values: 'usual' | 'tuned'): void => {
     for (const flag of flags) setFlagsFromString(`--${flag.name}=${flag[values]}`);
