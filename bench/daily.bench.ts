@@ -3,7 +3,7 @@ import { Load } from './converge.js';
 import type { EngineClient } from './engine-client.js';
 import { Floor } from './floor.js';
 import { pause, type Manager, type ManagerKind } from './manager.js';
-import { IS_QUICK, setting } from './quick.js';
+import { IS_QUICK, setting, SWARMS } from './quick.js';
 import { rowOf, type Row } from './row.js';
 import { median, Surroundings, type Swarm } from './surroundings.js';
 
@@ -43,7 +43,17 @@ interface Answers {
 export async function run(): Promise<Row[]> {
   await using surroundings = await Surroundings.create();
   await using floor = await Floor.start(surroundings);
-  return await surroundings.swarms(AGENTS, (swarms) => measureAll(swarms, floor));
+  const runs: Row[][] = [];
+  while (runs.length < SWARMS) runs.push(await surroundings.swarms(AGENTS, (swarms) => measureAll(swarms, floor)));
+  return medianRows(runs);
+}
+
+/** The medians of each row. All runs must have the same rows. */
+function medianRows(runs: readonly (readonly Row[])[]): Row[] {
+  return (runs[0] ?? []).map(({ name, unit, stock }, at) => {
+    const of = (side: 'value' | 'stock'): number => median(runs.map((rows) => rows[at]?.[side] ?? Number.NaN));
+    return rowOf(name, unit, of('value'), stock === undefined ? undefined : of('stock'));
+  });
 }
 
 async function measureAll(swarms: readonly Swarm[], floor: Floor): Promise<Row[]> {
