@@ -28,7 +28,7 @@ export function newId(random: Random): string {
   return String.fromCharCode(...codes.reverse());
 }
 
-/** Divides a big-endian number in place, and returns the remainder. With a bigint, an id takes five times as long. */
+/** Divides a big-endian number in place, and returns the remainder. A bigint is slower. */
 function divide(number: Uint8Array, divisor: number): number {
   let rest = 0;
   for (let at = 0; at < number.length; at++) {

@@ -3,7 +3,7 @@ const POOL_BYTES = 2 ** 16;
 /** Larger arrays get memory of their own. */
 const POOLED_BYTES_MAX = POOL_BYTES / 8;
 
-/** Not the pool of `Buffer`, because turning a buffer into a plain array takes several times as long as this. */
+/** Not the pool of `Buffer`, because turning a buffer into a plain array costs more than this. */
 let pool: ArrayBufferLike = new ArrayBuffer(0);
 let free = 0;
 
