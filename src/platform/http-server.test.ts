@@ -140,6 +140,22 @@ describe('requests', () => {
     expect(answer.match(/<\w*>/g)).toEqual(['<one>', '<one>', '<two>', '<three>']);
   });
 
+  test('keep their own bodies when these have arrived before the handler reads them', async () => {
+    handler = async ({ body }) => {
+      await new Promise((resolve) => setTimeout(resolve, 5));
+      const bytes = await body();
+      return { status: 200, body: `<${bytes.length}x${[...new Set(bytes)].join()}>` };
+    };
+    // Node.js stops reading from the connection when 64 KiB wait.
+    const lengths = [1, 3_000, 65_535, 65_536, 70_000, 300_000, 2];
+    const posts = lengths.map(
+      (length, at) =>
+        `POST / HTTP/1.1\r\nHost: x\r\nContent-Length: ${length}\r\n\r\n${'abcdefg'.charAt(at).repeat(length)}`,
+    );
+    const answer = await raw(posts.join(''), (socket) => socket.end());
+    expect(answer.match(/<[\w,]*>/g)).toEqual(lengths.map((length, at) => `<${length}x${97 + at}>`));
+  });
+
   test('by HEAD get the headers and no body', async () => {
     handler = async () => ({ status: 200, headers: { 'Content-Type': 'text/plain' }, body: 'hello' });
     const answer = await raw('HEAD /_ping HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n');

@@ -191,13 +191,6 @@ export class HttpServer {
       this.#calls.delete(call);
       if (!response.writableFinished) controller.abort(canceled('the request'));
     });
-    // The end of the input may mean that the request is complete or that the client is gone; they look the same. A
-    // plain answer is still sent, but a stream is stopped, because it might wait forever.
-    const onEnd = (): void => {
-      if (call.isStreamed) controller.abort(canceled('the request'));
-    };
-    const { socket } = request;
-    socket.once('end', onEnd);
     try {
       const asked = incoming(request, controller.signal, upgraded);
       const given = await this.#router.handle(asked);
@@ -205,17 +198,38 @@ export class HttpServer {
         ? await this.#pass(given, asked, { request, response, upgraded, signal: controller.signal })
         : given;
       if (answer === undefined) return;
-      call.isStreamed = isStream(answer.body);
-      if (call.isStreamed && !this.#server.listening) controller.abort(canceled('the API server'));
-      if (socket.readableEnded) onEnd();
-      await send(answer, request, response);
+      const { body } = answer;
+      if (isStream(body)) await this.#stream(call, request, answer, body);
+      else send(answer, body, request, response);
     } catch {
       // The client disconnected, or a stream failed after its headers were sent. All that is left is to close the
       // connection.
       connection.destroy();
     } finally {
-      socket.off('end', onEnd);
       release(request);
+    }
+  }
+
+  async #stream(call: Call, request: IncomingMessage, answer: HttpResponse, body: Stream): Promise<void> {
+    const { controller, response } = call;
+    const { socket } = request;
+    call.isStreamed = true;
+    if (!this.#server.listening) controller.abort(canceled('the API server'));
+    // The end of the input may mean that the request is complete or that the client is gone; they look the same. A
+    // plain answer is still sent, but a stream is stopped, because it might wait forever.
+    const onEnd = (): void => controller.abort(canceled('the request'));
+    if (socket.readableEnded) onEnd();
+    socket.once('end', onEnd);
+    try {
+      discardRest(request);
+      response.writeHead(answer.status, answer.headers).flushHeaders();
+      for await (const chunk of body) {
+        if (!response.write(chunk)) await drained(response);
+        if (response.destroyed) return;
+      }
+      response.end();
+    } finally {
+      socket.off('end', onEnd);
     }
   }
 
@@ -233,6 +247,7 @@ export class HttpServer {
       if (!(error instanceof ApiError)) throw error;
       return jsonResponse(error.status, { message: error.message });
     }
+    if (rest.request.readableDidRead) discardRest(rest.request);
     return this.#gateway.pass({
       ...rest,
       answer,
@@ -306,9 +321,12 @@ function targetOf(target: string): { readonly path: string; readonly query: URLS
  * answer.
  */
 function readBody(request: IncomingMessage): Promise<Uint8Array> {
+  const announced = Number(request.headers['content-length']);
+  // Most bodies arrive together with their headers.
+  const hasArrived = announced > 0 && request.readable && request.readableLength === announced;
+  if (hasArrived) return Promise.resolve(request.read() as Buffer);
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
-    const announced = Number(request.headers['content-length']);
     let length = 0;
     const settle = (): void => resolve(chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks));
     request.on('data', (chunk: Buffer) => {
@@ -330,28 +348,29 @@ function readBody(request: IncomingMessage): Promise<Uint8Array> {
   });
 }
 
-function isStream(body: HttpResponse['body']): body is AsyncIterable<Uint8Array | string> {
+type Stream = AsyncIterable<Uint8Array | string>;
+
+function isStream(body: HttpResponse['body']): body is Stream {
   return body !== undefined && typeof body !== 'string' && !(body instanceof Uint8Array);
 }
 
-async function send(answer: HttpResponse, request: IncomingMessage, response: ServerResponse): Promise<void> {
-  // Discard what the handler did not read, so that it does not block the next request on this connection.
+function send(
+  { status, headers: given }: HttpResponse,
+  body: string | Uint8Array | undefined,
+  request: IncomingMessage,
+  response: ServerResponse,
+): void {
+  const headers: Record<string, string | number> = { ...given };
+  const isWithBody = request.method !== 'HEAD' && status !== 204 && status !== 304;
+  if (isWithBody) headers['Content-Length'] = Buffer.byteLength(body ?? '');
+  // Sends a short text together with its headers.
+  response.writeHead(status, headers).end(request.method === 'HEAD' ? undefined : body);
+  discardRest(request);
+}
+
+/** Discards what the handler did not read, so that it does not block the next request on this connection. */
+function discardRest(request: IncomingMessage): void {
   request.resume();
-  const headers: Record<string, string | number> = { ...answer.headers };
-  const { body } = answer;
-  if (!isStream(body)) {
-    const isWithBody = request.method !== 'HEAD' && answer.status !== 204 && answer.status !== 304;
-    if (isWithBody) headers['Content-Length'] = Buffer.byteLength(body ?? '');
-    // Sends a short text together with its headers.
-    response.writeHead(answer.status, headers).end(request.method === 'HEAD' ? undefined : body);
-    return;
-  }
-  response.writeHead(answer.status, headers).flushHeaders();
-  for await (const chunk of body) {
-    if (!response.write(chunk)) await drained(response);
-    if (response.destroyed) return;
-  }
-  response.end();
 }
 
 function drained(response: ServerResponse): Promise<void> {
