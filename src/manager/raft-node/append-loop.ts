@@ -1,4 +1,4 @@
-import { LONG_STEP, Pace, type Clock, WakeUp, NEVER, type Timer } from '../../base/index.js';
+import { type Clock, WakeUp, type Timer } from '../../base/index.js';
 import type { Entry, HardState, Message, Snapshot } from '../../raft/index.js';
 import type { Durations } from './durations.js';
 import type { MemoryLog } from './memory-log.js';
@@ -26,6 +26,8 @@ export interface AppendLoopDeps {
   readonly restore: (snapshot: Snapshot, hardState: HardState) => Promise<void>;
   /** Collects the core's pending work. */
   readonly collect: () => void;
+  /** May apply a durable entry at once. Returns whether it did: its client's answer then precedes all other work. */
+  readonly applyFirst: (entry: Entry, responses: readonly Message[]) => boolean;
   /** Receives messages that may be sent now, because the state that they depend on is durable. */
   readonly written: (responses: readonly Message[]) => void;
 }
@@ -111,23 +113,38 @@ export class AppendLoop {
         await this.#rest(signal);
         continue;
       }
-      await this.writeNext();
-      if (this.#queue.length === 0) continue;
+      const hasYielded = await this.writeNext();
+      if (hasYielded || this.#queue.length === 0) continue;
       // Yield first, so that work triggered by this write can join the next one.
-      await new Promise<void>((resolve) => void this.#deps.clock.setTimer(0, resolve));
+      await this.#nextTurn();
       this.#deps.collect();
     }
   }
 
-  /** Does one write, with as much of the queue as fits. */
-  async writeNext(): Promise<void> {
-    if (this.#queue.length === 0) return;
-    const batch = this.#take();
-    this.#busySinceMs = this.#deps.clock.monotonicMs();
-    await this.#write(batch);
+  /** Does one write, with as much of the queue as fits. Returns whether it yielded to the event loop afterwards. */
+  async writeNext(): Promise<boolean> {
+    if (this.#queue.length === 0) return false;
+    const { clock, segments, memory, syncs } = this.#deps;
+    const { entries, responses, snapshot } = this.#take();
+    this.#busySinceMs = clock.monotonicMs();
+    if (snapshot !== undefined) await this.#deps.restore(snapshot, this.#hardState);
+    const isOnlyState = entries.length === 0 && (this.#isNewPromise || this.#hasCommittedChange);
+    for (const piece of isOnlyState ? [entries] : piecesOf(entries)) {
+      const startedMs = clock.monotonicMs();
+      await segments.append(piece, this.#hardStateWith(piece));
+      syncs.add(clock.monotonicMs() - startedMs);
+    }
+    const isApplied = entries.length === 1 && this.#deps.applyFirst(entries[0] as Entry, responses);
+    if (isApplied) await this.#nextTurn();
+    if (segments.lastIndex > 0n) memory.append(entries);
     this.#busySinceMs = undefined;
-    this.#quietSinceMs = this.#deps.clock.monotonicMs();
-    this.#deps.written(batch.responses);
+    this.#quietSinceMs = clock.monotonicMs();
+    this.#deps.written(responses);
+    return isApplied;
+  }
+
+  #nextTurn(): Promise<void> {
+    return new Promise((resolve) => void this.#deps.clock.setTimer(0, resolve));
   }
 
   /** Writes the commit index, if the log has an older one. */
@@ -191,23 +208,6 @@ export class AppendLoop {
     for (const response of responses) batch.responses.push(response);
   }
 
-  async #write({ entries, snapshot }: Batch): Promise<void> {
-    const { segments, memory } = this.#deps;
-    if (snapshot !== undefined) await this.#deps.restore(snapshot, this.#hardState);
-    if (entries.length === 0) {
-      if (this.#isNewPromise || this.#hasCommittedChange) await this.#append([]);
-      return;
-    }
-    const pace = new Pace(this.#deps.clock, NEVER);
-    for (let at = 0; at < entries.length; ) {
-      if (pace.isDue(LONG_STEP)) await pace.rest();
-      const piece = firstPiece(entries, at);
-      await this.#append(piece);
-      at += piece.length;
-    }
-    if (segments.lastIndex > 0n) memory.append(entries);
-  }
-
   get #isNewPromise(): boolean {
     const { term, vote } = this.#deps.segments.hardState;
     return this.#hardState.term !== term || this.#hardState.vote !== vote;
@@ -218,15 +218,12 @@ export class AppendLoop {
     return first !== undefined && first <= this.#commitUpTo(this.#deps.segments.lastIndex);
   }
 
-  async #append(entries: readonly Entry[]): Promise<void> {
-    const { segments, clock, syncs } = this.#deps;
-    const last = entries.at(-1)?.Index ?? segments.lastIndex;
-    const commit = this.#commitUpTo(last);
-    const isSame = !this.#isNewPromise && commit === segments.hardState.commit;
-    const startedMs = clock.monotonicMs();
-    const hardState = isSame ? undefined : { ...this.#hardState, commit };
-    await segments.append(entries, hardState);
-    syncs.add(clock.monotonicMs() - startedMs);
+  /** The hard state to write with these entries; undefined if the log has it already. */
+  #hardStateWith(entries: readonly Entry[]): HardState | undefined {
+    const { segments } = this.#deps;
+    const { term, vote } = this.#hardState;
+    const commit = this.#commitUpTo(entries.at(-1)?.Index ?? segments.lastIndex);
+    return !this.#isNewPromise && commit === segments.hardState.commit ? undefined : { term, vote, commit };
   }
 
   /** The newest commit index that a log with the last entry `last` may contain. It never decreases. */
@@ -240,12 +237,18 @@ function truncate(entries: Entry[], from: bigint): void {
   while ((entries.at(-1)?.Index ?? 0n) >= from) entries.pop();
 }
 
-/** The entries from `at` on that fit into one write; at least one. */
-function firstPiece(entries: readonly Entry[], at: number): readonly Entry[] {
+/** Splits entries into writes. */
+function piecesOf(entries: readonly Entry[]): readonly (readonly Entry[])[] {
+  const pieces: Entry[][] = [];
+  let piece: Entry[] | undefined;
   let bytes = 0;
-  let to = at;
-  for (; to < entries.length && to - at < WRITE_ENTRIES_MAX && bytes < WRITE_BYTES_MAX; to++) {
-    bytes += entries[to]?.Data.length ?? 0;
+  for (const entry of entries) {
+    if (piece === undefined || piece.length >= WRITE_ENTRIES_MAX || bytes >= WRITE_BYTES_MAX) {
+      pieces.push((piece = []));
+      bytes = 0;
+    }
+    piece.push(entry);
+    bytes += entry.Data.length;
   }
-  return entries.slice(at, to);
+  return pieces;
 }

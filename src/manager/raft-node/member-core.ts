@@ -102,6 +102,11 @@ export class MemberCore {
     this.collect();
   }
 
+  /** As {@link act}, but leaves it to the caller to collect the resulting work. */
+  actOnly(work: (raw: RawNode) => void): void {
+    this.#do(work);
+  }
+
   #do<T>(work: (raw: RawNode) => T): T {
     if (this.#isStopped) throw new SwarmError(Code.UNAVAILABLE, 'the raft member has ended');
     try {

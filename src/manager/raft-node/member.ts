@@ -28,6 +28,7 @@ import { Durations } from './durations.js';
 import { HeldAppends } from './held-appends.js';
 import { IncomingSnapshots } from './incoming-snapshots.js';
 import { type LogDeps, stateDirectories } from './load-state.js';
+import { applyLoneWrite } from './lone-write.js';
 import { MemberCore, type CoreOwner, type CoreView } from './member-core.js';
 import type { MemoryLog } from './memory-log.js';
 import { checkOptions, type RaftNodeOptions, type SnapshotPolicy } from './options.js';
@@ -153,6 +154,7 @@ export class Member implements CoreOwner, TransportListener {
       syncs: this.syncs,
       restore: (snapshot, hardState) => this.#restore(snapshot, hardState),
       collect: () => this.core.collect(),
+      applyFirst: (entry, responses) => applyLoneWrite(this, entry, responses),
       written: (responses) => {
         this.#tellWithheld();
         this.#deliver(responses);
@@ -401,6 +403,8 @@ export class Member implements CoreOwner, TransportListener {
   }
 
   #apply(entry: Entry): void {
+    // A lone write is applied already.
+    if (entry.Index <= this.machine.applied) return;
     const own = this.pending.take(entry.Index, entry.Term);
     const applied = this.machine.apply(entry, own?.outcome);
     if (applied.kind === 'change') {
