@@ -55,13 +55,16 @@ export class LocalChannel implements RpcChannel {
     request: MessageInitShape<I>,
     options: CallOptions,
   ): Promise<MessageShape<O>> {
-    using call = this.#begin(options);
+    // Without `using`, whose compiled form takes longer.
+    const call = this.#begin(options);
     try {
       const answer = this.#table.handlerOf(method)(create(method.input, request), call.context);
       const reply = await orAborted(answer as Promise<MessageInitShape<O>>, call.context.signal);
       return create(method.output, reply);
     } catch (error) {
       throw toSwarmError(error);
+    } finally {
+      call[Symbol.dispose]();
     }
   }
 
@@ -125,6 +128,8 @@ export class LocalChannel implements RpcChannel {
   }
 }
 
+const NO_HEADERS: ReadonlyMap<string, string> = new Map();
+
 class Call implements Disposable {
   readonly context: CallContext;
   readonly #controller: LinkedController;
@@ -149,7 +154,7 @@ class Call implements Disposable {
     this.context = {
       peer,
       remoteAddr: '',
-      headers: options.headers ?? new Map(),
+      headers: options.headers ?? NO_HEADERS,
       signal: this.#controller.signal,
     };
   }

@@ -33,8 +33,9 @@ function divide(number: Uint8Array, divisor: number): number {
   let rest = 0;
   for (let at = 0; at < number.length; at++) {
     rest = (rest << 8) | (number[at] as number);
-    number[at] = Math.trunc(rest / divisor);
-    rest %= divisor;
+    const digit = (rest / divisor) | 0;
+    number[at] = digit;
+    rest -= digit * divisor;
   }
   return rest;
 }

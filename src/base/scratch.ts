@@ -3,20 +3,29 @@ const POOL_BYTES = 2 ** 16;
 /** Larger arrays get memory of their own. */
 const POOLED_BYTES_MAX = POOL_BYTES / 8;
 
-/** Not the pool of `Buffer`, because turning a buffer into a plain array costs more than this. */
-let pool: ArrayBufferLike = new ArrayBuffer(0);
-let free = 0;
-
 /**
- * Uninitialized bytes for short-lived use. Small arrays share a pool, which costs far less than memory of their own. Do
- * not keep them: each would keep its whole pool in memory.
+ * Hands out uninitialized bytes. Small arrays share blocks, which costs far less than memory of their own. Each keeps
+ * its whole block in memory, so the arrays of one pool should live about equally long.
  */
-export function scratchBytes(length: number): Uint8Array {
-  if (length > POOLED_BYTES_MAX) return new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
-  if (length > free) {
-    pool = Buffer.allocUnsafeSlow(POOL_BYTES).buffer;
-    free = POOL_BYTES;
+export class BytePool {
+  /** Not the pool of `Buffer`, because turning a buffer into a plain array costs more than this. */
+  private block: ArrayBufferLike = new ArrayBuffer(0);
+  private free = 0;
+
+  take(length: number): Uint8Array {
+    if (length > POOLED_BYTES_MAX) return new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
+    if (length > this.free) {
+      this.block = Buffer.allocUnsafeSlow(POOL_BYTES).buffer;
+      this.free = POOL_BYTES;
+    }
+    this.free -= length;
+    return new Uint8Array(this.block, this.free, length);
   }
-  free -= length;
-  return new Uint8Array(pool, free, length);
+}
+
+const SCRATCH = new BytePool();
+
+/** Uninitialized bytes for short-lived use. Do not keep them: see {@link BytePool}. */
+export function scratchBytes(length: number): Uint8Array {
+  return SCRATCH.take(length);
 }

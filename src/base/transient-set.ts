@@ -7,33 +7,44 @@ const DELETIONS_MIN = 4;
  * members survive until a full garbage collection. So this class replaces its `Set` from time to time.
  */
 export class TransientSet<T> implements Iterable<T> {
-  #members: Set<T> | undefined;
-  #deletions = 0;
+  /** The member that was added to the empty set. Most sets never get a second one, and so need no `Set`. */
+  private first: T | undefined;
+  private others: Set<T> | undefined;
+  private deletions = 0;
 
   get size(): number {
-    return this.#members?.size ?? 0;
+    return (this.first === undefined ? 0 : 1) + (this.others?.size ?? 0);
   }
 
   add(member: T): void {
-    (this.#members ??= new Set()).add(member);
+    if (this.size === 0 && member !== undefined) this.first = member;
+    else if (!this.isFirst(member)) (this.others ??= new Set()).add(member);
   }
 
   delete(member: T): void {
-    const members = this.#members;
-    if (members?.has(member) !== true) return;
-    if (members.size === 1) return this.#replace(undefined);
-    members.delete(member);
-    if (++this.#deletions > members.size + DELETIONS_MIN) this.#replace(new Set(members));
+    if (this.isFirst(member)) {
+      this.first = undefined;
+      return;
+    }
+    const { others } = this;
+    if (others?.has(member) !== true) return;
+    if (others.size === 1) return this.replace(undefined);
+    others.delete(member);
+    if (++this.deletions > others.size + DELETIONS_MIN) this.replace(new Set(others));
   }
 
   /** Visits those that are members now, in order, unless they are deleted before their turn. */
   *[Symbol.iterator](): Iterator<T> {
-    const now = [...(this.#members ?? [])];
-    for (const member of now) if (this.#members?.has(member) === true) yield member;
+    const now = [...(this.first === undefined ? [] : [this.first]), ...(this.others ?? [])];
+    for (const member of now) if (this.isFirst(member) || this.others?.has(member) === true) yield member;
   }
 
-  #replace(members: Set<T> | undefined): void {
-    this.#members = members;
-    this.#deletions = 0;
+  private isFirst(member: T): boolean {
+    return member === this.first && member !== undefined;
+  }
+
+  private replace(others: Set<T> | undefined): void {
+    this.others = others;
+    this.deletions = 0;
   }
 }

@@ -164,10 +164,11 @@ class NodeFile implements DiskFile {
 
 /** Calls `end` with null, or with the error. */
 function writeAll(handle: FileHandle, at: number, chunks: readonly Uint8Array[], end: (error: unknown) => void): void {
-  if (chunks.every((chunk) => chunk.length === 0)) return end(null);
+  const length = chunks.reduce((total, chunk) => total + chunk.length, 0);
+  if (length === 0) return end(null);
   try {
     writev(handle.fd, chunks, at, (error, written) => {
-      if (error !== null) end(error);
+      if (error !== null || written === length) end(error);
       else writeAll(handle, at + written, withoutFirstBytes(chunks, written), end);
     });
   } catch (error) {

@@ -27,7 +27,7 @@ export class MemoryStorage implements RaftStorage {
   }
 
   lastIndex(): bigint {
-    return this.#compacted.index + BigInt(this.#entries.length);
+    return this.#entries.at(-1)?.Index ?? this.#compacted.index;
   }
 
   snapshot(): Snapshot {
@@ -57,7 +57,7 @@ export class MemoryStorage implements RaftStorage {
     assertInvariant(first.Index <= last + 1n, () => {
       return `missing log entry [last: ${last}, append at: ${first.Index}]`;
     });
-    this.#entries.length = this.#position(first.Index);
+    if (first.Index <= last) this.#entries.length = this.#position(first.Index);
     for (const entry of fresh) this.#entries.push(entry);
   }
 

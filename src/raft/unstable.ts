@@ -35,8 +35,7 @@ export class Unstable {
 
   /** The last index of the log, if it is unstable. */
   get lastIndex(): bigint | undefined {
-    if (this.#entries.length > 0) return this.#end - 1n;
-    return this.snapshot?.metadata.index;
+    return this.#entries.at(-1)?.Index ?? this.snapshot?.metadata.index;
   }
 
   /** The term of an entry, if it is unstable. */
@@ -48,7 +47,7 @@ export class Unstable {
 
   /** Whether there are entries that are not being written yet. */
   get hasNextEntries(): boolean {
-    return this.offsetInProgress < this.#end;
+    return this.#entries.length > 0 && this.offsetInProgress < this.#end;
   }
 
   /** The entries that are not being written yet. */

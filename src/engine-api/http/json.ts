@@ -41,11 +41,10 @@ export function printJson(value: unknown): string {
 
 /** Whether this is an object of texts, as the answers to most changes are. It needs no replacer, which is slow. */
 function isFlat(value: unknown): boolean {
-  return (
-    typeof value === 'object' &&
-    value !== null &&
-    Object.values(value).every((part) => typeof part === 'string' || part === null)
-  );
+  if (typeof value !== 'object' || value === null) return false;
+  const parts = value as Readonly<Record<string, unknown>>;
+  for (const name in parts) if (typeof parts[name] !== 'string' && parts[name] !== null) return false;
+  return true;
 }
 
 /** A JSON response. The body ends with a newline, as in Docker. */

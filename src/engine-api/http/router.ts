@@ -49,19 +49,21 @@ type RouteName = Pick<Route, 'method' | 'path'>;
 export class RouteTable {
   readonly #routes: readonly RouteName[];
   /** Routes without parameters, by method and path. They need no search. */
-  readonly #plain = new Map<string, FoundRoute>();
+  readonly #plain = new Map<string, Map<string, FoundRoute>>();
   /** Built at the first search, because that takes some milliseconds. */
   #tree: ReturnType<typeof treeOf> | undefined;
 
   constructor(routes: readonly RouteName[]) {
     this.#routes = routes;
     for (const [at, { method, path }] of routes.entries()) {
-      if (!/[:*]/.test(path)) this.#plain.set(method + path, { at, params: {} });
+      if (/[:*]/.test(path)) continue;
+      const paths = this.#plain.get(method) ?? new Map<string, FoundRoute>();
+      this.#plain.set(method, paths.set(path, { at, params: {} }));
     }
   }
 
   find(method: string, path: string): FoundRoute | undefined {
-    return this.#plain.get(method + path) ?? this.#search(method, path);
+    return this.#plain.get(method)?.get(path) ?? this.#search(method, path);
   }
 
   #search(method: string, path: string): FoundRoute | undefined {

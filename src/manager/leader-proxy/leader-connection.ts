@@ -83,6 +83,11 @@ export class LeaderConnection {
     }
   }
 
+  /** Whether {@link find} would find this manager at once. */
+  get isSelf(): boolean {
+    return this.#deps.group.isLeading && !this.#closed.signal.aborted;
+  }
+
   /** Ends the streams that this manager serves as leader, as a loss of leadership does. */
   endStreams(reason: SwarmError): void {
     this.#leadership.abort(reason);

@@ -97,7 +97,10 @@ class ProxiedMethod {
     const method = this.#method;
     switch (method.methodKind) {
       case 'unary':
-        return (request, context) => this.#unary(method as DescMethodUnary, request as Message, context);
+        return (request, context) =>
+          this.#deps.leader.isSelf && !context.signal.aborted
+            ? this.#handle(request, context)
+            : this.#unary(method as DescMethodUnary, request as Message, context);
       case 'server_streaming':
         return (request, context) =>
           this.#serverStream(method as DescMethodServerStreaming, request as Message, context);

@@ -13,6 +13,7 @@ export interface EntryLocation<Segment> {
 export class EntryTable<Segment> {
   #baseIndex = 0n;
   #baseTerm = 0n;
+  #lastIndex = 0n;
   #locations: EntryLocation<Segment>[] = [];
 
   /** Index of the oldest entry, or of the next one if there is none. */
@@ -22,7 +23,7 @@ export class EntryTable<Segment> {
 
   /** Index of the newest entry, or of the base if there is none. */
   get lastIndex(): bigint {
-    return this.#baseIndex + BigInt(this.#locations.length);
+    return this.#lastIndex;
   }
 
   get(index: bigint): EntryLocation<Segment> | undefined {
@@ -47,8 +48,9 @@ export class EntryTable<Segment> {
       this.reset(index, location.term);
       return true;
     }
-    this.#locations.length = Number(index - this.#baseIndex - 1n);
+    if (index <= this.#lastIndex) this.#locations.length = Number(index - this.#baseIndex - 1n);
     this.#locations.push(location);
+    this.#lastIndex = index;
     return true;
   }
 
@@ -56,6 +58,7 @@ export class EntryTable<Segment> {
   reset(index: bigint, term: bigint): void {
     this.#baseIndex = index;
     this.#baseTerm = term;
+    this.#lastIndex = index;
     this.#locations = [];
   }
 

@@ -56,7 +56,7 @@ const LAST_OF_BATCH = 1;
 
 /** Encodes one batch, which counts as a whole or not at all. `records` must not be empty. For short-lived use. */
 export function encodeBatch(records: readonly NewRecord[], batch: bigint, salt: number): Uint8Array {
-  const length = records.reduce((total, record) => total + framedBytes(record.payload.length), 0);
+  const length = batchBytes(records);
   const bytes = scratchBytes(length).fill(0);
   const view = new DataView(bytes.buffer, bytes.byteOffset, length);
   let at = 0;
@@ -70,6 +70,11 @@ export function encodeBatch(records: readonly NewRecord[], batch: bigint, salt: 
     at += framedBytes(payload.length);
   }
   return bytes;
+}
+
+/** Size that these records take in a file. */
+export function batchBytes(records: readonly NewRecord[]): number {
+  return records.reduce((total, record) => total + framedBytes(record.payload.length), 0);
 }
 
 /** Size that a payload of this length takes in a file. */

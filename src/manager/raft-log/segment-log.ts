@@ -4,7 +4,7 @@ import { EntryType, type Entry, type HardState } from '../../raft/index.js';
 import type { EntryCipher } from './cipher.js';
 import { decodeEntry, encodeEntry, encodeHardState } from './entry-codec.js';
 import { type EntryLocation, EntryTable } from './entry-table.js';
-import { encodeBatch, framedBytes, type NewRecord, parseRecord, RecordKind } from './record.js';
+import { batchBytes, encodeBatch, framedBytes, type NewRecord, parseRecord, RecordKind } from './record.js';
 import { recoverLog } from './recover-log.js';
 import { damaged, HEADER_BYTES } from './segment.js';
 import { createSegment, FILE_MODE, type Segment, type Tail } from './segment-file.js';
@@ -113,11 +113,7 @@ export class SegmentLog {
     const records = [...head, ...entries.map((entry) => plainRecord(entry))];
     const start = { sequence: 1n, salt: newSalt(deps.random), batch: 1n, baseIndex: 0n, records };
     const tail = await createSegment(deps.disk, options.directory, start);
-    const starts = recordStarts(records, HEADER_BYTES).slice(head.length);
-    for (const [position, { Index, Term, Type }] of entries.entries()) {
-      const [from = 0, end = 0] = starts.slice(position, position + 2);
-      table.put(Index, { term: Term, type: Type, segment: tail.segment, start: from, end });
-    }
+    putAll(table, entries, records.slice(head.length), tail.segment, HEADER_BYTES + batchBytes(head));
     const found = { segments: [tail.segment], tail, nextBatch: 2n, metadata, hardState, table, cutBytes: 0 };
     return new SegmentLog(options, deps, found);
   }
@@ -160,11 +156,8 @@ export class SegmentLog {
     const records = entries.map((entry) => this.#entryRecord(entry));
     if (hardState !== undefined) records.push(hardStateRecord(hardState));
     if (records.length === 0) return;
-    const { segment, starts } = await this.#write(records);
-    for (const [position, { Index, Term, Type }] of entries.entries()) {
-      const [start = 0, end = 0] = starts.slice(position, position + 2);
-      this.#table.put(Index, { term: Term, type: Type, segment, start, end });
-    }
+    const start = await this.#write(records);
+    putAll(this.#table, entries, records, this.#tail.segment, start);
     this.#hardState = hardState ?? this.#hardState;
   }
 
@@ -248,8 +241,8 @@ export class SegmentLog {
     return { kind: RecordKind.ENTRY, payload: encodeEntry(entry, data) };
   }
 
-  /** Writes one batch durably. Returns the positions of its records, then the end of the batch. */
-  async #write(records: readonly NewRecord[]): Promise<{ segment: Segment; starts: readonly number[] }> {
+  /** Writes one batch durably. Returns its position in the newest segment. */
+  async #write(records: readonly NewRecord[]): Promise<number> {
     this.#assertIdle();
     this.#state = { kind: 'writing' };
     try {
@@ -263,7 +256,7 @@ export class SegmentLog {
       tail.end += bytes.length;
       this.#nextBatch++;
       this.#state = { kind: 'idle' };
-      return { segment: tail.segment, starts: recordStarts(records, start) };
+      return start;
     } catch (error) {
       const failure = writeFailure(this.#tail.segment.path, error);
       this.#state = { kind: 'failed', error: failure };
@@ -373,13 +366,20 @@ function checkConsecutive(entries: readonly Entry[], firstIndex: bigint, lastInd
   );
 }
 
-/** Positions of a batch's records in its file, then the end of the batch. */
-function recordStarts(records: readonly NewRecord[], start: number): readonly number[] {
-  const starts = [start];
-  for (const [position, { payload }] of records.entries()) {
-    starts.push((starts[position] as number) + framedBytes(payload.length));
-  }
-  return starts;
+/** Notes the positions of entries, whose records follow each other from `first` on. */
+function putAll(
+  table: EntryTable<Segment>,
+  entries: readonly Entry[],
+  records: readonly NewRecord[],
+  segment: Segment,
+  first: number,
+): void {
+  let end = first;
+  entries.forEach(({ Index, Term, Type }, position) => {
+    const start = end;
+    end += framedBytes((records[position] as NewRecord).payload.length);
+    table.put(Index, { term: Term, type: Type, segment, start, end });
+  });
 }
 
 /** The locations from `at` on that fit into one read. */

@@ -1,4 +1,4 @@
-import { Code, SwarmError, writeVarint } from '../../base/index.js';
+import { BytePool, Code, SwarmError, writeVarint } from '../../base/index.js';
 import { type ProposalOutcome, TRANSACTION_BYTES_MAX } from '../../store/index.js';
 import { RAFT_TEXTS } from '../raft-group/index.js';
 
@@ -13,6 +13,9 @@ const MOVE_TOGETHER_AT = 1_024;
 
 /** Room for tag and id. */
 const HEAD = new Uint8Array(11);
+
+/** Entries leave the memory in the order in which they were made. */
+const ENTRY_BYTES = new BytePool();
 
 /** Wire tag of `InternalRaftRequest.id`: field 1, varint. */
 const ID_TAG = 8;
@@ -87,7 +90,7 @@ export function encodeRequest(id: bigint, actions: Uint8Array): Uint8Array {
 function joined(id: bigint, actions: Uint8Array): Uint8Array {
   HEAD[0] = ID_TAG;
   const end = writeVarint(HEAD, 1, id);
-  const data = new Uint8Array(end + actions.length);
+  const data = ENTRY_BYTES.take(end + actions.length);
   data.set(HEAD.subarray(0, end));
   data.set(actions, end);
   return data;
