@@ -30,7 +30,7 @@ function changingHandlers(control: ControlContext): Handlers<'updateConfig' | 'c
       if (configId === '' || version === undefined || given === undefined) {
         throw missing('config_id', 'config_version', 'spec');
       }
-      return commit(control, call, (tx) => {
+      return await commit(control, call, (tx) => {
         const old = requiredConfig(tx, configId);
         const spec = control.automation?.preparedPayload(given, old) ?? given;
         const validate = (): void => validateConfigSpec(given);
@@ -46,7 +46,7 @@ function changingHandlers(control: ControlContext): Handlers<'updateConfig' | 'c
         spec: control.automation?.preparedPayload(spec, undefined) ?? spec,
       });
       const name = spec.annotations?.name ?? '';
-      return commit(control, call, (tx) => {
+      return await commit(control, call, (tx) => {
         if (tx.find('config', by.name(name)).length > 0) throw alreadyExists(`config ${name} already exists`);
         tx.create('config', config);
         return { config: written(tx, 'config', config.id) };

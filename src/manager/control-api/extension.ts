@@ -24,7 +24,7 @@ export function extensionHandlers(
       const name = annotations?.name ?? '';
       if (annotations === undefined || name === '') throw invalidArgument('extension name must be provided');
       const extension = create(ExtensionSchema, { id: newId(control.random), annotations, description });
-      return commit(control, call, (tx) => {
+      return await commit(control, call, (tx) => {
         if (BUILT_IN_KINDS.includes(name) || tx.find('extension', by.name(name)).length > 0) {
           throw alreadyExists(`extension ${name} already exists`);
         }

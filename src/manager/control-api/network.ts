@@ -56,7 +56,7 @@ function changingHandlers(control: ControlContext): Handlers<'createNetwork' | '
     createNetwork: async ({ spec }, call) => {
       validateNetworkSpec(spec);
       const network = create(NetworkSchema, { id: newId(control.random), spec });
-      return commit(control, call, (tx) => {
+      return await commit(control, call, (tx) => {
         const present = spec.ingress ? tx.find('network', by.all()).find(isIngressNetwork) : undefined;
         if (present !== undefined) throw alreadyExists(`ingress network (${present.id}) is already present`);
         checkName(tx, spec.annotations?.name ?? '');

@@ -58,7 +58,7 @@ export function nodeHandlers(control: ControlContext): Handlers<'getNode' | 'lis
         throw missing('node_id', 'node_version', 'spec');
       }
       checkKnownValues(NodeSpecSchema, spec);
-      return commit(control, call, (tx) => {
+      return await commit(control, call, (tx) => {
         const old = requiredNode(tx, nodeId);
         if (old.spec?.desiredRole === NodeRole.MANAGER && spec.desiredRole === NodeRole.WORKER) {
           checkDemotion(control, tx, old);

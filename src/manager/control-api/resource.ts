@@ -39,7 +39,7 @@ function changingHandlers(control: ControlContext): Handlers<'updateResource' | 
   return {
     updateResource: async ({ resourceId, resourceVersion, annotations, payload }, call) => {
       if (resourceId === '' || resourceVersion === undefined) throw invalidArgument('must include ID and version');
-      return commit(control, call, (tx) => {
+      return await commit(control, call, (tx) => {
         const old = requiredResource(tx, resourceId);
         tx.update('resource', updated(old, resourceVersion, annotations, payload));
         return { resource: written(tx, 'resource', resourceId) };
@@ -56,7 +56,7 @@ function changingHandlers(control: ControlContext): Handlers<'updateResource' | 
         kind,
         ...(payload === undefined ? {} : { payload }),
       });
-      return commit(control, call, (tx) => {
+      return await commit(control, call, (tx) => {
         if (tx.find('extension', by.name(kind)).length === 0) throw invalidArgument(`Kind ${kind} is not registered`);
         if (tx.find('resource', by.name(name)).length > 0) {
           throw alreadyExists(`A resource with name ${name} already exists`);

@@ -38,7 +38,7 @@ function changingHandlers(control: ControlContext): Handlers<'updateSecret' | 'c
       if (secretId === '' || version === undefined || given === undefined) {
         throw missing('secret_id', 'secret_version', 'spec');
       }
-      return commit(control, call, (tx) => {
+      return await commit(control, call, (tx) => {
         const old = requiredSecret(tx, secretId);
         const spec = control.automation?.preparedPayload(given, old) ?? given;
         const validate = (): void => validateSecretSpec(given);
@@ -58,7 +58,7 @@ function changingHandlers(control: ControlContext): Handlers<'updateSecret' | 'c
         spec: control.automation?.preparedPayload(spec, undefined) ?? spec,
       });
       const name = spec.annotations?.name ?? '';
-      return commit(control, call, (tx) => {
+      return await commit(control, call, (tx) => {
         if (tx.find('secret', by.name(name)).length > 0) throw alreadyExists(`secret ${name} already exists`);
         tx.create('secret', secret);
         return { secret: redactedSecret(written(tx, 'secret', secret.id)) };

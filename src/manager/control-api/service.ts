@@ -60,7 +60,7 @@ function changingHandlers(control: ControlContext): Handlers<'createService' | '
   return {
     createService: async (request, call) => {
       await refusePlan(control, { serviceId: '', spec: request.spec, rollback: false }, call.signal);
-      return commit(control, call, (tx) => {
+      return await commit(control, call, (tx) => {
         const service = checkedNew(tx, control, request.spec);
         tx.create('service', service);
         control.automation?.fulfil(tx, request.spec, { before: undefined, after: service });
@@ -72,7 +72,7 @@ function changingHandlers(control: ControlContext): Handlers<'createService' | '
       const rollback = request.rollback === UpdateServiceRequest_Rollback.PREVIOUS;
       if (serviceId === '' || serviceVersion === undefined) throw missing('service_id', 'service_version');
       await refusePlan(control, { serviceId, spec, rollback }, call.signal);
-      return commit(control, call, (tx) => {
+      return await commit(control, call, (tx) => {
         const before = requiredService(tx, serviceId);
         const after = checkedUpdate(tx, control, { serviceId, serviceVersion, spec, rollback });
         tx.update('service', after);

@@ -19,7 +19,7 @@ function changingHandlers(control: ControlContext): Handlers<'createVolume' | 'u
       validateVolumeSpec(spec);
       const volume = create(VolumeSchema, { id: newId(control.random), spec });
       const name = spec.annotations?.name ?? '';
-      return commit(control, call, (tx) => {
+      return await commit(control, call, (tx) => {
         checkSecrets(tx, spec.secrets);
         // Same code and text as SwarmKit, for volumes and networks alike.
         if (tx.find('volume', by.name(name)).length > 0) {
@@ -33,7 +33,7 @@ function changingHandlers(control: ControlContext): Handlers<'createVolume' | 'u
       if (volumeId === '') throw invalidArgument('VolumeID must not be empty');
       if (spec === undefined) throw invalidArgument('Spec must not be empty');
       if (volumeVersion === undefined) throw invalidArgument('VolumeVersion must not be empty');
-      return commit(control, call, (tx) => {
+      return await commit(control, call, (tx) => {
         const volume = requiredVolume(tx, volumeId);
         if (volume.spec === undefined) throw new SwarmError(Code.INTERNAL, `volume ${volumeId} has no spec`);
         checkUnchanged(volume.spec, spec);
