@@ -1,4 +1,4 @@
-import { type Clock, WakeUp, type Timer } from '../../base/index.js';
+import { type Clock, NEVER, sleep, WakeUp, type Timer } from '../../base/index.js';
 import type { Entry, HardState, Message, Snapshot } from '../../raft/index.js';
 import type { Durations } from './durations.js';
 import type { MemoryLog } from './memory-log.js';
@@ -116,7 +116,7 @@ export class AppendLoop {
       const hasYielded = await this.writeNext();
       if (hasYielded || this.#queue.length === 0) continue;
       // Yield first, so that work triggered by this write can join the next one.
-      await this.#nextTurn();
+      await sleep(this.#deps.clock, 0, NEVER);
       this.#deps.collect();
     }
   }
@@ -135,16 +135,12 @@ export class AppendLoop {
       syncs.add(clock.monotonicMs() - startedMs);
     }
     const isApplied = entries.length === 1 && this.#deps.applyFirst(entries[0] as Entry, responses);
-    if (isApplied) await this.#nextTurn();
+    if (isApplied) await sleep(clock, 0, NEVER);
     if (segments.lastIndex > 0n) memory.append(entries);
     this.#busySinceMs = undefined;
     this.#quietSinceMs = clock.monotonicMs();
     this.#deps.written(responses);
     return isApplied;
-  }
-
-  #nextTurn(): Promise<void> {
-    return new Promise((resolve) => void this.#deps.clock.setTimer(0, resolve));
   }
 
   /** Writes the commit index, if the log has an older one. */

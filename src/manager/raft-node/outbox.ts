@@ -8,6 +8,7 @@ export const MESSAGE_BYTES_MAX = 65_535;
  * only the newest stays. To the receiver it looks as if the others had been lost.
  */
 export function gathered(messages: readonly Message[]): readonly Message[] {
+  // Each write has two responses of different types.
   if (messages.length < 2 || (messages.length === 2 && messages[0]?.type !== messages[1]?.type)) return messages;
   const kept: (Message | undefined)[] = [];
   /** Position of the last message to each member. */
