@@ -26,8 +26,10 @@ export interface AppendLoopDeps {
   readonly restore: (snapshot: Snapshot, hardState: HardState) => Promise<void>;
   /** Collects the core's pending work. */
   readonly collect: () => void;
+  /** The disk has begun to write a single entry. */
+  readonly writing: (entry: Entry, responses: readonly Message[]) => void;
   /** May apply a durable entry at once. Returns whether it did: its client's answer then precedes all other work. */
-  readonly applyFirst: (entry: Entry, responses: readonly Message[]) => boolean;
+  readonly applyFirst: (entry: Entry) => boolean;
   /** Receives messages that may be sent now, because the state that they depend on is durable. */
   readonly written: (responses: readonly Message[]) => void;
 }
@@ -48,6 +50,9 @@ export class AppendLoop {
   #quietSinceMs: number;
   #quietTimer: Timer | undefined;
   #busySinceMs: number | undefined;
+  #isResting = false;
+  /** The write that {@link writeNow} has begun, until the loop takes it over. */
+  #begun: Promise<boolean> | undefined;
   #cutters: ((baseIndex: bigint) => void)[] = [];
 
   constructor(deps: AppendLoopDeps) {
@@ -103,17 +108,26 @@ export class AppendLoop {
     } finally {
       this.#quietTimer?.cancel();
       this.#quietTimer = undefined;
+      this.#isResting = false;
+      await this.#begun;
     }
+  }
+
+  /** Begins the next write before the caller goes on, unless the loop is at work. */
+  writeNow(): void {
+    if (!this.#isResting || this.#queue.length === 0) return;
+    this.#isResting = false;
+    this.#begun = this.writeNext();
   }
 
   async #writeUntil(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       if (this.#cutters.length > 0) await this.#cut();
-      if (this.#queue.length === 0) {
-        await this.#rest(signal);
-        continue;
-      }
-      const hasYielded = await this.writeNext();
+      if (this.#queue.length === 0) await this.#rest(signal);
+      this.#isResting = false;
+      const write = this.#begun ?? this.writeNext();
+      this.#begun = undefined;
+      const hasYielded = await write;
       if (hasYielded || this.#queue.length === 0) continue;
       // Yield first, so that work triggered by this write can join the next one.
       await sleep(this.#deps.clock, 0, NEVER);
@@ -129,12 +143,15 @@ export class AppendLoop {
     this.#busySinceMs = clock.monotonicMs();
     if (snapshot !== undefined) await this.#deps.restore(snapshot, this.#hardState);
     const isOnlyState = entries.length === 0 && (this.#isNewPromise || this.#hasCommittedChange);
+    const single = entries.length === 1 ? entries[0] : undefined;
     for (const piece of isOnlyState ? [entries] : piecesOf(entries)) {
       const startedMs = clock.monotonicMs();
-      await segments.append(piece, this.#hardStateWith(piece));
+      const durable = segments.append(piece, this.#hardStateWith(piece));
+      if (single !== undefined) this.#deps.writing(single, responses);
+      await durable;
       syncs.add(clock.monotonicMs() - startedMs);
     }
-    const isApplied = entries.length === 1 && this.#deps.applyFirst(entries[0] as Entry, responses);
+    const isApplied = single !== undefined && this.#deps.applyFirst(single);
     if (isApplied) await sleep(clock, 0, NEVER);
     if (segments.lastIndex > 0n) memory.append(entries);
     this.#busySinceMs = undefined;
@@ -153,7 +170,7 @@ export class AppendLoop {
 
   #rest(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
-    if (this.#isCommitSaved) return this.#wakeUp.wait(signal);
+    if (this.#isCommitSaved) return this.#wait(signal);
     const restMs = QUIET_MS - (clock.monotonicMs() - this.#quietSinceMs);
     if (restMs <= 0) return this.saveCommit();
     // An earlier timer serves too: it only makes the loop look again.
@@ -161,6 +178,11 @@ export class AppendLoop {
       this.#quietTimer = undefined;
       this.#wakeUp.notify();
     });
+    return this.#wait(signal);
+  }
+
+  #wait(signal: AbortSignal): Promise<void> {
+    this.#isResting = true;
     return this.#wakeUp.wait(signal);
   }
 

@@ -38,6 +38,16 @@ async function justAnswered(): Promise<Running & { readonly index: bigint }> {
   return { ...running, index: await proposeCreation(running.node, running.store, 'c2') };
 }
 
+/** A member whose disk has not finished the write `c2`. */
+async function stillWriting(): Promise<Running & { readonly answer: Promise<bigint>; readonly finish: () => void }> {
+  const running = await start();
+  await proposeEach(running, ids(1, 1));
+  await simulated.advance(10);
+  const { promise, resolve: finish } = Promise.withResolvers<void>();
+  disk.intercept = ({ kind }) => (kind === 'write' ? promise : undefined);
+  return { ...running, answer: proposeCreation(running.node, running.store, 'c2'), finish };
+}
+
 beforeEach(() => {
   disk = new SimDisk();
   simulated = new SimClock();
@@ -45,6 +55,47 @@ beforeEach(() => {
 });
 
 describe('a lone write to the only member', () => {
+  it('reaches the disk before its proposer goes on', async () => {
+    const { node, store } = await start();
+    await simulated.advance(10);
+    const begun: string[] = [];
+    disk.intercept = ({ kind }) => void begun.push(kind);
+    const answer = proposeCreation(node, store, 'c1');
+    expect(begun).toEqual(['write']);
+    await answer;
+  });
+
+  it('is not applied before it is durable, though the core has committed it and goes on', async () => {
+    const { node, store, answer, finish } = await stillWriting();
+    const next = proposeCreation(node, store, 'c3');
+    await simulated.advance(10_000);
+    const { committedIndex, appliedIndex } = node.status();
+    expect(committedIndex).toBe(appliedIndex + 1n);
+    expect(store.ids).toEqual(ids(1, 1));
+    finish();
+    expect([await answer, await next]).toEqual([committedIndex, committedIndex + 1n]);
+    expect(store.ids).toEqual(ids(1, 3));
+  });
+
+  it('leaves a log that opens if the machine crashes during the write', async () => {
+    await stillWriting();
+    await simulated.advance(10_000);
+    disk = disk.crash();
+    const running = await start();
+    await proposeEach(running, ids(3, 3));
+    expect(running.store.ids).toEqual(['c1', 'c3']);
+  });
+
+  it('is finished by a member that is told to stop during the write', async () => {
+    const { answer, finish, stop } = await stillWriting();
+    const stopped = stop();
+    await simulated.advance(10);
+    finish();
+    await answer;
+    expect(await stopped).toBeUndefined();
+    expect((await start()).store.ids).toEqual(ids(1, 2));
+  });
+
   it('is committed, applied and durable when it is answered', async () => {
     const { node, index } = await justAnswered();
     expect(held).not.toEqual([]);

@@ -89,13 +89,6 @@ export class MemberCore {
     return result;
   }
 
-  /** As {@link act}, but collects the resulting work as soon as the caller has returned. */
-  actSoon<T>(work: (raw: RawNode) => T): T {
-    const result = this.#do(work);
-    void Promise.resolve().then(() => this.collect());
-    return result;
-  }
-
   /** As {@link act}, but collects the resulting work at once. */
   actNow(work: (raw: RawNode) => void): void {
     this.#do(work);
@@ -103,8 +96,8 @@ export class MemberCore {
   }
 
   /** As {@link act}, but leaves it to the caller to collect the resulting work. */
-  actOnly(work: (raw: RawNode) => void): void {
-    this.#do(work);
+  actOnly<T>(work: (raw: RawNode) => T): T {
+    return this.#do(work);
   }
 
   #do<T>(work: (raw: RawNode) => T): T {

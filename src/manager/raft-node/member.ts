@@ -8,7 +8,6 @@ import {
   type HardState,
   type Message,
   type RaftId,
-  type RawNode,
   type ReadState,
   type Snapshot,
 } from '../../raft/index.js';
@@ -28,7 +27,7 @@ import { Durations } from './durations.js';
 import { HeldAppends } from './held-appends.js';
 import { IncomingSnapshots } from './incoming-snapshots.js';
 import { type LogDeps, stateDirectories } from './load-state.js';
-import { applyLoneWrite } from './lone-write.js';
+import { applyLoneWrite, commitLoneWrite } from './lone-write.js';
 import { MemberCore, type CoreOwner, type CoreView } from './member-core.js';
 import type { MemoryLog } from './memory-log.js';
 import { checkOptions, type RaftNodeOptions, type SnapshotPolicy } from './options.js';
@@ -154,7 +153,8 @@ export class Member implements CoreOwner, TransportListener {
       syncs: this.syncs,
       restore: (snapshot, hardState) => this.#restore(snapshot, hardState),
       collect: () => this.core.collect(),
-      applyFirst: (entry, responses) => applyLoneWrite(this, entry, responses),
+      writing: (entry, responses) => commitLoneWrite(this, entry, responses),
+      applyFirst: (entry) => applyLoneWrite(this, entry),
       written: (responses) => {
         this.#tellWithheld();
         this.#deliver(responses);
@@ -237,13 +237,14 @@ export class Member implements CoreOwner, TransportListener {
     if (!this.isLeading) throw lostLeadership();
     const data = encodeRequest(this.#nextRequestId, actions);
     this.pending.checkRoom(data.length);
-    const propose = (raw: RawNode): unknown => raw.propose(data);
-    // The first proposal does not wait for others to join it. They can gather while it is written.
-    const refusal = this.pending.length === 0 ? this.core.actSoon(propose) : this.core.act(propose);
-    if (refusal !== undefined) throw lostLeadership();
+    if (this.core.actOnly((raw) => raw.propose(data)) !== undefined) throw lostLeadership();
     this.#nextRequestId = BigInt.asUintN(64, this.#nextRequestId + 1n);
     const { lastIndex: index, view } = this.core;
     this.pending.push({ index, term: view.term, bytes: data.length, outcome });
+    if (this.pending.length > 1) return this.core.schedule();
+    // The first proposal does not wait for others to join it. They can gather while it is written.
+    this.core.collect();
+    this.appends.writeNow();
   }
 
   #proposeChange(change: ConfChange): { readonly index: bigint; readonly term: bigint } | undefined {

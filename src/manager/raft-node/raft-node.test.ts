@@ -156,7 +156,8 @@ describe('a new RaftNode', () => {
     const writes: number[] = [];
     disk.intercept = ({ kind }) => void (kind === 'sync' && writes.push(1));
     await proposeAll(running, ids(1, 3000));
-    expect(writes).toHaveLength(3);
+    // The first proposal is written at once.
+    expect(writes).toHaveLength(1 + 3);
     await running.stop();
   });
 
