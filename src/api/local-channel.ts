@@ -59,6 +59,8 @@ export class LocalChannel implements RpcChannel {
     const call = this.#begin(options);
     try {
       const answer = this.#table.handlerOf(method)(create(method.input, request), call.context);
+      // Only now, because a handler that writes has already set the disk to work.
+      call.limit(options.timeoutMs, this.#clock);
       const reply = await orAborted(answer as Promise<MessageInitShape<O>>, call.context.signal);
       return create(method.output, reply);
     } catch (error) {
@@ -90,6 +92,7 @@ export class LocalChannel implements RpcChannel {
     options: CallOptions,
   ): Promise<MessageShape<O>> {
     using call = this.#begin(options);
+    call.limit(options.timeoutMs, this.#clock);
     try {
       const answer = this.#table.handlerOf(method)(messages(method.input, requests), call.context);
       const reply = await orAborted(answer as Promise<MessageInitShape<O>>, call.context.signal);
@@ -110,6 +113,7 @@ export class LocalChannel implements RpcChannel {
     options: CallOptions,
   ): AsyncGenerator<MessageShape<O>, void, undefined> {
     using call = this.#begin(options);
+    call.limit(options.timeoutMs, this.#clock);
     const { signal } = call.context;
     try {
       const replies = this.#table.handlerOf(method)(input(signal), call.context) as AsyncIterable<MessageInitShape<O>>;
@@ -124,7 +128,7 @@ export class LocalChannel implements RpcChannel {
 
   #begin(options: CallOptions): Call {
     if (this.#closed !== undefined) throw this.#closed;
-    return new Call(options, this.#calls, this.#self(), this.#clock);
+    return new Call(options, this.#calls, this.#self());
   }
 }
 
@@ -134,21 +138,11 @@ class Call implements Disposable {
   readonly context: CallContext;
   readonly #controller: LinkedController;
   readonly #calls: TransientSet<Call>;
-  readonly #deadline: Timer | undefined;
+  #deadline: Timer | undefined;
 
   /** @param calls the set that lists this call until its end. */
-  constructor(
-    options: CallOptions,
-    calls: TransientSet<Call>,
-    peer: PeerIdentity | undefined,
-    clock: Clock | undefined,
-  ) {
+  constructor(options: CallOptions, calls: TransientSet<Call>, peer: PeerIdentity | undefined) {
     this.#controller = new LinkedController(options.signal);
-    if (options.timeoutMs !== undefined) {
-      this.#deadline = clock?.setTimer(options.timeoutMs, () =>
-        this.abort(new SwarmError(Code.DEADLINE_EXCEEDED, 'context deadline exceeded')),
-      );
-    }
     this.#calls = calls;
     calls.add(this);
     this.context = {
@@ -157,6 +151,14 @@ class Call implements Disposable {
       headers: options.headers ?? NO_HEADERS,
       signal: this.#controller.signal,
     };
+  }
+
+  /** Aborts the call after this time, if there is one. */
+  limit(timeoutMs: number | undefined, clock: Clock | undefined): void {
+    if (timeoutMs === undefined) return;
+    this.#deadline = clock?.setTimer(timeoutMs, () =>
+      this.abort(new SwarmError(Code.DEADLINE_EXCEEDED, 'context deadline exceeded')),
+    );
   }
 
   abort(reason: unknown): void {

@@ -13,10 +13,11 @@ const PERIOD_MS = 5;
 /** Lets clients have their answers before a manager's components look at their writes. */
 export function answersFirst(clock: Clock): GiveWay {
   let lastMs = -Infinity;
-  return (next, origin) => {
-    if (origin !== 'transaction') return void clock.setTimer(0, next);
+  const delay = (next: () => void): void => {
     const nowMs = clock.monotonicMs();
     lastMs = Math.max(nowMs + ANSWER_MS, Math.min(lastMs, nowMs) + PERIOD_MS);
     clock.setTimer(lastMs - nowMs, next);
   };
+  // A timer with a delay is slow to set, so that waits until the answer is sent too.
+  return (next, origin) => void clock.setTimer(0, origin === 'transaction' ? () => delay(next) : next);
 }

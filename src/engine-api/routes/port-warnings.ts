@@ -10,7 +10,7 @@ export async function portWarnings(
 ): Promise<readonly string[]> {
   if (!needsIngress(spec)) return [];
   const { control, options } = managerCall(context, request);
-  // The service already exists: a failed look-up must not look like a refusal.
+  // The service is stored anyway: a failed look-up must not look like a refusal.
   const { nodes } = await control.listNodes({}, options).catch(() => ({ nodes: [] }));
   const warning = withoutMesh(spec, nodes, '--publish mode=host');
   return warning === undefined ? [] : [warning];

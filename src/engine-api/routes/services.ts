@@ -112,13 +112,15 @@ async function createService(context: RouteContext, request: HttpRequest): Promi
   const call = managerCall(context, request);
   const given = serviceSpecFromJson(body, request.version, () => randomName(context.random));
   const spec = withPullOptions(await resolveNetworks(given, context, request), registryAuth(request));
-  const { service } = await call.control.createService({ spec }, call.options);
-  const warnings = [
-    ...digestWarnings(request, spec),
-    ...labelWarnings(spec),
-    ...(await portWarnings(context, request, spec)),
-  ];
-  return jsonResponse(201, { ID: service?.id ?? '', ...createWarnings(request, warnings) });
+  const created = call.control.createService({ spec }, call.options);
+  // The warnings are made while the disk writes the service.
+  const [{ service }, warnings] = await Promise.all([created, warningsOfNew(context, request, spec)]);
+  return jsonResponse(201, { ID: service?.id ?? '', ...warnings });
+}
+
+async function warningsOfNew(context: RouteContext, request: HttpRequest, spec: ServiceSpec): Promise<object> {
+  const ofPorts = await portWarnings(context, request, spec);
+  return createWarnings(request, [...digestWarnings(request, spec), ...labelWarnings(spec), ...ofPorts]);
 }
 
 /** From API 1.44 on, Docker sends the key even without warnings. */

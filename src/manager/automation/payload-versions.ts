@@ -25,6 +25,8 @@ const NAME_LENGTH_MAX = 64;
 
 const VERSIONS_MAX = 100;
 
+const MANAGERS_LABELS = [VERSION_LABEL, VERSION_OF_LABEL];
+
 /** Space in a transaction for everything except the old and the new data. */
 const OVERHEAD_BYTES = 32 * 2 ** 10;
 
@@ -57,8 +59,10 @@ export function versionOf({ spec }: Payload): string | undefined {
 /** The spec to store for a request: users cannot change the labels that managers write. */
 export function preparedPayload<T extends PayloadSpec>(spec: T, old: Payload | undefined): T {
   const before = labelsOf(old?.spec);
-  const labels = { ...labelsOf(spec) };
-  for (const label of [VERSION_LABEL, VERSION_OF_LABEL]) {
+  const given = labelsOf(spec);
+  if (spec.annotations !== undefined && MANAGERS_LABELS.every((label) => given[label] === before[label])) return spec;
+  const labels = { ...given };
+  for (const label of MANAGERS_LABELS) {
     const value = before[label];
     if (value === undefined) delete labels[label];
     else labels[label] = value;

@@ -59,11 +59,12 @@ export function serviceHandlers(
 function changingHandlers(control: ControlContext): Handlers<'createService' | 'updateService' | 'removeService'> {
   return {
     createService: async (request, call) => {
-      await refusePlan(control, { serviceId: '', spec: request.spec, rollback: false }, call.signal);
+      const { spec } = request;
+      if (asksForPlan(spec)) await refusePlan(control, { serviceId: '', spec, rollback: false }, call.signal);
       return await commit(control, call, (tx) => {
-        const service = checkedNew(tx, control, request.spec);
+        const service = checkedNew(tx, control, spec);
         tx.create('service', service);
-        control.automation?.fulfil(tx, request.spec, { before: undefined, after: service });
+        control.automation?.fulfil(tx, spec, { before: undefined, after: service });
         return { service: written(tx, 'service', service.id) };
       });
     },
@@ -71,7 +72,7 @@ function changingHandlers(control: ControlContext): Handlers<'createService' | '
       const { serviceId, serviceVersion, spec } = request;
       const rollback = request.rollback === UpdateServiceRequest_Rollback.PREVIOUS;
       if (serviceId === '' || serviceVersion === undefined) throw missing('service_id', 'service_version');
-      await refusePlan(control, { serviceId, spec, rollback }, call.signal);
+      if (asksForPlan(spec)) await refusePlan(control, { serviceId, spec, rollback }, call.signal);
       return await commit(control, call, (tx) => {
         const before = requiredService(tx, serviceId);
         const after = checkedUpdate(tx, control, { serviceId, serviceVersion, spec, rollback });
@@ -104,11 +105,15 @@ export function reviewService(
   return { before, after: checkedUpdate(tx, control, { serviceId, serviceVersion, spec, rollback }) };
 }
 
-/** Refuses a change whose label asks only for a plan. The error contains the plan. Docker has no such label. */
+/** Docker has no such label. */
+function asksForPlan(spec: ServiceSpec | undefined): boolean {
+  return (spec?.annotations?.labels[PLAN_LABEL] ?? 'false') !== 'false';
+}
+
+/** Refuses a change whose label asks only for a plan. The error contains the plan. */
 async function refusePlan(control: ControlContext, change: ServiceChange, signal: AbortSignal): Promise<void> {
   const annotations = change.spec?.annotations;
-  const wish = annotations?.labels[PLAN_LABEL];
-  if (wish === undefined || wish === 'false' || control.plan === undefined || annotations === undefined) return;
+  if (control.plan === undefined || annotations === undefined) return;
   const { [PLAN_LABEL]: _wish, ...labels } = annotations.labels;
   const spec = change.spec && { ...change.spec, annotations: { ...annotations, labels } };
   const text = await control.plan({ ...change, spec }, signal);
