@@ -8,6 +8,7 @@ import { NAMESPACE_LABEL } from './labels.js';
  */
 export class Quiet {
   readonly #changedMs = new Map<string, number>();
+  #forgetAtMs = 0;
 
   constructor(
     private readonly startMs: number,
@@ -17,16 +18,16 @@ export class Quiet {
   observe(event: ObjectEvent, monotonicMs: number): void {
     if (event.table !== 'service' && event.table !== 'secret' && event.table !== 'config') return;
     if (event.kind === 'update' && event.object.spec === event.oldObject.spec) return;
-    for (const key of keysOf(event.object.id, event.object.spec?.annotations)) {
-      // Keeps the entries ordered by time, oldest first.
-      this.#changedMs.delete(key);
-      this.#changedMs.set(key, monotonicMs);
-    }
-    // Older entries no longer matter.
+    for (const key of keysOf(event.object.id, event.object.spec?.annotations)) this.#changedMs.set(key, monotonicMs);
+    if (monotonicMs >= this.#forgetAtMs) this.#forgetSettled(monotonicMs);
+  }
+
+  /** Not with each change: a loop over a `Map` also passes the places of all that was deleted lately. */
+  #forgetSettled(monotonicMs: number): void {
     for (const [key, changedMs] of this.#changedMs) {
-      if (changedMs + this.settleMs > monotonicMs) break;
-      this.#changedMs.delete(key);
+      if (changedMs + this.settleMs <= monotonicMs) this.#changedMs.delete(key);
     }
+    this.#forgetAtMs = monotonicMs + this.settleMs;
   }
 
   /** When the object will have been left unchanged for long enough. */
