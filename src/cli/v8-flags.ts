@@ -10,8 +10,8 @@ import { setFlagsFromString } from 'node:v8';
  */
 export const COMPILER_FLAGS = [
   // After how many calls V8 first optimizes a function, and how many more it waits after the function met a new type.
-  { name: 'invocation-count-for-maglev', usual: 400, tuned: 30, versions: [13, 14] },
-  { name: 'minimum-invocations-after-ic-update', usual: 500, tuned: 30, versions: [13, 14] },
+  { name: 'invocation-count-for-maglev', usual: 400, tuned: 10, versions: [13, 14] },
+  { name: 'minimum-invocations-after-ic-update', usual: 500, tuned: 10, versions: [13, 14] },
   // When it optimizes again, fully. That takes a processor away from the first loads, and saves them little.
   { name: 'invocation-count-for-turbofan', usual: 10_000, tuned: 40_000, versions: [13] },
 ].filter(({ versions }) => versions.includes(Number.parseInt(process.versions.v8)));
