@@ -3,6 +3,7 @@ import type { EngineClient } from './engine-client.js';
 import { Floor, type FloorKind } from './floor.js';
 import { ManagerGroup, writeConfigs } from './manager-group.js';
 import type { ManagerKind } from './manager.js';
+import { SWARMS } from './quick.js';
 import { rowOf, type Row } from './row.js';
 import { inTurns, median, type Surroundings } from './surroundings.js';
 
@@ -14,9 +15,6 @@ const TURN_WRITES = { oneClient: 200, more: 500 };
 
 /** Number of writes before the measurement, so that the code is compiled. */
 const WARM_UP_WRITES = 2_000;
-
-/** Number of rounds, each with new swarms of both kinds. The results are medians. */
-const ROUNDS = 3;
 
 /** Numbers of concurrent clients. The repeated ones measure managers that have been busy. */
 const CLIENTS = [1, 1, 16, 64, 64];
@@ -39,10 +37,10 @@ interface Turn {
 
 type Turns = Partial<Record<Server['kind'], Turn[]>>;
 
-/** Measures durable writes at a swarm with this many managers. */
+/** Measures durable writes at a swarm with this many managers. The results are medians of several new swarms. */
 export async function writeRows(surroundings: Surroundings, size: number): Promise<Row[]> {
   const rounds: Turns[][] = [];
-  while (rounds.length < ROUNDS) rounds.push(await measureRound(surroundings, size, rounds.length));
+  while (rounds.length < SWARMS) rounds.push(await measureRound(surroundings, size, rounds.length));
   return CLIENTS.flatMap((clients, at) => {
     const perWrite = (kind: Server['kind'], figure: keyof Turn): number | undefined => {
       const measured = rounds.map((round) => round[at]?.[kind]).filter((turns) => turns !== undefined);
