@@ -14,6 +14,7 @@ import {
 } from '../../api/index.js';
 import { Code, SwarmError, sleep, type Clock } from '../../base/index.js';
 import { by, type Store } from '../../store/index.js';
+import { AddressWait } from './address-wait.js';
 import { askDrivers, type AskDeps } from './ask-drivers.js';
 import type { AssignmentSet, MessageLimits } from './assignment-set.js';
 import type { NodeSession, SessionStream } from './node-session.js';
@@ -69,18 +70,20 @@ export async function* assignmentMessages(
   limits: MessageLimits,
 ): AsyncGenerator<AssignmentsMessage, void, undefined> {
   const { store, clock } = deps;
+  const addresses = new AddressWait(set.nodeId, deps, stream.signal);
   let sequence = 1;
   await askDrivers(set, stream, deps);
   yield assignmentsMessage(
     MessageType.COMPLETE,
     sequence,
-    store.view((tx) => set.complete(tx)),
+    await addresses.before(store.view((tx) => set.complete(tx))),
   );
   while (true) {
     stream.signal.throwIfAborted();
     await askDrivers(set, stream, deps);
     const changes = store.view((tx) => set.incremental(tx, limits));
-    if (changes.length > 0) yield assignmentsMessage(MessageType.INCREMENTAL, ++sequence, changes);
+    if (changes.length > 0)
+      yield assignmentsMessage(MessageType.INCREMENTAL, ++sequence, await addresses.before(changes));
     else if (!set.pending) {
       await stream.wakeUp.wait(stream.signal);
       await sleep(clock, 0, stream.signal);
