@@ -1,4 +1,4 @@
-import { type Clock, NEVER, sleep, WakeUp, type Timer } from '../../base/index.js';
+import { type Clock, Code, NEVER, sleep, SwarmError, WakeUp, type Timer } from '../../base/index.js';
 import type { Entry, HardState, Message, Snapshot } from '../../raft/index.js';
 import type { Durations } from './durations.js';
 import type { MemoryLog } from './memory-log.js';
@@ -53,6 +53,8 @@ export class AppendLoop {
   #isResting = false;
   /** The write that {@link writeNow} has begun, until the loop takes it over. */
   #begun: Promise<boolean> | undefined;
+  /** What {@link writeAhead} has given the disk, until the core hands it out. */
+  #ahead: { readonly entry: Entry; readonly durable: Promise<void> } | undefined;
   #cutters: ((baseIndex: bigint) => void)[] = [];
 
   constructor(deps: AppendLoopDeps) {
@@ -109,8 +111,16 @@ export class AppendLoop {
       this.#quietTimer?.cancel();
       this.#quietTimer = undefined;
       this.#isResting = false;
-      await this.#begun;
+      await Promise.all([this.#begun, this.#ahead?.durable]);
     }
+  }
+
+  /**
+   * Gives the disk an entry before the core hands it out, unless the loop is at work. Before the caller returns, it must
+   * queue a message with just this entry and call {@link writeNow}, or else end the member.
+   */
+  writeAhead(entry: Entry): void {
+    if (this.#isResting && this.#queue.length === 0) this.#ahead = { entry, durable: this.#append([entry]) };
   }
 
   /** Begins the next write before the caller goes on, unless the loop is at work. */
@@ -146,7 +156,7 @@ export class AppendLoop {
     const single = entries.length === 1 ? entries[0] : undefined;
     for (const piece of isOnlyState ? [entries] : piecesOf(entries)) {
       const startedMs = clock.monotonicMs();
-      const durable = segments.append(piece, this.#hardStateWith(piece));
+      const durable = this.#takeAhead(piece) ?? this.#append(piece);
       if (single !== undefined) this.#deps.writing(single, responses);
       await durable;
       syncs.add(clock.monotonicMs() - startedMs);
@@ -158,6 +168,22 @@ export class AppendLoop {
     this.#quietSinceMs = clock.monotonicMs();
     this.#deps.written(responses);
     return isApplied;
+  }
+
+  #takeAhead(entries: readonly Entry[]): Promise<void> | undefined {
+    const ahead = this.#ahead;
+    if (ahead === undefined) return undefined;
+    const { Index, Term, Data } = ahead.entry;
+    const [entry] = entries;
+    if (entries.length > 1 || entry?.Index !== Index || entry.Term !== Term || entry.Data !== Data) {
+      throw new SwarmError(Code.INTERNAL, `the core did not hand out entry ${Index} as it is being written`);
+    }
+    this.#ahead = undefined;
+    return ahead.durable;
+  }
+
+  #append(entries: readonly Entry[]): Promise<void> {
+    return this.#deps.segments.append(entries, this.#hardStateWith(entries));
   }
 
   /** Writes the commit index, if the log has an older one. */

@@ -1,9 +1,24 @@
 /**
- * The only open proposal of a group's only member takes a short way from the disk to its client. The core does its usual
- * work for the entry after the answer.
+ * The only open proposal of a group's only member takes a short way to the disk, and from there to its client. The core
+ * does its usual work for the entry while the disk writes, and after the answer.
  */
-import { MessageType, type Entry, type Message } from '../../raft/index.js';
+import { EntryType, MessageType, type Entry, type Message } from '../../raft/index.js';
 import type { Member } from './member.js';
+
+/**
+ * Proposes the data, and begins to write its entry even before the core has made it. Returns false, and does nothing,
+ * unless the core has no choice: it leads alone, and all that it has accepted is applied.
+ */
+export function proposeLoneWrite({ appends, applies, core, machine }: Member, data: Uint8Array): boolean {
+  const { lastIndex } = core;
+  if (machine.membership.members.size !== 1 || machine.applied !== lastIndex || !applies.isIdle) return false;
+  appends.writeAhead({ Term: core.view.term, Index: lastIndex + 1n, Type: EntryType.EntryNormal, Data: data });
+  core.actOnly((raw) => {
+    const refusal = raw.propose(data);
+    if (refusal !== undefined) throw new Error(`the only member refused a proposal that is being written: ${refusal}`);
+  });
+  return true;
+}
 
 /**
  * Lets the core commit the entry while the disk still writes it. Nobody can depend on that: there is no other member to

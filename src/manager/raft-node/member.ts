@@ -27,7 +27,7 @@ import { Durations } from './durations.js';
 import { HeldAppends } from './held-appends.js';
 import { IncomingSnapshots } from './incoming-snapshots.js';
 import { type LogDeps, stateDirectories } from './load-state.js';
-import { applyLoneWrite, commitLoneWrite } from './lone-write.js';
+import { applyLoneWrite, commitLoneWrite, proposeLoneWrite } from './lone-write.js';
 import { MemberCore, type CoreOwner, type CoreView } from './member-core.js';
 import type { MemoryLog } from './memory-log.js';
 import { checkOptions, type RaftNodeOptions, type SnapshotPolicy } from './options.js';
@@ -237,7 +237,8 @@ export class Member implements CoreOwner, TransportListener {
     if (!this.isLeading) throw lostLeadership();
     const data = encodeRequest(this.#nextRequestId, actions);
     this.pending.checkRoom(data.length);
-    if (this.core.actOnly((raw) => raw.propose(data)) !== undefined) throw lostLeadership();
+    const isAccepted = proposeLoneWrite(this, data) || this.core.actOnly((raw) => raw.propose(data)) === undefined;
+    if (!isAccepted) throw lostLeadership();
     this.#nextRequestId = BigInt.asUintN(64, this.#nextRequestId + 1n);
     const { lastIndex: index, view } = this.core;
     this.pending.push({ index, term: view.term, bytes: data.length, outcome });
