@@ -121,7 +121,10 @@ describe('our workers, with tasks as processes', () => {
     const mayRaise = spawnSync('nice', ['-n', '-10', 'nice'], { encoding: 'utf8' }).stdout === '-10\n';
     const isRaised = usual === 0 && process.getuid?.() === 0 && mayRaise;
     const threads = workers.flatMap(({ program }) => readdirSync(`/proc/${program.pid}/task`));
-    expect(new Set(threads.map((thread) => getPriority(Number(thread))))).toEqual(new Set([isRaised ? -10 : usual]));
+    // A worker has the usual priority for a moment, whenever it starts a health check.
+    await expect
+      .poll(() => new Set(threads.map((thread) => getPriority(Number(thread)))), { timeout: 10_000 })
+      .toEqual(new Set([isRaised ? -10 : usual]));
   });
 
   it('end the processes of a service that is removed', async () => {
