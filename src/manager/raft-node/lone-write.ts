@@ -9,10 +9,11 @@ import type { Member } from './member.js';
  * Proposes the data, and begins to write its entry even before the core has made it. Returns false, and does nothing,
  * unless the core has no choice: it leads alone, and all that it has accepted is applied.
  */
-export function proposeLoneWrite({ appends, applies, core, machine }: Member, data: Uint8Array): boolean {
-  const { lastIndex } = core;
-  if (machine.membership.members.size !== 1 || machine.applied !== lastIndex || !applies.isIdle) return false;
-  appends.writeAhead({ Term: core.view.term, Index: lastIndex + 1n, Type: EntryType.EntryNormal, Data: data });
+export function proposeLoneWrite(member: Member, data: Uint8Array): boolean {
+  const { appends, core } = member;
+  const Index = core.lastIndex + 1n;
+  if (!isNextOfOnlyMember(member, Index)) return false;
+  appends.writeAhead({ Term: core.view.term, Index, Type: EntryType.EntryNormal, Data: data });
   core.actOnly((raw) => {
     const refusal = raw.propose(data);
     if (refusal !== undefined) throw new Error(`the only member refused a proposal that is being written: ${refusal}`);
@@ -39,9 +40,11 @@ export function applyLoneWrite(member: Member, entry: Entry): boolean {
   return proposal !== undefined;
 }
 
+function isLone(member: Member, { Index }: Entry): boolean {
+  return member.pending.length === 1 && isNextOfOnlyMember(member, Index);
+}
+
 /** All earlier entries must be applied, because one of them could add a member. */
-function isLone({ applies, machine, pending }: Member, { Index }: Entry): boolean {
-  return (
-    pending.length === 1 && machine.membership.members.size === 1 && applies.isIdle && Index === machine.applied + 1n
-  );
+function isNextOfOnlyMember({ applies, machine }: Member, index: bigint): boolean {
+  return machine.membership.members.size === 1 && applies.isIdle && index === machine.applied + 1n;
 }
