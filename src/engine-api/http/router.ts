@@ -92,6 +92,7 @@ export class Router {
   readonly #table: RouteTable;
   readonly #routes: readonly Route[];
   readonly #options: RouterOptions;
+  readonly #server: string;
   readonly #log: Logger;
 
   /** `table`: the table of these routes, if there already is one. */
@@ -100,6 +101,7 @@ export class Router {
     deps: { readonly log: Logger; readonly routes: readonly Route[]; readonly table?: RouteTable },
   ) {
     this.#options = options;
+    this.#server = `Docker/${options.productVersion} (linux)`;
     this.#log = deps.log.child({ module: 'engine-api' });
     this.#routes = deps.routes;
     this.#table = deps.table ?? new RouteTable(deps.routes);
@@ -156,7 +158,7 @@ export class Router {
       'Api-Version': offeredVersion,
       'Docker-Experimental': 'false',
       Ostype: 'linux',
-      Server: `Docker/${this.#options.productVersion} (linux)`,
+      Server: this.#server,
       ...response.headers,
     };
     return { ...response, headers };
