@@ -39,7 +39,7 @@ function run(...parts: readonly string[]): string {
 }
 
 function runFor(saveAfterMs: number, ...parts: readonly string[]): string {
-  const options = `{ saveAfterMs: ${saveAfterMs}, withUsualFlags: require('${FLAGS}').tuneV8(0) }`;
+  const options = `{ saveAfterMs: ${saveAfterMs}, withUsualFlags: require('${FLAGS}').tuneV8({ startMs: 0, workMs: 0 }) }`;
   const script = `require('${LOADER}').runProgram('${program}', ${JSON.stringify(parts)}, ${options})`;
   return execFileSync(process.execPath, ['--no-warnings', '-e', script, '--', '', 'a', 'b'], { encoding: 'utf8' });
 }

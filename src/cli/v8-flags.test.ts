@@ -3,11 +3,11 @@ import { fileURLToPath } from 'node:url';
 
 import { expect, it } from 'vitest';
 
-import { COMPILER_FLAGS } from './v8-flags.js';
+import { flagsOf } from './v8-flags.js';
 
 const MODULE = fileURLToPath(new URL('v8-flags.ts', import.meta.url));
 
-const TUNED = COMPILER_FLAGS.map(({ name, tuned }) => `--${name}=${tuned}`);
+const TUNED = flagsOf('warm');
 
 function node(...args: readonly string[]): string {
   return execFileSync(process.execPath, ['--no-warnings', ...args], { encoding: 'utf8' }).trim();
@@ -19,10 +19,10 @@ function tagWith(...flags: readonly string[]): string {
 }
 
 /** The tags at the start, after it, in work that asks for the usual flags, and after that work has failed. */
-function tagsWith(...flags: readonly string[]): readonly string[] {
+function tagsWith(flags: readonly string[], workMs = 0): readonly string[] {
   const script = `
     const tell = () => console.log(v8.cachedDataVersionTag());
-    const withUsualFlags = require('${MODULE}').tuneV8(0);
+    const withUsualFlags = require('${MODULE}').tuneV8({ startMs: 0, workMs: ${workMs} });
     tell();
     setTimeout(() => {
       tell();
@@ -35,19 +35,42 @@ function tagsWith(...flags: readonly string[]): readonly string[] {
   return node(...flags, '--eval', script).split('\n');
 }
 
-it('tunes the compilers after the start, and goes back to the usual flags on request', () => {
+it('tunes V8 after the start, and goes back to the usual flags on request', () => {
   const [usual, tuned] = [tagWith(), tagWith(...TUNED)];
   expect(tuned).not.toBe(usual);
-  expect(tagsWith()).toEqual([usual, tuned, usual, tuned]);
+  expect(tagsWith([])).toEqual([usual, tuned, usual, tuned]);
+});
+
+it('goes back to the usual flags in a new program too', () => {
+  const [usual, tuned, ...later] = tagsWith([], Infinity);
+  expect([usual, ...later]).toEqual([tagWith(), usual, tuned]);
+  expect(tuned).not.toBe(usual);
 });
 
 it('lets a program with a larger heap use saved code', () => {
   expect(tagWith('--initial-old-space-size=64')).not.toBe(tagWith());
-  expect(tagsWith('--initial-old-space-size=64')).toEqual(tagsWith());
+  expect(tagsWith(['--initial-old-space-size=64'])).toEqual(tagsWith([]));
 });
 
-it('keeps a value from the command line', () => {
-  const own = '--invocation_count_for_maglev=7';
+it('optimizes a function fully only when the program has worked for a while, also one that it has optimized before', () => {
+  const script = `
+    const usedMs = () => (process.threadCpuUsage().user + process.threadCpuUsage().system) / 1000;
+    const workMs = usedMs() + 500;
+    require('${MODULE}').tuneV8({ startMs: 1, workMs });
+    const work = (number) => (number * 3) % 7;
+    %NeverOptimizeFunction(repeat);
+    function repeat() { for (let at = 0; at < 50_000; at++) work(at); }
+    const timer = setInterval(() => {
+      repeat();
+      if (%ActiveTierIsTurbofan(work)) {
+        console.log(usedMs() >= workMs ? 'warm' : 'new');
+        clearInterval(timer);
+      } else if (usedMs() > workMs + 3000) throw new Error('never');
+    }, 2);`;
+  expect(node('--allow-natives-syntax', '--eval', script)).toBe('warm');
+}, 30_000);
+
+it.each(['--invocation_count_for_maglev=7', '--no-turbofan'])('keeps %s from the command line', (own) => {
   const [usual, tuned] = [tagWith(own), tagWith(...TUNED, own)];
-  expect(tagsWith(own)).toEqual([usual, tuned, usual, tuned]);
+  expect(tagsWith([own])).toEqual([usual, tuned, usual, tuned]);
 });

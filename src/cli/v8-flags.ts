@@ -4,46 +4,78 @@
  */
 import { setFlagsFromString } from 'node:v8';
 
-/**
- * The flags for this version of V8. `versions` are those that are known to have the flag with this usual value: 13 is in
- * Node.js 24, and 14 in 25 and 26.
- */
-export const COMPILER_FLAGS = [
+/** A program is `starting` while it loads its code, then `new` until it has done some work, and then `warm`. */
+type Stage = 'starting' | 'new' | 'warm';
+
+/** A flag's value in each stage. It starts with V8's usual one. */
+interface Flag extends Readonly<Record<Stage, number | boolean>> {
+  readonly name: string;
+}
+
+/** Versions of V8 that are known to have the flags with these usual values: 13 is in Node.js 24, 14 in 25 and 26. */
+const KNOWN_VERSIONS = [13, 14];
+
+const FLAGS: readonly Flag[] = [
+  // After how many calls V8 begins to note the types that a function meets. It optimizes nothing without them.
+  { name: 'invocation-count-for-feedback-allocation', starting: 8, new: 1, warm: 1 },
   // After how many calls V8 first optimizes a function, and how many more it waits after the function met a new type.
-  { name: 'invocation-count-for-maglev', usual: 400, tuned: 10, versions: [13, 14] },
-  { name: 'minimum-invocations-after-ic-update', usual: 500, tuned: 10, versions: [13, 14] },
-  // When it optimizes again, fully. That takes a processor away from the first loads, and saves them little.
-  { name: 'invocation-count-for-turbofan', usual: 10_000, tuned: 40_000, versions: [13] },
-].filter(({ versions }) => versions.includes(Number.parseInt(process.versions.v8)));
+  { name: 'invocation-count-for-maglev', starting: 400, new: 10, warm: 10 },
+  { name: 'minimum-invocations-after-ic-update', starting: 500, new: 10, warm: 10 },
+  // Whether it optimizes again, fully. That takes a processor away from the first loads, and saves them little.
+  { name: 'turbofan', starting: true, new: false, warm: true },
+  // Without this, functions that V8 optimizes meanwhile do not count their calls, and never get that far.
+  { name: 'force-emit-interrupt-budget-checks', starting: false, new: true, warm: true },
+  // How much the heap may grow until the next full garbage collection. With 0, V8 chooses, and often as little as 8 MB.
+  { name: 'heap-growing-percent', starting: 0, new: 100, warm: 100 },
+];
 
 /** `bin/start.sh` gives this flag to `swarmd`. V8 reads it only while it creates the heap. */
 const HEAP_FLAG = '--initial-old-space-size';
 
-/** Time for a program to load what it needs at its start. */
-const TUNE_AFTER_MS = 500;
+interface StageTimes {
+  /** Time for a program to load what it needs at its start. Also how often it then checks if it is warm. */
+  readonly startMs: number;
+  /** Processor time of the main thread after which a program is warm. */
+  readonly workMs: number;
+}
 
-/** Tunes the compilers soon. Returns a function that runs work under the usual flags, to load or save code. */
-export function tuneV8(afterMs = TUNE_AFTER_MS): <T>(work: () => T) => T {
+const TIMES: StageTimes = { startMs: 500, workMs: 2_500 };
+
+/** Tunes V8 soon. Returns a function that runs work under the usual flags, to load or save code. */
+export function tuneV8({ startMs, workMs } = TIMES): <T>(work: () => T) => T {
   if (process.execArgv.some((flag) => flag.startsWith(HEAP_FLAG))) setFlagsFromString(`${HEAP_FLAG}=0`);
-  const flags = COMPILER_FLAGS.filter(isLeftToUs);
-  let isTuned = false;
-  const set = (values: 'usual' | 'tuned'): void => {
-    for (const flag of flags) setFlagsFromString(`--${flag.name}=${flag[values]}`);
-    isTuned = values === 'tuned';
+  let stage: Stage = 'starting';
+  const enter = (next: Stage): void => {
+    if (next !== stage) for (const flag of flagsOf(next)) setFlagsFromString(flag);
+    stage = next;
   };
-  setTimeout(set, afterMs, 'tuned').unref();
+  const check = (): void => {
+    const { user, system } = process.threadCpuUsage();
+    enter((user + system) / 1_000 < workMs ? 'new' : 'warm');
+    if (stage === 'new') setTimeout(check, startMs).unref();
+  };
+  setTimeout(check, startMs).unref();
   return (work) => {
-    if (!isTuned) return work();
-    set('usual');
+    const before = stage;
+    enter('starting');
     try {
       return work();
     } finally {
-      set('tuned');
+      enter(before);
     }
   };
 }
 
+/** The flags of a stage, as on a command line. */
+export function flagsOf(stage: Stage): readonly string[] {
+  if (!KNOWN_VERSIONS.includes(Number.parseInt(process.versions.v8))) return [];
+  return FLAGS.filter(isLeftToUs).map(({ name, [stage]: value }) => {
+    if (typeof value === 'number') return `--${name}=${value}`;
+    return value ? `--${name}` : `--no-${name}`;
+  });
+}
+
 /** A value on the command line of Node.js stays. */
-function isLeftToUs({ name }: { readonly name: string }): boolean {
-  return !process.execArgv.some((flag) => flag.replaceAll('_', '-').startsWith(`--${name}=`));
+function isLeftToUs({ name }: Flag): boolean {
+  return !process.execArgv.some((flag) => flag.replaceAll('_', '-').replaceAll(/^--(no-?)?|=.*/g, '') === name);
 }
