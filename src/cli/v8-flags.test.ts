@@ -52,7 +52,8 @@ it('lets a program with a larger heap use saved code', () => {
   expect(tagsWith(['--initial-old-space-size=64'])).toEqual(tagsWith([]));
 });
 
-it('optimizes a function fully only when the program has worked for a while, also one that it has optimized before', () => {
+it('optimizes a busy function fully, and as early as the stages allow', () => {
+  const isHeldBack = flagsOf('new').includes('--no-turbofan');
   const script = `
     const usedMs = () => (process.threadCpuUsage().user + process.threadCpuUsage().system) / 1000;
     const workMs = usedMs() + 500;
@@ -67,7 +68,7 @@ it('optimizes a function fully only when the program has worked for a while, als
         clearInterval(timer);
       } else if (usedMs() > workMs + 3000) throw new Error('never');
     }, 2);`;
-  expect(node('--allow-natives-syntax', '--eval', script)).toBe('warm');
+  expect(node('--allow-natives-syntax', '--eval', script)).toBe(isHeldBack ? 'warm' : 'new');
 }, 30_000);
 
 it.each(['--invocation_count_for_maglev=7', '--no-turbofan'])('keeps %s from the command line', (own) => {

@@ -12,22 +12,32 @@ interface Flag extends Readonly<Record<Stage, number | boolean>> {
   readonly name: string;
 }
 
-/** Versions of V8 that are known to have the flags with these usual values: 13 is in Node.js 24, 14 in 25 and 26. */
-const KNOWN_VERSIONS = [13, 14];
+const V8_VERSION = Number.parseInt(process.versions.v8);
 
-const FLAGS: readonly Flag[] = [
+const EARLY_OPTIMIZING: readonly Flag[] = [
   // After how many calls V8 begins to note the types that a function meets. It optimizes nothing without them.
   { name: 'invocation-count-for-feedback-allocation', starting: 8, new: 1, warm: 1 },
   // After how many calls V8 first optimizes a function, and how many more it waits after the function met a new type.
   { name: 'invocation-count-for-maglev', starting: 400, new: 10, warm: 10 },
   { name: 'minimum-invocations-after-ic-update', starting: 500, new: 10, warm: 10 },
-  // Whether it optimizes again, fully. That takes a processor away from the first loads, and saves them little.
-  { name: 'turbofan', starting: true, new: false, warm: true },
-  // Without this, functions that V8 optimizes meanwhile do not count their calls, and never get that far.
-  { name: 'force-emit-interrupt-budget-checks', starting: false, new: true, warm: true },
-  // How much the heap may grow until the next full garbage collection. With 0, V8 chooses, and often as little as 8 MB.
-  { name: 'heap-growing-percent', starting: 0, new: 100, warm: 100 },
 ];
+
+/** V8 optimizes busy functions again, fully. That takes a processor away from the first loads, and saves them little. */
+const LATE_FULL_OPTIMIZING: readonly Flag[] = [
+  // Without this, functions that V8 optimizes while `turbofan` is off do not count their calls, and never get further.
+  { name: 'force-emit-interrupt-budget-checks', starting: false, new: true, warm: true },
+  { name: 'turbofan', starting: true, new: false, warm: true },
+  { name: 'invocation-count-for-turbofan', starting: 10_000, new: 30_000, warm: 30_000 },
+];
+
+/** How much the heap may grow until the next full garbage collection. With 0, V8 often chooses as little as 8 MB. */
+const HEAP_GROWTH: Flag = { name: 'heap-growing-percent', starting: 0, new: 100, warm: 100 };
+
+/** The versions of V8 that are known to have these flags with these usual values. Node.js 24 has 13; 25 and 26 have 14. */
+const FLAGS: Readonly<Record<number, readonly Flag[]>> = {
+  13: [...EARLY_OPTIMIZING, ...LATE_FULL_OPTIMIZING, HEAP_GROWTH],
+  14: [...EARLY_OPTIMIZING, HEAP_GROWTH],
+};
 
 /** `bin/start.sh` gives this flag to `swarmd`. V8 reads it only while it creates the heap. */
 const HEAP_FLAG = '--initial-old-space-size';
@@ -68,8 +78,7 @@ export function tuneV8({ startMs, workMs } = TIMES): <T>(work: () => T) => T {
 
 /** The flags of a stage, as on a command line. */
 export function flagsOf(stage: Stage): readonly string[] {
-  if (!KNOWN_VERSIONS.includes(Number.parseInt(process.versions.v8))) return [];
-  return FLAGS.filter(isLeftToUs).map(({ name, [stage]: value }) => {
+  return (FLAGS[V8_VERSION] ?? []).filter(isLeftToUs).map(({ name, [stage]: value }) => {
     if (typeof value === 'number') return `--${name}=${value}`;
     return value ? `--${name}` : `--no-${name}`;
   });
