@@ -1,8 +1,8 @@
 import { errorText } from '../src/base/index.js';
-import { quietAndBusy } from './busy.js';
+import { keepBusy } from './busy.js';
 import { pause, type Manager, type ManagerKind } from './manager.js';
 import { rowOf, type Row } from './row.js';
-import { Surroundings } from './surroundings.js';
+import { median, Surroundings } from './surroundings.js';
 
 const AGENTS = Number(process.env['BENCH_AGENTS'] ?? 2_000);
 
@@ -13,9 +13,10 @@ const AGENTS_EACH = 1_000;
 const PERIOD_MS = 5_000;
 const JOINING_PERIOD_MS = 40_000;
 
-/** Rest before a measurement, and its duration, in milliseconds. */
+/** Rest before the measurements, the duration of each, in milliseconds, and their number. */
 const REST_MS = 10_000;
 const MEASURED_MS = 30_000;
+const MEASUREMENTS = 3;
 
 interface Idle {
   /** Processor time per second, in milliseconds. */
@@ -51,19 +52,36 @@ async function measure(surroundings: Surroundings, kind: ManagerKind): Promise<I
   await manager.setHeartbeatPeriod(PERIOD_MS);
   await pause(JOINING_PERIOD_MS);
   const agentKib = ((manager.child.usage().rssMib - alone.rssMib) * 1_024) / AGENTS;
-  return { cpuMs: await quietAndBusy(() => orNoFigure(kind, idleCpuMs(manager))), agentKib };
+  const quiet = await orNoFigure(kind, withSteadySessions(manager, idleCpuMs));
+  const busy = await orNoFigure(kind, withSteadySessions(manager, idleCpuMsBesideBusyPrograms));
+  return { cpuMs: { quiet, busy }, agentKib };
 }
 
-/** Returns the processor time per second, in milliseconds. */
-async function idleCpuMs(manager: Manager): Promise<number> {
-  const version = await manager.newestNodeVersion();
-  await pause(REST_MS);
-  const before = manager.child.usage().cpuSeconds;
-  await pause(MEASURED_MS);
-  const cpuMs = ((manager.child.usage().cpuSeconds - before) * 1e6) / MEASURED_MS;
-  process.stderr.write(`${manager.kind}: ${cpuMs.toFixed(0)} ms per second\n`);
-  if ((await manager.newestNodeVersion()) !== version) throw new Error('agents lost their sessions');
+/** A figure only counts if the manager has served all its agents. */
+async function withSteadySessions(manager: Manager, cpuMsOf: (manager: Manager) => Promise<number>): Promise<number> {
+  const newest = (await manager.nodeVersions()).reduce((a, b) => Math.max(a, b));
+  const cpuMs = await cpuMsOf(manager);
+  const changed = (await manager.nodeVersions()).filter((version) => version > newest).length;
+  if (changed > 0) throw new Error(`${changed} agents lost their sessions`);
   return cpuMs;
+}
+
+async function idleCpuMsBesideBusyPrograms(manager: Manager): Promise<number> {
+  using _busy = keepBusy();
+  return await idleCpuMs(manager);
+}
+
+/** Returns the median of the processor time per second, in milliseconds. */
+async function idleCpuMs(manager: Manager): Promise<number> {
+  await pause(REST_MS);
+  const measured: number[] = [];
+  while (measured.length < MEASUREMENTS) {
+    const before = manager.child.usage().cpuSeconds;
+    await pause(MEASURED_MS);
+    measured.push(((manager.child.usage().cpuSeconds - before) * 1e6) / MEASURED_MS);
+  }
+  process.stderr.write(`${manager.kind}: ${measured.map(Math.round).join(', ')} ms per second\n`);
+  return median(measured);
 }
 
 /** Thousands of agents can be too much for a manager. The other figures still count then. */

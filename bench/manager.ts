@@ -170,10 +170,10 @@ export class Manager implements AsyncDisposable {
     await this.api.post(`/swarm/update?version=${Version.Index}`, changed);
   }
 
-  /** The version of the node that changed last. It grows when a node loses or renews its session. */
-  async newestNodeVersion(): Promise<number> {
+  /** The version of a node grows when it loses or renews its session. */
+  async nodeVersions(): Promise<number[]> {
     const nodes = await this.api.get<readonly NodeInfo[]>('/nodes');
-    return nodes.reduce((newest, { Version }) => Math.max(newest, Version.Index), 0);
+    return nodes.map(({ Version }) => Version.Index);
   }
 
   async workerToken(): Promise<string> {
