@@ -71,6 +71,35 @@ it('optimizes a busy function fully, and as early as the stages allow', () => {
   expect(node('--allow-natives-syntax', '--eval', script)).toBe(isHeldBack ? 'warm' : 'new');
 }, 30_000);
 
+it.runIf(process.versions.v8.startsWith('13.'))(
+  'does not collect a large heap again for every few buffers',
+  () => {
+    const script = `
+      const { constants, PerformanceObserver } = require('node:perf_hooks');
+      const heap = Array.from({ length: 1000 }, () => new Array(40_000).fill(0));
+      const newest = [];
+      let collections = 0;
+      const isFull = ({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR;
+      new PerformanceObserver((list) => (collections += list.getEntries().filter(isFull).length)).observe({ type: 'gc' });
+      async function write() {
+        gc();
+        for (let at = 0; at < 600; at++) {
+          newest[at % 10] = new Uint8Array(2 ** 20);
+          // Lets the buffer grow old, as an entry of the log does.
+          gc({ type: 'minor' });
+          await new Promise(setImmediate);
+        }
+        console.log(collections);
+      }
+      if (process.argv[1] === 'tuned') require('${MODULE}').tuneV8({ startMs: 0, workMs: 0 });
+      setTimeout(write, 20);`;
+    const collections = (kind: string): number =>
+      Number(node('--expose-gc', '--heap-growing-percent=100', '--eval', script, kind));
+    expect(collections('tuned')).toBeLessThanOrEqual(collections('usual') / 2);
+  },
+  60_000,
+);
+
 it.each(['--invocation_count_for_maglev=7', '--no-turbofan'])('keeps %s from the command line', (own) => {
   const [usual, tuned] = [tagWith(own), tagWith(...TUNED, own)];
   expect(tagsWith([own])).toEqual([usual, tuned, usual, tuned]);

@@ -33,9 +33,20 @@ const LATE_FULL_OPTIMIZING: readonly Flag[] = [
 /** How much the heap may grow until the next full garbage collection. With 0, V8 often chooses as little as 8 MB. */
 const HEAP_GROWTH: Flag = { name: 'heap-growing-percent', starting: 0, new: 100, warm: 100 };
 
+/**
+ * Lets buffers count towards that growth. Otherwise V8 collects the whole heap, however large, after every 64 MB of
+ * buffers. Each write to the log needs some, so the time for a load would grow with the square of its tasks.
+ */
+const BUFFER_GROWTH: Flag = {
+  name: 'external-memory-accounted-in-global-limit',
+  starting: false,
+  new: false,
+  warm: true,
+};
+
 /** The versions of V8 that are known to have these flags with these usual values. Node.js 24 has 13; 25 and 26 have 14. */
 const FLAGS: Readonly<Record<number, readonly Flag[]>> = {
-  13: [...EARLY_OPTIMIZING, ...LATE_FULL_OPTIMIZING, HEAP_GROWTH],
+  13: [...EARLY_OPTIMIZING, ...LATE_FULL_OPTIMIZING, HEAP_GROWTH, BUFFER_GROWTH],
   14: [...EARLY_OPTIMIZING, HEAP_GROWTH],
 };
 
