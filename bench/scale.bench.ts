@@ -1,45 +1,84 @@
 import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
+import { flagsOf } from '../src/cli/v8-flags.js';
+import { SWARMS } from './quick.js';
 import type { Row } from './row.js';
 import type { PhaseFigures, ScaleFigures } from './scale/figures.js';
+import { medianOf } from './surroundings.js';
 
 const KIB = 1024;
 const NODES = Number(process.env['BENCH_SCALE_NODES'] ?? 10_000);
 const SERVICES = Number(process.env['BENCH_SCALE_SERVICES'] ?? 100);
-const LOADS = (process.env['BENCH_SCALE_TASKS'] ?? '1000,10000,100000,1000000').split(',').map(Number);
+const LOADS = (process.env['BENCH_SCALE_TASKS'] ?? '100000,1000000').split(',').map(Number);
 
 /**
- * Enough heap for a million tasks. The young generation is larger than swarmd's, which would spend half of the time on
- * garbage collection.
+ * As in a swarmd that has worked for a while, with enough heap for a million tasks. The young generation is larger than
+ * swarmd's, which would spend half of the time on garbage collection.
  */
-const NODE_FLAGS = ['--expose-gc', '--max-semi-space-size=64', '--max-old-space-size=14336'];
+const NODE_FLAGS = [...flagsOf('warm'), '--expose-gc', '--max-semi-space-size=64', '--max-old-space-size=14336'];
 
 const PROFILE = process.env['BENCH_SCALE_NODE_OPTIONS']?.split(' ') ?? [];
 
+interface Load extends ScaleFigures {
+  /** Time for as many tasks in a plain `Map`, in milliseconds. */
+  readonly mapMs: number;
+}
+
 /**
  * Runs one manager and thousands of light agents in one process. The tasks of a hundred services are created, run and
- * removed. Each load has a separate process.
+ * removed. Each load has a separate process, and the loads take turns.
  */
 export async function run(): Promise<Row[]> {
-  return LOADS.flatMap((tasks) => rowsOf(measure(tasks)));
+  const rounds = Array.from({ length: SWARMS }, () => LOADS.map(measure));
+  const loads = LOADS.map((_, at) => medianLoad(rounds.map((round) => round[at] as Load)));
+  return loads.flatMap((load, at) => [...rowsOf(load), ...growthRows(load, loads[at - 1])]);
 }
 
-function measure(tasks: number): ScaleFigures {
-  const program = fileURLToPath(new URL('./scale/run.js', import.meta.url));
-  const services = Math.min(SERVICES, tasks);
-  const args = [...NODE_FLAGS, ...PROFILE, program, String(NODES), String(tasks), String(services)];
-  const output = execFileSync(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'], encoding: 'utf8' });
-  return JSON.parse(output) as ScaleFigures;
+function measure(tasks: number): Load {
+  const figures = resultOf('run', [NODES, tasks, Math.min(SERVICES, tasks)], PROFILE) as ScaleFigures;
+  return { ...figures, mapMs: resultOf('plain-map', [tasks]) as number };
 }
 
-function rowsOf({ nodes, tasks, deploy, remove, heapBefore, heapRunning, heapAfter }: ScaleFigures): Row[] {
-  const load = `scale, ${tasks} tasks on ${nodes} nodes`;
+function resultOf(name: string, sizes: readonly number[], flags: readonly string[] = []): unknown {
+  const program = fileURLToPath(new URL(`./scale/${name}.js`, import.meta.url));
+  const args = [...NODE_FLAGS, ...flags, program, ...sizes.map(String)];
+  return JSON.parse(execFileSync(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'], encoding: 'utf8' }));
+}
+
+function medianLoad(rounds: readonly Load[]): Load {
+  const phase = (name: 'join' | 'deploy' | 'remove'): PhaseFigures => medianOf(rounds.map((round) => round[name]));
+  return { ...medianOf(rounds), join: phase('join'), deploy: phase('deploy'), remove: phase('remove') };
+}
+
+function nameOf({ tasks, nodes }: Load): string {
+  return `scale, ${tasks} tasks on ${nodes} nodes`;
+}
+
+function rowsOf(load: Load): Row[] {
+  const { tasks, deploy, remove, heapBefore, heapRunning, heapAfter, mapMs } = load;
+  const name = nameOf(load);
   return [
-    ...phaseRows(`${load}: run`, tasks, deploy),
-    { name: `${load}: live heap per task`, value: (heapRunning - heapBefore) / tasks / KIB, unit: 'KiB' },
-    ...phaseRows(`${load}: removed`, tasks, remove),
-    { name: `${load}: live heap left after removal`, value: (heapAfter - heapBefore) / KIB / KIB, unit: 'MiB' },
+    ...phaseRows(`${name}: run`, tasks, deploy),
+    { name: `${name}: live heap per task`, value: (heapRunning - heapBefore) / tasks / KIB, unit: 'KiB' },
+    ...phaseRows(`${name}: removed`, tasks, remove),
+    { name: `${name}: live heap left after removal`, value: (heapAfter - heapBefore) / KIB / KIB, unit: 'MiB' },
+    { name: `${name}: only kept in a Map`, value: mapMs, unit: 'ms' },
+  ];
+}
+
+/** How much longer a task takes than in the load before. Linear growth gives 1. */
+function growthRows(load: Load, before: Load | undefined): Row[] {
+  if (before === undefined) return [];
+  const row = (name: string, msOf: (of: Load) => number): Row => ({
+    name: `${nameOf(load)}: ${name}: time per task beside ${before.tasks} tasks`,
+    value: msOf(load) / load.tasks / (msOf(before) / before.tasks),
+    unit: 'times',
+  });
+  return [
+    row('run', ({ deploy }) => deploy.wallMs),
+    row('removed', ({ remove }) => remove.wallMs),
+    row('only kept in a Map', ({ mapMs }) => mapMs),
   ];
 }
 
@@ -47,6 +86,7 @@ function phaseRows(name: string, tasks: number, figures: PhaseFigures): Row[] {
   return [
     { name, value: figures.wallMs, unit: 'ms' },
     { name: `${name}: CPU per task`, value: (figures.cpuSeconds * 1_000_000) / tasks, unit: 'µs' },
+    ...(figures.calls === 0 ? [] : [{ name: `${name}: calls per task`, value: figures.calls / tasks, unit: '' }]),
     { name: `${name}: longest hold`, value: figures.longestMs, unit: 'ms' },
     { name: `${name}: holds over 20 ms`, value: figures.over20, unit: '' },
     { name: `${name}: longest collection`, value: figures.longestCollectionMs, unit: 'ms' },
