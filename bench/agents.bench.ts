@@ -1,3 +1,5 @@
+import { availableParallelism } from 'node:os';
+
 import { errorText } from '../src/base/index.js';
 import { keepBusy } from './busy.js';
 import { pause, type Manager, type ManagerKind } from './manager.js';
@@ -20,7 +22,7 @@ const MEASUREMENTS = 3;
 
 interface Idle {
   /** Processor time per second, in milliseconds. */
-  readonly cpuMs: { readonly quiet: number | undefined; readonly busy: number | undefined };
+  readonly cpuMs: Readonly<Record<'quiet' | 'oneBusy' | 'allBusy', number | undefined>>;
   readonly agentKib: number;
 }
 
@@ -34,7 +36,8 @@ export async function run(): Promise<Row[]> {
     rowOf(`${AGENTS} idle agents: ${name}`, unit, of(ours), stock && of(stock));
   return [
     row('processor time of the manager per second', 'ms', ({ cpuMs }) => cpuMs.quiet),
-    row('the same beside busy programs', 'ms', ({ cpuMs }) => cpuMs.busy),
+    row('the same beside one busy program', 'ms', ({ cpuMs }) => cpuMs.oneBusy),
+    row('the same beside a busy program on each processor', 'ms', ({ cpuMs }) => cpuMs.allBusy),
     row('memory of the manager per agent', 'KiB', ({ agentKib }) => agentKib),
   ];
 }
@@ -52,27 +55,23 @@ async function measure(surroundings: Surroundings, kind: ManagerKind): Promise<I
   await manager.setHeartbeatPeriod(PERIOD_MS);
   await pause(JOINING_PERIOD_MS);
   const agentKib = ((manager.child.usage().rssMib - alone.rssMib) * 1_024) / AGENTS;
-  const quiet = await orNoFigure(kind, withSteadySessions(manager, idleCpuMs));
-  const busy = await orNoFigure(kind, withSteadySessions(manager, idleCpuMsBesideBusyPrograms));
-  return { cpuMs: { quiet, busy }, agentKib };
+  const beside = (programs: number): Promise<number | undefined> => orNoFigure(kind, steadyCpuMs(manager, programs));
+  const cpuMs = { quiet: await beside(0), oneBusy: await beside(1), allBusy: await beside(availableParallelism()) };
+  return { cpuMs, agentKib };
 }
 
 /** A figure only counts if the manager has served all its agents. */
-async function withSteadySessions(manager: Manager, cpuMsOf: (manager: Manager) => Promise<number>): Promise<number> {
+async function steadyCpuMs(manager: Manager, busyPrograms: number): Promise<number> {
   const newest = (await manager.nodeVersions()).reduce((a, b) => Math.max(a, b));
-  const cpuMs = await cpuMsOf(manager);
+  const cpuMs = await idleCpuMs(manager, busyPrograms);
   const changed = (await manager.nodeVersions()).filter((version) => version > newest).length;
   if (changed > 0) throw new Error(`${changed} agents lost their sessions`);
   return cpuMs;
 }
 
-async function idleCpuMsBesideBusyPrograms(manager: Manager): Promise<number> {
-  using _busy = keepBusy();
-  return await idleCpuMs(manager);
-}
-
 /** Returns the median of the processor time per second, in milliseconds. */
-async function idleCpuMs(manager: Manager): Promise<number> {
+async function idleCpuMs(manager: Manager, busyPrograms: number): Promise<number> {
+  using _busy = keepBusy(busyPrograms);
   await pause(REST_MS);
   const measured: number[] = [];
   while (measured.length < MEASUREMENTS) {

@@ -1,12 +1,13 @@
 import { spawn } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 
-/** Keeps all processors busy with other programs, until disposed. They also end with this one, even if it is killed. */
-export function keepBusy(): Disposable {
+/**
+ * Keeps processors busy with one other program each, until disposed. The programs also end with this one, even if it is
+ * killed.
+ */
+export function keepBusy(processors = availableParallelism()): Disposable {
   const loop = `while (process.ppid === ${process.pid});`;
-  const programs = Array.from({ length: availableParallelism() }, () =>
-    spawn(process.execPath, ['-e', loop], { stdio: 'ignore' }),
-  );
+  const programs = Array.from({ length: processors }, () => spawn(process.execPath, ['-e', loop], { stdio: 'ignore' }));
   for (const program of programs) program.unref();
   return {
     [Symbol.dispose]: () => {
