@@ -1,6 +1,9 @@
 import { Session } from 'node:inspector/promises';
 
-/** Counts calls of functions. Unlike time, their number does not depend on the processor's caches. Counting slows the program down. */
+/**
+ * Counts calls of functions. Unlike time, their number does not depend on the processor's caches. Counting slows the
+ * program down.
+ */
 export class CallCounter {
   readonly #session = new Session();
 
