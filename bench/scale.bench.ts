@@ -67,19 +67,21 @@ function rowsOf(load: Load): Row[] {
   ];
 }
 
-/** How much longer a task takes than in the load before. Linear growth gives 1. */
+/** How much more a task costs than in the load before. Linear growth gives 1. */
 function growthRows(load: Load, before: Load | undefined): Row[] {
   if (before === undefined) return [];
-  const row = (name: string, msOf: (of: Load) => number): Row => ({
-    name: `${nameOf(load)}: ${name}: time per task beside ${before.tasks} tasks`,
-    value: msOf(load) / load.tasks / (msOf(before) / before.tasks),
+  const row = (name: string, costOf: (of: Load) => number): Row => ({
+    name: `${nameOf(load)}: ${name} per task beside ${before.tasks} tasks`,
+    value: costOf(load) / load.tasks / (costOf(before) / before.tasks),
     unit: 'times',
   });
-  return [
-    row('run', ({ deploy }) => deploy.wallMs),
-    row('removed', ({ remove }) => remove.wallMs),
-    row('only kept in a Map', ({ mapMs }) => mapMs),
+  const times = [
+    row('run: time', ({ deploy }) => deploy.wallMs),
+    row('removed: time', ({ remove }) => remove.wallMs),
+    row('only kept in a Map: time', ({ mapMs }) => mapMs),
   ];
+  const calls = [row('run: calls', ({ deploy }) => deploy.calls), row('removed: calls', ({ remove }) => remove.calls)];
+  return load.deploy.calls === 0 ? times : [...times, ...calls];
 }
 
 function phaseRows(name: string, tasks: number, figures: PhaseFigures): Row[] {

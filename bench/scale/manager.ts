@@ -38,11 +38,11 @@ export class ScaleManager {
   readonly #work: Promise<unknown>[] = [];
   readonly #services: BoundService[] = [];
 
-  constructor() {
+  constructor(options: { readonly snapshotIntervalEntries?: number }) {
     const { clock, random, disk, store } = this;
     const cipher = new AuthenticatedCipher({ dek: random.bytes(32) }, { aead: new AesGcm(), random });
     this.raft = new RaftNode(
-      { stateDir: '/state', nodeId: 'manager', addr: '127.0.0.1:2377' },
+      { stateDir: '/state', nodeId: 'manager', addr: '127.0.0.1:2377', ...options },
       { clock, random, log: SILENT_LOGGER, cipher, disk, store, transport: new SingleMemberTransport() },
     );
   }

@@ -22,7 +22,8 @@ const [nodes = 0, tasks = 0, services = 0] = process.argv.slice(2).map(Number);
 raisePriority();
 
 const calls = process.env['BENCH_SCALE_CALLS'] === undefined ? undefined : await CallCounter.start();
-const manager = new ScaleManager();
+// Counting slows the manager down, so it would write more log entries, and more snapshots than otherwise.
+const manager = new ScaleManager(calls === undefined ? {} : { snapshotIntervalEntries: 0 });
 const { store } = manager;
 using meter = new HoldMeter();
 using counter = countRunning(store);
