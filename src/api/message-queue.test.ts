@@ -79,6 +79,52 @@ describe('MessageQueue', () => {
     await consumed;
   });
 
+  it('gives messages at once to a consumer that returns no promise, and holds them while it returns one', async () => {
+    let emptied = 0;
+    const queue = new MessageQueue(() => emptied++);
+    const used: (number | undefined)[] = [];
+    const busy = Promise.withResolvers<void>();
+    const consumed = queue.consume(([value]) => {
+      used.push(value);
+      return value === 2 ? busy.promise : undefined;
+    });
+    for (const value of [1, 2, 3, 4]) queue.put(message(value));
+    queue.finish();
+    expect(used).toEqual([1, 2]);
+    expect(queue.waitingBytes).toBeGreaterThan(0);
+    busy.resolve();
+    await consumed;
+    expect([used, queue.waitingBytes, emptied]).toEqual([[1, 2, 3, 4], 0, 1]);
+  });
+
+  it('keeps the order of messages that arrive while the consumer runs', async () => {
+    const queue = new MessageQueue(() => undefined);
+    const used: (number | undefined)[] = [];
+    const consumed = queue.consume(([value]) => {
+      if (value === 1) {
+        queue.put(message(2));
+        queue.finish();
+      }
+      return void used.push(value);
+    });
+    queue.put(message(1));
+    await consumed;
+    expect(used).toEqual([1, 2]);
+  });
+
+  it('gives nothing more to a consumer that throws, and does not throw at the transport', async () => {
+    const queue = new MessageQueue(() => undefined);
+    let calls = 0;
+    const consumed = queue.consume(() => {
+      calls++;
+      throw error;
+    });
+    queue.put(message(1));
+    queue.put(message(2));
+    await expect(consumed).rejects.toBe(error);
+    expect(calls).toBe(1);
+  });
+
   it('ends a consumer with the error of the call, or with its own', async () => {
     const queue = new MessageQueue(() => undefined);
     const waiting = queue.consume(() => Promise.resolve());

@@ -8,12 +8,10 @@ interface Waiter {
   readonly reject: (error: SwarmError) => void;
 }
 
-/** What gets every message, one after the other. */
+/** Gets the outcome of {@link MessageQueue.consume}. */
 interface Consumption {
-  readonly use: Consumer<Uint8Array>;
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
-  isBusy: boolean;
 }
 
 /**
@@ -26,6 +24,8 @@ export class MessageQueue {
   #waitingBytes = 0;
   #waiter: Waiter | undefined;
   #consumption: Consumption | undefined;
+  /** The consumer's function, while it waits for a message. */
+  #idle: Consumer<Uint8Array> | undefined;
   #end: { readonly error: SwarmError | undefined } | undefined;
 
   constructor(onEmpty: () => void) {
@@ -45,13 +45,15 @@ export class MessageQueue {
   put(message: Uint8Array): void {
     if (this.#end !== undefined) return;
     const waiter = this.#waiter;
-    if (waiter === undefined) {
-      this.#messages.push(message);
-      this.#waitingBytes += message.length + MESSAGE_OVERHEAD_BYTES;
+    if (this.#idle !== undefined) {
+      this.#give(message, this.#idle);
       this.#pass();
-    } else {
+    } else if (waiter !== undefined) {
       this.#waiter = undefined;
       waiter.resolve(message);
+    } else {
+      this.#messages.push(message);
+      this.#waitingBytes += message.length + MESSAGE_OVERHEAD_BYTES;
     }
   }
 
@@ -68,12 +70,13 @@ export class MessageQueue {
   }
 
   /**
-   * Calls `use` with each message, when it has resolved for the one before. Resolves at the end; rejects with the error
+   * Calls `use` with each message, when it is done with the one before. Resolves at the end; rejects with the error
    * of the call or of `use`. Nobody else may take messages then.
    */
   consume(use: Consumer<Uint8Array>): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#consumption = { use, resolve, reject, isBusy: false };
+      this.#consumption = { resolve, reject };
+      this.#idle = use;
       this.#pass();
     });
   }
@@ -98,34 +101,48 @@ export class MessageQueue {
   }
 
   #next(): Uint8Array | undefined {
-    const message = this.#messages.shift();
-    if (message === undefined) return undefined;
+    if (this.#waitingBytes === 0) return undefined;
+    const message = this.#messages.shift() as Uint8Array;
     this.#waitingBytes -= message.length + MESSAGE_OVERHEAD_BYTES;
     if (this.#messages.length === 0) this.#onEmpty();
     return message;
   }
 
-  /** Gives the next message or the end to a consumer that waits for it. */
+  /** Gives the waiting messages and the end to the consumer, until it is busy. */
   #pass(): void {
-    const consumption = this.#consumption;
-    if (consumption === undefined || consumption.isBusy) return;
-    const message = this.#next();
-    if (message !== undefined) {
-      consumption.isBusy = true;
-      consumption.use(message).then(
-        () => {
-          consumption.isBusy = false;
-          this.#pass();
-        },
-        (error: unknown) => {
-          this.#consumption = undefined;
-          consumption.reject(error);
-        },
-      );
-    } else if (this.#end !== undefined) {
-      this.#consumption = undefined;
-      if (this.#end.error === undefined) consumption.resolve();
-      else consumption.reject(this.#end.error);
+    while (this.#idle !== undefined) {
+      const use = this.#idle;
+      const message = this.#next();
+      if (message === undefined) return this.#passEnd();
+      this.#give(message, use);
     }
+  }
+
+  #give(message: Uint8Array, use: Consumer<Uint8Array>): void {
+    this.#idle = undefined;
+    try {
+      const busy = use(message);
+      if (busy === undefined) this.#idle = use;
+      else this.#passAfter(busy, use);
+    } catch (error) {
+      this.#consumption?.reject(error);
+    }
+  }
+
+  #passAfter(busy: Promise<void>, use: Consumer<Uint8Array>): void {
+    busy.then(
+      () => {
+        this.#idle = use;
+        this.#pass();
+      },
+      (error: unknown) => this.#consumption?.reject(error),
+    );
+  }
+
+  #passEnd(): void {
+    if (this.#end === undefined) return;
+    this.#idle = undefined;
+    if (this.#end.error === undefined) this.#consumption?.resolve();
+    else this.#consumption?.reject(this.#end.error);
   }
 }

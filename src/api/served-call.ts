@@ -40,6 +40,8 @@ export class ServedCall {
   readonly #controller = new LinkedController();
   #deadline: Timer | undefined;
   #finished = false;
+  /** Mirrors the signal, which is slower to ask for each message. */
+  #isAborted = false;
 
   constructor(wire: IncomingCall, environment: CallEnvironment) {
     this.#wire = wire;
@@ -53,7 +55,8 @@ export class ServedCall {
 
   /** Ends the call from outside by aborting the handler's signal. */
   abort(reason: SwarmError): void {
-    if (this.#finished || this.#controller.signal.aborted) return;
+    if (this.#finished || this.#isAborted) return;
+    this.#isAborted = true;
     this.#controller.abort(reason);
     this.#wire.requests.fail(reason);
   }
@@ -98,16 +101,18 @@ export class ServedCall {
     }
   }
 
-  async #serveStream(method: DescMethod, replies: unknown): Promise<void> {
-    const { signal } = this.#controller;
-    await consume(replies as AsyncIterable<Message>, async (reply) => {
-      const bytes = encodeMessage(method.output, reply);
-      signal.throwIfAborted();
-      await this.#wire.send(bytes);
-      signal.throwIfAborted();
+  async #serveStream({ output }: DescMethod, replies: unknown): Promise<void> {
+    await consume(replies as AsyncIterable<Message>, (reply) => {
+      const bytes = encodeMessage(output, reply);
+      this.#throwIfAborted();
+      return this.#wire.send(bytes)?.then(() => this.#throwIfAborted());
     });
-    signal.throwIfAborted();
+    this.#throwIfAborted();
     this.#finish(undefined);
+  }
+
+  #throwIfAborted(): void {
+    if (this.#isAborted) this.#controller.signal.throwIfAborted();
   }
 
   async #onlyRequest(schema: DescMessage): Promise<Message> {
@@ -126,7 +131,7 @@ export class ServedCall {
       bytes === undefined ? { done: true, value: undefined } : { done: false, value: decode(bytes) };
     return {
       [Symbol.asyncIterator]: () => ({ next: () => requests.take().then(toItem) }),
-      consume: (use) => requests.consume(async (bytes) => use(decode(bytes))),
+      consume: (use) => requests.consume((bytes) => use(decode(bytes))),
     };
   }
 

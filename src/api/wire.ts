@@ -64,8 +64,8 @@ export interface OutgoingCall {
 /** A call at the server's end of a transport. */
 export interface IncomingCall {
   readonly requests: MessageQueue;
-  /** Sends a reply. Resolves when the next one may follow, or the call has ended. */
-  send(message: Uint8Array): Promise<void>;
+  /** Sends a reply. If the next one must wait, resolves when it may follow, or the call has ended. */
+  send(message: Uint8Array): Promise<void> | undefined;
   /** Sends a last reply, if there is one, and the status. */
   finish(error: SwarmError | undefined, last?: Uint8Array): void;
 }

@@ -1,6 +1,14 @@
 import { describe, expect, it } from 'vitest';
 
-import { consume, relay, untilAborted, type Consumable, type Consumer, type ReadingEnd } from './index.js';
+import {
+  consume,
+  relay,
+  relayUnchanged,
+  untilAborted,
+  type Consumable,
+  type Consumer,
+  type ReadingEnd,
+} from './index.js';
 
 const never = new AbortController().signal;
 
@@ -136,6 +144,24 @@ describe('consume', () => {
     });
     await consume(items, async (item: number) => void notes.push(item));
     expect(notes).toEqual([2, 4, 'done']);
+  });
+
+  it('passes unchanged items on, and still says how it ended', async () => {
+    const notes: unknown[] = [];
+    const items = relayUnchanged({ open: () => pushing(1, 2), ended: (end) => notes.push(end) });
+    await consume(items, (item) => void notes.push(item));
+    expect(notes).toEqual([1, 2, 'done']);
+  });
+
+  it('passes on nothing after the signal has aborted', async () => {
+    const controller = new AbortController();
+    const used: number[] = [];
+    const consumed = consume(untilAborted(pushing(1, 2), controller.signal), (item) => {
+      controller.abort(new Error('stopped'));
+      return void used.push(item);
+    });
+    await expect(consumed).rejects.toThrow('stopped');
+    expect(used).toEqual([1]);
   });
 
   it('reads other sources, and ends them when an item is refused', async () => {

@@ -1,7 +1,7 @@
 import { offAbort, onAbort } from './cancellation.js';
 
-/** Uses an item. The next one follows when it has resolved. */
-export type Consumer<T> = (item: T) => Promise<void>;
+/** Uses an item. If it returns a promise, the next item waits for that. */
+export type Consumer<T> = (item: T) => Promise<void> | undefined;
 
 /** A source that can also pass its items to a function. */
 export interface Consumable<T> extends AsyncIterable<T> {
@@ -34,18 +34,30 @@ function isConsumable<T>(source: AsyncIterable<T>): source is Consumable<T> {
 /** How reading ended: after the last item, because the reader stopped early, or with an error. */
 export type ReadingEnd = 'done' | 'left' | { readonly error: unknown };
 
-export interface Relay<T, R> {
+export interface Source<T> {
   /** Opens the source. Called when the first item is asked for. */
   readonly open: () => AsyncIterable<T> | Promise<AsyncIterable<T>>;
-  /** Turns an item of the source into one for the reader. If it throws, the source ends. */
-  readonly pass: (item: T) => R;
   /** Called once, if anything was read. What it throws, the reader gets. */
   readonly ended?: (end: ReadingEnd) => void;
+}
+
+export interface Relay<T, R> extends Source<T> {
+  /** Turns an item of the source into one for the reader. If it throws, the source ends. */
+  readonly pass: (item: T) => R;
 }
 
 /** Passes on the items of a source. */
 export function relay<T, R>(by: Relay<T, R>): Items<R> {
   return new RelayedItems(by);
+}
+
+/** Passes on the items of a source as they are. A consumer gets them straight from the source. */
+export function relayUnchanged<T>(source: Source<T>): Items<T> {
+  return new RelayedItems<T, T>({ ...source, pass: unchanged });
+}
+
+function unchanged<T>(item: T): T {
+  return item;
 }
 
 class RelayedItems<T, R> implements Items<R> {
@@ -74,7 +86,7 @@ class RelayedItems<T, R> implements Items<R> {
     if (this.#isOver) return;
     const { open, pass } = this.#by;
     try {
-      await consume(await open(), (item) => use(pass(item)));
+      await consume(await open(), pass === unchanged ? (use as Consumer<unknown>) : (item) => use(pass(item)));
     } catch (error) {
       return this.#fail(error);
     }
@@ -188,8 +200,8 @@ class AbortableItems<T> implements Items<T> {
     const aborted = new Promise<never>((_, reject) => {
       this.#giveUp = reject;
     });
-    const untilAborted = (item: T): Promise<void> => {
-      this.#signal.throwIfAborted();
+    const untilAborted: Consumer<T> = (item) => {
+      if (this.#isOver) this.#signal.throwIfAborted();
       return use(item);
     };
     try {

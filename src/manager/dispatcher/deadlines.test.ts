@@ -26,6 +26,15 @@ describe('Deadlines', () => {
     expect(deadlines.size).toBe(0);
   });
 
+  it('moves a deadline in either direction', () => {
+    const deadlines = new Deadlines();
+    deadlines.move(deadlines.set('later', 10), 30);
+    deadlines.move(deadlines.set('sooner', 20), 5);
+    expect(deadlines.takeDue(5)).toEqual(['sooner']);
+    expect(deadlines.takeDue(29)).toEqual([]);
+    expect(deadlines.takeDue(30)).toEqual(['later']);
+  });
+
   it('replaces the deadline of an id that is set again', () => {
     const deadlines = new Deadlines();
     deadlines.set('a', 10);

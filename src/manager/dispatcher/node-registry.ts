@@ -1,5 +1,5 @@
 import { Code, SwarmError, newId, type Random } from '../../base/index.js';
-import { Deadlines } from './deadlines.js';
+import { Deadlines, type Deadline } from './deadlines.js';
 import { NodeSession } from './node-session.js';
 import type { DispatcherSettings } from './options.js';
 
@@ -34,7 +34,9 @@ interface TrackedNode {
   /** Whether the node has registered since this leader started. */
   registered: boolean;
   /** The node does not time out before this time, whatever its last heartbeat. */
-  patientUntilMs?: number;
+  patientUntilMs: number;
+  /** When the node times out. */
+  readonly deadline: Deadline;
 }
 
 /**
@@ -63,8 +65,7 @@ export class NodeRegistry {
 
   /** Expects a node that was known before this leader started, with the longer grace period. */
   addUnknown(nodeId: string, nowMs: number): void {
-    this.#nodes.set(nodeId, { session: undefined, registered: false });
-    this.#heartbeats.set(nodeId, nowMs + this.#longGraceMs());
+    this.#heartbeats.move(this.#track(nodeId, false).deadline, nowMs + this.#longGraceMs());
   }
 
   /**
@@ -72,9 +73,8 @@ export class NodeRegistry {
    * disappears at that moment is then still found to be down, and one that had almost timed out is not.
    */
   expect(nodeId: string, nowMs: number): void {
-    if (!this.#nodes.has(nodeId)) this.#nodes.set(nodeId, { session: undefined, registered: true });
     this.#orphanings.delete(nodeId);
-    this.#extend(nodeId, nowMs);
+    this.#extend(this.#nodes.get(nodeId) ?? this.#track(nodeId, true), nowMs);
   }
 
   /** Gives a node whose role has changed the longer grace period once. */
@@ -82,13 +82,13 @@ export class NodeRegistry {
     const node = this.#nodes.get(nodeId);
     if (node === undefined) return;
     node.patientUntilMs = nowMs + this.#longGraceMs();
-    this.#extend(nodeId, nowMs);
+    this.#extend(node, nowMs);
   }
 
   /** Restarts the grace period of every node. */
   expectAll(nowMs: number): void {
-    for (const [nodeId, { registered }] of this.#nodes) {
-      if (registered) this.#extend(nodeId, nowMs);
+    for (const [nodeId, node] of this.#nodes) {
+      if (node.registered) this.#extend(node, nowMs);
       else this.addUnknown(nodeId, nowMs);
     }
   }
@@ -115,21 +115,18 @@ export class NodeRegistry {
 
   /** Opens a new session. The node's previous one ends as invalid. */
   open(nodeId: string, nowMs: number): NodeSession {
-    this.#nodes.get(nodeId)?.session?.end(sessionInvalid());
+    const node = this.#nodes.get(nodeId) ?? this.#track(nodeId, true);
+    node.session?.end(sessionInvalid());
     const session = new NodeSession(nodeId, newId(this.#random));
-    this.#nodes.set(nodeId, { ...this.#nodes.get(nodeId), session, registered: true });
+    node.session = session;
+    node.registered = true;
     this.expect(nodeId, nowMs);
     return session;
   }
 
   /** The node's session; NotFound when the node is not registered, InvalidArgument when its session has another id. */
   session(nodeId: string, sessionId: string): NodeSession {
-    const node = this.#nodes.get(nodeId);
-    if (node === undefined) throw notRegistered();
-    if (node.session === undefined || sessionId === '' || node.session.sessionId !== sessionId) {
-      throw sessionInvalid();
-    }
-    return node.session;
+    return validSession(this.#registeredNode(nodeId), sessionId);
   }
 
   /** The node's session, whatever its id. */
@@ -145,8 +142,9 @@ export class NodeRegistry {
 
   /** Records a heartbeat. Returns the time until the next one is expected, in ms. */
   beat(nodeId: string, sessionId: string, nowMs: number): number {
-    this.session(nodeId, sessionId);
-    return this.#extend(nodeId, nowMs);
+    const node = this.#registeredNode(nodeId);
+    validSession(node, sessionId);
+    return this.#extend(node, nowMs);
   }
 
   /** Ends the node's session, so that it registers again. It must still do so within its grace period. */
@@ -196,10 +194,22 @@ export class NodeRegistry {
     return earliest === Number.POSITIVE_INFINITY ? undefined : earliest;
   }
 
-  #extend(nodeId: string, nowMs: number): number {
+  #track(nodeId: string, registered: boolean): TrackedNode {
+    const deadline = this.#heartbeats.set(nodeId, Number.POSITIVE_INFINITY);
+    const node = { session: undefined, registered, patientUntilMs: 0, deadline };
+    this.#nodes.set(nodeId, node);
+    return node;
+  }
+
+  #registeredNode(nodeId: string): TrackedNode {
+    const node = this.#nodes.get(nodeId);
+    if (node === undefined) throw notRegistered();
+    return node;
+  }
+
+  #extend({ deadline, patientUntilMs }: TrackedNode, nowMs: number): number {
     const periodMs = this.#inStep(this.#choosePeriodMs(), nowMs);
-    const { patientUntilMs = 0 } = this.#nodes.get(nodeId) ?? {};
-    this.#heartbeats.set(nodeId, Math.max(nowMs + periodMs * this.#settings.graceMultiplier, patientUntilMs));
+    this.#heartbeats.move(deadline, Math.max(nowMs + periodMs * this.#settings.graceMultiplier, patientUntilMs));
     return periodMs;
   }
 
@@ -221,6 +231,11 @@ export class NodeRegistry {
     const round = periodMs > this.#periodMs ? Math.floor : Math.ceil;
     return round((nowMs + periodMs) / HEARTBEAT_STEP_MS) * HEARTBEAT_STEP_MS - nowMs;
   }
+}
+
+function validSession({ session }: TrackedNode, sessionId: string): NodeSession {
+  if (session === undefined || sessionId === '' || session.sessionId !== sessionId) throw sessionInvalid();
+  return session;
 }
 
 function notRegistered(): SwarmError {

@@ -28,7 +28,7 @@ import {
   SwarmError,
   isSwarmError,
   orAborted,
-  relay,
+  relayUnchanged,
   sleep,
   type Clock,
 } from '../../base/index.js';
@@ -172,26 +172,24 @@ class ProxiedMethod {
     requests: AsyncIterable<Message>,
     context: CallContext,
   ): AsyncIterable<unknown> {
-    return relay({
+    return relayUnchanged<unknown>({
       open: async () => {
         const leader = await this.#deps.leader.find(context.signal);
         return leader.kind === 'other'
           ? leader.channel.bidiStream(method, requests, this.#optionsOf(context))
           : this.#repliesHere(requests, context);
       },
-      pass: (reply: unknown) => reply,
     });
   }
 
   /** Handles a call with a stream of replies here, while this manager leads. */
   #repliesHere(input: unknown, context: CallContext): AsyncIterable<unknown> {
     let life: LinkedController | undefined;
-    return relay({
+    return relayUnchanged({
       open: () => {
         life = this.#duringLeadership(context);
         return this.#handle(input, { ...context, signal: life.signal }) as AsyncIterable<unknown>;
       },
-      pass: (reply) => reply,
       ended: (end) => {
         life?.[Symbol.dispose]();
         const isComplete = end === 'left' || (end === 'done' && context.signal.aborted);

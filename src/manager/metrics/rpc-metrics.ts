@@ -70,27 +70,23 @@ export class RpcMetrics {
 
   #wrap(method: DescMethod, handler: AnyHandler): AnyHandler {
     const figures = this.#figuresOf(method);
+    // All calls of the method share these two, so they stay in the processor's caches.
+    const received = tapping(() => figures.received++);
+    const sent = tapping(() => figures.sent++);
+    const counted = (requests: unknown): AsyncIterable<unknown> =>
+      relay({ open: () => requests as AsyncIterable<unknown>, pass: received });
     switch (method.methodKind) {
       case 'unary':
-        return (request, context) => {
-          figures.received++;
-          return this.#unary(figures, () => handler(request, context));
-        };
+        return (request, context) => this.#unary(figures, () => handler(received(request), context));
       case 'client_streaming':
-        return (requests, context) => {
-          const counted = count(requests as AsyncIterable<unknown>, () => figures.received++);
-          return this.#unary(figures, () => handler(counted, context));
-        };
+        return (requests, context) => this.#unary(figures, () => handler(counted(requests), context));
       case 'server_streaming':
         return (request, context) => {
           figures.received++;
-          return this.#stream(figures, () => handler(request, context) as AsyncIterable<unknown>, context);
+          return this.#stream(figures, () => handler(request, context), sent, context);
         };
       case 'bidi_streaming':
-        return (requests, context) => {
-          const counted = count(requests as AsyncIterable<unknown>, () => figures.received++);
-          return this.#stream(figures, () => handler(counted, context) as AsyncIterable<unknown>, context);
-        };
+        return (requests, context) => this.#stream(figures, () => handler(counted(requests), context), sent, context);
     }
   }
 
@@ -133,17 +129,14 @@ export class RpcMetrics {
     }
   }
 
-  #stream(figures: MethodFigures, call: () => AsyncIterable<unknown>, { signal }: CallContext): AsyncIterable<unknown> {
+  #stream(figures: MethodFigures, call: () => unknown, sent: Tap, { signal }: CallContext): AsyncIterable<unknown> {
     let finish: ((code: Code) => void) | undefined;
     return relay({
       open: () => {
         finish = this.#begin(figures);
-        return call();
+        return call() as AsyncIterable<unknown>;
       },
-      pass: (reply) => {
-        figures.sent++;
-        return reply;
-      },
+      pass: sent,
       ended: (end) => {
         if (end === 'done') finish?.(Code.OK);
         else if (end === 'left') finish?.(Code.CANCELED);
@@ -162,14 +155,14 @@ export class RpcMetrics {
   }
 }
 
-function count(source: AsyncIterable<unknown>, counted: () => void): AsyncIterable<unknown> {
-  return relay({
-    open: () => source,
-    pass: (item) => {
-      counted();
-      return item;
-    },
-  });
+/** Sees a message, and returns it. */
+type Tap = <T>(message: T) => T;
+
+function tapping(count: () => void): Tap {
+  return (message) => {
+    count();
+    return message;
+  };
 }
 
 function counter([name, help]: readonly [string, string], labels: Labels, value: number): Reading {

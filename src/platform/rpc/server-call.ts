@@ -70,7 +70,7 @@ class ServerStream implements IncomingCall {
     return this.#reader.messages;
   }
 
-  send(message: Uint8Array): Promise<void> {
+  send(message: Uint8Array): Promise<void> | undefined {
     this.#begin();
     return writeFrame(this.#stream, encodeFrame(message));
   }

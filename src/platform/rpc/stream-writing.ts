@@ -1,12 +1,12 @@
 import type { Http2Stream } from 'node:http2';
 
 /**
- * Writes one message. Resolves when the next one may follow, and also when the stream is closed: the reading side
- * reports how a call has ended.
+ * Writes one message. If the next one must wait, resolves when it may follow, and also when the stream is closed: the
+ * reading side reports how a call has ended.
  */
-export async function writeFrame(stream: Http2Stream, frame: Buffer): Promise<void> {
-  if (stream.destroyed || stream.writableEnded || stream.write(frame)) return;
-  await new Promise<void>((resolve) => {
+export function writeFrame(stream: Http2Stream, frame: Buffer): Promise<void> | undefined {
+  if (stream.destroyed || stream.writableEnded || stream.write(frame)) return undefined;
+  return new Promise<void>((resolve) => {
     const onFree = (): void => {
       stream.off('drain', onFree);
       stream.off('close', onFree);
