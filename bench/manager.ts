@@ -46,6 +46,8 @@ export interface ManagerOptions {
    * times a second, so other times are measured without it.
    */
   readonly isWatched?: boolean;
+  /** URL of a module that swarmd loads first. */
+  readonly preloaded?: string;
   /** More arguments of swarmd. */
   readonly more?: readonly string[];
 }
@@ -83,10 +85,11 @@ export class Manager implements AsyncDisposable {
     kind: ManagerKind,
     directory: string,
     namespace: NetworkNamespace,
-    { addr = REMOTE_ADDR, isWatched = false, more = [] }: ManagerOptions = {},
+    { addr = REMOTE_ADDR, isWatched = false, preloaded, more = [] }: ManagerOptions = {},
   ): Promise<Manager> {
     await mkdir(directory, { recursive: true });
     const socketPath = `${directory}/docker.sock`;
+    const imports = [isWatched ? LOOP_DELAY : [], preloaded ?? []].flat().map((url) => `--import=${url}`);
     const startedMs = wallClock.monotonicMs();
     const child = await Child.start(
       kind,
@@ -95,7 +98,7 @@ export class Manager implements AsyncDisposable {
         namespace,
         logPath: `${directory}/log`,
         isSilent: !isWatched,
-        environment: { NODE_OPTIONS: `${isWatched ? `--import=${LOOP_DELAY}` : ''} ${SWARMD_NODE_OPTIONS}` },
+        environment: { NODE_OPTIONS: [...imports, SWARMD_NODE_OPTIONS].join(' ') },
       },
     );
     const manager = new Manager(kind, child, new EngineClient(socketPath), startedMs, addr, isWatched);
