@@ -77,7 +77,10 @@ export class RpcMetrics {
       relay({ open: () => requests as AsyncIterable<unknown>, pass: received });
     switch (method.methodKind) {
       case 'unary':
-        return (request, context) => this.#unary(figures, () => handler(received(request), context));
+        return (request, context) => {
+          figures.received++;
+          return this.#unary(figures, () => handler(request, context));
+        };
       case 'client_streaming':
         return (requests, context) => this.#unary(figures, () => handler(counted(requests), context));
       case 'server_streaming':
