@@ -31,7 +31,5 @@ fi
 export MALLOC_ARENA_MAX="${MALLOC_ARENA_MAX:-1}"
 # A small young generation: a quarter less memory with 10,000 tasks, and no slower (docs/performance.md).
 heap=--max-semi-space-size=8
-# Without room to grow, a new manager collects all garbage several times during its first load.
-[ "$name" != swarmd ] || heap="$heap --initial-old-space-size=64"
 # Behind "--", Node.js leaves flags that it has too, such as --env-file, to the program.
 exec "$node" $heap -- "$script" "$@"

@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 import { expect, it } from 'vitest';
@@ -6,6 +7,7 @@ import { expect, it } from 'vitest';
 import { flagsOf } from './v8-flags.js';
 
 const MODULE = fileURLToPath(new URL('v8-flags.ts', import.meta.url));
+const LAUNCHER = new URL('../../bin/start.sh', import.meta.url);
 
 const TUNED = flagsOf('warm');
 
@@ -47,9 +49,10 @@ it('goes back to the usual flags in a new program too', () => {
   expect(tuned).not.toBe(usual);
 });
 
-it('lets a program with a larger heap use saved code', () => {
-  expect(tagWith('--initial-old-space-size=64')).not.toBe(tagWith());
-  expect(tagsWith(['--initial-old-space-size=64'])).toEqual(tagsWith([]));
+it('lets a program with the flags of its launcher use saved code', () => {
+  const flags = readFileSync(LAUNCHER, 'utf8').match(/--[a-z-]+-size=\d+/g) ?? [];
+  expect(flags).not.toEqual([]);
+  expect(tagWith(...flags)).toBe(tagWith());
 });
 
 it('optimizes a busy function fully, and as early as the stages allow', () => {

@@ -30,8 +30,11 @@ const LATE_FULL_OPTIMIZING: readonly Flag[] = [
   { name: 'invocation-count-for-turbofan', starting: 10_000, new: 30_000, warm: 30_000 },
 ];
 
-/** How much the heap may grow until the next full garbage collection. With 0, V8 often chooses as little as 8 MB. */
-const HEAP_GROWTH: Flag = { name: 'heap-growing-percent', starting: 0, new: 100, warm: 100 };
+/**
+ * How much the heap may grow until the next full garbage collection. With 0, V8 often chooses as little as 8 MB. A new
+ * program's heap is small, so it gets more room.
+ */
+const HEAP_GROWTH: Flag = { name: 'heap-growing-percent', starting: 0, new: 200, warm: 100 };
 
 /**
  * Lets buffers count towards that growth. Otherwise V8 collects the whole heap, however large, after every 64 MB of
@@ -50,9 +53,6 @@ const FLAGS: Readonly<Record<number, readonly Flag[]>> = {
   14: [...EARLY_OPTIMIZING, HEAP_GROWTH],
 };
 
-/** `bin/start.sh` gives this flag to `swarmd`. V8 reads it only while it creates the heap. */
-const HEAP_FLAG = '--initial-old-space-size';
-
 interface StageTimes {
   /** Time for a program to load what it needs at its start. Also how often it then checks if it is warm. */
   readonly startMs: number;
@@ -64,7 +64,6 @@ const TIMES: StageTimes = { startMs: 500, workMs: 2_500 };
 
 /** Tunes V8 soon. Returns a function that runs work under the usual flags, to load or save code. */
 export function tuneV8({ startMs, workMs } = TIMES): <T>(work: () => T) => T {
-  if (process.execArgv.some((flag) => flag.startsWith(HEAP_FLAG))) setFlagsFromString(`${HEAP_FLAG}=0`);
   let stage: Stage = 'starting';
   const enter = (next: Stage): void => {
     if (next !== stage) for (const flag of flagsOf(next)) setFlagsFromString(flag);

@@ -1,5 +1,5 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
-import { unlink } from 'node:fs/promises';
+import { lstat, unlink } from 'node:fs/promises';
 import { connect, type AddressInfo, type ListenOptions, type Socket } from 'node:net';
 import { once } from 'node:events';
 import type { Duplex } from 'node:stream';
@@ -386,6 +386,7 @@ function drained(response: ServerResponse): Promise<void> {
 
 /** Removes a socket file that no process answers on: it is left over from a dead process. */
 async function removeStaleSocket(path: string): Promise<void> {
+  if ((await lstat(path).catch(() => undefined)) === undefined) return;
   const answered = await new Promise<boolean>((resolve) => {
     const socket = connect(path, () => {
       socket.destroy();
