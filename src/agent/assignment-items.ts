@@ -1,19 +1,20 @@
-import { AssignmentChange_AssignmentAction } from '../api/index.js';
+import { AssignmentChange_AssignmentAction as Action } from '../api/index.js';
 import type { Assignment, AssignmentChange } from '../api/index.js';
 
+export type Items = readonly { readonly item: Assignment['item']; readonly remove: boolean }[];
+
 /** The assignments of a message with their action. Skips actions that this agent does not know. */
-export function* itemsOf(
-  changes: readonly AssignmentChange[],
-): Generator<{ readonly item: Assignment['item']; readonly remove: boolean }, void, undefined> {
+export function itemsOf(changes: readonly AssignmentChange[]): Items {
+  const items: Items[number][] = [];
   for (const { assignment, action } of changes) {
-    if (assignment === undefined) continue;
-    if (action === AssignmentChange_AssignmentAction.UPDATE) yield { item: assignment.item, remove: false };
-    else if (action === AssignmentChange_AssignmentAction.REMOVE) yield { item: assignment.item, remove: true };
+    if (assignment === undefined || (action !== Action.UPDATE && action !== Action.REMOVE)) continue;
+    items.push({ item: assignment.item, remove: action === Action.REMOVE });
   }
+  return items;
 }
 
-export function volumeIdsOf(changes: readonly AssignmentChange[]): ReadonlySet<string> {
+export function volumeIdsOf(items: Items): ReadonlySet<string> {
   const ids = new Set<string>();
-  for (const { item } of itemsOf(changes)) if (item.case === 'volume') ids.add(item.value.id);
+  for (const { item } of items) if (item.case === 'volume') ids.add(item.value.id);
   return ids;
 }

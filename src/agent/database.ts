@@ -1,5 +1,4 @@
 import type { Task, TaskStatus } from '../api/index.js';
-import { definitionOf } from './task-equality.js';
 
 /** A task as the agent stores it across restarts. */
 export interface StoredTask {
@@ -76,5 +75,5 @@ export class MemoryAgentDatabase implements AgentDatabase {
 
 /** A task in its stored form: definition and desired state. */
 export function storedForm(task: Task): Task {
-  return { ...definitionOf(task), desiredState: task.desiredState };
+  return { ...task, status: undefined, meta: undefined };
 }

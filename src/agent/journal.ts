@@ -16,6 +16,8 @@ class Pending {
   unassigned: boolean | undefined;
   /** Whether task and status were announced already, although they could not be stored. */
   told: boolean | undefined;
+
+  constructor(readonly taskId: string) {}
 }
 
 export interface JournalDeps {
@@ -59,7 +61,7 @@ export class Journal implements Component {
   }
 
   delete(taskId: string): void {
-    const pending = new Pending();
+    const pending = new Pending(taskId);
     pending.deleted = true;
     this.#pending.set(taskId, pending);
     this.#wakeUp.notify();
@@ -86,24 +88,24 @@ export class Journal implements Component {
   #changed(taskId: string): Pending {
     let pending = this.#pending.get(taskId);
     if (pending === undefined) {
-      pending = new Pending();
+      pending = new Pending(taskId);
       this.#pending.set(taskId, pending);
     }
     this.#wakeUp.notify();
     return pending;
   }
 
-  #take(): ReadonlyMap<string, Pending> {
+  #take(): readonly Pending[] {
     const waiting = this.#pending;
     if (waiting.size <= TASKS_PER_COMMIT) {
       this.#pending = new Map();
-      return waiting;
+      return [...waiting.values()];
     }
-    const batch = new Map<string, Pending>();
-    for (const [taskId, pending] of waiting) {
-      if (batch.size >= TASKS_PER_COMMIT) break;
-      batch.set(taskId, pending);
-      waiting.delete(taskId);
+    const batch: Pending[] = [];
+    for (const pending of waiting.values()) {
+      if (batch.length >= TASKS_PER_COMMIT) break;
+      batch.push(pending);
+      waiting.delete(pending.taskId);
     }
     return batch;
   }
@@ -116,9 +118,9 @@ export class Journal implements Component {
     } catch (error) {
       stored = false;
       this.#deps.log.error({ error: errorText(error) }, 'cannot write the task database, will retry');
-      for (const [taskId, pending] of batch) this.#restore(taskId, pending);
+      for (const pending of batch) this.#restore(pending);
     }
-    for (const [taskId, { task, status, told }] of batch) {
+    for (const { taskId, task, status, told } of batch) {
       if (task !== undefined && told !== true) this.#deps.onTask(taskId);
       if (status !== undefined && told !== true) this.#deps.onStatus(taskId, status);
     }
@@ -126,10 +128,12 @@ export class Journal implements Component {
   }
 
   /** Queues a failed write again. Newer changes win. */
-  #restore(taskId: string, failed: Pending): void {
+  #restore(failed: Pending): void {
+    const { taskId } = failed;
     const newer = this.#pending.get(taskId);
     if (newer?.deleted === true) return;
     this.#pending.set(taskId, {
+      taskId,
       deleted: failed.deleted,
       task: newer?.task ?? failed.task,
       status: newer?.status ?? failed.status,
@@ -139,9 +143,9 @@ export class Journal implements Component {
   }
 }
 
-function writesOf(batch: ReadonlyMap<string, Pending>): DatabaseWrite[] {
+function writesOf(batch: readonly Pending[]): DatabaseWrite[] {
   const writes: DatabaseWrite[] = [];
-  for (const [taskId, { deleted, task, status, unassigned }] of batch) {
+  for (const { taskId, deleted, task, status, unassigned } of batch) {
     if (deleted) writes.push({ kind: 'delete', taskId });
     if (task !== undefined) writes.push({ kind: 'task', task });
     if (status !== undefined) writes.push({ kind: 'status', taskId, status });

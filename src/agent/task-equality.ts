@@ -14,7 +14,7 @@ export function sameDefinition(a: Task, b: Task): boolean {
 }
 
 /** A shallow copy of the task without status, meta and desired state. */
-export function definitionOf(task: Task): Task {
+function definitionOf(task: Task): Task {
   return { ...task, desiredState: TaskState.NEW, status: undefined, meta: undefined };
 }
 

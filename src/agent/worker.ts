@@ -2,7 +2,7 @@ import { NO_CSI_PLUGINS, TaskState, isTerminal, taskState, timestampFromMs } fro
 import type { AssignmentChange, CsiPlugins, NodeDescription, Task, TaskStatus } from '../api/index.js';
 import { WakeUp, canceled, errorText, orAborted, sleep, backOffMs, Pace } from '../base/index.js';
 import type { Clock, Logger } from '../base/index.js';
-import { itemsOf, volumeIdsOf } from './assignment-items.js';
+import { itemsOf, volumeIdsOf, type Items } from './assignment-items.js';
 import { NodeVolumes } from './csi/index.js';
 import type { StoredTask } from './database.js';
 import { DependencyStore } from './dependencies.js';
@@ -108,31 +108,31 @@ export class Worker {
 
   /** Applies a complete set of assignments and removes all other tasks. */
   assign(changes: readonly AssignmentChange[], signal: AbortSignal): Promise<void> {
-    return this.#inTurn(() => this.#assign(changes, signal));
+    return this.#inTurn(() => this.#assign(itemsOf(changes), signal));
   }
 
   /** Applies changes to the current assignments. */
   update(changes: readonly AssignmentChange[], signal: AbortSignal): Promise<void> {
-    return this.#inTurn(() => this.#update(changes, signal));
+    return this.#inTurn(() => this.#update(itemsOf(changes), signal));
   }
 
-  async #assign(changes: readonly AssignmentChange[], signal: AbortSignal): Promise<void> {
+  async #assign(items: Items, signal: AbortSignal): Promise<void> {
     this.#dependencies.reset();
-    this.#applyDependencies(changes);
-    const named = await this.#applyTasks(changes, signal);
+    this.#applyDependencies(items);
+    const named = await this.#applyTasks(items, signal);
     for (const taskId of this.#tasks.keys()) if (!named.has(taskId)) this.#remove(taskId);
     for (const [taskId, removal] of this.#removals) if (!named.has(taskId)) removal.next = undefined;
-    this.#applyVolumes(changes);
-    this.volumes.retain(volumeIdsOf(changes));
+    this.#applyVolumes(items);
+    this.volumes.retain(volumeIdsOf(items));
     this.#release(true);
     this.#assigned.resolve();
   }
 
-  async #update(changes: readonly AssignmentChange[], signal: AbortSignal): Promise<void> {
-    this.#applyDependencies(changes);
-    await this.#applyTasks(changes, signal);
-    for (const { item, remove } of itemsOf(changes)) if (item.case === 'task' && remove) this.#remove(item.value.id);
-    this.#applyVolumes(changes);
+  async #update(items: Items, signal: AbortSignal): Promise<void> {
+    this.#applyDependencies(items);
+    await this.#applyTasks(items, signal);
+    for (const { item, remove } of items) if (item.case === 'task' && remove) this.#remove(item.value.id);
+    this.#applyVolumes(items);
     this.#release(false);
   }
 
@@ -196,8 +196,8 @@ export class Worker {
     return turn;
   }
 
-  #applyDependencies(changes: readonly AssignmentChange[]): void {
-    for (const { item, remove } of itemsOf(changes)) {
+  #applyDependencies(items: Items): void {
+    for (const { item, remove } of items) {
       if (item.case === 'secret') {
         if (remove) this.#dependencies.removeSecret(item.value.id);
         else this.#dependencies.putSecret(item.value);
@@ -208,8 +208,8 @@ export class Worker {
     }
   }
 
-  #applyVolumes(changes: readonly AssignmentChange[]): void {
-    for (const { item, remove } of itemsOf(changes)) {
+  #applyVolumes(items: Items): void {
+    for (const { item, remove } of items) {
       if (item.case !== 'volume') continue;
       if (remove) {
         this.volumes.remove(item.value);
@@ -236,10 +236,10 @@ export class Worker {
     for (const { id } of task.volumes) this.volumes.released(id, task.id);
   }
 
-  async #applyTasks(changes: readonly AssignmentChange[], signal: AbortSignal): Promise<ReadonlySet<string>> {
+  async #applyTasks(items: Items, signal: AbortSignal): Promise<ReadonlySet<string>> {
     const named = new Set<string>();
     const pace = new Pace(this.#deps.clock, signal);
-    for (const { item, remove } of itemsOf(changes)) {
+    for (const { item, remove } of items) {
       if (item.case !== 'task' || remove || item.value.id === '') continue;
       if (pace.isDue()) await pace.rest();
       if (this.#life.signal.aborted) return named;

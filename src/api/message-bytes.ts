@@ -3,7 +3,7 @@ import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 
 import { Code, Pace, SwarmError, errorText, type Clock } from '../base/index.js';
 
-import { create, fromBinary, toScratchBytes } from './codec/index.js';
+import { create, fromBinary, toScratchBytes, type PartCache } from './codec/index.js';
 
 /** Lists with fewer items are encoded in one go. */
 const ITEMS_AT_ONCE = 64;
@@ -23,9 +23,9 @@ export function encodeMessage<D extends DescMessage>(schema: D, message: Message
   }
 }
 
-export function decodeMessage<D extends DescMessage>(schema: D, bytes: Uint8Array): MessageShape<D> {
+export function decodeMessage<D extends DescMessage>(schema: D, bytes: Uint8Array, parts?: PartCache): MessageShape<D> {
   try {
-    return fromBinary(schema, bytes);
+    return fromBinary(schema, bytes, parts);
   } catch (error) {
     throw undecodable(error);
   }

@@ -55,5 +55,8 @@ function row(min: TaskState, max: TaskState, to: TaskState, by: readonly TaskWri
 
 /** Whether this component may move a task from one observed state to the other. */
 export function mayTransition(from: TaskState, to: TaskState, by: TaskWriter): boolean {
-  return TASK_TRANSITIONS.some((t) => t.to === to && from >= t.from.min && from <= t.from.max && t.by.includes(by));
+  for (const t of TASK_TRANSITIONS) {
+    if (t.to === to && from >= t.from.min && from <= t.from.max && t.by.includes(by)) return true;
+  }
+  return false;
 }

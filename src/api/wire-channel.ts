@@ -11,6 +11,7 @@ import {
 
 import { Code, SwarmError, canceled, orAborted, toSwarmError, type Clock } from '../base/index.js';
 import { CallScope } from './call-scope.js';
+import { RepeatedParts } from './codec/repeated-parts.js';
 import { decodeLongList, decodeMessage, encodeMessage } from './message-bytes.js';
 import type { CallOptions, RpcChannel } from './rpc.js';
 import { methodPath } from './service-table.js';
@@ -60,7 +61,7 @@ export class WireChannel implements RpcChannel {
     }));
     try {
       for (let reply = first; reply !== undefined; reply = await call.replies.take()) {
-        yield decodeMessage(method.output, reply);
+        yield decodeMessage(method.output, reply, new RepeatedParts());
       }
     } finally {
       call.cancel(canceled('the call'));

@@ -1,6 +1,8 @@
 /** Whether both have the same bytes. Not for secrets: the time taken reveals how many leading bytes agree. */
 export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, at) => byte === b[at]);
+  if (a.length !== b.length) return false;
+  for (let at = 0; at < a.length; at++) if (a[at] !== b[at]) return false;
+  return true;
 }
 
 /** Joins the chunks. A single chunk is returned as it is, not copied. */

@@ -10,6 +10,9 @@ const DIGITS = '0123456789abcdefghijklmnopqrstuvwxyz';
 const DIGITS_PER_DIVISION = 4;
 const DIVISOR = 36 ** DIGITS_PER_DIVISION;
 
+/** The characters of the id that is being made. */
+const codes = Array.from({ length: ID_LENGTH }, () => 0);
+
 /**
  * A new object id: 25 characters of `0-9a-z` from 17 random bytes. The top bit is always set, so that the number always
  * has 27 digits. The first, which is therefore not evenly distributed, and the last are dropped.
@@ -18,14 +21,13 @@ export function newId(random: Random): string {
   const number = new Uint8Array(random.bytes(ID_BYTES));
   number[0] = (number[0] as number) | 0x80;
   divide(number, 36);
-  const codes: number[] = [];
   let rest = 0;
   for (let made = 0; made < ID_LENGTH; made++) {
     rest = made % DIGITS_PER_DIVISION === 0 ? divide(number, DIVISOR) : Math.trunc(rest / 36);
-    codes.push(DIGITS.charCodeAt(rest % 36));
+    codes[ID_LENGTH - 1 - made] = DIGITS.charCodeAt(rest % 36);
   }
   // Not joined from parts: V8 compares such texts slowly, and ids are the keys of every table.
-  return String.fromCharCode(...codes.reverse());
+  return String.fromCharCode(...codes);
 }
 
 /** Divides a big-endian number in place, and returns the remainder. A bigint is slower. */

@@ -74,7 +74,8 @@ export class BatchWriter implements Batch {
   #account(transaction: Transaction, before: number): void {
     if (!this.host.replicated) return;
     const encoded = transaction.changes.slice(before).map(encodeChange);
-    const bytes = encoded.reduce((total, chunk) => total + chunk.length, 0);
+    let bytes = 0;
+    for (const chunk of encoded) bytes += chunk.length;
     if (bytes > TRANSACTION_BYTES_MAX || encoded.length > TRANSACTION_CHANGES_MAX) {
       const table = transaction.changes[before]?.table ?? 'task';
       transaction.undo(before);

@@ -15,10 +15,8 @@ export type Origin = 'transaction' | 'batch' | 'log';
  * Publishes changes to subscribers. They are grouped by table, so that each event is offered only where it may matter.
  */
 export class Publisher {
-  readonly #byTable: ReadonlyMap<TableName, Set<Subscriber>> = new Map(
-    TABLE_NAMES.map((table) => [table, new Set<Subscriber>()]),
-  );
-  readonly #ofCommits = new Set<Subscriber>();
+  readonly #byTable: ReadonlyMap<TableName, Group> = new Map(TABLE_NAMES.map((table) => [table, new Group()]));
+  readonly #ofCommits = new Group();
   readonly #giveWay: GiveWay | undefined;
   /** Subscribers with new events that still wait to be woken. */
   #asleep = new Set<Subscriber>();
@@ -29,7 +27,7 @@ export class Publisher {
   }
 
   subscribe(options: WatchOptions): Subscription {
-    const groups = (options.tables ?? TABLE_NAMES).map((table) => this.#byTable.get(table) as Set<Subscriber>);
+    const groups = (options.tables ?? TABLE_NAMES).map((table) => this.#byTable.get(table) as Group);
     if (options.commits !== false) groups.push(this.#ofCommits);
     const subscriber = new Subscriber(options.filter, options.queueMax ?? QUEUE_MAX, {
       wake: () => this.#wake(subscriber),
@@ -46,10 +44,10 @@ export class Publisher {
     if (events.length === 0) return;
     this.#origin = origin;
     for (const event of events) {
-      for (const subscriber of this.#byTable.get(event.table) as Set<Subscriber>) subscriber.offer(event);
+      for (const subscriber of (this.#byTable.get(event.table) as Group).members) subscriber.offer(event);
     }
     const commit: StoreEvent = { kind: 'commit', version };
-    for (const subscriber of this.#ofCommits) subscriber.push(commit);
+    for (const subscriber of this.#ofCommits.members) subscriber.push(commit);
   }
 
   /** Wakes everyone whose events arrive until then together. */
@@ -65,6 +63,26 @@ export class Publisher {
       this.#asleep = new Set();
       for (const each of woken) each.wake();
     }, this.#origin);
+  }
+}
+
+/** Subscribers that get the same events. Each event passes all of them, which is faster in a list than in a set. */
+class Group {
+  readonly #set = new Set<Subscriber>();
+  #list: readonly Subscriber[] | undefined;
+
+  get members(): readonly Subscriber[] {
+    return (this.#list ??= [...this.#set]);
+  }
+
+  add(subscriber: Subscriber): void {
+    this.#set.add(subscriber);
+    this.#list = undefined;
+  }
+
+  delete(subscriber: Subscriber): void {
+    this.#set.delete(subscriber);
+    this.#list = undefined;
   }
 }
 

@@ -16,6 +16,7 @@ type Keys = Map<string, IdsOfKey>;
 
 /** An index that is kept up to date. */
 interface Followed<T> {
+  readonly name: IndexName;
   readonly index: Index<T>;
   readonly keys: Keys;
 }
@@ -30,7 +31,7 @@ const ALWAYS_FOLLOWED: readonly IndexName[] = ['service', 'node', 'slot'];
 export class Table<T extends StoredObject> {
   #objects = new Map<string, T>();
   #ids = new SortedIds();
-  #followed = new Map<IndexName, Followed<T>>();
+  #followed: Followed<T>[] = [];
   /** All objects in order, cached until the next change: the list that is requested most. */
   #all: readonly T[] | undefined;
 
@@ -57,7 +58,7 @@ export class Table<T extends StoredObject> {
     const old = this.#objects.get(object.id);
     this.#objects.set(object.id, object);
     if (old === undefined) this.#ids.add(object.id);
-    for (const { index, keys } of this.#followed.values()) {
+    for (const { index, keys } of this.#followed) {
       if (old !== undefined && index.same(old, object)) continue;
       if (old !== undefined) removeKeys(keys, index.keys(old), old.id);
       addKeys(keys, index.keys(object), object.id);
@@ -70,7 +71,7 @@ export class Table<T extends StoredObject> {
     this.#all = undefined;
     this.#objects.delete(id);
     this.#ids.remove(id);
-    for (const { index, keys } of this.#followed.values()) removeKeys(keys, index.keys(old), id);
+    for (const { index, keys } of this.#followed) removeKeys(keys, index.keys(old), id);
   }
 
   /** All objects in arbitrary order: cheaper than {@link find}. */
@@ -97,13 +98,13 @@ export class Table<T extends StoredObject> {
   }
 
   #keysOf(name: IndexName): Keys {
-    const followed = this.#followed.get(name);
+    const followed = this.#followed.find((each) => each.name === name);
     if (followed !== undefined) return followed.keys;
     const index = this.indexes[name];
     if (index === undefined) throw storeError('invalid-finder', this.name, { finder: name });
     const keys: Keys = new Map();
     for (const object of this.#objects.values()) addKeys(keys, index.keys(object), object.id);
-    this.#followed.set(name, { index, keys });
+    this.#followed.push({ name, index, keys });
     return keys;
   }
 

@@ -11,6 +11,7 @@ import { codecOf } from '../gen/codecs.js';
 import * as messages from '../messages.js';
 import { create, encodedLength, fromBinary, toBinary, toScratchBytes } from './index.js';
 import { Reader } from './reader.js';
+import { RepeatedParts } from './repeated-parts.js';
 import { Writer } from './writer.js';
 
 const { AnnotationsSchema, ConfigSchema, PortConfigSchema, ServiceSchema, TaskSchema, VersionSchema } = messages;
@@ -118,6 +119,34 @@ describe('generated code', () => {
     expect(Buffer.compare(toBinary(ConfigSchema, config), bytes)).toBe(0);
     expect(Buffer.compare(toScratchBytes(ConfigSchema, config), bytes)).toBe(0);
     expect(encodedLength(ConfigSchema, config)).toBe(bytes.length);
+  });
+
+  it.each(['', 'a', 'é', 'a\0', 'x'.repeat(32), 'x'.repeat(33), `${'x'.repeat(30)}é`])('reads the text %j', (name) => {
+    const bytes = library.toBinary(AnnotationsSchema, create(AnnotationsSchema, { name, labels: { [name]: 'b' } }));
+    for (const cut of [bytes, bytes.subarray(0, name.length + 1)]) {
+      const expected = outcome(() => library.fromBinary(AnnotationsSchema, cut));
+      expect(outcome(() => fromBinary(AnnotationsSchema, cut))).toEqual(expected);
+    }
+  });
+
+  it.each([-1n, 1n, 2n ** 32n - 1n, 2n ** 32n, 2n ** 53n + 1n])('writes the number %s', (number) => {
+    const timestamp = { seconds: number };
+    const task = create(TaskSchema, { slot: BigInt.asUintN(64, number), status: { timestamp } });
+    expect(toBinary(TaskSchema, task)).toEqual(library.toBinary(TaskSchema, task));
+  });
+
+  it('shares the specs of tasks in a row only if they are equal', () => {
+    const tasks = ['a', 'a', 'b'].map(
+      (image) => ({ spec: { runtime: { case: 'container', value: { image } } } }) as const,
+    );
+    const message = create(messages.TasksMessageSchema, { tasks });
+    const read = fromBinary(
+      messages.TasksMessageSchema,
+      toBinary(messages.TasksMessageSchema, message),
+      new RepeatedParts(),
+    );
+    expect(read).toEqual(message);
+    expect(read.tasks[1]?.spec).toBe(read.tasks[0]?.spec);
   });
 
   it('leaves wrong values to the library, whose error names the field', () => {

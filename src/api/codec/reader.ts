@@ -21,6 +21,9 @@ const USUAL_TYPES: ReadonlyMap<number, WireType> = new Map(
   [WireType.Varint, WireType.Bit64, WireType.LengthDelimited, WireType.Bit32].map((type) => [type, type]),
 );
 
+/** Lists to collect the characters of short texts, such as ids, by their length. */
+const CODES = Array.from({ length: 33 }, (_, length) => Array.from({ length }, () => 0));
+
 /** What generated code reads messages with. */
 export class Reader extends BinaryReader {
   readonly #bytes: Uint8Array;
@@ -42,6 +45,19 @@ export class Reader extends BinaryReader {
     }
     const [number, wireType] = this.tag();
     return number * 8 + wireType;
+  }
+
+  /** As the library's, but a short ASCII text leaves no garbage. */
+  override string(isStrict?: boolean): string {
+    const bytes = this.#bytes;
+    const start = this.pos + 1;
+    const codes = CODES[bytes[this.pos] as number];
+    if (codes === undefined || start + codes.length > this.len) return super.string(isStrict);
+    let all = 0;
+    for (let at = 0; at < codes.length; at++) all |= codes[at] = bytes[start + at] as number;
+    if (all >= 0x80) return super.string(isStrict);
+    this.pos = start + codes.length;
+    return String.fromCharCode(...codes);
   }
 
   message<T>(read: Read<T>, earlier?: T): T {

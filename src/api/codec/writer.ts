@@ -14,9 +14,6 @@ const BUFFER_BYTES = 2 ** 16;
 /** Longer texts are copied by Node.js. For shorter ones, the call takes longer than the copy. */
 const SHORT_TEXT_MAX = 48;
 
-/** Smaller parts are encoded anew each time, because keeping their encoding costs more. */
-const KEPT_BYTES_MIN = 128;
-
 /** For the items of a packed list. No field has this number. */
 const NO_TAG = 0;
 
@@ -56,14 +53,15 @@ export class Writer {
   }
 
   uint64(tag: number, value: bigint): void {
+    if (this.#isSmallWritten(tag, value)) return;
     if (BigInt.asUintN(64, value) !== value) throw unusual();
     this.#room(2 * VARINT_BYTES_MAX);
     if (tag !== NO_TAG) this.#number(tag);
-    if (value <= 0xffff_ffffn) this.#number(Number(value));
-    else this.at = writeVarint(this.#buffer, this.at, value);
+    this.at = writeVarint(this.#buffer, this.at, value);
   }
 
   int64(tag: number, value: bigint): void {
+    if (this.#isSmallWritten(tag, value)) return;
     if (BigInt.asIntN(64, value) !== value) throw unusual();
     this.uint64(tag, BigInt.asUintN(64, value));
   }
@@ -106,9 +104,7 @@ export class Writer {
     if (known !== undefined) return this.bytes(tag, known);
     const start = this.#begin(tag);
     write(this, message);
-    if (this.at - start >= KEPT_BYTES_MIN && Object.isFrozen(message)) {
-      kept.set(message, new Uint8Array(this.#buffer.subarray(start, this.at)));
-    }
+    if (Object.isFrozen(message)) kept.set(message, new Uint8Array(this.#buffer.subarray(start, this.at)));
     this.#end(start);
   }
 
@@ -157,6 +153,14 @@ export class Writer {
     this.at = start - 1;
     this.#number(length);
     this.at += length;
+  }
+
+  /** Versions and times have at most 32 bits. Calculating with them as bigints is slow. */
+  #isSmallWritten(tag: number, value: bigint): boolean {
+    const small = typeof value === 'bigint' ? Number(value) : -1;
+    if (small >>> 0 !== small) return false;
+    this.#head(tag, small);
+    return true;
   }
 
   #isAsciiWritten(tag: number, value: string): boolean {

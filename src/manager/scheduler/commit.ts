@@ -69,9 +69,11 @@ function commitAssignment(
   if (task.desiredState > TaskState.COMPLETE) return 'stale';
   const node = tx.get('node', decision.nodeId);
   if (node === undefined || !isReady(node)) return 'stale';
-  const volumes = decision.volumes.map((attachment) => tx.get('volume', attachment.id));
-  if (!volumes.every(isUsable)) return 'stale';
-  for (const volume of new Set(volumes)) publish(tx, volume, decision.nodeId);
+  if (decision.volumes.length > 0) {
+    const volumes = decision.volumes.map((attachment) => tx.get('volume', attachment.id));
+    if (!volumes.every(isUsable)) return 'stale';
+    for (const volume of new Set(volumes)) publish(tx, volume, decision.nodeId);
+  }
   tx.update('task', {
     ...task,
     nodeId: decision.nodeId,
