@@ -136,10 +136,7 @@ class GlobalRules implements ServiceRules {
   }
 
   async #reconcileService(batch: Batch, serviceId: string, context: RestartContext, pace: Pace): Promise<void> {
-    const [service, tasks] = batch.update((tx) => [
-      tx.get('service', serviceId),
-      tx.find('task', by.service(serviceId)),
-    ]);
+    const [service, tasks] = this.work.read(batch, serviceId);
     if (service === undefined || serviceMode(service) !== MODE || service.pendingDelete) return;
     const rules = { check: this.work.check, history: this.work.restarts.history };
     const plan = planGlobal(service, [...this.#nodes.values()], tasks, rules);

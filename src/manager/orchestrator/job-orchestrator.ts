@@ -145,10 +145,7 @@ class JobRules implements ServiceRules {
 
   /** Checks a whole job that is new or changed, or that a new leader takes over. */
   async #begin(batch: Batch, serviceId: string, context: RestartContext, pace: Pace): Promise<void> {
-    const [service, tasks] = batch.update((tx) => [
-      tx.get('service', serviceId),
-      tx.find('task', by.service(serviceId)),
-    ]);
+    const [service, tasks] = this.work.read(batch, serviceId);
     const iteration = service === undefined ? undefined : jobIteration(service);
     if (service === undefined || iteration === undefined || service.pendingDelete) return;
     const before = this.#jobs.get(serviceId);

@@ -99,10 +99,7 @@ class ReplicatedRules implements ServiceRules {
         this.work.serviceDirty(serviceId);
         continue;
       }
-      const [service, tasks] = batch.update((tx) => [
-        tx.get('service', serviceId),
-        tx.find('task', by.service(serviceId)),
-      ]);
+      const [service, tasks] = this.work.read(batch, serviceId);
       if (service === undefined || serviceMode(service) !== MODE || service.pendingDelete) continue;
       const plan = planReplicated(service, tasks, this.work.restarts.history, left);
       left -= plan.create.length;

@@ -1,11 +1,28 @@
 import { create } from '@bufbuild/protobuf';
-import { expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 
-import { ServiceSchema, TaskState, TaskStatusSchema } from '../../api/index.js';
+import {
+  ServiceSchema,
+  TaskState,
+  TaskStatusSchema,
+  UpdateConfig_FailureAction,
+  UpdateStatus_UpdateState,
+  type Task,
+} from '../../api/index.js';
 import { Pace } from '../../base/index.js';
 import { keptIn } from '../../base/kept-in.test-helper.js';
 import { SimClock } from '../../sim/index.js';
-import { restartPolicy, serviceSpec, TestCluster } from './cluster.test-helper.js';
+import {
+  GLOBAL_MODE,
+  jobMode,
+  replicatedMode,
+  restartPolicy,
+  serviceSpec,
+  TestCluster,
+} from './cluster.test-helper.js';
+import { GlobalOrchestrator } from './global-orchestrator.js';
+import { JobOrchestrator } from './job-orchestrator.js';
+import { ReplicatedOrchestrator } from './replicated-orchestrator.js';
 import { ServiceWork, type ServiceRules } from './service-work.js';
 import { TaskFactory } from './task.js';
 
@@ -40,4 +57,57 @@ it('deletes the restart history of a removed service', async () => {
   work.observe({ kind: 'remove', table: 'service', object: service });
   await work.act(new Pace(clock, new AbortController().signal));
   expect(keptIn(work.restarts)).toBe(before);
+});
+
+describe('a service that is changed while it waits for its first tasks', () => {
+  const image = ({ spec }: Task): string => (spec?.runtime.case === 'container' ? spec.runtime.value.image : '');
+
+  /** The service waits because another one was created just before it. */
+  async function waiting(mode: ReturnType<typeof replicatedMode>): Promise<TestCluster> {
+    const cluster = new TestCluster(new SimClock());
+    onTestFinished(() => cluster.stop());
+    for (const id of ['n1', 'n2']) await cluster.node(id);
+    const { deps } = cluster;
+    cluster.start(new ReplicatedOrchestrator(deps), new GlobalOrchestrator(deps), new JobOrchestrator(deps));
+    for (const id of ['earlier', 's']) {
+      await cluster.service(id, serviceSpec(id === 's' ? 'web:1' : id, { mode }));
+      await cluster.settle();
+    }
+    expect(cluster.tasks('s')).toEqual([]);
+    return cluster;
+  }
+
+  describe.each([replicatedMode(2), GLOBAL_MODE])('in mode $case', (mode) => {
+    it('reports its update', async () => {
+      const cluster = await waiting(mode);
+      await cluster.setImage('s', 'web:2');
+      await cluster.pass(10_000);
+      expect(cluster.getService('s').updateStatus?.state).toBe(UpdateStatus_UpdateState.COMPLETED);
+      expect(cluster.running('s').map(image)).toEqual(['web:2', 'web:2']);
+    });
+
+    it('rolls back if the update fails', async () => {
+      const cluster = await waiting(mode);
+      cluster.behaviour = (task) => (image(task) === 'bad' ? 'reject' : 'run');
+      await cluster.setImage('s', 'bad', { failureAction: UpdateConfig_FailureAction.ROLLBACK, parallelism: 1n });
+      await cluster.pass(10_000);
+      expect(cluster.getService('s').updateStatus?.state).toBe(UpdateStatus_UpdateState.ROLLBACK_COMPLETED);
+      expect(cluster.running('s').map(image)).toEqual(['web:1', 'web:1']);
+    });
+  });
+
+  it('runs the new version if it is a job', async () => {
+    const cluster = await waiting(jobMode(2));
+    await cluster.setImage('s', 'web:2');
+    await cluster.pass(1_000);
+    expect(cluster.running('s').map(image)).toEqual(['web:2', 'web:2']);
+  });
+
+  it('gets no tasks if it is removed', async () => {
+    const cluster = await waiting(replicatedMode(2));
+    await cluster.setImage('s', 'web:2');
+    await cluster.store.update((tx) => tx.remove('service', 's'));
+    await cluster.pass(1_000);
+    expect(cluster.wanted('s')).toEqual([]);
+  });
 });

@@ -54,6 +54,8 @@ export class ServiceWork implements Reconciler {
   readonly updates: UpdateSupervisor;
   readonly #dirtyServices = new Set<string>();
   readonly #newServices = new NewServices();
+  /** Services that were never reconciled, as they were created. */
+  readonly #asCreated = new Map<string, Service>();
   readonly #removedServices = new Set<string>();
   readonly #restartTasks = new Set<string>();
   #initialTasks: readonly InitialTask[] = [];
@@ -81,6 +83,23 @@ export class ServiceWork implements Reconciler {
   /** Marks a task that ended or lost its node. */
   taskFailed(taskId: string): void {
     this.#restartTasks.add(taskId);
+  }
+
+  /**
+   * The service to reconcile, and its tasks. A service's first tasks follow the spec that it was created with, as in
+   * SwarmKit. A change that came before them is then an update like any other: it has a status, and can roll back.
+   */
+  read(batch: Batch, serviceId: string): readonly [Service | undefined, readonly Task[]] {
+    const [service, tasks] = batch.update((tx) => [
+      tx.get('service', serviceId),
+      tx.find('task', by.service(serviceId)),
+    ]);
+    const created = this.#asCreated.get(serviceId);
+    this.#asCreated.delete(serviceId);
+    if (created === undefined || service === undefined || service.pendingDelete) return [service, tasks];
+    if (tasks.length > 0 || !isRedeclared(created, service)) return [service, tasks];
+    this.#dirtyServices.add(serviceId);
+    return [created, tasks];
   }
 
   factory(service: Service, context: RestartContext): TaskFactory {
@@ -159,8 +178,10 @@ export class ServiceWork implements Reconciler {
       this.#removedServices.add(service.id);
       this.#dirtyServices.delete(service.id);
       this.#newServices.delete(service.id);
+      this.#asCreated.delete(service.id);
     } else if (event.kind === 'create') {
       this.#newServices.add(service.id, this.deps.clock.monotonicMs());
+      this.#asCreated.set(service.id, service);
     } else if (isRedeclared(event.oldObject, service)) {
       this.#dirtyServices.add(service.id);
     }
