@@ -22,7 +22,13 @@ const EARLIER = new Set(Object.values(ON_USE).flat());
 /** Starts the name of the module that loads one of them at once. */
 const PACKAGE = 'package:';
 
-/** The module that replaces those in `EARLIER` in our own code. */
+/**
+ * What pino imports for logging on other threads, which the programs do not do. `caller` reads the stack, and for that
+ * V8 must find the end of each line in the bundle.
+ */
+const UNUSED_BY_PINO = new Set(['thread-stream', 'worker_threads', './lib/caller']);
+
+/** The module that replaces those in `UNUSED_BY_PINO`, and those in `EARLIER` in our own code. */
 const NOTHING = '\0nothing';
 
 // The bundles contain the names of Node.js's exports, so the version matters.
@@ -30,8 +36,8 @@ if (Number.parseInt(process.versions.node) < 24) throw new Error('needs Node.js 
 
 rmSync(directory, { recursive: true, force: true });
 mkdirSync(directory);
-await writeModule('launch.cjs', 'dist/cli/launch.js', 'cjs');
-await writeModule('simulation.js', 'dist/simulation.js', 'esm');
+writeFileSync(`${directory}/simulation.js`, await inOneFile('dist/simulation.js', 'esm'));
+const launcher = await inOneFile('dist/cli/launch.js', 'cjs');
 const packageFiles = {};
 for (const id of Object.keys(ON_USE)) {
   const [file] = await writeParts(id.replace(/.*\//, ''), `${PACKAGE}${id}`, {});
@@ -40,15 +46,15 @@ for (const id of Object.keys(ON_USE)) {
 for (const [name, module] of Object.entries(PROGRAMS)) {
   const [first, ...parts] = await writeParts(name, `dist/cli/${module}.js`, packageFiles);
   const later = JSON.stringify([...parts, ...Object.values(packageFiles)]);
-  const run = `require('./launch.cjs').launch(require.resolve('./${first}'), ${later});\n`;
+  const run = `${launcher}\nexports.launch(__dirname + '/${first}', ${later});\n`;
   writeFileSync(`${directory}/${name}.cjs`, run);
 }
 await bundlePage();
 
-/** Writes a module with all its imports into one file. */
-async function writeModule(file, input, format) {
+/** The code of a module with all its imports. */
+async function inOneFile(input, format) {
   const [{ code }] = await bundle(input, {}, { format, codeSplitting: false });
-  writeFileSync(`${directory}/${file}`, code);
+  return code;
 }
 
 /**
@@ -118,6 +124,7 @@ function loadOnUse(files) {
     resolveId: (id, importer) => {
       // The bundler's own code needs node:module at once.
       if (id === 'node:module') return { id, external: true };
+      if (UNUSED_BY_PINO.has(id) && importer?.includes('/node_modules/pino/')) return NOTHING;
       if (isBuiltin(id)) return `${onUse}node:${id.replace(/^node:/, '')}`;
       if (Object.values(files).includes(id)) return { id, external: true };
       if (id.startsWith(PACKAGE)) return id;
@@ -125,7 +132,7 @@ function loadOnUse(files) {
       return id in ON_USE && !importer?.startsWith(PACKAGE) ? `${onUse}${id}` : undefined;
     },
     load: async (path) => {
-      if (path === NOTHING) return '';
+      if (path === NOTHING) return 'module.exports = () => {};';
       if (path.startsWith(PACKAGE)) {
         const id = path.slice(PACKAGE.length);
         return packageEntry(id, Object.keys(await importPackage(id)));

@@ -77,7 +77,7 @@ class CompiledScript {
     this.#savedPath = `${path}.compiled`;
     const saved = read(this.#savedPath);
     // V8 rejects code that was compiled by another version, for another processor or with other flags.
-    this.code = new Script(readFileSync(opened ?? path, 'latin1'), {
+    this.code = new Script(readFileSync(opened ?? path, 'utf8'), {
       filename: path,
       ...(saved === undefined ? {} : { cachedData: saved.code }),
     });

@@ -13,9 +13,6 @@ export interface ActionOutline {
   readonly bytes: Uint8Array;
 }
 
-const REQUEST_ID = tagOf(InternalRaftRequestSchema.field.id.number, WireType.Varint);
-const ACTION = tagOf(InternalRaftRequestSchema.field.action.number, WireType.LengthDelimited);
-const KIND = tagOf(StoreActionSchema.field.action.number, WireType.Varint);
 /** The id of an object, its first field in every table. */
 const OBJECT_ID = tagOf(1, WireType.LengthDelimited);
 
@@ -25,28 +22,46 @@ const KINDS: ReadonlyMap<number, StoreActionKind> = new Map(
   ),
 );
 
-/** The tables by the tags of their objects. */
-const TABLES: ReadonlyMap<number, TableName> = new Map(
-  StoreActionSchema.oneofs.flatMap(({ fields }) =>
-    fields.map((field) => [tagOf(field.number, WireType.LengthDelimited), field.localName as TableName] as const),
-  ),
-);
+interface Tags {
+  readonly requestId: number;
+  readonly action: number;
+  readonly kind: number;
+  /** The tables by the tags of their objects. */
+  readonly tables: ReadonlyMap<number, TableName>;
+}
+
+/** Found on first use, because a start without a log needs none. */
+let knownTags: Tags | undefined;
+
+function findTags(): Tags {
+  const { id, action } = InternalRaftRequestSchema.field;
+  const objects = StoreActionSchema.oneofs.flatMap(({ fields }) => fields);
+  return {
+    requestId: tagOf(id.number, WireType.Varint),
+    action: tagOf(action.number, WireType.LengthDelimited),
+    kind: tagOf(StoreActionSchema.field.action.number, WireType.Varint),
+    tables: new Map(
+      objects.map((field) => [tagOf(field.number, WireType.LengthDelimited), field.localName as TableName]),
+    ),
+  };
+}
 
 /**
  * Outlines the actions of a log entry in the form in which managers write them.
  * @returns undefined for any other form. The general decoder must judge that.
  */
 export function outlineRequest(request: Uint8Array): readonly ActionOutline[] | undefined {
+  const tags = (knownTags ??= findTags());
   const reader = new VarintReader(request);
-  if (request[0] === REQUEST_ID) {
+  if (request[0] === tags.requestId) {
     reader.at = 1;
     reader.skipNumber();
   }
   const outlines: ActionOutline[] = [];
   while (reader.at < request.length) {
-    if (reader.number() !== ACTION) return undefined;
+    if (reader.number() !== tags.action) return undefined;
     const end = reader.endOfString();
-    const outline = outlineAction(request, reader, end);
+    const outline = outlineAction(request, reader, end, tags);
     if (outline === undefined) return undefined;
     outlines.push(outline);
     reader.at = end;
@@ -54,11 +69,11 @@ export function outlineRequest(request: Uint8Array): readonly ActionOutline[] | 
   return outlines;
 }
 
-function outlineAction(request: Uint8Array, reader: VarintReader, end: number): ActionOutline | undefined {
+function outlineAction(request: Uint8Array, reader: VarintReader, end: number, tags: Tags): ActionOutline | undefined {
   const start = reader.at;
-  if (!(end <= request.length) || reader.number() !== KIND) return undefined;
+  if (!(end <= request.length) || reader.number() !== tags.kind) return undefined;
   const kind = KINDS.get(reader.number());
-  const table = TABLES.get(reader.number());
+  const table = tags.tables.get(reader.number());
   if (kind === undefined || table === undefined || reader.endOfString() !== end) return undefined;
   if (reader.number() !== OBJECT_ID) return undefined;
   const endOfId = reader.endOfString();
