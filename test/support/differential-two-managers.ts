@@ -127,7 +127,13 @@ export const FIRST_DEMOTED: readonly Row[] = [
 
 /** For the first engine, which is now a worker. Then the second engine promotes it again. */
 export const FIRST_WORKS: readonly Row[] = [isManager(false), get('/v1.41/nodes'), get('/v1.41/swarm')];
-export const FIRST_PROMOTED: readonly Row[] = [...setRole('first', 'manager'), ...bothBack];
+export const FIRST_PROMOTED: readonly Row[] = [
+  ...setRole('first', 'manager'),
+  ...bothBack,
+  // A new manager counts as reachable before it has the log. If its leader dies just then, a Docker manager waits for
+  // that leader forever. A write needs both managers, so after it both have the log.
+  post('/v1.41/secrets/create', { Name: 'in-both-logs', Data: 'c2VjcmV0' }),
+];
 
 /** For the first engine after the second was killed: one of two managers is no quorum. */
 export const QUORUM_LOST: readonly Row[] = [
