@@ -298,6 +298,10 @@ export class Member implements CoreOwner, TransportListener {
   tick(): void {
     this.#silentTicks++;
     this.core.act((raw) => raw.tick());
+    // Any other member has campaigned by now. One that has just joined cannot, and would wait for its leader forever.
+    if (this.isLeaderSilent && this.#silentTicks >= 2 * this.timing.electionTicks) {
+      this.core.act((raw) => raw.forgetLeader());
+    }
     this.peers.tick();
   }
 

@@ -73,6 +73,24 @@ describe('a leader that is cut off', () => {
     expect(isSilent()).toBe(false);
   });
 
+  it('is given up by a new member that has heard it, but has no log and so cannot campaign', async () => {
+    await groupOf(['a']);
+    group.network.filter = ({ type }) => type !== MessageType.MsgApp;
+    await group.join('b');
+    await group.clock.advance(300);
+    const { memberId } = group.node('a').status();
+    expect(group.node('b').status()).toMatchObject({ leaderId: memberId, lastIndex: 0n });
+    group.network.isolate('a:2377', ['b:2377']);
+    await group.clock.advance(8_000);
+    expect(group.node('b').status()).toMatchObject({ leaderId: 0n, hasLostQuorum: true });
+    group.network.filter = () => true;
+    group.network.heal();
+    await group.elected();
+    await group.propose('later');
+    await group.agree(['a', 'b'], ['later']);
+    expect(group.node('b').status()).toMatchObject({ leaderId: memberId, hasLostQuorum: false });
+  });
+
   it('acknowledges what was committed before, however late that is applied', async () => {
     await groupOf(ABC);
     const { node, store } = group.process('a');
