@@ -6,8 +6,6 @@ import { pause, type Manager, type ManagerKind } from './manager.js';
 import { rowOf, type Row } from './row.js';
 import { median, Surroundings } from './surroundings.js';
 
-const BARE_HEARTBEATS = new URL('bare-heartbeats.js', import.meta.url).href;
-
 const AGENTS = Number(process.env['BENCH_AGENTS'] ?? 2_000);
 
 /** Agents in one process. More would delay their heartbeats. */
@@ -17,23 +15,14 @@ const AGENTS_EACH = 1_000;
 const PERIOD_MS = 5_000;
 const JOINING_PERIOD_MS = 40_000;
 
-/** A period in which the manager misses no heartbeat, and the time until `bare-heartbeats.ts` has taken over. */
-const ENDLESS_PERIOD_MS = 3_600_000;
-const HANDOVER_MS = 20_000;
-
 /** Rest before the measurements, the duration of each, in milliseconds, and their number. */
 const REST_MS = 10_000;
 const MEASURED_MS = 30_000;
 const MEASUREMENTS = 3;
 
-/** Processor time per second, in milliseconds. */
-type CpuMs = Readonly<Record<'quiet' | 'oneBusy', number | undefined>>;
-
 interface Idle {
-  readonly cpuMs: CpuMs;
-  readonly allBusyMs: number | undefined;
-  /** If heartbeats never reach the manager's own code. */
-  readonly floorMs: CpuMs | undefined;
+  /** Processor time per second, in milliseconds. */
+  readonly cpuMs: Readonly<Record<'quiet' | 'oneBusy' | 'allBusy', number | undefined>>;
   readonly agentKib: number;
 }
 
@@ -45,21 +34,17 @@ export async function run(): Promise<Row[]> {
   const stock = hasStock ? await orNoFigure('stock', measure(surroundings, 'stock')) : undefined;
   const row = (name: string, unit: string, of: (idle: Idle) => number | undefined): Row =>
     rowOf(`${AGENTS} idle agents: ${name}`, unit, of(ours), stock && of(stock));
-  const floor = (machine: keyof CpuMs): Row =>
-    rowOf('the same: floor of Node.js', 'ms', ours.floorMs?.[machine], stock?.cpuMs[machine]);
   return [
     row('processor time of the manager per second', 'ms', ({ cpuMs }) => cpuMs.quiet),
-    floor('quiet'),
     row('beside one busy program', 'ms', ({ cpuMs }) => cpuMs.oneBusy),
-    floor('oneBusy'),
-    row('beside a busy program on each processor', 'ms', ({ allBusyMs }) => allBusyMs),
+    row('beside a busy program on each processor', 'ms', ({ cpuMs }) => cpuMs.allBusy),
     row('memory of the manager per agent', 'KiB', ({ agentKib }) => agentKib),
   ];
 }
 
 async function measure(surroundings: Surroundings, kind: ManagerKind): Promise<Idle> {
   await using stack = new AsyncDisposableStack();
-  const manager = stack.use(await surroundings.start(kind, kind, { preloaded: BARE_HEARTBEATS }));
+  const manager = stack.use(await surroundings.start(kind, kind));
   await manager.init();
   await manager.setHeartbeatPeriod(JOINING_PERIOD_MS);
   const alone = manager.child.usage();
@@ -71,19 +56,8 @@ async function measure(surroundings: Surroundings, kind: ManagerKind): Promise<I
   await pause(JOINING_PERIOD_MS);
   const agentKib = ((manager.child.usage().rssMib - alone.rssMib) * 1_024) / AGENTS;
   const beside = (programs: number): Promise<number | undefined> => orNoFigure(kind, steadyCpuMs(manager, programs));
-  const quietThenBusy = async (): Promise<CpuMs> => ({ quiet: await beside(0), oneBusy: await beside(1) });
-  const figures = { cpuMs: await quietThenBusy(), allBusyMs: await beside(availableParallelism()), agentKib };
-  if (kind === 'stock') return { ...figures, floorMs: undefined };
-  await bypassHeartbeats(manager);
-  return { ...figures, floorMs: await quietThenBusy() };
-}
-
-async function bypassHeartbeats(manager: Manager): Promise<void> {
-  manager.child.process.kill('SIGWINCH');
-  // The signal comes first: an agent that learned the long period would fall silent.
-  await pause(1_000);
-  await manager.setHeartbeatPeriod(ENDLESS_PERIOD_MS);
-  await pause(HANDOVER_MS);
+  const cpuMs = { quiet: await beside(0), oneBusy: await beside(1), allBusy: await beside(availableParallelism()) };
+  return { cpuMs, agentKib };
 }
 
 /** A figure only counts if the manager has served all its agents. */

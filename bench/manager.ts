@@ -46,8 +46,6 @@ export interface ManagerOptions {
    * times a second, so other times are measured without it.
    */
   readonly isWatched?: boolean;
-  /** URL of a module that swarmd loads first. */
-  readonly preloaded?: string;
   /** More arguments of swarmd. */
   readonly more?: readonly string[];
 }
@@ -85,11 +83,11 @@ export class Manager implements AsyncDisposable {
     kind: ManagerKind,
     directory: string,
     namespace: NetworkNamespace,
-    { addr = REMOTE_ADDR, isWatched = false, preloaded, more = [] }: ManagerOptions = {},
+    { addr = REMOTE_ADDR, isWatched = false, more = [] }: ManagerOptions = {},
   ): Promise<Manager> {
     await mkdir(directory, { recursive: true });
     const socketPath = `${directory}/docker.sock`;
-    const imports = [isWatched ? LOOP_DELAY : [], preloaded ?? []].flat().map((url) => `--import=${url}`);
+    const imports = isWatched ? [`--import=${LOOP_DELAY}`] : [];
     const startedMs = wallClock.monotonicMs();
     const child = await Child.start(
       kind,

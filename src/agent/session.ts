@@ -4,29 +4,21 @@ import {
   AssignmentsMessageSchema,
   AssignmentsMessage_Type,
   Dispatcher,
-  HeartbeatRequestSchema,
-  Heartbeats,
   createClient,
-  msFromDuration,
 } from '../api/index.js';
 import type {
   AssignmentsMessage,
-  HeartbeatRequest,
-  HeartbeatResponse,
   NodeDescription,
   RpcChannel,
   RpcClient,
   SessionMessage,
   TasksMessage,
 } from '../api/index.js';
-import { Code, SwarmError, isSwarmError, runTogether, sleep, untilAborted } from '../base/index.js';
+import { Code, SwarmError, isSwarmError, runTogether, untilAborted } from '../base/index.js';
 import type { Clock, Items, Logger } from '../base/index.js';
 import { RPC_TIMEOUT_MS, callWithin } from './deadline.js';
-import { Exchange } from './exchange.js';
+import { sendHeartbeats } from './heartbeats.js';
 
-/** Shortest heartbeat period that a manager may set, and the default, in milliseconds. */
-const HEARTBEAT_MIN_MS = 10;
-const HEARTBEAT_DEFAULT_MS = 5000;
 /** Gaps in the assignments, in a row, that are fixed by reopening the stream. After that the session starts again. */
 const REOPENS_MAX = 3;
 
@@ -81,7 +73,7 @@ export class Session {
     this.#handlers.onRegistered(first.sessionId);
     await runTogether(signal, [
       (inner) => this.#listen(messages, inner),
-      (inner) => this.#heartbeat(inner),
+      (inner) => sendHeartbeats(this.#channel, this.#sessionId, this.#clock, inner),
       (inner) => this.#assignments(inner),
       ...this.#handlers.beside.map((run) => (inner: AbortSignal) => run(this.#channel, this.#sessionId, inner)),
     ]);
@@ -96,17 +88,6 @@ export class Session {
 
   async #listen(messages: Items<SessionMessage>, signal: AbortSignal): Promise<void> {
     for await (const message of untilAborted(messages, signal)) this.#handlers.onMessage(message);
-  }
-
-  async #heartbeat(signal: AbortSignal): Promise<void> {
-    const request = create(HeartbeatRequestSchema, { sessionId: this.#sessionId });
-    const calls = { open: createClient(Heartbeats, this.#channel).beat, once: this.#client.heartbeat };
-    using heartbeats = new Exchange<HeartbeatRequest, HeartbeatResponse>(calls, this.#clock, signal);
-    for (;;) {
-      const periodMs = msFromDuration((await heartbeats.ask(request)).period) ?? 0;
-      const restMs = periodMs > 0 ? Math.max(periodMs, HEARTBEAT_MIN_MS) : HEARTBEAT_DEFAULT_MS;
-      await sleep(this.#clock, restMs, signal);
-    }
   }
 
   async #assignments(signal: AbortSignal): Promise<void> {

@@ -1,5 +1,8 @@
 import type { CallContext, PeerIdentity, PeerRole } from './rpc.js';
 
+/** Header that marks a call which a follower has passed on, for whomever. Source: SwarmKit. */
+export const REDIRECT = 'redirect';
+
 /** Metadata in which a manager passes on the original caller of a forwarded call. Source: SwarmKit. */
 const FORWARDED = 'forwarded_cert';
 const NODE_ID = 'forwarded_cert_cn';

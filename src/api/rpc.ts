@@ -21,6 +21,14 @@ export interface PeerIdentity {
   readonly forwardedBy?: string;
 }
 
+/** Pings the server on the connection of a call. Resolves with the answer, or with false if that connection closes. */
+export type Ping = () => Promise<boolean>;
+
+/** The pings on the connection of a call. The transport answers them. */
+export interface Pings {
+  onPing(listener: () => void): Disposable;
+}
+
 /** What a handler knows about a call besides the request. */
 export interface CallContext {
   /** Undefined for callers without a certificate, which only insecure methods admit. */
@@ -31,6 +39,8 @@ export interface CallContext {
   readonly headers: ReadonlyMap<string, string>;
   /** Aborts when the caller disconnects, the deadline passes or the server stops. */
   readonly signal: AbortSignal;
+  /** Absent if the caller has no connection of its own: when the call is forwarded, or made within this process. */
+  readonly pings?: Pings | undefined;
 }
 
 export interface CallOptions {
@@ -38,6 +48,8 @@ export interface CallOptions {
   /** Deadline, also sent to the server. */
   readonly timeoutMs?: number;
   readonly headers?: ReadonlyMap<string, string>;
+  /** Called when the call has a connection. Calls within this process have none. */
+  readonly onConnected?: (ping: Ping) => void;
 }
 
 type Handler<M extends DescMethod> =

@@ -15,6 +15,7 @@ import {
 } from '../base/index.js';
 import { fromBinary } from './codec/index.js';
 import type { AdmittedCaller } from './authorization.js';
+import { REDIRECT } from './forwarding.js';
 import { encodeLongList, encodeMessage } from './message-bytes.js';
 import type { CallContext } from './rpc.js';
 import type { ServiceTable } from './service-table.js';
@@ -88,7 +89,8 @@ export class ServedCall {
         this.abort(new SwarmError(Code.DEADLINE_EXCEEDED, 'context deadline exceeded')),
       );
     }
-    const context: CallContext = { ...admitted, headers: head.metadata, signal: this.#controller.signal };
+    const pings = head.metadata.has(REDIRECT) ? undefined : this.#wire;
+    const context: CallContext = { ...admitted, headers: head.metadata, signal: this.#controller.signal, pings };
     switch (method.methodKind) {
       case 'unary':
         return await this.#finishWith(method, await handler(await this.#onlyRequest(method.input), context));

@@ -15,6 +15,7 @@ import {
   type CallContext,
   type HeartbeatRequest,
   type HeartbeatResponse,
+  type PingSchedule,
   type SecretDrivers,
   type SessionMessage,
   type SessionRequest,
@@ -42,6 +43,7 @@ import { AssignmentSet } from './assignment-set.js';
 import { DependencyIndex } from './dependencies.js';
 import { LeaderTerm, dispatcherStopped } from './leader-term.js';
 import { DISPATCHER_DEFAULTS, type DispatcherOptions, type DispatcherSettings } from './options.js';
+import { pingSchedules } from './ping-schedules.js';
 import type { ManagersSource } from './session-facts.js';
 import { checkReports } from './status-check.js';
 import { assignmentMessages, sessionMessages, taskMessages } from './streams.js';
@@ -109,7 +111,10 @@ export class Dispatcher implements Component {
   /** Heartbeats on calls that stay open. */
   heartbeats(): BoundService {
     const beat = this.#beat.bind(this);
-    return bindService(Heartbeats, { beat: (requests, context) => this.#answerEach(requests, context, beat) });
+    return bindService(Heartbeats, {
+      beat: (requests, context) => this.#answerEach(requests, context, beat),
+      countPings: (request, context) => this.#countPings(request, context),
+    });
   }
 
   /** Task reports on calls that stay open. */
@@ -176,6 +181,16 @@ export class Dispatcher implements Component {
   #beat(term: LeaderTerm, request: HeartbeatRequest, context: CallContext): HeartbeatResponse {
     const periodMs = term.registry.beat(callingNode(context), request.sessionId, this.#deps.clock.monotonicMs());
     return create(HeartbeatResponseSchema, { period: durationFromMs(periodMs) });
+  }
+
+  async *#countPings(request: HeartbeatRequest, context: CallContext): AsyncGenerator<PingSchedule, void, undefined> {
+    const { pings, signal } = context;
+    if (pings === undefined) throw new SwarmError(Code.UNIMPLEMENTED, 'pings do not reach the leader: use Beat');
+    const { registry } = await this.#running(signal);
+    const session = registry.session(callingNode(context), request.sessionId);
+    using stream = session.open('pings', signal);
+    const { clock, random } = this.#deps;
+    yield* pingSchedules(session, stream, pings, { registry, clock, random });
   }
 
   async #updateTaskStatus(request: UpdateTaskStatusRequest, context: CallContext): Promise<UpdateTaskStatusResponse> {

@@ -58,6 +58,11 @@ export class NodeRegistry {
     this.#periodMs = settings.heartbeatPeriodMs;
   }
 
+  /** The nominal heartbeat period. */
+  get periodMs(): number {
+    return this.#periodMs;
+  }
+
   /** Sets the nominal heartbeat period; undefined or not positive means the default. */
   setPeriod(periodMs: number | undefined): void {
     this.#periodMs = periodMs !== undefined && periodMs > 0 ? periodMs : this.#settings.heartbeatPeriodMs;
@@ -145,6 +150,12 @@ export class NodeRegistry {
     const node = this.#registeredNode(nodeId);
     validSession(node, sessionId);
     return this.#extend(node, nowMs);
+  }
+
+  /** As {@link beat}, for the many heartbeats of one session. They stop counting when it ends. */
+  beatsOf(session: NodeSession): (nowMs: number) => number {
+    const node = this.#registeredNode(session.nodeId);
+    return (nowMs) => (node.session === session ? this.#extend(node, nowMs) : this.#periodMs);
   }
 
   /** Ends the node's session, so that it registers again. It must still do so within its grace period. */

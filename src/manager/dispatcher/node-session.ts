@@ -1,7 +1,7 @@
 import { Code, LinkedController, SwarmError, WakeUp } from '../../base/index.js';
 
 /** Purpose of a stream. A session has at most one of each kind. */
-export type StreamKind = 'session' | 'assignments' | 'tasks';
+export type StreamKind = 'session' | 'assignments' | 'tasks' | 'pings';
 
 /** One open stream of a session. It ends with its call, with the session, or when a newer stream of its kind opens. */
 export class SessionStream implements Disposable {

@@ -12,6 +12,7 @@ import {
   Health,
   HealthCheckResponse_ServingStatus,
   createClient,
+  REDIRECT,
   forwardedHeaders,
   isConnectionError,
   isNeverSent,
@@ -34,9 +35,6 @@ import {
 } from '../../base/index.js';
 import type { Leader, LeaderConnection } from './leader-connection.js';
 import { ABSENT_SERVICES, isRepeatable, LEADER_SERVICES, type CallOrigin } from './served-services.js';
-
-/** Header that marks a forwarded call. Source: SwarmKit. */
-const REDIRECT = 'redirect';
 
 /** Placeholder for callers without an address. Go prints it for unnamed sockets. */
 const NO_ADDRESS = '@';

@@ -95,6 +95,12 @@ class ServerStream implements IncomingCall {
     stream.end(parts.at(-1));
   }
 
+  onPing(listener: () => void): Disposable {
+    const { session } = this.#stream;
+    session?.on('ping', listener);
+    return { [Symbol.dispose]: () => session?.off('ping', listener) };
+  }
+
   #begin(): void {
     const stream = this.#stream;
     if (!stream.destroyed && !stream.headersSent) stream.respond(REPLY_HEADERS, { waitForTrailers: true });
