@@ -12,3 +12,4 @@ export { Sharing } from './sharing.js';
 export * from './store.js';
 export { isTooLarge } from './store-error.js';
 export * from './tables.js';
+export { putInternalSecret, putResource, removeResource } from './records.js';

@@ -5,17 +5,24 @@ import {
   create,
   fromBinary,
   ResourceSchema,
-  SecretSchema,
   toBinary,
   type AlertLedger,
   type Resource,
 } from '../../api/index.js';
-import { newId, type Random } from '../../base/index.js';
-import { by, declareKind, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
+import type { Random } from '../../base/index.js';
+import {
+  by,
+  putInternalSecret,
+  putResource,
+  removeResource,
+  type ReadTransaction,
+  type WriteTransaction,
+} from '../../store/index.js';
 import type { Target } from './target.js';
 
 export const ALERT_KIND = 'com.swarmkit.alert';
 export const ALERT_EXTENSION = { annotations: { name: ALERT_KIND }, description: 'What was sent, for swarmctl alert' };
+const KIND = { name: ALERT_KIND, description: ALERT_EXTENSION.description };
 
 /** Of a target's secret and of its ledger. No secret of a user has a slash in its name. */
 const NAME_PREFIX = `${ALERT_KIND}/`;
@@ -52,13 +59,8 @@ export function targetNamed(tx: ReadTransaction, name: string): StoredTarget | u
 
 export function putTarget(tx: WriteTransaction, target: Target, ledger: AlertLedger, random: Random): void {
   const name = recordName(target);
-  const annotations = { name, labels: { format: target.format, min: target.minSeverity } };
-  const spec = { annotations, data: new TextEncoder().encode(target.url) };
-  const secret = create(SecretSchema, { id: newId(random), internal: true, spec });
-  const [old] = tx.find('secret', by.name(name));
-  if (old === undefined) tx.create('secret', secret);
-  else tx.update('secret', { ...secret, id: old.id, meta: old.meta });
-  putResource(tx, create(ResourceSchema, { annotations: { name }, payload: payloadOf(ledger) }), random);
+  putInternalSecret(tx, random, { name, labels: { format: target.format, min: target.minSeverity }, text: target.url });
+  putResource(tx, random, KIND, create(ResourceSchema, { annotations: { name }, payload: payloadOf(ledger) }));
 }
 
 export function removeTarget(tx: WriteTransaction, target: StoredTarget): void {
@@ -92,16 +94,5 @@ export function mutedUntilMs(tx: ReadTransaction, nowMs: number): number | undef
 export function putMute(tx: WriteTransaction, untilMs: number | undefined, random: Random): void {
   if (untilMs === undefined) return removeResource(tx, MUTE_NAME);
   const annotations = { name: MUTE_NAME, labels: { until: new Date(untilMs).toISOString() } };
-  putResource(tx, create(ResourceSchema, { annotations }), random);
-}
-
-function putResource(tx: WriteTransaction, resource: Resource, random: Random): void {
-  declareKind(tx, random, ALERT_KIND, ALERT_EXTENSION.description);
-  const [old] = tx.find('resource', by.name(resource.annotations?.name ?? ''));
-  if (old === undefined) tx.create('resource', { ...resource, id: newId(random), kind: ALERT_KIND });
-  else tx.update('resource', { ...old, annotations: resource.annotations, payload: resource.payload });
-}
-
-function removeResource(tx: WriteTransaction, name: string): void {
-  for (const { id } of tx.find('resource', by.name(name))) tx.remove('resource', id);
+  putResource(tx, random, KIND, create(ResourceSchema, { annotations }));
 }
