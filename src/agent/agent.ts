@@ -40,8 +40,10 @@ import { ProblemReporter } from './problem-reporter.js';
 import { OBSERVATION_WEIGHT } from './remotes.js';
 import { Reporter } from './reporter.js';
 import { Session, type ManagerConnection } from './session.js';
+import { taskAccess } from './task-access.js';
 import { sameNode } from './task-equality.js';
 import { statusOf } from './task-manager.js';
+import { AgentTunnels } from './tunnels.js';
 import { Worker } from './worker.js';
 
 /** Wait between sessions after failures: up to 100, 300, 700 ms and so on. Source: SwarmKit. */
@@ -61,6 +63,8 @@ export interface AgentOptions {
   readonly hostname?: string;
   /** Fail when the very first session meets an untrusted certificate: the node is joining the wrong cluster. */
   readonly certificateErrorsAreFatal?: boolean;
+  /** Refuses exec, attach and cp through managers. */
+  readonly noExec?: boolean;
 }
 
 /** The agent closes none of these, except the channels of its connections. */
@@ -253,6 +257,7 @@ export class Agent implements Component {
       this.#deps.connect(limited.signal),
     );
     const { channel } = connection;
+    const tunnels = this.#tunnels(connection);
     const handlers = {
       onRegistered: (sessionId: string) => this.#onRegistered(sessionId, connection),
       onMessage: (message: SessionMessage) => this.#onMessage(message),
@@ -262,7 +267,8 @@ export class Agent implements Component {
           this.#reporter.run({ channel: via, sessionId }, inner),
         (via: RpcChannel, _sessionId: string, inner: AbortSignal) => this.#logs.run(via, inner),
         (via: RpcChannel, _sessionId: string, inner: AbortSignal) => this.attachments.run(via, inner),
-        (via: RpcChannel, _sessionId: string, inner: AbortSignal) => answerRequests(via, this.#deps, inner),
+        (via: RpcChannel, _sessionId: string, inner: AbortSignal) =>
+          answerRequests(via, { ...this.#deps, tunnels }, inner),
         (via: RpcChannel, sessionId: string, inner: AbortSignal) => this.#problems.run(via, sessionId, inner),
       ],
     };
@@ -274,6 +280,12 @@ export class Agent implements Component {
     } finally {
       channel.close();
     }
+  }
+
+  #tunnels(connection: ManagerConnection): AgentTunnels {
+    const { log } = this.#deps;
+    const handlers = { task: taskAccess(this.#options, { worker: this.#worker, log }) };
+    return new AgentTunnels({ connection, handlers, log });
   }
 
   #onRegistered(sessionId: string, connection: ManagerConnection): void {

@@ -3,9 +3,12 @@ import { aborted, Code, isSwarmError, runTogether, untilAborted } from '../base/
 import { createClient, type RpcChannel } from '../rpc/index.js';
 import { takeImage, type ImageOffersDeps } from './image-offers.js';
 import { followProbeOrder, joinedOrder, type ProbeOrderDeps } from './probe-orders.js';
+import type { AgentTunnels } from './tunnels.js';
 import { UsageReports, type UsageReportDeps } from './usage-reports.js';
 
-export type ManagerRequestsDeps = UsageReportDeps & ImageOffersDeps & ProbeOrderDeps;
+export type ManagerRequestsDeps = UsageReportDeps &
+  ImageOffersDeps &
+  ProbeOrderDeps & { readonly tunnels?: AgentTunnels };
 
 /**
  * Does what the leader asks for beyond SwarmKit's protocol. Runs until the signal aborts or the stream of requests
@@ -18,7 +21,8 @@ export async function answerRequests(
 ): Promise<void> {
   const { usage, images, paths } = deps.executor;
   const able = { reportsUsage: usage !== undefined, takesImages: images !== undefined };
-  if (!able.reportsUsage && !able.takesImages && paths === undefined) return aborted(signal);
+  if (!able.reportsUsage && !able.takesImages && paths === undefined && deps.tunnels === undefined)
+    return aborted(signal);
   const reports = new UsageReports(deps);
   try {
     await runTogether(signal, [
@@ -44,15 +48,20 @@ async function listen(
     running.add(tracked);
   };
   try {
-    const requests = createClient(AgentRequests, channel).listen({ ...able, takesProbes: true }, { signal });
+    const requests = createClient(AgentRequests, channel).listen(
+      { ...able, takesProbes: true, takesTunnels: deps.tunnels !== undefined },
+      { signal },
+    );
     for await (const { request } of untilAborted(requests, signal)) {
       if (request.case === 'usageDemand') reports.demand(request.value);
       if (request.case === 'imageOffer') start(takeImage(channel, request.value, deps, signal));
+      if (request.case === 'tunnelOffer' && deps.tunnels) start(deps.tunnels.take(request.value, signal));
       if (request.case !== 'probeOrder') continue;
       order = joinedOrder(order, request.value);
       start(followProbeOrder(channel, order, deps, signal));
     }
   } finally {
+    deps.tunnels?.close();
     await Promise.all(running);
   }
 }

@@ -29,6 +29,8 @@ const REOPENS_MAX = 3;
 /** A connection to one manager, for one session. The agent closes its channel at the end. */
 export interface ManagerConnection {
   readonly channel: RpcChannel;
+  /** Opens a second connection to the manager, so that no heartbeat waits behind the data of tunnels. */
+  readonly dialAgain?: () => RpcChannel;
   /** The manager's address, for the log. */
   readonly addr: string;
   /** Records a success (positive) or failure (negative) of the manager, see {@link Remotes}. */

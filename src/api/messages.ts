@@ -38,4 +38,5 @@ export * from './gen/swarmkit/v1/problem_reports_pb.js';
 export * from './gen/swarmkit/v1/raft_stream_pb.js';
 export * from './gen/swarmkit/v1/settings_pb.js';
 export * from './gen/swarmkit/v1/task_reports_pb.js';
+export * from './gen/swarmkit/v1/tunnels_pb.js';
 export * from './gen/swarmkit/v1/usage_pb.js';

@@ -31,6 +31,7 @@ import { managersOf } from './managers-source.js';
 import type { ManagerMetrics } from './metrics/index.js';
 import { createPlanning, type Planning } from './planning.js';
 import { resourceAllocatorService } from './resource-api/index.js';
+import { TunnelServer } from './tunnels/index.js';
 import { UsageServer } from './usage-api/index.js';
 import { WatchServer, type WatchServerDeps } from './watch-api/index.js';
 
@@ -104,6 +105,7 @@ export function createServices(deps: ServicesDeps): ManagerServices {
   const allocator = new Allocator({ store, clock, log });
   const watch = new WatchServer({}, { store, log: group });
   const agents = new AgentRequests();
+  const tunnels = createTunnels(deps, agents);
   const usage = new UsageServer({ ...base, agents, leader: deps.leader });
   const paths = new PathChecks({ ...base, agents });
   const alerts: Alerts = managerAlerts(deps, () => local);
@@ -125,6 +127,7 @@ export function createServices(deps: ServicesDeps): ManagerServices {
     usage.service(),
     paths.service(),
     new ImageServer({ clock, random, agents }).service(),
+    tunnels.service(),
     membership,
     ...raft,
   ];
@@ -153,6 +156,17 @@ export function createServices(deps: ServicesDeps): ManagerServices {
     networkProblems: () => dispatcher.networkProblems(),
     figures: () => ({ sessions: dispatcher.sessionCount, watchers: watch.watchers, acts: automation.counts() }),
   };
+}
+
+function createTunnels({ store, clock, random }: ServicesDeps, agents: AgentRequests): TunnelServer {
+  return new TunnelServer({
+    clock,
+    random,
+    node: (id) => store.view((tx) => tx.get('node', id)),
+    task: (id) => store.view((tx) => tx.get('task', id)),
+    offer: (nodeId, value) =>
+      agents.listener(nodeId, 'takesTunnels')?.requests.push({ request: { case: 'tunnelOffer', value } }) === true,
+  });
 }
 
 function secretDriversOf({ secretDrivers }: ServicesDeps): Pick<ServicesDeps, 'secretDrivers'> {

@@ -436,8 +436,10 @@ export class Node implements SwarmNode {
 
   #remoteConnection(security: SecurityConfig): ManagerConnection {
     const peer = this.#selectOther(security);
+    const dial = () => this.#deps.network.dial(peer.addr, { kind: 'mutual', identity: security });
     return {
-      channel: this.#deps.network.dial(peer.addr, { kind: 'mutual', identity: security }),
+      channel: dial(),
+      dialAgain: dial,
       addr: peer.addr,
       observe: (weight) => this.#remotes.observeIfExists(peer, weight),
     };

@@ -8,5 +8,6 @@ export * from './network.js';
 export * from './rpc.js';
 export * from './served-call.js';
 export * from './service-table.js';
+export * from './tunnel.js';
 export * from './wire-channel.js';
 export * from './wire.js';

@@ -1,5 +1,13 @@
-import type { ContainerStatus, LogMessage, LogSubscriptionOptions, PortStatus, Task } from '../../api/index.js';
+import type {
+  ContainerStatus,
+  LogMessage,
+  LogSubscriptionOptions,
+  PortStatus,
+  Task,
+  TaskAccess,
+} from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
+import type { SentPart, TunnelPart } from '../../rpc/index.js';
 
 /**
  * Drives one task on this node. One task manager calls it, one operation at a time. Every operation may be repeated
@@ -36,7 +44,11 @@ export interface Controller {
    * current end.
    */
   logs?(options: LogSubscriptionOptions, signal: AbortSignal): AsyncIterable<ControllerLogMessage>;
+  /** Serves exec, attach and cp, beside the other operations. Yields `ready` first: only then does input come. */
+  access?(action: AccessAction, input: AsyncIterable<TunnelPart>, signal: AbortSignal): AsyncIterable<SentPart>;
 }
+
+export type AccessAction = Exclude<TaskAccess['action'], { readonly case: undefined }>;
 
 /** A line of output, before the agent adds the task's context. */
 export type ControllerLogMessage = Pick<LogMessage, 'timestamp' | 'stream' | 'attrs' | 'data'>;

@@ -11,9 +11,9 @@ import { bindService, callingNode, type BoundService, type CallContext } from '.
 const WAITING_MAX = 64;
 
 /** What an agent can do beyond SwarmKit's protocol. */
-export type Ability = 'reportsUsage' | 'takesImages' | 'takesProbes';
+export type Ability = 'reportsUsage' | 'takesImages' | 'takesProbes' | 'takesTunnels';
 
-const ABILITIES: readonly Ability[] = ['reportsUsage', 'takesImages', 'takesProbes'];
+const ABILITIES: readonly Ability[] = ['reportsUsage', 'takesImages', 'takesProbes', 'takesTunnels'];
 
 type Request = Exclude<AgentRequest['request'], { readonly case: undefined }>;
 
@@ -41,6 +41,7 @@ export class AgentRequests {
     reportsUsage: new Map(),
     takesImages: new Map(),
     takesProbes: new Map(),
+    takesTunnels: new Map(),
   };
   /** The newest announcement for each ability. */
   readonly #announced = new Map<Ability, Request>();

@@ -29,13 +29,14 @@ export interface LeaderConnectionDeps {
 }
 
 /** The leader: this manager, or another one with a channel to it. */
-export type Leader =
-  | { readonly kind: 'self' }
-  | { readonly kind: 'other'; readonly addr: string; readonly channel: RpcChannel };
+export type Leader = { readonly kind: 'self' } | ({ readonly kind: 'other' } & Omit<OpenChannel, 'close'>);
 
 interface OpenChannel {
   readonly addr: string;
   readonly channel: RpcChannel;
+  /** A second connection for tunnels, so that no heartbeat waits behind their data. */
+  readonly bulk: () => RpcChannel;
+  readonly close: () => void;
 }
 
 const SELF: Leader = { kind: 'self' };
@@ -99,11 +100,11 @@ export class LeaderConnection {
   close(): void {
     this.#subscription[Symbol.dispose]();
     this.#closed.abort(canceled('the manager'));
-    this.#current?.channel.close();
+    this.#current?.close();
     this.#current = undefined;
     for (const [former, timer] of this.#former) {
       timer.cancel();
-      former.channel.close();
+      former.close();
     }
     this.#former.clear();
   }
@@ -114,8 +115,7 @@ export class LeaderConnection {
     if (addr === undefined) return undefined;
     if (this.#current?.addr !== addr) {
       this.#dismiss();
-      const { network, identity } = this.#deps;
-      this.#current = { addr, channel: network.dial(addr, { kind: 'mutual', identity }) };
+      this.#current = openChannel(addr, this.#deps);
     }
     return { kind: 'other', ...this.#current };
   }
@@ -141,7 +141,7 @@ export class LeaderConnection {
     this.#current = undefined;
     const timer = this.#deps.clock.setTimer(FAREWELL_MS, () => {
       this.#former.delete(former);
-      former.channel.close();
+      former.close();
     });
     this.#former.set(former, timer);
   }
@@ -157,6 +157,17 @@ export class LeaderConnection {
     timer.cancel();
     this.#closed.signal.removeEventListener('abort', wake);
   }
+}
+
+function openChannel(addr: string, { network, identity }: LeaderConnectionDeps): OpenChannel {
+  const dial = (): RpcChannel => network.dial(addr, { kind: 'mutual', identity });
+  const channel = dial();
+  let bulk: RpcChannel | undefined;
+  const close = (): void => {
+    channel.close();
+    bulk?.close();
+  };
+  return { addr, channel, bulk: () => (bulk ??= dial()), close };
 }
 
 /** Address of another member that leads; undefined when none is known. */

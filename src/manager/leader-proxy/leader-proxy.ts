@@ -8,7 +8,7 @@ import type {
   Message,
 } from '@bufbuild/protobuf';
 
-import { Health, HealthCheckResponse_ServingStatus } from '../../api/index.js';
+import { Health, HealthCheckResponse_ServingStatus, Tunnels } from '../../api/index.js';
 import {
   Code,
   LinkedController,
@@ -172,9 +172,9 @@ class ProxiedMethod {
     return relayUnchanged<unknown>({
       open: async () => {
         const leader = await this.#deps.leader.find(context.signal);
-        return leader.kind === 'other'
-          ? leader.channel.bidiStream(method, requests, this.#optionsOf(context))
-          : this.#repliesHere(requests, context);
+        if (leader.kind === 'self') return this.#repliesHere(requests, context);
+        const channel = method.parent === Tunnels ? leader.bulk() : leader.channel;
+        return channel.bidiStream(method, requests, this.#optionsOf(context));
       },
     });
   }

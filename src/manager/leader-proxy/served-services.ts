@@ -19,6 +19,7 @@ import {
   ResourceAllocator,
   Settings,
   TaskReports,
+  Tunnels,
   Usage,
 } from '../../api/index.js';
 
@@ -39,6 +40,7 @@ const FOR_THE_LEADER: readonly DescService[] = [
   ResourceAllocator,
   Settings,
   TaskReports,
+  Tunnels,
   Usage,
 ];
 

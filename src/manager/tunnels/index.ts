@@ -1,0 +1,1 @@
+export { TunnelServer } from './tunnel-server.js';
