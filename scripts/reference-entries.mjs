@@ -40,6 +40,19 @@ export const LABELS = {
     USER,
     "`on-join`: [rebalance](placement.md#rebalance) 30 seconds after a node becomes ready. A service's value overrides the cluster's",
   ],
+  devices: [
+    'container',
+    USER,
+    '[devices](devices.md) of the node, such as `/dev/ttyUSB0:/dev/zigbee:rw`, with commas between them',
+  ],
+  gpus: [
+    'container',
+    USER,
+    'the number of [GPUs](devices.md#gpus) that each task has to itself, or `all` to share them',
+  ],
+  privileged: ['container', USER, '`true`: run [privileged](devices.md), on nodes that allow it'],
+  'can.': ['engine', 'nodes', 'something that the node can do or allows. Tasks that need it run only there'],
+  disk: ['engine', 'nodes', '`full`: the node [gets no new tasks](disks.md#full-disks)'],
   move: ['service', USER, '`start-first`, `stop-first` or `never`: overrides the update order when tasks are moved'],
   drain: [
     'node',

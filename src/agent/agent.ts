@@ -1,7 +1,9 @@
 import { equals } from '@bufbuild/protobuf';
 
 import {
+  abilityLabels,
   AssignmentsMessage_Type,
+  LABELS_ABILITY,
   NodeDescriptionSchema,
   TaskState,
   type AssignmentsMessage,
@@ -380,8 +382,10 @@ export class Agent implements Component {
       const info = tlsInfo?.();
       const { hostname } = this.#options;
       const csiInfo = await this.#worker.volumes.describe(signal);
+      const { engine } = described;
       return {
         ...described,
+        ...(engine && { engine: { ...engine, labels: { ...engine.labels, ...abilityLabels([LABELS_ABILITY]) } } }),
         ...(csiInfo.length === 0 ? {} : { csiInfo }),
         ...(hostname === undefined || hostname === '' ? {} : { hostname }),
         ...(info === undefined ? {} : { tlsInfo: info }),

@@ -1,6 +1,6 @@
-import type { TaskSpec } from '../api/index.js';
+import { olderManagerWarnings, type TaskSpec } from '../api/index.js';
 import type { Clock, Component, Logger, Random } from '../base/index.js';
-import type { Store } from '../store/index.js';
+import { by, type Store } from '../store/index.js';
 import { labelWarnings } from './automation/index.js';
 import { reviewService, type Automation } from './control-api/index.js';
 import { ExplainServer, type ExplainDeps } from './explain-api/index.js';
@@ -36,7 +36,10 @@ export function createPlanning(deps: PlanningDeps): Planning {
     scheduler,
     keepingOrder: inOrderOfKeeping,
     review: (tx, wish) => reviewService(tx, deps, wish),
-    warningsOf: labelWarnings,
+    warningsOf: (spec) => [
+      ...labelWarnings(spec),
+      ...deps.store.view((tx) => olderManagerWarnings(spec, tx.find('node', by.all()))),
+    ],
     mover: rebalancer,
     networkProblemsOf: deps.networkProblemsOf ?? (() => []),
   });

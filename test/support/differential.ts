@@ -140,5 +140,11 @@ export function normalizeJson(value: unknown, key = ''): unknown {
   if (Array.isArray(value)) return value.map((item) => normalizeJson(item));
   if (typeof value !== 'object' || value === null) return value;
   const entries = Object.entries(value).filter(([name, item]) => NEWER_EMPTY_VALUES[name] !== item || !isStockOld());
-  return Object.fromEntries(entries.map(([name, item]) => [name, normalizeJson(item, name)]));
+  const compared = entries.filter(([name, item]) => !(key === 'Engine' && name === 'Labels' && areAbilities(item)));
+  return Object.fromEntries(compared.map(([name, item]) => [name, normalizeJson(item, name)]));
+}
+
+/** Only our nodes announce abilities. */
+function areAbilities(labels: unknown): boolean {
+  return Object.keys(labels ?? {}).every((label) => label.startsWith('com.swarmkit.can.'));
 }

@@ -14,6 +14,7 @@ import {
   type TaskSpec,
 } from '../messages.js';
 import { taskState } from '../task.js';
+import { meetsNeeds, needsOf } from './abilities.js';
 import { nodeMatches, parseConstraints, type Constraint } from './constraint.js';
 
 /** How a task's spec differs from its service's. */
@@ -51,9 +52,10 @@ export class DirtyCheck {
     return !specMatches || !sameEndpoint(service.spec?.endpoint, task);
   }
 
-  /** Whether the service's constraints allow the node. */
+  /** Whether the service's constraints allow the node, and the node has the abilities that its tasks need. */
   fits(service: Service, node: Node | undefined): boolean {
-    return node !== undefined && this.placementFits(service.spec?.task, node);
+    const spec = service.spec?.task;
+    return node !== undefined && this.placementFits(spec, node) && meetsNeeds(needsOf(spec), node);
   }
 
   /** Whether the constraints of a spec allow the node. */

@@ -1,4 +1,5 @@
 import {
+  askOlderManagerWarnings,
   create,
   ContainerSpec_PullOptionsSchema,
   sameEndpointSpec,
@@ -122,7 +123,15 @@ async function createService(context: RouteContext, request: HttpRequest): Promi
 
 async function warningsOfNew(context: RouteContext, request: HttpRequest, spec: ServiceSpec): Promise<object> {
   const ofPorts = await portWarnings(context, request, spec);
-  return warningsToJson([...digestWarnings(request, spec), ...labelWarnings(spec), ...ofPorts]);
+  const ofManagers = await managerWarnings(context, request, spec);
+  return warningsToJson([...digestWarnings(request, spec), ...labelWarnings(spec), ...ofPorts, ...ofManagers]);
+}
+
+function managerWarnings(context: RouteContext, request: HttpRequest, spec: ServiceSpec): Promise<readonly string[]> {
+  return askOlderManagerWarnings(spec, async (wanted) => {
+    const { control, options } = managerCall(context, request);
+    return control.listNodes(wanted, options);
+  });
 }
 
 function warningsToJson(warnings: readonly string[]): object {
@@ -176,6 +185,7 @@ async function updateService(context: RouteContext, request: HttpRequest): Promi
     ...digestWarnings(request, spec),
     ...labelWarnings(spec),
     ...(rollback === UpdateServiceRequest_Rollback.NONE ? networkWarnings(spec, current.spec) : []),
+    ...(await managerWarnings(context, request, spec)),
     ...(samePorts ? [] : await portWarnings(context, request, spec)),
   ];
   return jsonResponse(200, warningsToJson(warnings));

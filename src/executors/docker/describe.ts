@@ -1,10 +1,21 @@
-import { COPY_DRIVER, create, NodeDescriptionSchema, discreteResource, namedResource } from '../../api/index.js';
+import {
+  abilityLabels,
+  CONTAINERS_ABILITY,
+  COPY_DRIVER,
+  create,
+  NodeDescriptionSchema,
+  discreteResource,
+  namedResource,
+} from '../../api/index.js';
 import type { GenericResource, NodeDescription } from '../../api/index.js';
 import type { EngineGenericResource, EngineInfo, EnginePlugin } from '../../platform/docker-client/index.js';
 import type { DockerExecutorOptions } from './options.js';
 
 /** The multi-host network driver that every engine has. Source: Docker Engine. */
 const OVERLAY = 'overlay';
+
+/** What every node with an engine can do. */
+const ABILITIES = [CONTAINERS_ABILITY];
 
 /** Types of managed plugins, as in node descriptions. */
 const PLUGIN_TYPES: Readonly<Record<string, string>> = {
@@ -29,7 +40,7 @@ export function describeEngine(
     },
     engine: {
       engineVersion: info.ServerVersion,
-      labels: { ...labelsOf(info.Labels ?? []), ...options.labels },
+      labels: { ...labelsOf(info.Labels ?? []), ...options.labels, ...abilityLabels(ABILITIES) },
       plugins: pluginsOf(info, plugins),
     },
   });

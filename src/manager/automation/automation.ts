@@ -14,7 +14,7 @@ import {
   type PayloadTable,
 } from './payloads/payload-versions.js';
 import { PayloadRollout } from './payloads/rollout.js';
-import { checkPayload, checkService } from './problems.js';
+import { checkLabelRules, checkPayload, checkService } from './problems.js';
 import { withPresentData } from './references.js';
 import { keptByRequest } from './request-labels.js';
 import { goBackIfWanted, withoutRollback } from './stacks/stack-requests.js';
@@ -56,6 +56,7 @@ export class Automation {
   }
 
   prepared(tx: ReadTransaction, spec: ServiceSpec, old: Service | undefined): ServiceSpec {
+    checkLabelRules(spec, old?.spec);
     if (!hasOwnLabels(spec.annotations) && !hasOwnLabels(old?.spec?.annotations)) return withPresentData(tx, spec);
     checkService(spec, old?.spec);
     return this.#written(withDataForUpdate(tx, spec, old, this.#deps.clock.nowMs()), old);

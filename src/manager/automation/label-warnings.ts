@@ -1,5 +1,8 @@
 import {
   ALERTS_LABEL,
+  containerLabelsOf,
+  LABEL_PLACES,
+  LABEL_RULES,
   msFromTimestamp,
   wantsAlerts,
   CRON_DEADLINE_LABEL,
@@ -11,6 +14,7 @@ import {
   VERSIONS_LABEL,
   VERSION_LABEL,
   type Finding,
+  type LabelRule,
   type Service,
   type ServiceSpec,
 } from '../../api/index.js';
@@ -18,7 +22,7 @@ import { runOf } from './cron/cron-run.js';
 import { parseDeadline } from './cron/cron-settings.js';
 import { misleadingZone } from './cron/time-zone.js';
 import { hasOwnLabels, isOwnLabel, isServiceLabel, USER_LABELS } from './labels.js';
-import { serviceProblem } from './problems.js';
+import { ruleProblems, serviceProblem } from './problems.js';
 
 /** What other schedulers call our settings. */
 const SYNONYMS: readonly (readonly [RegExp, string])[] = [
@@ -41,16 +45,17 @@ export function labelWarnings(spec: ServiceSpec | undefined): readonly string[] 
   return [...labelMistakes(spec), ...(problem === undefined ? [] : [`without effect: ${problem}`])];
 }
 
-/** The warnings for what managers never refuse: labels that are mistyped, misplaced or misleading. */
+/** The warnings for labels that are mistyped, misplaced or misleading, or that break their rule. */
 export function labelMistakes(spec: ServiceSpec | undefined): readonly string[] {
   const labels = spec?.annotations?.labels ?? {};
-  const ofContainer = spec?.task?.runtime.case === 'container' ? spec.task.runtime.value.labels : {};
+  const ofContainer = containerLabelsOf(spec?.task);
   const zone = misleadingZone(labels[CRON_ZONE_LABEL] ?? '');
   return [
     ...Object.keys(labels).sort().map(unknown),
     ...Object.keys(ofContainer)
       .sort()
       .map((label) => misplaced(label, labels)),
+    ...ruleProblems(spec).map((problem) => `without effect: ${problem}`),
     idleDeadline(labels),
     wantsAlerts(labels[ALERTS_LABEL]) === undefined
       ? `label ${ALERTS_LABEL} has no effect: write off or on`
@@ -91,7 +96,7 @@ function idleDeadline(labels: Readonly<Record<string, string>>): string | undefi
 }
 
 function unknown(label: string): string | undefined {
-  if (isServiceLabel(label)) return undefined;
+  if (isServiceLabel(label) || ruleOf(label) !== undefined) return undefined;
   if (label === VERSIONS_LABEL || label === VERSION_LABEL) {
     return `label ${label} has no effect on a service: put ${VERSIONS_LABEL} on the secret or config`;
   }
@@ -101,10 +106,16 @@ function unknown(label: string): string | undefined {
 }
 
 function misplaced(label: string, ofService: Readonly<Record<string, string>>): string | undefined {
+  if (ruleOf(label) !== undefined) return undefined;
   const meant = meantBy(label);
+  if (ruleOf(meant)?.place === 'container') return `label ${label} has no effect: did you mean ${meant}?`;
   if (meant === undefined || ofService[meant] !== undefined) return undefined;
-  const remedy = `put ${meant === label ? 'it' : meant} on the service, with deploy.labels in a stack file or --label`;
+  const remedy = `put ${meant === label ? 'it' : meant} ${LABEL_PLACES.service}`;
   return `label ${label} has no effect on a container: ${remedy}`;
+}
+
+function ruleOf(label: string | undefined): LabelRule | undefined {
+  return LABEL_RULES.find((rule) => rule.label === label);
 }
 
 /** The label of ours that this one is or resembles. */

@@ -1,6 +1,7 @@
 import {
   ALERTS_LABEL,
   AUTO_LABEL,
+  LABEL_RULES,
   PLAN_LABEL,
   REBALANCE_LABEL,
   CRON_DEADLINE_LABEL,
@@ -20,9 +21,10 @@ import {
   STACK_REVISIONS_LABEL,
   STACK_ROLLBACK_LABEL,
   VERSIONS_LABEL,
+  wrongLabel as wrongValue,
   type Annotations,
 } from '../../api/index.js';
-import { Code, SwarmError } from '../../base/index.js';
+import type { SwarmError } from '../../base/index.js';
 
 /** Labels that are requests. A manager that does not know them stores them, and then they mean nothing. */
 export const REQUEST_LABELS = [CRON_RUN_LABEL, STACK_ROLLBACK_LABEL] as const;
@@ -52,17 +54,18 @@ const SERVICE_LABELS: Readonly<Record<string, string>> = {
   [FALLBACK_LABEL]: '',
 };
 
-/** The labels that users may set on a service. */
-export const USER_LABELS = Object.keys(SERVICE_LABELS).filter((label) => SERVICE_LABELS[label] !== '');
+/** The labels that users may set on a service or its container. */
+export const USER_LABELS = [
+  ...Object.keys(SERVICE_LABELS).filter((label) => SERVICE_LABELS[label] !== ''),
+  ...LABEL_RULES.map(({ label }) => label),
+];
 
 /** Examples for labels of other objects. */
 const OTHER_LABELS: Readonly<Record<string, string>> = { [VERSIONS_LABEL]: '3' };
 
-/** The error for an invalid label value. It says what is wrong, and gives an example that works. */
+/** The error for an invalid label value, with the example from the tables above. */
 export function wrongLabel(label: string, value: string, problem: string): SwarmError {
-  const example = SERVICE_LABELS[label] ?? OTHER_LABELS[label] ?? '';
-  const hint = example === '' ? '' : `; for example ${label}=${JSON.stringify(example)}`;
-  return new SwarmError(Code.INVALID_ARGUMENT, `label ${label}=${JSON.stringify(value)}: ${problem}${hint}`);
+  return wrongValue(label, value, problem, SERVICE_LABELS[label] ?? OTHER_LABELS[label] ?? '');
 }
 
 export function isOwnLabel(label: string): boolean {

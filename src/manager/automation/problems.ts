@@ -1,4 +1,4 @@
-import type { ServiceSpec } from '../../api/index.js';
+import { LABEL_RULES, usesLabel, type ServiceSpec } from '../../api/index.js';
 import { isSwarmError, type SwarmError } from '../../base/index.js';
 import { cronSettings } from './cron/cron-settings.js';
 import { versionsKept, type PayloadSpec } from './payloads/payload-versions.js';
@@ -6,6 +6,7 @@ import { stackWishes } from './stacks/stack-settings.js';
 
 /** Parse the labels of a service. They throw if one is invalid. */
 const SERVICE_PARSERS = [cronSettings, stackWishes];
+const RULE_PARSERS = LABEL_RULES.map((rule) => (spec: ServiceSpec | undefined) => usesLabel(rule, spec));
 
 /**
  * Rejects a service with invalid labels. Labels that are stored like this already are accepted, because every later
@@ -13,6 +14,11 @@ const SERVICE_PARSERS = [cronSettings, stackWishes];
  */
 export function checkService(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
   for (const parse of SERVICE_PARSERS) checkNew(parse, spec, stored);
+}
+
+/** The same for the labels that have a rule. Some are the container's, so every service is checked. */
+export function checkLabelRules(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
+  for (const parse of RULE_PARSERS) checkNew(parse, spec, stored);
 }
 
 /** The same for a secret or config. */
@@ -33,6 +39,11 @@ export function serviceProblem(spec: ServiceSpec | undefined): string | undefine
 /** The same for a secret or config. */
 export function payloadProblem(spec: PayloadSpec | undefined): string | undefined {
   return refusalOf(versionsKept, spec)?.message;
+}
+
+/** Why labels that have a rule have no effect. */
+export function ruleProblems(spec: ServiceSpec | undefined): readonly string[] {
+  return RULE_PARSERS.flatMap((parse) => refusalOf(parse, spec)?.message ?? []);
 }
 
 /** Why a cron job is off. */

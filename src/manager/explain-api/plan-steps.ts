@@ -1,10 +1,8 @@
 import {
   DirtyCheck,
   effectiveUpdate,
-  nodeMatches,
   NodeSpec_Availability,
   NodeStatus_State,
-  parseConstraints,
   TaskState,
   UpdateConfig_UpdateOrder,
   type Node,
@@ -123,7 +121,7 @@ function eligibleNodes(tx: ReadTransaction, service: Service): readonly Node[] {
 }
 
 function fits(node: Node, service: Service): boolean {
-  return nodeMatches(parseConstraints(service.spec?.task?.placement?.constraints ?? []), node);
+  return new DirtyCheck().fits(service, node);
 }
 
 /** An update of a job stops its tasks and starts a new run. */

@@ -1,7 +1,11 @@
 import {
+  CRON_OF_LABEL,
   HOLD_LABEL,
+  lossesOf,
   msFromTimestamp,
   NodeStatus_State,
+  olderManagers,
+  olderManagersWords,
   TaskState,
   taskState,
   type Finding,
@@ -13,6 +17,9 @@ import { hasEnded } from './slots.js';
 
 /** After an election, the state of every node is unknown until it has found the new leader. */
 const UNKNOWN_MS = 10_000;
+
+/** A finding names at most this many services for each loss. */
+const NAMED_MAX = 10;
 
 export function holdFindings(tx: ReadTransaction): readonly Finding[] {
   const [cluster] = tx.find('cluster', by.all());
@@ -28,6 +35,33 @@ export function holdFindings(tx: ReadTransaction): readonly Finding[] {
       why: 'no cron job starts, no new secret or config is rolled out, and no stack rolls back',
       action: 'swarmctl cluster release',
       sinceMs: Date.parse(since) || msFromTimestamp(cluster?.meta?.updatedAt),
+    },
+  ];
+}
+
+export function olderManagerFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
+  const managers = olderManagers(tx.find('node', by.all()));
+  if (managers.length === 0) return [];
+  const losses = tx
+    .find('service', by.all())
+    .filter(({ spec }) => spec?.annotations?.labels[CRON_OF_LABEL] === undefined)
+    .flatMap(({ spec }) => lossesOf(spec).map((loss) => ({ loss, name: spec?.annotations?.name ?? '' })));
+  if (losses.length === 0) return [];
+  const lines = [...Map.groupBy(losses, ({ loss }) => loss)].map(([loss, services]) => {
+    const names = services.map(({ name }) => name).sort();
+    const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : '';
+    return `for ${names.slice(0, NAMED_MAX).join(', ')}${more}, ${loss}`;
+  });
+  return [
+    {
+      id: 'older-managers',
+      severity: 'warning',
+      code: 'older-managers',
+      subject: '',
+      what: olderManagersWords(managers),
+      why: `while such a manager leads: ${lines.sort().join('; ')}`,
+      action: `run this release of swarmd there, or: swarmctl node demote ${managers.join(' ')}`,
+      sinceMs: nowMs,
     },
   ];
 }

@@ -3,7 +3,7 @@ import { errorText, Pace, runTogether, sleep, type Component } from '../../base/
 import { by, type ReconcilerDeps } from '../../store/index.js';
 import { payloadFindings, stackFindings } from '../automation/index.js';
 import type { Diagnosis } from '../operator-api/index.js';
-import { holdFindings, nodeFindings } from './cluster-rules.js';
+import { holdFindings, nodeFindings, olderManagerFindings } from './cluster-rules.js';
 import { isDismissed } from './dismissals.js';
 import { identified, listed } from './listing.js';
 import { ServiceFindings } from './service-findings.js';
@@ -96,6 +96,7 @@ export class FindingsWatch implements Component {
     const pace = new Pace(clock, signal);
     const findings = store.view((tx) => [
       ...holdFindings(tx),
+      ...olderManagerFindings(tx, nowMs),
       ...stackFindings(tx, nowMs),
       ...payloadFindings(tx, nowMs),
     ]);

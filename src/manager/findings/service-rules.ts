@@ -5,7 +5,9 @@ import {
   hasRolledItselfBack,
   isComplete,
   isJob,
+  lackWords,
   msFromTimestamp,
+  needsOf,
   statusMs,
   taskReason,
   TaskState,
@@ -15,6 +17,7 @@ import {
   type Service,
   type Task,
 } from '../../api/index.js';
+import { by } from '../../store/index.js';
 import { nameOf } from '../automation/index.js';
 import { isPerNode } from '../orchestrator/index.js';
 import { isReplica, shortageOf, type ServiceFacts, type Shortage } from './shortage.js';
@@ -152,15 +155,23 @@ function withoutNode(facts: ServiceFacts): Trouble | undefined {
   if (!isPerNode(service) || nowMs - changedMs(facts) < LACK_MS) return undefined;
   if ([...slots.values()].some((slot) => isReplica(slot, facts))) return undefined;
   const name = nameOf(service);
-  const constraints = service.spec?.task?.placement?.constraints ?? [];
   return {
     code: 'service-without-node',
     what: `${name} runs on no node`,
-    why: constraints.length > 0 ? 'no active node meets its constraints' : 'no active node can take it',
+    why: whyNoNode(facts),
     action: `compare swarmctl service inspect ${name} with swarmctl node ls`,
     sinceMs: tasks.reduce((ms, task) => Math.max(ms, statusMs(task)), changedMs(facts)),
     event: `${service.id} ${service.specVersion?.index ?? 0n}`,
   };
+}
+
+function whyNoNode({ tx, service, check }: ServiceFacts): string {
+  const spec = service.spec?.task;
+  for (const node of tx.find('node', by.all())) {
+    const lack = lackWords(needsOf(spec), node);
+    if (lack !== '' && check.placementFits(spec, node)) return `${node.description?.hostname || node.id} ${lack}`;
+  }
+  return spec?.placement?.constraints.length ? 'no active node meets its constraints' : 'no active node can take it';
 }
 
 function failedJob({ service, slots }: ServiceFacts): Trouble | undefined {

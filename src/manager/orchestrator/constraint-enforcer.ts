@@ -2,6 +2,9 @@ import {
   create,
   DirtyCheck,
   GenericResourcePool,
+  lackWords,
+  meetsNeeds,
+  needsOf,
   type Node,
   NodeSpec_Availability,
   type Service,
@@ -25,8 +28,8 @@ import type { OrchestratorDeps } from './deps.js';
 import { createdAtMs } from './task.js';
 
 /**
- * Rejects tasks whose node no longer satisfies their constraints, or no longer has what they reserved. Their
- * orchestrator then replaces them. Drained nodes are left to the orchestrators.
+ * Rejects tasks whose node no longer satisfies their constraints, or no longer has what they need or reserved.
+ * Their orchestrator then replaces them. Drained nodes are left to the orchestrators.
  */
 export class ConstraintEnforcer implements Component {
   constructor(private readonly deps: OrchestratorDeps) {}
@@ -65,7 +68,10 @@ class EnforcerWork implements Reconciler {
           batch.update((tx) => {
             const present = tx.get('task', task.id);
             if (present === undefined || !mayBeRejected(present)) return;
-            tx.update('task', { ...present, status: rejected(present, this.deps.clock.nowMs()) });
+            tx.update('task', {
+              ...present,
+              status: rejected(present, tx.get('node', nodeId), this.deps.clock.nowMs()),
+            });
           });
         }
         if (pace.isDue()) await pace.rest();
@@ -99,6 +105,8 @@ function findViolators(
     const reserved = task.spec?.resources?.reservations;
     const fits =
       check.placementFits(serviceOf(task.serviceId)?.spec?.task ?? task.spec, node) &&
+      // Its own needs: those of a newer spec are a matter for the update.
+      meetsNeeds(needsOf(task.spec), node) &&
       (reserved?.memoryBytes ?? 0n) <= memoryBytes &&
       (reserved?.nanoCpus ?? 0n) <= nanoCpus &&
       generic.fits(task.assignedGenericResources);
@@ -123,12 +131,13 @@ function mayBeRejected(task: Task): boolean {
 
 // Sets the observed state, which normally only the agent writes. Changing the desired state instead would keep the
 // orchestrator from replacing the task.
-function rejected(task: Task, nowMs: number): TaskStatus {
+function rejected(task: Task, node: Node | undefined, nowMs: number): TaskStatus {
+  const lack = node && lackWords(needsOf(task.spec), node);
   return {
     ...(task.status ?? create(TaskStatusSchema)),
     state: TaskState.REJECTED,
     message: 'task rejected by constraint enforcer',
-    err: 'assigned node no longer meets constraints',
+    err: lack ? `assigned node ${lack}` : 'assigned node no longer meets constraints',
     timestamp: timestampFromMs(nowMs),
   };
 }

@@ -1,5 +1,7 @@
 import {
   constraintMatches,
+  lackWords,
+  meetsNeeds,
   NodeSpec_Availability,
   NodeStatus_State,
   type EngineDescription,
@@ -56,6 +58,15 @@ const ready: Filter = {
   passes: (_required, info) => isReady(info.node),
   explain: (nodes) => `${count(nodes)} not available for new tasks`,
   detail: (_required, info) => notReadyWords(info.node),
+};
+
+const abilities: Filter = {
+  name: 'abilities',
+  applies: (required) => required.needs.length > 0,
+  passes: (required, info) => meetsNeeds(required.needs, info.node),
+  explain: (nodes, required, { node }) =>
+    `missing ability on ${count(nodes)}: ${node.description?.hostname || node.id} ${lackWords(required.needs, node)}`,
+  detail: (required, info) => lackWords(required.needs, info.node),
 };
 
 const resources: Filter = {
@@ -133,6 +144,7 @@ const clusterVolumes: Filter = {
 /** In the order of evaluation. The first filter that refuses a node is the one that errors name. */
 const FILTERS: readonly Filter[] = [
   ready,
+  abilities,
   resources,
   plugins,
   constraints,

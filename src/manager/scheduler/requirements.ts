@@ -1,11 +1,17 @@
 import {
+  discreteResource,
+  GPU_RESOURCE,
   isIngressNetwork,
   Mount_Type,
+  needsOf,
   parseConstraints,
   PortConfig_PublishMode,
+  resourceKind,
+  rightsOf,
   type Constraint,
   type GenericResource,
   type Mount,
+  type Need,
   type Platform,
   type Task,
   type TaskSpec,
@@ -23,6 +29,7 @@ interface SpecRequirements {
   readonly memoryBytes: number;
   readonly generic: readonly GenericResource[];
   readonly constraints: readonly Constraint[];
+  readonly needs: readonly Need[];
   readonly platforms: readonly Platform[];
   readonly maxReplicas: number;
   readonly spreads: readonly Spread[];
@@ -48,6 +55,7 @@ const NO_SPEC: SpecRequirements = {
   memoryBytes: 0,
   generic: NOTHING,
   constraints: NOTHING,
+  needs: NOTHING,
   platforms: NOTHING,
   maxReplicas: 0,
   spreads: NOTHING,
@@ -125,8 +133,9 @@ function compile(spec: TaskSpec): SpecRequirements {
   return {
     nanoCpus: Number(reservations?.nanoCpus ?? 0n),
     memoryBytes: Number(reservations?.memoryBytes ?? 0n),
-    generic: reservations?.generic ?? NOTHING,
+    generic: genericOf(spec),
     constraints: constraintsOf(spec),
+    needs: needsOf(spec),
     platforms: spec.placement?.platforms ?? NOTHING,
     maxReplicas: Number(spec.placement?.maxReplicas ?? 0n),
     spreads: spreadsOf(spec),
@@ -134,6 +143,17 @@ function compile(spec: TaskSpec): SpecRequirements {
     logDriver: logDriverOf(spec),
     clusterMounts: mounts.filter((mount) => mount.type === Mount_Type.CLUSTER),
   };
+}
+
+/** A number of GPUs is a reservation. It replaces one of the same kind, which would count the cards twice. */
+function genericOf(spec: TaskSpec): readonly GenericResource[] {
+  const reserved = spec.resources?.reservations?.generic ?? NOTHING;
+  const { gpus } = rightsOf(spec);
+  if (gpus === 0 || gpus === 'all') return reserved;
+  return [
+    ...reserved.filter((each) => resourceKind(each) !== GPU_RESOURCE),
+    discreteResource(GPU_RESOURCE, BigInt(gpus)),
+  ];
 }
 
 /** Constraints were checked when the service was created. Invalid ones are ignored, as in SwarmKit. */

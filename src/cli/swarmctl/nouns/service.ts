@@ -2,6 +2,7 @@ import { equals } from '@bufbuild/protobuf';
 import { Option } from 'commander';
 
 import {
+  askOlderManagerWarnings,
   onLatest,
   create,
   needsIngress,
@@ -222,7 +223,12 @@ async function finish(
   timeoutMs: number | undefined,
 ): Promise<void> {
   if (service === undefined) throw new SwarmError(Code.INTERNAL, 'the manager answered without a service');
-  for (const warning of labelWarnings(service.spec)) await session.note(`swarmctl: warning: ${warning}`);
+  const ofManagers = await askOlderManagerWarnings(service.spec, (wanted) =>
+    session.control.listNodes(wanted, session.call),
+  );
+  for (const warning of [...labelWarnings(service.spec), ...ofManagers]) {
+    await session.note(`swarmctl: warning: ${warning}`);
+  }
   await session.print(session.flags.json ? renderJson(messageJson(ServiceSchema, service)) : service.id);
   if (detach !== true) await followService(session, service.id, { aim, timeoutMs });
 }

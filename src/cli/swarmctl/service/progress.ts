@@ -3,6 +3,8 @@ import {
   isComplete,
   isTerminal,
   isUpdating,
+  meetsNeeds,
+  needsOf,
   nodeMatches,
   NodeSpec_Availability,
   NodeStatus_State,
@@ -88,11 +90,13 @@ function desiredTasks({ service, nodes }: ServiceView): number {
       return Number(mode.value.totalCompletions);
     default: {
       const constraints = parseConstraints(service.spec?.task?.placement?.constraints ?? []);
+      const needs = needsOf(service.spec?.task);
       return nodes.filter(
         (node) =>
           node.status?.state === NodeStatus_State.READY &&
           node.spec?.availability === NodeSpec_Availability.ACTIVE &&
-          nodeMatches(constraints, node),
+          nodeMatches(constraints, node) &&
+          meetsNeeds(needs, node),
       ).length;
     }
   }

@@ -1,0 +1,58 @@
+import { Code, SwarmError } from '../../base/index.js';
+import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL } from '../labels.js';
+import type { ServiceSpec } from '../messages.js';
+import { containerLabelsOf } from './label-values.js';
+import { parseDevices, parseGpus, parsePrivileged } from './rights.js';
+
+/** A label that managers check when a service is written. */
+export interface LabelRule {
+  readonly label: string;
+  /** Labels that change the container belong to it, so that a change replaces the tasks. */
+  readonly place: 'service' | 'container';
+  /** Throws `wrongLabel` for a wrong value. Returns false for one that asks for nothing. */
+  readonly check: (value: string, spec: ServiceSpec) => unknown;
+  /** What happens to the service while a stock or older manager leads. Absent if nothing does. */
+  readonly loss?: string;
+}
+
+export const LABEL_RULES: readonly LabelRule[] = [
+  {
+    label: DEVICES_LABEL,
+    place: 'container',
+    check: (value) => parseDevices(value).length > 0,
+    loss: 'tasks may go to nodes without their devices',
+  },
+  {
+    label: GPUS_LABEL,
+    place: 'container',
+    check: (value) => parseGpus(value) !== 0,
+    loss: 'new tasks may get no GPUs',
+  },
+  {
+    label: PRIVILEGED_LABEL,
+    place: 'container',
+    check: parsePrivileged,
+    loss: 'tasks may go to nodes that do not run them privileged',
+  },
+];
+
+/** How users give a label its place. */
+export const LABEL_PLACES = {
+  service: 'on the service, with deploy.labels in a stack file or --label',
+  container: 'on the container, with labels (not deploy.labels) in a stack file or --container-label',
+} as const;
+
+/**
+ * Whether the spec asks for something with the rule's label. A copy in the other place does no harm: stack files often
+ * share one block of labels.
+ * @throws InvalidArgument for a wrong value or place.
+ */
+export function usesLabel({ label, place, check }: LabelRule, spec: ServiceSpec | undefined): boolean {
+  if (spec === undefined) return false;
+  const [ofService, ofContainer] = [spec.annotations?.labels[label], containerLabelsOf(spec.task)[label]];
+  const [value, misplaced] = place === 'service' ? [ofService, ofContainer] : [ofContainer, ofService];
+  if (misplaced !== undefined && misplaced !== value) {
+    throw new SwarmError(Code.INVALID_ARGUMENT, `label ${label} is in the wrong place: put it ${LABEL_PLACES[place]}`);
+  }
+  return value !== undefined && check(value, spec) !== false;
+}
