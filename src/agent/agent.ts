@@ -42,6 +42,7 @@ import { ProblemReporter } from './problem-reporter.js';
 import { OBSERVATION_WEIGHT } from './remotes.js';
 import { Reporter } from './reporter.js';
 import { Session, type ManagerConnection } from './session.js';
+import { SwarmImages } from './swarm-images.js';
 import { taskAccess } from './task-access.js';
 import { sameNode } from './task-equality.js';
 import { statusOf } from './task-manager.js';
@@ -135,6 +136,7 @@ export class Agent implements Component {
   readonly #problems: ProblemReporter;
   readonly #logs: LogSubscriptions;
   readonly #leftovers: Leftovers;
+  readonly #swarmImages: SwarmImages;
 
   constructor(options: AgentOptions, deps: AgentDeps) {
     this.#options = options;
@@ -155,7 +157,9 @@ export class Agent implements Component {
       onStatus: (taskId, status) => this.#reporter.report(taskId, status, this.#worker.isPassing(taskId, status)),
       onTask: (taskId) => this.#worker.stored(taskId),
     });
+    this.#swarmImages = new SwarmImages({ executor, clock });
     this.#worker = new Worker({
+      swarmImages: this.#swarmImages,
       executor,
       journal: this.#journal,
       clock,
@@ -269,6 +273,7 @@ export class Agent implements Component {
           this.#reporter.run({ channel: via, sessionId }, inner),
         (via: RpcChannel, _sessionId: string, inner: AbortSignal) => this.#logs.run(via, inner),
         (via: RpcChannel, _sessionId: string, inner: AbortSignal) => this.attachments.run(via, inner),
+        (via: RpcChannel, _sessionId: string, inner: AbortSignal) => this.#swarmImages.run(via, inner),
         (via: RpcChannel, _sessionId: string, inner: AbortSignal) =>
           answerRequests(via, { ...this.#deps, tunnels }, inner),
         (via: RpcChannel, sessionId: string, inner: AbortSignal) => this.#problems.run(via, sessionId, inner),
@@ -286,7 +291,10 @@ export class Agent implements Component {
 
   #tunnels(connection: ManagerConnection): AgentTunnels {
     const { log } = this.#deps;
-    const handlers = { task: taskAccess(this.#options, { worker: this.#worker, log }) };
+    const handlers = {
+      image: (name: string, _input: unknown, signal: AbortSignal) => this.#swarmImages.send(name, signal),
+      task: taskAccess(this.#options, { worker: this.#worker, log }),
+    };
     return new AgentTunnels({ connection, handlers, log });
   }
 

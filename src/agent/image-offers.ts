@@ -39,7 +39,7 @@ export async function takeImage(
   }
 }
 
-async function* dataOf(
+export async function* dataOf(
   parts: AsyncIterable<{ readonly data: Uint8Array }>,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   for await (const { data } of parts) yield data;

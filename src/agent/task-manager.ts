@@ -34,6 +34,7 @@ export interface TaskManagerDeps {
    * empty directories instead of its volumes after a reboot.
    */
   readonly beforeStart?: (signal: AbortSignal) => Promise<unknown>;
+  readonly beforePrepare?: ((signal: AbortSignal) => Promise<unknown>) | undefined;
   /** For a task of an earlier run: resolves once its present desired state is known. */
   readonly beforeCompletion?: (signal: AbortSignal) => Promise<unknown>;
 }
@@ -191,8 +192,9 @@ export class TaskManager {
     let outcome = DONE;
     if (step.kind === 'operate') {
       const { operation } = step;
-      const { beforeStart, beforeCompletion } = this.#deps;
+      const { beforePrepare, beforeStart, beforeCompletion } = this.#deps;
       try {
+        if (operation === 'prepare' && beforePrepare !== undefined) await beforePrepare(signal);
         if (operation === 'start' && beforeStart !== undefined) await beforeStart(signal);
         await this.controller[operation](signal);
         // If it was told to stop meanwhile, it has not completed. Managers do not restart all tasks that have.

@@ -27,6 +27,7 @@ import { DependencyStore } from './dependencies.js';
 import { volumeMounts, type Controller, type Executor } from './exec/index.js';
 import type { Journal } from './journal.js';
 import { RetryQueue, RunQueue } from './run-queue.js';
+import type { SwarmImages } from './swarm-images.js';
 import { TaskManager, statusOf } from './task-manager.js';
 import { failureState } from './task-state-machine.js';
 import { expandTaskSpec } from './template/index.js';
@@ -45,6 +46,7 @@ export interface WorkerDeps {
   readonly log: Logger;
   /** The last description of this node, for templates. */
   readonly describe: () => NodeDescription | undefined;
+  readonly swarmImages?: Pick<SwarmImages, 'stepFor'>;
   /** CSI plugins of this machine. Absent: none. */
   readonly csiPlugins?: CsiPlugins;
   /** Called when a volume is no longer published or used on this node. */
@@ -302,6 +304,7 @@ export class Worker {
         runQueue: this.#runQueue,
         retries: this.#retries,
         onStatus: this.#onStatus,
+        beforePrepare: this.#deps.swarmImages?.stepFor(task),
         ...(task.volumes.length === 0 ? {} : { beforeStart: (signal) => volumeMounts(expanded, dependencies, signal) }),
         ...(isRestored ? { beforeCompletion: (signal) => orAborted(this.#assigned.promise, signal) } : {}),
       });

@@ -126,7 +126,7 @@ export function createServices(deps: ServicesDeps): ManagerServices {
     agents.service(),
     usage.service(),
     paths.service(),
-    new ImageServer({ clock, random, agents }).service(),
+    new ImageServer({ clock, random, agents, store, tunnels: tunnels.opener }).service(),
     tunnels.service(),
     membership,
     ...raft,

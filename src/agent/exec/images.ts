@@ -11,6 +11,9 @@ export interface OfferedImage {
 
 /** The images on this node. */
 export interface ImageStore {
+  has(name: string, signal: AbortSignal): Promise<boolean>;
+  /** The whole archive, in the format of `docker save`. */
+  save(name: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
   /** The number of lowest layers that this node already has. `all` if it has the image under the same name. */
   present(image: OfferedImage, signal: AbortSignal): Promise<number | 'all'>;
   /** Loads an archive in the format of `docker save`. It may omit layers that this node already has. */

@@ -93,3 +93,11 @@ function cut(text: string, separator: string): readonly [string, string | undefi
 function invalid(message: string): SwarmError {
   return new SwarmError(Code.INVALID_ARGUMENT, message);
 }
+
+/** The registry in the names of images that exist only on the nodes. No such host can exist. Source: RFC 6761. */
+export const SWARM_IMAGE_DOMAIN = 'swarmkit.invalid';
+
+/** Whether nodes get this image from the managers, and never from a registry. */
+export function isSwarmImage(image: string): boolean {
+  return image.startsWith(`${SWARM_IMAGE_DOMAIN}/`);
+}

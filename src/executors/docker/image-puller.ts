@@ -1,13 +1,13 @@
-import { parseImageReference } from '../../api/index.js';
+import { isSwarmImage, parseImageReference } from '../../api/index.js';
 import type { ContainerSpec } from '../../api/index.js';
 import { Code, isSwarmError } from '../../base/index.js';
 import { isImageId } from './container-config.js';
 import type { Engine } from './engine.js';
 
-/** Pulls a task's image. Skips images given by id, and those with a digest that the engine already has. */
+/** Pulls a task's image. Skips images given by id, the swarm's own, and those with a digest that the engine already has. */
 export async function pullImage(engine: Engine, container: ContainerSpec, signal: AbortSignal): Promise<void> {
   const { image } = container;
-  if (isImageId(image)) return;
+  if (isImageId(image) || isSwarmImage(image)) return;
   const { domain, path, tag, digest } = parseImageReference(image);
   if (digest !== undefined && (await isPresent(engine, image, signal))) return;
   const auth = container.pullOptions?.registryAuth ?? '';

@@ -6,6 +6,14 @@ import type { Engine } from './engine.js';
 export class EngineImages implements ImageStore {
   constructor(private readonly engine: Engine) {}
 
+  async has(name: string, signal: AbortSignal): Promise<boolean> {
+    return (await this.#inspect(name, signal)) !== undefined;
+  }
+
+  save(name: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
+    return this.engine.client.stream({ method: 'GET', path: `/images/${encodeURIComponent(name)}/get` }, signal);
+  }
+
   async present({ name, imageId, fingerprint, layers }: OfferedImage, signal: AbortSignal): Promise<number | 'all'> {
     const known = await this.#inspect(name, signal);
     if (known !== undefined && (known.Id === imageId || imageFingerprint(known) === fingerprint)) return 'all';

@@ -3,10 +3,11 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 
 import type { ImageStore } from '../../agent/exec/index.js';
 import { answerRequests } from '../../agent/manager-requests.js';
-import { Images, OfferedNode_Answer, PushImageRequestSchema, type PushImageRequest } from '../../api/index.js';
+import { Images, OfferedNode_Answer, PushImageRequestSchema, Tunnels, type PushImageRequest } from '../../api/index.js';
 import { canceled, Code, errorText, NEVER, SILENT_LOGGER, SwarmError } from '../../base/index.js';
 import { createClient, LocalChannel } from '../../rpc/index.js';
 import { SeededRandom, SimClock } from '../../sim/index.js';
+import { MemoryStore } from '../../store/index.js';
 import { AgentRequests } from '../agent-requests/index.js';
 import { ImageServer } from './image-server.js';
 
@@ -16,7 +17,9 @@ const IMAGE = { name: 'web:2', imageId: 'sha256:a', layers: ['l1', 'l2'] };
 function world() {
   const clock = new SimClock();
   const agents = new AgentRequests();
-  const server = new ImageServer({ clock, random: new SeededRandom(1), agents });
+  const store = new MemoryStore({}, { clock });
+  const tunnels = createClient(Tunnels, new LocalChannel([], () => undefined));
+  const server = new ImageServer({ clock, random: new SeededRandom(1), agents, store, tunnels });
   const channel = (nodeId: string): LocalChannel =>
     new LocalChannel([agents.service(), server.service()], () => ({ nodeId, role: 'swarm-worker', clusterId: 'c' }), {
       clock,
@@ -30,6 +33,8 @@ function world() {
     const loaded: string[] = [];
     const failures: string[] = [];
     const images: ImageStore = {
+      has: async () => present === 'all',
+      save: () => ReadableStream.from([]),
       present: async () => present,
       load: async (archive) => {
         if (fault !== undefined) throw new SwarmError(Code.UNKNOWN, fault);

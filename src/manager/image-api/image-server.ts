@@ -15,6 +15,7 @@ import {
 import { Code, canceled, newId, SwarmError, type Clock, type Random } from '../../base/index.js';
 import { bindService, callingNode, type BoundService, type CallContext } from '../../rpc/index.js';
 import type { AgentRequests } from '../agent-requests/index.js';
+import { fetchImage, type FetchDeps } from './fetch-image.js';
 import { Offer } from './offer.js';
 
 /** Time for agents to check which layers they have. */
@@ -29,7 +30,7 @@ const LOAD_MS = 10 * 60_000;
 /** Maximum number of images in transfer at the same time. */
 const OFFERS_MAX = 16;
 
-export interface ImageServerDeps {
+export interface ImageServerDeps extends FetchDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly agents: AgentRequests;
@@ -51,6 +52,7 @@ export class ImageServer {
     return bindService(Images, {
       offerImage: (request, { signal }) => this.#offer(request, signal),
       pushImage: (requests, { signal }) => this.#push(requests, signal),
+      fetchImage: ({ name }, context) => fetchImage(name, context, this.#deps),
       listenOffers: (_request, context) => this.#deps.agents.listenTo('imageOffer', context),
       receiveImage: ({ offerId, layersPresent }, context) => this.#receive(offerId, layersPresent, context),
       reportImage: async ({ offerId, error }, context) => {

@@ -1,0 +1,65 @@
+import { expect, it } from 'vitest';
+
+import type { ImageStore } from '../../src/agent/exec/index.js';
+import { NEVER, sleep } from '../../src/base/index.js';
+import type { SimMachine } from '../../src/sim/machine.js';
+import { QuorumWorld } from './quorum-world.js';
+
+const IMAGE = 'swarmkit.invalid/web:1';
+
+/** Gives a machine an image store, whose archives take two seconds. */
+function equip({ cluster }: QuorumWorld, machine: SimMachine, archives: string[]) {
+  const seen = { archives, begun: 0 };
+  const images: Pick<ImageStore, 'has' | 'save' | 'load'> = {
+    has: async () => archives.length > 0,
+    async *save(_name, signal) {
+      yield Buffer.from('from a ');
+      await sleep(cluster.clock, 2_000, signal);
+      yield Buffer.from(archives.join(''));
+    },
+    load: async (archive) => {
+      seen.begun++;
+      archives.push(Buffer.concat(await Array.fromAsync(archive)).toString());
+    },
+  };
+  Object.assign(machine.executor, { images });
+  return seen;
+}
+
+async function runOnNewNode(world: QuorumWorld) {
+  const late = world.cluster.addWorker();
+  await world.settle();
+  const seen = equip(world, late, []);
+  const placement = { constraints: [`node.id==${late.nodeId}`] };
+  const spec = {
+    annotations: { name: 'web' },
+    task: { runtime: { case: 'container', value: { image: IMAGE } }, placement },
+    mode: { case: 'replicated', value: { replicas: 2n } },
+  } as const;
+  await world.cluster.wait(world.cluster.control().createService({ spec }, { signal: NEVER }));
+  return seen;
+}
+
+it('brings an image to a new node once, although the leader dies during the transfer', async () => {
+  const world = await new QuorumWorld(1).begin(3, 0);
+  for (const manager of world.managers) equip(world, manager, ['manager']);
+  const late = await runOnNewNode(world);
+  await world.cluster.until(() => late.begun > 0, 10_000, 'the transfer begins');
+  world.cluster.crash(world.leaderAndOthers()[0], 'process', { kind: 'kept' });
+  await world.cluster.until(() => world.cluster.leader !== undefined && world.running().length === 2, 90_000, 'tasks');
+  expect(late.archives).toEqual(['from a manager']);
+});
+
+it('takes no image from a worker, says so, and goes on when a manager has it', async () => {
+  const world = await new QuorumWorld(2).begin(1, 0);
+  equip(world, world.cluster.addWorker(), ['worker']);
+  const manager = equip(world, world.leaderAndOthers()[0], []);
+  const late = await runOnNewNode(world);
+  await world.step(6_000);
+  expect(world.tasks().map(({ status }) => status?.err)).toContain(
+    `cannot get image ${IMAGE}: no manager has it (m1: it is not there): run swarmctl stack deploy again`,
+  );
+  manager.archives.push('manager');
+  await world.cluster.until(() => world.running().length === 2, 60_000, 'tasks');
+  expect(late.archives).toEqual(['from a manager']);
+});
