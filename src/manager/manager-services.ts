@@ -1,4 +1,4 @@
-import { NodeRole, type SecretDrivers, type TaskSpec } from '../api/index.js';
+import { NodeRole, type CredentialHelpers, type SecretDrivers, type TaskSpec } from '../api/index.js';
 import type { Clock, Component, Logger, Random } from '../base/index.js';
 import {
   CaServer,
@@ -30,6 +30,7 @@ import { managerAlerts } from './manager-alerts.js';
 import { managersOf } from './managers-source.js';
 import type { ManagerMetrics } from './metrics/index.js';
 import { createPlanning, type Planning } from './planning.js';
+import { LoginKeeper, registryServices } from './registries/index.js';
 import { resourceAllocatorService } from './resource-api/index.js';
 import { TunnelServer } from './tunnels/index.js';
 import { UsageServer } from './usage-api/index.js';
@@ -52,6 +53,7 @@ export interface ServicesDeps extends Pick<AlertsDeps, 'findings' | 'poster'> {
   readonly advertiseAddr: () => string;
   readonly checkTemplate: (spec: TaskSpec) => string | undefined;
   readonly secretDrivers?: SecretDrivers;
+  readonly credentialHelpers?: CredentialHelpers;
   /** Never forwarded to the leader: every manager answers for itself. */
   readonly operator: BoundService;
   /** Measures calls and tasks. */
@@ -67,6 +69,7 @@ export interface ManagerServices {
   /** Resource usage of nodes and tasks, now and in the last hour. */
   readonly usage: UsageServer;
   readonly alerts: Alerts;
+  readonly logins: LoginKeeper;
   readonly paths: PathChecks;
   readonly networkProblems: Dispatcher['networkProblems'];
   /** Numbers of open agent sessions and watches, and of this manager's automatic actions. */
@@ -82,12 +85,14 @@ export function createServices(deps: ServicesDeps): ManagerServices {
   const { store, clock, random, log, group, network, security, metrics } = deps;
   const { nodeId, clusterId } = security.peer;
   const base = { store, clock, random, log };
+  const logins = new LoginKeeper(deps);
   const dispatcher = new Dispatcher(
     { nodeId },
     {
       ...base,
       managers: managersOf(group),
       securityRoot: () => security.rootCa.bundle,
+      logins,
       selfAddr: deps.advertiseAddr,
       ...secretDriversOf(deps),
       observeSchedulingDelay: (delayMs) => metrics.schedulingDelay.observe(delayMs),
@@ -114,6 +119,7 @@ export function createServices(deps: ServicesDeps): ManagerServices {
       (service) => withReadBarrier(service, group),
     ),
     ...alerts.services().map((service) => withReadBarrier(service, group)),
+    ...registryServices(deps).map((service) => withReadBarrier(service, group)),
     ...logBroker.services(),
     dispatcher.service(),
     dispatcher.heartbeats(),
@@ -146,12 +152,14 @@ export function createServices(deps: ServicesDeps): ManagerServices {
       ...automation.components,
       ca,
       dispatcher,
+      logins,
       logBroker,
       paths,
       metrics.collector({ store, log }),
     ],
     usage,
     alerts,
+    logins,
     paths,
     networkProblems: () => dispatcher.networkProblems(),
     figures: () => ({ sessions: dispatcher.sessionCount, watchers: watch.watchers, acts: automation.counts() }),

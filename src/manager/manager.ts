@@ -1,4 +1,4 @@
-import type { NodeSpec_Availability, SecretDrivers, TaskSpec } from '../api/index.js';
+import type { CredentialHelpers, NodeSpec_Availability, SecretDrivers, TaskSpec } from '../api/index.js';
 import {
   aborted,
   canceled,
@@ -100,6 +100,8 @@ export interface ManagerDeps {
   readonly csiPlugins?: CsiPlugins;
   /** Secret drivers of this machine; undefined if it has none. */
   readonly secretDrivers?: SecretDrivers;
+  /** Renew the tokens of registries. If undefined, only logins with a password work. */
+  readonly credentialHelpers?: CredentialHelpers;
   /** How long the event loop is blocked, shown to operators. */
   readonly loopDelay?: { read(): { readonly maxMs: number } };
   /** Version of this program, shown to operators. */
@@ -118,6 +120,7 @@ export interface Serving {
   readonly connect: () => RpcChannel;
   readonly listenAddr: string;
   readonly advertiseAddr: string;
+  readonly logins: Pick<ManagerServices['logins'], 'authFor'>;
   /** Current values of all metrics. */
   readonly readings: () => readonly Reading[];
 }
@@ -326,7 +329,16 @@ export class Manager implements Component {
       ];
     };
     const connect = (): RpcChannel => listeners.connect();
-    this.#serving = { store, group: raft, channel, connect, listenAddr, advertiseAddr, readings };
+    this.#serving = {
+      store,
+      group: raft,
+      channel,
+      connect,
+      listenAddr,
+      advertiseAddr,
+      readings,
+      logins: services.logins,
+    };
     this.#deps.log.info({ 'listen.addr': listenAddr, 'advertise.addr': advertiseAddr }, 'manager is ready');
     this.#ready.resolve();
   }

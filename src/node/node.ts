@@ -11,6 +11,7 @@ import {
   create,
   PeerSchema,
   type Cluster,
+  type CredentialHelpers,
   type Peer,
   type RootCA,
   type SecretDrivers,
@@ -90,6 +91,8 @@ export interface NodeDeps {
   readonly csiPlugins?: CsiPlugins;
   /** Secret drivers of this machine. */
   readonly secretDrivers?: SecretDrivers;
+  /** Renew the tokens of registries. If undefined, only logins with a password work. */
+  readonly credentialHelpers?: CredentialHelpers;
   /** Delays of the event loop, for diagnostics. */
   readonly loopDelay?: { read(): { readonly maxMs: number } };
   /** Version of this program, for diagnostics. */
@@ -174,6 +177,10 @@ export class Node implements SwarmNode {
 
   store(): Store | undefined {
     return this.#life?.manager?.serving?.store;
+  }
+
+  async registryAuth(image: string, signal: AbortSignal): Promise<string | undefined> {
+    return await this.#life?.manager?.serving?.logins.authFor(image, signal);
   }
 
   /** The Raft group of the local manager; undefined on workers. */

@@ -43,6 +43,8 @@ export interface SwarmNode extends Component {
   control(): RpcChannel | undefined;
   /** The local manager's store, for events and reads without a call. */
   store(): Store | undefined;
+  /** The swarm's login for an image, as `X-Registry-Auth`; undefined without one, and on workers. */
+  registryAuth?(image: string, signal: AbortSignal): Promise<string | undefined>;
   /** The cluster object from the local manager, including its keys; undefined on workers. */
   cluster(): Cluster | undefined;
   /** Attaches standalone containers to swarm networks; undefined until the node has an agent. */

@@ -12,6 +12,7 @@ export * from './gossip-relay.js';
 export * from './host.js';
 export type { HttpAccess, ServerTls } from './http-access.js';
 export * from './http-server.js';
+export { NodeCredentialHelpers } from './credential-helpers.js';
 export { NodeHttpPoster } from './http-poster.js';
 export * from './https-client.js';
 export * from './logger.js';

@@ -140,7 +140,7 @@ export class SimMachine {
         crypto: SIM_CRYPTO,
         aead: SIM_AEAD,
         executor: this.executor,
-        ...(web === undefined ? {} : { poster: web.posterOf(this.name) }),
+        ...(web === undefined ? {} : { poster: web.posterOf(this.name), credentialHelpers: web.helpersOf(this.name) }),
         ...(csiPlugins === undefined ? {} : { csiPlugins: csiPlugins(this.name, () => clock.isAlive) }),
         openDatabase: () =>
           this.database.open(

@@ -1,11 +1,18 @@
+import type { CredentialHelpers } from '../api/index.js';
 import { aborted } from '../base/index.js';
 import type { HttpPost, HttpPoster } from '../manager/alerts/index.js';
 
-/** The web servers that managers send alerts to. */
+/** The web servers that managers send alerts to, and get tokens for registries from. */
 export class SimWeb {
   /** Every request, with the name of its machine and its answer. */
   readonly posts: (HttpPost & { readonly from: string; readonly status: number | 'hang' })[] = [];
   answer: (request: HttpPost) => number | 'hang' = () => 200;
+  /** The credential helpers of a machine. By default it has none. */
+  helpers: (machine: string) => CredentialHelpers['get'] = () => () => Promise.reject(new Error('is not installed'));
+
+  helpersOf(machine: string): CredentialHelpers {
+    return { get: (...args) => this.helpers(machine)(...args) };
+  }
 
   posterOf(from: string): HttpPoster {
     return {

@@ -7,6 +7,7 @@ export { MergedRequests } from './merged-requests.js';
 export * from './proposer.js';
 export type { GiveWay } from './publisher.js';
 export * from './reconciler.js';
+export * from './registry-logins.js';
 export { declareKind } from './resource-kind.js';
 export { Sharing } from './sharing.js';
 export * from './store.js';

@@ -6,6 +6,7 @@ import { addNetworkCommands } from './nouns/network.js';
 import { addNodeCommands } from './nouns/node.js';
 import { addPayloadCommands } from './nouns/payload.js';
 import { addExtensionCommands, addResourceCommands } from './nouns/resource.js';
+import { addRegistryCommands } from './nouns/registry.js';
 import { addServiceCommands } from './nouns/service.js';
 import { addStackCommands } from './nouns/stack.js';
 import { addTaskCommands } from './nouns/task.js';
@@ -33,6 +34,7 @@ export function swarmctlProgram(world: World): Program {
   addVolumeCommands(program);
   addExtensionCommands(program);
   addResourceCommands(program);
+  addRegistryCommands(program);
   addAlertCommands(program);
   addWatchCommand(program);
   addImageCommands(program, (address) => world.openEngine(address));

@@ -10,6 +10,7 @@ import {
   Logs,
   Operator,
   Paths,
+  Registries,
   Settings,
   Usage,
   Watch,
@@ -45,6 +46,7 @@ export class Session {
   readonly watch: RpcClient<typeof Watch>;
   readonly usage: RpcClient<typeof Usage>;
   readonly images: RpcClient<typeof Images>;
+  readonly registries: RpcClient<typeof Registries>;
   readonly settings: RpcClient<typeof Settings>;
   readonly alertSender: RpcClient<typeof AlertSender>;
   /** Options for a unary call. */
@@ -71,6 +73,7 @@ export class Session {
     this.watch = createClient(Watch, channel);
     this.usage = createClient(Usage, channel);
     this.images = createClient(Images, channel);
+    this.registries = createClient(Registries, channel);
     this.settings = createClient(Settings, channel);
     this.alertSender = createClient(AlertSender, channel);
     this.call = { signal, timeoutMs: CALL_TIMEOUT_MS };

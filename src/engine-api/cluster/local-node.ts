@@ -80,7 +80,8 @@ export interface ManagerAccess {
 export type LocalSwarm = Pick<
   LocalNode,
   'init' | 'join' | 'leave' | 'unlock' | 'status' | 'manager' | 'store' | 'attachments' | 'subscribe'
->;
+> &
+  Pick<SwarmNode, 'registryAuth'>;
 
 export interface LocalNodeStatus {
   readonly state: LocalNodeState;
@@ -292,6 +293,10 @@ export class LocalNode {
   /** The local manager's store; undefined unless this node is a running manager. */
   store(): Store | undefined {
     return this.#activeNode()?.store();
+  }
+
+  async registryAuth(image: string, signal: AbortSignal): Promise<string | undefined> {
+    return await this.#activeNode()?.registryAuth?.(image, signal);
   }
 
   /** Attaches standalone containers to swarm networks; undefined unless this node is in a swarm. */

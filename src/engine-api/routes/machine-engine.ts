@@ -6,6 +6,7 @@ export interface MachineCall {
   /** Path without the version, with a leading slash. Names in it must be encoded. */
   readonly path: string;
   readonly query?: URLSearchParams;
+  readonly headers?: Readonly<Record<string, string>>;
   /** Sent as JSON. */
   readonly body?: unknown;
   /**

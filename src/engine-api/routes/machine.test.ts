@@ -428,3 +428,10 @@ describe('the engine itself', () => {
     await running;
   });
 });
+
+test("hides the swarm's password if a registry repeats it in the lookup of a digest", async () => {
+  const path = '/distribution/a.org/web:1/json';
+  const world = new RoutesWorld(new FakeEngine({ [`GET ${path}`]: ApiError.ofStatus(401, 'open-sesame is wrong') }));
+  world.logins.set('a.org/web:1', btoa('{"password":"open-sesame"}'));
+  expect(await world.get(path)).toMatchObject({ status: 401, body: { message: '(hidden) is wrong' } });
+});

@@ -1,6 +1,7 @@
 import { ApiError, Filters, jsonResponse, passOn, type HttpHandler, type Method, type Route } from '../http/index.js';
 import type { RouteContext } from './context.js';
 import { CopiedNetworks, type NetworkedContainer } from './copied-networks.js';
+import { lookUpDigest } from './distribution.js';
 import type { MachineEngine } from './machine-engine.js';
 
 /** Requests about the machine of an engine. */
@@ -32,7 +33,8 @@ const ENGINE_ONLY: readonly (readonly [Method, string])[] = [
 ];
 
 /** Routes about this machine. Its engine answers them; without an engine, errors say where to ask instead. */
-export function machineRoutes({ machine }: RouteContext): readonly Route[] {
+export function machineRoutes(context: RouteContext): readonly Route[] {
+  const { machine } = context;
   if (machine === undefined) {
     return [
       ...REQUESTS.map(([method, path]) => ({ method, path, handler: refuse })),
@@ -46,7 +48,7 @@ export function machineRoutes({ machine }: RouteContext): readonly Route[] {
     { method: 'GET', path: '/containers/:id/json', handler: inspectContainer(machine) },
     ...[...REQUESTS, ...ENGINE_ONLY].map(([method, path]) => ({ method, path, handler })),
     { method: 'POST', path: '/auth', handler },
-    { method: 'GET', path: '/distribution/*', handler },
+    { method: 'GET', path: '/distribution/*', handler: lookUpDigest(context, machine) },
   ];
 }
 
@@ -114,7 +116,7 @@ const refuseLogin: HttpHandler = async () => {
   throw new ApiError(
     'not-implemented',
     'this engine asks no registry: log in through the engine of a node (docker -H unix:///var/run/docker.sock login …), ' +
-      'then use docker service create --with-registry-auth here',
+      'then use docker service create --with-registry-auth here; or let the swarm keep the login: swarmctl registry login',
   );
 };
 

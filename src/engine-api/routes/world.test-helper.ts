@@ -78,6 +78,8 @@ export interface Answer {
 
 /** The Engine API over a store in memory. */
 export class RoutesWorld {
+  /** `X-Registry-Auth` by image. */
+  readonly logins = new Map<string, string>();
   readonly fixture: Fixture = fixture({ checkTemplate: () => undefined });
   readonly clock = new SimClock();
   readonly events: EventLog;
@@ -191,6 +193,7 @@ export class RoutesWorld {
       unlock: (key: string) => act(['unlock', key], undefined),
       status: () => this.status,
       store: () => (this.status.isManager ? this.fixture.store : undefined),
+      registryAuth: async (image) => this.logins.get(image),
       attachments: () => this.attachments,
       subscribe: () => ({ [Symbol.dispose]: () => undefined }),
       manager: () => {

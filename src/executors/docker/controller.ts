@@ -10,7 +10,7 @@ import {
   volumeMounts,
 } from '../../agent/exec/index.js';
 import type { Controller, ControllerLogMessage, Dependencies } from '../../agent/exec/index.js';
-import { Mount_Type, stopGraceMs, taskName } from '../../api/index.js';
+import { Mount_Type, pullFailure, stopGraceMs, taskName, withPullFailure } from '../../api/index.js';
 import type { ContainerStatus, LogSubscriptionOptions, PortStatus, Task } from '../../api/index.js';
 import {
   Code,
@@ -33,7 +33,6 @@ import { checkMounts, checkMountVersions, volumeRequests } from './mounts.js';
 import type { EngineNetworks } from './engine-networks.js';
 import { networkMode } from './networks.js';
 import { endpointIn } from './overlay-copy.js';
-import { pullFailure, withPullFailure } from './pull-failure.js';
 import { containerStatusOf, portStatusOf } from './status.js';
 import { TaskNetworks } from './task-networks.js';
 

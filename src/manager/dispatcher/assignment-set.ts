@@ -22,6 +22,7 @@ import {
 } from './assignment-change.js';
 import { findDependency, type Dependency, type DependencyIndex } from './dependencies.js';
 import { DriverSecrets, type SecretRequest } from './driver-secrets.js';
+import type { PullLogins } from './pull-logins.js';
 import { isEcho } from './task-equality.js';
 
 /** Limits of one message. Remaining changes go into the next one. */
@@ -67,13 +68,14 @@ export class AssignmentSet {
   constructor(
     readonly nodeId: string,
     readonly index: DependencyIndex,
+    private readonly logins?: PullLogins,
   ) {}
 
   /** Records a new version of a task that is or was on this node. Returns whether there may be something to send. */
   observeTask(task: Task): boolean {
     const sent = this.#sentTasks.get(task.id);
     const releases = isTerminal(taskState(task)) && this.#holdings.has(task.id);
-    if (sent !== undefined && !releases && !this.#dirtyTasks.has(task.id) && isEcho(sent, task)) {
+    if (sent !== undefined && !releases && !this.#dirtyTasks.has(task.id) && this.#isEcho(sent, task)) {
       // Drop the reference to the older version, which would otherwise stay in memory.
       this.#sentTasks.set(task.id, task);
       return false;
@@ -123,6 +125,11 @@ export class AssignmentSet {
   /** Stores a driver's answer to a request of {@link wantedSecrets}. */
   answerSecret(request: SecretRequest, answer: SecretAnswer | undefined): void {
     this.#drivers.answer(request, answer);
+  }
+
+  /** What {@link complete} has to wait for. It cannot leave a task for later: the agent would drop it. */
+  awaitedLogin(view: ReadTransaction): Promise<void> | undefined {
+    return this.logins?.awaited(view, view.find('task', by.node(this.nodeId)));
   }
 
   /** Everything that the node should have: the first message of a stream. */
@@ -200,6 +207,7 @@ export class AssignmentSet {
     if (task === undefined) {
       this.#hold(taskId, [], view, draft);
       this.#drivers.forgetTask(taskId);
+      this.logins?.forget(taskId);
       if (this.#sentTasks.delete(taskId)) draft.items.push(removeTask(taskId));
       return;
     }
@@ -207,8 +215,16 @@ export class AssignmentSet {
     const needed = ended ? [] : this.#neededBy(task);
     if (ended) this.#drivers.forgetTask(taskId);
     this.#hold(taskId, needed, view, draft);
+    if (sent === undefined || !this.#isEcho(sent, task)) {
+      const copy = this.logins === undefined ? task : this.logins.toSend(view, task, sent !== undefined);
+      if (copy === undefined) return;
+      draft.items.push(updateTask(copy));
+    }
     this.#sentTasks.set(taskId, task);
-    if (sent === undefined || !isEcho(sent, task)) draft.items.push(updateTask(task));
+  }
+
+  #isEcho(sent: Task, task: Task): boolean {
+    return isEcho(sent, task) && this.logins?.isOver(task) !== true;
   }
 
   #lookAtVolume(volumeId: string, view: ReadTransaction, draft: Draft): void {

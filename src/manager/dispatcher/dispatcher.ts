@@ -37,6 +37,7 @@ import {
   type DispatcherSettings,
 } from './options.js';
 import { pingSchedules } from './ping-schedules.js';
+import { PullLogins } from './pull-logins.js';
 import { checkReports } from './status-check.js';
 import { assignmentMessages, sessionMessages, taskMessages } from './streams.js';
 
@@ -243,7 +244,12 @@ export class Dispatcher implements Component {
     const term = await this.#running(context.signal);
     const session = term.registry.session(callingNode(context), request.sessionId);
     using stream = session.open('assignments', context.signal);
-    const set = new AssignmentSet(session.nodeId, this.#dependencyIndex);
+    const lookAgain = (taskId: string): void => {
+      set.touchTask(taskId);
+      stream.wakeUp.notify();
+    };
+    const logins = this.#deps.logins && new PullLogins(this.#deps.logins, lookAgain);
+    const set = new AssignmentSet(session.nodeId, this.#dependencyIndex, logins);
     using _route = term.router.add({ set, stream });
     const { messageChangesMax: changesMax, messageBytesMax: bytesMax } = this.#settings;
     yield* assignmentMessages(set, stream, this.#deps, { changesMax, bytesMax });

@@ -1,6 +1,7 @@
 import type { SecretDrivers } from '../../api/index.js';
 import type { Clock, Logger, Random } from '../../base/index.js';
 import type { Store } from '../../store/index.js';
+import type { CredentialSource } from './pull-logins.js';
 import type { ManagersSource } from './session-facts.js';
 
 /** The values up to `orphanAfterMs` are those of SwarmKit. */
@@ -43,6 +44,8 @@ export interface DispatcherDependencies {
   readonly selfAddr?: () => string;
   /** Provides the values of secrets with a driver. If absent, these secrets have no value. */
   readonly secretDrivers?: SecretDrivers;
+  /** If absent, tasks have only the credentials in their specs. */
+  readonly logins?: CredentialSource;
   /** Receives the milliseconds from a task's creation until it runs. */
   readonly observeSchedulingDelay?: (delayMs: number) => void;
 }

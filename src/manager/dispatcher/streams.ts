@@ -12,7 +12,7 @@ import {
   type SessionMessage,
   type TasksMessage,
 } from '../../api/index.js';
-import { Code, SwarmError, sleep, type Clock } from '../../base/index.js';
+import { Code, SwarmError, orAborted, sleep, type Clock } from '../../base/index.js';
 import { by, type Store } from '../../store/index.js';
 import { AddressWait } from './address-wait.js';
 import { askDrivers, type AskDeps } from './ask-drivers.js';
@@ -72,7 +72,12 @@ export async function* assignmentMessages(
   const { store, clock } = deps;
   const addresses = new AddressWait(set.nodeId, deps, stream.signal);
   let sequence = 1;
-  await askDrivers(set, stream, deps);
+  for (;;) {
+    await askDrivers(set, stream, deps);
+    const login = store.view((tx) => set.awaitedLogin(tx));
+    if (login === undefined) break;
+    await orAborted(login, stream.signal);
+  }
   yield assignmentsMessage(
     MessageType.COMPLETE,
     sequence,

@@ -16,7 +16,7 @@ import { nodeWords, statusWords } from './words.js';
 
 /** Why a task ended, and what happened to its slot. */
 export function endedReasons(facts: TaskFacts): readonly Reason[] {
-  return [endReason(facts), ...missingImage(facts.task), ...afterwards(facts)];
+  return [endReason(facts), ...missingImage(facts.tx, facts.task), ...afterwards(facts)];
 }
 
 function endReason(facts: TaskFacts): Reason {

@@ -345,7 +345,7 @@ const CASES: readonly Case[] = [
   {
     what: 'REJECTED',
     task: testTask('t', status(TaskState.REJECTED, 'preparing', 'No such image: x')),
-    kinds: ['rejected', 'image-missing', 'restart'],
+    kinds: ['rejected', 'image-missing', 'registry-login', 'restart'],
     text: 'it could not be run on node host-a (preparing: No such image: x)',
   },
   {

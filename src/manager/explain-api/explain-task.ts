@@ -17,6 +17,7 @@ import { endedReasons } from './ended.js';
 import type { Reason, TaskFacts } from './facts.js';
 import { earlierFailures } from './failures.js';
 import { heldReasons } from './held.js';
+import { awaitedLogin } from './logins.js';
 import { stoppingReasons } from './stopping.js';
 import { contactWords, momentWords, nodeWords, sinceWords, statusWords } from './words.js';
 
@@ -122,7 +123,7 @@ function stateReasons(facts: TaskFacts, verdicts: readonly Verdict[]): readonly 
   if (state === TaskState.PENDING) return schedulingReasons(facts, verdicts);
   const lost = contactWords(node, task.nodeId, nowMs);
   const contact = lost === undefined ? [] : [{ kind: 'agent-contact', text: lost }];
-  return [...contact, ...dependencyReasons(facts), ...agentReasons(facts)];
+  return [...contact, ...dependencyReasons(facts), ...awaitedLogin(facts), ...agentReasons(facts)];
 }
 
 function allocatorReasons({ task, service, tx }: TaskFacts): readonly Reason[] {

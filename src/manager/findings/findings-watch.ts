@@ -3,6 +3,7 @@ import { errorText, Pace, runTogether, sleep, type Component } from '../../base/
 import { by, type ReconcilerDeps } from '../../store/index.js';
 import { payloadFindings, stackFindings } from '../automation/index.js';
 import type { Diagnosis } from '../operator-api/index.js';
+import { loginFindings } from '../registries/index.js';
 import { holdFindings, nodeFindings, olderManagerFindings } from './cluster-rules.js';
 import { isDismissed } from './dismissals.js';
 import { identified, listed } from './listing.js';
@@ -97,6 +98,7 @@ export class FindingsWatch implements Component {
     const findings = store.view((tx) => [
       ...holdFindings(tx),
       ...olderManagerFindings(tx, nowMs),
+      ...loginFindings(tx),
       ...stackFindings(tx, nowMs),
       ...payloadFindings(tx, nowMs),
     ]);

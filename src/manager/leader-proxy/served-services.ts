@@ -16,6 +16,7 @@ import {
   Raft,
   RaftMembership,
   RaftStream,
+  Registries,
   ResourceAllocator,
   Settings,
   TaskReports,
@@ -37,6 +38,7 @@ const FOR_THE_LEADER: readonly DescService[] = [
   NodeCA,
   Paths,
   ProblemReports,
+  Registries,
   ResourceAllocator,
   Settings,
   TaskReports,
@@ -70,6 +72,7 @@ export const LINEARIZABLE_READS: ReadonlyMap<DescService, (method: string) => bo
 >([
   [Control, (method) => /^(get|list)/.test(method)],
   [CA, (method) => method === 'getUnlockKey'],
+  [Registries, (method) => method.startsWith('list')],
   [Settings, (method) => method.startsWith('list')],
   // Only the leader's components have the data for these.
   [Explain, () => true],
@@ -80,5 +83,8 @@ export const LINEARIZABLE_READS: ReadonlyMap<DescService, (method: string) => bo
  * attempt would fail because of the first, or would redo what somebody has undone since.
  */
 export function isRepeatable({ parent, localName }: DescMethod): boolean {
-  return (parent !== Control && parent !== Settings) || LINEARIZABLE_READS.get(parent)?.(localName) === true;
+  return (
+    (parent !== Control && parent !== Settings && parent !== Registries) ||
+    LINEARIZABLE_READS.get(parent)?.(localName) === true
+  );
 }

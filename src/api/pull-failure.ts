@@ -1,5 +1,6 @@
-import { HIDDEN, maskedText, shortenReported, withoutValues } from '../../api/index.js';
-import { Code, errorText, isSwarmError, SwarmError } from '../../base/index.js';
+import { Code, errorText, isSwarmError, SwarmError } from '../base/index.js';
+import { HIDDEN, maskedText, withoutValues } from './hidden-text.js';
+import { shortenReported } from './problem-report.js';
 
 /** The query of a URL has the account, or the signature that allows a download. */
 const URL_QUERY = /(https?:\/\/[^\s"?]{1,2048}\?)[^\s"]+/g;

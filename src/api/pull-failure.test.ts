@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 
-import { Code, SwarmError } from '../../base/index.js';
+import { Code, SwarmError } from '../base/index.js';
 import { pullFailure, withPullFailure } from './pull-failure.js';
 
 const AUTH = btoa(JSON.stringify({ username: 'ann', Password: 'open-sesame', identitytoken: 'long-token' }));

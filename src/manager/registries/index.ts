@@ -1,0 +1,3 @@
+export { loginFindings } from './findings.js';
+export { LoginKeeper } from './login-keeper.js';
+export { registryServices } from './services.js';

@@ -1,0 +1,54 @@
+import { msFromTimestamp, prefixesOf, type RegistryCredentials, type Secret } from '../api/index.js';
+import type { Random } from '../base/index.js';
+import { by } from './by.js';
+import { putInternalSecret } from './records.js';
+import type { ReadTransaction, WriteTransaction } from './store.js';
+
+const NAME_PREFIX = 'com.swarmkit.registry/';
+
+/** Has either credentials or a helper; the other fields are empty. */
+export interface Login extends RegistryCredentials {
+  readonly prefix: string;
+  readonly helper: string;
+  /** Why the last run of the helper failed. */
+  readonly error: string;
+}
+
+export interface StoredLogin extends Login {
+  /** Of its secret. Each `registry login` gives a new one. */
+  readonly id: string;
+  readonly updatedAtMs: number;
+}
+
+/** Sorted by prefix. */
+export function loginsOf(tx: ReadTransaction): readonly StoredLogin[] {
+  return tx
+    .find('secret', by.namePrefix(NAME_PREFIX))
+    .map(loginIn)
+    .sort((a, b) => (a.prefix < b.prefix ? -1 : 1));
+}
+
+/** The login of the first of these prefixes that has one. */
+export function loginAt(tx: ReadTransaction, prefixes: readonly string[]): StoredLogin | undefined {
+  for (const prefix of prefixes) {
+    const [secret] = tx.find('secret', by.name(NAME_PREFIX + prefix));
+    if (secret !== undefined) return loginIn(secret);
+  }
+  return undefined;
+}
+
+export function loginForImage(tx: ReadTransaction, image: string): StoredLogin | undefined {
+  return loginAt(tx, prefixesOf(image));
+}
+
+export function putLogin(tx: WriteTransaction, random: Random, login: Login): void {
+  const { prefix, username, password, helper, error } = login;
+  putInternalSecret(tx, random, { name: NAME_PREFIX + prefix, labels: { username, helper, error }, text: password });
+}
+
+function loginIn({ id, meta, spec }: Secret): StoredLogin {
+  const { username = '', helper = '', error = '' } = spec?.annotations?.labels ?? {};
+  const prefix = spec?.annotations?.name.slice(NAME_PREFIX.length) ?? '';
+  const password = new TextDecoder().decode(spec?.data);
+  return { id, prefix, username, password, helper, error, updatedAtMs: msFromTimestamp(meta?.updatedAt) };
+}

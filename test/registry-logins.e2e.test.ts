@@ -1,0 +1,154 @@
+import { writeFileSync } from 'node:fs';
+
+import { beforeAll, expect, it } from 'vitest';
+
+import { words, type DockerCli } from './support/docker-cli.js';
+import { useLab } from './support/lab.js';
+import { MACHINES, startMachine, type Machine } from './support/machines.js';
+import { Program } from './support/program.js';
+import { installedClis, REGISTRY, requires } from './support/requirements.js';
+import { containersOf, converged, nodeIs, nodes, runningTasks, tasksOf } from './support/swarm.js';
+import { swarmctl } from './support/swarmctl.js';
+import type { Swarmd } from './support/swarmd.js';
+import { HOST_NETWORK_ONLY, SLOW } from './support/test-swarm.js';
+import { waitFor } from './support/wait.js';
+
+/** With their bcrypt hashes. */
+const PASSWORDS = {
+  'first-sesame': '$2b$04$eAhlFzEYeho8Mz/XkMM00e3AE/HU/kES34doj93ZGJfsqJRYYhc6a',
+  'second-sesame': '$2b$04$tNRyiuSKDJ1gdEDXyuErr.THUX1K.UHAClakg2LOAafVSwv7g2Kg.',
+};
+
+requires({ ...MACHINES, registry: true })('registry logins', () => {
+  const lab = useLab([...HOST_NETWORK_ONLY, '--insecure-registry=0.0.0.0/0']);
+  const cli = installedClis()[0]?.path ?? '';
+  const directory = lab.makeDirectory('registry');
+  const managers = new Map<string, Swarmd>();
+  let registry: string;
+  let stock: Machine;
+  /** The only manager with an engine, and a client of it that has no login. */
+  let m3: Swarmd;
+  let docker: DockerCli;
+
+  function setPassword(password: keyof typeof PASSWORDS): void {
+    writeFileSync(`${directory}/htpasswd`, `ci:${PASSWORDS[password]}\n`);
+    writeFileSync(`${directory}/token`, JSON.stringify({ Username: 'ci', Secret: password }));
+  }
+
+  function startRegistry(): void {
+    setPassword('first-sesame');
+    writeFileSync(`${directory}/docker-credential-test`, `#!/bin/sh\ncat ${directory}/token\n`, { mode: 0o755 });
+    const auth = { htpasswd: { realm: 'test', path: `${directory}/htpasswd` } };
+    const config = {
+      version: 0.1,
+      storage: { filesystem: { rootdirectory: directory } },
+      http: { addr: registry },
+      auth,
+    };
+    writeFileSync(`${directory}/config.yml`, JSON.stringify(config));
+    lab
+      .keepKilled(new Program({ name: 'registry', command: REGISTRY, args: ['serve', `${directory}/config.yml`] }))
+      .start();
+  }
+
+  async function pushImages(): Promise<void> {
+    await waitFor('the registry', () => stock.engine.ok(words(`login ${registry} -u ci -p first-sesame`)));
+    for (const image of [`${registry}/shop/web:1`, `${registry}/shop/db:1`]) {
+      for (const command of ['tag busybox', 'push', 'rmi']) await stock.engine.ok(words(`${command} ${image}`), SLOW);
+    }
+    await stock.engine.ok(words('rmi --force busybox'));
+  }
+
+  beforeAll(async () => {
+    const network = await lab.network();
+    registry = `${network.address}:5000`;
+    startRegistry();
+    const [own, other] = await Promise.all([
+      startMachine(lab, network, 'own', { imageStore: 'containerd' }),
+      startMachine(lab, network, 'stock'),
+    ]);
+    stock = other;
+    const env = { PATH: `${directory}:${process.env['PATH']}` };
+    const m1 = lab.swarmd('m1', { env });
+    const m2 = lab.swarmd('m2', { env });
+    m3 = lab.swarmd('m3', { env, executor: 'docker', args: ['--engine-addr', `unix://${own.dockerd.socketPath}`] });
+    managers.set('m1', m1).set('m2', m2).set('m3', m3);
+    await Promise.all([pushImages(), m1.start(), m2.start(), m3.start()]);
+    docker = lab.cli(cli, m3);
+    const at = (port: number) => `--listen-addr ${network.address}:${port} --advertise-addr ${network.address}:${port}`;
+    const first = lab.cli(cli, m1);
+    const join = async (member: DockerCli, role: string, flags: string) => {
+      const token = await first.ok(words(`swarm join-token --quiet ${role}`));
+      await member.ok(words(`swarm join --token ${token} ${flags} ${network.address}:2377`), SLOW);
+    };
+    // With rare heartbeats, a busy machine replaces no task.
+    await first.ok(words(`swarm init --availability drain --dispatcher-heartbeat 30s ${at(2377)}`));
+    await join(lab.cli(cli, m2), 'manager', `--availability drain ${at(2378)}`);
+    await join(docker, 'manager', at(2379));
+    await join(stock.docker, 'worker', '--availability pause');
+    await nodeIs(docker, 'stock', 'Ready');
+  });
+
+  const create = (name: string, flags: string) =>
+    docker.ok(
+      words(
+        `service create -d --name ${name} --network host --stop-signal KILL ${flags} ${registry}/shop/${name}:1 sleep 3000`,
+      ),
+      SLOW,
+    );
+  const login = (password: string) =>
+    swarmctl(m3, words(`registry login http://${registry}/ -u ci --password-stdin`), { stdin: `${password}\n` });
+
+  it("show the registry's refusal, and need only the right password", async () => {
+    await login('wrong-sesame');
+    await create('web', '--restart-delay 1s');
+    const refusal = await waitFor('a refused pull', async () =>
+      (await tasksOf(docker, 'web')).find((task) => task.Error !== ''),
+    );
+    expect(refusal.Error).toMatch(/the pull failed: .*unauthorized/i);
+    await login('first-sesame');
+    await converged(docker, 'web', 1, SLOW);
+  });
+
+  it('pin the digest for a client without a login', async () => {
+    await swarmctl(m3, words(`registry login ${registry}/shop --helper test`));
+    await swarmctl(m3, words('node activate stock'));
+    await create('db', '--constraint node.role==worker');
+    await converged(docker, 'db', 1, SLOW);
+    expect(await docker.ok(words('service inspect db'))).toContain('/shop/db:1@sha256:');
+  });
+
+  it('give a stock worker the new token of a new leader, and leave its running task alone', async () => {
+    const db = async () => [
+      (await containersOf(stock.engine, 'db')).map(({ ID }) => ID),
+      await docker.ok([
+        'inspect',
+        '--type=task',
+        '--format={{json .Status.ContainerStatus}}',
+        ...(await tasksOf(docker, 'db')).map(({ ID }) => ID),
+      ]),
+    ];
+    const before = await db();
+    setPassword('second-sesame');
+    const leader = await waitFor('the leader', async () =>
+      managers.get((await nodes(docker)).find(({ ManagerStatus }) => ManagerStatus === 'Leader')?.Hostname ?? ''),
+    );
+    await leader.kill();
+    await leader.start();
+    await waitFor('the drain', () => docker.ok(words('node update --availability drain m3'), SLOW), SLOW);
+    await waitFor(
+      'web on the stock worker',
+      async () => (await runningTasks(docker, 'web'))[0]?.Node === 'stock',
+      SLOW,
+    );
+    expect(await db()).toEqual(before);
+  });
+
+  it('show no password', async () => {
+    const answers = await Promise.all(['/services', '/tasks', '/secrets'].map((path) => m3.engine.json('GET', path)));
+    const logs = [...managers.values()].map(({ program }) => program.output);
+    const shown = JSON.stringify([answers, logs, await swarmctl(m3, words('registry ls --json'))]);
+    expect(shown).toContain(`${registry}/shop`);
+    expect(shown).not.toMatch(new RegExp(`sesame|${btoa('{"username":')}`));
+  });
+});
