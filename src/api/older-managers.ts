@@ -28,9 +28,13 @@ export function olderManagersWords(names: readonly string[]): string {
   return `${who} stock Docker or an older swarmd`;
 }
 
-/** The warning for a deployment, if it needs one. */
-export function olderManagerWarnings(spec: ServiceSpec | undefined, nodes: readonly Node[]): readonly string[] {
-  const [losses, names] = [lossesOf(spec), olderManagers(nodes)];
+/** The warning for a deployment, if it needs one. `more` are losses that no label tells. */
+export function olderManagerWarnings(
+  spec: ServiceSpec | undefined,
+  nodes: readonly Node[],
+  more: readonly string[] = [],
+): readonly string[] {
+  const [losses, names] = [[...lossesOf(spec), ...more], olderManagers(nodes)];
   if (losses.length === 0 || names.length === 0) return [];
   return [`${olderManagersWords(names)}. While such a manager leads, ${losses.join('; ')}. Upgrade or demote it`];
 }
@@ -39,9 +43,10 @@ export function olderManagerWarnings(spec: ServiceSpec | undefined, nodes: reado
 export async function askOlderManagerWarnings(
   spec: ServiceSpec | undefined,
   listNodes: (request: { filters: { roles: NodeRole[] } }) => Promise<{ readonly nodes: readonly Node[] }>,
+  more: readonly string[] = [],
 ): Promise<readonly string[]> {
-  if (lossesOf(spec).length === 0) return [];
+  if (lossesOf(spec).length + more.length === 0) return [];
   // The service is stored anyway: a failed look-up must not look like a refusal.
   const { nodes } = await listNodes({ filters: { roles: [NodeRole.MANAGER] } }).catch(() => ({ nodes: [] }));
-  return olderManagerWarnings(spec, nodes);
+  return olderManagerWarnings(spec, nodes, more);
 }

@@ -1,6 +1,6 @@
 import { olderManagerWarnings, type TaskSpec } from '../api/index.js';
 import type { Clock, Component, Logger, Random } from '../base/index.js';
-import { by, type Store } from '../store/index.js';
+import { by, loginLosses, type Store } from '../store/index.js';
 import { labelWarnings } from './automation/index.js';
 import { reviewService, type Automation } from './control-api/index.js';
 import { ExplainServer, type ExplainDeps } from './explain-api/index.js';
@@ -38,7 +38,7 @@ export function createPlanning(deps: PlanningDeps): Planning {
     review: (tx, wish) => reviewService(tx, deps, wish),
     warningsOf: (spec) => [
       ...labelWarnings(spec),
-      ...deps.store.view((tx) => olderManagerWarnings(spec, tx.find('node', by.all()))),
+      ...deps.store.view((tx) => olderManagerWarnings(spec, tx.find('node', by.all()), loginLosses(tx, spec))),
     ],
     mover: rebalancer,
     networkProblemsOf: deps.networkProblemsOf ?? (() => []),

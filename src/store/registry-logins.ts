@@ -1,4 +1,11 @@
-import { msFromTimestamp, prefixesOf, type RegistryCredentials, type Secret } from '../api/index.js';
+import {
+  imageOfSpec,
+  msFromTimestamp,
+  prefixesOf,
+  type RegistryCredentials,
+  type Secret,
+  type ServiceSpec,
+} from '../api/index.js';
 import type { Random } from '../base/index.js';
 import { by } from './by.js';
 import { putInternalSecret } from './records.js';
@@ -39,6 +46,12 @@ export function loginAt(tx: ReadTransaction, prefixes: readonly string[]): Store
 
 export function loginForImage(tx: ReadTransaction, image: string): StoredLogin | undefined {
   return loginAt(tx, prefixesOf(image));
+}
+
+/** What would happen to the service's pulls while a stock or older manager leads. */
+export function loginLosses(tx: ReadTransaction, spec: ServiceSpec | undefined): readonly string[] {
+  const login = loginForImage(tx, imageOfSpec(spec?.task));
+  return login === undefined ? [] : [`nodes pull without the login for ${login.prefix}`];
 }
 
 export function putLogin(tx: WriteTransaction, random: Random, login: Login): void {

@@ -1,6 +1,13 @@
 import { assert, describe, expect, it } from 'vitest';
 
-import { imageOfSpec, TaskState, taskState, type Task } from '../../src/api/index.js';
+import {
+  abilityLabels,
+  CONTAINERS_ABILITY,
+  imageOfSpec,
+  TaskState,
+  taskState,
+  type Task,
+} from '../../src/api/index.js';
 import { aborted, NEVER, sleep } from '../../src/base/index.js';
 import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
 import { SimCluster } from '../../src/sim/cluster.js';
@@ -22,7 +29,7 @@ function passwordOf({ spec }: Task): string | undefined {
 }
 
 /** A swarm, a registry that wants its password for `a.org/shop`, and a helper that knows it. */
-async function begin(managers = 1) {
+async function begin(managers = 1, abilities = [CONTAINERS_ABILITY]) {
   const registry = { password: 'MARKER-1', helperMs: 0, seen: new Map<string, string | undefined>() };
   const cluster = new SimCluster({
     seed: 1,
@@ -40,6 +47,7 @@ async function begin(managers = 1) {
   };
   for (let at = 0; at < managers; at++) {
     const machine = at === 0 ? cluster.addManager() : cluster.addPeerManager();
+    Object.assign(machine.executor.description.engine ?? {}, { labels: abilityLabels(abilities) });
     await cluster.wait(machine.life?.node.ready ?? Promise.resolve());
   }
   const login = (args: string, input = '') => {
@@ -118,12 +126,22 @@ describe('a login with a password', () => {
     await runs('web:1');
   });
 
+  it('reaches no node that runs processes', async () => {
+    const { login, service, registry, runs } = await begin(1, []);
+    await login('docker.io', 'MARKER-1');
+    await service('create --name web --image none');
+    await runs('none');
+    expect([...registry.seen]).toEqual([['none', undefined]]);
+  });
+
   it('warns of a manager that knows no logins', async () => {
-    const { cluster, login } = await begin();
+    const { cluster, login, service, after } = await begin();
     cluster.program = earlierProgram('0.8.0');
     cluster.addPeerManager();
     await cluster.step(5_000);
     expect((await login('a.org', 'x')).err).toContain('while m2 leads: it is a stock engine or an earlier swarmd');
+    await service(`${WEB} --replicas 0`);
+    expect(await after(1)).toContainEqual(expect.stringContaining('for web, nodes pull without the login for a.org'));
   });
 });
 

@@ -12,6 +12,7 @@ import {
 } from '../../api/index.js';
 import { errorText } from '../../base/index.js';
 import { labelWarnings } from '../../manager/automation/index.js';
+import { loginLosses } from '../../store/index.js';
 import { carryOver, serviceSpecFromJson, serviceToJson } from '../convert/index.js';
 import {
   ApiError,
@@ -128,10 +129,14 @@ async function warningsOfNew(context: RouteContext, request: HttpRequest, spec: 
 }
 
 function managerWarnings(context: RouteContext, request: HttpRequest, spec: ServiceSpec): Promise<readonly string[]> {
-  return askOlderManagerWarnings(spec, async (wanted) => {
-    const { control, options } = managerCall(context, request);
-    return control.listNodes(wanted, options);
-  });
+  return askOlderManagerWarnings(
+    spec,
+    async (wanted) => {
+      const { control, options } = managerCall(context, request);
+      return control.listNodes(wanted, options);
+    },
+    context.node.store()?.view((tx) => loginLosses(tx, spec)),
+  );
 }
 
 function warningsToJson(warnings: readonly string[]): object {

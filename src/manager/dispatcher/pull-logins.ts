@@ -1,11 +1,15 @@
 import {
   ContainerSpec_PullOptionsSchema,
+  CONTAINERS_ABILITY,
   create,
+  hasAbility,
+  LABELS_ABILITY,
   prefixesOf,
   registryAuthOf,
   TaskState,
   taskState,
   type ContainerSpec,
+  type Node,
   type RegistryCredentials,
   type Task,
 } from '../../api/index.js';
@@ -74,8 +78,14 @@ export class PullLogins {
     const container = task.spec.runtime.value;
     if (!PREFIXES.has(container)) PREFIXES.set(container, prefixesOf(container.image));
     const login = loginAt(tx, PREFIXES.get(container) ?? []);
-    return login && this.source.credentialsOf(login);
+    if (login === undefined || runsProcesses(tx.get('node', task.nodeId))) return undefined;
+    return this.source.credentialsOf(login);
   }
+}
+
+/** Stock and older nodes do not say so. */
+function runsProcesses(node: Node | undefined): boolean {
+  return node !== undefined && hasAbility(node, LABELS_ABILITY) && !hasAbility(node, CONTAINERS_ABILITY);
 }
 
 function mayPull(task: Task): boolean {

@@ -12,7 +12,7 @@ import {
   type Node,
   type Task,
 } from '../../api/index.js';
-import { by, type ReadTransaction } from '../../store/index.js';
+import { by, loginLosses, type ReadTransaction } from '../../store/index.js';
 import { hasEnded } from './slots.js';
 
 /** After an election, the state of every node is unknown until it has found the new leader. */
@@ -45,7 +45,9 @@ export function olderManagerFindings(tx: ReadTransaction, nowMs: number): readon
   const losses = tx
     .find('service', by.all())
     .filter(({ spec }) => spec?.annotations?.labels[CRON_OF_LABEL] === undefined)
-    .flatMap(({ spec }) => lossesOf(spec).map((loss) => ({ loss, name: spec?.annotations?.name ?? '' })));
+    .flatMap(({ spec }) =>
+      [...lossesOf(spec), ...loginLosses(tx, spec)].map((loss) => ({ loss, name: spec?.annotations?.name ?? '' })),
+    );
   if (losses.length === 0) return [];
   const lines = [...Map.groupBy(losses, ({ loss }) => loss)].map(([loss, services]) => {
     const names = services.map(({ name }) => name).sort();
