@@ -25,6 +25,7 @@ import type {
 } from '../api/index.js';
 import { Code, SwarmError, orAborted, sleep } from '../base/index.js';
 import type { Clock } from '../base/index.js';
+import { simulatedAccess } from './task-access.js';
 
 /** Behaviour of a simulated task. By default, each step succeeds at once, and the task runs until it is stopped. */
 export interface SimScript {
@@ -215,6 +216,7 @@ export class SimExecutor implements Executor {
 
 /** Controls one simulated task. */
 export class SimController implements Controller {
+  readonly access = simulatedAccess;
   readonly containerStatus?: () => Promise<ContainerStatus | undefined>;
   /** Not implemented here. Tests of its callers set it. */
   keepStopped?: (signal: AbortSignal) => Promise<void>;

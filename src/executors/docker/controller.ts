@@ -9,7 +9,7 @@ import {
   unhealthyExit,
   volumeMounts,
 } from '../../agent/exec/index.js';
-import type { Controller, ControllerLogMessage, Dependencies } from '../../agent/exec/index.js';
+import type { AccessAction, Controller, ControllerLogMessage, Dependencies } from '../../agent/exec/index.js';
 import { Mount_Type, pullFailure, stopGraceMs, taskName, withPullFailure } from '../../api/index.js';
 import type { ContainerStatus, LogSubscriptionOptions, PortStatus, Task } from '../../api/index.js';
 import {
@@ -24,7 +24,9 @@ import {
   NEVER,
 } from '../../base/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
+import type { SentPart, TunnelPart } from '../../rpc/index.js';
 import { hasBoundFiles, removeBoundFiles, writeBoundFiles } from './bound-files.js';
+import { ContainerAccess } from './container-access.js';
 import { createRequest, type BoundFile, type ClusterVolume } from './container-config.js';
 import { ContainerLog } from './container-logs.js';
 import { containerPath, type Engine } from './engine.js';
@@ -169,6 +171,12 @@ export class DockerController implements Controller {
     }
     const container = await this.#find(signal);
     if (container !== undefined) yield* log.read(container.Config.Tty, signal);
+  }
+
+  async *access(action: AccessAction, input: AsyncIterable<TunnelPart>, signal: AbortSignal): AsyncIterable<SentPart> {
+    const container = await this.#find(signal);
+    if (container === undefined) throw new SwarmError(Code.NOT_FOUND, `No such container: ${this.#name}`);
+    yield* new ContainerAccess(this.#engine.client, container, input, signal).serve(action);
   }
 
   /** Containers may survive a restart of the engine, so continue to read their output. */

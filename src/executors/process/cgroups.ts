@@ -62,6 +62,13 @@ export class Cgroups {
     }
   }
 
+  /** What {@link create} has returned for a task. */
+  entrances(taskId: string): readonly string[] {
+    return this.#groupsOf(taskId)
+      .map((group) => join(group, 'cgroup.procs'))
+      .filter((file) => existsSync(file));
+  }
+
   /** Kills all processes in a task's groups, even those that have left its session, and removes the groups. */
   async remove(taskId: string): Promise<void> {
     for (const group of this.#groupsOf(taskId)) {

@@ -11,14 +11,23 @@ import {
   nextProbeInMs,
   unhealthyExit,
 } from '../../agent/exec/index.js';
-import type { Controller, ControllerLogMessage, Dependencies, Health, HealthCheck } from '../../agent/exec/index.js';
+import type {
+  AccessAction,
+  Controller,
+  ControllerLogMessage,
+  Dependencies,
+  Health,
+  HealthCheck,
+} from '../../agent/exec/index.js';
 import { create, ContainerStatusSchema, Mount_Type, PortStatusSchema, stopGraceMs } from '../../api/index.js';
 import type { ContainerStatus, LogSubscriptionOptions, PortStatus, Task } from '../../api/index.js';
 import { Code, LinkedController, SwarmError, canceled, sleep } from '../../base/index.js';
 import { makeDirectories } from '../../platform/make-directory.js';
+import type { SentPart, TunnelPart } from '../../rpc/index.js';
+import { TaskCommands } from './commands.js';
 import { readLog } from './log-reader.js';
 import { taskPaths, type TaskPaths } from './paths.js';
-import { loadPlan, makePlan, type TaskPlan } from './plan.js';
+import { commandPlan, loadPlan, makePlan, type TaskPlan } from './plan.js';
 import { probe } from './prober.js';
 import type { ProcessHost } from './process-host.js';
 import { stopSignal } from './stop-signal.js';
@@ -36,6 +45,7 @@ export class ProcessController implements Controller {
   /** Resolves once all output of the ended task is in its log. */
   #collected: Promise<void> | undefined;
   #complete = false;
+  #commands: TaskCommands | undefined;
   readonly #dependencies: Dependencies;
   readonly #host: ProcessHost;
   readonly #paths: TaskPaths;
@@ -153,6 +163,15 @@ export class ProcessController implements Controller {
       reading.abort(canceled('reading a log'));
       await ended;
     }
+  }
+
+  access(action: AccessAction, input: AsyncIterable<TunnelPart>, signal: AbortSignal): AsyncIterable<SentPart> {
+    this.#commands ??= new TaskCommands(this.#supervisor, async (exec) => {
+      const plan = await this.#loadPlan();
+      if (plan === undefined || !(await this.#supervisor.isRunning())) throw noProcess(this.#task.id);
+      return commandPlan(this.#task, plan, exec, this.#host);
+    });
+    return this.#commands.serve(this.#task, action, input, signal);
   }
 
   async #prepare(signal: AbortSignal): Promise<void> {

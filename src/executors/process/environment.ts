@@ -26,7 +26,16 @@ export function taskEnvironment(task: Task, container: ContainerSpec, parts: Env
   if (parts.secretsDir !== undefined) environment['SWARM_SECRETS_DIR'] = parts.secretsDir;
   if (parts.volumesDir !== undefined) environment['SWARM_VOLUMES_DIR'] = parts.volumesDir;
   if (parts.configsDir !== undefined) environment['SWARM_CONFIGS_DIR'] = parts.configsDir;
-  for (const entry of [...container.env, ...genericResourceEnv(task)]) {
+  return withVariables(environment, [...container.env, ...genericResourceEnv(task)]);
+}
+
+/** @param entries `NAME=value`. */
+export function withVariables(
+  base: Readonly<Record<string, string>>,
+  entries: readonly string[],
+): Record<string, string> {
+  const environment = { ...base };
+  for (const entry of entries) {
     const at = entry.indexOf('=');
     // A name without a value unsets the variable, as in an image.
     if (at === -1) delete environment[entry];

@@ -4,14 +4,14 @@ import { userInfo } from 'node:os';
 
 import type { Dependencies } from '../../agent/exec/index.js';
 import { containerSpec, healthCheckOf, hostPorts, volumeMounts } from '../../agent/exec/index.js';
-import type { ContainerSpec, PortConfig, Task } from '../../api/index.js';
+import type { ContainerSpec, PortConfig, Task, TaskExec } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
 import type { Account } from '../../platform/accounts.js';
 import { capabilitySet, ownCapabilities } from './capabilities.js';
 import { checkBelowDirectory, dependencyFiles, writeDependencyFiles } from '../dependency-files.js';
 import { checkKept } from '../kept-in-memory.js';
 import { makeDirectories } from '../../platform/make-directory.js';
-import { taskEnvironment } from './environment.js';
+import { taskEnvironment, withVariables } from './environment.js';
 import { findExecutable } from './executable.js';
 import { parseIfWhole, readIfExists, replaceFile } from './files.js';
 import { hostAccount, hostnameOf } from './host.js';
@@ -19,7 +19,7 @@ import { launchersOf } from './launchers.js';
 import { join } from 'node:path';
 import type { TaskPaths } from './paths.js';
 import type { ProcessHost } from './process-host.js';
-import { probeScript, runScript, type RunPlan } from './run-script.js';
+import { commandScript, runScript, type RunPlan } from './run-script.js';
 import { checkSupported, logDriverOf } from './support.js';
 import { stopSignal } from './stop-signal.js';
 import { bootId } from './system-process.js';
@@ -99,6 +99,25 @@ export async function makePlan(
   }
 }
 
+/** How to run another command beside a task that runs. */
+export async function commandPlan(task: Task, plan: TaskPlan, exec: TaskExec, host: ProcessHost): Promise<RunPlan> {
+  const own = containerSpec(task);
+  const container = { ...own, user: exec.user || own.user, dir: exec.dir || own.dir };
+  const account = await accountOf(container);
+  const home = exec.user === '' || account === undefined ? [] : [`HOME=${account.home}`];
+  const environment = withVariables(plan.environment, [...home, ...exec.env]);
+  const dir = await directoryOf(container);
+  const [program = '', ...args] = exec.command;
+  return {
+    command: [await findExecutable(program, environment['PATH'] ?? '', dir), ...args],
+    dir,
+    launchers: await resolveLaunchers(container, account),
+    environment,
+    cgroupFiles: host.cgroups.entrances(task.id),
+    oomScoreAdj: oomScoreOf(container.oomScoreAdj, ownOomScore()),
+  };
+}
+
 async function writeScripts(
   paths: TaskPaths,
   run: RunPlan,
@@ -109,7 +128,7 @@ async function writeScripts(
   const output = discardOutput ? { stdout: '/dev/null', stderr: '/dev/null' } : { stdout, stderr };
   await writeFile(paths.script, runScript(run, { ...output, exit, main }), { mode: 0o600 });
   if (healthCommand === undefined) return;
-  await writeFile(paths.probe, probeScript({ ...run, command: healthCommand }), { mode: 0o600 });
+  await writeFile(paths.probe, commandScript({ ...run, command: healthCommand }), { mode: 0o600 });
 }
 
 /** The account for the task. Undefined for the agent's own, which is the only choice without root. */

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 
 import { launchersOf } from './launchers.js';
 import { oomScoreOf } from './plan.js';
-import { probeScript, quote, runScript } from './run-script.js';
+import { commandScript, quote, runScript } from './run-script.js';
 import { stopSignal } from './stop-signal.js';
 
 const PLAN = {
@@ -50,7 +50,7 @@ describe('the script of a supervisor', () => {
 
   it('does not pass the protection of the agent from the OOM killer on to tasks and health checks', () => {
     expect([oomScoreOf(0n, -500n), oomScoreOf(0n, 200n), oomScoreOf(-100n, -500n)]).toEqual([0, 200, -100]);
-    for (const script of [runScript(PLAN, FILES), probeScript(PLAN)]) {
+    for (const script of [runScript(PLAN, FILES), commandScript(PLAN)]) {
       expect(script).toMatch(/^echo 0 .*>\/proc\/self\/oom_score_adj$/m);
     }
   });
@@ -63,7 +63,7 @@ describe('the script of a supervisor', () => {
   });
 
   it('passes variables whose names are invalid in a shell', () => {
-    const script = probeScript({ ...PLAN, environment: { 'a.b': '1', GOOD: '2' }, launchers: ['/bin/nice'] });
+    const script = commandScript({ ...PLAN, environment: { 'a.b': '1', GOOD: '2' }, launchers: ['/bin/nice'] });
     expect(script).toContain("exec '/bin/nice' '/usr/bin/env' 'a.b=1' '/bin/echo'");
     expect(script).not.toContain('GOOD');
   });

@@ -49,10 +49,10 @@ kill -9 0
 `;
 }
 
-/** Runs another command, the health check, in the same environment as the task. */
-export function probeScript(plan: RunPlan): string {
+/** Runs another command, such as the health check, in the same environment as the task. */
+export function commandScript(plan: RunPlan): string {
   return `${enter(plan)}
-exec ${commandLine(plan)} </dev/null
+exec ${commandLine(plan)}
 `;
 }
 

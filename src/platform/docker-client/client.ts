@@ -1,9 +1,10 @@
-import type { Agent, IncomingMessage, RequestOptions } from 'node:http';
+import type { Agent, IncomingHttpHeaders, IncomingMessage, RequestOptions } from 'node:http';
 import { pipeline } from 'node:stream/promises';
 
 import { Code, SwarmError } from '../../base/index.js';
 import type { EngineAddress, EngineTls } from './address.js';
 import { engineError, unreachable } from './engine-error.js';
+import { RawStream } from './raw-stream.js';
 import { EngineTransport } from './transport.js';
 
 /** The newest API version that this client supports. Older engines are called with their own version. */
@@ -131,7 +132,24 @@ export class DockerClient {
 
   /** Like {@link stream}, but resolves once the engine starts to answer. The caller must then read the answer. */
   async open(call: EngineRequest, signal: AbortSignal): Promise<AsyncIterable<Buffer>> {
-    return this.#chunks(await this.#call(call, signal, this.#others), signal);
+    return (await this.response(call, signal)).chunks;
+  }
+
+  /** Like {@link open}, with the headers of the answer. */
+  async response(
+    call: EngineRequest,
+    signal: AbortSignal,
+  ): Promise<{ readonly headers: IncomingHttpHeaders; readonly chunks: AsyncIterable<Buffer> }> {
+    const response = await this.#call(call, signal, this.#others);
+    return { headers: response.headers, chunks: this.#chunks(response, signal) };
+  }
+
+  /** Makes a call after which the connection carries the input and output of a process. */
+  async upgrade(call: EngineRequest, signal: AbortSignal): Promise<RawStream> {
+    const response = await this.#call({ ...call, headers: { Connection: 'Upgrade', Upgrade: 'tcp' } }, signal);
+    if (response.statusCode === 101) return new RawStream(response.socket);
+    response.destroy();
+    throw new SwarmError(Code.INTERNAL, `what answers at ${this.text} does not upgrade connections, as exec needs`);
   }
 
   async *#chunks(response: IncomingMessage, signal: AbortSignal): AsyncGenerator<Buffer, void, undefined> {
@@ -186,6 +204,10 @@ export class DockerClient {
       outgoing.on('error', (error) =>
         reject(signal.aborted ? (signal.reason as Error) : unreachable(this.text, error)),
       );
+      outgoing.once('upgrade', (response, socket, head) => {
+        if (head.length > 0) socket.unshift(head);
+        resolve(response);
+      });
       // If the source of the body fails, reject with its error instead of a connection error. All other errors arrive
       // on the request.
       if (stream === undefined) outgoing.end(body?.data);

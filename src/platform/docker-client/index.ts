@@ -4,4 +4,5 @@ export { unreachable } from './engine-error.js';
 export * from './image-fingerprint.js';
 export * from './json-stream.js';
 export * from './log-frames.js';
+export type { RawStream } from './raw-stream.js';
 export * from './types.js';

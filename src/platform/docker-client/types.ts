@@ -59,6 +59,7 @@ export interface ContainerInspect {
   readonly Config: {
     readonly Hostname?: string;
     readonly Tty: boolean;
+    readonly OpenStdin?: boolean;
     readonly Labels: Readonly<Record<string, string>> | null;
     readonly Healthcheck?: { readonly Test?: readonly string[] | null };
   };
