@@ -297,7 +297,7 @@ export class Node implements SwarmNode {
       },
     });
     const agent = new Agent(
-      { certificateErrorsAreFatal: this.#options.joinAddr !== undefined },
+      { certificateErrorsAreFatal: this.#options.joinAddr !== undefined, noExec: this.#options.noExec === true },
       {
         connect: (signal) => this.#connect(security, signal),
         executor,

@@ -17,6 +17,8 @@ export interface NodeOptions {
   readonly advertiseRemoteApi?: string;
   /** Path of the local control socket. */
   readonly listenControlApi: string;
+  /** Refuses exec, attach and cp through managers. */
+  readonly noExec?: boolean;
   /** Availability at the first join. */
   readonly availability?: NodeSpec_Availability;
   /** Lock the managers of a new cluster: every start then needs the unlock key. */

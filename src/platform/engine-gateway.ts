@@ -1,19 +1,16 @@
 import type { ClientRequest, IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Duplex } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 
 import { jsonResponse, renderError, type HttpResponse, type PassOn } from '../engine-api/index.js';
 import { unreachable, type DockerClient } from './docker-client/index.js';
 import type { Gateway, Passage } from './http-server.js';
+import { finishUpgraded } from './http-upgrade.js';
 import { engineRefusal } from './machine-engine.js';
 
 /** Headers that apply to a single connection, and `expect`, which this server has already answered. */
 const OF_CONNECTION = ['connection', 'keep-alive', 'proxy-connection', 'te', 'trailer', 'upgrade', 'expect'];
-
-/** How long a client may keep its half of a connection open after the other half is closed. */
-const LINGER_MS = 5_000;
 
 /** Forwards requests unchanged to a Docker Engine. Both directions are streamed, without a limit on size or time. */
 export class EngineGateway implements Gateway {
@@ -144,7 +141,7 @@ function join({ message, engine }: Reply, { answer, response, upgraded, signal }
   upgraded.pipe(engine);
   engine.pipe(upgraded, { end: false });
   engine.on('error', () => undefined);
-  engine.once('close', () => finish(upgraded));
+  engine.once('close', () => finishUpgraded(upgraded));
   const cut = (): void => {
     engine.destroy();
     upgraded.destroy();
@@ -152,15 +149,6 @@ function join({ message, engine }: Reply, { answer, response, upgraded, signal }
   upgraded.once('close', cut);
   signal.addEventListener('abort', cut, { once: true });
   if (signal.aborted) cut();
-}
-
-/**
- * Sends the rest, then closes. Reads and discards further input, because otherwise the client could lose the end of the
- * answer.
- */
-function finish(client: Duplex): void {
-  client.resume();
-  client.end(() => setTimeout(() => client.destroy(), LINGER_MS).unref());
 }
 
 function requestHeaders({ request, body, upgraded, answer }: Passage): Record<string, string | string[]> {

@@ -8,6 +8,8 @@ const PRIVATE_SOCKET_MODE = 0o600;
 
 /** Access rules of an API server. */
 export interface HttpAccess {
+  /** Lets requests upgrade their connection, and take any time. Default: only if there is a gateway. */
+  readonly hasSessions?: boolean;
   /** Id of the group that may use a unix socket, besides its owner. Default: the group of this process. */
   readonly group?: number;
   /** Whether only the owner may use a unix socket. */

@@ -15,7 +15,7 @@ import {
 } from '../engine-api/index.js';
 import { BACKLOG } from './backlog.js';
 import { createHttpServer, openSocket, type HttpAccess } from './http-access.js';
-import { answerOn, bodyOn } from './http-upgrade.js';
+import { answerOn, bodyOn, sendUpgraded } from './http-upgrade.js';
 import { inheritedSocket } from './inherited-socket.js';
 import { removeStaleSocket } from './stale-socket.js';
 
@@ -94,12 +94,12 @@ export class HttpServer {
     address: HttpAddress,
     router: Pick<Router, 'handle'>,
     gateway: Gateway | undefined,
-    { tls }: HttpAccess,
+    { tls, hasSessions = gateway !== undefined }: HttpAccess,
   ) {
     this.#router = router;
     this.#gateway = gateway;
-    // A forwarded request may carry an image of any size or an interactive session, so there is no time-out.
-    const requestTimeout = gateway === undefined ? {} : { requestTimeout: 0 };
+    // A request may carry an archive of any size or an interactive session, so there is no time-out.
+    const requestTimeout = hasSessions ? { requestTimeout: 0 } : {};
     // The kernel closes the connections of a local client that is gone, so these need no timer.
     const keepAliveTimeout = address.kind === 'unix' ? 0 : IDLE_CONNECTION_MS;
     const options = { keepAliveTimeout, maxHeaderSize: HEADER_BYTES_MAX, ...requestTimeout };
@@ -110,7 +110,7 @@ export class HttpServer {
         socket.once('close', () => this.#secured.delete(socket));
       });
     }
-    if (gateway !== undefined) {
+    if (hasSessions) {
       this.#server.on('upgrade', (request, connection, head) => {
         connection.on('error', () => connection.destroy());
         if (head.length > 0) connection.unshift(head);
@@ -218,6 +218,8 @@ export class HttpServer {
     const { socket } = request;
     call.isStreamed = true;
     if (!this.#server.listening) controller.abort(canceled('the API server'));
+    if (answer.status === 101)
+      return sendUpgraded(response, { headers: answer.headers, body }, socket, controller.signal);
     // The end of the input may mean that the request is complete or that the client is gone; they look the same. A
     // plain answer is still sent, but a stream is stopped, because it might wait forever.
     const onEnd = (): void => controller.abort(canceled('the request'));
@@ -290,6 +292,7 @@ function incoming(request: IncomingMessage, signal: AbortSignal, upgraded?: Dupl
     headers,
     body: () => (body ??= upgraded === undefined ? readBody(request) : bodyOn(request, upgraded, BODY_BYTES_MAX)),
     chunks: () => (upgraded === undefined ? chunksOf(request) : oneChunk(bodyOn(request, upgraded, BODY_BYTES_MAX))),
+    rawInput: upgraded && (() => upgraded.iterator({ destroyOnReturn: false })),
     signal,
   };
 }

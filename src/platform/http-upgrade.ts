@@ -3,7 +3,13 @@ import type { Socket } from 'node:net';
 import type { Duplex, Readable } from 'node:stream';
 
 import { canceled } from '../base/index.js';
-import { ApiError } from '../engine-api/index.js';
+import { ApiError, type HttpResponse } from '../engine-api/index.js';
+
+/** How long a client may keep its half of a connection open after the other half is closed. */
+const LINGER_MS = 5_000;
+
+/** Period of empty writes. Only a write tells a client that is gone from one that has ended its input. */
+const PROBE_PERIOD_MS = 5_000;
 
 /**
  * Creates a response for an upgrade request, for which Node.js provides only the connection. That ends with the
@@ -56,4 +62,33 @@ function readable(source: Readable, connection: Duplex): Promise<void> {
     connection.once('end', onEnd).once('close', onEnd);
     if (connection.readableEnded || connection.destroyed) onEnd();
   });
+}
+
+/** Accepts an upgrade and sends the output, without HTTP. The client may end its input long before. */
+export async function sendUpgraded(
+  response: ServerResponse,
+  { headers, body }: { readonly headers: HttpResponse['headers']; readonly body: AsyncIterable<Uint8Array | string> },
+  connection: Socket,
+  signal: AbortSignal,
+): Promise<void> {
+  response.writeHead(101, 'UPGRADED', { ...headers, Connection: 'Upgrade', Upgrade: 'tcp' }).flushHeaders();
+  response.detachSocket(connection);
+  connection.setKeepAlive(true, PROBE_PERIOD_MS);
+  signal.addEventListener('abort', () => connection.destroy(), { once: true });
+  const probes = setInterval(() => connection.writableLength === 0 && connection.write(''), PROBE_PERIOD_MS);
+  try {
+    for await (const chunk of body) await new Promise((resolve) => connection.write(chunk, resolve));
+  } finally {
+    clearInterval(probes);
+  }
+  finishUpgraded(connection.removeAllListeners('readable'));
+}
+
+/**
+ * Sends the rest, then closes. Reads and discards further input, because otherwise the client could lose the end of the
+ * answer.
+ */
+export function finishUpgraded(client: Duplex): void {
+  client.resume();
+  client.end(() => setTimeout(() => client.destroy(), LINGER_MS).unref());
 }

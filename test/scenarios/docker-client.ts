@@ -1,4 +1,4 @@
-import { CA, Control, Logs, type Service, type ServiceSpec } from '../../src/api/index.js';
+import { CA, Control, Logs, Tunnels, type Service, type ServiceSpec } from '../../src/api/index.js';
 import { Code, SILENT_LOGGER, SwarmError } from '../../src/base/index.js';
 import {
   engineRoutes,
@@ -100,7 +100,12 @@ function contextOf({ node, clock }: Life): RouteContext {
         const [channel, store] = [node.control(), node.store()];
         if (channel === undefined || store === undefined) throw new SwarmError(Code.UNAVAILABLE, 'it is no manager');
         const control = createClient(Control, channel);
-        const rest = { ca: createClient(CA, channel), logs: createClient(Logs, channel), store };
+        const rest = {
+          ca: createClient(CA, channel),
+          logs: createClient(Logs, channel),
+          tunnels: createClient(Tunnels, channel),
+          store,
+        };
         return { control, ...rest, nodeId: node.view().nodeId };
       },
     },

@@ -12,8 +12,13 @@ const FALSE = new Set(['false', 'f', '0']);
 /**
  * Accepts values for switches, as SwarmKit's tool does: `--tty=true` becomes `--tty`, and `--tty=false` becomes
  * `--no-tty` if that exists, or is dropped. Values of other options stay unchanged.
+ * @param endAtOperand leaves everything from the first operand on to another command.
  */
-export function normalizeSwitches(given: readonly string[], options: readonly KnownOption[]): string[] {
+export function normalizeSwitches(
+  given: readonly string[],
+  options: readonly KnownOption[],
+  endAtOperand = false,
+): string[] {
   const byName = new Map<string, KnownOption>();
   for (const option of options) {
     if (option.long !== undefined) byName.set(option.long, option);
@@ -22,7 +27,7 @@ export function normalizeSwitches(given: readonly string[], options: readonly Kn
   const result: string[] = [];
   for (let at = 0; at < given.length; at++) {
     const argument = given[at] ?? '';
-    if (argument === '--') return [...result, ...given.slice(at)];
+    if (argument === '--' || (endAtOperand && !argument.startsWith('-'))) return [...result, ...given.slice(at)];
     result.push(...normalized(argument, byName));
     if (byName.get(argument)?.takesValue === true && at + 1 < given.length) result.push(given[++at] ?? '');
   }

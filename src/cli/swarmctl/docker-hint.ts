@@ -59,6 +59,9 @@ const COMMANDS: Readonly<Record<string, string>> = {
   swarm: 'see swarmctl cluster: join-token, unlock-key, ca, update',
   info: 'see swarmctl cluster inspect',
   ps: 'see swarmctl task ls',
+  exec: 'see swarmctl task exec',
+  attach: 'see swarmctl task attach',
+  cp: 'see swarmctl task cp',
   logs: 'see swarmctl service logs',
   events: 'see swarmctl watch',
 };

@@ -4,7 +4,7 @@ import { createInterface } from 'node:readline/promises';
 import { Writable } from 'node:stream';
 
 import { errorText } from '../../base/index.js';
-import type { SocketProblem, Terminal } from './terminal.js';
+import type { SocketProblem, Terminal, WindowSize } from './terminal.js';
 import { UsageError } from './usage-error.js';
 
 /** Plain words for error codes of the operating system. */
@@ -41,6 +41,30 @@ export class ProcessTerminal implements Terminal {
 
   get isInputTyped(): boolean {
     return process.stdin.isTTY;
+  }
+
+  get size(): WindowSize | undefined {
+    const { isTTY, rows, columns } = process.stdout;
+    return isTTY ? { rows, columns } : undefined;
+  }
+
+  onResize(listener: (size: WindowSize) => void): Disposable {
+    const { stdout } = process;
+    const tell = (): void => listener({ rows: stdout.rows, columns: stdout.columns });
+    stdout.on('resize', tell);
+    return { [Symbol.dispose]: () => stdout.off('resize', tell) };
+  }
+
+  openInput(isRaw: boolean): AsyncIterable<Uint8Array> & Disposable {
+    const { stdin } = process;
+    if (isRaw && stdin.isTTY) stdin.setRawMode(true);
+    return {
+      [Symbol.asyncIterator]: () => stdin.iterator({ destroyOnReturn: false }),
+      [Symbol.dispose]: () => {
+        if (stdin.isRaw) stdin.setRawMode(false);
+        stdin.destroy();
+      },
+    };
   }
 
   write(data: string | Uint8Array): Promise<void> {

@@ -70,6 +70,8 @@ export interface CommandShape {
   readonly failureCode?: number;
   /** Runs if the user gives only the noun. */
   readonly isDefault?: boolean;
+  /** Its options end at the first operand: the rest is a command line of its own. */
+  readonly endsWithCommand?: boolean;
 }
 
 /** The engine that has the image. */
@@ -90,6 +92,13 @@ export interface BackupFiles {
 
 /** A failure whose message has already been printed. */
 export class ReportedFailure extends Error {}
+
+/** Ends the program silently, with the exit code of a command that ran in a task. */
+export class CommandExit extends Error {
+  constructor(readonly exitCode: number) {
+    super(`exit code ${exitCode}`);
+  }
+}
 
 /** The command line. It provides global flags, one connection per command, and uniform error reports. */
 export class Program {
@@ -151,6 +160,7 @@ export class Program {
     const { usage, aliases = [], description, options = [], failureCode = EXIT.failed, isDefault = false } = shape;
     const command = parent.command(usage, { isDefault }).description(description);
     for (const alias of aliases) command.alias(alias);
+    if (shape.endsWithCommand === true) command.passThroughOptions();
     for (const option of options) command.addOption(option);
     addGlobalFlags(command, this.#world.environment);
     command.action(async () => {
@@ -191,6 +201,7 @@ export class Program {
   }
 
   async #report(error: unknown, args: readonly string[]): Promise<number> {
+    if (error instanceof CommandExit) return error.exitCode;
     if (error instanceof ReportedFailure) return EXIT.failed;
     if (error instanceof CommanderError && error.exitCode === 0) return EXIT.ok;
     if (this.#world.signal.aborted) return EXIT.interrupted;
@@ -212,6 +223,13 @@ export class Noun {
 
 /** A command whose switches accept `=true` and `=false`. */
 class Tool extends Command {
+  #endsWithCommand = false;
+
+  override passThroughOptions(): this {
+    this.#endsWithCommand = true;
+    return super.passThroughOptions();
+  }
+
   override createCommand(name?: string): Tool {
     return new Tool(name);
   }
@@ -222,7 +240,7 @@ class Tool extends Command {
       short,
       takesValue: required || optional,
     }));
-    return super.parseOptions(normalizeSwitches(given, known));
+    return super.parseOptions(normalizeSwitches(given, known, this.#endsWithCommand || this.commands.length > 0));
   }
 }
 

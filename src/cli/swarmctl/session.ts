@@ -12,6 +12,7 @@ import {
   Paths,
   Registries,
   Settings,
+  Tunnels,
   Usage,
   Watch,
 } from '../../api/index.js';
@@ -44,6 +45,7 @@ export class Session {
   readonly operator: RpcClient<typeof Operator>;
   readonly paths: RpcClient<typeof Paths>;
   readonly watch: RpcClient<typeof Watch>;
+  readonly tunnels: RpcClient<typeof Tunnels>;
   readonly usage: RpcClient<typeof Usage>;
   readonly images: RpcClient<typeof Images>;
   readonly registries: RpcClient<typeof Registries>;
@@ -71,6 +73,7 @@ export class Session {
     this.operator = createClient(Operator, channel);
     this.paths = createClient(Paths, channel);
     this.watch = createClient(Watch, channel);
+    this.tunnels = createClient(Tunnels, channel);
     this.usage = createClient(Usage, channel);
     this.images = createClient(Images, channel);
     this.registries = createClient(Registries, channel);

@@ -11,6 +11,16 @@ export class FakeTerminal implements Terminal {
   out = '';
   err = '';
 
+  readonly size = undefined;
+
+  onResize(): Disposable {
+    return { [Symbol.dispose]: () => undefined };
+  }
+
+  openInput(): AsyncIterable<Uint8Array> & Disposable {
+    return Object.assign(ReadableStream.from([Buffer.from(this.input)]), { [Symbol.dispose]: () => undefined });
+  }
+
   async write(data: string | Uint8Array): Promise<void> {
     this.out += typeof data === 'string' ? data : new TextDecoder().decode(data);
   }

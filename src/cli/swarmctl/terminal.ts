@@ -6,6 +6,11 @@ export interface SocketProblem {
   readonly isDenied: boolean;
 }
 
+export interface WindowSize {
+  readonly rows: number;
+  readonly columns: number;
+}
+
 /** Input and output of a command. `process-terminal.ts` has the real one. */
 export interface Terminal {
   /** Width of standard output; undefined if it is no terminal. */
@@ -14,6 +19,11 @@ export interface Terminal {
   readonly errorColumns: number | undefined;
   /** Whether standard input is a terminal. */
   readonly isInputTyped: boolean;
+  /** Size of standard output; undefined if it is no terminal. */
+  readonly size: WindowSize | undefined;
+  onResize(listener: (size: WindowSize) => void): Disposable;
+  /** Standard input as it comes, until disposed. `isRaw`: a terminal passes on every key, without echo. */
+  openInput(isRaw: boolean): AsyncIterable<Uint8Array> & Disposable;
   /** Writes to standard output. Resolves when the data is flushed. */
   write(data: string | Uint8Array): Promise<void>;
   writeError(data: string | Uint8Array): Promise<void>;

@@ -10,7 +10,8 @@ export type NetworkFlags = Pick<DaemonFlags, 'gossipRelay' | 'overlayNetworks' |
  * Creates the node. It relays the gossip of Docker engines, unless it takes part in the gossip itself or the user
  * disabled the relay.
  */
-export function createNode(flags: NetworkFlags, options: NodeOptions, deps: NodeDeps): Node {
+export function createNode(flags: NetworkFlags & Pick<DaemonFlags, 'exec'>, given: NodeOptions, deps: NodeDeps): Node {
+  const options = { ...given, noExec: !flags.exec };
   const relays = flags.gossipRelay && overlayRefusal(flags) !== undefined;
   return relays ? new RelayingNode(options, deps) : new Node(options, deps);
 }

@@ -111,7 +111,9 @@ export async function runEngine(
   if (address.kind === 'unix') {
     await disk.makeDirectory(dirname(address.path), 0o755).catch(blameOn('--engine-api'));
   }
-  const server = await HttpServer.listen(address, answers, machine?.gateway, access).catch(blameOn('--engine-api'));
+  const server = await HttpServer.listen(address, answers, machine?.gateway, { ...access, hasSessions: true }).catch(
+    blameOn('--engine-api'),
+  );
   try {
     await Promise.all([
       events.run(signal),

@@ -35,5 +35,6 @@ export interface DaemonFlags
   readonly restoreKey?: string;
   readonly restoreKeyFile?: string;
   readonly gossipRelay: boolean;
+  readonly exec: boolean;
   readonly overlayNetworks: boolean;
 }

@@ -47,6 +47,7 @@ function addGeneralOptions(program: Command): void {
       collect,
       [],
     )
+    .option('--no-exec', 'refuse exec, attach and cp that come through managers for the tasks of this node')
     .option('--no-overlay-networks', 'with --executor docker: disable overlay networks and the routing mesh')
     .option('--label <key=value>', 'engine label of this node; may be repeated', label, []);
 }

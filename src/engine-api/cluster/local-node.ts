@@ -1,5 +1,5 @@
 import type { ContainerAttachments } from '../../agent/index.js';
-import { CA, Control, Logs } from '../../api/index.js';
+import { CA, Control, Logs, Tunnels } from '../../api/index.js';
 import {
   canceled,
   errorText,
@@ -72,6 +72,7 @@ export interface ManagerAccess {
   readonly control: RpcClient<typeof Control>;
   readonly ca: RpcClient<typeof CA>;
   readonly logs: RpcClient<typeof Logs>;
+  readonly tunnels: RpcClient<typeof Tunnels>;
   readonly store: Store;
   readonly nodeId: string;
 }
@@ -277,6 +278,7 @@ export class LocalNode {
         control: createClient(Control, channel),
         ca: createClient(CA, channel),
         logs: createClient(Logs, channel),
+        tunnels: createClient(Tunnels, channel),
         store,
         nodeId: node.view().nodeId,
       };

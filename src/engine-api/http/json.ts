@@ -212,6 +212,10 @@ export class JsonObject {
     return Number(this.#typed(key, 'uint32', (value) => integerOf(value, 0n, 2n ** 32n - 1n)) ?? 0n);
   }
 
+  unsigned32s(key: string): readonly number[] {
+    return this.#list(key).map((item) => new JsonObject({ [key]: item }, this.path).unsigned32(key));
+  }
+
   /** Decodes base64 text. */
   bytes(key: string): Uint8Array {
     return decodeBase64(this.string(key), this.#pathOf(key));

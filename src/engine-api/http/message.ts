@@ -14,6 +14,8 @@ export interface HttpRequest {
   body(): Promise<Uint8Array>;
   /** The body as a stream, without a size limit. Use either this or {@link body}. */
   chunks(): AsyncIterable<Uint8Array>;
+  /** For a request that asks for an upgrade: what follows its body. Answer with status 101 and a stream. */
+  readonly rawInput?: (() => AsyncIterable<Uint8Array>) | undefined;
   /** Aborts when the client goes away or the server stops. */
   readonly signal: AbortSignal;
 }

@@ -209,7 +209,7 @@ function detailsOf(message: LogMessage): string {
     .join(',');
 }
 
-function frame(tty: boolean, type: number, data: Uint8Array): Uint8Array {
+export function frame(tty: boolean, type: number, data: Uint8Array): Uint8Array {
   if (tty) return data;
   const bytes = new Uint8Array(FRAME_HEADER_BYTES + data.length);
   bytes[0] = type;

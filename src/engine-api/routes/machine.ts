@@ -3,6 +3,7 @@ import type { RouteContext } from './context.js';
 import { CopiedNetworks, type NetworkedContainer } from './copied-networks.js';
 import { lookUpDigest } from './distribution.js';
 import type { MachineEngine } from './machine-engine.js';
+import { taskAccessRoutes } from './task-access.js';
 
 /** Requests about the machine of an engine. */
 const REQUESTS: readonly (readonly [Method, string])[] = [
@@ -37,6 +38,7 @@ export function machineRoutes(context: RouteContext): readonly Route[] {
   const { machine } = context;
   if (machine === undefined) {
     return [
+      ...taskAccessRoutes(context, { inspect: refuse, other: refuse }),
       ...REQUESTS.map(([method, path]) => ({ method, path, handler: refuse })),
       { method: 'POST', path: '/auth', handler: refuseLogin },
       { method: 'GET', path: '/distribution/*', handler: refuseDistribution },
@@ -45,7 +47,7 @@ export function machineRoutes(context: RouteContext): readonly Route[] {
   const handler: HttpHandler = async (request) => passOn(request);
   return [
     { method: 'GET', path: '/containers/json', handler: listContainers(machine) },
-    { method: 'GET', path: '/containers/:id/json', handler: inspectContainer(machine) },
+    ...taskAccessRoutes(context, { inspect: inspectContainer(machine), other: handler }),
     ...[...REQUESTS, ...ENGINE_ONLY].map(([method, path]) => ({ method, path, handler })),
     { method: 'POST', path: '/auth', handler },
     { method: 'GET', path: '/distribution/*', handler: lookUpDigest(context, machine) },
@@ -100,7 +102,7 @@ function inspectContainer(machine: MachineEngine): HttpHandler {
 
 const refuse: HttpHandler = async ({ path, params }) => {
   // `docker inspect` tries containers and images first, and continues with services and nodes only after this error.
-  const [, name] = /^(.+)\/json$/.exec(params['*'] ?? '') ?? [];
+  const name = path.endsWith('/json') ? (params['id'] ?? /^(.+)\/json$/.exec(params['*'] ?? '')?.[1]) : undefined;
   if (name !== undefined) {
     throw new ApiError('not-found', `No such ${path.slice(1, path.indexOf('s/'))}: ${name}`);
   }

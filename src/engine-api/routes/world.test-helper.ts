@@ -1,5 +1,5 @@
 import type { ContainerAttachments, JoinedNetwork } from '../../agent/index.js';
-import { CA, Logs } from '../../api/index.js';
+import { CA, Logs, Tunnels } from '../../api/index.js';
 import { SILENT_LOGGER } from '../../base/index.js';
 import { cluster, fixture, type Fixture } from '../../manager/control-api/test-fixture.js';
 import type { NodeView } from '../../node/index.js';
@@ -209,6 +209,7 @@ export class RoutesWorld {
           control: this.control,
           ca: createClient(CA, channel),
           logs: createClient(Logs, channel),
+          tunnels: createClient(Tunnels, channel),
           store: this.fixture.store,
           nodeId: 'self',
         };

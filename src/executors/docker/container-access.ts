@@ -43,8 +43,8 @@ export class ContainerAccess {
       case 'attach':
         return yield* this.#attach(action.value);
       case 'inspect': {
-        const version = /^1\.\d+$/.test(action.value) ? { version: action.value } : {};
-        const container = await client.json({ method: 'GET', path: `${this.#path}/json`, ...version }, signal);
+        const request = { method: 'GET', path: `${this.#path}/json`, version: action.value } as const;
+        const container = /^1\.\d+$/.test(request.version) ? await client.json(request, signal) : this.container;
         return yield { case: 'ready', value: { answer: JSON.stringify(container) } };
       }
       case 'inspectExec': {
@@ -157,7 +157,8 @@ export class ContainerAccess {
   }
 
   async *#writeArchive({ directory, keepsKinds, asTaskUser }: ArchiveTarget): Parts {
-    yield READY;
+    // The engine's refusal can get lost while the archive is being sent.
+    yield* this.#readArchive('HEAD', directory);
     const query = { path: directory, noOverwriteDirNonDir: keepsKinds, copyUIDGID: asTaskUser };
     const body = inputData(this.input);
     await this.client.json({ method: 'PUT', path: `${this.#path}/archive`, query, body }, this.signal);

@@ -175,7 +175,11 @@ export class DockerController implements Controller {
 
   async *access(action: AccessAction, input: AsyncIterable<TunnelPart>, signal: AbortSignal): AsyncIterable<SentPart> {
     const container = await this.#find(signal);
-    if (container === undefined) throw new SwarmError(Code.NOT_FOUND, `No such container: ${this.#name}`);
+    if (container === undefined)
+      throw new SwarmError(
+        Code.NOT_FOUND,
+        `task ${this.#name} has no container: see swarmctl task why ${this.#task.id}`,
+      );
     yield* new ContainerAccess(this.#engine.client, container, input, signal).serve(action);
   }
 

@@ -11,7 +11,7 @@ const FILE_BYTES_MAX = 4 * 2 ** 20;
 type Bytes = AsyncIterable<Uint8Array>;
 
 /** Its content must be read to the end before the next entry comes. */
-type Entry = Bytes & { readonly header: Header };
+export type Entry = Bytes & { readonly header: Header };
 
 /**
  * An archive of `docker save` without the files that only its lowest layers need.
@@ -65,14 +65,14 @@ async function fill(copy: Pack, archive: Bytes, names: ReadonlySet<string>): Pro
   copy.finalize();
 }
 
-function entriesOf(archive: Bytes): AsyncIterable<Entry> {
+export function entriesOf(archive: Bytes): AsyncIterable<Entry> {
   const entries = extract();
   pour(archive, entries).catch((error: Error) => entries.destroy(error));
   return entries as AsyncIterable<Entry>;
 }
 
 /** The library's streams work with those of Node.js, but have types of their own. */
-function pour(from: Bytes, to: object): Promise<void> {
+export function pour(from: Bytes, to: object): Promise<void> {
   return pipeline(from, to as NodeJS.WritableStream);
 }
 

@@ -9,18 +9,15 @@ import {
 } from '../../../api/index.js';
 import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
 import { imageFingerprint, type ImageInspect } from '../../../platform/docker-client/index.js';
+import { withProgress } from '../byte-progress.js';
 import { nodeNames, type Names } from '../names.js';
 import { ReportedFailure, type ImageSource } from '../program.js';
-import { humanSize } from '../render/human.js';
 import { oneLine } from '../render/text.js';
 import { resolveNode } from '../resolve.js';
 import type { Session } from '../session.js';
 
 /** Chunk size of the upload. */
 const PART_BYTES = 256 * 1024;
-
-/** Minimum time between two updates of the progress line. */
-const PROGRESS_MS = 500;
 
 /** Time-out for asking the nodes which layers they already have. */
 const OFFER_TIMEOUT_MS = 30_000;
@@ -53,7 +50,7 @@ export async function pushImage(
   if (ready.length > 0) {
     const present = Math.min(...ready.map(({ layersPresent }) => layersPresent));
     const archive = await archiveOf(source, exact, layers, present, session.signal);
-    const parts = withProgress(session, partsOf(offer.offerId, archive), `${name} to ${ready.length} nodes`);
+    const parts = partsOf(offer.offerId, withProgress(session, archive, `${name} to ${ready.length} nodes`));
     for (const { nodeId, error } of (await session.images.pushImage(parts, session.stream)).nodes) {
       await session.print(`${nameOf({ nodeId }, names)}: ${error === '' ? 'received' : error}`);
       hasFailed ||= error !== '';
@@ -125,24 +122,6 @@ async function* partsOf(
     [waiting, length] = [[], 0];
   }
   if (length > 0) yield create(PushImageRequestSchema, { data: Buffer.concat(waiting) });
-}
-
-/** Passes the parts on, and shows on a terminal how much has been sent. */
-async function* withProgress(
-  { terminal, clock }: Session,
-  parts: AsyncIterable<PushImageRequest>,
-  what: string,
-): AsyncGenerator<PushImageRequest, void, undefined> {
-  let sent = 0;
-  let shownMs = clock.monotonicMs();
-  for await (const part of parts) {
-    yield part;
-    sent += part.data.length;
-    if (terminal.errorColumns === undefined || clock.monotonicMs() - shownMs < PROGRESS_MS) continue;
-    shownMs = clock.monotonicMs();
-    await terminal.writeError(`\r\u001b[K${what}: ${humanSize(BigInt(sent))}`);
-  }
-  if (terminal.errorColumns !== undefined) await terminal.writeError(`\r\u001b[K`);
 }
 
 function answerText({ answer, error }: OfferedNode): string | undefined {

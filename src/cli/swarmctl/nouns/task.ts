@@ -11,6 +11,7 @@ import type { Column } from '../render/table.js';
 import { resolveTask } from '../resolve.js';
 import type { Session } from '../session.js';
 import { addLogsCommand } from './logs.js';
+import { addAccessCommands } from './task-access.js';
 import { addWhyCommand } from './why.js';
 
 interface ListFlags {
@@ -45,6 +46,7 @@ export function addTaskCommands(program: Program): void {
     },
   );
   addWhyCommand(noun);
+  addAccessCommands(noun);
   noun.command({ usage: 'inspect <task>', description: 'Show a task and those before it' }, inspect);
   noun.command(
     { usage: 'remove <tasks...>', aliases: ['rm'], description: 'Delete tasks; their services replace them' },

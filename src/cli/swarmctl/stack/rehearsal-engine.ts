@@ -1,4 +1,4 @@
-import { CA, Logs, type Control } from '../../../api/index.js';
+import { CA, Logs, Tunnels, type Control } from '../../../api/index.js';
 import { Code, SILENT_LOGGER, SwarmError, type Clock, type Random } from '../../../base/index.js';
 import {
   engineRoutes,
@@ -65,6 +65,7 @@ function managerOf(control: RpcClient<typeof Control>, clock: Clock): LocalSwarm
     control,
     ca: createClient(CA, channel),
     logs: createClient(Logs, channel),
+    tunnels: createClient(Tunnels, channel),
     store: new MemoryStore({}, { clock }),
     nodeId: '',
   };
