@@ -13,6 +13,9 @@ import {
 import { createClient, type RpcChannel, type SentPart, type TunnelPart } from '../rpc/index.js';
 import type { ManagerConnection } from './session.js';
 
+/** Callers take these for a leader without tunnels, and for a lost one. */
+const LEADER_CODES: readonly Code[] = [Code.UNIMPLEMENTED, Code.UNAVAILABLE];
+
 /**
  * Serves one kind of tunnel. It yields `ready` first: only then does input come. What it throws, the caller gets. The
  * signal aborts when the tunnel ends.
@@ -92,8 +95,7 @@ export class AgentTunnels {
       for await (const part of handler(kind.value, input, signal)) if (!(await output.put({ part }))) return;
     } catch (error) {
       const { code, message } = toSwarmError(error);
-      // Callers take Unimplemented for a leader without tunnels.
-      outcome = { code: code === Code.UNIMPLEMENTED ? Code.FAILED_PRECONDITION : code, error: message };
+      outcome = { code: LEADER_CODES.includes(code) ? Code.FAILED_PRECONDITION : code, error: message };
     }
     input.close();
     await output.put({ part: { case: 'outcome', value: outcome } });

@@ -10,7 +10,6 @@ import type {
 } from '../api/index.js';
 import { canceled, Code, Handoff, isSwarmError, LinkedController, SwarmError, untilAborted } from '../base/index.js';
 import type { RpcClient } from './rpc.js';
-import { isConnectionError } from './wire.js';
 
 /** Larger data are sent in several messages: servers limit their size. */
 const DATA_BYTES_MAX = 256 * 1024;
@@ -135,6 +134,6 @@ function explained(cause: unknown): unknown {
     const text = `the leader or this manager is stock or older, and cannot reach into other nodes: ${remedy}`;
     return new SwarmError(Code.FAILED_PRECONDITION, text, { cause });
   }
-  if (!isSwarmError(cause) || !isConnectionError(cause)) return cause;
+  if (!isSwarmError(cause, Code.UNAVAILABLE)) return cause;
   return new SwarmError(Code.UNAVAILABLE, `the connection to the leader was lost (${cause.message})`, { cause });
 }

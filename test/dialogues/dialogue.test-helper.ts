@@ -160,6 +160,11 @@ export class ServiceDialogue {
     columns: undefined,
     errorColumns: undefined,
     isInputTyped: false,
+    size: undefined,
+    onResize: () => ({ [Symbol.dispose]: () => undefined }),
+    openInput: () => {
+      throw new Error('a dialogue has no input');
+    },
     write: async (data) => this.#trace.say(typeof data === 'string' ? data : new TextDecoder().decode(data)),
     writeError: async (data) => this.#trace.say(typeof data === 'string' ? data : new TextDecoder().decode(data)),
     readHidden: async () => '',

@@ -1,4 +1,4 @@
-import { NodeStatus_State, taskName, type Node, type Task, type TunnelStart } from '../../api/index.js';
+import { isStockOrOlder, NodeStatus_State, taskName, type Node, type Task, type TunnelStart } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
 
 /** The node at the other end of a tunnel. */
@@ -37,7 +37,7 @@ export function lossOf({ name }: Destination, node: Node | undefined): SwarmErro
 
 /** The refusal for a node whose agent does not listen for tunnels; undefined if it may still begin to. */
 export function withoutAgent({ name, task }: Destination, node: Node | undefined): SwarmError | undefined {
-  if (node?.status?.state !== NodeStatus_State.READY) return undefined;
+  if (node === undefined || !isStockOrOlder(node)) return undefined;
   const remedy = task === undefined ? 'upgrade it' : `use ssh -t ${name} docker exec -it ${taskName(task)} sh`;
   const text = `node ${name} runs stock Docker or an older swarmd, which managers cannot reach into: ${remedy}`;
   return new SwarmError(Code.FAILED_PRECONDITION, text);
