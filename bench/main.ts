@@ -31,6 +31,7 @@ import * as store from './store.bench.js';
 import { PROTOCOL } from './surroundings.js';
 import { renderTable } from './table.js';
 import * as traffic from './traffic.bench.js';
+import * as tunnels from './tunnels.bench.js';
 import * as update from './update.bench.js';
 
 const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
@@ -53,6 +54,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   agents,
   classic,
   traffic,
+  tunnels,
 };
 
 const NAMES = [...Object.keys(CASES), ...Object.keys(BENCHMARKS)];

@@ -6,13 +6,12 @@ import { beforeAll, expect, it } from 'vitest';
 import { runCommand, words, type CommandResult, type DockerCli, type TerminalStep } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import type { Program } from './support/program.js';
-import { REPOSITORY } from './support/repository.js';
 import { installedClis, requires } from './support/requirements.js';
 import { converged } from './support/swarm.js';
+import { SWARMCTL } from './support/swarmctl.js';
 import type { Swarmd } from './support/swarmd.js';
 import { waitFor } from './support/wait.js';
 
-const SWARMCTL = `${REPOSITORY}/bin/swarmctl`;
 const END_MS = 75_000;
 
 /** Prints the terminal's size until it is this one. */

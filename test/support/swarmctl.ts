@@ -1,9 +1,8 @@
-import { fileURLToPath } from 'node:url';
-
 import { runCommand, type CommandOptions, type CommandResult } from './docker-cli.js';
+import { REPOSITORY } from './repository.js';
 import type { Swarmd } from './swarmd.js';
 
-const SWARMCTL = fileURLToPath(new URL('../../bin/swarmctl', import.meta.url));
+export const SWARMCTL = `${REPOSITORY}/bin/swarmctl`;
 
 /** Generous time-out, because the machine may be busy. */
 const TIMEOUT_MS = 120_000;
