@@ -1,6 +1,7 @@
 // Every label of our own. docs/reference.md says what each one means, and who sets it.
 
 export const LABEL_PREFIX = 'com.swarmkit.';
+export const AFTER_LABEL = 'com.swarmkit.after';
 export const ALERTS_LABEL = 'com.swarmkit.alerts';
 export const ATTACHMENT_LABEL_PREFIX = 'com.swarmkit.attachment.';
 export const AUTO_LABEL = 'com.swarmkit.auto';
@@ -41,3 +42,4 @@ export const STACK_UNPROVEN_LABEL = 'com.swarmkit.stack.unproven';
 export const VERSION_LABEL = 'com.swarmkit.version';
 export const VERSION_OF_LABEL = 'com.swarmkit.version.of';
 export const VERSIONS_LABEL = 'com.swarmkit.versions';
+export const WAITS_LABEL = 'com.swarmkit.waits';

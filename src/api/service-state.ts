@@ -1,4 +1,4 @@
-import { UpdateStatus_UpdateState, type Service } from './messages.js';
+import { UpdateStatus_UpdateState, type Service, type ServiceSpec } from './messages.js';
 
 const { UPDATING, PAUSED, ROLLBACK_STARTED, ROLLBACK_PAUSED, ROLLBACK_COMPLETED } = UpdateStatus_UpdateState;
 
@@ -22,4 +22,8 @@ export function hasRolledItselfBack({ updateStatus, previousSpec }: Service): bo
   // A rollback by a user leaves a previous spec, to which the service can return.
   if (previousSpec !== undefined) return false;
   return state === ROLLBACK_STARTED || state === ROLLBACK_PAUSED || state === ROLLBACK_COMPLETED;
+}
+
+export function stackNameOf(spec: ServiceSpec | undefined): string | undefined {
+  return spec?.annotations?.labels['com.docker.stack.namespace'];
 }

@@ -8,8 +8,10 @@ import {
   PortConfig_PublishMode,
   RaftMemberStatus_Reachability,
   taskState,
+  taskWait,
   UpdateStatus_UpdateState,
   serviceNetworks,
+  updateWait,
   type Network,
   type Node,
   type PortConfig,
@@ -97,6 +99,7 @@ export function serviceRow(service: Service): ServiceRow {
   const runtime = spec?.task?.runtime;
   const update = updateStatus === undefined ? undefined : UPDATE_STATES[updateStatus.state];
   const iteration = jobStatus?.jobIteration?.index;
+  const wait = updateWait(service);
   const endedMs = msFromTimestamp(updateStatus?.completedAt);
   const wrongLabel = serviceProblem(spec);
   return {
@@ -115,6 +118,7 @@ export function serviceRow(service: Service): ServiceRow {
             startedMs: msFromTimestamp(updateStatus?.startedAt),
             ...(endedMs === 0 ? {} : { endedMs }),
             message: updateStatus?.message ?? '',
+            ...(wait === undefined ? {} : { waits: wait.text }),
           },
         }),
     ports: (endpoint?.ports ?? spec?.endpoint?.ports ?? []).map(portText),
@@ -172,7 +176,7 @@ export function taskRow(task: Task, before?: TaskRow): TaskRow | undefined {
   const state: number = taskState(task);
   const madeMs = Math.floor(msFromTimestamp(task.meta?.createdAt));
   const exitCode = status?.runtimeStatus.case === 'container' ? status.runtimeStatus.value.exitCode : 0;
-  const error = status?.err ?? '';
+  const error = status?.err || (taskWait(task)?.text ?? '');
   const ports = status?.portStatus?.ports ?? [];
   const reserved = spec?.resources?.reservations;
   const [cpus, memory] = [Number(reserved?.nanoCpus ?? 0n) / NANO, Number(reserved?.memoryBytes ?? 0n)];

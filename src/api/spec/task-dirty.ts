@@ -86,6 +86,12 @@ export function sameTaskSpec(one: TaskSpec | undefined, other: TaskSpec | undefi
   return one === other || equals(TaskSpecSchema, one, other, STRICT);
 }
 
+/** Whether two specs run the same, on whichever node and with whichever registry password. */
+export function sameProgram(one: TaskSpec | undefined, other: TaskSpec | undefined): boolean {
+  if (one === undefined || other === undefined) return one === other;
+  return one === other || compare({ ...one, placement: other.placement }, other).equalButPullOptions;
+}
+
 export function sameEndpointSpec(one: EndpointSpec | undefined, other: EndpointSpec | undefined): boolean {
   if (one === undefined || other === undefined) return one === other;
   return one === other || equals(EndpointSpecSchema, one, other, STRICT);

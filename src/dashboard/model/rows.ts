@@ -40,6 +40,8 @@ export interface ServiceRow {
   /** Number of the job's current run. */
   readonly iteration?: number;
   readonly update?: {
+    /** Such as `waits for job shop_migrate`. */
+    readonly waits?: string;
     readonly state: UpdateState;
     readonly startedMs: number;
     readonly endedMs?: number;

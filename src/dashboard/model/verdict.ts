@@ -110,7 +110,7 @@ export function underWay(swarm: Swarm, nowMs: number): readonly { readonly text:
     const { renewed, wanted } = swarm.summary(service);
     const verb = update.state === 'updating' ? 'is being updated' : 'is being rolled back';
     const text = `${service.name} ${verb}: ${renewed} of ${wanted} tasks, for ${duration(nowMs - update.startedMs)}`;
-    return [{ text, href: serviceHref(service) }];
+    return [{ text: update.waits === undefined ? text : `${text}; it ${update.waits}`, href: serviceHref(service) }];
   });
 }
 

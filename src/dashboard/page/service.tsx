@@ -155,6 +155,7 @@ function Update({
       <progress max={Math.max(wanted, 1)} value={renewed} aria-label="Tasks that are up to date" />
       {update.state === 'updating' ? 'Updating' : 'Rolling back'}: {renewed} of {wanted} tasks, for{' '}
       {duration(nowMs - update.startedMs)}
+      {update.waits && `; ${update.waits}`}
     </p>
   );
 }

@@ -2,6 +2,7 @@ import {
   create,
   encodedLength,
   JobStatusSchema,
+  keepingWayBack,
   ServiceSchema,
   UpdateServiceRequest_Rollback,
   VersionSchema,
@@ -22,6 +23,7 @@ import { by, deepFreeze, TRANSACTION_BYTES_MAX, type ReadTransaction } from '../
 import { commit, written, type ControlContext, type Handlers, type ServiceChange, type ServiceReview } from './deps.js';
 import { alreadyExists, failedPrecondition, invalidArgument, missing, notFound } from './errors.js';
 import { choice, commonChecks, commonChoices, firstChoice, oneOf, passing, type Check } from './filters.js';
+import { checkOrder } from './service-order.js';
 import { checkIngress, checkNetworks, checkPorts, checkReferences } from './service-references.js';
 import { serviceStatusHandlers } from './service-status.js';
 import { checkUnchangeable, metaFor, rolledBack, updated } from './service-update.js';
@@ -133,6 +135,7 @@ function checkedNew(
   checkReferences(tx, spec);
   checkName(tx, spec.annotations?.name ?? '');
   const service = newService(control, spec);
+  checkOrder(tx, service);
   checkSize(service);
   return service;
 }
@@ -156,7 +159,9 @@ function checkedUpdate(
   const changed = rollback
     ? rolledBack(old, serviceVersion, nowMs, (previous) => restored(tx, control, previous, old))
     : updated(old, spec, serviceVersion, nowMs);
-  const service = withMemory(tx, control, changed);
+  const safe = keepingWayBack(old, changed, () => tx.find('task', by.service(serviceId)));
+  const service = withMemory(tx, control, safe);
+  if (!rollback) checkOrder(tx, service, old);
   checkIngress(tx, service.spec);
   checkSize(service);
   return service;

@@ -1,4 +1,5 @@
 import {
+  withWaitShown,
   type TaskState,
   DirtyCheck,
   runtimeName,
@@ -22,7 +23,8 @@ export function taskHandlers(control: ControlContext): Handlers<'getTask' | 'lis
     },
     listTasks: async ({ filters }, { signal }) => {
       const candidates = control.store.view((tx) => tx.find('task', taskFinder(filters)));
-      return { tasks: await passing(control, signal, candidates, taskChecks(control, filters)) };
+      const tasks = await passing(control, signal, candidates, taskChecks(control, filters));
+      return { tasks: isOfServices(filters) ? withWaits(control, tasks) : tasks };
     },
     removeTask: async ({ taskId }, call) => {
       if (taskId === '') throw missing('task_id');
@@ -64,6 +66,15 @@ function taskChecks(control: ControlContext, filters: TaskFilters): readonly Che
 
 function taskRuntime(task: Task): string | undefined {
   return task.spec?.runtime.case === undefined ? undefined : runtimeName(task.spec);
+}
+
+/** Whether the list is one like `service ps` or `stack ps`. Whoever mirrors the store gets tasks as they are stored. */
+function isOfServices(filters: ListTasksRequest['filters']): boolean {
+  return filters !== undefined && filters.serviceIds.length + Object.keys(filters.labels).length > 0;
+}
+
+function withWaits({ store }: ControlContext, tasks: readonly Task[]): Task[] {
+  return store.view((tx) => tasks.map((task) => withWaitShown(task, tx.get('service', task.serviceId))));
 }
 
 /** Passes tasks that match the current spec of their service. Looks each service up once. */

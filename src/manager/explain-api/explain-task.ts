@@ -7,6 +7,7 @@ import {
   TaskState,
   taskState,
   UpdateStatus_UpdateState,
+  updateWait,
   VolumePublishStatus_State,
   type ReportedProblem,
   type Service,
@@ -215,6 +216,9 @@ function hasHealthCheck(task: Task): boolean {
 function updateReasons({ task, service }: TaskFacts): readonly Reason[] {
   const from = movedFrom(task);
   const move = from === undefined ? [] : [{ kind: 'move', text: `it takes the place of task ${from}` }];
+  const wait = service && updateWait(service);
+  if (wait !== undefined)
+    return [...move, { kind: 'start-order', text: `it keeps the old spec: the update ${wait.text}` }];
   const status = service?.updateStatus;
   const paused =
     status?.state === UpdateStatus_UpdateState.PAUSED || status?.state === UpdateStatus_UpdateState.ROLLBACK_PAUSED;

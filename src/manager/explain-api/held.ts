@@ -5,7 +5,9 @@ import {
   msFromTimestamp,
   taskState,
   TaskState,
+  taskWait,
   UpdateStatus_UpdateState,
+  updateWait,
   type Task,
 } from '../../api/index.js';
 import type { Reason, TaskFacts } from './facts.js';
@@ -15,6 +17,8 @@ import { momentWords, nodeWords } from './words.js';
 export function heldReasons(facts: TaskFacts): readonly Reason[] {
   const { task, mates, service, tx, nowMs } = facts;
   if (task.desiredState !== TaskState.READY) return [];
+  const wait = taskWait(task);
+  if (wait !== undefined) return [{ kind: 'start-order', text: `it ${wait.text}` }];
   const reasons: Reason[] = [];
   const startsAtMs = delayEndMs(task);
   if (startsAtMs !== undefined && startsAtMs > nowMs && mates.some(hasEnded)) {
@@ -31,7 +35,7 @@ export function heldReasons(facts: TaskFacts): readonly Reason[] {
       text: `it starts when task ${from} has stopped, and that stops when this one is ready`,
     });
   }
-  const status = service?.updateStatus?.state;
+  const status = service && updateWait(service) === undefined ? service.updateStatus?.state : undefined;
   if (status === UpdateStatus_UpdateState.UPDATING || status === UpdateStatus_UpdateState.ROLLBACK_STARTED) {
     reasons.push({ kind: 'update', text: 'an update of its service is under way and lets it start in its turn' });
   }

@@ -1,6 +1,7 @@
 import {
   automaticChange,
   createdMs,
+  failedWait,
   hasFailed,
   hasRolledItselfBack,
   isComplete,
@@ -12,7 +13,9 @@ import {
   taskReason,
   TaskState,
   taskState,
+  taskWait,
   UpdateStatus_UpdateState,
+  updateWait,
   type Finding,
   type Service,
   type Task,
@@ -20,6 +23,7 @@ import {
 import { by } from '../../store/index.js';
 import { nameOf } from '../automation/index.js';
 import { isPerNode } from '../orchestrator/index.js';
+import { waitingInOrder } from './order-rules.js';
 import { isReplica, shortageOf, type ServiceFacts, type Shortage } from './shortage.js';
 import { hasEnded, isWanted, latestFirst, RECENT_MS, slotKey, type Slot } from './slots.js';
 
@@ -48,13 +52,15 @@ export interface ServiceVerdict {
 
 export function judgeService(facts: ServiceFacts, before: Shortage | undefined): ServiceVerdict {
   const { service, tasks, nowMs } = facts;
-  const shortage = isJob(service) ? undefined : shortageOf(facts, before);
+  const isHeld = tasks.some((task) => taskWait(task) !== undefined);
+  const shortage = isJob(service) || isHeld ? undefined : shortageOf(facts, before);
   const worst = isJob(service)
-    ? (failedJob(facts) ?? waitingJob(facts) ?? failing(facts) ?? withoutNode(facts))
+    ? (failedJob(facts) ?? waitingJob(facts) ?? failing(facts) ?? waitingInOrder(facts) ?? withoutNode(facts))
     : ((shortage && lacking(facts, shortage)) ??
       pausedUpdate(facts) ??
       waitingUpdate(facts) ??
       failing(facts) ??
+      waitingInOrder(facts) ??
       withoutNode(facts) ??
       rolledBack(facts));
   const subject = nameOf(service);
@@ -109,7 +115,7 @@ function failing(facts: ServiceFacts): Trouble | undefined {
 function pausedUpdate(facts: ServiceFacts): Trouble | undefined {
   const { PAUSED, ROLLBACK_PAUSED } = UpdateStatus_UpdateState;
   const state = facts.service.updateStatus?.state;
-  if (state !== PAUSED && state !== ROLLBACK_PAUSED) return undefined;
+  if ((state !== PAUSED && state !== ROLLBACK_PAUSED) || updateWait(facts.service) !== undefined) return undefined;
   const name = nameOf(facts.service);
   const kind = state === PAUSED ? 'update' : 'rollback';
   const other =
@@ -125,7 +131,7 @@ function waitingUpdate(facts: ServiceFacts): Trouble | undefined {
   const task = unplaced(facts);
   if (task === undefined) return undefined;
   const name = nameOf(facts.service);
-  const what = `the update of ${name} finds no node`;
+  const what = taskWait(task) === undefined ? `the update of ${name} finds no node` : `${name} finds no node`;
   return { code: 'update-waits', what, sinceMs: createdMs(task), ...causeIn(task, name) };
 }
 
@@ -143,6 +149,8 @@ function rolledBack(facts: ServiceFacts): Trouble | undefined {
 
 function updateFailure({ service, tasks }: ServiceFacts): Pick<Finding, 'why' | 'sinceMs' | 'taskId'> {
   const sinceMs = msFromTimestamp(service.updateStatus?.startedAt);
+  const why = failedWait(service);
+  if (why !== undefined) return { sinceMs, why };
   const ended = tasks.filter((task) => hasFailed(task) || isComplete(task));
   const first = latestFirst(ended).findLast((task) => createdMs(task) >= sinceMs);
   if (first === undefined) return { sinceMs, why: 'a new task failed' };
@@ -204,6 +212,8 @@ function withUpdate(cause: Cause, service: Service): Cause {
   const { PAUSED, UPDATING } = UpdateStatus_UpdateState;
   const state = service.updateStatus?.state;
   if ((state !== PAUSED && state !== UPDATING) || service.previousSpec === undefined) return cause;
+  const wait = updateWait(service);
+  if (wait !== undefined) return { ...cause, why: `${cause.why}; its update ${wait.text}` };
   const reason = automaticChange(service)?.reason;
   return {
     ...cause,
@@ -220,9 +230,9 @@ function causeIn(task: Task | undefined, name: string): Cause {
   return { why, action: `see ${look}, then correct the service`, taskId: task.id };
 }
 
-/** What tasks of an earlier spec did says nothing about the corrected service. */
+/** What tasks of an earlier spec did says nothing about the corrected service, unless its update still waits. */
 function isPresent(task: Task, { tx, service, check }: ServiceFacts): boolean {
-  return !check.isDirty(service, task, tx.get('node', task.nodeId));
+  return updateWait(service) !== undefined || !check.isDirty(service, task, tx.get('node', task.nodeId));
 }
 
 function changedMs({ service }: ServiceFacts): number {

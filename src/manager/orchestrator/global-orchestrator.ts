@@ -149,7 +149,7 @@ class GlobalRules implements ServiceRules {
       this.work.desire(batch, task, TaskState.SHUTDOWN);
       if (pace.isDue()) await pace.rest();
     }
-    await this.work.updates.start(batch, service, plan.keep, context, pace);
+    await this.work.update(batch, service, plan.keep, context, pace);
   }
 
   async #reconcileNode(batch: Batch, nodeId: string, context: RestartContext, pace: Pace): Promise<void> {
@@ -168,7 +168,7 @@ class GlobalRules implements ServiceRules {
   #applyNodePlan(batch: Batch, service: Service, node: Node, { own, plan, context }: NodeDecision): void {
     const eligible = !isInvalidNode(node) && mayGetTask(node) && this.work.check.fits(service, node);
     const outOfDate = eligible && plan.shutdown.length > 0;
-    if (outOfDate && isPaused(service)) return;
+    if (outOfDate && (isPaused(service) || batch.update((tx) => this.work.order.holds(tx, service)))) return;
     if (outOfDate && this.work.updates.isTakingTurns(service.id)) {
       // The update will get to this node. Afterwards, the service is checked again for what the update missed.
       this.#putOff.add(service.id);

@@ -5,6 +5,7 @@ import {
   NodeStatus_State,
   TaskState,
   taskState,
+  taskWait,
 } from '../../api/index.js';
 import type { Node, Service, Task } from '../../api/index.js';
 import type { Component, Pace } from '../../base/index.js';
@@ -124,7 +125,7 @@ class JobRules implements ServiceRules {
   // If the policy allows no restart, the task may finish on its drained node.
   #moveAway(tx: WriteTransaction, task: Task, service: Service, context: RestartContext): void {
     const node = tx.get('node', task.nodeId);
-    const canGoOn = node !== undefined && !isDown(node);
+    const canGoOn = node !== undefined && !isDown(node) && taskWait(task) === undefined;
     if (canGoOn && !this.work.restarts.history.shouldRestart(service, task)) return;
     this.work.restarts.restart(tx, service, task, context);
   }

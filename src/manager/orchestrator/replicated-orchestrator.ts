@@ -113,7 +113,7 @@ class ReplicatedRules implements ServiceRules {
     plan: ReplicatedPlan,
     { context, pace }: { readonly context: RestartContext; readonly pace: Pace },
   ): Promise<void> {
-    await this.work.updates.start(batch, service, plan.keep, context, pace);
+    await this.work.update(batch, service, plan.keep, context, pace);
     const factory = this.work.factory(service, context);
     for (const slot of plan.create) {
       this.work.createTask(batch, factory, service, { slot, nodeId: '' });

@@ -5,6 +5,7 @@ import {
   stopGraceMs,
   TaskState,
   taskState,
+  taskWait,
   type Cluster,
   type DirtyCheck,
   type Node,
@@ -15,6 +16,7 @@ import type { Instant, Random } from '../../base/index.js';
 import { by, type Batch, type ObjectEvent, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
 import { DelayedStarts, type StoppingTask } from './delayed-starts.js';
 import { isPerNode, jobIteration } from './mode.js';
+import type { StartOrder } from './order/start-order.js';
 import { RestartBackOff } from './restart-back-off.js';
 import { RestartHistory } from './restart-history.js';
 import {
@@ -45,6 +47,7 @@ export class RestartSupervisor {
   constructor(
     private readonly random: Random,
     private readonly check: DirtyCheck,
+    private readonly admitted: StartOrder['admitted'] = (_tx, _service, made) => made,
   ) {}
 
   /** Updates the delayed starts. Only changes that may let a task start matter. */
@@ -72,6 +75,7 @@ export class RestartSupervisor {
   restart(tx: WriteTransaction, service: Service, task: Task, context: RestartContext): void {
     if (!isRunnable(task)) return;
     if (this.delays.restartWhenDue(task.id)) return;
+    if (taskWait(task) !== undefined && !hasStopped(task)) return this.#waitElsewhere(tx, service, task, context);
     tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN });
     if (!this.history.shouldRestart(service, task) || this.#isCovered(tx, service, task)) return;
     const node = tx.get('node', task.nodeId);
@@ -79,10 +83,21 @@ export class RestartSupervisor {
       delayMs: node !== undefined && isDrained(node) ? 0 : this.#delayMs(service, task, context.nowMs),
       waitsFor: stoppingOf([task], () => node),
     };
-    const factory = new TaskFactory(service, context.cluster, context.nowMs, this.random);
-    const replacement = factory.make(placeOf(service, task), TaskState.READY);
+    const replacement = this.#replacement(tx, service, task, context);
     this.history.record(service, replacement, { nowMs: context.nowMs, delayMs: hold.delayMs });
     this.createHeld(tx, replacement, hold, context.monotonicMs);
+  }
+
+  // A task that lost its node while it waited for its turn has made no attempt, so the policy does not apply.
+  #waitElsewhere(tx: WriteTransaction, service: Service, task: Task, context: RestartContext): void {
+    tx.remove('task', task.id);
+    const replacement = this.#replacement(tx, service, task, context);
+    this.createHeld(tx, replacement, { delayMs: 0, waitsFor: [] }, context.monotonicMs);
+  }
+
+  #replacement(tx: ReadTransaction, service: Service, task: Task, context: RestartContext): Task {
+    const factory = new TaskFactory(service, context.cluster, context.nowMs, this.random);
+    return this.admitted(tx, service, factory.make(placeOf(service, task), TaskState.READY), task);
   }
 
   /** Forgets the restarts of a service: it is gone, or a new run of a job begins. */
@@ -113,7 +128,7 @@ export class RestartSupervisor {
     monotonicMs: number,
   ): void {
     if (hold.delayMs <= 0 && hold.waitsFor.length === 0) {
-      tx.create('task', { ...task, desiredState: startedState(task) });
+      tx.create('task', taskWait(task) === undefined ? { ...task, desiredState: startedState(task) } : task);
       return;
     }
     tx.create('task', { ...task, desiredState: TaskState.READY });
@@ -162,8 +177,9 @@ export function isLost(tx: ReadTransaction, task: Task): boolean {
   return task.nodeId !== '' && isInvalidNode(tx.get('node', task.nodeId));
 }
 
-/** Lets a held task run. Harmless if it already may, or no longer should. */
+/** Lets a held task run, unless it waits for another service. Harmless if it already may, or no longer should. */
 export function startNow(tx: WriteTransaction, task: Task): void {
+  if (taskWait(task) !== undefined) return;
   if (task.desiredState < startedState(task)) tx.update('task', { ...task, desiredState: startedState(task) });
 }
 

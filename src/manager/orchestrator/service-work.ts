@@ -10,7 +10,9 @@ import {
   type WriteTransaction,
 } from '../../store/index.js';
 import type { OrchestratorDeps } from './deps.js';
+import { StartOrder } from './order/start-order.js';
 import { RestartSupervisor, stoppingOf, type RestartContext } from './restart-supervisor.js';
+import type { Slot } from './slot.js';
 import { initializeTasks, type InitialTask, type TaskFix } from './task-init.js';
 import { hasStopped, isRunnable, TaskFactory, type TaskPlace } from './task.js';
 import { UpdateSupervisor } from './update-supervisor.js';
@@ -50,6 +52,7 @@ export class ServiceWork implements Reconciler {
   readonly check = new DirtyCheck();
   readonly restarts: RestartSupervisor;
   readonly updates: UpdateSupervisor;
+  readonly order: StartOrder;
   readonly #dirtyServices = new Set<string>();
   /** Services that were never reconciled, as they were created. */
   readonly #asCreated = new Map<string, Service>();
@@ -64,7 +67,14 @@ export class ServiceWork implements Reconciler {
     tx: ReadTransaction,
     rulesFor: (work: ServiceWork) => ServiceRules,
   ) {
-    this.restarts = new RestartSupervisor(deps.random, this.check);
+    this.restarts = new RestartSupervisor(deps.random, this.check, (...task) => this.order.admitted(...task));
+    this.order = new StartOrder({
+      random: deps.random,
+      check: this.check,
+      delays: this.restarts.delays,
+      concerns: (service) => this.#rules.concerns(service),
+      reconcile: (serviceId) => this.serviceDirty(serviceId),
+    });
     this.updates = new UpdateSupervisor(deps.random, this.check, this.restarts);
     this.#rules = rulesFor(this);
     this.#load(tx);
@@ -99,6 +109,18 @@ export class ServiceWork implements Reconciler {
     return [created, tasks];
   }
 
+  /** Makes the slots match the service, unless that waits for others. */
+  async update(
+    batch: Batch,
+    service: Service,
+    slots: readonly Slot[],
+    context: RestartContext,
+    pace: Pace,
+  ): Promise<void> {
+    if (batch.update((tx) => this.order.holds(tx, service))) this.updates.suspend(service, slots);
+    else await this.updates.start(batch, service, slots, context, pace);
+  }
+
   factory(service: Service, context: RestartContext): TaskFactory {
     return new TaskFactory(service, context.cluster, context.nowMs, this.deps.random);
   }
@@ -114,7 +136,8 @@ export class ServiceWork implements Reconciler {
     batch.update((tx) => {
       if (tx.get('service', service.id) === undefined) return;
       const waitsFor = stoppingOf(before, (nodeId) => tx.get('node', nodeId));
-      this.restarts.createHeld(tx, factory.makeStarted(place), { delayMs: 0, waitsFor }, this.deps.clock.monotonicMs());
+      const task = this.order.admitted(tx, service, factory.makeStarted(place));
+      this.restarts.createHeld(tx, task, { delayMs: 0, waitsFor }, this.deps.clock.monotonicMs());
     });
   }
 
@@ -139,7 +162,9 @@ export class ServiceWork implements Reconciler {
     }
     const orphans: Task[] = [];
     const initial: InitialTask[] = [];
-    for (const task of tx.find('task', by.all())) {
+    const tasks = tx.find('task', by.all());
+    this.order.load(tx, services.values(), tasks);
+    for (const task of tasks) {
       if (task.serviceId === '') continue;
       const service = services.get(task.serviceId);
       if (service === undefined) orphans.push(task);
@@ -151,7 +176,7 @@ export class ServiceWork implements Reconciler {
 
   /** Skips services of other modes, and tasks on their way to RUNNING, unless they belong to an update or a job. */
   readonly filter = (event: ObjectEvent): boolean => {
-    if (event.table === 'service') return this.#rules.concerns(event.object);
+    if (event.table === 'service') return this.#rules.concerns(event.object) || this.order.isWaiting;
     if (event.table !== 'task' || event.kind === 'remove') return true;
     const task = event.object;
     if (hasStopped(task) || task.jobIteration !== undefined || this.updates.isRunning(task.serviceId)) return true;
@@ -170,6 +195,7 @@ export class ServiceWork implements Reconciler {
   // React to changes of the spec, and to an update being paused; ignore other status changes.
   #observeService(event: ObjectEvent & { readonly table: 'service' }): void {
     const service = event.object;
+    this.order.observe(event, this.deps.clock.monotonicMs());
     if (!this.#rules.concerns(service)) return;
     if (event.kind === 'remove' || service.pendingDelete) {
       this.#removedServices.add(service.id);
@@ -189,6 +215,7 @@ export class ServiceWork implements Reconciler {
     await this.deps.store.batch(async (batch) => {
       await this.#initialize(batch, context, pace);
       await this.#removeServices(batch, pace);
+      await this.order.act(batch, context, pace);
       for (const taskId of this.restarts.startDue(batch, context.monotonicMs)) this.#restartTasks.add(taskId);
       await this.#restartFailed(batch, context, pace);
       const dirty = new Set(this.#dirtyServices);
@@ -203,7 +230,9 @@ export class ServiceWork implements Reconciler {
   #wakeAtMs(): number | undefined {
     if (this.#dirtyServices.size + this.#removedServices.size + this.#restartTasks.size > 0)
       return this.deps.clock.monotonicMs();
-    const times = [this.restarts.delays.wakeAtMs, this.updates.wakeAtMs].filter((time) => time !== undefined);
+    const times = [this.restarts.delays.wakeAtMs, this.updates.wakeAtMs, this.order.wakeAtMs].filter(
+      (time) => time !== undefined,
+    );
     return times.length === 0 ? undefined : Math.min(...times);
   }
 

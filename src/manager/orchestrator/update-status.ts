@@ -1,5 +1,6 @@
 import {
   create,
+  failedWait,
   timestampFromMs,
   UpdateStatus_UpdateState,
   UpdateStatusSchema,
@@ -13,14 +14,15 @@ export type UpdateVerdict =
   | { readonly kind: 'paused'; readonly failedTaskId: string }
   | { readonly kind: 'rolledBack'; readonly failedTaskId: string };
 
-/** The service at the start of an update. The texts are SwarmKit's. */
-export function withUpdateStarted(service: Service, nowMs: number): Service {
-  const updateStatus = create(UpdateStatusSchema, {
+export const IN_PROGRESS = 'update in progress';
+
+/** The status at the start of an update. The texts are SwarmKit's. */
+export function startedStatus(nowMs: number): UpdateStatus {
+  return create(UpdateStatusSchema, {
     state: UpdateStatus_UpdateState.UPDATING,
     startedAt: timestampFromMs(nowMs),
-    message: 'update in progress',
+    message: IN_PROGRESS,
   });
-  return { ...service, updateStatus };
 }
 
 /**
@@ -34,7 +36,10 @@ export function withVerdict(service: Service, verdict: UpdateVerdict, nowMs: num
   if (!rollingBack && status.state !== UpdateStatus_UpdateState.UPDATING) return undefined;
   switch (verdict.kind) {
     case 'completed':
-      return { ...service, updateStatus: { ...completed(status, rollingBack), completedAt: timestampFromMs(nowMs) } };
+      return {
+        ...service,
+        updateStatus: { ...completed(status, rollingBack, failedWait(service)), completedAt: timestampFromMs(nowMs) },
+      };
     case 'paused':
       return { ...service, updateStatus: paused(status, 'update', verdict.failedTaskId) };
     case 'rolledBack':
@@ -43,13 +48,15 @@ export function withVerdict(service: Service, verdict: UpdateVerdict, nowMs: num
       if (service.previousSpec === undefined) {
         return { ...service, updateStatus: paused(status, 'update', verdict.failedTaskId) };
       }
-      return rolledBack(service, status, verdict.failedTaskId);
+      return rolledBack(service, status, ` due to failure or early termination of task ${verdict.failedTaskId}`);
   }
 }
 
-function completed(status: UpdateStatus, rollingBack: boolean): UpdateStatus {
+// After a failed wait no task tells the cause, so the message keeps it.
+function completed(status: UpdateStatus, rollingBack: boolean, cause: string | undefined): UpdateStatus {
+  const message = cause === undefined ? 'rollback completed' : `rollback completed: ${cause}`;
   return rollingBack
-    ? { ...status, state: UpdateStatus_UpdateState.ROLLBACK_COMPLETED, message: 'rollback completed' }
+    ? { ...status, state: UpdateStatus_UpdateState.ROLLBACK_COMPLETED, message }
     : { ...status, state: UpdateStatus_UpdateState.COMPLETED, message: 'update completed' };
 }
 
@@ -60,7 +67,8 @@ function paused(status: UpdateStatus, what: 'update' | 'rollback', taskId: strin
   return { ...status, state: status.state === ROLLBACK_STARTED ? ROLLBACK_PAUSED : PAUSED, message };
 }
 
-function rolledBack(service: Service, status: UpdateStatus, taskId: string): Service {
+/** @param cause the end of the message. */
+export function rolledBack(service: Service, status: UpdateStatus, cause: string): Service {
   return {
     ...service,
     spec: service.previousSpec && { ...service.previousSpec },
@@ -70,7 +78,7 @@ function rolledBack(service: Service, status: UpdateStatus, taskId: string): Ser
     updateStatus: {
       ...status,
       state: UpdateStatus_UpdateState.ROLLBACK_STARTED,
-      message: `update rolled back due to failure or early termination of task ${taskId}`,
+      message: `update rolled back${cause}`,
     },
   };
 }

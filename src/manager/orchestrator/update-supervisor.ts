@@ -35,7 +35,7 @@ import {
 import { TimeHeap } from './time-heap.js';
 import { UpdateRun, type SlotOutcome } from './update-run.js';
 import { isRollingBack } from './update-settings.js';
-import { withUpdateStarted, withVerdict, type UpdateVerdict } from './update-status.js';
+import { startedStatus, withVerdict, type UpdateVerdict } from './update-status.js';
 
 /** Number of slots compared with their service before other work may get a turn. */
 const SLOTS_PER_LOOK = 64;
@@ -65,11 +65,11 @@ export class UpdateSupervisor {
     const isSpent = present?.hasStopped === true;
     if (present !== undefined && !isSpent && isSameUpdate(present.service, service)) {
       // Declaring the same spec again clears the status, which is needed to report the end of the update.
-      if (service.updateStatus === undefined) markStarted(batch, service.id, now.nowMs);
+      if (service.updateStatus === undefined) markStarted(batch, service, now.nowMs);
       return;
     }
+    if (isPaused(service)) return this.suspend(service, slots);
     this.forget(service.id);
-    if (isPaused(service)) return this.#relieve(service, slots);
     const { dirty, made, unfinished } = await this.#compare(batch, service, slots, present, pace);
     if (dirty.length + made.length + unfinished.length === 0) {
       if (isUpdating(service)) this.#conclude(batch, service.id, { kind: 'completed' }, now.nowMs);
@@ -77,7 +77,7 @@ export class UpdateSupervisor {
     }
     // A later leader counts all tasks created since this start as work of this update.
     const startedMs = made.reduce((first, task) => Math.min(first, createdAtMs(task) ?? first), now.nowMs);
-    if (service.updateStatus === undefined) markStarted(batch, service.id, startedMs);
+    if (service.updateStatus === undefined) markStarted(batch, service, startedMs);
     // Tasks may have begun to run since their slot was checked. The run gets events only from here on, so read again.
     const earlier = batch.update((tx) => ({
       made: storedTasks(tx, made),
@@ -119,8 +119,9 @@ export class UpdateSupervisor {
     return { dirty, made, unfinished };
   }
 
-  // In slots that a paused update has begun to replace, the old tasks still stop once the new ones run.
-  #relieve(service: Service, slots: readonly Slot[]): void {
+  /** Replaces no slot. In those that an update has begun to replace, the old tasks still stop once the new ones run. */
+  suspend(service: Service, slots: readonly Slot[]): void {
+    this.forget(service.id);
     const begun = slots.filter((slot) => slot.length > 1);
     if (begun.length === 0) return;
     const run = new UpdateRun(service, begun);
@@ -321,11 +322,13 @@ export class UpdateSupervisor {
   }
 }
 
-function markStarted(batch: Batch, serviceId: string, nowMs: number): void {
+function markStarted(batch: Batch, { id, specVersion }: Service, nowMs: number): void {
   batch.update((tx) => {
-    const service = tx.get('service', serviceId);
+    const service = tx.get('service', id);
     if (service === undefined || service.updateStatus !== undefined) return;
-    tx.update('service', withUpdateStarted(service, nowMs));
+    // A newer spec may have to wait, and the status would say that its wait is over.
+    if (service.specVersion?.index !== specVersion?.index) return;
+    tx.update('service', { ...service, updateStatus: startedStatus(nowMs) });
   });
 }
 

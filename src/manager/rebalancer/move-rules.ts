@@ -1,4 +1,5 @@
 import {
+  asCopyOf,
   create,
   AnnotationsSchema,
   effectiveUpdate,
@@ -17,6 +18,7 @@ import {
   UpdateStatus_UpdateState,
   MOVE_ORDER_LABEL,
   MOVE_REASON_LABEL,
+  updateWait,
   type Cluster,
   type Service,
   type Task,
@@ -59,6 +61,7 @@ export function isStartFirst(service: Service): boolean {
 export function immovableReason(service: Service): string | undefined {
   if (service.spec?.mode.case !== 'replicated') return 'only tasks of replicated services can be moved';
   if (service.spec.annotations?.labels[MOVE_ORDER_LABEL] === 'never') return `its label ${MOVE_ORDER_LABEL} is never`;
+  if (updateWait(service) !== undefined) return undefined;
   switch (service.updateStatus?.state) {
     case UpdateStatus_UpdateState.UPDATING:
     case UpdateStatus_UpdateState.ROLLBACK_STARTED:
@@ -86,14 +89,14 @@ export function movesOnJoin(service: Service, cluster: Cluster | undefined): boo
   return (own ?? cluster?.spec?.annotations?.labels[REBALANCE_LABEL]) === 'on-join';
 }
 
-/** The new task of a move, with the service's current version. */
+/** The new task of a move, with the service's current version unless that still waits. */
 export function replacementOf(
   old: Task,
   service: Service,
   made: { readonly id: string; readonly reason: MoveReason; readonly nowMs: number },
 ): Task {
   const labels = { [MOVE_LABEL]: old.id, [MOVE_REASON_LABEL]: made.reason };
-  return {
+  const task = {
     ...create(TaskSchema, { id: made.id, serviceId: service.id, slot: old.slot }),
     ...(service.spec?.task === undefined ? {} : { spec: service.spec.task }),
     ...(service.specVersion === undefined ? {} : { specVersion: service.specVersion }),
@@ -111,6 +114,7 @@ export function replacementOf(
     },
     desiredState: isStartFirst(service) ? TaskState.RUNNING : TaskState.READY,
   };
+  return updateWait(service) === undefined ? task : asCopyOf(old, task, service);
 }
 
 export function reasonOf(replacement: Task): MoveReason {

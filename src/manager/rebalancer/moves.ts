@@ -7,6 +7,8 @@ import {
   NodeStatus_State,
   taskState,
   TaskState,
+  taskWait,
+  updateWait,
   type Node,
   type Service,
   type Task,
@@ -112,7 +114,8 @@ export class Moves {
   /** Whether the task could be moved now. */
   isMovable(tx: ReadTransaction, task: Task, service: Service): boolean {
     if (!isLive(task) || this.#leaving.has(task.id) || this.#replacements.has(task.id)) return false;
-    return !this.#check.isDirty(service, task, tx.get('node', task.nodeId));
+    if (taskWait(task) !== undefined) return false;
+    return updateWait(service) !== undefined || !this.#check.isDirty(service, task, tx.get('node', task.nodeId));
   }
 
   /** Takes the next step of every move, and starts moves away from the nodes to drain. */
@@ -238,6 +241,7 @@ function giveUpAtMs({ task, sinceMs }: Replacement): number {
 
 /** Whether the drain waits for the task. Replicas are moved, and tasks of jobs may finish; others just stop. */
 function isToLeave(tx: ReadTransaction, task: Task): boolean {
+  if (taskWait(task) !== undefined) return false;
   const mode = tx.get('service', task.serviceId)?.spec?.mode.case;
   if (mode === 'replicated') return isLive(task);
   if (mode !== 'replicatedJob' && mode !== 'globalJob') return false;

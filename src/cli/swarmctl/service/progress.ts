@@ -1,5 +1,6 @@
 import {
   DirtyCheck,
+  failedWait,
   isComplete,
   isTerminal,
   isUpdating,
@@ -11,7 +12,9 @@ import {
   parseConstraints,
   taskState,
   TaskState,
+  taskWait,
   UpdateStatus_UpdateState,
+  waitOf,
   type Node,
   type Service,
   type Task,
@@ -70,9 +73,13 @@ export function judgeProgress(view: ServiceView, aim: Aim): Progress {
   const stopping = tasks.filter((task) => isStopping(task, nodes.get(task.nodeId))).length;
   const waiting = slots.flatMap(({ current }) => (current.some(isRunning) ? [] : current.slice(0, 1)));
   const headline = headlineOf(service, { running, desired, completed, outdated, stopping, waiting });
-  const reasons = reasonsOf(slots);
+  const wait = waitOf(service, tasks);
+  const reasons = [...(wait === undefined || wait.state === 'failed' ? [] : [wait.text]), ...reasonsOf(slots)];
   const name = service.spec?.annotations?.name ?? service.id;
-  const failure = updateFailure(service, aim) ?? endFailure(slots, desired, running + completed);
+  const failure =
+    updateFailure(service, aim) ??
+    (wait?.state === 'failed' ? wait.text : undefined) ??
+    endFailure(slots, desired, running + completed);
   if (failure !== undefined) return { state: 'failed', name, headline, reasons, failure };
   const live = count(slots, ({ current }) => current.length > 0);
   const isThere = running + completed === desired && live <= desired && outdated === 0 && stopping === 0;
@@ -151,7 +158,7 @@ function reasonsOf(slots: readonly Slot[]): readonly string[] {
     if (current.some(isRunning)) continue;
     const [waiting] = current;
     const error = waiting?.status?.err ?? '';
-    if (waiting !== undefined && error !== '') add(counts, `pending: ${error}`);
+    if (waiting !== undefined && error !== '' && error !== taskWait(waiting)?.text) add(counts, `pending: ${error}`);
     else if (failed !== undefined) add(counts, `failed: ${errorOf(failed)}`);
   }
   const sorted = [...counts].sort(([, a], [, b]) => b - a);
@@ -161,13 +168,15 @@ function reasonsOf(slots: readonly Slot[]): readonly string[] {
 }
 
 /** Why an update ended early; undefined if it did not. */
-function updateFailure({ updateStatus }: Service, aim: Aim): string | undefined {
+function updateFailure(service: Service, aim: Aim): string | undefined {
+  const { updateStatus } = service;
+  const cause = failedWait(service);
   switch (updateStatus?.state) {
     case UpdateStatus_UpdateState.PAUSED:
     case UpdateStatus_UpdateState.ROLLBACK_PAUSED:
       return updateStatus.message;
     case UpdateStatus_UpdateState.ROLLBACK_COMPLETED:
-      return aim === 'rollback' ? undefined : 'the update was rolled back';
+      return aim === 'rollback' ? undefined : `the update was rolled back${cause === undefined ? '' : `: ${cause}`}`;
     default:
       return undefined;
   }

@@ -2,6 +2,7 @@ import {
   changedByItself,
   isHeld,
   isUpdating,
+  keepingWayBack,
   TaskState,
   taskState,
   UpdateStatus_UpdateState,
@@ -170,7 +171,8 @@ function renewed(tx: ReadTransaction, service: Service, spec: ServiceSpec): Serv
   if (previousSpec !== undefined && (updateStatus?.state === UPDATING || updateStatus?.state === PAUSED)) {
     return { ...changedByItself(service, spec, reason, 'kept'), previousSpec: asFallback(tx, previousSpec, spec) };
   }
-  return changedByItself(service, spec, reason, service.spec && asFallback(tx, service.spec, spec));
+  const changed = changedByItself(service, spec, reason, service.spec && asFallback(tx, service.spec, spec));
+  return keepingWayBack(service, changed, () => tx.find('task', by.service(service.id)));
 }
 
 function reasonOf(service: Service, spec: ServiceSpec): string {

@@ -1,4 +1,10 @@
-import { withLabels, STACK_ROLLBACK_LABEL, type Service, type ServiceSpec } from '../../../api/index.js';
+import {
+  STACK_ROLLBACK_REASON,
+  withLabels,
+  STACK_ROLLBACK_LABEL,
+  type Service,
+  type ServiceSpec,
+} from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import type { WriteTransaction } from '../../../store/index.js';
 import { wrongLabel } from '../labels.js';
@@ -42,7 +48,7 @@ export function goBackIfWanted(
       `label ${STACK_ROLLBACK_LABEL}=${wish}: ${problem}; ${listed(stack, revisions)}`,
     );
   }
-  const reason = `somebody took stack ${stack} back to revision ${target.number}`;
+  const reason = `somebody took stack ${stack} ${STACK_ROLLBACK_REASON} ${target.number}`;
   restoreStack(tx, { stack, target, reason, before }, deps);
 }
 

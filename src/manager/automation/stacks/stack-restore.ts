@@ -1,7 +1,11 @@
 import {
+  afterNames,
+  AUTO_LABEL,
   changedByItself,
   create,
   isJob,
+  keepingWayBack,
+  madeByItself,
   ServiceSchema,
   VersionSchema,
   withLabels,
@@ -127,14 +131,15 @@ export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: Restor
     // An object that is written twice in a transaction already has its new version, which the next change uses for its
     // own spec. Two specs with the same version would count as one.
     const old = before?.id === now.id ? before : now;
-    const restored = changedByItself(old, spec, reason, old.spec && asFallback(tx, old.spec, spec));
+    const next = changedByItself(old, spec, reason, old.spec && asFallback(tx, old.spec, spec));
+    const restored = keepingWayBack(old, next, () => tx.find('task', by.service(old.id)));
     tx.update('service', now.meta === undefined ? restored : { ...restored, meta: now.meta });
   }
   const made = created.map((earlier) => {
     if (tx.find('service', by.name(nameOf(earlier))).length > 0) {
       throw impossible(stack, target, `service ${nameOf(earlier)} belongs to something else now`);
     }
-    const spec = deps.prepare(specOf(earlier), undefined);
+    const spec = exemptFromWait(deps.prepare(specOf(earlier), undefined), reason);
     const service = create(ServiceSchema, { id: newId(deps.random), spec, specVersion: create(VersionSchema) });
     tx.create('service', service);
     return service;
@@ -145,6 +150,11 @@ export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: Restor
   const left = failure && planRestore(tx, target, after);
   const isWhole = left === undefined || left.changed.length + left.created.length === 0;
   recordRevision(tx, deps.random, { stack, services: after, ...(isWhole && { from: target.number }) });
+}
+
+/** The reason tells the orchestrator that this new service is part of a rollback. */
+function exemptFromWait(spec: ServiceSpec, reason: string): ServiceSpec {
+  return afterNames(spec).length === 0 ? spec : withLabels(spec, { [AUTO_LABEL]: madeByItself(reason) });
 }
 
 function checkRestored(

@@ -1,4 +1,4 @@
-import { hasFailed, taskReason } from '../../../api/index.js';
+import { failedWait, hasFailed, STACK_ROLLBACK_REASON, taskReason } from '../../../api/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { servicesOfStack } from '../quiet.js';
 import { followed } from './stack-deployments.js';
@@ -98,7 +98,7 @@ export function takeBack(tx: WriteTransaction, look: Look, name: string): number
     return undefined;
   }
   const { target, plan } = remedy;
-  const reason = `stack ${stack} went back to revision ${target.number}, as the update of ${name} failed`;
+  const reason = `stack ${stack} went ${STACK_ROLLBACK_REASON} ${target.number}, as the update of ${name} failed`;
   restoreStack(tx, { stack, target, reason, failure: plan }, deps);
   // Services that are made again must not count as the next deployment.
   const after = followed(tx, record, servicesOfStack(tx, stack), nowMs);
@@ -119,10 +119,11 @@ export function giveUp(tx: WriteTransaction, { stack, deps }: Look, name: string
 }
 
 function whyFailed({ tx, services }: StackView, name: string): string {
-  const id = services.find((service) => nameOf(service) === name)?.id ?? '';
+  const service = services.find((each) => nameOf(each) === name);
   const [task] = tx
-    .find('task', by.service(id))
+    .find('task', by.service(service?.id ?? ''))
     .filter(hasFailed)
     .sort((a, b) => Number((b.meta?.version?.index ?? 0n) - (a.meta?.version?.index ?? 0n)));
-  return `the update of ${name} failed${task === undefined ? '' : `: ${taskReason(task)}`}`;
+  const cause = (service && failedWait(service)) ?? (task && taskReason(task));
+  return `the update of ${name} failed${cause === undefined ? '' : `: ${cause}`}`;
 }

@@ -1,0 +1,31 @@
+import { AFTER_LABEL, afterNames, CRON_LABEL, upstreamOf, type Service, type Upstream } from '../../api/index.js';
+import { by, type ReadTransaction } from '../../store/index.js';
+import { invalidArgument } from './errors.js';
+
+/** Refuses a start order that could never be kept. One that a stock manager has let in stays accepted. */
+export function checkOrder(tx: ReadTransaction, service: Service, old?: Service): void {
+  const problem = problemOf(tx, service);
+  if (problem === undefined || (old !== undefined && problem === problemOf(tx, old))) return;
+  const value = JSON.stringify(service.spec?.annotations?.labels[AFTER_LABEL]);
+  throw invalidArgument(`label ${AFTER_LABEL}=${value}: ${problem}`);
+}
+
+function problemOf(tx: ReadTransaction, service: Service): string | undefined {
+  if (afterNames(service.spec).length === 0) return undefined;
+  if (isCron(service)) return `a cron job starts by its schedule and cannot wait; remove this label or ${CRON_LABEL}`;
+  const upstreams = upstreamOf(service, (name) => tx.find('service', by.name(name))[0]);
+  const itself = upstreams.find((each) => each.service === service);
+  if (itself !== undefined) return `a cycle: ${cycleWords(itself)}; first remove one of these names from its label`;
+  const cron = upstreams.find((each) => each.via === undefined && isCron(each.service));
+  return cron && `${cron.name} is a cron job, which never completes; name a service, or a job without a schedule`;
+}
+
+function isCron(service: Service | undefined): boolean {
+  return service?.spec?.annotations?.labels[CRON_LABEL] !== undefined;
+}
+
+function cycleWords(itself: Upstream): string {
+  const names: string[] = [];
+  for (let at: Upstream | undefined = itself; at !== undefined; at = at.via) names.unshift(at.name);
+  return [itself.name, ...names].join(' after ');
+}

@@ -1,0 +1,51 @@
+import { create, incumbents, ResourceSchema, type Service, type Task, type TaskSpec } from '../../../api/index.js';
+import type { Random } from '../../../base/index.js';
+import { by, putResource, removeResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+
+const KIND = { name: 'com.swarmkit.order', description: 'Images with which a service has waited' };
+const PREFIX = 'start-order-';
+
+/** As many as a stack keeps revisions by default. */
+const IMAGES_MAX = 10;
+
+/** The images that the service leaves for its present one: those of its tasks, and those that never got their turn. */
+export function leftImages(tx: ReadTransaction, service: Service, tasks: readonly Task[]): readonly string[] {
+  const specs = incumbents(tasks).map(({ spec }) => spec);
+  const running = [...new Set((specs.length > 0 ? specs : [service.previousSpec?.task]).map(imageOf))];
+  const isPresent = (image: string): boolean => isSameImage(image, imageOf(service.spec?.task));
+  if (running.some(isPresent)) return [];
+  return [...running, ...notedImages(tx, service.id)].filter((image) => image !== '' && !isPresent(image));
+}
+
+/** Notes the image with which the service waits. If a third version follows, no task or spec tells of it. */
+export function noteImage(tx: WriteTransaction, random: Random, { id, spec }: Service): void {
+  const [noted, image] = [notedImages(tx, id), imageOf(spec?.task).replaceAll(' ', '')];
+  if (image === '' || noted.includes(image)) return;
+  const labels = { images: [...noted, image].slice(-IMAGES_MAX).join(' ') };
+  putResource(tx, random, KIND, create(ResourceSchema, { annotations: { name: PREFIX + id, labels } }));
+}
+
+export function forgetImages(tx: WriteTransaction, serviceId: string): void {
+  removeResource(tx, PREFIX + serviceId);
+}
+
+/** Ids of the services that have noted images. */
+export function servicesWithImages(tx: ReadTransaction): readonly string[] {
+  return tx
+    .find('resource', by.resourceKind(KIND.name))
+    .map(({ annotations }) => annotations?.name.slice(PREFIX.length) ?? '');
+}
+
+function notedImages(tx: ReadTransaction, serviceId: string): readonly string[] {
+  return tx.find('resource', by.name(PREFIX + serviceId))[0]?.annotations?.labels['images']?.split(' ') ?? [];
+}
+
+export function imageOf(spec: TaskSpec | undefined): string {
+  return spec?.runtime.case === 'container' ? spec.runtime.value.image : '';
+}
+
+/** The docker CLI adds the digest only when it reaches the registry. */
+export function isSameImage(one: string, other: string): boolean {
+  const [[name, digest], [otherName, otherDigest]] = [one.split('@'), other.split('@')];
+  return digest === undefined || otherDigest === undefined ? name === otherName : digest === otherDigest;
+}

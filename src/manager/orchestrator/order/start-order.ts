@@ -1,0 +1,190 @@
+import {
+  afterNames,
+  asCopyOf,
+  isCleared,
+  isJob,
+  isOfPresentVersion,
+  sameEndpointSpec,
+  sameTaskSpec,
+  stackNameOf,
+  TaskState,
+  taskWait,
+  updateWait,
+  waitFrom,
+  waitOf,
+  type DirtyCheck,
+  type Service,
+  type ServiceSpec,
+  type Task,
+  type Wait,
+} from '../../../api/index.js';
+import type { Instant, Pace, Random } from '../../../base/index.js';
+import { by, type Batch, type ObjectEvent, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import type { DelayedStarts } from '../delayed-starts.js';
+import { jobIteration } from '../mode.js';
+import { isRunnable, startedState } from '../task.js';
+import { forgetImages, leftImages, noteImage, servicesWithImages } from './left-images.js';
+import { nextWait } from './readiness.js';
+import { asWaiting, hasWaitLabel, modelTask, withoutWait, withWait } from './waiting.js';
+
+/** How long a service and its stack must be unchanged: `docker stack deploy` updates services in random order. */
+const QUIET_MS = 5_000;
+
+/** Time between two looks at a waiting service. Following events would cost a look for each task of a large job. */
+const LOOK_MS = 1_000;
+
+const SETTLING = waitFrom('waits for the rest of the deployment');
+
+/** A service whose present spec may not run yet. */
+interface Gate {
+  readonly spec: ServiceSpec | undefined;
+  quietAtMs: number;
+  lookAtMs: number;
+  wait: Wait;
+}
+
+export interface StartOrderDeps {
+  readonly random: Random;
+  readonly check: DirtyCheck;
+  readonly delays: DelayedStarts;
+  readonly concerns: (service: Service) => boolean;
+  readonly reconcile: (serviceId: string) => void;
+}
+
+/** Keeps new code from starting until what its service names is ready. A new leader only waits for quiet again. */
+export class StartOrder {
+  readonly #gates = new Map<string, Gate>();
+  readonly #due = new Set<string>();
+  /** Specs that may run. The store shows that only once their first task exists. */
+  readonly #cleared = new WeakSet<ServiceSpec>();
+  /** The specs that wait, each with the task to copy. Valid for one pass. */
+  readonly #models = new Map<ServiceSpec | undefined, Task | undefined>();
+
+  constructor(private readonly deps: StartOrderDeps) {}
+
+  load(tx: ReadTransaction, services: Iterable<Service>, tasks: readonly Task[]): void {
+    for (const { id, spec } of services) if (afterNames(spec).length > 0) this.#due.add(id);
+    for (const task of tasks) if (hasWaitLabel(task)) this.#due.add(task.serviceId);
+    for (const id of servicesWithImages(tx)) this.#due.add(id);
+  }
+
+  /** Whether changes of services in other modes matter. */
+  get isWaiting(): boolean {
+    return this.#gates.size > 0;
+  }
+
+  observe(event: ObjectEvent & { readonly table: 'service' }, monotonicMs: number): void {
+    const { id, spec } = event.object;
+    const before = event.kind === 'update' ? event.oldObject.spec : undefined;
+    if (spec === before) return;
+    if (afterNames(spec).length + afterNames(before).length > 0) this.#due.add(id);
+    const stack = stackNameOf(spec);
+    if (stack === undefined) return;
+    for (const gate of this.#gates.values()) {
+      if (stackNameOf(gate.spec) !== stack) continue;
+      gate.quietAtMs = monotonicMs + QUIET_MS;
+      gate.lookAtMs = monotonicMs;
+    }
+  }
+
+  /** Whether tasks of the service's spec may not start yet. */
+  holds(tx: ReadTransaction, service: Service): boolean {
+    const { spec } = service;
+    if (spec === undefined || this.#cleared.has(spec) || afterNames(spec).length === 0) return false;
+    if (this.#models.has(spec)) return true;
+    const tasks = tx.find('task', by.service(service.id));
+    if (isCleared(service, () => tasks)) this.#cleared.add(spec);
+    else this.#models.set(spec, modelTask(service, tasks));
+    return this.#models.has(spec);
+  }
+
+  /** The task to create in the place of `made`: during the wait a copy of an old one, or else one that waits. */
+  admitted(tx: ReadTransaction, service: Service, made: Task, replaced?: Task): Task {
+    if (!this.holds(tx, service)) return made;
+    const old = replaced === undefined || hasWaitLabel(replaced) ? this.#models.get(service.spec) : replaced;
+    if (old !== undefined) return asCopyOf(old, made, service);
+    this.#due.add(service.id);
+    return asWaiting(made, this.#gates.get(service.id)?.wait ?? SETTLING);
+  }
+
+  /** Begins, describes and ends waits. Call it in each pass before any task is made. */
+  async act(batch: Batch, now: Instant, pace: Pace): Promise<void> {
+    this.#models.clear();
+    for (const [id, { lookAtMs }] of this.#gates) if (lookAtMs <= now.monotonicMs) this.#due.add(id);
+    for (const id of this.#due) {
+      this.#due.delete(id);
+      const service = batch.update((tx) => this.#look(tx, id, now));
+      if (service !== undefined) await this.#tellTasks(batch, service, pace);
+      if (pace.isDue()) await pace.rest();
+    }
+  }
+
+  get wakeAtMs(): number | undefined {
+    if (this.#due.size > 0) return 0;
+    if (!this.isWaiting) return undefined;
+    return [...this.#gates.values()].reduce((ms, { lookAtMs }) => Math.min(ms, lookAtMs), Infinity);
+  }
+
+  /** Returns the service as it was judged, if it is one of ours. */
+  #look(tx: WriteTransaction, id: string, now: Instant): Service | undefined {
+    const service = tx.get('service', id);
+    if (afterNames(service?.spec).length === 0) forgetImages(tx, id);
+    const isOwn = service !== undefined && !service.pendingDelete && this.deps.concerns(service);
+    if (isOwn && this.holds(tx, service)) this.#judge(tx, service, now);
+    else this.#gates.delete(id);
+    return isOwn ? service : undefined;
+  }
+
+  #judge(tx: WriteTransaction, service: Service, { nowMs, monotonicMs }: Instant): void {
+    const { id, spec } = service;
+    const known = this.#gates.get(id);
+    const quietAtMs = known !== undefined && known.spec === spec ? known.quietAtMs : monotonicMs + QUIET_MS;
+    const tasks = tx.find('task', by.service(id));
+    const found = nextWait({ tx, check: this.deps.check, service, leftImages: leftImages(tx, service, tasks) });
+    // In the middle of a deployment, success and failure may be those of the last one.
+    const isCertain = found !== undefined && (found.state === 'waiting' || found.text === waitOf(service, tasks)?.text);
+    const wait = isCertain || monotonicMs >= quietAtMs ? found : SETTLING;
+    if (wait === undefined) return this.#clear(tx, service);
+    this.#gates.set(id, { spec, quietAtMs, lookAtMs: monotonicMs + LOOK_MS, wait });
+    noteImage(tx, this.deps.random, service);
+    if (this.#models.get(spec) === undefined && updateWait(service) === undefined) return;
+    const told = withWait(service, wait, nowMs);
+    if (told !== service) tx.update('service', told);
+  }
+
+  #clear(tx: WriteTransaction, service: Service): void {
+    this.#gates.delete(service.id);
+    if (service.spec !== undefined) this.#cleared.add(service.spec);
+    forgetImages(tx, service.id);
+    const told = withoutWait(service);
+    if (told !== service) tx.update('service', told);
+    this.deps.reconcile(service.id);
+  }
+
+  async #tellTasks(batch: Batch, service: Service, pace: Pace): Promise<void> {
+    for (const { id } of batch.update((tx) => tx.find('task', by.service(service.id))).filter(hasWaitLabel)) {
+      batch.update((tx) => {
+        const task = tx.get('task', id);
+        if (task !== undefined && isRunnable(task)) this.#tellTask(tx, service, task);
+      });
+      if (pace.isDue()) await pace.rest();
+    }
+  }
+
+  #tellTask(tx: WriteTransaction, service: Service, task: Task): void {
+    const [said, wait] = [taskWait(task), this.#gates.get(service.id)?.wait];
+    if (said !== undefined && isSuperseded(service, task)) {
+      tx.update('task', { ...task, desiredState: TaskState.REMOVE });
+      this.deps.reconcile(service.id);
+    } else if (said === undefined || wait === undefined) {
+      const desiredState = this.deps.delays.has(task.id) ? task.desiredState : startedState(task);
+      tx.update('task', { ...task, annotations: undefined, desiredState });
+    } else if (said.text !== wait.text) tx.update('task', asWaiting(task, wait));
+  }
+}
+
+function isSuperseded(service: Service, task: Task): boolean {
+  if (isJob(service)) return task.jobIteration?.index !== jobIteration(service);
+  if (isOfPresentVersion(service, task)) return false;
+  return !sameTaskSpec(service.spec?.task, task.spec) || !sameEndpointSpec(service.spec?.endpoint, task.endpoint?.spec);
+}
