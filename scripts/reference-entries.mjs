@@ -6,6 +6,7 @@ const MANAGERS = 'managers';
 
 /** By the name after `com.swarmkit.`: the object that has the label, who sets it, and what it means. */
 export const LABELS = {
+  after: ['service', USER, 'jobs and services that its new tasks [wait for](start-order.md), such as `db,migrate`'],
   cron: [
     'service',
     USER,
@@ -76,6 +77,7 @@ export const LABELS = {
   version: ['secret, config', MANAGERS, 'the version number of its data'],
   'version.of': ['secret, config', MANAGERS, 'the original name of an old version'],
   ignored: ['secret, config', MANAGERS, 'what had no effect in the last request'],
+  waits: ['task', MANAGERS, 'what a first task waits for'],
   'move.from': ['task', MANAGERS, 'the id of the task that it replaces; stock managers keep and ignore it'],
   'move.reason': ['task', MANAGERS, '`drain` or `rebalance`'],
   'stack.number': ['revision', MANAGERS, 'its number'],

@@ -9,6 +9,7 @@ export const SIMULATORS = {
   rollouts: { seeds: 100, about: 'updates and jobs with random settings' },
   automation: { seeds: 50, about: 'cron jobs, changed secrets and stacks that go back' },
   mistakes: { seeds: 100, about: 'a user who makes mistakes and corrects them' },
+  migrations: { seeds: 100, about: 'a user whose migrations fail' },
   crowds: { seeds: 100, about: 'many tasks that compete for room' },
   volumes: { seeds: 100, about: 'cluster volumes with faulty plugins' },
   'raft-core': { seeds: 1_000, about: 'the Raft core on a faulty network' },

@@ -3,6 +3,7 @@ import {
   isTerminal,
   namedResource,
   taskState,
+  TaskState,
   withLabels,
   type Resources,
   type Task,
@@ -74,6 +75,12 @@ export class ServiceDialogue {
       this.#cluster.lead();
     },
     stock: ([name = '', label = '']) => this.#takeLabel(name, label),
+    images: () => {
+      for (const [name, { spec, status }] of this.#trace.tasks) {
+        if (spec?.runtime.case !== 'container' || status?.state !== TaskState.RUNNING) continue;
+        this.#trace.say(`${name.padEnd(8)}  ${spec.runtime.value.image}`);
+      }
+    },
     tasks: () => {
       for (const [name, task] of this.#trace.tasks) this.#trace.say(`${name.padEnd(8)}  ${taskText(task)}`);
     },

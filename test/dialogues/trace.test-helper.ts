@@ -5,6 +5,7 @@ import {
   TaskState,
   taskState,
   UpdateStatus_UpdateState,
+  withWaitShown,
   type Node,
   type Service,
   type Task,
@@ -113,7 +114,7 @@ export class DialogueTrace implements StoreWatcher {
 /** State and node of a task. All states between assignment and running count as `starting`. */
 export function taskText(task: Task): string {
   const where = task.nodeId === '' ? '' : ` on ${task.nodeId}`;
-  const err = task.status?.err ?? '';
+  const err = withWaitShown(task).status?.err ?? '';
   return `${phase(task)}${where}${err === '' ? '' : `: ${err}`}`;
 }
 

@@ -7,6 +7,7 @@ import {
   taskState,
   UpdateConfig_UpdateOrder,
   UpdateStatus_UpdateState,
+  WAITS_LABEL,
   type Node,
   type Service,
   type Task,
@@ -138,7 +139,9 @@ export class RolloutRules implements StoreWatcher {
     const isOver = before.some((other) => taskState(other) === TaskState.COMPLETE);
     if (isOver) throw wrong(task, 'is made for a slot of a job that is complete');
     const { NONE } = RestartPolicy_RestartCondition;
-    const isGivenUp = before.length > 0 && service.spec.task?.restart?.condition === NONE;
+    const hasOnlyWaited = (other: Task): boolean =>
+      other.desiredState === TaskState.REMOVE && other.annotations?.labels[WAITS_LABEL] !== undefined;
+    const isGivenUp = !before.every(hasOnlyWaited) && service.spec.task?.restart?.condition === NONE;
     if (isGivenUp) throw wrong(task, 'is made for a slot of a job that may not be begun again');
   }
 

@@ -5,6 +5,7 @@ import type { Program } from '../../src/sim/machine.js';
 import { runAutomation } from './automation.js';
 import { runCrowd, SMALL_CROWD } from './crowd.js';
 import { earlierProgram } from './earlier-program.js';
+import { runMigrations } from './mistakes/migrations/scenario.js';
 import { runMistakes } from './mistakes/scenario.js';
 import { runNetworks } from './networks/scenario.js';
 import { runQuorumScenario } from './quorum-scenario.js';
@@ -29,6 +30,7 @@ export const SIMULATORS: Readonly<Record<string, Simulator>> = {
   rollouts: runRollout,
   automation: runAutomation,
   mistakes: runMistakes,
+  migrations: runMigrations,
   crowds: (options) => runCrowd({ ...SMALL_CROWD, ...options }),
   volumes: ({ seed, tailLines }) => runVolumeScenario(seed, tailLines),
   'raft-core': runRandomNetwork,

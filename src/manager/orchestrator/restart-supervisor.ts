@@ -90,7 +90,7 @@ export class RestartSupervisor {
 
   // A task that lost its node while it waited for its turn has made no attempt, so the policy does not apply.
   #waitElsewhere(tx: WriteTransaction, service: Service, task: Task, context: RestartContext): void {
-    tx.remove('task', task.id);
+    tx.update('task', { ...task, desiredState: TaskState.REMOVE });
     const replacement = this.#replacement(tx, service, task, context);
     this.createHeld(tx, replacement, { delayMs: 0, waitsFor: [] }, context.monotonicMs);
   }

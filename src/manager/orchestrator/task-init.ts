@@ -1,6 +1,7 @@
 import { movedFrom, TaskState, type Service, type Task } from '../../api/index.js';
 import { monotonicAt, type Instant, type Pace } from '../../base/index.js';
 import type { Batch } from '../../store/index.js';
+import { hasWaitLabel } from './order/waiting.js';
 import { restartDelayMs, startNow, stoppingOf, type RestartSupervisor } from './restart-supervisor.js';
 import { groupTasks, type Slot } from './slot.js';
 import { createdAtMs, isRunnable, slotKey, statusTimestampMs } from './task.js';
@@ -83,7 +84,10 @@ function resumeDelay(task: Task, slot: Slot, context: InitializationContext): vo
  * one did not fail.
  */
 function restartedTasks(slot: Slot): readonly Task[] {
-  const tasks = slot.toSorted((left, right) => (createdAtMs(left) ?? 0) - (createdAtMs(right) ?? 0));
+  const hasOnlyWaited = (task: Task): boolean => hasWaitLabel(task) && task.desiredState === TaskState.REMOVE;
+  const tasks = slot
+    .filter((task) => !hasOnlyWaited(task))
+    .sort((left, right) => (createdAtMs(left) ?? 0) - (createdAtMs(right) ?? 0));
   const version = tasks.at(-1)?.specVersion?.index;
   const first = tasks.findLastIndex((task) => task.specVersion?.index !== version) + 1;
   return tasks.slice(first + 1).filter((task) => movedFrom(task) === undefined);

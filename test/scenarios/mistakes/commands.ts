@@ -41,7 +41,7 @@ export class Commands {
       secrets.map(([secretName, secretId]) => ({ secretName, secretId })),
     );
     await this.#ask('deploys', app, wish, async () => {
-      if (this.known.services.has(app.name)) return this.#change(app, () => spec);
+      if (this.known.services.has(app.name)) return changeService(this.swarm, app.name, () => spec);
       return (await this.swarm.call((control) => control.createService({ spec }, CALL))).service;
     });
   }
@@ -52,29 +52,21 @@ export class Commands {
       ...spec,
       task: specOf(app, wish, containerOf(spec.task).secrets).task,
     });
-    await this.#ask('updates', app, wish, () => this.#change(app, change));
+    await this.#ask('updates', app, wish, () => changeService(this.swarm, app.name, change));
   }
 
   async rollBack(app: App, expected: Wish): Promise<void> {
-    await this.#ask('rolls back', app, expected, () => this.#change(app, (spec) => spec, PREVIOUS));
+    await this.#ask('rolls back', app, expected, () => changeService(this.swarm, app.name, (spec) => spec, PREVIOUS));
   }
 
   async runNow(app: App): Promise<void> {
     this.known.journal.note(`the user runs ${app.name}`);
-    await this.#change(app, (spec) => withLabels(spec, { 'com.swarmkit.cron.run': 'now' }));
+    await changeService(this.swarm, app.name, (spec) => withLabels(spec, { 'com.swarmkit.cron.run': 'now' }));
   }
 
   async writeSecret(name: string, data: string): Promise<void> {
     this.known.journal.note(`the user writes ${data} into ${name}`);
-    const labels = { ...(name === STACK_SECRET && STACK_LABELS), 'com.swarmkit.versions': '2' };
-    const spec = { annotations: { name, labels }, data: new TextEncoder().encode(data) };
-    const id = await this.swarm.call(async (control) => {
-      const find = async () => (await control.listSecrets({ filters: { names: [name] } }, CALL)).secrets[0];
-      const old = await find();
-      if (old === undefined) await control.createSecret({ spec }, CALL);
-      else await control.updateSecret({ secretId: old.id, secretVersion: old.meta?.version, spec }, CALL);
-      return (await find())?.id ?? '';
-    });
+    const id = await putSecret(this.swarm, name, data);
     this.#secretIds.set(name, id);
     this.known.askedForData(name, id, data);
   }
@@ -112,20 +104,38 @@ export class Commands {
     known.journal.note(`the user ${verb} ${app.name}: ${textOf({ ...wish, data: stored.data })}`);
     known.askedFor(app, wish, stored);
   }
+}
 
-  #change({ name }: App, change: (spec: ServiceSpec) => ServiceSpec, rollback = NONE): Promise<Service | undefined> {
-    return this.swarm.call((control) => {
-      const attempt = async (): Promise<Service | undefined> => {
-        const [old] = (await control.listServices({ filters: { names: [name] } }, CALL)).services;
-        if (old?.spec === undefined) throw new Error(`${name} is gone`);
-        const request = { serviceId: old.id, serviceVersion: old.meta?.version, spec: change(old.spec), rollback };
-        return (await control.updateService(request, CALL)).service;
-      };
-      // The service may roll itself back between the two calls.
-      return attempt().catch((error: unknown) => {
-        if (errorText(error) !== 'update out of sequence') throw error;
-        return attempt();
-      });
+/** Returns the id that the secret has now. */
+export function putSecret(swarm: Swarm, name: string, data: string): Promise<string> {
+  const labels = { ...(name === STACK_SECRET && STACK_LABELS), 'com.swarmkit.versions': '2' };
+  const spec = { annotations: { name, labels }, data: new TextEncoder().encode(data) };
+  return swarm.call(async (control) => {
+    const find = async () => (await control.listSecrets({ filters: { names: [name] } }, CALL)).secrets[0];
+    const old = await find();
+    if (old === undefined) await control.createSecret({ spec }, CALL);
+    else await control.updateSecret({ secretId: old.id, secretVersion: old.meta?.version, spec }, CALL);
+    return (await find())?.id ?? '';
+  });
+}
+
+export function changeService(
+  swarm: Swarm,
+  name: string,
+  change: (spec: ServiceSpec) => ServiceSpec,
+  rollback = NONE,
+): Promise<Service | undefined> {
+  return swarm.call((control) => {
+    const attempt = async (): Promise<Service | undefined> => {
+      const [old] = (await control.listServices({ filters: { names: [name] } }, CALL)).services;
+      if (old?.spec === undefined) throw new Error(`${name} is gone`);
+      const request = { serviceId: old.id, serviceVersion: old.meta?.version, spec: change(old.spec), rollback };
+      return (await control.updateService(request, CALL)).service;
+    };
+    // The service may roll itself back between the two calls.
+    return attempt().catch((error: unknown) => {
+      if (errorText(error) !== 'update out of sequence') throw error;
+      return attempt();
     });
-  }
+  });
 }

@@ -22,6 +22,14 @@ export function fullSwarm({ seed, script, watcher }: SwarmOptions): Swarm {
         await cluster.wait(machine.life?.node.ready ?? Promise.resolve());
       }
     },
+    async addWorker() {
+      const machine = cluster.addWorker();
+      await cluster.wait(machine.life?.node.ready ?? Promise.resolve());
+      return {
+        lose: async () => cluster.crash(machine, 'machine', { kind: 'kept' }),
+        start: () => void cluster.start(machine),
+      };
+    },
     pass: (ms) => cluster.step(ms),
     call: (ask) => cluster.wait(ask(cluster.control())),
     async findings() {

@@ -31,16 +31,28 @@ export const CHECKS = [
   'verdict: a run hangs',
 ] as const;
 
-export type Check = (typeof CHECKS)[number];
+/** Those of the user who deploys migrations. */
+export const ORDER_CHECKS = [
+  'order: new code follows its migration',
+  'order: old code keeps its replicas',
+  'order: a finding names the migration',
+  'order: a mended migration is enough',
+  'order: another deployment is enough',
+] as const;
+
+export type Check = (typeof CHECKS | typeof ORDER_CHECKS)[number];
 
 /** The time, the trace, and what the rules have judged. */
 export class Journal {
-  readonly #cases = new Map<Check, Set<string>>(CHECKS.map((check) => [check, new Set()]));
+  readonly #cases: ReadonlyMap<Check, Set<string>>;
 
   constructor(
     private readonly clock: () => Clock,
     private readonly write: Note | undefined,
-  ) {}
+    checks: readonly Check[] = CHECKS,
+  ) {
+    this.#cases = new Map(checks.map((check) => [check, new Set()]));
+  }
 
   /** All times of this scenario count from its start, which is a midnight. */
   get nowMs(): number {

@@ -12,12 +12,18 @@ export function lightSwarm({ script, watcher }: SwarmOptions): Swarm {
   const newWatch = (): FindingsWatch =>
     new FindingsWatch({ store, clock, log: SILENT_LOGGER, examine: async () => [] });
   let watch = newWatch();
+  let added = 0;
   world.script = script;
   return {
     clock,
     async start() {
       await world.start([watch]);
       for (const name of ['w1', 'w2']) await world.addNode(name, {}, {});
+    },
+    async addWorker() {
+      const name = `n${++added}`;
+      await world.addNode(name, {}, {});
+      return { lose: () => world.loseNode(name), start: () => world.startNode(name) };
     },
     pass: (ms) => world.pass(ms),
     call: (ask) => world.wait(ask(createClient(Control, world.channel()))),

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 
-import { CHECKS } from './journal.js';
+import { CHECKS, type Check } from './journal.js';
 import { FULL_EVERY, runMistakes } from './scenario.js';
 
 /** From this seed on, three reach every check. A change of the user or the product may make it more. */
@@ -10,7 +10,7 @@ const tailLines = 60;
 
 describe('a user who makes mistakes and corrects them', () => {
   it('sees all rules kept, until each check has judged something', async () => {
-    const idle = new Set(CHECKS);
+    const idle = new Set<Check>(CHECKS);
     for (let seed = FIRST; seed < FULL_EVERY && idle.size > 0; seed++) {
       const { judged } = await runMistakes({ seed, tailLines });
       for (const [check, count] of judged) if (count > 0) idle.delete(check);

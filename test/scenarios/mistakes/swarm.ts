@@ -10,10 +10,17 @@ export interface SwarmOptions {
   readonly watcher: StoreWatcher;
 }
 
+export interface Worker {
+  /** Cuts its power. */
+  lose(): Promise<void>;
+  start(): void;
+}
+
 /** The product, as far as the user and the rules reach it. */
 export interface Swarm {
   readonly clock: Clock;
   start(): Promise<void>;
+  addWorker(): Promise<Worker>;
   /** Advances the time. */
   pass(ms: number): Promise<void>;
   /** Advances the time until the leader has answered. */

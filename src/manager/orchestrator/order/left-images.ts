@@ -8,7 +8,7 @@ const PREFIX = 'start-order-';
 /** As many as a stack keeps revisions by default. */
 const IMAGES_MAX = 10;
 
-/** The images that the service leaves for its present one: those of its tasks, and those that never got their turn. */
+/** The images that the service leaves for its present one: those of its tasks, and those that it had before. */
 export function leftImages(tx: ReadTransaction, service: Service, tasks: readonly Task[]): readonly string[] {
   const specs = incumbents(tasks).map(({ spec }) => spec);
   const running = [...new Set((specs.length > 0 ? specs : [service.previousSpec?.task]).map(imageOf))];
@@ -17,7 +17,7 @@ export function leftImages(tx: ReadTransaction, service: Service, tasks: readonl
   return [...running, ...notedImages(tx, service.id)].filter((image) => image !== '' && !isPresent(image));
 }
 
-/** Notes the image with which the service waits. If a third version follows, no task or spec tells of it. */
+/** Notes the image with which the service waits. After a third version or a rollback, no task or spec tells of it. */
 export function noteImage(tx: WriteTransaction, random: Random, { id, spec }: Service): void {
   const [noted, image] = [notedImages(tx, id), imageOf(spec?.task).replaceAll(' ', '')];
   if (image === '' || noted.includes(image)) return;

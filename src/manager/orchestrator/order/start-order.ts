@@ -155,7 +155,6 @@ export class StartOrder {
   #clear(tx: WriteTransaction, service: Service): void {
     this.#gates.delete(service.id);
     if (service.spec !== undefined) this.#cleared.add(service.spec);
-    forgetImages(tx, service.id);
     const told = withoutWait(service);
     if (told !== service) tx.update('service', told);
     this.deps.reconcile(service.id);
