@@ -54,6 +54,6 @@ export function failedWait(service: Service): string | undefined {
 export function withWaitShown(task: Task, service?: Service): Task {
   const { status, desiredState } = task;
   if (status?.err !== '' || desiredState > TaskState.COMPLETE || isTerminal(taskState(task))) return task;
-  const wait = taskWait(task) ?? (service && updateWait(service));
+  const wait = taskWait(task) ?? (service && status.state === TaskState.RUNNING ? updateWait(service) : undefined);
   return wait === undefined ? task : { ...task, status: { ...status, err: wait.text } };
 }

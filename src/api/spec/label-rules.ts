@@ -1,6 +1,7 @@
 import { Code, SwarmError } from '../../base/index.js';
-import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL } from '../labels.js';
+import { AFTER_LABEL, DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL } from '../labels.js';
 import type { ServiceSpec } from '../messages.js';
+import { parseAfter } from './after.js';
 import { containerLabelsOf } from './label-values.js';
 import { parseDevices, parseGpus, parsePrivileged } from './rights.js';
 
@@ -16,6 +17,12 @@ export interface LabelRule {
 }
 
 export const LABEL_RULES: readonly LabelRule[] = [
+  {
+    label: AFTER_LABEL,
+    place: 'service',
+    check: (value) => parseAfter(value).length > 0,
+    loss: 'new tasks start without waiting',
+  },
   {
     label: DEVICES_LABEL,
     place: 'container',

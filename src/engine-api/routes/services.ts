@@ -11,7 +11,7 @@ import {
   type ServiceSpec,
 } from '../../api/index.js';
 import { errorText } from '../../base/index.js';
-import { labelWarnings } from '../../manager/automation/index.js';
+import { labelWarnings, orderWarnings } from '../../manager/automation/index.js';
 import { loginLosses } from '../../store/index.js';
 import { carryOver, serviceSpecFromJson, serviceToJson } from '../convert/index.js';
 import {
@@ -125,7 +125,15 @@ async function createService(context: RouteContext, request: HttpRequest): Promi
 async function warningsOfNew(context: RouteContext, request: HttpRequest, spec: ServiceSpec): Promise<object> {
   const ofPorts = await portWarnings(context, request, spec);
   const ofManagers = await managerWarnings(context, request, spec);
-  return warningsToJson([...digestWarnings(request, spec), ...labelWarnings(spec), ...ofPorts, ...ofManagers]);
+  const { control, options } = managerCall(context, request);
+  const ofOrder = await orderWarnings(control, spec, options);
+  return warningsToJson([
+    ...digestWarnings(request, spec),
+    ...labelWarnings(spec),
+    ...ofPorts,
+    ...ofManagers,
+    ...ofOrder,
+  ]);
 }
 
 function managerWarnings(context: RouteContext, request: HttpRequest, spec: ServiceSpec): Promise<readonly string[]> {
@@ -191,6 +199,7 @@ async function updateService(context: RouteContext, request: HttpRequest): Promi
     ...labelWarnings(spec),
     ...(rollback === UpdateServiceRequest_Rollback.NONE ? networkWarnings(spec, current.spec) : []),
     ...(await managerWarnings(context, request, spec)),
+    ...(await orderWarnings(control, spec, options)),
     ...(samePorts ? [] : await portWarnings(context, request, spec)),
   ];
   return jsonResponse(200, warningsToJson(warnings));

@@ -6,6 +6,7 @@ export { nextRun, type CronSurroundings } from './cron/cron-next.js';
 export { CRON_RECORD_KIND, skippedTimes, type SkippedTimes } from './cron/cron-record.js';
 export { cronRun, type CronRun } from './cron/cron-state.js';
 export { labelFindings, labelMistakes, labelWarnings } from './label-warnings.js';
+export { orderWarnings } from './order-warnings.js';
 export { runOf, runsOf } from './cron/cron-run.js';
 export { cronSettings, isCronJob } from './cron/cron-settings.js';
 export { nextTime } from './cron/schedule-times.js';

@@ -6,6 +6,7 @@ import { alreadyExists, invalidArgument, missing, notFound } from './errors.js';
 import { anyChoice, commonChoices, hasLabels, passing } from './filters.js';
 import { checkUnused, relabelled } from './payload.js';
 import { validateConfigSpec } from './validate-payload.js';
+import { usersOf } from './service-order.js';
 
 export function configHandlers(
   control: ControlContext,
@@ -57,7 +58,7 @@ function changingHandlers(control: ControlContext): Handlers<'updateConfig' | 'c
       await commit(control, call, (tx) => {
         const config = tx.get('config', configId);
         if (config === undefined) throw notFound(`could not find config ${configId}`);
-        const users = tx.find('service', by.referencedConfig(configId));
+        const users = usersOf(tx, by.referencedConfig(configId));
         const needing = users.filter((service) => control.automation?.isHistory(tx, service) !== true);
         checkUnused('config', config, needing);
         tx.remove('config', configId);

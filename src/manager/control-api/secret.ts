@@ -6,6 +6,7 @@ import { alreadyExists, invalidArgument, missing, notFound } from './errors.js';
 import { anyChoice, commonChoices, hasLabels, passing } from './filters.js';
 import { checkUnused, relabelled } from './payload.js';
 import { validateSecretSpec } from './validate-payload.js';
+import { usersOf } from './service-order.js';
 
 /** Handlers for secrets. They reply only with what {@link redactedSecret} returns. */
 export function secretHandlers(
@@ -69,7 +70,7 @@ function changingHandlers(control: ControlContext): Handlers<'updateSecret' | 'c
       await commit(control, call, (tx) => {
         const secret = unlessInternal(tx.get('secret', secretId));
         if (secret === undefined) throw notFound(`could not find secret ${secretId}`);
-        const users = tx.find('service', by.referencedSecret(secretId));
+        const users = usersOf(tx, by.referencedSecret(secretId));
         const needing = users.filter((service) => control.automation?.isHistory(tx, service) !== true);
         checkUnused('secret', secret, needing);
         tx.remove('secret', secretId);

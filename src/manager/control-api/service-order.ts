@@ -1,5 +1,14 @@
-import { AFTER_LABEL, afterNames, CRON_LABEL, upstreamOf, type Service, type Upstream } from '../../api/index.js';
-import { by, type ReadTransaction } from '../../store/index.js';
+import {
+  AFTER_LABEL,
+  afterNames,
+  CRON_LABEL,
+  TaskState,
+  updateWait,
+  upstreamOf,
+  type Service,
+  type Upstream,
+} from '../../api/index.js';
+import { by, type By, type ReadTransaction } from '../../store/index.js';
 import { invalidArgument } from './errors.js';
 
 /** Refuses a start order that could never be kept. One that a stock manager has let in stays accepted. */
@@ -8,6 +17,16 @@ export function checkOrder(tx: ReadTransaction, service: Service, old?: Service)
   if (problem === undefined || (old !== undefined && problem === problemOf(tx, old))) return;
   const value = JSON.stringify(service.spec?.annotations?.labels[AFTER_LABEL]);
   throw invalidArgument(`label ${AFTER_LABEL}=${value}: ${problem}`);
+}
+
+/** The services that refer to a secret or config, and those whose old tasks need it for restarts during a wait. */
+export function usersOf(tx: ReadTransaction, reference: By): readonly Service[] {
+  const waiting = tx
+    .find('task', reference)
+    .filter(({ desiredState }) => desiredState <= TaskState.RUNNING)
+    .flatMap(({ serviceId }) => tx.get('service', serviceId) ?? [])
+    .filter((service) => updateWait(service) !== undefined);
+  return [...new Set([...tx.find('service', reference), ...waiting])];
 }
 
 function problemOf(tx: ReadTransaction, service: Service): string | undefined {

@@ -14,6 +14,7 @@ import { bindService, type BoundService } from '../../rpc/index.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import type { ExplainDeps, ServiceWish } from './deps.js';
 import { explainTask, type Verdict } from './explain-task.js';
+import { withStartOrder } from './plan-order.js';
 import { completePlan, draftPlan, type ServicePlan, type Trial } from './plan-service.js';
 import { planText } from './plan-text.js';
 import { rebalanceHandler } from './rebalance.js';
@@ -47,7 +48,8 @@ export class ExplainServer {
     const change = store.view((tx) => review(tx, wish));
     const draft = store.view((tx) => draftPlan({ tx, ...change, keepingOrder }));
     const plan = await completePlan(draft, trial ?? (await scheduler.trial(signal)), new Pace(clock, signal));
-    return { ...store.view((tx) => planMessage(tx, plan, storeVersion)), warnings: [...warningsOf(change.after.spec)] };
+    const warnings = [...warningsOf(change.after.spec)];
+    return store.view((tx) => withStartOrder(tx, change.after, { ...planMessage(tx, plan, storeVersion), warnings }));
   }
 
   /** The plan as text, for clients that can only show an error. */

@@ -110,15 +110,11 @@ export class ServiceWork implements Reconciler {
   }
 
   /** Makes the slots match the service, unless that waits for others. */
-  async update(
-    batch: Batch,
-    service: Service,
-    slots: readonly Slot[],
-    context: RestartContext,
-    pace: Pace,
-  ): Promise<void> {
-    if (batch.update((tx) => this.order.holds(tx, service))) this.updates.suspend(service, slots);
-    else await this.updates.start(batch, service, slots, context, pace);
+  update(batch: Batch, service: Service, slots: readonly Slot[], context: RestartContext, pace: Pace): Promise<void> {
+    if (!batch.update((tx) => this.order.holds(tx, service)))
+      return this.updates.start(batch, service, slots, context, pace);
+    this.updates.suspend(service, slots);
+    return Promise.resolve();
   }
 
   factory(service: Service, context: RestartContext): TaskFactory {
@@ -176,7 +172,7 @@ export class ServiceWork implements Reconciler {
 
   /** Skips services of other modes, and tasks on their way to RUNNING, unless they belong to an update or a job. */
   readonly filter = (event: ObjectEvent): boolean => {
-    if (event.table === 'service') return this.#rules.concerns(event.object) || this.order.isWaiting;
+    if (event.table === 'service') return this.#rules.concerns(event.object) || this.order.isBusy;
     if (event.table !== 'task' || event.kind === 'remove') return true;
     const task = event.object;
     if (hasStopped(task) || task.jobIteration !== undefined || this.updates.isRunning(task.serviceId)) return true;
@@ -215,7 +211,7 @@ export class ServiceWork implements Reconciler {
     await this.deps.store.batch(async (batch) => {
       await this.#initialize(batch, context, pace);
       await this.#removeServices(batch, pace);
-      await this.order.act(batch, context, pace);
+      if (this.order.isBusy) await this.order.act(batch, context, pace);
       for (const taskId of this.restarts.startDue(batch, context.monotonicMs)) this.#restartTasks.add(taskId);
       await this.#restartFailed(batch, context, pace);
       const dirty = new Set(this.#dirtyServices);

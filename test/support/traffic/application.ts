@@ -4,9 +4,12 @@ import { shell } from './shell.js';
 
 export const SCRIPTS = `${REPOSITORY}/test/support/traffic`;
 
+/** Starts Node.js in a container that has the application at /app. */
+export const NODE = ['/app/loader', '--library-path', '/app', '/app/node'];
+
 /** The server and the counter, with this machine's Node.js, in a directory that containers of busybox mount. */
 export class Application {
-  private constructor(private readonly directory: string) {}
+  private constructor(readonly directory: string) {}
 
   static async install(lab: Lab): Promise<Application> {
     const directory = lab.makeDirectory('app');
@@ -21,8 +24,7 @@ export class Application {
 
   /** The last arguments of `docker run` or `docker service create`. */
   container(script: 'server' | 'counter'): readonly string[] {
-    const node = ['/app/loader', '--library-path', '/app', '/app/node'];
     const mount = `type=bind,source=${this.directory},target=/app,readonly`;
-    return ['--mount', mount, 'busybox', ...node, `/app/${script}.mjs`];
+    return ['--mount', mount, 'busybox', ...NODE, `/app/${script}.mjs`];
   }
 }

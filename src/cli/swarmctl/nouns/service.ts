@@ -14,7 +14,13 @@ import {
   type ServiceSpec,
 } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
-import { isCronJob, labelWarnings, surroundingsOf, tasksWithRuns } from '../../../manager/automation/index.js';
+import {
+  isCronJob,
+  labelWarnings,
+  orderWarnings,
+  surroundingsOf,
+  tasksWithRuns,
+} from '../../../manager/automation/index.js';
 import { forEach } from '../each.js';
 import { networkNames } from '../names.js';
 import { cronLines, nextRunText } from '../pages/cron.js';
@@ -226,7 +232,8 @@ async function finish(
   const ofManagers = await askOlderManagerWarnings(service.spec, (wanted) =>
     session.control.listNodes(wanted, session.call),
   );
-  for (const warning of [...labelWarnings(service.spec), ...ofManagers]) {
+  const ofOrder = await orderWarnings(session.control, service.spec, session.call);
+  for (const warning of [...labelWarnings(service.spec), ...ofManagers, ...ofOrder]) {
     await session.note(`swarmctl: warning: ${warning}`);
   }
   await session.print(session.flags.json ? renderJson(messageJson(ServiceSchema, service)) : service.id);

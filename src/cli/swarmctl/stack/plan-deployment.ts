@@ -1,5 +1,5 @@
 import { checkTaskTemplates } from '../../../agent/index.js';
-import { create, StoreSnapshotSchema, type Service, type StoreSnapshot } from '../../../api/index.js';
+import { create, namesMissedBy, StoreSnapshotSchema, type Service, type StoreSnapshot } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
 import type { Router } from '../../../engine-api/index.js';
 import { nameOf, runOf, stackOf } from '../../../manager/automation/index.js';
@@ -48,7 +48,17 @@ export async function planDeployment(
   // The docker command repeats the warnings of updated services.
   const warnings = new Set(steps.flatMap(({ plan }) => plan?.warnings ?? []));
   const messages = run.err.split('\n').filter((line) => !warnings.has(line));
-  return { steps, messages: messages.join('\n'), isComplete };
+  return { steps: withoutSettledWarnings(steps), messages: messages.join('\n'), isComplete };
+}
+
+/** A service may wait for one that the same deployment creates later. */
+function withoutSettledWarnings(steps: readonly PlannedStep[]): readonly PlannedStep[] {
+  const isCreated = (name: string): boolean =>
+    steps.some((step) => step.kind === 'service' && step.action === 'create' && step.name === name);
+  return steps.map(({ plan, ...step }) => ({
+    ...step,
+    ...(plan && { plan: { ...plan, warnings: plan.warnings.filter((text) => !namesMissedBy(text).some(isCreated)) } }),
+  }));
 }
 
 async function copyOf({ control, call }: Session): Promise<StoreSnapshot> {

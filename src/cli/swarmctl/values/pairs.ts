@@ -1,14 +1,25 @@
+import { AFTER_LABEL } from '../../../api/index.js';
 import { badValue } from '../usage-error.js';
 
 /** Parses `key=value` labels, and trims blanks around both. */
 export function parseLabels(flag: string, given: readonly string[]): Record<string, string> {
   return Object.fromEntries(
-    given.map((label) => {
+    rejoined(given).map((label) => {
       const [key, value] = splitPair(label);
       if (key.trim() === '' || value === undefined) throw badValue(flag, label, 'write key=value');
       return [key.trim(), value.trim()];
     }),
   );
+}
+
+/** Commas separate labels, but also the names in `com.swarmkit.after=db,migrate`. */
+function rejoined(parts: readonly string[]): readonly string[] {
+  const labels: string[] = [];
+  for (const part of parts) {
+    const goesOn = !part.includes('=') && labels.at(-1)?.startsWith(`${AFTER_LABEL}=`) === true;
+    labels.push(goesOn ? `${labels.pop()},${part}` : part);
+  }
+  return labels;
 }
 
 /** Parses driver options: `key[=value]`. */

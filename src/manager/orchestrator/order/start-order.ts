@@ -68,9 +68,9 @@ export class StartOrder {
     for (const id of servicesWithImages(tx)) this.#due.add(id);
   }
 
-  /** Whether changes of services in other modes matter. */
-  get isWaiting(): boolean {
-    return this.#gates.size > 0;
+  /** Whether {@link act} may have something to do. Then changes of services in other modes matter, too. */
+  get isBusy(): boolean {
+    return this.#gates.size + this.#due.size + this.#models.size > 0;
   }
 
   observe(event: ObjectEvent & { readonly table: 'service' }, monotonicMs: number): void {
@@ -121,7 +121,7 @@ export class StartOrder {
 
   get wakeAtMs(): number | undefined {
     if (this.#due.size > 0) return 0;
-    if (!this.isWaiting) return undefined;
+    if (this.#gates.size === 0) return undefined;
     return [...this.#gates.values()].reduce((ms, { lookAtMs }) => Math.min(ms, lookAtMs), Infinity);
   }
 
