@@ -1,4 +1,4 @@
-import { PortConfig_PublishMode, taskName } from '../../api/index.js';
+import { PortConfig_PublishMode, taskName, WAITS_LABEL } from '../../api/index.js';
 import type { ContainerSpec, PortConfig, Task } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
 
@@ -31,6 +31,8 @@ export function containerLabels(task: Task): Record<string, string> {
     'service.name': task.serviceAnnotations?.name ?? '',
   };
   const labels: Record<string, string> = { ...containerSpec(task).labels, ...task.annotations?.labels };
+  // The container outlasts the wait.
+  delete labels[WAITS_LABEL];
   for (const [key, value] of Object.entries(system)) labels[`${SYSTEM_LABEL_PREFIX}.${key}`] = value;
   return labels;
 }
