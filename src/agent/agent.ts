@@ -47,6 +47,7 @@ import { taskAccess } from './task-access.js';
 import { sameNode } from './task-equality.js';
 import { statusOf } from './task-manager.js';
 import { AgentTunnels } from './tunnels.js';
+import { volumeAccess } from './volume-access.js';
 import { Worker } from './worker.js';
 
 /** Wait between sessions after failures: up to 100, 300, 700 ms and so on. Source: SwarmKit. */
@@ -131,6 +132,7 @@ export class Agent implements Component {
   readonly #options: AgentOptions;
   readonly #deps: AgentDeps;
   readonly #worker: Worker;
+  readonly #volumeAccess: ReturnType<typeof volumeAccess>;
   readonly #journal: Journal;
   readonly #reporter: Reporter;
   readonly #problems: ProblemReporter;
@@ -140,6 +142,7 @@ export class Agent implements Component {
 
   constructor(options: AgentOptions, deps: AgentDeps) {
     this.#options = options;
+    this.#volumeAccess = volumeAccess(deps.executor);
     this.#deps = { ...deps, log: deps.log.child({ module: 'agent' }) };
     this.ready = new Promise((resolve, reject) => {
       this.#resolveReady = resolve;
@@ -294,6 +297,7 @@ export class Agent implements Component {
     const handlers = {
       image: (name: string, _input: unknown, signal: AbortSignal) => this.#swarmImages.send(name, signal),
       task: taskAccess(this.#options, { worker: this.#worker, log }),
+      volume: this.#volumeAccess,
     };
     return new AgentTunnels({ connection, handlers, log });
   }

@@ -20,6 +20,12 @@ export function noteRead<T extends Specified>(object: T): T {
   return object;
 }
 
+/** Lets callers who have read `old` update the object, although a manager has replaced that spec by an equivalent. */
+export function inheritReads(old: object, spec: object): void {
+  const since = READ_SINCE.get(old);
+  if (since !== undefined) READ_SINCE.set(spec, since);
+}
+
 /** The version from which on callers have read the present spec; undefined if none has. */
 export function readSince({ spec }: Specified): bigint | undefined {
   return spec && READ_SINCE.get(spec);

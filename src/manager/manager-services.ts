@@ -20,6 +20,7 @@ import type { Alerts, AlertsDeps } from './alerts/index.js';
 import { Allocator } from './allocator/index.js';
 import { Automation, runOf, runsOf, type ActKind } from './automation/index.js';
 import { checkStored, controlService } from './control-api/index.js';
+import { DataServer } from './data/index.js';
 import { Dispatcher } from './dispatcher/index.js';
 import { PathChecks } from './findings/index.js';
 import type { HealthServer } from './health/index.js';
@@ -111,6 +112,7 @@ export function createServices(deps: ServicesDeps): ManagerServices {
   const watch = new WatchServer({}, { store, log: group });
   const agents = new AgentRequests();
   const tunnels = createTunnels(deps, agents);
+  const data = new DataServer({ ...base, tunnels: tunnels.opener, obstacleOn: planning.obstacleOn });
   const usage = new UsageServer({ ...base, agents, leader: deps.leader });
   const paths = new PathChecks({ ...base, agents });
   const alerts: Alerts = managerAlerts(deps, () => local);
@@ -134,6 +136,7 @@ export function createServices(deps: ServicesDeps): ManagerServices {
     paths.service(),
     new ImageServer({ clock, random, agents, store, tunnels: tunnels.opener }).service(),
     tunnels.service(),
+    withReadBarrier(data.service(), group),
     membership,
     ...raft,
   ];
@@ -151,6 +154,7 @@ export function createServices(deps: ServicesDeps): ManagerServices {
       ...planning.components,
       ...automation.components,
       ca,
+      data,
       dispatcher,
       logins,
       logBroker,
@@ -166,7 +170,10 @@ export function createServices(deps: ServicesDeps): ManagerServices {
   };
 }
 
-function createTunnels({ store, clock, random }: ServicesDeps, agents: AgentRequests): TunnelServer {
+export function createTunnels(
+  { store, clock, random }: Pick<ServicesDeps, 'store' | 'clock' | 'random'>,
+  agents: AgentRequests,
+): TunnelServer {
   return new TunnelServer({
     clock,
     random,

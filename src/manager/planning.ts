@@ -24,6 +24,7 @@ export interface PlanningDeps {
 export interface Planning {
   readonly components: readonly Component[];
   readonly explain: ExplainServer;
+  readonly obstacleOn: Scheduler['obstacleOn'];
 }
 
 /** Connects scheduler, rebalancer and the Explain service, which do not know each other. */
@@ -43,5 +44,5 @@ export function createPlanning(deps: PlanningDeps): Planning {
     mover: rebalancer,
     networkProblemsOf: deps.networkProblemsOf ?? (() => []),
   });
-  return { components: [scheduler, rebalancer], explain };
+  return { components: [scheduler, rebalancer], explain, obstacleOn: scheduler.obstacleOn.bind(scheduler) };
 }

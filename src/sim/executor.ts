@@ -10,6 +10,7 @@ import {
 import {
   create,
   ContainerStatusSchema,
+  localVolumeSources,
   LogStream,
   NodeDescriptionSchema,
   TaskSchema,
@@ -25,6 +26,7 @@ import type {
 } from '../api/index.js';
 import { Code, SwarmError, orAborted, sleep } from '../base/index.js';
 import type { Clock } from '../base/index.js';
+import { SimVolumes } from './local-volumes.js';
 import { simulatedAccess } from './task-access.js';
 
 /** Behaviour of a simulated task. By default, each step succeeds at once, and the task runs until it is stopped. */
@@ -96,12 +98,14 @@ export class SimExecutor implements Executor {
   /** Tests set it before the agent's session begins. */
   networkProblems: Executor['networkProblems'];
   description: NodeDescription;
+  localVolumes: SimVolumes;
   readonly options: SimExecutorOptions;
   readonly clock: Clock;
 
   constructor(options: SimExecutorOptions, deps: { readonly clock: Clock }) {
     this.options = options;
     this.clock = deps.clock;
+    this.localVolumes = new SimVolumes(deps.clock);
     this.description = create(NodeDescriptionSchema, {
       hostname: options.hostname,
       platform: { architecture: 'x86_64', os: 'linux' },
@@ -117,6 +121,7 @@ export class SimExecutor implements Executor {
   successor(): SimExecutor {
     const next = new SimExecutor(this.options, this);
     next.#engine = this.#engine;
+    next.localVolumes = this.localVolumes;
     next.trace = this.trace;
     next.intercept = this.intercept;
     next.description = this.description;
@@ -193,6 +198,7 @@ export class SimExecutor implements Executor {
   lose(taskId: string): void {
     const container = this.#engine.containers.get(taskId);
     this.#engine.containers.delete(taskId);
+    this.localVolumes.users.delete(taskId);
     if (container?.state === 'running') exit(container, 137);
   }
 
@@ -202,10 +208,11 @@ export class SimExecutor implements Executor {
   }
 
   /** Only for controllers. */
-  createContainer(taskId: string): void {
-    if (!this.#engine.containers.has(taskId)) {
-      this.#engine.containers.set(taskId, { state: 'created', exitCode: 0, waiters: new Set() });
-    }
+  createContainer(taskId: string, volumes: readonly string[] = []): void {
+    if (this.#engine.containers.has(taskId)) return;
+    const container: SimContainer = { state: 'created', exitCode: 0, waiters: new Set() };
+    this.#engine.containers.set(taskId, container);
+    this.localVolumes.addUser(taskId, { volumes, isTask: true, isRunning: () => container.state === 'running' });
   }
 
   /** Only for controllers. */
@@ -257,7 +264,7 @@ export class SimController implements Controller {
     }
     fail(this.#script.prepareError);
     if (this.#task.volumes.length > 0) await volumeMounts(this.#task, this.dependencies, signal);
-    this.#executor.createContainer(this.#task.id);
+    this.#executor.createContainer(this.#task.id, localVolumeSources(this.#task.spec));
   }
 
   async start(signal: AbortSignal): Promise<void> {
@@ -276,6 +283,7 @@ export class SimController implements Controller {
     const { runMs, onStart, onExit } = this.#script;
     container.onExit = onExit;
     onStart?.();
+    this.#executor.localVolumes.startUser(this.#task.id);
     if (runMs === undefined) return;
     this.#executor.clock.setTimer(runMs, () => {
       if (container.state === 'running') exit(container, this.#script.exitCode ?? 0);

@@ -1,4 +1,5 @@
 export * from './by.js';
+export * from './data-records.js';
 export { StoreDecoder } from './decoder.js';
 export { encodeStoreParts } from './encode.js';
 export { deepFreeze } from './freeze.js';

@@ -16,6 +16,7 @@ import { runSwarmctl } from '../../src/cli/swarmctl/commands.js';
 import type { Terminal } from '../../src/cli/swarmctl/terminal.js';
 import { parseMilliseconds } from '../../src/cli/swarmctl/values/duration.js';
 import { DialogueTrace, taskText } from './trace.test-helper.js';
+import { volumeCommands } from './volume-commands.test-helper.js';
 
 /** Default behaviour of an image: slow enough that each state is visible. */
 const ORDINARY: SimScript = { startMs: 1_000, shutdownMs: 1_000 };
@@ -31,6 +32,7 @@ export class ServiceDialogue {
   readonly #cluster: ServiceWorld = new ServiceWorld([{ event: (event) => this.#trace.event(event) }]);
   readonly #trace = new DialogueTrace(this.#cluster.clock);
   readonly #images = new Map<string, SimScript>();
+  #interruption = new AbortController();
 
   /** @param jumps offset of the wall clock, applied at every command and halfway through every `advance`. */
   constructor(private readonly jumps: () => number = () => 0) {}
@@ -80,6 +82,11 @@ export class ServiceDialogue {
         if (spec?.runtime.case !== 'container' || status?.state !== TaskState.RUNNING) continue;
         this.#trace.say(`${name.padEnd(8)}  ${spec.runtime.value.image}`);
       }
+    },
+    ...volumeCommands(this.#cluster, this.#trace),
+    interrupt: () => {
+      this.#interruption.abort(new Error('interrupted'));
+      this.#interruption = new AbortController();
     },
     tasks: () => {
       for (const [name, task] of this.#trace.tasks) this.#trace.say(`${name.padEnd(8)}  ${taskText(task)}`);
@@ -135,7 +142,7 @@ export class ServiceDialogue {
 
   async #swarmctl(text: string): Promise<void> {
     const { clock } = this.#cluster;
-    const given = WAITING.test(text) ? `${text} --detach` : text;
+    const given = WAITING.test(text) ? `${text} --detach` : text.replace(/ &$/, '');
     const args = wordsOf(given).map((word) => this.#trace.tasks.get(word.includes('#') ? word : '')?.id ?? word);
     let isOver = false;
     const running = runSwarmctl(args, {
@@ -143,7 +150,7 @@ export class ServiceDialogue {
       environment: {},
       terminal: this.#terminal,
       clock,
-      signal: new AbortController().signal,
+      signal: this.#interruption.signal,
       files: {
         disk: new SimDisk(),
         random: new SeededRandom(1),
@@ -159,6 +166,7 @@ export class ServiceDialogue {
       dial: () => this.#cluster.channel(),
       socketProblem: async () => undefined,
     }).finally(() => (isOver = true));
+    if (text.endsWith(' &')) return;
     await clock.runUntil(() => isOver, COMMAND_MS_MAX);
     await running;
   }
@@ -175,6 +183,7 @@ export class ServiceDialogue {
     write: async (data) => this.#trace.say(typeof data === 'string' ? data : new TextDecoder().decode(data)),
     writeError: async (data) => this.#trace.say(typeof data === 'string' ? data : new TextDecoder().decode(data)),
     readHidden: async () => '',
+    readLine: async () => '',
     readInput: async () => new Uint8Array(),
     // The content of every file is its path, but for one empty file.
     readFile: async (path) => new TextEncoder().encode(path === 'empty' ? '' : path),

@@ -14,11 +14,14 @@ import {
 } from '../../src/api/index.js';
 import { SILENT_LOGGER, type Component, type Random } from '../../src/base/index.js';
 import { LONE_LEADER_STATUS } from '../../src/consensus/group/index.js';
+import { AgentRequests } from '../../src/manager/agent-requests/index.js';
 import { Allocator } from '../../src/manager/allocator/index.js';
 import { Automation } from '../../src/manager/automation/index.js';
 import { newCluster } from '../../src/manager/cluster-objects.js';
 import { checkStored, controlService } from '../../src/manager/control-api/index.js';
+import { DataServer } from '../../src/manager/data/index.js';
 import { Dispatcher } from '../../src/manager/dispatcher/index.js';
+import { createTunnels } from '../../src/manager/manager-services.js';
 import { createOrchestrators } from '../../src/manager/orchestrator/index.js';
 import { createPlanning } from '../../src/manager/planning.js';
 import { LocalChannel, type BoundService, type PeerIdentity } from '../../src/rpc/index.js';
@@ -108,13 +111,24 @@ export class ServiceWorld {
       plan: (change, signal) => planning.explain.planText(change, signal),
       raft: { status: () => LONE_LEADER_STATUS, canRemoveMember: () => true },
     });
-    this.#services = [control, planning.explain.service(), dispatcher.service()];
+    const agents = new AgentRequests();
+    const tunnels = createTunnels(base, agents);
+    const data = new DataServer({ ...base, tunnels: tunnels.opener, obstacleOn: planning.obstacleOn });
+    this.#services = [
+      control,
+      agents.service(),
+      tunnels.service(),
+      data.service(),
+      planning.explain.service(),
+      dispatcher.service(),
+    ];
     const components = [
       ...createOrchestrators(base),
       new Allocator(base),
       ...planning.components,
       ...automation.components,
       dispatcher,
+      data,
       ...others,
     ];
     this.#stopLeader = this.#run(components);

@@ -2,6 +2,7 @@ import type { Config, EncryptionKey, Node, NodeDescription, Secret, Task } from 
 import type { Controller } from './controller.js';
 import type { ImageStore } from './images.js';
 import type { JoinedNetwork } from './joined-network.js';
+import type { LocalVolumes } from './local-volumes.js';
 import type { PathProber } from './probes.js';
 import type { NetworkProblems } from './problems.js';
 import type { UsageSample } from './usage.js';
@@ -61,6 +62,8 @@ export interface Executor {
   readonly paths?: PathProber | undefined;
   /** Absent when the executor has no images of its own. */
   readonly images?: ImageStore;
+  /** Absent when the executor has no named volumes. */
+  readonly localVolumes?: LocalVolumes;
   /** Measures this machine and its running tasks. Absent when the executor cannot. */
   usage?(signal: AbortSignal): Promise<UsageSample>;
   /** Releases the executor's resources. Tasks that should outlive the agent keep running. */

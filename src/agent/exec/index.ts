@@ -4,6 +4,7 @@ export * from './executor.js';
 export * from './health.js';
 export * from './images.js';
 export * from './joined-network.js';
+export type * from './local-volumes.js';
 export * from './log-selection.js';
 export * from './log-throttle.js';
 export * from './problems.js';

@@ -1,7 +1,8 @@
 import { Code, SwarmError } from '../../base/index.js';
-import { AFTER_LABEL, DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL } from '../labels.js';
+import { AFTER_LABEL, DATA_LABEL, DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL } from '../labels.js';
 import type { ServiceSpec } from '../messages.js';
 import { parseAfter } from './after.js';
+import { checkDataLabel } from './data-label.js';
 import { containerLabelsOf } from './label-values.js';
 import { parseDevices, parseGpus, parsePrivileged } from './rights.js';
 
@@ -22,6 +23,12 @@ export const LABEL_RULES: readonly LabelRule[] = [
     place: 'service',
     check: (value) => parseAfter(value).length > 0,
     loss: 'new tasks start without waiting',
+  },
+  {
+    label: DATA_LABEL,
+    place: 'service',
+    check: checkDataLabel,
+    loss: 'tasks may start without their data after a deployment, or if the replicas have volumes on several nodes',
   },
   {
     label: DEVICES_LABEL,

@@ -16,6 +16,7 @@ import {
 import { taskState } from '../task.js';
 import { meetsNeeds, needsOf } from './abilities.js';
 import { nodeMatches, parseConstraints, type Constraint } from './constraint.js';
+import { pinnedTask, pinOf, withoutPins } from './data-pin.js';
 
 /** How a task's spec differs from its service's. */
 interface SpecDifference {
@@ -62,7 +63,7 @@ export class DirtyCheck {
   placementFits(spec: TaskSpec | undefined, node: Node): boolean {
     const placement = spec?.placement;
     if (placement === undefined || placement.constraints.length === 0) return true;
-    const constraints = this.#constraints.get(placement) ?? parseOrNone(placement.constraints);
+    const constraints = this.#constraints.get(placement) ?? parseOrNone(withoutPins(placement.constraints));
     this.#constraints.set(placement, constraints);
     return nodeMatches(constraints, node);
   }
@@ -80,9 +81,10 @@ export class DirtyCheck {
   }
 }
 
-/** Whether two task specs are equal. Cheap if they are the same object, as in tasks of one service. */
+/** Whether two task specs are equal but for the pin. Cheap for the same object, as in tasks of one service. */
 export function sameTaskSpec(one: TaskSpec | undefined, other: TaskSpec | undefined): boolean {
   if (one === undefined || other === undefined) return one === other;
+  if (pinOf(one) !== pinOf(other)) return sameTaskSpec(pinnedTask(one, ''), pinnedTask(other, ''));
   return one === other || equals(TaskSpecSchema, one, other, STRICT);
 }
 
@@ -98,6 +100,7 @@ export function sameEndpointSpec(one: EndpointSpec | undefined, other: EndpointS
 }
 
 function compare(given: TaskSpec, actual: TaskSpec): SpecDifference {
+  if (pinOf(given) !== '' || pinOf(actual) !== '') return compare(pinnedTask(given, ''), pinnedTask(actual, ''));
   if (equals(TaskSpecSchema, given, actual, STRICT)) return EQUAL;
   const wanted = withNamesOf(actual, given);
   if (wanted !== given && equals(TaskSpecSchema, wanted, actual, STRICT)) return EQUAL;

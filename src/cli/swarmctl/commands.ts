@@ -1,6 +1,7 @@
 import { addAlertCommands } from './nouns/alert.js';
 import { addClusterCommands } from './nouns/cluster.js';
 import { addDashboardCommands } from './nouns/dashboard.js';
+import { addDataCommands } from './nouns/data.js';
 import { addImageCommands } from './nouns/image.js';
 import { addNetworkCommands } from './nouns/network.js';
 import { addNodeCommands } from './nouns/node.js';
@@ -32,6 +33,7 @@ export function swarmctlProgram(world: World): Program {
   addClusterCommands(program, world.files);
   addPayloadCommands(program);
   addVolumeCommands(program);
+  addDataCommands(program);
   addExtensionCommands(program);
   addResourceCommands(program);
   addRegistryCommands(program);

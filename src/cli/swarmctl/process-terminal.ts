@@ -98,6 +98,15 @@ export class ProcessTerminal implements Terminal {
     }
   }
 
+  async readLine(prompt: string, signal: AbortSignal): Promise<string> {
+    const lines = createInterface({ input: process.stdin, terminal: false, signal });
+    process.stderr.write(prompt);
+    const line = await lines[Symbol.asyncIterator]().next();
+    lines.close();
+    signal.throwIfAborted();
+    return line.done === true ? '' : line.value;
+  }
+
   readFile(path: string, bytesMax: number): Promise<Uint8Array> {
     return bounded(createReadStream(path), path, bytesMax);
   }

@@ -4,6 +4,7 @@ import {
   AlertSender,
   CA,
   Control,
+  Data,
   Explain,
   Health,
   Images,
@@ -41,6 +42,7 @@ export class Session {
   readonly logs: RpcClient<typeof Logs>;
   readonly health: RpcClient<typeof Health>;
   readonly ca: RpcClient<typeof CA>;
+  readonly data: RpcClient<typeof Data>;
   readonly explain: RpcClient<typeof Explain>;
   readonly operator: RpcClient<typeof Operator>;
   readonly paths: RpcClient<typeof Paths>;
@@ -69,6 +71,7 @@ export class Session {
     this.logs = createClient(Logs, channel);
     this.health = createClient(Health, channel);
     this.ca = createClient(CA, channel);
+    this.data = createClient(Data, channel);
     this.explain = createClient(Explain, channel);
     this.operator = createClient(Operator, channel);
     this.paths = createClient(Paths, channel);

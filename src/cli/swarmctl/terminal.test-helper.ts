@@ -41,6 +41,10 @@ export class FakeTerminal implements Terminal {
     return new TextEncoder().encode(this.input);
   }
 
+  readLine(...asked: Parameters<FakeTerminal['readHidden']>): Promise<string> {
+    return this.readHidden(...asked);
+  }
+
   async readFile(path: string): Promise<Uint8Array> {
     const content = this.files.get(path);
     if (content === undefined) throw new UsageError(`cannot read ${path}: no such file`);

@@ -31,6 +31,8 @@ export interface Terminal {
   readInput(bytesMax: number): Promise<Uint8Array>;
   /** Prompts for a line without echo. Only if {@link isInputTyped}. */
   readHidden(prompt: string, signal: AbortSignal): Promise<string>;
+  /** The same with echo. */
+  readLine(prompt: string, signal: AbortSignal): Promise<string>;
   /** Reads a file. Throws a UsageError if it is unreadable or exceeds `bytesMax`. */
   readFile(path: string, bytesMax: number): Promise<Uint8Array>;
 }

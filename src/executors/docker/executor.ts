@@ -26,6 +26,7 @@ import { AttachmentController } from './attachment-controller.js';
 import { DockerController, TASK_ID_LABEL } from './controller.js';
 import { describeEngine } from './describe.js';
 import { Engine, containerPath } from './engine.js';
+import { EngineVolumes } from './local-volumes.js';
 import type { DockerExecutorDeps, DockerExecutorOptions } from './options.js';
 import { EngineImages } from './images.js';
 import { NodeNetworks } from './node-networks.js';
@@ -55,6 +56,7 @@ export class DockerExecutor implements Executor {
   readonly #attachments = new AttachmentClaims();
   #firewall: string | undefined;
   readonly images: EngineImages;
+  readonly localVolumes: EngineVolumes;
   readonly networkProblems: NetworkProblems | undefined;
   readonly paths: Executor['paths'];
 
@@ -65,6 +67,7 @@ export class DockerExecutor implements Executor {
     const runtimeDir = options.runtimeDir ?? memoryDirectory('swarmkit-ts/docker') ?? RUNTIME_DIR;
     this.#engine = new Engine(client, runtimeDir, options.runtimeDir !== undefined, deps.clock, deps.log);
     this.images = new EngineImages(this.#engine);
+    this.localVolumes = new EngineVolumes(this.#engine);
     this.#networks = new NodeNetworks(this.#engine, options.stateDir, deps);
     this.#overlay = this.#networks.overlay;
     this.networkProblems = this.#overlay?.problems;

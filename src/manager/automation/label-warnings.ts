@@ -1,6 +1,7 @@
 import {
   ALERTS_LABEL,
   containerLabelsOf,
+  dataWarning,
   LABEL_PLACES,
   LABEL_RULES,
   msFromTimestamp,
@@ -57,6 +58,7 @@ export function labelMistakes(spec: ServiceSpec | undefined): readonly string[] 
       .map((label) => misplaced(label, labels)),
     ...ruleProblems(spec).map((problem) => `without effect: ${problem}`),
     idleDeadline(labels),
+    dataWarning(spec),
     wantsAlerts(labels[ALERTS_LABEL]) === undefined
       ? `label ${ALERTS_LABEL} has no effect: write off or on`
       : undefined,

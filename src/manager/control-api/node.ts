@@ -27,6 +27,7 @@ import { commit, written, type ControlContext, type Handlers } from './deps.js';
 import { failedPrecondition, missing, notFound } from './errors.js';
 import { choice, firstChoice, hasLabels, oneOf, passing, startsWithAny } from './filters.js';
 import { checkKnownValues } from './known-values.js';
+import { checkSafeDrain } from './local-data.js';
 import { CLUSTER_NAME } from './validate-cluster.js';
 
 /**
@@ -63,6 +64,7 @@ export function nodeHandlers(control: ControlContext): Handlers<'getNode' | 'lis
         if (old.spec?.desiredRole === NodeRole.MANAGER && spec.desiredRole === NodeRole.WORKER) {
           checkDemotion(control, tx, old);
         }
+        checkSafeDrain(tx, old, { ...old, spec });
         tx.update('node', withSpec(old, spec, nodeVersion));
         return { node: written(tx, 'node', nodeId) };
       });

@@ -23,6 +23,7 @@ import { by, deepFreeze, TRANSACTION_BYTES_MAX, type ReadTransaction } from '../
 import { commit, written, type ControlContext, type Handlers, type ServiceChange, type ServiceReview } from './deps.js';
 import { alreadyExists, failedPrecondition, invalidArgument, missing, notFound } from './errors.js';
 import { choice, commonChecks, commonChoices, firstChoice, oneOf, passing, type Check } from './filters.js';
+import { checkOneNodePerVolume, withDataPin } from './local-data.js';
 import { checkOrder } from './service-order.js';
 import { checkIngress, checkNetworks, checkPorts, checkReferences } from './service-references.js';
 import { serviceStatusHandlers } from './service-status.js';
@@ -183,8 +184,10 @@ function prepared(
   spec: ServiceSpec,
   old: Service | undefined,
 ): ServiceSpec {
-  const byPerson = asByPerson(spec);
-  return automation === undefined ? byPerson : automation.prepared(tx, byPerson, old);
+  const byPerson = withDataPin(tx, asByPerson(spec), old);
+  const ready = automation === undefined ? byPerson : automation.prepared(tx, byPerson, old);
+  checkOneNodePerVolume(tx, ready, old);
+  return ready;
 }
 
 function restored(
@@ -193,7 +196,7 @@ function restored(
   previous: ServiceSpec,
   old: Service,
 ): ServiceSpec {
-  const byPerson = asByPerson(previous);
+  const byPerson = withDataPin(tx, asByPerson(previous), old);
   return automation === undefined ? byPerson : automation.restored(tx, byPerson, old);
 }
 

@@ -69,7 +69,12 @@ export function draftPlan({ tx, before, after, keepingOrder }: PlanInput): PlanD
   return {
     changes,
     steps: stepsFor(tx, after, keepingOrder),
-    taskFor: (step, index) => ({ ...template, id: `plan-${after.id}-${index}`, nodeId: step.nodeId }),
+    taskFor: (step, index) => ({
+      ...template,
+      id: `plan-${after.id}-${index}`,
+      nodeId: step.nodeId,
+      slot: /^\d+$/.test(step.key) ? BigInt(step.key) : 0n,
+    }),
   };
 }
 
@@ -84,6 +89,7 @@ function templateOf(tx: ReadTransaction, service: Service): Task {
     ...create(TaskSchema, { serviceId: service.id, desiredState: TaskState.RUNNING }),
     ...(spec === undefined ? {} : { spec }),
     ...(service.specVersion === undefined ? {} : { specVersion: service.specVersion }),
+    serviceAnnotations: service.spec?.annotations,
     networks,
     status: create(TaskStatusSchema, { state: TaskState.PENDING }),
     endpoint: { ...create(EndpointSchema), ports: service.spec?.endpoint?.ports ?? [] },

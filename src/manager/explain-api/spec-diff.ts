@@ -1,6 +1,6 @@
 import { toJson, type JsonValue } from '@bufbuild/protobuf';
 
-import { ServiceSpecSchema, type ServiceSpec } from '../../api/index.js';
+import { ServiceSpecSchema, unpinned, type ServiceSpec } from '../../api/index.js';
 
 /** A changed field. Values are JSON; empty when the field is not set. */
 export interface FieldChange {
@@ -18,7 +18,7 @@ const HIDDEN_FIELDS: ReadonlySet<string> = new Set(['task.container.pullOptions.
 /** The fields in which two specs differ, in the order of the spec. Fields at their defaults count as not set. */
 export function diffSpecs(before: ServiceSpec | undefined, after: ServiceSpec): readonly FieldChange[] {
   const changes: FieldChange[] = [];
-  collect('', before && specJson(before), specJson(after), changes);
+  collect('', before && specJson(unpinned(before)), specJson(unpinned(after)), changes);
   return changes.map((change) =>
     HIDDEN_FIELDS.has(change.field)
       ? { ...change, before: hidden(change.before), after: hidden(change.after) }

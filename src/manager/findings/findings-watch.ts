@@ -2,6 +2,7 @@ import type { Finding } from '../../api/index.js';
 import { errorText, Pace, runTogether, sleep, type Component } from '../../base/index.js';
 import { by, type ReconcilerDeps } from '../../store/index.js';
 import { payloadFindings, stackFindings } from '../automation/index.js';
+import { dataFindings } from '../data/index.js';
 import type { Diagnosis } from '../operator-api/index.js';
 import { loginFindings } from '../registries/index.js';
 import { holdFindings, nodeFindings, olderManagerFindings } from './cluster-rules.js';
@@ -99,6 +100,7 @@ export class FindingsWatch implements Component {
       ...holdFindings(tx),
       ...olderManagerFindings(tx, nowMs),
       ...loginFindings(tx),
+      ...dataFindings(tx, nowMs),
       ...stackFindings(tx, nowMs),
       ...payloadFindings(tx, nowMs),
     ]);

@@ -4,6 +4,7 @@ import {
   AgentRequests,
   CA,
   Control,
+  Data,
   Dispatcher,
   Explain,
   Heartbeats,
@@ -30,6 +31,7 @@ export type CallOrigin = 'remote' | 'local';
 const FOR_THE_LEADER: readonly DescService[] = [
   AgentRequests,
   CA,
+  Data,
   Dispatcher,
   Explain,
   Heartbeats,
@@ -75,6 +77,7 @@ export const LINEARIZABLE_READS: ReadonlyMap<DescService, (method: string) => bo
   [Registries, (method) => method.startsWith('list')],
   [Settings, (method) => method.startsWith('list')],
   // Only the leader's components have the data for these.
+  [Data, (method) => method === 'listData'],
   [Explain, () => true],
 ]);
 

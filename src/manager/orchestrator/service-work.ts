@@ -1,4 +1,12 @@
-import { DirtyCheck, isPaused, TaskState, type Cluster, type Service, type Task } from '../../api/index.js';
+import {
+  DirtyCheck,
+  followsData,
+  isPaused,
+  TaskState,
+  type Cluster,
+  type Service,
+  type Task,
+} from '../../api/index.js';
 import { groupedBy, instantOf, type Pace } from '../../base/index.js';
 import {
   by,
@@ -11,7 +19,7 @@ import {
 } from '../../store/index.js';
 import type { OrchestratorDeps } from './deps.js';
 import { StartOrder } from './order/start-order.js';
-import { RestartSupervisor, stoppingOf, type RestartContext } from './restart-supervisor.js';
+import { RestartSupervisor, stoppingOf, tasksIn, type RestartContext } from './restart-supervisor.js';
 import type { Slot } from './slot.js';
 import { initializeTasks, type InitialTask, type TaskFix } from './task-init.js';
 import { hasStopped, isRunnable, TaskFactory, type TaskPlace } from './task.js';
@@ -176,6 +184,7 @@ export class ServiceWork implements Reconciler {
     if (event.table !== 'task' || event.kind === 'remove') return true;
     const task = event.object;
     if (hasStopped(task) || task.jobIteration !== undefined || this.updates.isRunning(task.serviceId)) return true;
+    if (event.kind === 'create' && followsData(task)) return true;
     const isAssignment = task.nodeId !== '' && (event.kind === 'create' || event.oldObject.nodeId !== task.nodeId);
     return isAssignment && this.#rules.concernsAssignment(task);
   };
@@ -185,7 +194,19 @@ export class ServiceWork implements Reconciler {
     this.updates.observe(event, this.deps.clock.monotonicMs());
     if (event.table === 'cluster' && event.kind !== 'remove') this.#cluster = event.object;
     if (event.table === 'service') this.#observeService(event);
+    if (event.table === 'task' && event.kind === 'create' && followsData(event.object)) this.#adopt(event.object);
     this.#rules.observe(event);
+  }
+
+  /** Lets a task that a move of data has created start once the one before it has stopped. */
+  #adopt(task: Task): void {
+    this.deps.store.view((tx) => {
+      const service = tx.get('service', task.serviceId);
+      if (service === undefined || !this.#rules.concerns(service)) return;
+      const before = tasksIn(tx, service, task).filter((other) => !isRunnable(other));
+      const waitsFor = stoppingOf(before, (nodeId) => tx.get('node', nodeId));
+      this.restarts.delays.hold(task.id, { delayMs: 0, waitsFor }, this.deps.clock.monotonicMs());
+    });
   }
 
   // React to changes of the spec, and to an update being paused; ignore other status changes.

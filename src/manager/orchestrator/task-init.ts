@@ -1,4 +1,4 @@
-import { movedFrom, TaskState, type Service, type Task } from '../../api/index.js';
+import { followsData, movedFrom, TaskState, type Service, type Task } from '../../api/index.js';
 import { monotonicAt, type Instant, type Pace } from '../../base/index.js';
 import type { Batch } from '../../store/index.js';
 import { hasWaitLabel } from './order/waiting.js';
@@ -90,5 +90,5 @@ function restartedTasks(slot: Slot): readonly Task[] {
     .sort((left, right) => (createdAtMs(left) ?? 0) - (createdAtMs(right) ?? 0));
   const version = tasks.at(-1)?.specVersion?.index;
   const first = tasks.findLastIndex((task) => task.specVersion?.index !== version) + 1;
-  return tasks.slice(first + 1).filter((task) => movedFrom(task) === undefined);
+  return tasks.slice(first + 1).filter((task) => movedFrom(task) === undefined && !followsData(task));
 }

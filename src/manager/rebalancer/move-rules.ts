@@ -9,6 +9,7 @@ import {
   movedFrom,
   msFromTimestamp,
   REBALANCE_LABEL,
+  staysWithData,
   taskState,
   TaskSchema,
   TaskState,
@@ -61,6 +62,7 @@ export function isStartFirst(service: Service): boolean {
 export function immovableReason(service: Service): string | undefined {
   if (service.spec?.mode.case !== 'replicated') return 'only tasks of replicated services can be moved';
   if (service.spec.annotations?.labels[MOVE_ORDER_LABEL] === 'never') return `its label ${MOVE_ORDER_LABEL} is never`;
+  if (staysWithData(service.spec)) return 'its tasks stay with their data: see swarmctl data move';
   if (updateWait(service) !== undefined) return undefined;
   switch (service.updateStatus?.state) {
     case UpdateStatus_UpdateState.UPDATING:

@@ -14,7 +14,7 @@ import {
   type Task,
 } from '../../api/index.js';
 import { monotonicAt, newId, type Instant, type Logger, type Pace, type Random } from '../../base/index.js';
-import { by, type Batch, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
+import { by, dataOfTask, type Batch, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
 import {
   replacementOf,
   immovableReason,
@@ -114,6 +114,7 @@ export class Moves {
   /** Whether the task could be moved now. */
   isMovable(tx: ReadTransaction, task: Task, service: Service): boolean {
     if (!isLive(task) || this.#leaving.has(task.id) || this.#replacements.has(task.id)) return false;
+    if (dataOfTask(tx, task).length > 0) return false;
     if (taskWait(task) !== undefined) return false;
     return updateWait(service) !== undefined || !this.#check.isDirty(service, task, tx.get('node', task.nodeId));
   }

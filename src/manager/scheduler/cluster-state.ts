@@ -1,5 +1,6 @@
 import { isInMesh, taskState, TaskState, type Node, type Task, type Volume } from '../../api/index.js';
 import type { ObjectEvent } from '../../store/index.js';
+import { DataPlaces } from './data-places.js';
 import { Pipeline } from './filters.js';
 import { NodeInfo } from './node-info.js';
 import { NodesByLoad } from './nodes-by-load.js';
@@ -19,6 +20,7 @@ export interface FailureNote {
  */
 export class ClusterState {
   readonly volumes = new VolumeSet();
+  readonly data = new DataPlaces((id) => this.node(id));
   readonly byLoad = new NodesByLoad();
   readonly #nodes = new Map<string, NodeInfo>();
   #nodeList: readonly NodeInfo[] | undefined;
@@ -52,8 +54,9 @@ export class ClusterState {
   }
 
   /** The filters for a task. Published ports need a node that serves them only if the cluster has one. */
-  pipeline(task: Task): Pipeline {
-    return new Pipeline(requirementsOf(task, this.#mesh.size > 0), this.volumes);
+  pipeline(task: Task, data = this.data.of(task)): Pipeline {
+    const required = requirementsOf(task, this.#mesh.size > 0);
+    return new Pipeline(data === undefined ? required : { ...required, data }, this.volumes);
   }
 
   task(id: string): Task | undefined {
@@ -84,6 +87,10 @@ export class ClusterState {
         return undefined;
       case 'volume':
         this.#updateVolume(event.object, event.kind === 'remove');
+        return undefined;
+      case 'resource':
+        this.data.update(event.object, event.kind === 'remove');
+        this.#roomGrew = true;
         return undefined;
       case 'service':
         if (event.kind === 'remove') for (const info of this.nodes) info.forgetFailures(event.object.id);

@@ -1,5 +1,8 @@
 import {
   create,
+  isMoving,
+  localVolumesOf,
+  staysWithData,
   taskState,
   TaskState,
   TaskStatusSchema,
@@ -11,7 +14,8 @@ import {
   type TaskStatus,
   type Volume,
 } from '../../api/index.js';
-import type { WriteTransaction } from '../../store/index.js';
+import type { Random } from '../../base/index.js';
+import { dataOfTask, recordVolume, type WriteTransaction } from '../../store/index.js';
 import type { Assignment, Decision } from './place-tasks.js';
 import { isReady } from './filters.js';
 
@@ -42,6 +46,7 @@ export class AssignedStatuses {
 export interface CommitContext {
   readonly nowMs: number;
   readonly statuses: AssignedStatuses;
+  readonly random: Random;
 }
 
 /** Writes a decision, after checking again that it still holds. */
@@ -64,11 +69,12 @@ function commitAssignment(
   tx: WriteTransaction,
   task: Task,
   decision: Assignment,
-  { nowMs, statuses }: CommitContext,
+  { nowMs, statuses, random }: CommitContext,
 ): CommitOutcome {
   if (task.desiredState > TaskState.COMPLETE) return 'stale';
   const node = tx.get('node', decision.nodeId);
   if (node === undefined || !isReady(node)) return 'stale';
+  if (!claimData(tx, task, node.id, random)) return 'stale';
   if (decision.volumes.length > 0) {
     const volumes = decision.volumes.map((attachment) => tx.get('volume', attachment.id));
     if (!volumes.every(isUsable)) return 'stale';
@@ -82,6 +88,18 @@ function commitAssignment(
     status: statuses.at(nowMs, decision.message),
   });
   return 'written';
+}
+
+/** Records the volumes of a task that stays with its data. Returns whether the records allow it on this node. */
+function claimData(tx: WriteTransaction, task: Task, nodeId: string, random: Random): boolean {
+  const volumes = localVolumesOf(task);
+  if (volumes.length === 0) return true;
+  const toRecord = staysWithData(tx.get('service', task.serviceId)?.spec) ? volumes : [];
+  // Those with a history come first: a new volume must not get another node than they have.
+  for (const volume of toRecord) recordVolume(tx, random, volume);
+  if (dataOfTask(tx, task).some((record) => record.nodeId !== nodeId || isMoving(record))) return false;
+  for (const volume of toRecord) recordVolume(tx, random, volume, nodeId);
+  return true;
 }
 
 function isUsable(volume: Volume | undefined): volume is Volume {

@@ -52,6 +52,14 @@ export function isReady(node: Node): boolean {
   );
 }
 
+const data: Filter = {
+  name: 'data',
+  applies: (required) => required.data !== undefined,
+  passes: (required, info) => required.data?.nodeId === info.node.id,
+  explain: (_nodes, required) => required.data?.why ?? '',
+  detail: (required) => required.data?.why ?? '',
+};
+
 const ready: Filter = {
   name: 'ready',
   applies: () => true,
@@ -143,6 +151,7 @@ const clusterVolumes: Filter = {
 
 /** In the order of evaluation. The first filter that refuses a node is the one that errors name. */
 const FILTERS: readonly Filter[] = [
+  data,
   ready,
   abilities,
   resources,

@@ -62,7 +62,8 @@ export function* placeTasks(state: ClusterState, context: PlacingContext): Gener
     // Assignments that fail during the loop return to this group if it has no error, so the loop needs a copy.
     yield* placeGroup(state, error === '' ? [...group.values()] : group, context, error);
   }
-  for (const group of Map.groupBy(others, requestKey).values()) yield* placeGroup(state, group, context);
+  const groups = Map.groupBy(others, (task) => requestKey(task, !state.data.isEmpty));
+  for (const group of groups.values()) yield* placeGroup(state, group, context);
 }
 
 function* inChunks(

@@ -2,12 +2,15 @@ import {
   discreteResource,
   GPU_RESOURCE,
   isIngressNetwork,
+  isPerSlot,
+  localVolumeSources,
   Mount_Type,
   needsOf,
   parseConstraints,
   PortConfig_PublishMode,
   resourceKind,
   rightsOf,
+  withoutPins,
   type Constraint,
   type GenericResource,
   type Mount,
@@ -16,6 +19,7 @@ import {
   type Task,
   type TaskSpec,
 } from '../../api/index.js';
+import type { DataPlace } from './data-places.js';
 
 /** A label over whose values tasks are spread evenly. */
 export interface Spread {
@@ -45,6 +49,7 @@ export interface Requirements extends SpecRequirements {
   readonly networkPlugins: readonly string[];
   /** As `protocol/port`. */
   readonly hostPorts: readonly string[];
+  readonly data?: DataPlace;
 }
 
 const NODE_LABELS = 'node.labels.';
@@ -83,10 +88,12 @@ export function requirementsOf(task: Task, hasMesh = true): Requirements {
  * A key that is equal for tasks with equal requests: tasks of one service and version that have no node, or the same
  * one. Tasks without a version share a key if their requirements are equal. SwarmKit places each of those separately,
  * at the full cost.
+ * @param hasData whether any volume has a record. Tasks with a volume for each slot then differ.
  */
-export function requestKey(task: Task): string {
+export function requestKey(task: Task, hasData = true): string {
   const version = task.specVersion === undefined ? signatureOf(task) : task.specVersion.index;
-  return `${task.nodeId}/${task.serviceId}/${version}`;
+  const key = `${task.nodeId}/${task.serviceId}/${version}`;
+  return hasData && localVolumeSources(task.spec).some(isPerSlot) ? `${key}/${task.slot}` : key;
 }
 
 function signatureOf(task: Task): string {
@@ -160,7 +167,7 @@ function genericOf(spec: TaskSpec): readonly GenericResource[] {
 function constraintsOf(spec: TaskSpec): readonly Constraint[] {
   const expressions = spec.placement?.constraints ?? NOTHING;
   try {
-    return parseConstraints(expressions);
+    return parseConstraints(withoutPins(expressions));
   } catch {
     return NOTHING;
   }

@@ -8,7 +8,7 @@ import {
   type Logger,
   type Random,
 } from '../../base/index.js';
-import type { Task } from '../../api/index.js';
+import { DATA_KIND, type Task } from '../../api/index.js';
 import {
   by,
   isTooLarge,
@@ -83,6 +83,12 @@ export class Scheduler implements Component {
     return fitOf(this.#state, task);
   }
 
+  /** Why the node would refuse the task even if it had the task's local volumes; undefined if it would not. */
+  obstacleOn(nodeId: string, task: Task): string | undefined {
+    const info = this.#state.node(nodeId);
+    return info && this.#state.pipeline(task, { nodeId, why: '' }).refusal(info)?.detail;
+  }
+
   /** A scheduler on a copy of the cluster's current state. */
   async trial(signal: AbortSignal): Promise<PlacementTrial> {
     const { store, clock, random } = this.#deps;
@@ -102,8 +108,11 @@ export class Scheduler implements Component {
     this.#coming = new ComingTasks();
     let unread = objectsOf(tx);
     return {
-      tables: ['task', 'node', 'volume', 'service'],
-      filter: (event) => event.table !== 'service' || event.kind === 'remove',
+      tables: ['task', 'node', 'volume', 'service', 'resource'],
+      filter: (event) =>
+        event.table === 'resource'
+          ? event.object.kind === DATA_KIND
+          : event.table !== 'service' || event.kind === 'remove',
       observe: (event) => this.#apply(state, event),
       act: async (pace) => {
         // The state read at the start lacks the assignments of rounds that are still being committed. Their events must
@@ -210,9 +219,9 @@ export class Scheduler implements Component {
   }
 
   #commit(batch: Batch, decision: Decision): CommitOutcome {
-    const nowMs = this.#deps.clock.nowMs();
+    const context = { nowMs: this.#deps.clock.nowMs(), statuses: this.#statuses, random: this.#deps.random };
     try {
-      const outcome = batch.update((tx) => commitDecision(tx, decision, { nowMs, statuses: this.#statuses }));
+      const outcome = batch.update((tx) => commitDecision(tx, decision, context));
       if (decision.kind === 'refuse' && outcome === 'written') {
         this.#log.debug({ 'task.id': decision.task.id, error: decision.error }, 'no suitable node for the task');
       }
@@ -259,6 +268,9 @@ function objectsOf(tx: ReadTransaction): readonly ObjectEvent[] {
   return [
     ...tx.find('node', by.all()).map((object): ObjectEvent => ({ kind: 'create', table: 'node', object })),
     ...tx.find('volume', by.all()).map((object): ObjectEvent => ({ kind: 'create', table: 'volume', object })),
+    ...tx
+      .find('resource', by.resourceKind(DATA_KIND))
+      .map((object): ObjectEvent => ({ kind: 'create', table: 'resource', object })),
     ...tx.find('task', by.all()).map((object): ObjectEvent => ({ kind: 'create', table: 'task', object })),
   ];
 }

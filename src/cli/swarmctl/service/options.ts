@@ -114,7 +114,7 @@ function placement(): readonly Option[] {
 function mounts(): readonly Option[] {
   return [
     listOption('--bind <list>', 'bind mounts (source:target)'),
-    listOption('--volume <list>', 'anonymous volumes (target)'),
+    listOption('--volume <list>', 'local volumes ([name:]target)'),
     listOption('--cluster-volume <list>', 'cluster volumes (volume:target[:ro], or group:name:target[:ro])'),
     repeatedOption('--tmpfs <mount>', 'tmpfs mounts (target[:size=64m,mode=755,ro,noexec])'),
     listOption('--npipe <list>', 'named pipes of a Windows node (source:target)'),

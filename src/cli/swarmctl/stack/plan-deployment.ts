@@ -1,5 +1,12 @@
 import { checkTaskTemplates } from '../../../agent/index.js';
-import { create, namesMissedBy, StoreSnapshotSchema, type Service, type StoreSnapshot } from '../../../api/index.js';
+import {
+  create,
+  DATA_KIND,
+  namesMissedBy,
+  StoreSnapshotSchema,
+  type Service,
+  type StoreSnapshot,
+} from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
 import type { Router } from '../../../engine-api/index.js';
 import { nameOf, runOf, stackOf } from '../../../manager/automation/index.js';
@@ -73,7 +80,18 @@ async function copyOf({ control, call }: Session): Promise<StoreSnapshot> {
       control.listConfigs({}, call),
       control.listVolumes({}, call),
     ]);
-  return create(StoreSnapshotSchema, { nodes, services, networks, tasks, clusters, secrets, configs, volumes });
+  const { resources } = await control.listResources({ filters: { kind: DATA_KIND } }, call);
+  return create(StoreSnapshotSchema, {
+    nodes,
+    services,
+    networks,
+    tasks,
+    clusters,
+    secrets,
+    configs,
+    volumes,
+    resources,
+  });
 }
 
 /** Services of the stack that the deployment does not touch. Runs of cron jobs are no part of a compose file. */

@@ -12,10 +12,11 @@ export function parseNamedPipe(flag: string, text: string): Mount {
   return pathPair(flag, text, Mount_Type.NPIPE, '\\\\.\\pipe\\docker:\\\\.\\pipe\\docker');
 }
 
-/** An anonymous volume at a path in the container. */
+/** A local volume: `name:target`, or only the target for an anonymous one. */
 export function parseVolume(flag: string, text: string): Mount {
-  if (text === '' || text.includes(':')) throw badValue(flag, text, 'write the path in the container, such as /data');
-  return create(MountSchema, { type: Mount_Type.VOLUME, target: text });
+  const [, source = '', target] = /^(?:([^:/.][^:/]*):(?=\/))?([^:]+)$/.exec(text) ?? [];
+  if (target === undefined) throw badValue(flag, text, 'write [name:]path in the container, such as pg:/data');
+  return create(MountSchema, { type: Mount_Type.VOLUME, source, target });
 }
 
 /** A file system in memory: `path[:size=…,mode=…,ro|rw,exec|noexec]`. */

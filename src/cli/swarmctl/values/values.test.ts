@@ -195,7 +195,8 @@ describe('mounts', () => {
     expect(parseNamedPipe('--npipe', 'a:b')).toMatchObject({ type: Mount_Type.NPIPE, source: 'a', target: 'b' });
     expect(parseVolume('--volume', '/data')).toMatchObject({ type: Mount_Type.VOLUME, source: '', target: '/data' });
     refuses(parseBind, ['', '/srv', ':/data', '/srv:']);
-    refuses(parseVolume, ['', 'name:/data']);
+    expect(parseVolume('--volume', 'pg:/data')).toMatchObject({ source: 'pg', target: '/data' });
+    refuses(parseVolume, ['', 'pg:', 'pg:data', '/srv:/data', '.:/data', 'pg:/data:ro']);
   });
 
   test('tmpfs with all options', () => {

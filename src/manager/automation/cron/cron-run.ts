@@ -1,6 +1,7 @@
 import {
   create,
   AUTO_LABEL,
+  DATA_LABEL,
   EndpointSpecSchema,
   JobStatusSchema,
   madeByItself,
@@ -84,7 +85,7 @@ function runSpec(runName: string, { service, tasks, timeMs }: NewRun): ServiceSp
   if (spec === undefined) return undefined;
   const name = spec.annotations?.name ?? '';
   const { update: _, rollback: __, ...kept } = spec;
-  const own = Object.keys(spec.annotations?.labels ?? {}).filter(isOwnLabel);
+  const own = Object.keys(spec.annotations?.labels ?? {}).filter((label) => isOwnLabel(label) && label !== DATA_LABEL);
   const time = timeMs === undefined ? BY_HAND : new Date(timeMs).toISOString();
   const labelled = withLabels(kept, {
     ...Object.fromEntries(own.map((label) => [label, undefined])),

@@ -12,6 +12,7 @@ import {
   ServiceSchema,
   ServiceSpecSchema,
   StoreSnapshotSchema,
+  unpinned,
   withLabels,
   CRON_SINCE_LABEL,
   FALLBACK_LABEL,
@@ -112,7 +113,7 @@ const NOT_REMEMBERED = Object.fromEntries(
 
 /** The service as a revision stores it, without registry credentials: they expire, and are confidential. */
 export function asRemembered(tx: Names, service: Service): Service {
-  const spec = withoutCredentials(service.spec ?? create(ServiceSpecSchema));
+  const spec = withoutCredentials(unpinned(service.spec ?? create(ServiceSpecSchema)));
   const remembered = withPresentNames(tx, withLabels(asByPerson(spec), NOT_REMEMBERED));
   return {
     ...create(ServiceSchema, { id: service.id }),

@@ -1,0 +1,102 @@
+import type { MessageInitShape } from '@bufbuild/protobuf';
+
+import { isVolumeName, type VolumeAccess, type VolumeReportSchema } from '../api/index.js';
+import { canceled, Code, Handoff, SwarmError } from '../base/index.js';
+import { inputData, type SentPart, type TunnelPart } from '../rpc/index.js';
+import type { Executor, LocalVolumes } from './exec/index.js';
+import type { TunnelHandler } from './tunnels.js';
+import { checkAlone, IncomingVolume, readVolume, type Progress } from './volume-copy.js';
+
+/** Progress between two reports. */
+const REPORT_BYTES = 8 * 2 ** 20;
+
+interface Work {
+  readonly volumes: LocalVolumes;
+  readonly images: Executor['images'];
+  readonly input: AsyncIterable<TunnelPart>;
+  readonly send: (part: SentPart) => Promise<void>;
+  readonly signal: AbortSignal;
+}
+
+/** Serves the tunnels of moves. Those of one volume take turns: the clean-up must not overtake an aborted copy. */
+export function volumeAccess({ localVolumes: volumes, images }: Executor): TunnelHandler<VolumeAccess> {
+  const turns = new Map<string, Promise<unknown>>();
+  return async function* (start, input, signal) {
+    const { volume } = start;
+    if (volumes === undefined) throw new SwarmError(Code.FAILED_PRECONDITION, 'it runs processes, and has no volumes');
+    if (!isVolumeName(volume)) throw new SwarmError(Code.INVALID_ARGUMENT, 'volume: must be a name, not a path');
+    yield { case: 'ready', value: {} };
+    const output = new Handoff<SentPart>();
+    const send = async (part: SentPart): Promise<void> => {
+      if (!(await output.put(part))) throw canceled('the tunnel');
+    };
+    const working = Promise.resolve(turns.get(volume)).then(() =>
+      serve(start, { volumes, images, input, send, signal }),
+    );
+    const turn = Promise.allSettled([working]).then(() => output.close());
+    turns.set(volume, turn);
+    try {
+      yield* output;
+      await working;
+    } finally {
+      await turn;
+      if (turns.get(volume) === turn) turns.delete(volume);
+    }
+  };
+}
+
+async function serve({ volume, action }: VolumeAccess, work: Work): Promise<void> {
+  const { volumes, input, signal } = work;
+  signal.throwIfAborted();
+  const incoming = new IncomingVolume(volume, volumes, progressOf(work), signal);
+  switch (action.case) {
+    case 'settle':
+      await incoming.settle(action.value);
+      return reportState(volume, work);
+    case 'inspect':
+      return reportState(volume, work);
+    case 'send':
+      return sendVolume(volume, work);
+    case 'receive':
+      return report(work, { digest: await incoming.receive(action.value, inputData(input)) });
+    case 'findImage':
+      return report(work, { exists: (await work.images?.has(action.value, signal)) === true });
+    case 'sendImage':
+      for await (const value of work.images?.save(action.value, signal) ?? []) await work.send({ case: 'data', value });
+      return;
+    case 'receiveImage':
+      return work.images?.load(inputData(input), signal);
+    case undefined:
+      throw new SwarmError(Code.FAILED_PRECONDITION, 'its swarmd is too old for this: upgrade it');
+  }
+}
+
+async function reportState(name: string, work: Work): Promise<void> {
+  const volume = await work.volumes.inspect(name, work.signal);
+  await report(work, { ...volume, exists: volume !== undefined });
+}
+
+async function sendVolume(name: string, work: Work): Promise<void> {
+  // The engine would make an empty one.
+  if ((await work.volumes.inspect(name, work.signal))?.isPlain !== true) {
+    throw new SwarmError(Code.NOT_FOUND, `volume ${name} is gone`);
+  }
+  await using volume = await work.volumes.open(name, work.signal);
+  await checkAlone(volume, name);
+  await report(work, { digest: await readVolume(volume, (value) => work.send({ case: 'data', value })) });
+  await inputData(work.input).next();
+  await checkAlone(volume, name);
+}
+
+function progressOf(work: Work): Progress {
+  let last = { step: '', bytes: 0 };
+  return async (step, bytes) => {
+    if (step === last.step && bytes < last.bytes + REPORT_BYTES) return;
+    last = { step, bytes };
+    await report(work, { step, bytes: BigInt(bytes) });
+  };
+}
+
+function report({ send }: Work, value: MessageInitShape<typeof VolumeReportSchema>): Promise<void> {
+  return send({ case: 'volumeReport', value });
+}

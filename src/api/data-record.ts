@@ -1,0 +1,69 @@
+import { create, fromBinary, toBinary } from './codec/index.js';
+import { MOVE_REASON_LABEL } from './labels.js';
+import {
+  DataRecordSchema,
+  NodeSpec_Availability,
+  NodeStatus_State,
+  ResourceSchema,
+  TaskState,
+  type DataRecord,
+  type Node,
+  type Resource,
+  type Task,
+} from './messages.js';
+import { taskState } from './task.js';
+
+/** Kind of the resources that say on which node a local volume is. */
+export const DATA_KIND = 'com.swarmkit.data';
+
+/** Names of resources ignore the case, and those of volumes do not. */
+export function dataResourceName(volume: string): string {
+  return `${DATA_KIND}/${volume.replace(/[A-Z]/g, '^$&')}`;
+}
+
+/** Without an id. */
+export function dataResource(record: DataRecord): Resource {
+  const payload = { typeUrl: DataRecordSchema.typeName, value: toBinary(DataRecordSchema, record) };
+  return create(ResourceSchema, { kind: DATA_KIND, annotations: { name: dataResourceName(record.volume) }, payload });
+}
+
+/** Users can overwrite resources. The node of such a volume is unknown, so its tasks wait until it is assigned. */
+export function dataRecordIn({ annotations, payload }: Resource): DataRecord {
+  const volume = (annotations?.name ?? '').slice(DATA_KIND.length + 1).replaceAll('^', '');
+  try {
+    return { ...fromBinary(DataRecordSchema, payload?.value ?? new Uint8Array()), volume };
+  } catch {
+    return create(DataRecordSchema, { volume });
+  }
+}
+
+/** Whether no task may use the volume because of a move. */
+export function isMoving({ movingTo, arriving }: DataRecord): boolean {
+  return movingTo !== '' || arriving;
+}
+
+/** The name of the record's node, which may have been removed. */
+export function homeName({ hostname, nodeId }: DataRecord, node: Node | undefined): string {
+  return node?.description?.hostname || hostname || nodeId || 'an unknown node';
+}
+
+/** Why no task can start on the node; undefined if one can. */
+export function nodeTrouble(
+  node: Node | undefined,
+): 'removed' | 'down' | 'not connected' | 'drained' | 'paused' | undefined {
+  if (node === undefined) return 'removed';
+  if (node.status?.state === NodeStatus_State.DOWN) return 'down';
+  if (node.status?.state !== NodeStatus_State.READY) return 'not connected';
+  if (node.spec?.availability === NodeSpec_Availability.DRAIN) return 'drained';
+  return node.spec?.availability === NodeSpec_Availability.PAUSE ? 'paused' : undefined;
+}
+
+/** Whether a node has the task, and has not reported its end. */
+export function isOnNode(task: Task): boolean {
+  return taskState(task) >= TaskState.ASSIGNED && taskState(task) <= TaskState.RUNNING;
+}
+
+/** Whether the task replaces one that was stopped because its volume changes the node. That is no restart. */
+export function followsData(task: Task): boolean {
+  return task.annotations?.labels[MOVE_REASON_LABEL] === 'data';
+}

@@ -1,0 +1,138 @@
+import { Option } from 'commander';
+
+import { DataVolumeSchema, type MoveDataResponse } from '../../../api/index.js';
+import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
+import { confirm } from '../confirm.js';
+import { forEach } from '../each.js';
+import type { Program } from '../program.js';
+import { humanSize } from '../render/human.js';
+import type { Column } from '../render/table.js';
+import { fit, oneLine } from '../render/text.js';
+import { resolveNode } from '../resolve.js';
+import { followService } from '../service/follow.js';
+import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
+import type { Session } from '../session.js';
+import { UsageError } from '../usage-error.js';
+
+/** Time between two lines about the same step, where they cannot be redrawn. */
+const LINE_PERIOD_MS = 5_000;
+
+const UNLESS_SWITCHED = 'unless the copy was complete, the data stay where they were: see swarmctl data ls';
+
+const COLUMNS: readonly Column[] = [
+  { title: 'Volume', weight: 9 },
+  { title: 'Node', weight: 8 },
+  { title: 'State', weight: 7 },
+  { title: 'Services', weight: 5 },
+  { title: 'Earlier On', weight: 1 },
+];
+
+interface MoveFlags extends WaitFlags {
+  readonly to?: string;
+  readonly replace?: boolean;
+}
+
+interface AssignFlags {
+  readonly node?: string;
+  readonly yes?: boolean;
+}
+
+export function addDataCommands(program: Program): void {
+  const noun = program.noun('data', 'Find and move the local volumes that tasks stay with');
+  const quiet = new Option('-q, --quiet', 'only print names');
+  noun.command({ usage: 'ls', aliases: ['list'], description: 'List volumes and their nodes', options: [quiet] }, list);
+  noun.command(
+    {
+      usage: 'move <volumes...>',
+      description: 'Stop the tasks of volumes, copy and compare the files, and start the tasks on another node',
+      options: [
+        new Option('--to <node>', 'the new node'),
+        new Option('--replace', 'replace volumes of these names that the new node has'),
+        new Option('-d, --detach', 'after the copy, do not wait until the tasks run'),
+        new Option('--timeout <duration>', 'after the copy, stop waiting for the tasks after this time'),
+      ],
+    },
+    move,
+  );
+  noun.command(
+    {
+      usage: 'assign <volumes...>',
+      description: 'Say which node has volumes, after a loss or a rejoin; copies nothing',
+      options: [new Option('--node <node>', 'the node whose files count'), new Option('-y, --yes', 'do not ask')],
+    },
+    assign,
+  );
+  noun.command(
+    { usage: 'forget <volumes...>', description: 'Forget the node of volumes; removes no files' },
+    (session, volumes) =>
+      forEach(session, volumes, async (volume) => {
+        await session.data.forgetData({ volume }, session.call).catch(explain);
+        await session.print(volume);
+      }),
+  );
+}
+
+async function list(session: Session, _args: readonly string[], flags: { readonly quiet?: boolean }): Promise<void> {
+  const { volumes } = await session.data.listData({}, session.call).catch(explain);
+  const objects = volumes.map((volume) => ({ ...volume, id: volume.name }));
+  const rows = async () =>
+    volumes.map((one) => [one.name, one.hostname, one.state, one.services.join(', '), one.earlierHostnames.join(', ')]);
+  await session.printList({ schema: DataVolumeSchema, objects, columns: COLUMNS, rows }, flags.quiet === true);
+}
+
+async function move(session: Session, volumes: readonly string[], flags: MoveFlags): Promise<void> {
+  if (flags.to === undefined) throw new UsageError('--to: name the new node, such as --to w2');
+  const timeoutMs = timeoutOf(flags);
+  const node = await resolveNode(session, flags.to);
+  const request = { volumes: [...volumes], nodeId: node.id, replace: flags.replace === true };
+  const moved = await showSteps(session, session.data.moveData(request, session.stream)).catch(
+    async (error: unknown) => {
+      if (session.signal.aborted) await session.note(`swarmctl: interrupted; ${UNLESS_SWITCHED}`);
+      if (!isSwarmError(error, Code.UNAVAILABLE)) return explain(error);
+      throw new SwarmError(Code.ABORTED, `${error.message}; ${UNLESS_SWITCHED}`);
+    },
+  );
+  for (const volume of moved.volumes) await session.print(`${volume} is on ${flags.to}`);
+  if (flags.detach === true) return;
+  for (const serviceId of moved.serviceIds) await followService(session, serviceId, { aim: 'rollback', timeoutMs });
+}
+
+/** Returns the last message. */
+async function showSteps(session: Session, messages: AsyncIterable<MoveDataResponse>): Promise<MoveDataResponse> {
+  const width = session.terminal.errorColumns;
+  let shown = { step: '', atMs: 0 };
+  for await (const message of messages) {
+    const { step, bytes } = message;
+    if (message.volumes.length > 0) return message;
+    const atMs = session.clock.monotonicMs();
+    const isSame = step === shown.step;
+    if (isSame && width === undefined && atMs - shown.atMs < LINE_PERIOD_MS) continue;
+    const line = oneLine(isSame && bytes > 0n ? `${step}: ${humanSize(bytes)}` : step);
+    await session.note(width === undefined ? line : (isSame ? '\u001b[1A\u001b[J' : '') + fit(line, width - 1));
+    shown = { step, atMs };
+  }
+  throw new SwarmError(Code.UNAVAILABLE, 'the leader has ended the call');
+}
+
+async function assign(session: Session, volumes: readonly string[], flags: AssignFlags): Promise<void> {
+  if (flags.node === undefined) throw new UsageError('--node: name the node that has the files, such as --node w2');
+  const node = await resolveNode(session, flags.node);
+  const send = (dryRun: boolean) =>
+    session.data.assignData({ volumes: [...volumes], nodeId: node.id, dryRun }, session.stream).catch(explain);
+  const { consequences } = await send(flags.yes !== true);
+  for (const line of consequences) await session.note(oneLine(line));
+  if (flags.yes !== true) {
+    await confirm(session, 'Assign?');
+    await send(false);
+  }
+  for (const volume of volumes) await session.print(`${volume} is on ${flags.node}`);
+}
+
+function explain(error: unknown): never {
+  if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
+  throw new SwarmError(
+    Code.FAILED_PRECONDITION,
+    'the leader or this manager is a stock engine or an earlier swarmd, and knows no local volumes: ' +
+      'upgrade it, or restart it so that another manager leads (swarmctl node ls shows the leader)',
+  );
+}

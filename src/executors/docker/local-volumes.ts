@@ -1,0 +1,160 @@
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { promisify } from 'node:util';
+
+import type { LocalVolume, LocalVolumes, OpenVolume } from '../../agent/exec/index.js';
+import { DATA_MOVE_LABEL } from '../../api/index.js';
+import { canceled, Code, errorText, LinkedController, NEVER, SwarmError, within } from '../../base/index.js';
+import { jsonMessages, type EngineEvent } from '../../platform/docker-client/index.js';
+import { withDigest } from './archive-digest.js';
+import { containerPath, type Engine } from './engine.js';
+
+/** Engines reach the files of a volume only through a container. It never starts, so its image has no files. */
+const EMPTY_IMAGE = 'swarmkit-data:empty';
+const EMPTY_ARCHIVE = new Uint8Array(1024);
+
+/** Archives hold this directory itself, so that the root of the volume keeps its owner and mode. */
+const MOUNT_POINT = '/data';
+
+/** Time to remove that container. Otherwise it goes when the volume is next inspected. */
+const CLOSE_MS = 10_000;
+
+interface EngineVolume {
+  readonly Driver: string;
+  readonly Options: Readonly<Record<string, string>> | null;
+  readonly Labels: Readonly<Record<string, string>> | null;
+}
+
+interface ListedContainer {
+  readonly Id: string;
+  readonly Names: readonly string[];
+  readonly State: string;
+  readonly Labels: Readonly<Record<string, string>>;
+}
+
+/** The named volumes of a Docker Engine. */
+export class EngineVolumes implements LocalVolumes {
+  constructor(private readonly engine: Engine) {}
+
+  async inspect(name: string, signal: AbortSignal): Promise<LocalVolume | undefined> {
+    const volume = await this.engine.find<EngineVolume>(volumePath(name), signal);
+    if (volume === undefined) return undefined;
+    const containers = await this.#containersOf(name, signal);
+    for (const { Id } of containers.filter(isOwn)) await this.removeContainer(Id, signal);
+    return {
+      labels: volume.Labels ?? {},
+      isPlain: volume.Driver === 'local' && Object.keys(volume.Options ?? {}).length === 0,
+      users: containers.filter((container) => !isOwn(container)).map(userOf),
+    };
+  }
+
+  // These two run to their end: the engine would finish an aborted request behind the back of the clean-up.
+  async create(name: string, labels: LocalVolume['labels'], signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    const body = { Name: name, Driver: 'local', Labels: labels };
+    await this.engine.call({ method: 'POST', path: '/volumes/create', body }, NEVER);
+  }
+
+  async remove(name: string, signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    await this.engine.callIfPresent({ method: 'DELETE', path: volumePath(name) }, NEVER);
+  }
+
+  async removeContainer(name: string, signal: AbortSignal): Promise<void> {
+    await this.engine.callIfPresent({ method: 'DELETE', path: containerPath(name), query: { v: true } }, signal);
+  }
+
+  async open(name: string, outer: AbortSignal): Promise<OpenVolume> {
+    const { client, clock, log } = this.engine;
+    const id = await this.#createContainer(name, outer);
+    const life = new LinkedController(outer);
+    const { signal } = life;
+    const close = async (): Promise<void> => {
+      life.abort(canceled('the volume'));
+      life[Symbol.dispose]();
+      await within(clock, CLOSE_MS, NEVER, (limited) => this.removeContainer(id, limited)).catch((error: unknown) =>
+        log.warn({ volume: name, error: errorText(error) }, 'cannot remove the container of a move'),
+      );
+    };
+    const path = `${containerPath(id)}/archive`;
+    try {
+      return {
+        otherUser: await this.#watch(name, id, signal),
+        read: () => withDigest(client.stream({ method: 'GET', path, query: { path: MOUNT_POINT } }, signal)),
+        write: async (body) => {
+          await client.json({ method: 'PUT', path, query: { path: '/' }, body }, signal);
+          await this.#flush(signal);
+        },
+        [Symbol.asyncDispose]: close,
+      };
+    } catch (error) {
+      await close();
+      throw error;
+    }
+  }
+
+  async #createContainer(volume: string, signal: AbortSignal): Promise<string> {
+    if ((await this.engine.find(`/images/${EMPTY_IMAGE}/json`, signal)) === undefined) {
+      const query = { fromSrc: '-', repo: EMPTY_IMAGE };
+      await this.engine.progress({ method: 'POST', path: '/images/create', query, body: EMPTY_ARCHIVE }, signal);
+    }
+    const mount = { Type: 'volume', Source: volume, Target: MOUNT_POINT, VolumeOptions: { NoCopy: true } };
+    const body = {
+      Image: EMPTY_IMAGE,
+      Cmd: ['none'],
+      Labels: { [DATA_MOVE_LABEL]: '' },
+      HostConfig: { NetworkMode: 'none', Mounts: [mount] },
+    };
+    const request = { method: 'POST', path: '/containers/create', body } as const;
+    return (await this.engine.call<{ readonly Id: string }>(request, NEVER)).Id;
+  }
+
+  /** Follows the events, because a container may start, write and be removed between two looks. */
+  async #watch(name: string, ownId: string, signal: AbortSignal): Promise<OpenVolume['otherUser']> {
+    const query = { filters: JSON.stringify({ type: ['volume'], event: ['mount'] }) };
+    const events = await this.engine.client.open({ method: 'GET', path: '/events', query }, signal);
+    const running = async (): Promise<string | undefined> =>
+      (await this.#containersOf(name, signal)).map(userOf).find(({ isRunning }) => isRunning)?.name;
+    let seen = await running();
+    let isFollowing = true;
+    const follow = async (): Promise<void> => {
+      for await (const { Actor } of jsonMessages<EngineEvent>(events)) {
+        const container = Actor.Attributes['container'] ?? '';
+        if (Actor.ID === name && container !== ownId) seen ??= container.slice(0, 12);
+      }
+    };
+    void Promise.allSettled([follow()]).then(() => (isFollowing = false));
+    return async () => {
+      const user = (await running()) ?? seen;
+      if (!isFollowing) throw new SwarmError(Code.ABORTED, 'the engine was restarted during the move');
+      return user;
+    };
+  }
+
+  /** The engine does not sync what it unpacks, so a power cut would leave damaged files. */
+  async #flush(signal: AbortSignal): Promise<void> {
+    if (!this.engine.sharedFiles) return;
+    const directory = `${this.engine.dataDir}/volumes`;
+    await promisify(execFile)('sync', existsSync(directory) ? ['-f', directory] : [], { signal });
+  }
+
+  #containersOf(volume: string, signal: AbortSignal): Promise<readonly ListedContainer[]> {
+    const query = { all: true, filters: JSON.stringify({ volume: [volume] }) };
+    return this.engine.call({ method: 'GET', path: '/containers/json', query }, signal);
+  }
+}
+
+function isOwn({ Labels, State }: ListedContainer): boolean {
+  return Labels[DATA_MOVE_LABEL] !== undefined && State === 'created';
+}
+
+/** A user's container may have a task's labels from a committed image, but not its name. */
+function userOf({ Id, Names, State, Labels }: ListedContainer): LocalVolume['users'][number] {
+  const name = Names[0]?.slice(1) ?? Id;
+  const isRunning = ['running', 'paused', 'restarting'].includes(State);
+  return { name, isRunning, isTask: Labels['com.docker.swarm.task.name'] === name };
+}
+
+function volumePath(name: string): string {
+  return `/volumes/${encodeURIComponent(name)}`;
+}

@@ -1,0 +1,63 @@
+import {
+  DATA_LABEL,
+  isDrainingSafely,
+  isOnNode,
+  localVolumesOf,
+  mountsVolume,
+  pinned,
+  pinnedTask,
+  staysWithData,
+  TaskState,
+  volumePatterns,
+  type Node,
+  type Service,
+  type ServiceSpec,
+  type Task,
+} from '../../api/index.js';
+import { by, dataOfTask, dataRecord, pinFor, tasksOfVolume, type ReadTransaction } from '../../store/index.js';
+import { failedPrecondition } from './errors.js';
+
+/** The spec with the pin that the records ask for, whichever it came with. */
+export function withDataPin(tx: ReadTransaction, spec: ServiceSpec, old: Service | undefined): ServiceSpec {
+  const nodeId = pinFor(tx, { id: old?.id ?? '', spec });
+  // It gets a placement even without a pin, so that a later pin is the only difference.
+  return staysWithData(spec) && spec.task !== undefined
+    ? { ...spec, task: pinnedTask(spec.task, nodeId) }
+    : pinned(spec, nodeId);
+}
+
+/** Refuses the label while several nodes have a volume of that name in use: only the user knows which one counts. */
+export function checkOneNodePerVolume(tx: ReadTransaction, spec: ServiceSpec, old: Service | undefined): void {
+  if (!staysWithData(spec)) return;
+  const service = { id: old?.id ?? '', spec };
+  const ofTasks = old === undefined ? [] : tx.find('task', by.service(old.id)).flatMap(localVolumesOf);
+  for (const volume of new Set([...volumePatterns(service), ...ofTasks])) {
+    if (!mountsVolume(service, volume) || dataRecord(tx, volume) !== undefined) continue;
+    const nodeIds = new Set(tasksOfVolume(tx, volume).flatMap((task) => (isWantedOnNode(task) ? task.nodeId : [])));
+    if (nodeIds.size < 2) continue;
+    const names = [...nodeIds].map((id) => tx.get('node', id)?.description?.hostname ?? id).sort();
+    throw failedPrecondition(
+      `label ${DATA_LABEL}: volume ${volume} is in use on ${names.join(' and ')}, and each node has its own files: ` +
+        `choose one with swarmctl data assign ${volume} --node NODE, or put {{.Task.Slot}} in the volume's name`,
+    );
+  }
+}
+
+/** Refuses to begin a safe drain that could never end. */
+export function checkSafeDrain(tx: ReadTransaction, old: Node, node: Node): void {
+  if (!isDrainingSafely(node) || isDrainingSafely(old)) return;
+  const volumes = tx
+    .find('task', by.node(node.id))
+    .filter((task) => isWantedOnNode(task) && tx.get('service', task.serviceId)?.spec?.mode.case === 'replicated')
+    .flatMap((task) => dataOfTask(tx, task).map(({ volume }) => volume));
+  if (volumes.length === 0) return;
+  const name = node.description?.hostname ?? node.id;
+  throw failedPrecondition(
+    `tasks on ${name} stay with their data: first run swarmctl data move ${[...new Set(volumes)].sort().join(' ')} ` +
+      `--to NODE, or stop them until the node is active again with swarmctl node drain ${name}`,
+  );
+}
+
+function isWantedOnNode(task: Task): boolean {
+  return isOnNode(task) && task.desiredState <= TaskState.COMPLETE;
+}

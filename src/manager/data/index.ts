@@ -1,0 +1,3 @@
+/** Local volumes that tasks stay with: the Data service, moves, and findings. */
+export { dataFindings } from './findings.js';
+export { DataServer } from './data-server.js';

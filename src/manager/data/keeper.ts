@@ -1,0 +1,146 @@
+import { isDeepStrictEqual } from 'node:util';
+
+import {
+  DATA_KIND,
+  isPerSlot,
+  localVolumesOf,
+  mountsVolume,
+  NodeStatus_State,
+  staysWithData,
+  TaskState,
+  volumePatterns,
+} from '../../api/index.js';
+import { errorText, RetryByKey, runTogether, WakeUp, type Component, type Pace } from '../../base/index.js';
+import {
+  by,
+  dataRecord,
+  dataRecords,
+  putDataRecord,
+  recordVolume,
+  runReconciler,
+  type Batch,
+  type ObjectEvent,
+  type ReadTransaction,
+  type Reconciler,
+} from '../../store/index.js';
+import type { DataDeps } from './deps.js';
+import { abandoned, settled } from './records.js';
+import { RemoteVolume } from './remote-volume.js';
+import { beingMoved } from './rules.js';
+import { hasLocalVolumes, repin } from './users.js';
+
+/** For a node that cannot clean up, such as while a container mounts the half copy. */
+const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 30_000, perLaneMax: 4 };
+
+/** Records the volumes of labelled services, keeps the pins, and cleans up after moves that no command drives any more. */
+export class DataKeeper implements Component {
+  readonly #claimed = new Set<string>();
+  readonly #wakeUp = new WakeUp();
+
+  constructor(private readonly deps: DataDeps) {}
+
+  /** Reserves volumes for one command. */
+  claim(volumes: readonly string[]): Disposable {
+    const taken = volumes.find((volume) => this.#claimed.has(volume));
+    if (taken !== undefined) throw beingMoved(taken);
+    for (const volume of volumes) this.#claimed.add(volume);
+    return {
+      [Symbol.dispose]: () => {
+        for (const volume of volumes) this.#claimed.delete(volume);
+        this.#wakeUp.notify();
+      },
+    };
+  }
+
+  run(signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.deps;
+    // A key is a node's id and a volume.
+    const settling = new RetryByKey(RETRIES, {
+      clock,
+      laneOf: (key) => key.split(' ')[0] ?? '',
+      work: (key, inner) => this.#settle(key.split(' '), inner),
+      onFailure: (key, _attempts, error) => log.debug({ key, error: errorText(error) }, 'cannot clean up, will retry'),
+    });
+    return runTogether(signal, [
+      (inner) => runReconciler((tx) => this.#begin(tx, settling), { ...this.deps, wakeUp: this.#wakeUp }, inner),
+      (inner) => settling.run(inner),
+    ]);
+  }
+
+  #begin(tx: ReadTransaction, settling: RetryByKey): Reconciler {
+    const all = new Set(
+      tx.find('service', by.all()).flatMap((service) => (hasLocalVolumes(service) ? service.id : [])),
+    );
+    let dirty = new Set(all);
+    return {
+      tables: ['service', 'resource', 'node'],
+      filter: concerns,
+      observe: ({ table, kind, object }) => {
+        if (table === 'resource') dirty = new Set(all);
+        if (table !== 'service') return;
+        for (const ids of [all, dirty]) ids[kind === 'remove' ? 'delete' : 'add'](object.id);
+      },
+      act: async (pace) => {
+        const serviceIds = dirty;
+        dirty = new Set();
+        await this.deps.store.batch((batch) => this.#keep(batch, serviceIds, pace));
+        for (const { volume, unsettledNodeIds } of this.deps.store.view(dataRecords)) {
+          for (const nodeId of unsettledNodeIds) settling.push(`${nodeId} ${volume}`);
+        }
+        return undefined;
+      },
+    };
+  }
+
+  async #keep(batch: Batch, serviceIds: ReadonlySet<string>, pace: Pace): Promise<void> {
+    const { random, log } = this.deps;
+    for (const record of batch.update(dataRecords)) {
+      if (record.movingTo === '' || this.#claimed.has(record.volume)) continue;
+      batch.update((tx) => putDataRecord(tx, random, abandoned(record)));
+      log.warn({ volume: record.volume, 'node.id': record.nodeId }, 'abandoned a move: the volume stays on its node');
+    }
+    for (const id of serviceIds) {
+      for (const volume of batch.update((tx) => stayingVolumes(tx, id)))
+        batch.update((tx) => recordVolume(tx, random, volume));
+      repin(batch, id);
+      if (pace.isDue()) await pace.rest();
+    }
+  }
+
+  async #settle([nodeId = '', volume = '']: readonly string[], signal: AbortSignal): Promise<void> {
+    const { store, random } = this.deps;
+    const [record, node] = store.view((tx) => [dataRecord(tx, volume), tx.get('node', nodeId)] as const);
+    if (record?.unsettledNodeIds.includes(nodeId) !== true || this.#claimed.has(volume)) return;
+    if (node !== undefined && node.status?.state !== NodeStatus_State.READY) return;
+    // Another change of the record leads to another attempt.
+    const write = (next: typeof record): Promise<void> =>
+      store.update((tx) => {
+        if (isDeepStrictEqual(dataRecord(tx, volume), record)) putDataRecord(tx, random, next);
+      });
+    try {
+      if (node !== undefined) await new RemoteVolume(volume, nodeId, this.deps, signal).confirm(record);
+    } catch (error) {
+      if (!signal.aborted && record.settleError === '') await write({ ...record, settleError: errorText(error) });
+      throw error;
+    }
+    await write(settled(record, nodeId));
+  }
+}
+
+function concerns(event: ObjectEvent): boolean {
+  if (event.table === 'service') return hasLocalVolumes(event.object);
+  if (event.table === 'resource') return event.object.kind === DATA_KIND;
+  if (event.table !== 'node' || event.kind !== 'update') return event.kind === 'remove';
+  return event.object.status?.state !== event.oldObject.status?.state;
+}
+
+function stayingVolumes(tx: ReadTransaction, serviceId: string): ReadonlySet<string> {
+  const service = tx.get('service', serviceId);
+  if (service === undefined || !staysWithData(service.spec)) return new Set();
+  const ofTasks = tx
+    .find('task', by.service(serviceId))
+    .filter(({ desiredState }) => desiredState < TaskState.REMOVE)
+    .flatMap(localVolumesOf);
+  const shared = volumePatterns(service).filter((pattern) => !isPerSlot(pattern));
+  return new Set([...shared, ...ofTasks.filter((volume) => mountsVolume(service, volume))]);
+}

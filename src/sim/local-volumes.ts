@@ -1,0 +1,106 @@
+import type { LocalVolume, LocalVolumes, OpenVolume } from '../agent/exec/index.js';
+import { Code, sleep, SwarmError, type Clock } from '../base/index.js';
+
+/** Time of a call to the engine, and to read one file. */
+const CALL_MS = 10;
+const FILE_MS = 100;
+
+interface SimVolume {
+  readonly labels: LocalVolume['labels'];
+  readonly files: string[];
+  /** The containers that have started with it, in order. */
+  readonly mounts: string[];
+}
+
+interface SimUser {
+  readonly volumes: readonly string[];
+  readonly isTask: boolean;
+  readonly isRunning: () => boolean;
+}
+
+/** The local volumes of a simulated engine. A container that starts adds a file with its name to each of its volumes. */
+export class SimVolumes implements LocalVolumes {
+  readonly volumes = new Map<string, SimVolume>();
+  /** By the name of the container. */
+  readonly users = new Map<string, SimUser>();
+  /** `full`: unpacking fails after the first file. `faulty`: it silently loses that file. */
+  disk: 'well' | 'full' | 'faulty' = 'well';
+
+  constructor(private readonly clock: Clock) {}
+
+  /** Creates the volumes that are missing, as engines do. */
+  addUser(name: string, user: SimUser): void {
+    if (user.volumes.length > 0) this.users.set(name, user);
+    for (const volume of user.volumes) this.#ensure(volume);
+  }
+
+  startUser(name: string): void {
+    for (const volume of this.users.get(name)?.volumes ?? []) {
+      const { files, mounts } = this.#ensure(volume);
+      files.push(name);
+      mounts.push(name);
+    }
+  }
+
+  async inspect(name: string, signal: AbortSignal): Promise<LocalVolume | undefined> {
+    await sleep(this.clock, CALL_MS, signal);
+    const volume = this.volumes.get(name);
+    return volume && { labels: volume.labels, isPlain: true, users: this.#usersOf(name) };
+  }
+
+  async create(name: string, labels: LocalVolume['labels'], signal: AbortSignal): Promise<void> {
+    await sleep(this.clock, CALL_MS, signal);
+    this.#ensure(name, labels);
+  }
+
+  async remove(name: string, signal: AbortSignal): Promise<void> {
+    await sleep(this.clock, CALL_MS, signal);
+    if (this.#usersOf(name).length > 0) throw new SwarmError(Code.ALREADY_EXISTS, `remove ${name}: volume is in use`);
+    this.volumes.delete(name);
+  }
+
+  async removeContainer(name: string): Promise<void> {
+    if (this.users.get(name)?.isRunning() === true) throw new SwarmError(Code.ALREADY_EXISTS, `${name} is running`);
+    this.users.delete(name);
+  }
+
+  async open(name: string, signal: AbortSignal): Promise<OpenVolume> {
+    await sleep(this.clock, CALL_MS, signal);
+    const { files, mounts } = this.#ensure(name);
+    const [running, mountsBefore] = [this.#usersOf(name).find(({ isRunning }) => isRunning), mounts.length];
+    return {
+      read: () => this.#read([...files], signal),
+      write: (archive) => this.#write(files, archive),
+      otherUser: async () => running?.name ?? mounts[mountsBefore],
+      [Symbol.asyncDispose]: async () => undefined,
+    };
+  }
+
+  async *#read(files: readonly string[], signal: AbortSignal): AsyncGenerator<Uint8Array, string, undefined> {
+    for (const file of files) {
+      await sleep(this.clock, FILE_MS, signal);
+      yield new TextEncoder().encode(file);
+    }
+    return JSON.stringify(files);
+  }
+
+  async #write(files: string[], archive: AsyncIterable<Uint8Array>): Promise<void> {
+    for await (const data of archive) {
+      files.push(new TextDecoder().decode(data));
+      if (this.disk === 'full') throw new SwarmError(Code.INTERNAL, 'no space left on device');
+    }
+    if (this.disk === 'faulty') files.shift();
+  }
+
+  #ensure(name: string, labels: LocalVolume['labels'] = {}): SimVolume {
+    const volume = this.volumes.get(name) ?? { labels, files: [], mounts: [] };
+    this.volumes.set(name, volume);
+    return volume;
+  }
+
+  #usersOf(volume: string): LocalVolume['users'] {
+    return [...this.users]
+      .filter(([, { volumes }]) => volumes.includes(volume))
+      .map(([name, { isTask, isRunning }]) => ({ name, isTask, isRunning: isRunning() }));
+  }
+}

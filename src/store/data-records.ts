@@ -1,0 +1,92 @@
+import {
+  create,
+  createdMs,
+  CRON_LABEL,
+  CRON_OF_LABEL,
+  DATA_KIND,
+  dataRecordIn,
+  DataRecordSchema,
+  dataResource,
+  dataResourceName,
+  isOnNode,
+  isPerSlot,
+  localVolumesOf,
+  mountsVolume,
+  slotOfVolume,
+  taskState,
+  TaskState,
+  volumePatterns,
+  type DataRecord,
+  type Service,
+  type Task,
+} from '../api/index.js';
+import type { Random } from '../base/index.js';
+import { by } from './by.js';
+import { putResource } from './records.js';
+import type { ReadTransaction, WriteTransaction } from './store.js';
+
+const KIND = { name: DATA_KIND, description: 'The nodes of local volumes, for swarmctl data' };
+
+export function dataRecord(tx: ReadTransaction, volume: string): DataRecord | undefined {
+  const [resource] = tx.find('resource', by.name(dataResourceName(volume)));
+  return resource && dataRecordIn(resource);
+}
+
+/** Sorted by volume. */
+export function dataRecords(tx: ReadTransaction): readonly DataRecord[] {
+  const records = tx.find('resource', by.resourceKind(DATA_KIND)).map(dataRecordIn);
+  return records.sort((a, b) => (a.volume < b.volume ? -1 : 1));
+}
+
+/** The records that bind a task to a node. */
+export function dataOfTask(tx: ReadTransaction, task: Task): readonly DataRecord[] {
+  return localVolumesOf(task).flatMap((volume) => dataRecord(tx, volume) ?? []);
+}
+
+export function putDataRecord(tx: WriteTransaction, random: Random, record: DataRecord): void {
+  const hostname = tx.get('node', record.nodeId)?.description?.hostname ?? record.hostname;
+  putResource(tx, random, KIND, dataResource({ ...record, hostname }));
+}
+
+/** Gives a volume its first record: the node of its last task, else `firstNodeId`, if there is one. */
+export function recordVolume(tx: WriteTransaction, random: Random, volume: string, firstNodeId?: string): void {
+  if (dataRecord(tx, volume) !== undefined) return;
+  const nodeId = byLastUse(tasksOfVolume(tx, volume))[0]?.nodeId ?? firstNodeId;
+  if (nodeId !== undefined) putDataRecord(tx, random, create(DataRecordSchema, { volume, nodeId }));
+}
+
+/** The tasks in any state that mount the volume, of the services that still do. */
+export function tasksOfVolume(tx: ReadTransaction, volume: string): readonly Task[] {
+  return tx
+    .find('service', by.all())
+    .filter((service) => mountsVolume(service, volume))
+    .flatMap(({ id }) => tx.find('task', by.service(id)))
+    .filter((task) => localVolumesOf(task).includes(volume));
+}
+
+/** The tasks that may have written on their node or are about to: those that should run, then the newest. */
+export function byLastUse(tasks: readonly Task[]): readonly Task[] {
+  const rank = (task: Task): number => Number(isOnNode(task) && task.desiredState <= TaskState.COMPLETE);
+  return tasks.filter(mayHaveRun).sort((a, b) => rank(b) - rank(a) || createdMs(b) - createdMs(a));
+}
+
+function mayHaveRun(task: Task): boolean {
+  if (task.nodeId === '' || taskState(task) < TaskState.ASSIGNED) return false;
+  const { runtimeStatus } = task.status ?? {};
+  // The constraint enforcer also rejects tasks that run.
+  return taskState(task) !== TaskState.REJECTED || (runtimeStatus?.value?.containerId ?? '') !== '';
+}
+
+/** The one node that has the data of all tasks of the service; empty if there is none, or it takes no pin. */
+export function pinFor(tx: ReadTransaction, service: Pick<Service, 'id' | 'spec'>): string {
+  const { mode, annotations } = service.spec ?? {};
+  const isCron = (annotations?.labels[CRON_LABEL] ?? annotations?.labels[CRON_OF_LABEL]) !== undefined;
+  if (isCron || (mode?.case !== 'replicated' && mode?.case !== 'replicatedJob')) return '';
+  const records = volumePatterns(service).flatMap((pattern) => {
+    if (!isPerSlot(pattern)) return dataRecord(tx, pattern) ?? [];
+    const ofSlots = dataRecords(tx).filter(({ volume }) => slotOfVolume(pattern, volume) !== undefined);
+    return mode.case === 'replicated' && ofSlots.length >= mode.value.replicas ? ofSlots : [];
+  });
+  const [nodeId = '', ...others] = new Set(records.map((record) => record.nodeId));
+  return others.length === 0 ? nodeId : '';
+}

@@ -1,0 +1,38 @@
+import type { SimVolumes } from '../../src/sim/local-volumes.js';
+import { by } from '../../src/store/index.js';
+import type { ServiceWorld } from '../scenarios/service-world.js';
+import type { DialogueTrace } from './trace.test-helper.js';
+
+/** Commands of dialogues that look at the local volumes of nodes, or get in their way. */
+export function volumeCommands(
+  world: ServiceWorld,
+  trace: DialogueTrace,
+): Record<string, (words: readonly string[]) => void> {
+  const on = (node: string): SimVolumes => world.host(node).executor.localVolumes;
+  return {
+    files: () => {
+      const names = new Map([...trace.tasks].map(([name, { id }]) => [id, name]));
+      for (const node of world.store
+        .view((tx) => tx.find('node', by.all()))
+        .map(({ id }) => id)
+        .sort()) {
+        for (const [volume, { files }] of on(node).volumes) {
+          trace.say(
+            [
+              `${node} ${volume}:`,
+              ...files.map((file) => names.get(file) ?? (file === 'plain' ? file : 'earlier')),
+            ].join(' '),
+          );
+        }
+      }
+    },
+    unpacking: ([node = '', state]) => {
+      on(node).disk = state === 'full' || state === 'faulty' ? state : 'well';
+    },
+    plain: ([node = '', ...volumes]) => {
+      on(node).users.delete('plain');
+      on(node).addUser('plain', { volumes, isTask: false, isRunning: () => true });
+      on(node).startUser('plain');
+    },
+  };
+}
