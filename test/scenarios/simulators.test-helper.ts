@@ -4,6 +4,7 @@ import { runRandomNetwork } from '../../src/raft/random-network.test-helper.js';
 import type { Program } from '../../src/sim/machine.js';
 import { runAutomation } from './automation.js';
 import { runCrowd, SMALL_CROWD } from './crowd.js';
+import { runData } from './data/scenario.js';
 import { earlierProgram } from './earlier-program.js';
 import { runMigrations } from './mistakes/migrations/scenario.js';
 import { runMistakes } from './mistakes/scenario.js';
@@ -31,6 +32,7 @@ export const SIMULATORS: Readonly<Record<string, Simulator>> = {
   automation: runAutomation,
   mistakes: runMistakes,
   migrations: runMigrations,
+  data: runData,
   crowds: (options) => runCrowd({ ...SMALL_CROWD, ...options }),
   volumes: ({ seed, tailLines }) => runVolumeScenario(seed, tailLines),
   'raft-core': runRandomNetwork,

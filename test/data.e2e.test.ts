@@ -1,0 +1,281 @@
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { connect, createServer } from 'node:net';
+
+import { afterAll, beforeAll, expect, it } from 'vitest';
+
+import { words, type DockerCli } from './support/docker-cli.js';
+import { NO_FIREWALL, type Dockerd } from './support/dockerd.js';
+import { useLab } from './support/lab.js';
+import type { TestNetwork } from './support/network.js';
+import type { Program } from './support/program.js';
+import { REPOSITORY } from './support/repository.js';
+import { installedClis, requires } from './support/requirements.js';
+import { converged, nodeIs, nodes, tasksOf } from './support/swarm.js';
+import type { Swarmd } from './support/swarmd.js';
+import { shell } from './support/traffic/shell.js';
+import { waitFor } from './support/wait.js';
+
+const PATIENCE = { timeoutMs: 120_000 };
+
+const STACK = `version: "3.8"
+services:
+  db:
+    image: shop/db:1
+    command: sleep 3600
+    stop_grace_period: 0s
+    networks: [host]
+    volumes: ["pg:/pg"]
+    deploy:
+      labels: {com.swarmkit.data: stay}
+      restart_policy: {delay: 0s}
+networks: {host: {external: true}}
+volumes: {pg: {}}
+`;
+
+const WRITE = `cd "$root"; mkdir base empty; head -c 20M /dev/urandom >base/table; ln base/table hard; mkfifo pipe
+  ln -s base/table soft; ln -s /nowhere dangling; echo a >"grüße und so"; echo b >$'\\xe4'; echo c >.wh.x
+  echo d >base/$(printf 'long%.0s' {1..60}); echo e >tool; chown -R 999:998 .; chown -h 33:0 soft
+  chown 3000000:5 tool; chmod 4751 tool; chmod 1777 empty; chmod 700 .; find . -exec touch -h -d @1600000000 {} +`;
+
+const LIST = `cd "$root"; { find . -printf '%p %y %m %U:%G %n %Ts %l\\n'; find . -type f -exec sha1sum {} +; } | sort`;
+
+interface Host {
+  readonly name: string;
+  readonly address: string;
+  readonly swarmd: Swarmd;
+  readonly docker: DockerCli;
+}
+
+type EngineHost = Host & { readonly dockerd: Dockerd };
+
+requires({ root: true, dockerd: true, netns: true, cli: true })('a service that stays with its data', () => {
+  const lab = useLab([...NO_FIREWALL, '--bridge=none']);
+  const cli = installedClis().at(-1)?.path ?? '';
+  /** While it is closed, swarmd gets only the first megabyte of an archive into its engine. */
+  let gate: PromiseWithResolvers<void> | undefined;
+  const relays: ReturnType<typeof createServer>[] = [];
+  let network: TestNetwork;
+  let managers: readonly Host[];
+  /** `w1` has the newest engine, and `w2` the machine's. */
+  let [w1, w2] = [] as unknown as [EngineHost, EngineHost];
+  let stock: { readonly docker: DockerCli; readonly address: string };
+  let docker: DockerCli;
+  let swarmctl: DockerCli;
+  let written = '';
+
+  async function relayTo({ socketPath }: Dockerd): Promise<string> {
+    const relay = createServer({ allowHalfOpen: true }, (client) => {
+      const engine = connect({ path: socketPath, allowHalfOpen: true });
+      let isArchive = false;
+      client.on('data', (data: Buffer) => {
+        isArchive ||= data.toString('latin1', 0, 4) === 'PUT ';
+        if (gate === undefined || !isArchive || client.bytesRead < 2 ** 20) return void engine.write(data);
+        engine.cork();
+        engine.write(data);
+        void gate.promise.then(() => engine.uncork());
+      });
+      for (const event of ['end', 'error']) client.on(event, () => engine.destroy());
+      engine
+        .on('error', () => client.end())
+        .on('close', () => client.end())
+        .pipe(client);
+    });
+    relays.push(relay);
+    const path = `${lab.makeDirectory()}/relay.sock`;
+    await once(relay.listen(path), 'listening');
+    return path;
+  }
+
+  async function startHost(
+    name: string,
+    engine?: { readonly engine?: 'machine' },
+  ): Promise<Host & { dockerd: Dockerd | undefined }> {
+    const { name: netns, address } = await network.namespace();
+    const dockerd = engine && (await lab.dockerd(name, { netns, ...engine }));
+    const args = dockerd ? ['--engine-addr', `unix://${await relayTo(dockerd)}`, '--no-overlay-networks'] : [];
+    const swarmd = lab.swarmd(name, { netns, executor: dockerd ? 'docker' : 'process', args });
+    await swarmd.start();
+    return { name, address, swarmd, dockerd, docker: lab.cli(cli, swarmd) };
+  }
+
+  async function startStock(): Promise<typeof stock> {
+    const { name: netns, address } = await network.namespace();
+    return { address, docker: lab.cli(cli, await lab.dockerd('s1', { netns })) };
+  }
+
+  function callAt({ docker: own, swarmd }: Host): void {
+    docker = own;
+    swarmctl = lab.cli(`${REPOSITORY}/bin/swarmctl`, swarmd, { SWARM_SOCKET: swarmd.controlSocket });
+  }
+
+  const rootOn = ({ dockerd }: EngineHost): string => `${dockerd.directory}/data/volumes/shop_pg/_data`;
+  const filesOn = (host: EngineHost): Promise<string> => shell(LIST, { root: rootOn(host) });
+  const volumesOn = (host: EngineHost) => lab.cli(cli, host.dockerd).lines(words('volume ls --quiet'));
+  const deploy = () => docker.ok(words('stack deploy --resolve-image never -c - shop'), { stdin: STACK });
+
+  async function restsOn({ name }: Host): Promise<void> {
+    const isReady = async () =>
+      new RegExp(`shop_pg +${name} +ready +shop_db`).test(await swarmctl.ok(words('data ls')));
+    await waitFor(`the volume to be ready on ${name}`, isReady, PATIENCE);
+    expect(await converged(docker, 'shop_db', 1, PATIENCE)).toMatchObject([{ Node: name }]);
+    for (const worker of [w1, w2]) await nodeIs(docker, worker.name, 'Ready', PATIENCE);
+  }
+
+  /** Begins a move, and lets `disturb` act in the middle of the copy. Returns the output of the failed command. */
+  async function disturbedMove(disturb: (command: Program) => Promise<unknown>): Promise<string> {
+    gate = Promise.withResolvers();
+    const command = lab.keepKilled(swarmctl.background('move', words('data move shop_pg --to w2')));
+    command.start();
+    await waitFor('a half copy', () => existsSync(`${rootOn(w2)}/base/table`), PATIENCE);
+    await disturb(command);
+    gate.resolve();
+    gate = undefined;
+    expect(await command.end(PATIENCE.timeoutMs)).not.toBe(0);
+    await restsOn(w1);
+    expect(await volumesOn(w2)).toEqual([]);
+    return command.output;
+  }
+
+  beforeAll(async () => {
+    network = await lab.network();
+    [managers, w1, w2, stock] = await Promise.all([
+      Promise.all(['m1', 'm2', 'm3'].map((name) => startHost(name))),
+      startHost('w1', {}) as Promise<EngineHost>,
+      startHost('w2', { engine: 'machine' }) as Promise<EngineHost>,
+      startStock(),
+    ]);
+    const [first, ...others] = managers as [Host, ...Host[]];
+    callAt(first);
+    await docker.ok(words(`swarm init --advertise-addr ${first.address} --availability drain`));
+    await docker.ok(words('swarm update --dispatcher-heartbeat 30s'));
+    for (const other of others) await join(other.docker, 'manager', 'drain');
+    await join(w1.docker, 'worker', 'active');
+    await w1.docker.ok(words('tag busybox shop/db:1'));
+    await deploy();
+    await converged(docker, 'shop_db', 1, PATIENCE);
+    await join(w2.docker, 'worker', 'active');
+    await shell(WRITE, { root: rootOn(w1) });
+    written = await filesOn(w1);
+  }, 300_000);
+
+  afterAll(() => {
+    for (const relay of relays) relay.close();
+  });
+
+  async function join(client: DockerCli, role: string, availability: string): Promise<void> {
+    const token = await docker.ok(words(`swarm join-token --quiet ${role}`));
+    await client.ok(words(`swarm join --availability ${availability} --token ${token} ${managers[0]?.address}:2377`));
+  }
+
+  it('has a constraint that a stock leader follows, and that no deployment or plan notices', async () => {
+    const pin = await docker.ok([
+      'service',
+      'inspect',
+      '-f',
+      '{{index .Spec.TaskTemplate.Placement.Constraints 0}}',
+      'shop_db',
+    ]);
+    const [own = '', before] = [
+      await w1.docker.ok(words('info -f {{.Swarm.NodeID}}')),
+      await tasksOf(docker, 'shop_db'),
+    ];
+    expect(await swarmctl.ok(words('stack deploy --plan --compose-file - shop'), { stdin: STACK })).toContain(
+      'service shop_db: stays as it is',
+    );
+    await deploy();
+    await stock.docker.ok(words(`swarm init --advertise-addr ${stock.address}`));
+    const here = pin.replace(own, await stock.docker.ok(words('info -f {{.Swarm.NodeID}}')));
+    for (const [name, constraint] of Object.entries({ there: pin, here })) {
+      await stock.docker.ok(
+        words(`service create -d --no-resolve-image --name ${name} --constraint ${constraint} none true`),
+      );
+    }
+    await waitFor(
+      'a task on the pinned node',
+      async () => (await tasksOf(stock.docker, 'here')).some(({ Node }) => Node === 's1'),
+      PATIENCE,
+    );
+    await waitFor(
+      'a refusal elsewhere',
+      async () => (await tasksOf(stock.docker, 'there'))[0]?.Error.includes('constraints'),
+      PATIENCE,
+    );
+    expect((await tasksOf(docker, 'shop_db')).map(({ ID }) => ID)).toEqual(before.map(({ ID }) => ID));
+  });
+
+  it('does not move to a stock worker', async () => {
+    await stock.docker.ok(words('swarm leave --force'));
+    await join(stock.docker, 'worker', 'active');
+    await nodeIs(docker, 's1', 'Ready', PATIENCE);
+    expect(await swarmctl.refused(words('data move shop_pg --to s1'))).toContain('s1 runs stock Docker');
+  });
+
+  it('starts nowhere else while its node is down', async () => {
+    await docker.ok(words('swarm update --dispatcher-heartbeat 2s'));
+    // The period of a session is set when it begins.
+    const sessions = w1.swarmd.logged(/registered with a manager/).length;
+    await w1.swarmd.kill();
+    await w1.swarmd.start();
+    await waitFor('a new session', () => w1.swarmd.logged(/registered with a manager/).length > sessions, PATIENCE);
+    await w1.swarmd.kill();
+    await docker.ok(words('swarm update --dispatcher-heartbeat 30s'));
+    const why = async () =>
+      (await swarmctl.ok(words('task why shop_db.1'))).includes('its volume shop_pg is on w1, which is down');
+    await nodeIs(docker, 'w1', 'Down', PATIENCE);
+    await waitFor('the reason', why, PATIENCE);
+    await w1.swarmd.start();
+    await restsOn(w1);
+    expect((await tasksOf(docker, 'shop_db')).filter(({ Node }) => Node !== 'w1')).toEqual([]);
+  });
+
+  it('stays when the target has no room', async () => {
+    const volumes = `${w2.dockerd.directory}/data/volumes`;
+    await shell('mount -t tmpfs -o size=5M none "$volumes"', { volumes });
+    expect(await swarmctl.refused(words('data move shop_pg --to w2'))).toMatch(/w2: .*no space left.*data stay on w1/s);
+    await restsOn(w1);
+    expect(await volumesOn(w2)).toEqual([]);
+    await shell('umount --lazy "$volumes"', { volumes });
+  });
+
+  it('stays when a container uses the source during the copy', async () => {
+    const run = () => w1.docker.ok(words('run --rm --network none --volume shop_pg:/pg busybox true'));
+    expect(await disturbedMove(run)).toMatch(/w1: container \w+ has used volume shop_pg during the move/);
+  });
+
+  it('stays when the leader is killed during the copy', async () => {
+    const name = (await nodes(docker)).find(({ ManagerStatus }) => ManagerStatus === 'Leader')?.Hostname;
+    callAt(managers.find((host) => host.name !== name) as Host);
+    const leader = managers.find((host) => host.name === name) as Host;
+    expect(await disturbedMove(() => leader.swarmd.kill())).toContain('the data stay');
+    await leader.swarmd.start();
+  });
+
+  it('moves with owners, modes, times and links, and leaves the source', async () => {
+    expect(await swarmctl.ok(words('data move shop_pg --to w2'))).toBe('shop_pg is on w2');
+    await restsOn(w2);
+    expect(written).toContain('. d 700 999:998');
+    expect([await filesOn(w1), await filesOn(w2)]).toEqual([written, written]);
+    expect(await w2.docker.ok(words('volume ls --quiet --filter label=com.docker.stack.namespace=shop'))).toBe(
+      'shop_pg',
+    );
+  });
+
+  it('moves back only with --replace, and keeps nothing of the old source', async () => {
+    await shell('cd "$root"; rm tool; echo new >new', { root: rootOn(w2) });
+    expect(await swarmctl.refused(words('data move shop_pg --to w1'))).toContain('--replace');
+    await swarmctl.ok(words('data move shop_pg --to w1 --replace'));
+    await restsOn(w1);
+    expect(await filesOn(w1)).toBe(await filesOn(w2));
+    expect([await volumesOn(w1), await volumesOn(w2)]).toEqual([['shop_pg'], ['shop_pg']]);
+  });
+
+  it('asks before it goes on with an older copy', async () => {
+    const assign = (answer: string) =>
+      swarmctl.terminal(words('data assign shop_pg --node w2'), [['OLDER[^?]*\\?', answer]]);
+    expect(await assign('\n')).toMatchObject({ code: 1 });
+    await restsOn(w1);
+    expect(await assign('y\n')).toMatchObject({ code: 0 });
+    await restsOn(w2);
+  });
+});
