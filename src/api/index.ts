@@ -51,3 +51,4 @@ export * from './task-transitions.js';
 export * from './task.js';
 export * from './time.js';
 export * from './volume-state.js';
+export * from './user-grant.js';

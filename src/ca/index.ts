@@ -17,4 +17,5 @@ export * from './security-config.js';
 export * from './tls-problem.js';
 export * from './tls-renewer.js';
 export * from './unlock-key.js';
+export * from './user-ca.js';
 export * from './web-certificate.js';

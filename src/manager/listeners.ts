@@ -92,8 +92,8 @@ export class Listeners implements AsyncDisposable {
 
   async #listen({ listenAddr, controlSocket }: ListenersOptions): Promise<void> {
     const { network, security, store } = this.#deps;
-    const { local } = this.#services;
-    this.#servers.push(await network.listenSocket(controlSocket, local, () => security.peer, security));
+    const { socket } = this.#services;
+    this.#servers.push(await network.listenSocket(controlSocket, socket, () => security.peer, security));
     const authorization = authorizationView(store, security.peer.clusterId);
     const tls = { identity: security, authorization };
     this.#remote = await network.listen(listenAddr, { services: this.#services.remote, tls });

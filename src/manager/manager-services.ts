@@ -13,11 +13,12 @@ import {
 import type { RaftGroup, RaftReceiver } from '../consensus/group/index.js';
 import type { RaftNode } from '../consensus/member/index.js';
 import { membershipService, raftServices, withSecondMember, type PeerTransport } from '../consensus/transport/index.js';
-import type { BoundService, RpcNetwork } from '../rpc/index.js';
+import { LocalChannel, type BoundService, type RpcNetwork } from '../rpc/index.js';
 import type { MemoryStore } from '../store/index.js';
 import { AgentRequests } from './agent-requests/index.js';
 import type { Alerts, AlertsDeps } from './alerts/index.js';
 import { Allocator } from './allocator/index.js';
+import { auditedService } from './audit/index.js';
 import { Automation, runOf, runsOf, type ActKind } from './automation/index.js';
 import { checkStored, controlService } from './control-api/index.js';
 import { DataServer } from './data/index.js';
@@ -35,9 +36,10 @@ import { LoginKeeper, registryServices } from './registries/index.js';
 import { resourceAllocatorService } from './resource-api/index.js';
 import { TunnelServer } from './tunnels/index.js';
 import { UsageServer } from './usage-api/index.js';
+import { ManagerUsers, type ManagerUsersDeps } from './users/index.js';
 import { WatchServer, type WatchServerDeps } from './watch-api/index.js';
 
-export interface ServicesDeps extends Pick<AlertsDeps, 'findings' | 'poster'> {
+export interface ServicesDeps extends Pick<AlertsDeps, 'findings' | 'poster'>, Pick<ManagerUsersDeps, 'stateDir' | 'disk' | 'usersAddr'> {
   readonly store: MemoryStore;
   readonly clock: Clock;
   readonly random: Random;
@@ -65,6 +67,9 @@ export interface ServicesDeps extends Pick<AlertsDeps, 'findings' | 'poster'> {
 export interface ManagerServices {
   readonly remote: readonly BoundService[];
   readonly local: readonly BoundService[];
+  /** The local ones for the control socket, whose changes are audited. */
+  readonly socket: readonly BoundService[];
+  readonly users: ManagerUsers;
   /** Components behind the services; only the leader runs them. */
   readonly components: readonly Component[];
   /** Resource usage of nodes and tasks, now and in the last hour. */
@@ -116,12 +121,14 @@ export function createServices(deps: ServicesDeps): ManagerServices {
   const usage = new UsageServer({ ...base, agents, leader: deps.leader });
   const paths = new PathChecks({ ...base, agents });
   const alerts: Alerts = managerAlerts(deps, () => local);
+  const users: ManagerUsers = new ManagerUsers({ ...deps, connect: () => new LocalChannel(local, () => security.peer, { clock }) });
   const services = [
     ...[createControl(deps, { planning, allocator, automation }), planning.explain.service(), ...ca.services()].map(
       (service) => withReadBarrier(service, group),
     ),
     ...alerts.services().map((service) => withReadBarrier(service, group)),
     ...registryServices(deps).map((service) => withReadBarrier(service, group)),
+    ...users.services(),
     ...logBroker.services(),
     dispatcher.service(),
     dispatcher.heartbeats(),
@@ -149,6 +156,8 @@ export function createServices(deps: ServicesDeps): ManagerServices {
   return {
     remote,
     local,
+    socket: local.map((bound) => auditedService(bound, users.audit, store)),
+    users,
     components: [
       allocator,
       ...planning.components,

@@ -42,6 +42,7 @@ import { problemReadings } from './problem-readings.js';
 import { Readiness } from './readiness.js';
 import { RemovalCheck } from './removal-check.js';
 import { usageReadings } from './usage-readings.js';
+import type { ManagerUsers } from './users/index.js';
 
 export { NO_CLUSTER } from './leader-parts.js';
 
@@ -108,12 +109,15 @@ export interface ManagerDeps {
   readonly productVersion?: string;
   /** Creates links to this manager's dashboard; undefined if it serves none. */
   readonly dashboardLink?: DashboardLink;
+  /** `host:port` on which this program serves users. */
+  readonly usersAddr?: string | undefined;
 }
 
 /** Interfaces of a manager that is ready. */
 export interface Serving {
   readonly store: Store;
   readonly group: RaftGroup;
+  readonly users: ManagerUsers;
   /** In-process channel whose calls act as this manager's own node. Do not close it. */
   readonly channel: RpcChannel;
   /** Opens another such channel, which the caller closes. */
@@ -206,6 +210,7 @@ export class Manager implements Component {
     });
     const services: ManagerServices = createServices({
       ...this.#deps,
+      stateDir,
       store,
       group: raft,
       transport,
@@ -295,6 +300,7 @@ export class Manager implements Component {
       (inner) => services.usage.run(inner),
       (inner) => parts.findings.run(inner),
       (inner) => services.alerts.run(inner),
+      (inner) => services.users.run(inner),
       (inner) => dataKey.follow((dek, stopped) => raft.rotateKey(dek, stopped), inner),
       async (inner) => {
         await readiness.wait(inner);
@@ -329,7 +335,7 @@ export class Manager implements Component {
       ];
     };
     const connect = (): RpcChannel => listeners.connect();
-    this.#serving = {
+    this.#serving = { users: services.users,
       store,
       group: raft,
       channel,

@@ -44,6 +44,7 @@ import {
 import { Manager, NO_CLUSTER, saysRemoved, type HttpPoster, type Aead, type RaftGroup } from '../manager/index.js';
 import type { Reading } from '../manager/metrics/index.js';
 import type { DashboardLink } from '../manager/operator-api/index.js';
+import type { ManagerUsers } from '../manager/users/index.js';
 import type { CsiPlugins, RpcChannel, RpcNetwork } from '../rpc/index.js';
 import type { GiveWay, Store } from '../store/index.js';
 import { awaitRecovery, lostLog } from './damaged-log.js';
@@ -99,6 +100,8 @@ export interface NodeDeps {
   readonly productVersion?: string;
   /** Creates links to this node's dashboard; undefined if it serves none. */
   readonly dashboardLink?: DashboardLink;
+  /** `host:port` on which this program serves users. */
+  readonly usersAddr?: string | undefined;
   /** The command line that recovers this manager from a damaged log. */
   readonly recoverLine?: (isLocked: boolean) => string;
 }
@@ -181,6 +184,10 @@ export class Node implements SwarmNode {
 
   async registryAuth(image: string, signal: AbortSignal): Promise<string | undefined> {
     return await this.#life?.manager?.serving?.logins.authFor(image, signal);
+  }
+
+  users(): ManagerUsers | undefined {
+    return this.#life?.manager?.serving?.users;
   }
 
   /** The Raft group of the local manager; undefined on workers. */

@@ -1,6 +1,12 @@
 import { chmod, chown } from 'node:fs/promises';
 import { createServer, type RequestListener, type Server, type ServerOptions } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
+import type { Socket } from 'node:net';
+
+import { peerOn, plainAddress } from './http-peer.js';
+
+/** A client without a valid certificate gets this long to learn why it is refused. */
+const STRANGER_MS = 30_000;
 
 /** Access for the owner and the group. Source: Docker. */
 const SOCKET_MODE = 0o660;
@@ -15,7 +21,7 @@ export interface HttpAccess {
   /** Whether only the owner may use a unix socket. */
   readonly isPrivate?: boolean;
   /** Certificate and key for TLS, which is only useful with TCP. */
-  readonly tls?: ServerTls;
+  readonly tls?: ServerTls | TlsByAddress;
 }
 
 /** The server's certificate and key, in PEM. */
@@ -26,17 +32,46 @@ export interface ServerTls {
   readonly ca?: string;
 }
 
+/**
+ * Chooses the certificates for a connection to this address of the machine; undefined closes it. Clients without a
+ * valid certificate reach the handler, which must refuse them.
+ */
+export type TlsByAddress = (localAddress: string) => Promise<ServerTls | undefined>;
+
 /** Creates an HTTPS server with these certificates, or a plain HTTP server without them. */
 export function createHttpServer(
   options: ServerOptions,
-  tls: ServerTls | undefined,
+  tls: HttpAccess['tls'],
   onRequest: RequestListener,
 ): Server {
   if (tls === undefined) return createServer(options, onRequest);
+  if (typeof tls === 'function') return createChoosingServer(options, tls, onRequest);
   const isDemanding = tls.ca !== undefined;
   const access = { ...tls, requestCert: isDemanding, rejectUnauthorized: isDemanding, minVersion: 'TLSv1.2' } as const;
   // Plain servers do this by default: a client may close its half and still wait for the answer.
   return createTlsServer({ ...options, ...access, allowHalfOpen: true }, onRequest);
+}
+
+/** Node's own callback for this needs a server name, which clients do not send when they dial an address. */
+function createChoosingServer(options: ServerOptions, choose: TlsByAddress, onRequest: RequestListener): Server {
+  const access = { requestCert: true, rejectUnauthorized: false, allowHalfOpen: true };
+  const server = createTlsServer({ ...options, ...access }, onRequest);
+  const handshakes = server.listeners('connection');
+  let present: ServerTls | undefined;
+  const secure = async (socket: Socket): Promise<void> => {
+    socket.on('error', () => socket.destroy());
+    const tls = await choose(plainAddress(socket.localAddress));
+    if (tls === undefined || !socket.readable) return void socket.destroy();
+    if (tls !== present) server.setSecureContext({ ...tls, minVersion: 'TLSv1.2' });
+    present = tls;
+    for (const handshake of handshakes) handshake.call(server, socket);
+  };
+  server.removeAllListeners('connection');
+  server.on('connection', (socket: Socket) => void secure(socket).catch(() => socket.destroy()));
+  server.on('secureConnection', (socket) => {
+    if (peerOn(socket).certificate === undefined) setTimeout(() => socket.destroy(), STRANGER_MS).unref();
+  });
+  return server;
 }
 
 /** Sets the permissions of a socket file: for its owner and, unless it is private, for the group. */

@@ -16,6 +16,7 @@ import {
 import { BACKLOG } from './backlog.js';
 import { createHttpServer, openSocket, type HttpAccess } from './http-access.js';
 import { answerOn, bodyOn, sendUpgraded } from './http-upgrade.js';
+import { peerOn } from './http-peer.js';
 import { inheritedSocket } from './inherited-socket.js';
 import { removeStaleSocket } from './stale-socket.js';
 
@@ -290,6 +291,7 @@ function incoming(request: IncomingMessage, signal: AbortSignal, upgraded?: Dupl
     path,
     query,
     headers,
+    peer: peerOn(request.socket),
     body: () => (body ??= upgraded === undefined ? readBody(request) : bodyOn(request, upgraded, BODY_BYTES_MAX)),
     chunks: () => (upgraded === undefined ? chunksOf(request) : oneChunk(bodyOn(request, upgraded, BODY_BYTES_MAX))),
     rawInput: upgraded && (() => upgraded.iterator({ destroyOnReturn: false })),

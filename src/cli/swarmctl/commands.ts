@@ -1,4 +1,5 @@
 import { addAlertCommands } from './nouns/alert.js';
+import { addAuditCommand } from './nouns/audit.js';
 import { addClusterCommands } from './nouns/cluster.js';
 import { addDashboardCommands } from './nouns/dashboard.js';
 import { addDataCommands } from './nouns/data.js';
@@ -11,6 +12,7 @@ import { addRegistryCommands } from './nouns/registry.js';
 import { addServiceCommands } from './nouns/service.js';
 import { addStackCommands } from './nouns/stack.js';
 import { addTaskCommands } from './nouns/task.js';
+import { addUserCommands } from './nouns/user.js';
 import { addVolumeCommands } from './nouns/volume.js';
 import { addWatchCommand } from './nouns/watch.js';
 import { completionScript, SHELLS } from './completion.js';
@@ -38,6 +40,8 @@ export function swarmctlProgram(world: World): Program {
   addResourceCommands(program);
   addRegistryCommands(program);
   addAlertCommands(program);
+  addUserCommands(program, world.files);
+  addAuditCommand(program);
   addWatchCommand(program);
   addImageCommands(program, (address) => world.openEngine(address));
   addDashboardCommands(program, world.web);

@@ -2,6 +2,7 @@ import type { DescMessage } from '@bufbuild/protobuf';
 
 import {
   AlertSender,
+  Audit,
   CA,
   Control,
   Data,
@@ -15,6 +16,8 @@ import {
   Settings,
   Tunnels,
   Usage,
+  UserAccess,
+  Users,
   Watch,
 } from '../../api/index.js';
 import type { Clock } from '../../base/index.js';
@@ -49,6 +52,9 @@ export class Session {
   readonly watch: RpcClient<typeof Watch>;
   readonly tunnels: RpcClient<typeof Tunnels>;
   readonly usage: RpcClient<typeof Usage>;
+  readonly users: RpcClient<typeof Users>;
+  readonly userAccess: RpcClient<typeof UserAccess>;
+  readonly audit: RpcClient<typeof Audit>;
   readonly images: RpcClient<typeof Images>;
   readonly registries: RpcClient<typeof Registries>;
   readonly settings: RpcClient<typeof Settings>;
@@ -78,6 +84,9 @@ export class Session {
     this.watch = createClient(Watch, channel);
     this.tunnels = createClient(Tunnels, channel);
     this.usage = createClient(Usage, channel);
+    this.users = createClient(Users, channel);
+    this.userAccess = createClient(UserAccess, channel);
+    this.audit = createClient(Audit, channel);
     this.images = createClient(Images, channel);
     this.registries = createClient(Registries, channel);
     this.settings = createClient(Settings, channel);

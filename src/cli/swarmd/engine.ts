@@ -3,11 +3,13 @@ import { dirname } from 'node:path';
 import { newId, orAborted } from '../../base/index.js';
 import { rootIssuer } from '../../ca/index.js';
 import {
+  auditedApi,
   EventLog,
   engineRoutes,
   LocalNode,
   offeredVersion,
   Router,
+  UserApi,
   type Resumption,
   type RouteContext,
 } from '../../engine-api/index.js';
@@ -20,6 +22,7 @@ import type { DaemonFlags } from './flags.js';
 import { openMachine } from './machine.js';
 import type { Observation } from './observation.js';
 import { raftTiming } from './raft-timing.js';
+import { serveUsers } from './users.js';
 import type { World } from './world.js';
 
 const ENGINE_ID_FILE = 'engine-id';
@@ -61,7 +64,7 @@ export async function runEngine(
       sourceAddress,
       createNode: (options, dataPathAddr) => {
         world.setAddresses(options.advertiseRemoteApi, dataPathAddr);
-        const created = createNode(flags, { ...options, timing: raftTiming(flags) }, deps);
+        const created = createNode(flags, { ...options, timing: raftTiming(flags) }, { ...deps, usersAddr: flags.listenUsers });
         observation.node = created;
         return created;
       },
@@ -92,20 +95,20 @@ export async function runEngine(
     joinedNetworks: () => deps.executor.joinedNetworks?.() ?? [],
   };
   const events = new EventLog({ node, clock, log });
-  const router = new Router(
-    {
+  const versions = {
       apiVersion: API_VERSION,
       offeredVersion: offeredVersion(context, API_VERSION),
       minApiVersion: MIN_API_VERSION,
       productVersion: PRODUCT_VERSION,
-    },
-    { log, routes: engineRoutes(context, events) },
-  );
+  };
+  const router = new Router(versions, { log, routes: engineRoutes(context, events) });
+  const users = () => observation.node?.users();
+  const audited = auditedApi(router, node, () => users()?.audit);
   const resumed = Promise.withResolvers<void>();
   let isResumed = false;
   // Requests wait until the node of a previous run is ready, or its time-out has passed.
   const answers: Pick<Router, 'handle'> = {
-    handle: (request) => (isResumed ? router.handle(request) : resumed.promise.then(() => router.handle(request))),
+    handle: (request) => (isResumed ? audited.handle(request) : resumed.promise.then(() => audited.handle(request))),
   };
   const access = await engineAccess(flags, address, { disk, log, environment: process.env });
   if (address.kind === 'unix') {
@@ -114,7 +117,10 @@ export async function runEngine(
   const server = await HttpServer.listen(address, answers, machine?.gateway, { ...access, hasSessions: true }).catch(
     blameOn('--engine-api'),
   );
+  let userServer: HttpServer | undefined;
   try {
+    const userApi = new UserApi(versions, { context, events, router, users });
+    userServer = await serveUsers(flags, userApi, { ...deps, node: () => observation.node, gateway: machine?.gateway });
     await Promise.all([
       events.run(signal),
       node.resume(signal, resumption).then(() => {
@@ -126,7 +132,7 @@ export async function runEngine(
     ]);
   } finally {
     resumed.resolve();
-    await server.close();
+    await Promise.all([server.close(), userServer?.close()]);
     await node.stop();
   }
 }

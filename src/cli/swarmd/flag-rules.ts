@@ -87,6 +87,8 @@ function checkDashboard({ listenDashboard }: DaemonFlags, isGiven: (flag: keyof 
 }
 
 function checkAccess({ engineApi = '' }: DaemonFlags, isGiven: (flag: keyof DaemonFlags) => boolean): void {
+  if (isGiven('listenUsers') && engineApi === '') throw refused('--listen-users: of use only with --engine-api');
+  if (isGiven('usersName') && !isGiven('listenUsers')) throw refused('--users-name: of use only with --listen-users');
   if (isGiven('engineApiGroup') && !engineApi.startsWith('unix:')) {
     throw refused('--engine-api-group: of use only with --engine-api unix://…');
   }

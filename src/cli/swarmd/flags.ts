@@ -3,6 +3,7 @@ import type { DashboardFlags } from './dashboard.js';
 import type { AccessFlags, EngineTlsFlags } from './engine-access.js';
 import type { ObservationFlags } from './observation.js';
 import type { RaftFlags } from './raft-timing.js';
+import type { UserFlags } from './users.js';
 import type { SecretFlags } from './secret-files.js';
 
 export interface DaemonFlags
@@ -10,6 +11,7 @@ export interface DaemonFlags
     ObservationFlags,
     SecretFlags,
     AccessFlags,
+    UserFlags,
     EngineTlsFlags,
     DashboardFlags {
   readonly logLevel: 'debug' | 'info' | 'warn' | 'error' | 'silent';

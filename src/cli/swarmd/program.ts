@@ -1,3 +1,5 @@
+import { isIP } from 'node:net';
+
 import { Command, InvalidArgumentError, Option } from 'commander';
 
 import { parseGenericResources, type ExternalCA } from '../../api/index.js';
@@ -66,6 +68,8 @@ function addListeners(program: Command): void {
       'serve the state of this process at /debug; keep the address private',
       hostPort,
     )
+    .option('--listen-users <host:port>', 'serve the Engine API to the users of swarmctl user add', hostPort)
+    .option('--users-name <name>', 'another name or address under which users reach it; may be repeated', hostName)
     .option('--listen-dashboard <host:port>', 'serve the dashboard; log in with swarmctl dashboard link', hostPort)
     .option('--dashboard-cert <file>', 'TLS certificate of the dashboard; default off loopback: one of its own')
     .option('--dashboard-key <file>', 'the key of that certificate')
@@ -168,6 +172,11 @@ function hostPort(value: string): string {
   const match = /^(?:\[[0-9a-fA-F:.]+\]|[^:[\]/\s]*):(\d{1,5})$/.exec(value);
   if (match !== null && Number(match[1]) <= 65_535) return value;
   throw new InvalidArgumentError('It must be host:port, such as 127.0.0.1:9323.');
+}
+
+function hostName(value: string, previous: readonly string[] = []): readonly string[] {
+  if (isIP(value) !== 0 || /^(\*\.)?[\w.-]+$/.test(value)) return [...previous, value];
+  throw new InvalidArgumentError('It must be a name or address without a port, such as swarm.example.org.');
 }
 
 function externalCa(value: string, previous: readonly ExternalCA[]): readonly ExternalCA[] {

@@ -98,7 +98,7 @@ async function* paced(first: string, rest: Iterable<string>, clock: Clock): Asyn
 }
 
 /** The JSON object in a request's body. An empty body is an empty object. */
-export async function readJsonBody(request: HttpRequest): Promise<JsonObject> {
+export async function readJsonBody(request: Pick<HttpRequest, 'body' | 'headers'>): Promise<JsonObject> {
   const body = await request.body();
   const contentType = request.headers.get('content-type') ?? '';
   if (contentType !== '' || body.length > 0) checkContentType(contentType);

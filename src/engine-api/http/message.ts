@@ -18,6 +18,18 @@ export interface HttpRequest {
   readonly rawInput?: (() => AsyncIterable<Uint8Array>) | undefined;
   /** Aborts when the client goes away or the server stops. */
   readonly signal: AbortSignal;
+  readonly peer?: HttpPeer;
+}
+
+/** The client at the other end of a connection. */
+export interface HttpPeer {
+  /** Empty on a unix socket. */
+  readonly address: string;
+  /** Only if the server's CA has signed it, and it is valid. */
+  readonly certificate?: { readonly name: string; readonly fingerprint: string };
+  readonly isExpired?: boolean;
+  /** Cuts the connection when the signal aborts, whatever it carries by then. */
+  closeWith(signal: AbortSignal): void;
 }
 
 /** A handler's response. The server pulls a streamed body, and sends the headers before its first chunk. */

@@ -20,7 +20,7 @@ export {
   rollbackTarget,
   type Stack,
 } from './stacks/read-stacks.js';
-export { referencedIds, type Names } from './references.js';
+export { referencedIds, referencesOf, type Names } from './references.js';
 export { runResult } from './cron/run-result.js';
 export { defaultTarget, planRestore, type RestorePlan } from './stacks/stack-restore.js';
 export {

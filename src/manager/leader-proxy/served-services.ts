@@ -23,6 +23,7 @@ import {
   TaskReports,
   Tunnels,
   Usage,
+  Users,
 } from '../../api/index.js';
 
 /** Where a call comes from: another machine, or the control socket and this process. */
@@ -46,6 +47,7 @@ const FOR_THE_LEADER: readonly DescService[] = [
   TaskReports,
   Tunnels,
   Usage,
+  Users,
 ];
 
 /**

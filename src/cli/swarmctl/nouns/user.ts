@@ -1,0 +1,129 @@
+import { Option } from 'commander';
+
+import {
+  GRANT_FLAGS,
+  GRANT_LISTS,
+  granted,
+  minuteText,
+  msFromTimestamp,
+  USER_ROLES,
+  UserSchema,
+  type GrantList,
+  type User,
+  type UserChange,
+} from '../../../api/index.js';
+import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
+import { shellWord } from '../../../dashboard/model/text.js';
+import { forEach } from '../each.js';
+import { listOption, type BackupFiles, type Program } from '../program.js';
+import type { Column } from '../render/table.js';
+import { oneLine } from '../render/text.js';
+import type { Session } from '../session.js';
+import { UsageError } from '../usage-error.js';
+import { writeUserFiles } from '../user-files.js';
+
+const MEANINGS: Readonly<Record<GrantList, string>> = {
+  stacks: 'stacks that it may change',
+  ports: 'ports that it may publish, such as 80,8000-8099',
+  networks: 'networks outside its stacks that it may join',
+  secrets: 'secrets outside its stacks that it may use',
+  configs: 'configs outside its stacks that it may use',
+  volumes: 'volumes outside its stacks that it may mount',
+};
+
+const COLUMNS: readonly Column[] = [
+  { title: 'Name', weight: 9 },
+  { title: 'Role', weight: 8 },
+  { title: 'Expires', weight: 3 },
+  { title: 'Grant', weight: 5, widthMin: 30 },
+];
+
+type Suffix = '' | 'Add' | 'Rm';
+
+type Flags = { readonly role?: string; readonly out?: string } & {
+  readonly [flag in `${(typeof GRANT_FLAGS)[GrantList]}${Suffix}`]?: string[];
+};
+
+export function addUserCommands(program: Program, files: BackupFiles): void {
+  const noun = program.noun('user', 'Let others use the docker CLI and the dashboard, each with a role');
+  const role = (): Option => new Option('--role <role>', 'view reads; deploy also changes its stacks; admin may do everything').choices(USER_ROLES);
+  const out = (): Option => new Option('--out <directory>', 'for ca.pem, cert.pem and key.pem').makeOptionMandatory();
+  noun.command<Flags>(
+    {
+      usage: 'add <name>',
+      description: 'Add a user, with a certificate for a year',
+      options: [role().makeOptionMandatory(), out(), ...grantOptions('', 'for deploy:')],
+    },
+    (session, [name = ''], flags) =>
+      certify(session, files, { name, ...flags }, (csr) =>
+        session.users.addUser({ name, role: flags.role ?? '', grant: grantIn(flags, ''), csr }, session.call),
+      ),
+  );
+  const options = [role(), ...grantOptions('-add', 'add'), ...grantOptions('-rm', 'remove')];
+  noun.command({ usage: 'update <name>', description: 'Change the rights of a user; its certificate stays', options }, update);
+  noun.command<Flags>(
+    { usage: 'renew <name>', description: 'Replace the key and certificate of a user', options: [out()] },
+    (session, [name = ''], flags) => certify(session, files, { name, ...flags }, (csr) => session.users.renewUser({ name, csr }, session.call)),
+  );
+  const quiet = new Option('-q, --quiet', 'only print names');
+  noun.command({ usage: 'ls', aliases: ['list'], description: 'List users', options: [quiet] }, list);
+  noun.command({ usage: 'remove <name...>', aliases: ['rm'], description: 'Remove users, and end their connections' }, (session, names) =>
+    forEach(session, names, async (name) => report(session, name, await session.userAccess.removeUser({ name }, session.call).catch(explainNoUsers))),
+  );
+}
+
+function grantOptions(suffix: string, verb: string): readonly Option[] {
+  return GRANT_LISTS.map((list) => listOption(`--${GRANT_FLAGS[list]}${suffix} <list>`, `${verb} ${MEANINGS[list]}`));
+}
+
+function grantIn(flags: Flags, suffix: Suffix): Partial<Record<GrantList, string[]>> {
+  return Object.fromEntries(GRANT_LISTS.map((list) => [list, flags[`${GRANT_FLAGS[list]}${suffix}`] ?? []]));
+}
+
+async function certify(
+  session: Session,
+  files: BackupFiles,
+  { name, out = '' }: Flags & { readonly name: string },
+  call: (csr: string) => Promise<UserChange>,
+): Promise<void> {
+  if (out === '') throw new UsageError('--out: it is empty: name a directory');
+  const directory = files.absolute(out);
+  const change = await writeUserFiles({ disk: files.disk, directory, name }, call).catch(explainNoUsers);
+  await report(session, name, change);
+  const [address] = change.addresses;
+  if (address === undefined) await session.note('No manager serves users yet: start swarmd with --listen-users :2376');
+  const host = shellWord(`tcp://${address ?? 'MANAGER:2376'}`);
+  await session.note(`To use it: export DOCKER_HOST=${host} DOCKER_TLS_VERIFY=1 DOCKER_CERT_PATH=${shellWord(directory)}`);
+}
+
+async function update(session: Session, [name = '']: readonly string[], flags: Flags): Promise<void> {
+  const request = { name, role: flags.role ?? '', add: grantIn(flags, 'Add'), remove: grantIn(flags, 'Rm') };
+  await report(session, name, await session.users.updateUser(request, session.call).catch(explainNoUsers));
+}
+
+async function report(session: Session, name: string, { user, warnings }: UserChange): Promise<void> {
+  await (user === undefined ? session.print(name) : session.printObject(UserSchema, user, async () => user.name));
+  for (const warning of warnings) await session.note(`Warning: ${oneLine(warning)}`);
+}
+
+async function list(session: Session, _args: readonly string[], flags: { readonly quiet?: boolean }): Promise<void> {
+  const { users } = await session.userAccess.listUsers({}, session.call).catch(explainNoUsers);
+  const objects = users.map((user) => ({ ...user, id: user.name }));
+  const rows = async () => users.map((user) => rowOf(user, session.clock.nowMs()));
+  await session.printList({ schema: UserSchema, objects, columns: COLUMNS, rows }, flags.quiet === true);
+}
+
+function rowOf(user: User, nowMs: number): readonly string[] {
+  const endMs = msFromTimestamp(user.expires);
+  const grant = GRANT_LISTS.filter((each) => granted(user, each).length > 0).map((each) => `${each} ${granted(user, each).join()}`);
+  return [user.name, user.role, nowMs < endMs ? minuteText(endMs) : 'expired', grant.join('; ')];
+}
+
+export function explainNoUsers(error: unknown): never {
+  if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
+  throw new SwarmError(
+    Code.FAILED_PRECONDITION,
+    'this manager or the leader is a stock engine or an earlier swarmd, which has no users and no audit log: ' +
+      'upgrade it, or let another manager lead and ask there',
+  );
+}

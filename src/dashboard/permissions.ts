@@ -1,0 +1,85 @@
+import { Code, isSwarmError, SwarmError } from '../base/index.js';
+import { resultOf, type Deed } from '../manager/audit/index.js';
+import { guardedControl, needsRole, type Guard, type ManagerUsers } from '../manager/users/index.js';
+import type { IncomingRequest } from '../engine-api/index.js';
+import type { Session } from './access.js';
+import { callOf } from './manager.js';
+import type { MaskedManager } from './mask.js';
+import type { Action } from './model/details.js';
+import { ACTION_RIGHTS, hasRight, type Right } from './model/roles.js';
+
+export type DashboardUsers = Pick<ManagerUsers, 'audit' | 'guard' | 'nameOf'>;
+
+export interface Visit {
+  readonly request: IncomingRequest;
+  readonly session: Session;
+  /** Undefined in swarmctl, whose calls the control socket audits. */
+  readonly users: DashboardUsers | undefined;
+}
+
+/** @throws SwarmError PermissionDenied, which is audited. */
+export function checkRoute(visit: Visit, right: Right): void {
+  const { request, session, users } = visit;
+  if (hasRight(session.role, right)) return;
+  const refusal = lackOf(session, right);
+  users?.audit.refused(deedOf(visit, request.path.slice(1), ''), refusal.message);
+  throw refusal;
+}
+
+/** Returns the manager through which the session may plan or perform the action. */
+export async function allowAction(visit: Visit, action: Action, manager: MaskedManager): Promise<MaskedManager> {
+  const [right, call] = [ACTION_RIGHTS[action.kind], callOf(visit.request)];
+  if (!hasRight(visit.session.role, right)) throw lackOf(visit.session, right);
+  const guard = guardOf(visit);
+  if (guard === undefined) return manager;
+  if ('service' in action) await guard.allowService(action.service, call);
+  if ('stack' in action) guard.allowStack(action.stack);
+  const changes = Object.fromEntries(Object.entries(guardedControl(guard)).filter(([name]) => !/^(get|list)/.test(name)));
+  return { ...manager, unmasked: (work) => manager.unmasked((real) => work({ ...real, control: { ...real.control, ...changes } })) };
+}
+
+/** Opens a terminal if the task is within the session's rights. The route must ask for the right `exec`. */
+export function inTask<T>(visit: Visit, taskId: string, open: () => Promise<T>): Promise<T> {
+  return audited(visit, 'exec', taskId, async () => {
+    await guardOf(visit)?.allowTask(taskId, callOf(visit.request));
+    return open();
+  });
+}
+
+export async function audited<T>(visit: Visit, action: string, object: string, work: () => Promise<T>): Promise<T> {
+  const [audit, deed] = [visit.users?.audit, deedOf(visit, action, object)];
+  const end = visit.session.pass === undefined ? audit?.begin(deed) : await audit?.beginOrRefuse(deed);
+  try {
+    const result = await work();
+    end?.('ok');
+    return result;
+  } catch (error) {
+    end?.(resultOf(error));
+    throw error;
+  }
+}
+
+/** For the `catch` of a request that changes nothing. */
+export function auditRefusal(visit: Visit, action: string, object: string): (error: unknown) => never {
+  return (error) => {
+    if (isSwarmError(error, Code.PERMISSION_DENIED)) visit.users?.audit.refused(deedOf(visit, action, object), error.message);
+    throw error;
+  };
+}
+
+function guardOf({ session: { role, pass }, users }: Visit): Guard | undefined {
+  if (role !== 'deploy') return undefined;
+  if (pass !== undefined && users !== undefined) return users.guard(pass);
+  throw new SwarmError(Code.PERMISSION_DENIED, 'the role deploy needs a user: swarmctl user add');
+}
+
+function deedOf({ request, session, users }: Visit, action: string, object: string): Deed {
+  const user = session.pass === undefined ? `link:${session.name}` : session.name;
+  return { user, address: request.peer?.address ?? '', action: `dashboard ${action}`, object: users?.nameOf(object) ?? object };
+}
+
+function lackOf({ name, pass }: Session, right: Right): SwarmError {
+  if (pass !== undefined) return needsRole(pass.user, 'this', hasRight('deploy', right) ? 'deploy' : 'admin');
+  const lack = right === 'exec' ? 'has no terminal: that needs a link with --role admin' : 'has read-only access: changes need a link with --role operate';
+  return new SwarmError(Code.PERMISSION_DENIED, `${name} ${lack}`);
+}

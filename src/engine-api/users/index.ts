@@ -1,0 +1,2 @@
+export { auditedApi } from './audited-api.js';
+export { UserApi } from './user-api.js';

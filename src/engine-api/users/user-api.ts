@@ -1,0 +1,88 @@
+import { errorText } from '../../base/index.js';
+import type { Deed } from '../../manager/audit/index.js';
+import type { ManagerUsers, Pass } from '../../manager/users/index.js';
+import {
+  ApiError,
+  jsonResponse,
+  renderError,
+  Router,
+  type HttpAnswer,
+  type IncomingRequest,
+  type RouterOptions,
+} from '../http/index.js';
+import type { EventLog, RouteContext } from '../routes/index.js';
+import { deedOf, isAudited, plainPath, refusalIn, resultIn } from './deed.js';
+import { limitedRoutes } from './limited-routes.js';
+
+interface Deps {
+  readonly context: RouteContext;
+  readonly events: EventLog;
+  /** The whole Engine API, which admins get. */
+  readonly router: Pick<Router, 'handle'>;
+  /** Undefined unless a manager runs here. */
+  readonly users: () => Pick<ManagerUsers, 'passes' | 'audit'> | undefined;
+}
+
+/** The Engine API for users, who are known by their certificates. */
+export class UserApi {
+  readonly #options: RouterOptions;
+  readonly #deps: Deps;
+  readonly #routers = new WeakMap<Pass, Router>();
+
+  constructor(options: RouterOptions, deps: Deps) {
+    this.#options = options;
+    this.#deps = deps;
+  }
+
+  /** Never throws. */
+  async handle(request: IncomingRequest): Promise<HttpAnswer> {
+    try {
+      // The docker CLI would not show why a ping was refused.
+      const isPing = request.peer?.certificate !== undefined && plainPath(request) === '/_ping';
+      return await (isPing ? this.#deps.router.handle(request) : this.#answer(request));
+    } catch (error) {
+      const answer = jsonResponse(renderError(error).status, { message: errorText(error) });
+      return { ...answer, headers: { ...answer.headers, 'Api-Version': this.#options.apiVersion, Connection: 'close' } };
+    }
+  }
+
+  async #answer(request: IncomingRequest): Promise<HttpAnswer> {
+    const [{ peer }, users] = [request, this.#deps.users()];
+    if (users === undefined) throw new ApiError('unavailable', 'this node is not a manager now: use another one');
+    if (peer?.certificate === undefined) throw new ApiError('forbidden', noCertificate(peer?.isExpired === true));
+    const { name, fingerprint } = peer.certificate;
+    const deed = (): Promise<Deed> => deedOf(request, name, this.#deps.context.node.store());
+    let pass: Pass;
+    try {
+      pass = users.passes.admit(name, fingerprint);
+    } catch (error) {
+      users.audit.refused(await deed(), errorText(error));
+      throw error;
+    }
+    peer.closeWith(pass.signal);
+    const router = this.#routerOf(pass);
+    const end = pass.user.role !== 'view' && isAudited(request) ? await users.audit.beginOrRefuse(await deed()) : undefined;
+    const answer = await router.handle(request);
+    const refusal = refusalIn(answer);
+    if (end !== undefined) end(resultIn(answer));
+    else if (refusal !== undefined) users.audit.refused(await deed(), refusal);
+    return answer;
+  }
+
+  #routerOf(pass: Pass): Pick<Router, 'handle'> {
+    const { context, events, router: whole } = this.#deps;
+    if (pass.user.role === 'admin') return whole;
+    let router = this.#routers.get(pass);
+    if (router === undefined) {
+      router = new Router(this.#options, { log: context.log, routes: limitedRoutes(context, events, pass) });
+      this.#routers.set(pass, router);
+    }
+    return router;
+  }
+}
+
+function noCertificate(isExpired: boolean): string {
+  return isExpired
+    ? 'the certificate has expired; an admin can run: swarmctl user renew NAME --out DIRECTORY'
+    : 'this port needs the certificate of a user of this swarm: set DOCKER_TLS_VERIFY=1, and DOCKER_CERT_PATH to the directory that swarmctl user add has written';
+}

@@ -1,0 +1,120 @@
+import type { DescMethod, DescService, MessageInitShape, MessageShape } from '@bufbuild/protobuf';
+
+import { Control, create, Tunnels, type Annotations, type Logs, type Service, type Task } from '../../api/index.js';
+import { relay } from '../../base/index.js';
+import type { CallOptions, RpcClient } from '../../rpc/index.js';
+import type { Guard } from './guard.js';
+import { hidden, hiddenCluster, hiddenOnce, hiddenService, hiddenTask } from './hidden-from-users.js';
+import { judgeNew, judgePayloadUpdate, judgeServiceUpdate, judgeStored } from './judge.js';
+import type { Asker } from './ownership.js';
+import { needsRole } from './refusal.js';
+
+type ControlClient = RpcClient<typeof Control>;
+type Methods = (typeof Control)['method'];
+type Call = (request: MessageInitShape<DescMethod['input']>, options: CallOptions) => Promise<unknown>;
+
+const CHANGES: { readonly [M in keyof Methods]?: (asker: Asker, request: MessageShape<Methods[M]['input']>) => void } = {
+  createService: (asker, { spec }) => judgeNew(asker, 'service', spec),
+  updateService: judgeServiceUpdate,
+  removeService: (asker, { serviceId }) => judgeStored(asker, 'service', serviceId),
+  createNetwork: (asker, { spec }) => judgeNew(asker, 'network', spec),
+  removeNetwork: (asker, { networkId }) => judgeStored(asker, 'network', networkId),
+  createSecret: (asker, { spec }) => judgeNew(asker, 'secret', spec),
+  updateSecret: (asker, { secretId, spec }) => judgePayloadUpdate(asker, 'secret', secretId, spec),
+  removeSecret: (asker, { secretId }) => judgeStored(asker, 'secret', secretId),
+  createConfig: (asker, { spec }) => judgeNew(asker, 'config', spec),
+  updateConfig: (asker, { configId, spec }) => judgePayloadUpdate(asker, 'config', configId, spec),
+  removeConfig: (asker, { configId }) => judgeStored(asker, 'config', configId),
+};
+
+/**
+ * The Control service for a user. Changes are judged here, after names are resolved and specs converted, so the
+ * spelling of a request does not matter. Calls that are not listed are refused.
+ */
+export function guardedControl(guard: Guard): ControlClient {
+  const changes = Object.entries(CHANGES).map(([name, judge]): [string, Call] => [
+    name,
+    async (given, options) => {
+      const request = create<DescMethod['input']>(Control.method[name as keyof Methods].input, given);
+      await guard.allow((asker) => judge(asker, request as never), options);
+      return (guard.swarm.control[name as keyof Methods] as Call)(request, options);
+    },
+  ]);
+  return { ...refusingClient(Control, guard), ...reads(guard), ...Object.fromEntries(changes) };
+}
+
+function reads(guard: Guard): Partial<ControlClient> {
+  const { control, store } = guard.swarm;
+  const shown = <T extends { readonly spec?: { readonly annotations?: Annotations | undefined } | undefined }>(object: T): T =>
+    guard.owns(object.spec?.annotations) ? object : hidden(object);
+  const service = (each: Service): Service => (guard.owns(each.spec?.annotations) ? each : hiddenOnce(store, 'service', each, hiddenService));
+  const task = (each: Task): Task => (guard.ownsService(each.serviceId) ? each : hiddenOnce(store, 'task', each, hiddenTask));
+  return {
+    getNode: control.getNode,
+    listNodes: control.listNodes,
+    listServiceStatuses: control.listServiceStatuses,
+    listClusters: changing(control.listClusters, ({ clusters }) => ({ clusters: clusters.map(hiddenCluster) })),
+    getService: changing(control.getService, ({ service: one }) =>
+      one === undefined || guard.owns(one.spec?.annotations) ? {} : { service: hiddenService(one) },
+    ),
+    listServices: changing(control.listServices, ({ services }) => ({ services: services.map(service) })),
+    getTask: changing(control.getTask, (reply) => ({ task: reply.task && task(reply.task) })),
+    listTasks: changing(control.listTasks, ({ tasks }) => ({ tasks: tasks.map(task) })),
+    listNetworks: changing(control.listNetworks, ({ networks }) => ({ networks: networks.map(shown) })),
+    getSecret: changing(control.getSecret, ({ secret }) => ({ secret: secret && shown(secret) })),
+    listSecrets: changing(control.listSecrets, ({ secrets }) => ({ secrets: secrets.map(shown) })),
+    getConfig: changing(control.getConfig, ({ config }) => ({ config: config && shown(config) })),
+    listConfigs: changing(control.listConfigs, ({ configs }) => ({ configs: configs.map(shown) })),
+    getVolume: changing(control.getVolume, hidden),
+    listVolumes: changing(control.listVolumes, hidden),
+  };
+}
+
+function changing<I, O>(call: (request: I, options: CallOptions) => Promise<O>, change: (reply: O) => Partial<NoInfer<O>>): typeof call {
+  return async (request, options) => {
+    const reply = await call(request, options);
+    return { ...reply, ...change(reply) };
+  };
+}
+
+/** Log drivers put variables into the attributes of each line. */
+export function guardedLogs(logs: RpcClient<typeof Logs>, guard: Guard): RpcClient<typeof Logs> {
+  return {
+    subscribeLogs: (request, options) =>
+      relay({
+        open: () => logs.subscribeLogs(request, options),
+        pass: (reply) => ({
+          ...reply,
+          messages: reply.messages.map((line) =>
+            line.attrs.length === 0 || guard.ownsService(line.context?.serviceId ?? '') ? line : { ...line, attrs: [] },
+          ),
+        }),
+      }),
+  };
+}
+
+/** Opens tunnels only into the user's own tasks. */
+export function guardedTunnels(tunnels: RpcClient<typeof Tunnels>, guard: Guard): RpcClient<typeof Tunnels> {
+  return {
+    ...refusingClient(Tunnels, guard),
+    async *open(requests, options) {
+      const rest = requests[Symbol.asyncIterator]();
+      const first = await rest.next();
+      const kind = first.done !== true && first.value.part?.case === 'start' ? first.value.part.value.kind : undefined;
+      if (kind?.case !== 'task') throw needsRole(guard.user, 'a tunnel to a node', 'admin');
+      await guard.allowTask(kind.value.taskId ?? '', options);
+      async function* all(): typeof requests {
+        yield first.value;
+        yield* { [Symbol.asyncIterator]: () => rest };
+      }
+      yield* tunnels.open(all(), options);
+    },
+  };
+}
+
+export function refusingClient<S extends DescService>(service: S, guard: Guard): RpcClient<S> {
+  const refuse = (name: string) => (): never => {
+    throw needsRole(guard.user, name, 'admin');
+  };
+  return Object.fromEntries(service.methods.map(({ name, localName }) => [localName, refuse(name)])) as RpcClient<S>;
+}

@@ -1,0 +1,55 @@
+import {
+  create,
+  masked,
+  RootCASchema,
+  textMask,
+  type Annotations,
+  type Cluster,
+  type MaskRules,
+  type Service,
+  type Task,
+} from '../../api/index.js';
+import { wantedRoot } from '../../ca/index.js';
+import type { Objects, Store } from '../../store/index.js';
+
+/** Proxies read their settings from the labels of services, also under names such as `basicauth.users`. */
+const RULES: MaskRules = {
+  'docker.swarmkit.v1.Annotations': (annotations: Annotations) => ({ ...annotations, labels: masked(annotations.labels) }),
+};
+
+/** By the stored object: masking takes longer than the rest of a list, and most objects have not changed. */
+const MASKED = new WeakMap<object, object>();
+
+export function hidden<T>(object: T): T {
+  return masked(object, RULES);
+}
+
+export function hiddenService(service: Service): Service {
+  const { updateStatus: status, spec } = service;
+  return { ...hidden(service), updateStatus: status && { ...status, message: textMask(service, spec?.task)(status.message) } };
+}
+
+export function hiddenTask(task: Task): Task {
+  const { status } = task;
+  if (status === undefined || status.err === '') return hidden(task);
+  return { ...hidden(task), status: { ...status, err: textMask(task, task.spec)(status.err) } };
+}
+
+export function hiddenCluster(cluster: Cluster): Cluster {
+  const { rootCa } = cluster;
+  const rootRotation = rootCa?.rootRotation && { ...hidden(rootCa.rootRotation), caCert: wantedRoot(rootCa) };
+  return { ...hidden(cluster), rootCa: rootCa && create(RootCASchema, { caCert: rootCa.caCert, rootRotation }) };
+}
+
+/** For an object that is listed as it is stored. */
+export function hiddenOnce<T extends 'service' | 'task'>(
+  store: Pick<Store, 'view'>,
+  table: T,
+  object: Objects[T],
+  hide: (object: Objects[T]) => Objects[T],
+): Objects[T] {
+  const stored = store.view((tx) => tx.get(table, object.id));
+  if (stored === undefined || stored.meta?.version?.index !== object.meta?.version?.index) return hide(object);
+  if (!MASKED.has(stored)) MASKED.set(stored, hide(stored));
+  return MASKED.get(stored) as Objects[T];
+}
