@@ -2,7 +2,8 @@ import type { Random } from '../base/index.js';
 import { x509, type WebCrypto } from './crypto.js';
 import { createCsr, parseCsr } from './csr.js';
 import { generateKey, keyPem, parsePrivateKey, signingAlgorithm, type PrivateKey } from './keys.js';
-import { alternativeNames, serialNumber } from './web-certificate.js';
+import { serialNumber } from './root-ca.js';
+import { alternativeNames } from './web-certificate.js';
 
 const DAY_MS = 24 * 3_600_000;
 const YEAR_MS = 365 * DAY_MS;

@@ -34,14 +34,18 @@ export async function createWebCertificate(
       extensions: [
         new x509.BasicConstraintsExtension(false, undefined, true),
         new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
-        new x509.SubjectAlternativeNameExtension(
-          names.map((value) => ({ type: isIP(value) === 0 ? ('dns' as const) : ('ip' as const), value })),
-        ),
+        alternativeNames(names),
       ],
     },
     crypto,
   );
   return { certificatePem: `${certificate.toString('pem').trimEnd()}\n`, keyPem: keyPem(key) };
+}
+
+export function alternativeNames(names: readonly string[]): x509.Extension {
+  return new x509.SubjectAlternativeNameExtension(
+    names.map((value) => ({ type: isIP(value) === 0 ? ('dns' as const) : ('ip' as const), value })),
+  );
 }
 
 /** The SHA-256 fingerprint as browsers show it: `AB:CD:…`. */

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 
-import { Code, SwarmError, type Clock, type Random } from '../base/index.js';
+import { Code, errorText, offAbort, onAbort, SwarmError, type Clock, type Random } from '../base/index.js';
+import type { Pass } from '../manager/users/index.js';
 import type { Role } from './model/rows.js';
 
 /** A link expires if nobody opens it within this time. */
@@ -22,12 +23,15 @@ export interface Grant {
   readonly name: string;
   readonly role: Role;
   readonly forMs: number;
+  /** For a user, whose present role counts. The link and its session end with the pass. */
+  readonly pass?: Pass;
 }
 
 export interface Session {
   readonly name: string;
   readonly role: Role;
   readonly endsMs: number;
+  readonly pass?: Pass | undefined;
   /** Aborts with the reason of the end. */
   readonly signal: AbortSignal;
   end(reason: string): void;
@@ -71,8 +75,9 @@ export class Access {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs >= link.endsMs)
       return { refusal: `this link has expired: each is valid for ${LINK_MS / 60_000} minutes` };
+    const { forMs, pass } = link.grant;
+    if (pass?.signal.aborted === true) return { refusal: errorText(pass.signal.reason) };
     link.isUsed = true;
-    const { forMs } = link.grant;
     const secret = this.#secret();
     this.#begin(hash(secret), link.grant);
     const life = Number.isFinite(forMs) ? `; Max-Age=${Math.floor(forMs / 1_000)}` : '';
@@ -87,13 +92,25 @@ export class Access {
     return session !== undefined && this.#clock.monotonicMs() < session.endsMs ? session : undefined;
   }
 
-  #begin(key: string, { name, role, forMs }: Grant): void {
+  #begin(key: string, { name, role, forMs, pass }: Grant): void {
     const life = new AbortController();
+    const revoke = (): void => end(errorText(pass?.signal.reason));
+    if (pass !== undefined) onAbort(pass.signal, revoke);
     const end = (reason: string): void => {
+      if (pass !== undefined) offAbort(pass.signal, revoke);
       this.#sessions.delete(key);
       life.abort(new SwarmError(Code.UNAUTHENTICATED, reason));
     };
-    const session = { name, role, endsMs: this.#clock.monotonicMs() + forMs, signal: life.signal, end };
+    const session = {
+      name,
+      pass,
+      get role() {
+        return (pass?.user.role as Role | undefined) ?? role;
+      },
+      endsMs: this.#clock.monotonicMs() + forMs,
+      signal: life.signal,
+      end,
+    };
     add(this.#sessions, key, session)?.end(
       `your session was the oldest of ${ENTRIES_MAX}, and made room for a new one`,
     );

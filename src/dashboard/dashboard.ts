@@ -10,6 +10,7 @@ import { bodyOf, refusal, refused, takesGzip } from './http.js';
 import type { Manager } from './manager.js';
 import { maskedManagers, type MaskedManager } from './mask.js';
 import { HEADERS, PAGE_FILES } from './page-files.js';
+import { checkRoute, type DashboardUsers } from './permissions.js';
 import { PictureReader } from './picture.js';
 import { ReasonReader } from './reasons.js';
 import { ROUTES } from './routes.js';
@@ -28,6 +29,7 @@ export interface DashboardOptions extends GateOptions {
 
 export interface DashboardDeps {
   readonly manager: () => Manager | undefined;
+  readonly users?: () => DashboardUsers | undefined;
   /** Reads a file of the page. */
   readonly pageFile: (name: string) => Promise<Uint8Array>;
   readonly clock: Clock;
@@ -90,12 +92,12 @@ export class Dashboard implements Component {
     if (session === undefined) return refused(401, `please open a new link: ${this.#options.linkHint}`);
     const route = ROUTES.get(name);
     if (route === undefined) return refused(404, `there is no ${name}`);
-    if (route.role === 'operate' && session.role !== 'operate') {
-      return refused(403, `${session.name} has read-only access: changes need a link with --role operate`);
-    }
+    const users = this.#deps.users?.();
+    checkRoute({ request, session, users }, route.role);
     const [options, { clock, log }] = [this.#options, this.#deps];
     const parts = {
       session,
+      users,
       options,
       clock,
       log,

@@ -10,6 +10,7 @@ const BODY_BYTES_MAX = 10_000;
 
 const STATUS: Partial<Record<Code, number>> = {
   [Code.INVALID_ARGUMENT]: 400,
+  [Code.PERMISSION_DENIED]: 403,
   [Code.NOT_FOUND]: 404,
   [Code.FAILED_PRECONDITION]: 409,
   [Code.ABORTED]: 409,

@@ -34,8 +34,13 @@ export async function allowAction(visit: Visit, action: Action, manager: MaskedM
   if (guard === undefined) return manager;
   if ('service' in action) await guard.allowService(action.service, call);
   if ('stack' in action) guard.allowStack(action.stack);
-  const changes = Object.fromEntries(Object.entries(guardedControl(guard)).filter(([name]) => !/^(get|list)/.test(name)));
-  return { ...manager, unmasked: (work) => manager.unmasked((real) => work({ ...real, control: { ...real.control, ...changes } })) };
+  const changes = Object.fromEntries(
+    Object.entries(guardedControl(guard)).filter(([name]) => !/^(get|list)/.test(name)),
+  );
+  return {
+    ...manager,
+    unmasked: (work) => manager.unmasked((real) => work({ ...real, control: { ...real.control, ...changes } })),
+  };
 }
 
 /** Opens a terminal if the task is within the session's rights. The route must ask for the right `exec`. */
@@ -62,7 +67,8 @@ export async function audited<T>(visit: Visit, action: string, object: string, w
 /** For the `catch` of a request that changes nothing. */
 export function auditRefusal(visit: Visit, action: string, object: string): (error: unknown) => never {
   return (error) => {
-    if (isSwarmError(error, Code.PERMISSION_DENIED)) visit.users?.audit.refused(deedOf(visit, action, object), error.message);
+    if (isSwarmError(error, Code.PERMISSION_DENIED))
+      visit.users?.audit.refused(deedOf(visit, action, object), error.message);
     throw error;
   };
 }
@@ -75,11 +81,19 @@ function guardOf({ session: { role, pass }, users }: Visit): Guard | undefined {
 
 function deedOf({ request, session, users }: Visit, action: string, object: string): Deed {
   const user = session.pass === undefined ? `link:${session.name}` : session.name;
-  return { user, address: request.peer?.address ?? '', action: `dashboard ${action}`, object: users?.nameOf(object) ?? object };
+  return {
+    user,
+    address: request.peer?.address ?? '',
+    action: `dashboard ${action}`,
+    object: users?.nameOf(object) ?? object,
+  };
 }
 
 function lackOf({ name, pass }: Session, right: Right): SwarmError {
   if (pass !== undefined) return needsRole(pass.user, 'this', hasRight('deploy', right) ? 'deploy' : 'admin');
-  const lack = right === 'exec' ? 'has no terminal: that needs a link with --role admin' : 'has read-only access: changes need a link with --role operate';
+  const lack =
+    right === 'exec'
+      ? 'has no terminal: that needs a link with --role admin'
+      : 'has read-only access: changes need a link with --role operate';
   return new SwarmError(Code.PERMISSION_DENIED, `${name} ${lack}`);
 }

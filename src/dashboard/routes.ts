@@ -1,27 +1,26 @@
 import { Code, SwarmError, type Clock, type Logger } from '../base/index.js';
-import type { HttpResponse, IncomingRequest } from '../engine-api/index.js';
+import type { HttpResponse } from '../engine-api/index.js';
 import { checkPaths, dismiss, readFindings } from '../manager/findings/index.js';
-import type { Session } from './access.js';
 import type { ActionContext } from './action-context.js';
-import { parseAction, perform, planAction } from './actions.js';
+import { ACTION_TARGETS, parseAction, perform, planAction } from './actions.js';
 import { cronJobRows } from './cron-jobs.js';
 import type { Feed } from './feed.js';
 import { bodyOf, events, json, packedJson } from './http.js';
 import { logEvents, parseLogQuery } from './logs.js';
 import { CALL_TIMEOUT_MS, callOf } from './manager.js';
 import type { MaskedManager } from './mask.js';
-import type { PathsDetail } from './model/details.js';
-import type { Role, Viewer } from './model/rows.js';
+import type { Action, PathsDetail } from './model/details.js';
+import type { Right } from './model/roles.js';
+import type { Viewer } from './model/rows.js';
 import { configRows, secretRows } from './payloads.js';
+import { allowAction, audited, auditRefusal, type Visit } from './permissions.js';
 import { networksDetail, serviceDetail, taskDetail } from './questions.js';
 import { stackDetail, stackRows } from './stacks.js';
 import type { UsageReader } from './usage.js';
 import { volumeRows } from './volumes.js';
 
 /** All that a route can reach. The signal of the request also aborts when the session ends. */
-export interface Asked {
-  readonly request: IncomingRequest;
-  readonly session: Session;
+export interface Asked extends Visit {
   /** @throws Unavailable if this node is no manager. */
   readonly manager: () => MaskedManager;
   readonly feed: Feed;
@@ -32,7 +31,7 @@ export interface Asked {
 }
 
 interface Route {
-  readonly role: Role;
+  readonly role: Right;
   readonly answer: (asked: Asked) => HttpResponse | Promise<HttpResponse>;
 }
 
@@ -54,14 +53,21 @@ export const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
   ['GET /usage/history', { role: 'view', answer: lastHour }],
   ['GET /logs', { role: 'view', answer: logs }],
   ['POST /logout', { role: 'view', answer: logout }],
-  ['POST /plan', { role: 'operate', answer: plan }],
-  ['POST /do', { role: 'operate', answer: act }],
+  ['POST /plan', { role: 'deploy', answer: plan }],
+  ['POST /do', { role: 'deploy', answer: act }],
   ['POST /dismiss', { role: 'operate', answer: dismissFinding }],
   ['POST /paths', { role: 'operate', answer: paths }],
 ]);
 
-function viewer({ session: { name, role }, options: { version, socket } }: Asked): HttpResponse {
-  return json({ name, role, version, ...(socket === undefined ? {} : { socket }) } satisfies Viewer);
+function viewer({ session: { name, role, pass }, options: { version, socket } }: Asked): HttpResponse {
+  const stacks = pass?.user.grant?.stacks;
+  return json({
+    name,
+    role,
+    version,
+    ...(stacks && { stacks }),
+    ...(socket === undefined ? {} : { socket }),
+  } satisfies Viewer);
 }
 
 async function picture({ request: { headers, signal }, feed }: Asked): Promise<HttpResponse> {
@@ -112,24 +118,31 @@ function logout({ session }: Asked): HttpResponse {
 }
 
 async function plan(asked: Asked): Promise<HttpResponse> {
-  return json(await planAction(parseAction(await bodyOf(asked.request)), contextOf(asked)));
+  const action = parseAction(await bodyOf(asked.request));
+  const context = await contextOf(asked, action).catch(auditRefusal(asked, action.kind, targetOf(action)));
+  return json(await planAction(action, context));
 }
 
 async function act(asked: Asked): Promise<HttpResponse> {
   const body = (await bodyOf(asked.request)) as { readonly action?: unknown; readonly version?: unknown };
   const action = parseAction(body.action);
-  if (typeof body.version !== 'string')
-    throw new SwarmError(Code.INVALID_ARGUMENT, 'version: must be that of the plan');
-  await perform(action, body.version, contextOf(asked));
+  const { version } = body;
+  if (typeof version !== 'string') throw new SwarmError(Code.INVALID_ARGUMENT, 'version: must be that of the plan');
+  await audited(asked, action.kind, targetOf(action), async () =>
+    perform(action, version, await contextOf(asked, action)),
+  );
   asked.log.info({ module: 'dashboard', by: asked.session.name, ...action }, 'changed from the dashboard');
   return { status: 204 };
 }
 
-async function dismissFinding({ request, session, manager, feed, log }: Asked): Promise<HttpResponse> {
+async function dismissFinding(asked: Asked): Promise<HttpResponse> {
+  const { request, session, manager, feed, log } = asked;
   const { id } = (await bodyOf(request)) as { readonly id?: unknown };
   if (typeof id !== 'string') throw new SwarmError(Code.INVALID_ARGUMENT, 'id: must be that of a finding');
   const call = { signal: request.signal, timeoutMs: CALL_TIMEOUT_MS };
-  await manager().unmasked(({ control }) => dismiss(control, feed.swarm.health.findings, id, call));
+  await audited(asked, 'dismiss', id, () =>
+    manager().unmasked(({ control }) => dismiss(control, feed.swarm.health.findings, id, call)),
+  );
   log.info({ module: 'dashboard', by: session.name, kind: 'dismiss', finding: id }, 'changed from the dashboard');
   return { status: 204 };
 }
@@ -141,6 +154,11 @@ async function paths({ request, manager }: Asked): Promise<HttpResponse> {
   return json({ summary, unchecked } satisfies PathsDetail);
 }
 
-function contextOf({ request: { signal }, manager, feed, options: { socket } }: Asked): ActionContext {
-  return { manager: manager(), swarm: feed.swarm, socket, signal };
+async function contextOf(asked: Asked, action: Action): Promise<ActionContext> {
+  const manager = await allowAction(asked, action, asked.manager());
+  return { manager, swarm: asked.feed.swarm, socket: asked.options.socket, signal: asked.request.signal };
+}
+
+function targetOf(action: Action): string {
+  return action[ACTION_TARGETS[action.kind] as keyof Action] ?? '';
 }

@@ -39,7 +39,9 @@ import { UsageServer } from './usage-api/index.js';
 import { ManagerUsers, type ManagerUsersDeps } from './users/index.js';
 import { WatchServer, type WatchServerDeps } from './watch-api/index.js';
 
-export interface ServicesDeps extends Pick<AlertsDeps, 'findings' | 'poster'>, Pick<ManagerUsersDeps, 'stateDir' | 'disk' | 'usersAddr'> {
+export interface ServicesDeps
+  extends Pick<AlertsDeps, 'findings' | 'poster'>,
+    Pick<ManagerUsersDeps, 'stateDir' | 'disk' | 'usersAddr'> {
   readonly store: MemoryStore;
   readonly clock: Clock;
   readonly random: Random;
@@ -121,7 +123,10 @@ export function createServices(deps: ServicesDeps): ManagerServices {
   const usage = new UsageServer({ ...base, agents, leader: deps.leader });
   const paths = new PathChecks({ ...base, agents });
   const alerts: Alerts = managerAlerts(deps, () => local);
-  const users: ManagerUsers = new ManagerUsers({ ...deps, connect: () => new LocalChannel(local, () => security.peer, { clock }) });
+  const users: ManagerUsers = new ManagerUsers({
+    ...deps,
+    connect: () => new LocalChannel(local, () => security.peer, { clock }),
+  });
   const services = [
     ...[createControl(deps, { planning, allocator, automation }), planning.explain.service(), ...ca.services()].map(
       (service) => withReadBarrier(service, group),

@@ -335,7 +335,8 @@ export class Manager implements Component {
       ];
     };
     const connect = (): RpcChannel => listeners.connect();
-    this.#serving = { users: services.users,
+    this.#serving = {
+      users: services.users,
       store,
       group: raft,
       channel,

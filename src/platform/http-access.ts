@@ -39,11 +39,7 @@ export interface ServerTls {
 export type TlsByAddress = (localAddress: string) => Promise<ServerTls | undefined>;
 
 /** Creates an HTTPS server with these certificates, or a plain HTTP server without them. */
-export function createHttpServer(
-  options: ServerOptions,
-  tls: HttpAccess['tls'],
-  onRequest: RequestListener,
-): Server {
+export function createHttpServer(options: ServerOptions, tls: HttpAccess['tls'], onRequest: RequestListener): Server {
   if (tls === undefined) return createServer(options, onRequest);
   if (typeof tls === 'function') return createChoosingServer(options, tls, onRequest);
   const isDemanding = tls.ca !== undefined;

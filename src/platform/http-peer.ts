@@ -25,7 +25,9 @@ function proofOn(socket: Socket): Pick<HttpPeer, 'certificate' | 'isExpired'> {
   if (!(socket instanceof TLSSocket)) return {};
   const certificate = socket.authorized ? socket.getPeerX509Certificate() : undefined;
   if (certificate === undefined) return { isExpired: String(socket.authorizationError) === 'CERT_HAS_EXPIRED' };
-  return { certificate: { name: /^CN=(.*)$/m.exec(certificate.subject)?.[1] ?? '', fingerprint: certificate.fingerprint256 } };
+  return {
+    certificate: { name: /^CN=(.*)$/m.exec(certificate.subject)?.[1] ?? '', fingerprint: certificate.fingerprint256 },
+  };
 }
 
 function closer(socket: Socket): HttpPeer['closeWith'] {

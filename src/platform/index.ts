@@ -10,7 +10,7 @@ export { DockerClient, type EngineInfo, type EngineTls } from './docker-client/i
 export * from './engine-gateway.js';
 export * from './gossip-relay.js';
 export * from './host.js';
-export type { HttpAccess, ServerTls } from './http-access.js';
+export type { HttpAccess, ServerTls, TlsByAddress } from './http-access.js';
 export * from './http-server.js';
 export { NodeCredentialHelpers } from './credential-helpers.js';
 export { NodeHttpPoster } from './http-poster.js';

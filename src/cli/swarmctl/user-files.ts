@@ -17,16 +17,22 @@ export async function writeUserFiles(
   // Import on demand: the library for certificates is large.
   const { createUserKey, USER_CA_SUBJECT } = await import('../../ca/index.js');
   const { key, csr } = await createUserKey(WEB_CRYPTO);
-  const write = (file: string, text: string): Promise<void> => disk.writeFileAtomic(`${directory}/${file}`, Buffer.from(text), 0o600);
+  const write = (file: string, text: string): Promise<void> =>
+    disk.writeFileAtomic(`${directory}/${file}`, Buffer.from(text), 0o600);
   try {
     await disk.makeDirectory(directory, 0o700);
     const taken = (await disk.list(directory)).find((entry) => FILES.includes(entry.name));
-    const old = await disk.readFile(`${directory}/cert.pem`).then((pem) => new X509Certificate(pem)).catch(() => undefined);
+    const old = await disk
+      .readFile(`${directory}/cert.pem`)
+      .then((pem) => new X509Certificate(pem))
+      .catch(() => undefined);
     const isTheirs = old?.issuer === USER_CA_SUBJECT && old.subject.toLowerCase().endsWith(`cn=${name.toLowerCase()}`);
     if (taken !== undefined && !isTheirs) throw new Error(`it has a ${taken.name} that is not of user ${name}`);
     await write('key.pem.new', key);
   } catch (cause) {
-    throw new SwarmError(Code.FAILED_PRECONDITION, `--out ${directory}: ${errorText(cause)}; name another directory`, { cause });
+    throw new SwarmError(Code.FAILED_PRECONDITION, `--out ${directory}: ${errorText(cause)}; name another directory`, {
+      cause,
+    });
   }
   try {
     const change = await certify(csr);

@@ -1,9 +1,18 @@
 import { hostname } from 'node:os';
 
-import { canceled, errorText, isUnspecifiedHost, joinHostPort, splitHostPort } from '../../base/index.js';
+import {
+  canceled,
+  Code,
+  errorText,
+  isUnspecifiedHost,
+  joinHostPort,
+  splitHostPort,
+  SwarmError,
+} from '../../base/index.js';
 import { createWebCertificate, parseCertificates, webFingerprint } from '../../ca/index.js';
 import { readKeyPair } from '../../ca/tls-files.js';
 import { Dashboard, managerAt, withSocket, type Grant, type Manager } from '../../dashboard/index.js';
+import type { DashboardLink } from '../../manager/operator-api/index.js';
 import type { Node, NodeDeps } from '../../node/index.js';
 import { HttpServer, type ServerTls } from '../../platform/index.js';
 import { pageFile } from '../page-file.js';
@@ -29,7 +38,7 @@ type Deps = Pick<NodeDeps, 'disk' | 'clock' | 'random' | 'log' | 'crypto'>;
 /** A dashboard that is being served. */
 export interface ServedDashboard extends AsyncDisposable {
   /** Creates a login link that works once, and returns its URL. */
-  newLink(grant: Grant): string;
+  readonly newLink: DashboardLink;
 }
 
 /** Serves the dashboard at `--listen-dashboard`. @param node the running node, if there is one. */
@@ -51,7 +60,7 @@ export async function serveDashboard(
       linkHint: withSocket('swarmctl dashboard link NAME on this manager', isPrivate ? flags.socket : undefined),
       ...(flags.socket === undefined ? {} : { socket: flags.socket }),
     },
-    { ...deps, pageFile, manager: managerOf(node) },
+    { ...deps, pageFile, manager: managerOf(node), users: () => node()?.users() },
   );
   const address = { kind: 'tcp', host: host === '' ? '::' : host, port } as const;
   const server = await HttpServer.listen(address, dashboard, undefined, tls === undefined ? {} : { tls }).catch(
@@ -71,12 +80,24 @@ export async function serveDashboard(
   };
   deps.log.info({ port: server.port }, 'the dashboard is served: swarmctl dashboard link NAME lets somebody in');
   return {
-    newLink: (grant) => `${base()}${dashboard.newLink(grant)}`,
+    newLink: (grant) => `${base()}${dashboard.newLink(grantFor(grant, node()))}`,
     [Symbol.asyncDispose]: async () => {
       stop.abort(canceled('the dashboard'));
       await Promise.all([running, server.close()]);
     },
   };
+}
+
+/** A link with the name of a user acts as that user. */
+function grantFor({ name, role, forMs }: Parameters<DashboardLink>[0], node: Node | undefined): Grant {
+  const passes = node?.users()?.passes;
+  if (passes?.has(name) !== true) return { name, role: role ?? 'view', forMs };
+  const pass = passes.admit(name, undefined);
+  if (role === undefined || role === pass.user.role) return { name: pass.user.name, role: 'view', forMs, pass };
+  throw new SwarmError(
+    Code.INVALID_ARGUMENT,
+    `--role ${role}: user ${name} has the role ${pass.user.role}; leave the flag out, or use another name`,
+  );
 }
 
 /** Looks up the manager on every call, because the node may be promoted, demoted or replaced. */

@@ -64,7 +64,11 @@ export async function runEngine(
       sourceAddress,
       createNode: (options, dataPathAddr) => {
         world.setAddresses(options.advertiseRemoteApi, dataPathAddr);
-        const created = createNode(flags, { ...options, timing: raftTiming(flags) }, { ...deps, usersAddr: flags.listenUsers });
+        const created = createNode(
+          flags,
+          { ...options, timing: raftTiming(flags) },
+          { ...deps, usersAddr: flags.listenUsers },
+        );
         observation.node = created;
         return created;
       },
@@ -96,10 +100,10 @@ export async function runEngine(
   };
   const events = new EventLog({ node, clock, log });
   const versions = {
-      apiVersion: API_VERSION,
-      offeredVersion: offeredVersion(context, API_VERSION),
-      minApiVersion: MIN_API_VERSION,
-      productVersion: PRODUCT_VERSION,
+    apiVersion: API_VERSION,
+    offeredVersion: offeredVersion(context, API_VERSION),
+    minApiVersion: MIN_API_VERSION,
+    productVersion: PRODUCT_VERSION,
   };
   const router = new Router(versions, { log, routes: engineRoutes(context, events) });
   const users = () => observation.node?.users();

@@ -40,10 +40,15 @@ function listenerTls(names: readonly string[], { node, clock, random, crypto, lo
     const key = [Math.floor(nowMs / DAY_MS), localAddress, advertised, ca?.cert].join();
     const make = async (): Promise<ServerTls | undefined> => {
       if (ca === undefined) {
-        log.warn({}, '--listen-users closes connections: this node is not a manager, or swarmctl user add has not been run');
+        log.warn(
+          {},
+          '--listen-users closes connections: this node is not a manager, or swarmctl user add has not been run',
+        );
         return undefined;
       }
-      const hosts = [...new Set([...names, advertised, localAddress])].filter((host) => /^[\w.:*-]+$/.test(host) && !isUnspecifiedHost(host));
+      const hosts = [...new Set([...names, advertised, localAddress])].filter(
+        (host) => /^[\w.:*-]+$/.test(host) && !isUnspecifiedHost(host),
+      );
       return { ...(await certifyListener(ca, hosts, { crypto, random, nowMs })), ca: ca.cert };
     };
     if (made.size >= CERTIFICATES_MAX) made.clear();

@@ -161,14 +161,16 @@ export interface Changes {
 export interface Viewer {
   readonly name: string;
   readonly role: Role;
+  /** For the role deploy. */
+  readonly stacks?: readonly string[];
   /** The server's own version. */
   readonly version: string;
   /** Path of the control socket for the commands shown; absent if it is the default one. */
   readonly socket?: string;
 }
 
-/** `view` sees everything that the pages show; `operate` may also change things. */
-export const ROLES = ['view', 'operate'] as const;
+/** `operate` is only for links, and `deploy` only for users. roles.ts has their rights. */
+export const ROLES = ['view', 'operate', 'deploy', 'admin'] as const;
 
 export type Role = (typeof ROLES)[number];
 

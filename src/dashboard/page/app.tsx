@@ -2,6 +2,7 @@ import type { JSX, TargetedEvent } from 'preact';
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 
 import type { Action } from '../model/details.js';
+import { mayIn, type Right } from '../model/roles.js';
 import { parseRoute, VIEWS, type Route } from '../model/route.js';
 import type { Viewer } from '../model/rows.js';
 import type { Swarm } from '../model/swarm.js';
@@ -43,7 +44,8 @@ export function App({ refusal }: { readonly refusal: string | undefined }): JSX.
     nowMs,
     socket: viewer?.socket,
     verdict: verdictFor(swarm, viewer),
-    canAct: isFresh && viewer?.role === 'operate',
+    canAct: isFresh && mayIn(viewer, 'operate', undefined),
+    canIn: (right: Right, stack: string | undefined) => isFresh && mayIn(viewer, right, stack),
   };
   return (
     <>

@@ -2,6 +2,7 @@ import type { ComponentChildren, JSX, TargetedMouseEvent } from 'preact';
 import { useState } from 'preact/hooks';
 
 import type { Action } from '../model/details.js';
+import type { Right } from '../model/roles.js';
 import type { TaskRow } from '../model/rows.js';
 import type { ServiceSummary } from '../model/summary.js';
 import type { Swarm } from '../model/swarm.js';
@@ -16,6 +17,8 @@ export interface ViewProps {
   readonly verdict: Verdict;
   /** Whether the viewer may change things and the data is up to date. */
   readonly canAct: boolean;
+  /** The same within a stack. */
+  readonly canIn: (right: Right, stack: string | undefined) => boolean;
   /** For commands, if it is not the default one. */
   readonly socket: string | undefined;
 }

@@ -2,6 +2,7 @@ import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 
 import type { Action, Fact, ServiceDetail } from '../model/details.js';
+import { stackOfService } from '../model/roles.js';
 import { logsHref, stackHref } from '../model/route.js';
 import type { ServiceRow, TaskRow } from '../model/rows.js';
 import { serviceKind } from '../model/service-state.js';
@@ -84,7 +85,8 @@ function Subtitle({ swarm, service }: ServiceProps): JSX.Element {
   );
 }
 
-function Buttons({ service: row, canAct, act }: ServiceProps): JSX.Element {
+function Buttons({ service: row, swarm, canIn, act }: ServiceProps): JSX.Element {
+  const canAct = canIn('deploy', stackOfService(swarm, row));
   const { id: service, name, mode, replicas, hasPrevious = false, run } = row;
   const isCron = isOnlyCron(row);
   const button = (title: string, action: Action, isPossible = true): JSX.Element => (

@@ -115,7 +115,8 @@ export function Stack(props: ObjectProps): JSX.Element {
   );
 }
 
-function Revisions({ revisions, target, note, name, nowMs, canAct, act }: ObjectProps & StackDetail): JSX.Element {
+function Revisions({ revisions, target, note, name, nowMs, canIn, act }: ObjectProps & StackDetail): JSX.Element {
+  const canAct = canIn('deploy', name);
   const row = ({ number, state, atMs, isPresent, changes }: RevisionRow): JSX.Element => (
     <li key={number}>
       <Mark tone={REVISION_TONES[state]} />

@@ -18,7 +18,9 @@ const VERBS: Readonly<Record<string, string>> = { GET: 'read', HEAD: 'read', PUT
 export function isAudited(request: IncomingRequest): boolean {
   const { method } = request;
   if (method === 'HEAD' || method === 'OPTIONS') return false;
-  return method === 'GET' ? TELLING_READS.test(plainPath(request)) : method !== 'POST' || !STEPS.test(plainPath(request));
+  return method === 'GET'
+    ? TELLING_READS.test(plainPath(request))
+    : method !== 'POST' || !STEPS.test(plainPath(request));
 }
 
 export function plainPath({ path }: IncomingRequest): string {
@@ -26,13 +28,20 @@ export function plainPath({ path }: IncomingRequest): string {
 }
 
 /** `POST /services/ID/update` is the action `service update`. Of a body, only the name is taken. */
-export async function deedOf(request: IncomingRequest, user: string, store: Pick<Store, 'view'> | undefined): Promise<Deed> {
+export async function deedOf(
+  request: IncomingRequest,
+  user: string,
+  store: Pick<Store, 'view'> | undefined,
+): Promise<Deed> {
   const { method, query, peer } = request;
   const path = plainPath(request);
   const [noun = '', ...rest] = path.slice(1).split('/');
-  const last = method === 'POST' || (method !== 'DELETE' && rest.length > 1) || rest[0] === 'json' ? rest.pop() : undefined;
+  const last =
+    method === 'POST' || (method !== 'DELETE' && rest.length > 1) || rest[0] === 'json' ? rest.pop() : undefined;
   const action = [noun.replace(/s$/, ''), VERBS[method], last === 'json' ? undefined : last].filter(Boolean).join(' ');
-  const given = NAMED_IN_BODY.test(path) ? await nameIn(request) : rest.join('/') || (query.get('name') ?? query.get('fromImage') ?? '');
+  const given = NAMED_IN_BODY.test(path)
+    ? await nameIn(request)
+    : rest.join('/') || (query.get('name') ?? query.get('fromImage') ?? '');
   return { user, address: peer?.address ?? '', action, object: store?.view((tx) => objectName(tx, given)) ?? given };
 }
 

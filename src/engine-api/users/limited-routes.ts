@@ -36,7 +36,10 @@ export function limitedRoutes(whole: RouteContext, events: EventLog, pass: Pass)
     const handler: HttpHandler = async (request) => {
       if (role === 'admin' || !hasRole(pass.user, role)) {
         const { message } = needsRole(pass.user, nameOf(request), role);
-        throw new ApiError(request.method === 'GET' && TRIED_BY_INSPECT.test(request.path) ? 'not-found' : 'forbidden', message);
+        throw new ApiError(
+          request.method === 'GET' && TRIED_BY_INSPECT.test(request.path) ? 'not-found' : 'forbidden',
+          message,
+        );
       }
       try {
         if (entersTask) await checkTask(context, request, guard);

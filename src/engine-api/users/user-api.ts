@@ -42,7 +42,10 @@ export class UserApi {
       return await (isPing ? this.#deps.router.handle(request) : this.#answer(request));
     } catch (error) {
       const answer = jsonResponse(renderError(error).status, { message: errorText(error) });
-      return { ...answer, headers: { ...answer.headers, 'Api-Version': this.#options.apiVersion, Connection: 'close' } };
+      return {
+        ...answer,
+        headers: { ...answer.headers, 'Api-Version': this.#options.apiVersion, Connection: 'close' },
+      };
     }
   }
 
@@ -61,7 +64,8 @@ export class UserApi {
     }
     peer.closeWith(pass.signal);
     const router = this.#routerOf(pass);
-    const end = pass.user.role !== 'view' && isAudited(request) ? await users.audit.beginOrRefuse(await deed()) : undefined;
+    const end =
+      pass.user.role !== 'view' && isAudited(request) ? await users.audit.beginOrRefuse(await deed()) : undefined;
     const answer = await router.handle(request);
     const refusal = refusalIn(answer);
     if (end !== undefined) end(resultIn(answer));

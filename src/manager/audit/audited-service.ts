@@ -11,7 +11,8 @@ import { objectName } from './object-name.js';
 const ONLY_READS = /^(Get(?!UnlockKey)|List|Read|Check|Examine|Explain|Plan|Compare|Watch|Subscribe)/;
 
 /** Fields of requests that name their object, and hold nothing secret. */
-const NAMING = /^(name|prefix|volume|image|reference|(service|node|task|network|secret|config|volume|cluster|resource|extension)Ids?)$/;
+const NAMING =
+  /^(name|prefix|volume|image|reference|(service|node|task|network|secret|config|volume|cluster|resource|extension)Ids?)$/;
 
 type Subject = Pick<Deed, 'action' | 'object'>;
 
@@ -21,7 +22,12 @@ export function auditedService(bound: BoundService, audit: AuditLog, store: Pick
     if (ONLY_READS.test(method.name)) return handler;
     const logged = withEntry(handler, method, (request) => {
       const { action, object } = subjectOf(method, request as object);
-      return audit.begin({ user: SOCKET_USER, address: '', action, object: store.view((tx) => objectName(tx, object)) });
+      return audit.begin({
+        user: SOCKET_USER,
+        address: '',
+        action,
+        object: store.view((tx) => objectName(tx, object)),
+      });
     });
     // Adding the first user switches the log on.
     return (request, context) => (audit.isOn || bound.service === Users ? logged : handler)(request, context);
@@ -42,7 +48,10 @@ function withEntry(
       return request;
     };
     const call = (): unknown =>
-      handler(takesStream ? relay({ open: () => input as AsyncIterable<unknown>, pass: noted }) : noted(input), context);
+      handler(
+        takesStream ? relay({ open: () => input as AsyncIterable<unknown>, pass: noted }) : noted(input),
+        context,
+      );
     if (givesStream) {
       return relay({
         open: () => call() as AsyncIterable<unknown>,
@@ -65,8 +74,13 @@ function subjectOf(method: DescMethod, request: object): Subject {
   const action = [...(noun.length > 0 ? noun : wordsOf(method.parent.name)), verb].join(' ');
   const { spec = request } = request as { readonly spec?: object };
   const { annotations } = spec as { readonly annotations?: Annotations };
-  const names = Object.entries(request).flatMap(([field, value]: [string, unknown]) => (NAMING.test(field) ? value : []));
-  return { action, object: names.find((name): name is string => typeof name === 'string' && name !== '') ?? annotations?.name ?? '' };
+  const names = Object.entries(request).flatMap(([field, value]: [string, unknown]) =>
+    NAMING.test(field) ? value : [],
+  );
+  return {
+    action,
+    object: names.find((name): name is string => typeof name === 'string' && name !== '') ?? annotations?.name ?? '',
+  };
 }
 
 function tunnelSubject({ part }: TunnelMessage): Subject {

@@ -89,7 +89,7 @@ export const LINEARIZABLE_READS: ReadonlyMap<DescService, (method: string) => bo
  */
 export function isRepeatable({ parent, localName }: DescMethod): boolean {
   return (
-    (parent !== Control && parent !== Settings && parent !== Registries) ||
+    (parent !== Control && parent !== Settings && parent !== Registries && parent !== Users) ||
     LINEARIZABLE_READS.get(parent)?.(localName) === true
   );
 }

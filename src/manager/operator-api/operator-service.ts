@@ -32,10 +32,13 @@ export interface OperatorDeps extends AskDeps, BackupSourceDeps {
   readonly dashboardLink?: DashboardLink;
 }
 
+const LINK_ROLES = ['view', 'operate', 'admin'] as const;
+
 /** Creates a link to the dashboard for a person. */
 export type DashboardLink = (grant: {
   readonly name: string;
-  readonly role: 'view' | 'operate';
+  /** Undefined if none was asked for. */
+  readonly role: (typeof LINK_ROLES)[number] | undefined;
   readonly forMs: number;
 }) => string;
 
@@ -66,7 +69,10 @@ export async function examineAll(deps: OperatorDeps, signal: AbortSignal): Promi
   return create(ExamineResponseSchema, { self: await examineSelf(deps), members: answers });
 }
 
-function linkFor({ name, operate, session }: CreateDashboardLinkRequest, { dashboardLink }: OperatorDeps): string {
+function linkFor(
+  { name, operate, session, role: given }: CreateDashboardLinkRequest,
+  { dashboardLink }: OperatorDeps,
+): string {
   if (dashboardLink === undefined) {
     const remedy = 'start swarmd with --listen-dashboard, or run swarmctl dashboard';
     throw new SwarmError(Code.FAILED_PRECONDITION, `this manager serves no dashboard: ${remedy}`);
@@ -76,7 +82,10 @@ function linkFor({ name, operate, session }: CreateDashboardLinkRequest, { dashb
   if (forMs <= 0 || forMs > SESSION_MS_MAX) {
     throw new SwarmError(Code.INVALID_ARGUMENT, 'session: must be a time of up to a year');
   }
-  return dashboardLink({ name, role: operate ? 'operate' : 'view', forMs });
+  const role = LINK_ROLES.find((each) => each === given);
+  if (role === undefined && given !== '')
+    throw new SwarmError(Code.INVALID_ARGUMENT, `role: must be one of ${LINK_ROLES.join(', ')}`);
+  return dashboardLink({ name, role: role ?? (operate ? 'operate' : undefined), forMs });
 }
 
 async function examineSelf(deps: OperatorDeps): Promise<Examination> {

@@ -33,7 +33,9 @@ export async function askManagers<T>(
     const name = store.view((tx) => objectName(tx, nodeId));
     const channel = raftId === memberId ? connect() : network.dial(addr, { kind: 'mutual', identity: security });
     try {
-      return [await within(clock, timeoutMs, signal, (inner) => ask(channel, { signal: inner, timeoutMs }, { name, addr }))];
+      return [
+        await within(clock, timeoutMs, signal, (inner) => ask(channel, { signal: inner, timeoutMs }, { name, addr })),
+      ];
     } catch (error) {
       warnings.push(
         isSwarmError(error, Code.UNIMPLEMENTED)

@@ -46,15 +46,30 @@ interface Drivers {
 /** With other drivers the engine, as root, opens the sockets and files that the options name. */
 export const LOG_DRIVERS: Drivers = {
   names: ['', 'json-file', 'local', 'journald', 'none'],
-  options: ['max-size', 'max-file', 'compress', 'mode', 'max-buffer-size', 'tag', 'labels', 'labels-regex', 'env', 'env-regex'],
+  options: [
+    'max-size',
+    'max-file',
+    'compress',
+    'mode',
+    'max-buffer-size',
+    'tag',
+    'labels',
+    'labels-regex',
+    'env',
+    'env-regex',
+  ],
 };
 /** The options of `local` can mount any path of the host. */
 export const VOLUME_DRIVERS: Drivers = { names: ['', 'local'], options: [] };
-export const NETWORK_DRIVERS: Drivers = { names: [OVERLAY_DRIVER], options: ['encrypted', 'com.docker.network.driver.mtu'] };
+export const NETWORK_DRIVERS: Drivers = {
+  names: [OVERLAY_DRIVER],
+  options: ['encrypted', 'com.docker.network.driver.mtu'],
+};
 export const ADDRESS_DRIVERS: Drivers = { names: ['', 'default'], options: [] };
 
 export function driverProblem(driver: Driver | undefined, { names, options }: Drivers): Problem {
-  if (!names.includes(driver?.name ?? '')) return `a driver other than ${names.filter(Boolean).join(', ')} is ${FOR_ADMINS}`;
+  if (!names.includes(driver?.name ?? ''))
+    return `a driver other than ${names.filter(Boolean).join(', ')} is ${FOR_ADMINS}`;
   const option = Object.keys(driver?.options ?? {}).find((key) => !options.includes(key));
   return option === undefined ? undefined : `the option ${option} is ${FOR_ADMINS}`;
 }
@@ -75,7 +90,10 @@ export function mountSourceProblem({ type, source }: Mount, scope: Scope): Probl
   return `the template could name a volume of another stack; write it like ${scope.stack}_data-{{.Task.Slot}}`;
 }
 
-export function portProblem({ publishedPort, publishMode }: Pick<PortConfig, 'publishedPort' | 'publishMode'>, { user }: Scope): Problem {
+export function portProblem(
+  { publishedPort, publishMode }: Pick<PortConfig, 'publishedPort' | 'publishMode'>,
+  { user }: Scope,
+): Problem {
   const any = publishMode === PortConfig_PublishMode.HOST ? ANY_HOST_PORT : ANY_MESH_PORT;
   const range = publishedPort === 0 ? any : `${publishedPort}`;
   if (hasPorts(user, range)) return undefined;
@@ -88,7 +106,9 @@ export function containerLabelProblem({ labels }: ContainerSpec, scope: Scope): 
   const problem =
     'problem' in parsed
       ? parsed.problem
-      : parsed.ports.map((port) => portProblem({ ...port, publishMode: PortConfig_PublishMode.HOST }, scope)).find(Boolean);
+      : parsed.ports
+          .map((port) => portProblem({ ...port, publishMode: PortConfig_PublishMode.HOST }, scope))
+          .find(Boolean);
   return problem === undefined ? labelProblem(labels) : `${PUBLISH_LABEL}: ${problem}`;
 }
 
@@ -116,8 +136,11 @@ export function aliasProblem({ target, aliases }: NetworkAttachmentConfig, scope
 /** Engines also resolve the hostnames of containers. */
 export function hostnameProblem({ runtime, networks }: TaskSpec, scope: Scope): Problem {
   const hostname = runtime.case === 'container' ? runtime.value.hostname : '';
-  const isTaken = hostname !== '' && networks.some(({ target }) => isShared(target, scope)) && isNameOfOthers(hostname, scope);
-  return isTaken ? `on a shared network, the hostname ${hostname} is the name of somebody else's service; choose another` : undefined;
+  const isTaken =
+    hostname !== '' && networks.some(({ target }) => isShared(target, scope)) && isNameOfOthers(hostname, scope);
+  return isTaken
+    ? `on a shared network, the hostname ${hostname} is the name of somebody else's service; choose another`
+    : undefined;
 }
 
 function isShared(networkId: string, { user, facts }: Scope): boolean {

@@ -34,15 +34,20 @@ export function changedUser(old: User, change: Pick<UpdateUserRequest, 'role' | 
   const grant = create(UserGrantSchema);
   for (const list of GRANT_LISTS) {
     const [flag, present] = [`--${GRANT_FLAGS[list]}`, granted(old, list)];
-    const [added = [], removed = []] = [change.add, change.remove].map((each) => each?.[list].map((text) => itemOf(list, text)));
+    const [added = [], removed = []] = [change.add, change.remove].map((each) =>
+      each?.[list].map((text) => itemOf(list, text)),
+    );
     const absent = removed.find((item) => !present.includes(item));
     if (absent !== undefined) throw invalid(`${flag}-rm ${absent}: ${old.name} has ${present.join(', ') || 'none'}`);
     if (role === 'deploy') grant[list] = [...new Set([...present.filter((item) => !removed.includes(item)), ...added])];
-    else if (added.length > 0) throw invalid(`${flag}: only for --role deploy; the role ${role} covers the whole swarm`);
+    else if (added.length > 0)
+      throw invalid(`${flag}: only for --role deploy; the role ${role} covers the whole swarm`);
     if (grant[list].length > LIST_LENGTH_MAX) throw invalid(`${flag}: at most ${LIST_LENGTH_MAX} are allowed`);
   }
   if (role === 'deploy' && grant.stacks.length === 0) {
-    throw invalid(`the role deploy needs a stack: add --stack${old.role === '' ? '' : '-add'} NAME, or use --role view`);
+    throw invalid(
+      `the role deploy needs a stack: add --stack${old.role === '' ? '' : '-add'} NAME, or use --role view`,
+    );
   }
   return { ...old, role, grant };
 }
@@ -79,7 +84,9 @@ export function checkApart(stacks: readonly string[], others: readonly string[])
   for (const stack of stacks) {
     const other = others.find((each) => each.startsWith(`${stack}_`) || stack.startsWith(`${each}_`));
     if (other === undefined) continue;
-    throw invalid(`--stack ${stack}: its volumes cannot be told from those of stack ${other}; use - instead of _ in the longer name`);
+    throw invalid(
+      `--stack ${stack}: its volumes cannot be told from those of stack ${other}; use - instead of _ in the longer name`,
+    );
   }
 }
 

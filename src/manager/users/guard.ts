@@ -1,11 +1,11 @@
-import { hasRole, type Annotations, type Control, type User } from '../../api/index.js';
+import { granted, hasRole, type Annotations, type Control, type User } from '../../api/index.js';
 import type { CallOptions, RpcClient } from '../../rpc/index.js';
 import type { Objects, Store } from '../../store/index.js';
 import { REVISION_KIND } from '../automation/index.js';
 import { judgeStored, judgeTask } from './judge.js';
 import { factsIn, isOwn, ownerOf, type Asker, type Facts, type JudgedTable, type NamedTable } from './ownership.js';
 import type { Pass } from './passes.js';
-import { needsRole } from './refusal.js';
+import { needsRole, notGranted, refusal } from './refusal.js';
 
 interface Swarm {
   readonly control: RpcClient<typeof Control>;
@@ -37,6 +37,10 @@ export class Guard {
     signal.throwIfAborted();
   }
 
+  allowStack(name: string): void {
+    if (!granted(this.user, 'stacks').includes(name)) throw refusal(this.user, notGranted(this.user, 'stacks', name));
+  }
+
   allowService(id: string, call: CallOptions): Promise<void> {
     return this.allow((asker) => judgeStored(asker, 'service', id), call);
   }
@@ -47,7 +51,13 @@ export class Guard {
 
   owns(annotations: Annotations | undefined): boolean {
     const { user } = this;
-    return user.role === 'deploy' && isOwn(user, this.swarm.store.view((tx) => ownerOf(factsIn(tx), annotations)));
+    return (
+      user.role === 'deploy' &&
+      isOwn(
+        user,
+        this.swarm.store.view((tx) => ownerOf(factsIn(tx), annotations)),
+      )
+    );
   }
 
   ownsService(id: string): boolean {

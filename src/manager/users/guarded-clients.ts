@@ -13,19 +13,20 @@ type ControlClient = RpcClient<typeof Control>;
 type Methods = (typeof Control)['method'];
 type Call = (request: MessageInitShape<DescMethod['input']>, options: CallOptions) => Promise<unknown>;
 
-const CHANGES: { readonly [M in keyof Methods]?: (asker: Asker, request: MessageShape<Methods[M]['input']>) => void } = {
-  createService: (asker, { spec }) => judgeNew(asker, 'service', spec),
-  updateService: judgeServiceUpdate,
-  removeService: (asker, { serviceId }) => judgeStored(asker, 'service', serviceId),
-  createNetwork: (asker, { spec }) => judgeNew(asker, 'network', spec),
-  removeNetwork: (asker, { networkId }) => judgeStored(asker, 'network', networkId),
-  createSecret: (asker, { spec }) => judgeNew(asker, 'secret', spec),
-  updateSecret: (asker, { secretId, spec }) => judgePayloadUpdate(asker, 'secret', secretId, spec),
-  removeSecret: (asker, { secretId }) => judgeStored(asker, 'secret', secretId),
-  createConfig: (asker, { spec }) => judgeNew(asker, 'config', spec),
-  updateConfig: (asker, { configId, spec }) => judgePayloadUpdate(asker, 'config', configId, spec),
-  removeConfig: (asker, { configId }) => judgeStored(asker, 'config', configId),
-};
+const CHANGES: { readonly [M in keyof Methods]?: (asker: Asker, request: MessageShape<Methods[M]['input']>) => void } =
+  {
+    createService: (asker, { spec }) => judgeNew(asker, 'service', spec),
+    updateService: judgeServiceUpdate,
+    removeService: (asker, { serviceId }) => judgeStored(asker, 'service', serviceId),
+    createNetwork: (asker, { spec }) => judgeNew(asker, 'network', spec),
+    removeNetwork: (asker, { networkId }) => judgeStored(asker, 'network', networkId),
+    createSecret: (asker, { spec }) => judgeNew(asker, 'secret', spec),
+    updateSecret: (asker, { secretId, spec }) => judgePayloadUpdate(asker, 'secret', secretId, spec),
+    removeSecret: (asker, { secretId }) => judgeStored(asker, 'secret', secretId),
+    createConfig: (asker, { spec }) => judgeNew(asker, 'config', spec),
+    updateConfig: (asker, { configId, spec }) => judgePayloadUpdate(asker, 'config', configId, spec),
+    removeConfig: (asker, { configId }) => judgeStored(asker, 'config', configId),
+  };
 
 /**
  * The Control service for a user. Changes are judged here, after names are resolved and specs converted, so the
@@ -45,10 +46,13 @@ export function guardedControl(guard: Guard): ControlClient {
 
 function reads(guard: Guard): Partial<ControlClient> {
   const { control, store } = guard.swarm;
-  const shown = <T extends { readonly spec?: { readonly annotations?: Annotations | undefined } | undefined }>(object: T): T =>
-    guard.owns(object.spec?.annotations) ? object : hidden(object);
-  const service = (each: Service): Service => (guard.owns(each.spec?.annotations) ? each : hiddenOnce(store, 'service', each, hiddenService));
-  const task = (each: Task): Task => (guard.ownsService(each.serviceId) ? each : hiddenOnce(store, 'task', each, hiddenTask));
+  const shown = <T extends { readonly spec?: { readonly annotations?: Annotations | undefined } | undefined }>(
+    object: T,
+  ): T => (guard.owns(object.spec?.annotations) ? object : hidden(object));
+  const service = (each: Service): Service =>
+    guard.owns(each.spec?.annotations) ? each : hiddenOnce(store, 'service', each, hiddenService);
+  const task = (each: Task): Task =>
+    guard.ownsService(each.serviceId) ? each : hiddenOnce(store, 'task', each, hiddenTask);
   return {
     getNode: control.getNode,
     listNodes: control.listNodes,
@@ -70,7 +74,10 @@ function reads(guard: Guard): Partial<ControlClient> {
   };
 }
 
-function changing<I, O>(call: (request: I, options: CallOptions) => Promise<O>, change: (reply: O) => Partial<NoInfer<O>>): typeof call {
+function changing<I, O>(
+  call: (request: I, options: CallOptions) => Promise<O>,
+  change: (reply: O) => Partial<NoInfer<O>>,
+): typeof call {
   return async (request, options) => {
     const reply = await call(request, options);
     return { ...reply, ...change(reply) };
@@ -116,5 +123,7 @@ export function refusingClient<S extends DescService>(service: S, guard: Guard):
   const refuse = (name: string) => (): never => {
     throw needsRole(guard.user, name, 'admin');
   };
-  return Object.fromEntries(service.methods.map(({ name, localName }) => [localName, refuse(name)])) as RpcClient<S>;
+  return Object.fromEntries(
+    service.methods.map(({ name, localName }) => [localName, refuse(name)]),
+  ) as unknown as RpcClient<S>;
 }

@@ -14,7 +14,10 @@ import type { Objects, Store } from '../../store/index.js';
 
 /** Proxies read their settings from the labels of services, also under names such as `basicauth.users`. */
 const RULES: MaskRules = {
-  'docker.swarmkit.v1.Annotations': (annotations: Annotations) => ({ ...annotations, labels: masked(annotations.labels) }),
+  'docker.swarmkit.v1.Annotations': (annotations: Annotations) => ({
+    ...annotations,
+    labels: masked(annotations.labels),
+  }),
 };
 
 /** By the stored object: masking takes longer than the rest of a list, and most objects have not changed. */
@@ -26,7 +29,10 @@ export function hidden<T>(object: T): T {
 
 export function hiddenService(service: Service): Service {
   const { updateStatus: status, spec } = service;
-  return { ...hidden(service), updateStatus: status && { ...status, message: textMask(service, spec?.task)(status.message) } };
+  return {
+    ...hidden(service),
+    updateStatus: status && { ...status, message: textMask(service, spec?.task)(status.message) },
+  };
 }
 
 export function hiddenTask(task: Task): Task {

@@ -19,7 +19,12 @@ import { refusal } from './refusal.js';
 
 // What the role deploy may change. Each function returns, or throws the refusal.
 
-const SCHEMAS = { service: ServiceSpecSchema, network: NetworkSpecSchema, secret: SecretSpecSchema, config: ConfigSpecSchema };
+const SCHEMAS = {
+  service: ServiceSpecSchema,
+  network: NetworkSpecSchema,
+  secret: SecretSpecSchema,
+  config: ConfigSpecSchema,
+};
 
 const PROBLEMS_SHOWN = 10;
 
@@ -28,7 +33,8 @@ type Spec = Objects[NamedTable]['spec'];
 export function judgeNew(asker: Asker, table: NamedTable, spec: Spec): void {
   judgeSpec(asker, table, spec, undefined);
   const name = spec?.annotations?.name ?? '';
-  if (!isOwnName(asker, name)) throw refusal(asker.user, `${table} ${name}: that name belongs to another stack; choose another`);
+  if (!isOwnName(asker, name))
+    throw refusal(asker.user, `${table} ${name}: that name belongs to another stack; choose another`);
   if (table === 'service') judgeStackRollback(asker, spec as ServiceSpec);
 }
 
@@ -39,10 +45,14 @@ export function judgeStored<T extends NamedTable>(asker: Asker, table: T, id: st
   return object;
 }
 
-export function judgeServiceUpdate(asker: Asker, { serviceId, serviceVersion, spec, rollback }: UpdateServiceRequest): void {
+export function judgeServiceUpdate(
+  asker: Asker,
+  { serviceId, serviceVersion, spec, rollback }: UpdateServiceRequest,
+): void {
   const old = judgeStored(asker, 'service', serviceId);
   // The leader would apply the update to a spec that was not judged.
-  if ((serviceVersion?.index ?? 0n) > (old.meta?.version?.index ?? 0n)) throw new SwarmError(Code.UNKNOWN, 'update out of sequence');
+  if ((serviceVersion?.index ?? 0n) > (old.meta?.version?.index ?? 0n))
+    throw new SwarmError(Code.UNKNOWN, 'update out of sequence');
   judgeSpec(asker, 'service', spec, old.spec);
   if (rollback !== UpdateServiceRequest_Rollback.NONE && old.previousSpec !== undefined) {
     judgeSpec(asker, 'service', old.previousSpec, old.previousSpec, ', in its previous spec');
@@ -76,7 +86,10 @@ function judgeStackRollback(asker: Asker, spec: ServiceSpec | undefined): void {
   if (wish === undefined) return;
   const { facts } = asker;
   const services = facts.all('service').filter((service) => stackOf(service.spec) === stack);
-  const revisions = sortedRevisions(facts.all('resource').filter(({ kind }) => kind === REVISION_KIND), stack);
+  const revisions = sortedRevisions(
+    facts.all('resource').filter(({ kind }) => kind === REVISION_KIND),
+    stack,
+  );
   // Only the leader knows which one `previous` will be.
   const isNumber = /^\d+$/.test(wish);
   const possible = revisions.filter(({ number }) => !isNumber || number === Number(wish));
@@ -96,7 +109,13 @@ function judgeSpec(asker: Asker, table: NamedTable, spec: Spec, stored: Spec, wh
   const what = `${table} ${spec?.annotations?.name ?? ''}${when}`;
   const foreign = whyNotOwn(user, annotations);
   if (foreign !== undefined || spec === undefined) throw refusal(user, `${what}: ${foreign}`);
-  const scope = { user, facts, name: annotations?.name ?? '', stack: stackOf({ annotations }) ?? '', stored: stored?.annotations };
+  const scope = {
+    user,
+    facts,
+    name: annotations?.name ?? '',
+    stack: stackOf({ annotations }) ?? '',
+    stored: stored?.annotations,
+  };
   const problems = fieldProblems(SCHEMAS[table], spec, scope);
   if (problems.length > 0) throw refusal(user, `${what}: ${problems.slice(0, PROBLEMS_SHOWN).join('\n')}`);
 }

@@ -9,7 +9,6 @@ const SYSTEM_PREFIX = 'com.docker.swarm.';
 /** What the role deploy may do with each label of ours. One that is missing here counts as `admin`. */
 export const LABEL_DECISIONS: Readonly<Record<'free' | 'checked' | 'unchanged' | 'admin', readonly string[]>> = {
   free: [
-    api.AFTER_LABEL,
     api.ALERTS_LABEL,
     api.CLIENT_IP_LABEL,
     api.CRON_LABEL,
@@ -18,7 +17,6 @@ export const LABEL_DECISIONS: Readonly<Record<'free' | 'checked' | 'unchanged' |
     api.CRON_RUN_LABEL,
     api.CRON_TASKS_LABEL,
     api.CRON_ZONE_LABEL,
-    api.DATA_LABEL,
     api.MOVE_ORDER_LABEL,
     api.PLAN_LABEL,
     api.REBALANCE_LABEL,

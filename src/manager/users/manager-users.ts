@@ -20,9 +20,10 @@ import {
 } from '../../base/index.js';
 import type { CertifiedKey } from '../../ca/index.js';
 import { bindService, createClient, type BoundService, type RpcClient } from '../../rpc/index.js';
-import { AuditLog, newest, readLog } from '../audit/index.js';
+import { AuditLog, newest, objectName, readLog } from '../audit/index.js';
 import { askManagers, type AskDeps } from './ask-managers.js';
-import { Passes } from './passes.js';
+import { Guard } from './guard.js';
+import { Passes, type Pass } from './passes.js';
 import { hasUserCa, recordName, USER_KIND, userCa, usersIn } from './records.js';
 import { addUser, noSuchUser, renewUser, updateUser, type ChangeDeps } from './user-changes.js';
 
@@ -59,6 +60,14 @@ export class ManagerUsers implements Component {
     return this.#deps.store.view(userCa);
   }
 
+  guard(pass: Pass): Guard {
+    return new Guard(pass, { control: this.#control(), store: this.#deps.store });
+  }
+
+  nameOf(id: string): string {
+    return this.#deps.store.view((tx) => objectName(tx, id));
+  }
+
   async run(signal: AbortSignal): Promise<void> {
     await aborted(signal);
     this.passes[Symbol.dispose]();
@@ -88,7 +97,8 @@ export class ManagerUsers implements Component {
         },
       }),
       bindService(Audit, {
-        readAudit: (request, { signal }) => (request.askMembers ? this.#readAll(request, signal) : this.#read(request, signal)),
+        readAudit: (request, { signal }) =>
+          request.askMembers ? this.#readAll(request, signal) : this.#read(request, signal),
       }),
     ];
   }

@@ -35,14 +35,16 @@ export function isOwn(user: User, annotations: Annotations | undefined): boolean
 /** A run of a cron job has no stack label, and belongs where the job does. */
 export function ownerOf(facts: Facts, annotations: Annotations | undefined): Annotations | undefined {
   const job = annotations?.labels[CRON_OF_LABEL];
-  if (job === undefined || stackOf({ annotations }) !== undefined || !annotations?.name.startsWith(`${job}-`)) return annotations;
+  if (job === undefined || stackOf({ annotations }) !== undefined || !annotations?.name.startsWith(`${job}-`))
+    return annotations;
   return facts.named('service', job)?.spec?.annotations;
 }
 
 export function whyNotOwn(user: User, annotations: Annotations | undefined): string | undefined {
   if (isOwn(user, annotations)) return undefined;
   const [stack, stacks] = [stackOf({ annotations }), granted(user, 'stacks')];
-  if (stack !== undefined) return stacks.includes(stack) ? `its name must begin with ${stack}_` : notGranted(user, 'stacks', stack);
+  if (stack !== undefined)
+    return stacks.includes(stack) ? `its name must begin with ${stack}_` : notGranted(user, 'stacks', stack);
   const [example = 'STACK'] = stacks;
   return `it is in no stack: it needs the label com.docker.stack.namespace=${example} and a name that begins with ${example}_, as docker stack deploy gives them`;
 }

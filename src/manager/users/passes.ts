@@ -87,12 +87,16 @@ export class Passes implements Disposable {
 
   #standing(name: string): User | SwarmError {
     if (this.#leaderlessMs() >= LEADERLESS_MS_MAX) {
-      const text = 'this manager has had no leader for a minute, and cannot check users: use another manager, or its socket';
+      const text =
+        'this manager has had no leader for a minute, and cannot check users: use another manager, or its socket';
       return new SwarmError(Code.UNAVAILABLE, text);
     }
     const user = this.#deps.store.view((tx) => userNamed(tx, name));
     if (user === undefined) {
-      return new SwarmError(Code.PERMISSION_DENIED, `user ${name} was removed; an admin can run swarmctl user add again`);
+      return new SwarmError(
+        Code.PERMISSION_DENIED,
+        `user ${name} was removed; an admin can run swarmctl user add again`,
+      );
     }
     const endMs = msFromTimestamp(user.expires);
     if (this.#deps.clock.nowMs() < endMs) return user;

@@ -14,7 +14,7 @@ import {
   type UserChange,
 } from '../../api/index.js';
 import { Code, SwarmError, type Clock, type Random } from '../../base/index.js';
-import { certifyUser, createUserCa, parseCertificates, type WebCrypto } from '../../ca/index.js';
+import { certifyUser, createUserCa, parseCertificates, type CertifiedKey, type WebCrypto } from '../../ca/index.js';
 import { by, type ReadTransaction, type Store } from '../../store/index.js';
 import { stackOf } from '../automation/index.js';
 import { changedUser, checkApart, checkUserName } from './grant.js';
@@ -55,7 +55,7 @@ async function storeCertified(csr: string, deps: ChangeDeps, decide: Decide): Pr
   const { store, crypto, random, clock } = deps;
   const { name } = store.view(decide);
   const signing = { crypto, random, nowMs: clock.nowMs() };
-  const ca =
+  const ca: CertifiedKey =
     store.view(userCa) ??
     (await createUserCa(signing).then((fresh) => store.update((tx) => ensureUserCa(tx, random, fresh))));
   const certificate = await certifyUser(ca, name, csr, signing);
@@ -95,7 +95,11 @@ function grantWarnings(tx: ReadTransaction, user: User): string[] {
       .filter((name) => tx.find(table, by.name(name))[0]?.spec?.annotations?.name !== name)
       .map((name) => `there is no ${table} named ${name} yet`),
   );
-  const open = tx.find('node', by.all()).find((node) => !isStockOrOlder(node) && !hasAbility(node, CONTAINERS_ABILITY))?.description?.hostname;
+  const open = tx.find('node', by.all()).find((node) => !isStockOrOlder(node) && !hasAbility(node, CONTAINERS_ABILITY))
+    ?.description?.hostname;
   if (open === undefined) return missing;
-  return [...missing, `nodes such as ${open} run tasks as processes, without a container: ${user.name} can take them over`];
+  return [
+    ...missing,
+    `nodes such as ${open} run tasks as processes, without a container: ${user.name} can take them over`,
+  ];
 }

@@ -30,7 +30,10 @@ export function addAuditCommand(program: Program): void {
     new Option('--until <time>', 'up to this time, in the same forms'),
     new Option('--user <name>', 'only this user; socket stands for the clients of the sockets'),
   ];
-  program.command({ usage: 'audit', description: 'List changes, refusals and execs, from all managers', options }, audit);
+  program.command(
+    { usage: 'audit', description: 'List changes, refusals and execs, from all managers', options },
+    audit,
+  );
 }
 
 async function audit(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
@@ -41,7 +44,10 @@ async function audit(session: Session, _args: readonly string[], flags: Flags): 
   const request = { since, until, user: flags.user ?? '', askMembers: true };
   const { entries, hasMore, warnings } = await session.audit.readAudit(request, session.call).catch(explainNoUsers);
   const objects = entries.map((entry) => ({ ...entry, id: '' }));
-  await session.printList({ schema: AuditEntrySchema, objects, columns: COLUMNS, rows: async () => entries.map(rowOf) }, false);
+  await session.printList(
+    { schema: AuditEntrySchema, objects, columns: COLUMNS, rows: async () => entries.map(rowOf) },
+    false,
+  );
   const [oldest] = entries;
   if (hasMore && oldest !== undefined) await session.note(`For earlier entries, add --until ${timeOf(oldest)}`);
   for (const warning of warnings) await session.note(`Warning: ${oneLine(warning)}`);

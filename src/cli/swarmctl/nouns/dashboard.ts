@@ -11,14 +11,14 @@ import { parseMilliseconds } from '../values/duration.js';
 const PORT_MAX = 65_535;
 
 /** Anybody who can open the control socket may do everything, until the command ends. */
-const OWNER = { name: 'the user of the control socket', role: 'operate', forMs: Number.POSITIVE_INFINITY } as const;
+const OWNER = { name: 'the user of the control socket', role: 'admin', forMs: Number.POSITIVE_INFINITY } as const;
 
 interface DashboardFlags {
   readonly port?: string;
 }
 
 interface LinkFlags {
-  readonly role: 'view' | 'operate';
+  readonly role?: 'view' | 'operate' | 'admin';
   readonly for: string;
 }
 
@@ -38,15 +38,17 @@ export function addDashboardCommands(program: Program, web: World['web']): void 
       usage: 'link <name>',
       description: 'Create a login link for swarmd --listen-dashboard; the name appears in the log',
       options: [
-        new Option('--role <role>', 'view: read-only; operate: may also make changes')
-          .choices(['view', 'operate'])
-          .default('view'),
+        new Option(
+          '--role <role>',
+          'view: read-only; operate: also changes; admin: also terminals; a user keeps its own role (default view)',
+        ).choices(['view', 'operate', 'admin']),
         new Option('--for <duration>', 'how long they stay logged in').default('12h'),
       ],
     },
     async (session, [name = ''], flags) => {
       const forMs = parseMilliseconds('--for', flags.for);
-      const request = { name, operate: flags.role === 'operate', session: durationFromMs(forMs) };
+      const { role = '' } = flags;
+      const request = { name, role, operate: role === 'operate' || role === 'admin', session: durationFromMs(forMs) };
       const { url } = await session.operator.createDashboardLink(request, session.call).catch(withRemedy);
       await session.print(session.flags.json ? renderJson({ url }) : url);
     },

@@ -46,7 +46,10 @@ type Flags = { readonly role?: string; readonly out?: string } & {
 
 export function addUserCommands(program: Program, files: BackupFiles): void {
   const noun = program.noun('user', 'Let others use the docker CLI and the dashboard, each with a role');
-  const role = (): Option => new Option('--role <role>', 'view reads; deploy also changes its stacks; admin may do everything').choices(USER_ROLES);
+  const role = (): Option =>
+    new Option('--role <role>', 'view reads; deploy also changes its stacks; admin may do everything').choices(
+      USER_ROLES,
+    );
   const out = (): Option => new Option('--out <directory>', 'for ca.pem, cert.pem and key.pem').makeOptionMandatory();
   noun.command<Flags>(
     {
@@ -60,15 +63,23 @@ export function addUserCommands(program: Program, files: BackupFiles): void {
       ),
   );
   const options = [role(), ...grantOptions('-add', 'add'), ...grantOptions('-rm', 'remove')];
-  noun.command({ usage: 'update <name>', description: 'Change the rights of a user; its certificate stays', options }, update);
+  noun.command(
+    { usage: 'update <name>', description: 'Change the rights of a user; its certificate stays', options },
+    update,
+  );
   noun.command<Flags>(
     { usage: 'renew <name>', description: 'Replace the key and certificate of a user', options: [out()] },
-    (session, [name = ''], flags) => certify(session, files, { name, ...flags }, (csr) => session.users.renewUser({ name, csr }, session.call)),
+    (session, [name = ''], flags) =>
+      certify(session, files, { name, ...flags }, (csr) => session.users.renewUser({ name, csr }, session.call)),
   );
   const quiet = new Option('-q, --quiet', 'only print names');
   noun.command({ usage: 'ls', aliases: ['list'], description: 'List users', options: [quiet] }, list);
-  noun.command({ usage: 'remove <name...>', aliases: ['rm'], description: 'Remove users, and end their connections' }, (session, names) =>
-    forEach(session, names, async (name) => report(session, name, await session.userAccess.removeUser({ name }, session.call).catch(explainNoUsers))),
+  noun.command(
+    { usage: 'remove <name...>', aliases: ['rm'], description: 'Remove users, and end their connections' },
+    (session, names) =>
+      forEach(session, names, async (name) =>
+        report(session, name, await session.userAccess.removeUser({ name }, session.call).catch(explainNoUsers)),
+      ),
   );
 }
 
@@ -93,7 +104,9 @@ async function certify(
   const [address] = change.addresses;
   if (address === undefined) await session.note('No manager serves users yet: start swarmd with --listen-users :2376');
   const host = shellWord(`tcp://${address ?? 'MANAGER:2376'}`);
-  await session.note(`To use it: export DOCKER_HOST=${host} DOCKER_TLS_VERIFY=1 DOCKER_CERT_PATH=${shellWord(directory)}`);
+  await session.note(
+    `To use it: export DOCKER_HOST=${host} DOCKER_TLS_VERIFY=1 DOCKER_CERT_PATH=${shellWord(directory)}`,
+  );
 }
 
 async function update(session: Session, [name = '']: readonly string[], flags: Flags): Promise<void> {
@@ -115,7 +128,9 @@ async function list(session: Session, _args: readonly string[], flags: { readonl
 
 function rowOf(user: User, nowMs: number): readonly string[] {
   const endMs = msFromTimestamp(user.expires);
-  const grant = GRANT_LISTS.filter((each) => granted(user, each).length > 0).map((each) => `${each} ${granted(user, each).join()}`);
+  const grant = GRANT_LISTS.filter((each) => granted(user, each).length > 0).map(
+    (each) => `${each} ${granted(user, each).join()}`,
+  );
   return [user.name, user.role, nowMs < endMs ? minuteText(endMs) : 'expired', grant.join('; ')];
 }
 
