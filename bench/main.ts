@@ -33,6 +33,7 @@ import { renderTable } from './table.js';
 import * as traffic from './traffic.bench.js';
 import * as tunnels from './tunnels.bench.js';
 import * as update from './update.bench.js';
+import * as users from './users.bench.js';
 
 const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   start,
@@ -40,6 +41,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   converge,
   update,
   reads,
+  users,
   managers,
   store,
   scheduler,

@@ -67,7 +67,10 @@ test('every route and every action is searched for hidden values', () => {
   expect(ACTIONS.map(([{ kind }]) => kind).sort()).toEqual(Object.keys(ACTION_TARGETS).sort());
 });
 
-const SETTINGS = ROLES.flatMap((role) => [true, false].map((hasStore) => ({ role, hasStore })));
+/** The role deploy needs a user, and gets the same answers in its stacks. */
+const SETTINGS = ROLES.filter((role) => role !== 'deploy').flatMap((role) =>
+  [true, false].map((hasStore) => ({ role, hasStore })),
+);
 
 describe.each(SETTINGS)('role $role, local store $hasStore', ({ role, hasStore }) => {
   test('no route or stream shows a hidden value', async () => {
@@ -78,7 +81,7 @@ describe.each(SETTINGS)('role $role, local store $hasStore', ({ role, hasStore }
     await world.clock.advance(20_000);
     const answers: Received[] = [];
     for (const [route, visits] of Object.entries(VISITS)) {
-      const isAllowed = role === 'operate' || ROUTES.get(route)?.role === role;
+      const isAllowed = role !== 'view' || ROUTES.get(route)?.role === role;
       for (const { query = '', body, shows } of visits) {
         const answer = await world.visit(`${route}?${query.replace('SEQ', String(seq))}`, cookie, body);
         const real = { status: shows === undefined ? 204 : 200, text: expect.stringContaining(shows ?? '') };
@@ -102,7 +105,7 @@ describe.each(SETTINGS)('role $role, local store $hasStore', ({ role, hasStore }
         { status: 200, text: expect.stringContaining(shows) },
         { status: 204, text: '' },
       ];
-      expect([plan, done]).toMatchObject(role === 'operate' ? real : [{ status: 403 }, { status: 403 }]);
+      expect([plan, done]).toMatchObject(role !== 'view' ? real : [{ status: 403 }, { status: 403 }]);
       expect(markersIn([plan, done])).toEqual([]);
     }
     expect(markersIn(stored())).toHaveLength(before);

@@ -1,9 +1,11 @@
 import { canceled, SILENT_LOGGER } from '../base/index.js';
 import type { HttpResponse } from '../engine-api/index.js';
 import { SeededRandom, SimClock } from '../sim/index.js';
+import type { Grant } from './access.js';
 import { Dashboard } from './dashboard.js';
 import type { Manager } from './manager.js';
 import type { Role } from './model/rows.js';
+import type { DashboardUsers } from './permissions.js';
 import { StoredSwarm } from './world.test-helper.js';
 
 export const SITE = { host: 'localhost:9325', 'sec-fetch-site': 'same-origin' };
@@ -53,6 +55,7 @@ export class ServedSwarm implements AsyncDisposable {
   readonly swarm: StoredSwarm;
   readonly dashboard: Dashboard;
   manager: Manager;
+  readonly users: DashboardUsers | undefined;
   readonly #stop = new AbortController();
   readonly #running: Promise<unknown>[];
 
@@ -62,15 +65,19 @@ export class ServedSwarm implements AsyncDisposable {
     this.manager = this.swarm.manager;
     this.dashboard = new Dashboard(
       { hosts: [], origins: [], isSecure: false, version: '1', linkHint: 'run it again' },
-      { ...deps, pageFile: async () => new Uint8Array(), manager: () => this.manager },
+      { ...deps, pageFile: async () => new Uint8Array(), manager: () => this.manager, users: () => this.users },
     );
     const { signal } = this.#stop;
     this.#running = [this.dashboard.run(signal), this.swarm.run(signal).catch(() => undefined)];
   }
 
   /** Returns the cookie of a new session. */
-  async enter(role: Role, forMs = 3_600_000): Promise<string> {
-    const code = this.dashboard.newLink({ name: 'ann', role, forMs }).replace('/#code=', '');
+  enter(role: Role, forMs = 3_600_000): Promise<string> {
+    return this.enterWith({ name: 'ann', role, forMs });
+  }
+
+  async enterWith(grant: Grant): Promise<string> {
+    const code = this.dashboard.newLink(grant).replace('/#code=', '');
     const { headers } = await callDashboard(this, 'POST /login', { body: { code }, signal: this.#stop.signal });
     return headers?.['Set-Cookie']?.split(';')[0] ?? '';
   }

@@ -31,6 +31,7 @@ const BATCH = 200;
 export class StoredSwarm {
   readonly store: MemoryStore;
   readonly manager: Manager;
+  readonly channel: LocalChannel;
   readonly #clock: Clock;
   readonly #planning: Planning;
 
@@ -59,10 +60,8 @@ export class StoredSwarm {
         log: { changesSince: () => undefined, status: () => ({ memberId: 1n, committedIndex: 0n }) },
       },
     );
-    this.manager = managerAt(
-      new LocalChannel([control, watch.service(), planning.explain.service()], () => undefined),
-      this.store,
-    );
+    this.channel = new LocalChannel([control, watch.service(), planning.explain.service()], () => undefined);
+    this.manager = managerAt(this.channel, this.store);
   }
 
   /** Runs the scheduler, which plans need. */

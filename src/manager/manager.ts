@@ -206,7 +206,7 @@ export class Manager implements Component {
       networkProblems,
       disks: () => services.usage.disks(),
       paths: () => services.paths,
-      otherFindings: () => [...services.alerts.findings(), ...services.paths.findings],
+      otherFindings: () => [...services.alerts.findings(), ...services.users.findings(), ...services.paths.findings],
     });
     const services: ManagerServices = createServices({
       ...this.#deps,

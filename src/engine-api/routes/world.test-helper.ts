@@ -83,6 +83,7 @@ export class RoutesWorld {
   readonly fixture: Fixture = fixture({ checkTemplate: () => undefined });
   readonly clock = new SimClock();
   readonly events: EventLog;
+  readonly context: RouteContext;
   readonly routes: readonly Route[];
   readonly #router: Router;
   /** Calls to the local node. */
@@ -126,6 +127,7 @@ export class RoutesWorld {
       claimAttachment,
       joinedNetworks: () => this.joinedNetworks,
     };
+    this.context = context;
     this.events = new EventLog({ node, clock: this.clock, log: SILENT_LOGGER });
     this.routes = engineRoutes(context, this.events);
     this.#router = new Router(
@@ -218,7 +220,7 @@ export class RoutesWorld {
   }
 }
 
-async function wholeBody(
+export async function wholeBody(
   body: string | Uint8Array | AsyncIterable<string | Uint8Array> | undefined,
 ): Promise<{ body: unknown; bytes: Uint8Array }> {
   const chunks: Uint8Array[] = [];

@@ -1,10 +1,19 @@
 import type { DescMethod, DescService, MessageInitShape, MessageShape } from '@bufbuild/protobuf';
 
-import { Control, create, Tunnels, type Annotations, type Logs, type Service, type Task } from '../../api/index.js';
+import {
+  Control,
+  create,
+  masked,
+  Tunnels,
+  type Annotations,
+  type Logs,
+  type Service,
+  type Task,
+} from '../../api/index.js';
 import { relay } from '../../base/index.js';
 import type { CallOptions, RpcClient } from '../../rpc/index.js';
 import type { Guard } from './guard.js';
-import { hidden, hiddenCluster, hiddenOnce, hiddenService, hiddenTask } from './hidden-from-users.js';
+import { hiddenCluster, hiddenNode, hiddenOnce, hiddenService, hiddenTask } from './hidden-from-users.js';
 import { judgeNew, judgePayloadUpdate, judgeServiceUpdate, judgeStored } from './judge.js';
 import type { Asker } from './ownership.js';
 import { needsRole } from './refusal.js';
@@ -48,14 +57,14 @@ function reads(guard: Guard): Partial<ControlClient> {
   const { control, store } = guard.swarm;
   const shown = <T extends { readonly spec?: { readonly annotations?: Annotations | undefined } | undefined }>(
     object: T,
-  ): T => (guard.owns(object.spec?.annotations) ? object : hidden(object));
+  ): T => (guard.owns(object.spec?.annotations) ? object : masked(object));
   const service = (each: Service): Service =>
     guard.owns(each.spec?.annotations) ? each : hiddenOnce(store, 'service', each, hiddenService);
   const task = (each: Task): Task =>
     guard.ownsService(each.serviceId) ? each : hiddenOnce(store, 'task', each, hiddenTask);
   return {
-    getNode: control.getNode,
-    listNodes: control.listNodes,
+    getNode: changing(control.getNode, ({ node }) => ({ node: node && hiddenNode(node) })),
+    listNodes: changing(control.listNodes, ({ nodes }) => ({ nodes: nodes.map(hiddenNode) })),
     listServiceStatuses: control.listServiceStatuses,
     listClusters: changing(control.listClusters, ({ clusters }) => ({ clusters: clusters.map(hiddenCluster) })),
     getService: changing(control.getService, ({ service: one }) =>
@@ -69,8 +78,8 @@ function reads(guard: Guard): Partial<ControlClient> {
     listSecrets: changing(control.listSecrets, ({ secrets }) => ({ secrets: secrets.map(shown) })),
     getConfig: changing(control.getConfig, ({ config }) => ({ config: config && shown(config) })),
     listConfigs: changing(control.listConfigs, ({ configs }) => ({ configs: configs.map(shown) })),
-    getVolume: changing(control.getVolume, hidden),
-    listVolumes: changing(control.listVolumes, hidden),
+    getVolume: changing(control.getVolume, masked),
+    listVolumes: changing(control.listVolumes, masked),
   };
 }
 

@@ -6,6 +6,7 @@ import {
   type Annotations,
   type Cluster,
   type MaskRules,
+  type Node,
   type Service,
   type Task,
 } from '../../api/index.js';
@@ -23,28 +24,34 @@ const RULES: MaskRules = {
 /** By the stored object: masking takes longer than the rest of a list, and most objects have not changed. */
 const MASKED = new WeakMap<object, object>();
 
-export function hidden<T>(object: T): T {
-  return masked(object, RULES);
+/** The certificates of a node are public. */
+export function hiddenNode(node: Node): Node {
+  const { spec, description } = node;
+  return {
+    ...node,
+    spec: masked(spec),
+    description: description && { ...description, engine: masked(description.engine) },
+  };
 }
 
 export function hiddenService(service: Service): Service {
   const { updateStatus: status, spec } = service;
   return {
-    ...hidden(service),
+    ...masked(service, RULES),
     updateStatus: status && { ...status, message: textMask(service, spec?.task)(status.message) },
   };
 }
 
 export function hiddenTask(task: Task): Task {
   const { status } = task;
-  if (status === undefined || status.err === '') return hidden(task);
-  return { ...hidden(task), status: { ...status, err: textMask(task, task.spec)(status.err) } };
+  if (status === undefined || status.err === '') return masked(task);
+  return { ...masked(task), status: { ...status, err: textMask(task, task.spec)(status.err) } };
 }
 
 export function hiddenCluster(cluster: Cluster): Cluster {
   const { rootCa } = cluster;
-  const rootRotation = rootCa?.rootRotation && { ...hidden(rootCa.rootRotation), caCert: wantedRoot(rootCa) };
-  return { ...hidden(cluster), rootCa: rootCa && create(RootCASchema, { caCert: rootCa.caCert, rootRotation }) };
+  const rootRotation = rootCa?.rootRotation && { ...masked(rootCa.rootRotation), caCert: wantedRoot(rootCa) };
+  return { ...masked(cluster), rootCa: rootCa && create(RootCASchema, { caCert: rootCa.caCert, rootRotation }) };
 }
 
 /** For an object that is listed as it is stored. */

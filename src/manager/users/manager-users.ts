@@ -6,6 +6,7 @@ import {
   UserChangeSchema,
   Users,
   type CheckUserRequest,
+  type Finding,
   type ReadAuditRequest,
   type UserChange,
 } from '../../api/index.js';
@@ -26,6 +27,7 @@ import { Guard } from './guard.js';
 import { Passes, type Pass } from './passes.js';
 import { hasUserCa, recordName, USER_KIND, userCa, usersIn } from './records.js';
 import { addUser, noSuchUser, renewUser, updateUser, type ChangeDeps } from './user-changes.js';
+import { userFindings } from './user-findings.js';
 
 /** How long a change of a user waits for a manager that may be down. */
 const SPREAD_TIMEOUT_MS = 5_000;
@@ -66,6 +68,10 @@ export class ManagerUsers implements Component {
 
   nameOf(id: string): string {
     return this.#deps.store.view((tx) => objectName(tx, id));
+  }
+
+  findings(): readonly Finding[] {
+    return this.#deps.store.view((tx) => userFindings(tx, this.#deps.clock.nowMs()));
   }
 
   async run(signal: AbortSignal): Promise<void> {

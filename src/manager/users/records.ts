@@ -18,6 +18,10 @@ export function userNamed(tx: ReadTransaction, name: string): User | undefined {
   return resource && userIn(resource);
 }
 
+export function usersOf(tx: ReadTransaction): readonly User[] {
+  return usersIn(tx.find('resource', by.resourceKind(USER_KIND.name)));
+}
+
 export function usersIn(resources: readonly Resource[]): User[] {
   return resources.flatMap((resource) => userIn(resource) ?? []).sort((a, b) => (a.name < b.name ? -1 : 1));
 }

@@ -18,7 +18,7 @@ import { certifyUser, createUserCa, parseCertificates, type CertifiedKey, type W
 import { by, type ReadTransaction, type Store } from '../../store/index.js';
 import { stackOf } from '../automation/index.js';
 import { changedUser, checkApart, checkUserName } from './grant.js';
-import { ensureUserCa, putUser, USER_KIND, userCa, userNamed, usersIn } from './records.js';
+import { ensureUserCa, putUser, userCa, userNamed, usersOf } from './records.js';
 
 export interface ChangeDeps {
   readonly store: Store;
@@ -80,7 +80,7 @@ function required(tx: ReadTransaction, name: string): User {
 
 function checked(tx: ReadTransaction, old: User, change: Parameters<typeof changedUser>[1]): User {
   const user = changedUser(old, change);
-  const others = usersIn(tx.find('resource', by.resourceKind(USER_KIND.name))).filter(({ name }) => name !== old.name);
+  const others = usersOf(tx).filter(({ name }) => name !== old.name);
   const added = granted(user, 'stacks').filter((stack) => !granted(old, 'stacks').includes(stack));
   checkApart(added, [
     ...[user, ...others].flatMap((each) => granted(each, 'stacks')),

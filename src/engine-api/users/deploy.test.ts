@@ -1,0 +1,246 @@
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+
+import { create, NetworkSchema, PREDEFINED_NETWORK_LABEL, type Service } from '../../api/index.js';
+import { NEVER } from '../../base/index.js';
+import type { Plan } from '../../dashboard/model/details.js';
+import { recordRevision } from '../../manager/automation/stacks/stack-revision.js';
+import { Guard } from '../../manager/users/index.js';
+import { SeededRandom } from '../../sim/index.js';
+import { by, MemoryStore } from '../../store/index.js';
+import { inStack, UserWorld } from './world.test-helper.js';
+
+const SHOP = inStack('shop');
+const BIND = { Mounts: [{ Type: 'bind', Source: '/srv', Target: '/srv' }] };
+const FILE = { Name: 'f', UID: '0', GID: '0' };
+
+function spec(container: object = {}, task: object = {}, service: object = {}): object {
+  return {
+    Name: 'shop_web',
+    Labels: SHOP,
+    TaskTemplate: { ContainerSpec: { Image: 'a', ...container }, ...task },
+    ...service,
+  };
+}
+
+const volume = (Source: string, rest = {}) => spec({ Mounts: [{ Type: 'volume', Source, Target: '/d', ...rest }] });
+const joining = (Target: string, Aliases: string[] = [], service = {}) =>
+  spec({}, { Networks: [{ Target, Aliases }] }, service);
+const port = (PublishedPort: number) =>
+  spec({}, {}, { EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort, PublishMode: 'host' }] } });
+const publish = (value: string) => spec({ Labels: { 'com.swarmkit.publish': value } });
+const secret = (SecretID: string, SecretName: string) => spec({ Secrets: [{ SecretID, SecretName, File: FILE }] });
+const refusal = (text: string) => ({ status: 403, text: expect.stringContaining(text) });
+
+function stored(world: UserWorld): Service {
+  return world.swarm.store.view((tx) => tx.find('service', by.name('shop_web')))[0] as Service;
+}
+
+function update(world: UserWorld, user: string, body: object, query = '') {
+  const { id, meta } = stored(world);
+  return world.ask(user, `POST /services/${id.slice(0, 6)}/update?version=${meta?.version?.index}${query}`, body);
+}
+
+describe('something new', () => {
+  let world: UserWorld;
+
+  beforeAll(async () => {
+    world = await UserWorld.start();
+    const network = (name: string, labels = {}) =>
+      create(NetworkSchema, { id: `id-${name}`, spec: { annotations: { name, labels } } });
+    const host = network('host', { [PREDEFINED_NETWORK_LABEL]: 'true' });
+    await world.swarm.put('network', host, network('proxy'), network('private'), network('shop_default', SHOP));
+    for (const stack of ['blog', 'shop_eu'])
+      await world.make('services', spec({}, {}, { Name: `${stack}_web`, Labels: inStack(stack) }));
+    await world.make('secrets', { Name: 'shop_unlabelled', Data: 'eA==' });
+  });
+  afterAll(() => world[Symbol.asyncDispose]());
+
+  test.each([
+    ['--stack-add blog', spec({}, {}, { Name: 'blog_db', Labels: inStack('blog') })],
+    ['--stack-add shop_eu', spec({}, {}, { Name: 'shop_eu_db', Labels: inStack('shop_eu') })],
+    ['--stack-add NAME', spec({}, {}, { Labels: inStack('a; b') })],
+    ['belongs to another stack', spec({}, {}, { Name: 'shop_eu_db' })],
+    ['must begin with shop_', spec({}, {}, { Name: 'web' })],
+    ['in no stack', spec({}, {}, { Labels: {} })],
+    ['mounts[0].type: a bind mount', spec(BIND)],
+    ['a bind mount', spec({ mOUNTS: [{ source: '/srv', target: '/srv' }] })],
+    ['--volume-add blog_data', volume('blog_data')],
+    ['--volume-add shop_eu_data', volume('shop_eu_data')],
+    ['--volume-add shop_disk', volume('shop_disk', { Type: 'cluster' })],
+    ['the template', volume('{{"blog"}}_data')],
+    ['the template', volume('shop_{{"eu"}}_data')],
+    ['the template', volume('shop_{{.Node.Hostname}}_data')],
+    ['the option device', volume('shop_data', { VolumeOptions: { DriverConfig: { Options: { device: '/srv' } } } })],
+    ['capability_add', spec({ CapabilityAdd: ['CAP_NET_ADMIN'] })],
+    ['seccomp.mode', spec({ Privileges: { Seccomp: { Mode: 'unconfined' } } })],
+    ['apparmor.mode', spec({ Privileges: { AppArmor: { Mode: 'disabled' } } })],
+    ['selinux_context', spec({ Privileges: { SELinuxContext: { Disable: true } } })],
+    ['sysctls', spec({ Sysctls: { 'kernel.shmmax': '1' } })],
+    ['ulimits[0]', spec({ Ulimits: [{ Name: 'rtprio', Soft: 1, Hard: 1 }] })],
+    ['oom_score_adj', spec({ OomScoreAdj: -1 })],
+    ['log_driver', spec({}, { LogDriver: { Name: 'syslog' } })],
+    ['the option syslog-address', spec({}, { LogDriver: { Options: { 'syslog-address': 'x' } } })],
+    [
+      'task.generic',
+      spec({}, { ContainerSpec: undefined, Runtime: 'plugin', PluginSpec: { Name: 'p' } }, { Mode: { Global: {} } }),
+    ],
+    ['the network host', joining('host')],
+    ['the network host', spec({}, {}, { Networks: [{ Target: 'id-ho' }] })],
+    ['--network-add private', joining('id-pri')],
+    ['the alias db', joining('proxy', ['db'])],
+    ['the alias shop_eu_web', joining('proxy', ['shop_eu_web'])],
+    ['BLOG_web is the name', joining('proxy', ['BLOG_web'], { Name: 'shop_BLOG_web' })],
+    ['the hostname blog_web', spec({ Hostname: 'blog_web' }, { Networks: [{ Target: 'proxy' }] })],
+    ['--ports-add 8100', port(8100)],
+    ['without a number', port(0)],
+    ['--ports-add 8100', publish('127.0.0.1:8099-8100:80-81')],
+    ['without a number', publish('127.0.0.1::80')],
+    ['--secret-add shop_unlabelled', secret('gone', 'shop_unlabelled')],
+  ])('a service is refused with: %s', async (text, body) => {
+    expect(await world.ask('deploy', 'POST /services/create', body)).toEqual(refusal(text));
+  });
+
+  test.each([
+    volume(''),
+    volume('shop_db_data-{{ .Task.Slot }}'),
+    volume('{{.Service.Name}}-{{.Task.Slot}}', { VolumeOptions: { Labels: SHOP, DriverConfig: { Name: 'local' } } }),
+    joining('proxy', ['web', 'shop_www']),
+    joining('shop_default', ['db']),
+    port(8099),
+    publish('127.0.0.1:8000:80'),
+    spec(
+      { Privileges: { NoNewPrivileges: true }, Isolation: 'default' },
+      { LogDriver: { Name: 'local', Options: { 'max-size': '1m' } } },
+    ),
+  ])('ordinary service %# is taken', async (body) => {
+    expect(await world.ask('deploy', 'POST /services/create', body)).toEqual({ status: 201, text: expect.any(String) });
+    expect(await world.ask('deploy', 'DELETE /services/shop_web')).toMatchObject({ status: 200 });
+  });
+
+  test.each([
+    ['secrets', 'driver', { Driver: { Name: 'vault' } }],
+    ['configs', 'only managers', { Labels: { ...SHOP, 'com.swarmkit.version.of': 'db' } }],
+    ['networks', 'driver_config', { Driver: 'macvlan', Scope: 'swarm' }],
+    ['networks', 'this machine alone', { Driver: 'bridge' }],
+    ['networks', 'ingress', { Driver: 'overlay', Ingress: true }],
+    [
+      'networks',
+      'vxlanid',
+      { Driver: 'overlay', Options: { 'com.docker.network.driver.overlay.vxlanid_list': '4097' } },
+    ],
+    ['networks', 'predefined', { Driver: 'overlay', Labels: { ...SHOP, [PREDEFINED_NETWORK_LABEL]: 'true' } }],
+  ])('%s are refused with: %s', async (kind, text, body) => {
+    expect(await world.ask('deploy', `POST /${kind}/create`, { Name: 'shop_x', Labels: SHOP, ...body })).toEqual(
+      refusal(text),
+    );
+  });
+});
+
+test("an admin's bind mount cannot be kept, entered or brought back", async () => {
+  await using world = await UserWorld.start();
+  const service = await world.make('services', spec(BIND));
+  await world.runTask('shop_web');
+  const revision = { stack: 'shop', services: [stored(world)], state: 'good' } as const;
+  await world.swarm.store.update((tx) => recordRevision(tx, new SeededRandom(9), revision));
+  expect(await update(world, 'deploy', spec())).toEqual(refusal('as it is now'));
+  await update(world, 'admin', spec());
+  expect(await world.ask('deploy', 'POST /containers/shop_web.1/exec', { Cmd: ['sh'] })).toEqual(refusal('bind mount'));
+  expect(await update(world, 'deploy', spec(), '&rollback=previous')).toEqual(refusal('previous spec'));
+  for (const wish of ['1', 'previous']) {
+    const Labels = { ...SHOP, 'com.swarmkit.stack.rollback': wish };
+    expect(await update(world, 'deploy', spec({}, {}, { Labels }))).toEqual(refusal('revision 1'));
+    expect(await world.ask('deploy', 'POST /services/create', spec({}, {}, { Name: 'shop_b', Labels }))).toEqual(
+      refusal('revision 1'),
+    );
+  }
+  const cookie = await world.logIn('deploy');
+  const click = async (action: object) => {
+    const { version } = await world.read<Plan>('POST /plan', cookie, action);
+    return world.visit('POST /do', cookie, { action, version });
+  };
+  expect(await click({ kind: 'rollback', service })).toMatchObject(refusal('previous spec'));
+  expect(await click({ kind: 'rollback-stack', stack: 'shop', revision: 1 })).toMatchObject(refusal('revision 1'));
+  expect(await click({ kind: 'restart', service })).toMatchObject({ status: 204 });
+  expect(await update(world, 'deploy', spec(), '&rollback=previous')).toMatchObject({ status: 200 });
+});
+
+test('new data do not reach a service that the user could not change', async () => {
+  await using world = await UserWorld.start();
+  const payload = { Name: 'shop_key', Labels: { ...SHOP, 'com.swarmkit.versions': '3' }, Data: 'eA==' };
+  const id = await world.make('secrets', payload);
+  const target = `POST /secrets/${id}/update?version=${world.swarm.store.version}`;
+  await world.make('services', { ...secret(id, 'shop_key'), Name: 'backup', Labels: {} });
+  expect(await world.ask('deploy', target, { ...payload, Data: 'eQ==' })).toEqual(
+    refusal('service backup, which would get'),
+  );
+  await world.ask('admin', 'DELETE /services/backup');
+  expect(await world.ask('deploy', target, { ...payload, Data: 'eQ==' })).toMatchObject({ status: 200 });
+  expect(await world.ask('deploy', 'POST /services/create', secret(id, 'shop_key'))).toMatchObject({ status: 201 });
+});
+
+test('the runs of a cron job are in its stack', async () => {
+  await using world = await UserWorld.start();
+  const Labels = { ...SHOP, 'com.swarmkit.cron': '@daily', 'com.swarmkit.cron.run': 'now' };
+  await world.ask(
+    'deploy',
+    'POST /services/create',
+    spec({ Env: ['A=mine'] }, {}, { Labels, Mode: { Replicated: { Replicas: 0 } } }),
+  );
+  const run = 'shop_web-20200101-0000a';
+  expect((await world.ask('deploy', `GET /services/${run}`)).text).toContain('A=mine');
+  expect(await world.ask('deploy', `DELETE /services/${run}`)).toMatchObject({ status: 200 });
+});
+
+test('a follower that lags behind judges by the objects of the leader', async () => {
+  await using world = await UserWorld.start();
+  const id = await world.make('services', spec());
+  const store = new MemoryStore({}, { clock: world.clock });
+  const guard = new Guard(world.users.passes.admit('deploy', undefined), { control: world.manager.control, store });
+  await expect(guard.allowService(id, { signal: NEVER })).resolves.toBeUndefined();
+});
+
+test('a wider grant counts at once and keeps logins; a narrower one ends them', async () => {
+  await using world = await UserWorld.start();
+  const cookie = await world.logIn('deploy');
+  const body = secret(await world.make('secrets', { Name: 'tls', Data: 'eA==' }), 'tls');
+  expect(await world.ask('deploy', 'POST /services/create', body)).toEqual(
+    refusal('user update deploy --secret-add tls'),
+  );
+  await world.setUser('deploy', { stacks: ['shop'], ports: ['8000-8099'], networks: ['proxy'], secrets: ['tls'] });
+  expect(await world.ask('deploy', 'POST /services/create', body)).toMatchObject({ status: 201 });
+  expect(await world.read('GET /viewer', cookie)).toMatchObject({ role: 'deploy', stacks: ['shop'] });
+  await world.setUser('deploy', { stacks: ['blog'] });
+  await world.clock.advance(1_000);
+  expect(await world.visit('GET /viewer', cookie)).toMatchObject({ status: 401 });
+  await world.clock.advance(3_600_000);
+  expect(await world.ask('deploy', 'GET /services')).toEqual(refusal('user renew deploy'));
+});
+
+test('changes wait for the audit log, which holds names and no bodies', async () => {
+  await using world = await UserWorld.start();
+  const body = spec({ Env: ['A=MARKER'] });
+  world.disk.isFull = true;
+  expect(await world.ask('deploy', 'POST /services/create', body)).toEqual({
+    status: 503,
+    text: expect.stringContaining('audit log'),
+  });
+  expect(await world.ask('deploy', 'GET /services')).toEqual({ status: 200, text: '[]\n' });
+  world.disk.isFull = false;
+  await world.ask('deploy', 'POST /services/create', body);
+  await world.runTask('shop_web');
+  await world.ask('deploy', 'POST /containers/shop_web.1/exec', { Cmd: ['MARKER'] });
+  await world.ask('deploy', 'POST /containers/shop_web.1/exec', { Cmd: ['sh'], privileged: true });
+  await world.ask('deploy', 'GET /v1.41/containers/shop_web.1/%61rchive?path=/');
+  await world.ask('deploy', 'POST /services/create', spec({ Env: ['A={{MARKER'] }));
+  await world.ask('deploy', `DELETE /services/${stored(world).id}`);
+  expect(await world.audit('deploy')).toEqual([
+    'service create shop_web: refused',
+    'service create shop_web: ok',
+    'container exec shop_web.1: ok',
+    'container exec shop_web.1: refused',
+    'container read archive shop_web.1: ok',
+    'service create shop_web: failed',
+    'service remove shop_web: ok',
+  ]);
+  expect(Buffer.from(await world.disk.readFile('/state/audit.log')).toString()).not.toContain('MARKER');
+});

@@ -1,0 +1,175 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+
+import { beforeAll, expect, it } from 'vitest';
+
+import { runCommand, words, type DockerCli } from './support/docker-cli.js';
+import { useLab } from './support/lab.js';
+import { MACHINES, startMachine } from './support/machines.js';
+import { Program } from './support/program.js';
+import { installedClis, requires } from './support/requirements.js';
+import { converged, nodes } from './support/swarm.js';
+import { swarmctl } from './support/swarmctl.js';
+import type { Swarmd } from './support/swarmd.js';
+import { SLOW } from './support/test-swarm.js';
+import { waitFor } from './support/wait.js';
+
+const stack = (volume = 'data', port = 8080): string => `
+version: "3.8"
+services:
+  web:
+    image: busybox
+    command: sh -c "echo started; sleep 3000"
+    stop_signal: KILL
+    environment: {MODE: sesame}
+    ports: ["${port}:80"]
+    networks: [default, proxy]
+    volumes: ["${volume}:/data"]
+    secrets: [key]
+    configs: [site]
+    logging: {driver: json-file, options: {env: MODE}}
+networks: {proxy: {external: true}}
+volumes: {data: {}}
+secrets: {key: {file: ./text}}
+configs: {site: {file: ./text}}
+`;
+
+requires(MACHINES)('users', () => {
+  const lab = useLab();
+  const directory = lab.makeDirectory('users');
+  const clis = installedClis().map(({ path }) => path);
+  const newest = clis.at(-1) ?? '';
+  const hosts = new Map<Swarmd, string>();
+  /** The first leader; a manager with a dashboard; the only one with an engine. */
+  let m1: Swarmd;
+  let m2: Swarmd;
+  let m3: Swarmd;
+  let socket: DockerCli;
+
+  beforeAll(async () => {
+    const network = await lab.network();
+    const machine = await startMachine(lab, network, 'm3');
+    m1 = lab.swarmd('m1', { args: words('--listen-users :2381') });
+    m2 = lab.swarmd('m2', { args: words('--listen-users :2382 --listen-dashboard 127.0.0.1:9325') });
+    const args = words(`--listen-users :2376 --engine-addr unix://${machine.dockerd.socketPath}`);
+    m3 = lab.swarmd('m3', { executor: 'docker', netns: machine.name, args });
+    hosts.set(m1, 'localhost:2381').set(m2, '127.0.0.1:2382').set(m3, `${machine.address}:2376`);
+    await Promise.all([m1.start(), m2.start(), m3.start()]);
+    const first = lab.cli(newest, m1);
+    const at = (port: number) =>
+      `--availability drain --listen-addr ${network.address}:${port} --advertise-addr ${network.address}:${port}`;
+    // With rare heartbeats, a busy machine replaces no task.
+    await first.ok(words(`swarm init --dispatcher-heartbeat 30s ${at(2377)}`));
+    const join = `swarm join --token ${await first.ok(words('swarm join-token -q manager'))} ${network.address}:2377`;
+    await lab.cli(newest, m2).ok(words(`${join} ${at(2378)}`), SLOW);
+    socket = lab.cli(newest, m3);
+    await socket.ok(words(join), SLOW);
+    writeFileSync(`${directory}/text`, 'sesame');
+    const roles = { ci: 'deploy --stack shop --ports 8000-8099 --network proxy', eye: 'view', boss: 'admin' };
+    for (const [name, role] of Object.entries(roles)) {
+      await swarmctl(m2, words(`user add ${name} --role ${role} --out ${directory}/${name}`));
+    }
+    await socket.ok(words('network create --driver overlay proxy'));
+    for (const manager of hosts.keys()) await waitFor('the last user', () => ok('boss', 'node ls', manager));
+  });
+
+  const envOf = (user: string, manager: Swarmd) => ({
+    DOCKER_HOST: `tcp://${hosts.get(manager)}`,
+    DOCKER_TLS_VERIFY: '1',
+    DOCKER_CERT_PATH: `${directory}/${user}`,
+    DOCKER_CONFIG: directory,
+  });
+  const ok = (user: string, command: string, manager = m3) =>
+    socket.ok(words(command), { ...SLOW, env: envOf(user, manager) });
+  const refused = (user: string, command: string, manager = m3) =>
+    socket.refused(words(command), { ...SLOW, env: envOf(user, manager) });
+
+  function deploy(name: string, file = stack()): string {
+    writeFileSync(`${directory}/stack.yml`, file);
+    return `stack deploy --resolve-image never -c ${directory}/stack.yml ${name}`;
+  }
+
+  it('deploy their own stack within their grant, with every docker CLI', async () => {
+    expect(await refused('ci', deploy('blog'))).toContain('swarmctl user update ci --stack-add blog');
+    expect(await refused('ci', deploy('shop', stack(directory)))).toMatch(/user ci \(role deploy\).*mounts\[0\]/);
+    expect(await refused('ci', 'swarm join-token worker')).toContain('needs the role admin');
+    const command = deploy('shop', stack('data', 9000));
+    const [, remedy = ''] = /swarmctl (.*)/.exec(await refused('ci', command)) ?? [];
+    await swarmctl(m2, words(remedy));
+    await waitFor('the wider grant', () => ok('ci', command));
+    for (const cli of clis) {
+      await converged(socket, 'shop_web', 1, SLOW);
+      expect(await runCommand(cli, words(command), { env: envOf('ci', m3) })).toMatchObject({ code: 0 });
+    }
+  });
+
+  it('see and enter by their role', async () => {
+    await waitFor('the task', async () => (await ok('ci', 'exec shop_web.1 cat /run/secrets/key')) === 'sesame');
+    await waitFor('a copy', () => ok('ci', `cp shop_web.1:/site ${directory}/copy`, m2).then(() => true));
+    expect(readFileSync(`${directory}/copy`, 'utf8')).toBe('sesame');
+    await swarmctl(m2, words('task exec shop_web.1 true'));
+    for (const command of [
+      'inspect shop_web',
+      'service logs --details shop_web',
+      'config inspect --pretty shop_site',
+    ]) {
+      expect(await ok('ci', command)).toContain('sesame');
+      expect(await ok('eye', command)).not.toContain('sesame');
+    }
+    expect(await refused('eye', 'exec shop_web.1 true')).toContain('needs the role deploy');
+    expect(await refused('ci', 'ps')).toContain('needs the role admin');
+    expect(await ok('boss', 'ps')).toContain('shop_web.1');
+    const bare = words(`-H tcp://${hosts.get(m3)} --tlsverify --tlscacert ${directory}/ci/ca.pem service ls`);
+    expect(await socket.refused(bare)).toContain('needs the certificate of a user');
+  });
+
+  it('lose shells, streams and logins when they are removed under another leader', async () => {
+    await m1.stop();
+    await waitFor('another leader', async () =>
+      (await nodes(socket)).some(({ Hostname, ManagerStatus }) => ManagerStatus === 'Leader' && Hostname !== 'm1'),
+    );
+    await m1.startActive();
+    await waitFor("the agent's new session", () => ok('ci', 'exec shop_web.1 echo back'));
+    const streams = [
+      words('service logs -f shop_web'),
+      [...words('exec shop_web.1 sh -c'), 'echo started; sleep 3000'],
+    ].map((args) => lab.keepKilled(new Program({ name: args.join(' '), command: newest, args, env: envOf('ci', m3) })));
+    for (const stream of streams) stream.start();
+    for (const stream of streams) await stream.waitForOutput(/started/);
+    const [base, code] = (await swarmctl(m2, words('dashboard link ci'))).trim().split('/#code=');
+    const login = await fetch(`${base}/login`, {
+      method: 'POST',
+      headers: { origin: base ?? '' },
+      body: JSON.stringify({ code }),
+    });
+    const viewer = () => fetch(`${base}/viewer`, { headers: { cookie: login.headers.get('set-cookie') ?? '' } });
+    expect(await (await viewer()).json()).toMatchObject({ name: 'ci', role: 'deploy' });
+    await swarmctl(m2, words('user rm ci'));
+    await waitFor('the end of the streams', () => streams.every(({ isRunning }) => !isRunning));
+    await waitFor('the end of the login', async () => (await viewer()).status === 401);
+    for (const manager of hosts.keys()) {
+      await waitFor('the refusal', async () =>
+        (await refused('ci', 'service ls', manager)).includes('user ci was removed'),
+      );
+    }
+  });
+
+  it('are in the audit log of all managers, like the sockets', async () => {
+    const log = await swarmctl(m1, words('audit --since 24h'));
+    for (const line of [
+      /m2 +socket +user add +ci +ok/,
+      /m3 +socket +network create +proxy +ok/,
+      /m3 +ci +[\d.]+ +network create +blog_default +refused/,
+      /ci .* service create +shop_web +refused.*bind mount/,
+      /ci .* swarm read +refused/,
+      /ci .* service update +shop_web +ok/,
+      /ci .* container exec +shop_web.1 +ok/,
+      /m2 +ci .* container read archive +shop_web.1 +ok/,
+      /socket +task exec +shop_web.1\S+ +ok/,
+      /socket +user remove +ci +ok/,
+      /m1 +ci .* service read +refused: user ci was removed/,
+    ]) {
+      expect(log).toMatch(line);
+    }
+    expect(log).not.toContain('sesame');
+  });
+});
