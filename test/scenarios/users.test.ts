@@ -13,9 +13,17 @@ import { swarm } from './operated-swarm.js';
 /** swarmctl with one home directory. */
 function admin(cluster: SimCluster) {
   const shell = new TestWorld();
-  const run = (command: string, at = cluster.manager) => {
+  const run = async (command: string, at = cluster.manager) => {
     shell.channel = cluster.network.host(at.host).dialSocket(CONTROL_SOCKET);
-    return cluster.wait(shell.run(command));
+    // Making a key takes real time, so virtual time waits for the first call.
+    const [called, unary] = [Promise.withResolvers<void>(), shell.channel.unary.bind(shell.channel)];
+    shell.channel.unary = (...call) => {
+      called.resolve();
+      return unary(...call);
+    };
+    const outcome = shell.run(command);
+    await Promise.race([outcome, called.promise]);
+    return cluster.wait(outcome);
   };
   const fingerprint = async () => new X509Certificate(await shell.disk.readFile('/home/ci/cert.pem')).fingerprint256;
   return { run, fingerprint };

@@ -11,7 +11,7 @@ import {
 } from '../../manager/users/index.js';
 import { REQUEST_TIMEOUT_MS, type LocalSwarm } from '../cluster/index.js';
 import { ApiError, isPassOn, type HttpHandler, type HttpRequest, type Route } from '../http/index.js';
-import { engineRoutes, RemoteExecs, type EventLog, type RouteContext } from '../routes/index.js';
+import { engineRoutes, type EventLog, type RouteContext } from '../routes/index.js';
 import { remoteTask } from '../routes/task-containers.js';
 import { roleOfRoute, WITH_MACHINE } from './route-roles.js';
 
@@ -24,7 +24,6 @@ export function limitedRoutes(whole: RouteContext, events: EventLog, pass: Pass)
   const withMachine = {
     ...whole,
     node: guardedNode(whole.node, guard),
-    remoteExecs: new RemoteExecs(whole.random),
     joinedNetworks: () => [],
   };
   const { machine: _, ...context } = withMachine;

@@ -10,7 +10,7 @@ import { bindService, createClient, LocalChannel } from '../../rpc/index.js';
 import { SeededRandom, SimDisk } from '../../sim/index.js';
 import { by } from '../../store/index.js';
 import { isPassOn, Router, type Route } from '../http/index.js';
-import { engineRoutes, RemoteExecs, type MachineEngine } from '../routes/index.js';
+import { engineRoutes, type MachineEngine } from '../routes/index.js';
 import { RoutesWorld, wholeBody } from '../routes/world.test-helper.js';
 import { UserApi } from './user-api.js';
 
@@ -50,7 +50,7 @@ export class UserWorld extends ServedSwarm {
       tunnels: createClient(Tunnels, agents),
     };
     const node = { ...base.node, store: () => store, manager: () => ({ ...base.node.manager(), ...clients, store }) };
-    const context = { ...base, node, clock: this.clock, remoteExecs: new RemoteExecs(this.#random) };
+    const context = { ...base, node, clock: this.clock };
     this.routes = engineRoutes(context, events);
     const router = new Router(VERSIONS, { log: SILENT_LOGGER, routes: this.routes });
     this.#api = new UserApi(VERSIONS, { context, events, router, users: () => this.users });

@@ -54,7 +54,11 @@ export function hiddenCluster(cluster: Cluster): Cluster {
   return { ...masked(cluster), rootCa: rootCa && create(RootCASchema, { caCert: rootCa.caCert, rootRotation }) };
 }
 
-/** For an object that is listed as it is stored. */
+/** Lists add what a task waits for to its stored error. */
+function errorOf(object: Service | Task): string | undefined {
+  return 'status' in object ? object.status?.err : undefined;
+}
+
 export function hiddenOnce<T extends 'service' | 'task'>(
   store: Pick<Store, 'view'>,
   table: T,
@@ -63,6 +67,7 @@ export function hiddenOnce<T extends 'service' | 'task'>(
 ): Objects[T] {
   const stored = store.view((tx) => tx.get(table, object.id));
   if (stored === undefined || stored.meta?.version?.index !== object.meta?.version?.index) return hide(object);
+  if (errorOf(stored) !== errorOf(object)) return hide(object);
   if (!MASKED.has(stored)) MASKED.set(stored, hide(stored));
   return MASKED.get(stored) as Objects[T];
 }

@@ -9,6 +9,7 @@ const SYSTEM_PREFIX = 'com.docker.swarm.';
 /** What the role deploy may do with each label of ours. One that is missing here counts as `admin`. */
 export const LABEL_DECISIONS: Readonly<Record<'free' | 'checked' | 'unchanged' | 'admin', readonly string[]>> = {
   free: [
+    api.AFTER_LABEL,
     api.ALERTS_LABEL,
     api.CLIENT_IP_LABEL,
     api.CRON_LABEL,
@@ -49,6 +50,7 @@ export const LABEL_DECISIONS: Readonly<Record<'free' | 'checked' | 'unchanged' |
     api.STACK_NUMBER_LABEL,
     api.STACK_STATE_LABEL,
     api.STACK_UNPROVEN_LABEL,
+    api.WAITS_LABEL,
   ],
 };
 
