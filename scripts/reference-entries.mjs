@@ -36,6 +36,16 @@ export const LABELS = {
     'lets its [data change](automation.md#changed-secrets-and-configs); the number of versions to keep',
   ],
   alerts: ['service', USER, '`off`: send no [alerts](alerts.md) about it'],
+  publish: [
+    'container',
+    USER,
+    '[ports on one address](ports.md#a-port-on-one-address) of the node, such as `127.0.0.1:8080:80`',
+  ],
+  'client-ip': [
+    'container',
+    USER,
+    "`keep`: tasks see [the client's address](ports.md#the-clients-address) through the routing mesh",
+  ],
   rebalance: [
     'service, cluster',
     USER,

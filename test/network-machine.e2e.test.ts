@@ -3,7 +3,7 @@ import { basename } from 'node:path';
 import { promisify } from 'node:util';
 
 import { SILENT_LOGGER } from '../src/base/index.js';
-import { ENCRYPTION, HOST, networkPlace, type Place } from '../src/overlay/index.js';
+import { ENCRYPTION, FENCE, HOST, networkPlace, type Place } from '../src/overlay/index.js';
 import { LinuxMachine } from '../src/platform/network/index.js';
 import { namespacePath, ownNamespaceId } from '../src/platform/network/namespaces.js';
 import { testNetworkMachine, GATEWAY_BRIDGE, type MachineFixture } from './support/network-machine-suite.js';
@@ -53,7 +53,7 @@ function realFixture(): MachineFixture {
     },
     discard: async () => {
       const machine = new LinuxMachine(SILENT_LOGGER);
-      for (const place of [HOST, ENCRYPTION, ...machine.networks().map((key) => networkPlace({ key }))]) {
+      for (const place of [HOST, FENCE, ENCRYPTION, ...machine.networks().map((key) => networkPlace({ key }))]) {
         await machine.apply(place, { put: [], remove: await machine.read(place) });
       }
       run(`ip link delete ${bridge}`, ...[...containers].map((name) => `ip netns delete ${name}`));

@@ -6,6 +6,7 @@ import {
   NodeStatus_State,
   PortConfig_Protocol,
   PortConfig_PublishMode,
+  privateAddressOf,
   RaftMemberStatus_Reachability,
   taskState,
   taskWait,
@@ -19,6 +20,7 @@ import {
   type ServiceSpec,
   type Task,
 } from '../api/index.js';
+import { joinHostPort } from '../base/index.js';
 import { isCronJob, runOf, serviceProblem, stackOf } from '../manager/automation/index.js';
 import type { Kind, NetworkRow, NodeRow, Rows, ServiceMode, ServiceRow, TaskRow, UpdateState } from './model/rows.js';
 
@@ -159,9 +161,12 @@ function modeOf(spec: ServiceSpec | undefined): { readonly mode: ServiceMode; re
 }
 
 /** Formats a port as in `8080 → 80/tcp`. */
-export function portText({ publishedPort, targetPort, protocol, publishMode }: PortConfig): string {
+export function portText(port: PortConfig): string {
+  const { publishedPort, targetPort, protocol, publishMode } = port;
+  const address = privateAddressOf(port);
+  const outer = address === undefined ? publishedPort : joinHostPort(address, publishedPort);
   const target = `${targetPort}/${(PortConfig_Protocol[protocol] ?? 'tcp').toLowerCase()}`;
-  const published = `${publishedPort || 'a free port'} → ${target}`;
+  const published = `${outer || 'a free port'} → ${target}`;
   return publishMode === PortConfig_PublishMode.HOST ? `${published} on its node` : published;
 }
 

@@ -7,7 +7,7 @@ import { Endpoints, type SavedEndpoints } from './endpoints.js';
 import { GossipClient, type GossipClientDeps, type SavedGossip } from './gossip-client.js';
 import { namesOf } from './items.js';
 import { joinedEndpoints } from './joined-networks.js';
-import { ENCRYPTION, HOST, networkPlace, placeKey, type NetworkMachine, type Place } from './machine.js';
+import { ENCRYPTION, FENCE, HOST, networkPlace, placeKey, type NetworkMachine, type Place } from './machine.js';
 import { NameServer } from './name-server.js';
 import { EMPTY_SPEC, type Container, type Endpoint, type NodeSpec } from './node-spec.js';
 import { PathProbes, type OpenTunnelSocket } from './path-probes.js';
@@ -86,7 +86,7 @@ export class NetworkDaemon implements NetworkService {
     });
     machine.listen({
       onQuestion: (question) => names.answer(question),
-      onFirewallChanged: () => [HOST, ENCRYPTION].forEach((place) => reconciler.places.get(place)?.check()),
+      onFirewallChanged: () => [HOST, FENCE, ENCRYPTION].forEach((place) => reconciler.places.get(place)?.check()),
     });
   }
 
@@ -142,7 +142,8 @@ export class NetworkDaemon implements NetworkService {
     if (!(await this.#atMost(ADDRESS_TIMEOUT_MS, (signal) => reconciler.conditions.until(areKnown, signal)))) {
       throw refusal('node is missing network attachments, ip addresses may be exhausted');
     }
-    const container = reconciler.spec.tasks[taskId]?.container;
+    const { container, privatePorts } = reconciler.spec.tasks[taskId] ?? {};
+    if (privatePorts !== undefined) places.push(FENCE);
     if (container !== undefined) places.push({ kind: 'container', container });
     if (places.includes(ENCRYPTION)) await this.#appliedOrRefused([ENCRYPTION]);
     await this.#appliedOrRefused(places);

@@ -7,7 +7,7 @@ export interface ItemId {
 }
 
 /** Something that can exist in a place of the machine. */
-export type Item = NetworkItem | HostItem | EncryptionItem | ContainerItem;
+export type Item = NetworkItem | HostItem | FenceItem | EncryptionItem | ContainerItem;
 
 /** An item as it is read. `isUnknown`: it exists, but is damaged, or holds rules that another process wrote. */
 export type FoundItem = Item | (ItemId & { readonly isUnknown: true });
@@ -39,11 +39,26 @@ type NetworkItem =
 
 type HostItem =
   /** Leads published ports to the uplink of the ingress network. */
-  | Named<'entrance', { bridge: string; address: string; ports: readonly Port[] }>
+  | Named<'entrance', { bridge: string; address: string; ports: readonly Port[]; kept?: KeptClients }>
   /** Lets these connections pass the engine's firewall, after the operator's rules. */
   | Named<'pass'>
   /** Keeps other programs from taking published ports by accident. It ends with the process. */
   | Named<'reservation', { ports: readonly Port[] }>;
+
+/** Connections to these ports keep their source, unless it lies in a subnet that the uplink could not answer. */
+interface KeptClients {
+  readonly ports: readonly Port[];
+  readonly outside: readonly string[];
+}
+
+/**
+ * Keeps other machines from the loopback addresses, and from the containers' ports behind private ports: at these
+ * addresses, and anywhere on the engine's gateway bridge. `bridge` is empty until that is known.
+ */
+type FenceItem = Named<
+  'fence',
+  { bridge: string; containers: readonly { readonly addresses: readonly string[]; readonly ports: readonly Port[] }[] }
+>;
 
 /** Associations and policies are named as in `ip xfrm`. */
 type EncryptionItem =
@@ -57,12 +72,30 @@ type EncryptionItem =
 type ContainerItem =
   /** At the container's address in the ingress network, only its published ports are open. */
   | Named<'shield', { address: string; ports: readonly IngressPort[] }>
+  /** Leads answers to clients outside the ingress network's `subnets` back through the node that they came from. */
+  | Named<
+      'return-routes',
+      { address: string; subnets: readonly string[]; udpPorts: readonly number[]; entries: readonly EntryNode[] }
+    >
   /** Leads the container's look-ups from this address of its own to the name server at the gateway. */
   | Named<'names', { address: string; gateway: string }>;
 
+/** The bridge of a node in the ingress network. */
+export interface EntryNode {
+  readonly address: string;
+  readonly mac: string;
+}
+
+export interface PortTarget {
+  readonly address: string;
+  readonly port: number;
+  /** If present, the task sees the addresses of clients outside these subnets. */
+  readonly keepsOutside?: readonly string[];
+}
+
 /** A published port with its target tasks. */
 export interface PublishedPort extends Port {
-  readonly targets: readonly { readonly address: string; readonly port: number }[];
+  readonly targets: readonly PortTarget[];
 }
 
 /** The virtual address of a service and the addresses of its tasks. */

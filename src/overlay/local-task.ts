@@ -1,8 +1,10 @@
 import {
   isIngressNetwork,
   isOverlayNetwork,
+  keepsClientIp,
   PortConfig_Protocol,
   PortConfig_PublishMode,
+  privatePortsOf,
   taskName,
   type Network,
   type Task,
@@ -12,7 +14,8 @@ import type { LocalTask, Port, TaskAttachment } from './node-spec.js';
 import { version4Of } from './plan.js';
 
 /** What the engine says about a task's container. */
-export interface SeenContainer extends Pick<LocalTask, 'name' | 'nameServers' | 'asksGateway' | 'container'> {
+export interface SeenContainer
+  extends Pick<LocalTask, 'name' | 'nameServers' | 'asksGateway' | 'localAddresses' | 'container'> {
   /** By network id. */
   readonly endpoints: Readonly<Record<string, Pick<TaskAttachment, 'ownAliases' | 'endpoint'>>>;
 }
@@ -52,7 +55,25 @@ export function localTask(task: Task, state: LocalTask['state'], seen?: SeenCont
       },
     ];
   });
-  return { ...own, state, serviceId: task.serviceId, serviceName: task.serviceAnnotations?.name ?? '', attachments };
+  return {
+    ...own,
+    state,
+    serviceId: task.serviceId,
+    serviceName: task.serviceAnnotations?.name ?? '',
+    attachments,
+    ...portLabelsOf(task),
+  };
+}
+
+function portLabelsOf({ spec }: Task): Pick<LocalTask, 'keepsClientIp' | 'privatePorts'> {
+  const privatePorts = privatePortsOf(spec).map(({ protocol, targetPort: port }) => ({
+    protocol: PROTOCOLS[protocol],
+    port,
+  }));
+  return {
+    ...(keepsClientIp(spec) ? { keepsClientIp: true } : {}),
+    ...(privatePorts.length > 0 ? { privatePorts } : {}),
+  };
 }
 
 function ingressPortsOf(task: Task): TaskAttachment['ports'] {

@@ -4,6 +4,7 @@ import type { Container } from './node-spec.js';
 /** A part of the machine that is read and changed on its own, and so fails on its own. */
 export type Place =
   | { readonly kind: 'host' | 'encryption' }
+  | { readonly kind: 'fence' }
   /** `key`: as in the network's plan. */
   | { readonly kind: 'network'; readonly key: string }
   | { readonly kind: 'container'; readonly container: Container };
@@ -57,6 +58,7 @@ export interface NetworkMachine {
 }
 
 export const HOST: Place = { kind: 'host' };
+export const FENCE: Place = { kind: 'fence' };
 export const ENCRYPTION: Place = { kind: 'encryption' };
 
 export function networkPlace({ key }: { readonly key: string }): Place {

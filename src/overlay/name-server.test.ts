@@ -48,7 +48,7 @@ async function ask(name: string, { plans = [BLUE], tasks = 1, asker, isEngineAwa
     random: new SeededRandom(1),
     log: SILENT_LOGGER,
     spec: () => spec,
-    local: () => wantedContainers(spec, endpoints).names,
+    local: () => wantedContainers({ spec, views: new Map() }, endpoints).names,
     view: (id) => ({
       isSynced: true,
       names: new NetworkNames(

@@ -65,6 +65,10 @@ export interface LocalTask {
   readonly nameServers: readonly string[];
   /** Up to release 0.5.0, containers had the network's gateway as the name server behind the engine's resolver. */
   readonly asksGateway: boolean;
+  readonly keepsClientIp?: true;
+  /** The container's ports behind its private ports, and its addresses outside the overlay networks. */
+  readonly privatePorts?: readonly Port[];
+  readonly localAddresses?: readonly string[];
   /** Absent unless it runs. */
   readonly container?: Container;
 }

@@ -52,6 +52,10 @@ export function placeFailure(spec: NodeSpec, place: Place, error: string): Failu
     const reason = `cannot set the rules that close the unpublished ports of ${name} and serve its names: ${error}`;
     return { ...common, networkId: '', taskIds: own.map(([id]) => id), reason };
   }
+  if (place.kind === 'fence') {
+    const taskIds = Object.keys(spec.tasks).filter((id) => spec.tasks[id]?.privatePorts !== undefined);
+    return { ...common, networkId: '', taskIds, reason: `cannot close private ports to other machines: ${error}` };
+  }
   const isMeant = ({ key, isIngress, isEncrypted }: OverlayPlan): boolean =>
     place.kind === 'network' ? key === place.key : { host: isIngress, encryption: isEncrypted }[place.kind];
   const plans = Object.values(spec.networks).flatMap(({ plan }) => (isMeant(plan) ? [plan] : []));
@@ -75,7 +79,7 @@ export function gossipFailure({ tasks }: NodeSpec, error: string): Failure {
   return {
     id: 'gossip',
     networkId: '',
-    taskIds: Object.keys(tasks),
+    taskIds: Object.keys(tasks).filter((id) => tasks[id]?.attachments.length !== 0),
     reason: `cannot exchange network endpoints with other nodes: ${error}`,
     remedy: `free port ${GOSSIP_PORT} (TCP and UDP) on the node; it tries again by itself`,
   };

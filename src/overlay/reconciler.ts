@@ -3,7 +3,7 @@ import { Conditions } from './conditions.js';
 import type { Endpoints } from './endpoints.js';
 import { isFact, type LocalEndpoint } from './facts.js';
 import type { GossipClient } from './gossip-client.js';
-import { ENCRYPTION, HOST, networkPlace, type NetworkMachine, type Place } from './machine.js';
+import { ENCRYPTION, FENCE, HOST, networkPlace, type NetworkMachine, type Place } from './machine.js';
 import type { Container, NodeSpec } from './node-spec.js';
 import { Places } from './places.js';
 import { gossipFailure, placeFailure, Problems, unpluggedFailures } from './problems.js';
@@ -163,7 +163,7 @@ export class Reconciler {
   #leftovers(): readonly Place[] {
     if (this.#isSwept || !this.#spec.isComplete) return [];
     this.#isSwept = true;
-    return [HOST, ENCRYPTION, ...this.deps.machine.networks().map((key) => networkPlace({ key }))];
+    return [HOST, FENCE, ENCRYPTION, ...this.deps.machine.networks().map((key) => networkPlace({ key }))];
   }
 
   #judge(): void {

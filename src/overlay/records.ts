@@ -1,9 +1,9 @@
 import type { DescMessage, MessageShape } from '@bufbuild/protobuf';
 
 import { create, fromBinary, gossip, toBinary } from '../api/index.js';
-import { formatIp, parseIp, withoutPrefixLength } from '../base/index.js';
+import { formatIp, formatSubnet, parseIp, parseSubnet, withoutPrefixLength } from '../base/index.js';
 import type { TableEntry } from '../gossip/index.js';
-import type { BalancedService, PublishedPort } from './items.js';
+import type { BalancedService, PortTarget, PublishedPort } from './items.js';
 import { NO_ADDRESS, virtualAddressOf } from './names.js';
 import type { LocalTask, Port, TaskAttachment } from './node-spec.js';
 import { versionOf } from './plan.js';
@@ -51,6 +51,7 @@ export function peerEntry(address: string, mac: string, host: string): Uint8Arra
 export function endpointEntry(
   { name, serviceId, serviceName, state }: LocalTask,
   attachment: TaskAttachment,
+  keepsClientsOutside: readonly string[] = [],
 ): Uint8Array {
   const record = create(gossip.EndpointRecordSchema, {
     name,
@@ -66,6 +67,7 @@ export function endpointEntry(
     aliases: [...attachment.aliases],
     taskAliases: [...attachment.ownAliases],
     serviceDisabled: state === 'stopping',
+    keepsClientsOutside: [...keepsClientsOutside],
   });
   return toBinary(gossip.EndpointRecordSchema, record);
 }
@@ -96,13 +98,14 @@ export function balancedServices(records: readonly gossip.EndpointRecord[]): rea
 
 /** Published ports of tasks in the ingress network, with their targets. */
 export function publishedPorts(records: readonly gossip.EndpointRecord[]): readonly PublishedPort[] {
-  const ports = new Map<string, PublishedPort & { targets: { address: string; port: number }[] }>();
-  for (const { endpointIp: address, ingressPorts } of records) {
+  const ports = new Map<string, PublishedPort & { targets: PortTarget[] }>();
+  for (const { endpointIp: address, ingressPorts, keepsClientsOutside } of records) {
+    const keepsOutside = keepsClientsOutside.flatMap(validSubnet);
     for (const { protocol: kind, publishedPort: port, targetPort } of ingressPorts) {
       const protocol = PROTOCOLS[kind];
       if (!isPort(port) || !isPort(targetPort) || protocol === undefined) continue;
       const known = ports.get(`${protocol} ${port}`) ?? { protocol, port, targets: [] };
-      known.targets.push({ address, port: targetPort });
+      known.targets.push({ address, port: targetPort, ...(keepsOutside.length > 0 ? { keepsOutside } : {}) });
       ports.set(`${protocol} ${port}`, known);
     }
   }
@@ -121,6 +124,11 @@ export function readable<T extends DescMessage>(
       return [];
     }
   });
+}
+
+function validSubnet(text: string): readonly string[] {
+  const subnet = parseSubnet(text);
+  return subnet?.address.version === 4 ? [formatSubnet(subnet)] : [];
 }
 
 function isPort(port: number): boolean {

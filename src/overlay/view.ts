@@ -1,9 +1,9 @@
 import type { gossip } from '../api/index.js';
 import type { TableEntry } from '../gossip/index.js';
-import type { Balancing, Item } from './items.js';
+import type { Balancing, EntryNode, Item } from './items.js';
 import { NetworkNames } from './names.js';
 import { subnetWith, version6Of, type OverlayPlan } from './plan.js';
-import { balancedServices, endpointRecords, peersOf, publishedPorts, type Peer } from './records.js';
+import { balancedServices, balancerKey, endpointRecords, peersOf, publishedPorts, type Peer } from './records.js';
 
 /** What all nodes say about a network, this one included. */
 export interface Heard {
@@ -21,6 +21,8 @@ export interface NetworkView extends Pick<Balancing, 'services' | 'ports' | 'end
   readonly names: NetworkNames;
   /** The other nodes. */
   readonly hosts: readonly string[];
+  /** Our nodes, this one included. Only in the ingress network. */
+  readonly entries: readonly EntryNode[];
   /** The tunnels' entries for their endpoints. */
   readonly routes: readonly Item[];
 }
@@ -36,6 +38,7 @@ export function viewOf(plan: OverlayPlan, ownHost: string, heard: Heard): Networ
     ports: plan.isIngress ? publishedPorts(records) : [],
     endpoints: peers.map(({ address }) => address).sort(),
     hosts: [...new Set(remote.map(({ host }) => host))],
+    entries: plan.isIngress ? entryNodes(peers) : [],
     routes: remote.flatMap((peer) => routesTo(plan, peer)),
   };
 }
@@ -58,6 +61,13 @@ function usableRecords({ endpoints, isSilent }: Heard, located: ReadonlySet<stri
   return open
     .filter(({ node, record }) => !isSilent(node) || record.serviceId === '' || !served.has(record.serviceId))
     .map(({ record }) => record);
+}
+
+function entryNodes(peers: readonly Peer[]): readonly EntryNode[] {
+  return peers
+    .filter(({ key, address }) => key === balancerKey(address))
+    .map(({ address, mac }) => ({ address, mac }))
+    .sort((a, b) => (a.address < b.address ? -1 : 1));
 }
 
 function routesTo(plan: OverlayPlan, { address, mac, host }: Peer): readonly Item[] {

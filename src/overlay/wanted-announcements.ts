@@ -3,6 +3,7 @@ import { networkPlace } from './machine.js';
 import type { Endpoint, LocalNetwork } from './node-spec.js';
 import { withPrefixLength } from './plan.js';
 import { balancerKey, endpointEntry, ENDPOINTS, peerEntry, PEERS } from './records.js';
+import { ownSubnets } from './wanted-clients.js';
 import { bridgeMac } from './wanted-network.js';
 
 /** An entry of this node in the gossip of a network. */
@@ -17,11 +18,11 @@ export interface Announcement {
  * before its container starts, so that answers find it.
  */
 export function announcementsOf(
-  { spec: { node }, found }: Facts,
+  { spec, found }: Facts,
   network: LocalNetwork,
   endpoints: readonly LocalEndpoint[],
 ): readonly Announcement[] | undefined {
-  const { plan, balancer } = network;
+  const [{ node }, { plan, balancer }] = [spec, network];
   const present = found(networkPlace(plan));
   if (node === undefined || present === undefined || balancer === '') return undefined;
   const location = ({ id: key, address, mac }: Pick<Endpoint, 'id' | 'address' | 'mac'>): Announcement => ({
@@ -36,7 +37,8 @@ export function announcementsOf(
       if (!isPresent || owner === undefined || owner.task.state === 'starting') return [];
       // If a task's container was started again, only swarmd can tell whether it is healthy.
       if (owner.task.serviceId !== '' && owner.attachment.endpoint?.id !== key) return [];
-      return [{ table: ENDPOINTS, key, value: endpointEntry(owner.task, owner.attachment) }];
+      const keepsOutside = plan.isIngress && owner.task.keepsClientIp ? ownSubnets(spec, owner.task) : [];
+      return [{ table: ENDPOINTS, key, value: endpointEntry(owner.task, owner.attachment, keepsOutside) }];
     }),
   ];
 }

@@ -1,7 +1,8 @@
-import type { LocalEndpoint, WantedPlace } from './facts.js';
+import type { Facts, LocalEndpoint, WantedPlace } from './facts.js';
 import type { Item } from './items.js';
-import type { Container, NodeSpec } from './node-spec.js';
+import type { Container } from './node-spec.js';
 import { subnetWith, type OverlayPlan } from './plan.js';
+import { returnRoutesOf } from './wanted-clients.js';
 
 /** A container as its name server sees it. */
 export interface Asker {
@@ -29,7 +30,7 @@ type Plugged = LocalEndpoint & { readonly container: Container; readonly plan: O
 
 /** The rules in the namespaces of the containers, and what their name servers must know. */
 export function wantedContainers(
-  { networks }: NodeSpec,
+  { spec: { networks }, views }: Pick<Facts, 'spec' | 'views'>,
   endpoints: readonly LocalEndpoint[],
 ): { readonly places: readonly WantedPlace[]; readonly names: LocalNames } {
   const plugged = endpoints.flatMap(({ container, ...endpoint }): Plugged[] => {
@@ -53,7 +54,11 @@ export function wantedContainers(
     if (!own.some(({ isPresent }) => isPresent)) continue;
     // A running container that joins a further network cannot reach that one's name server yet.
     const asked = named.find((one) => one.container.process !== undefined) ?? named[0];
-    const items = [...own.flatMap(shieldOf), ...(asker.asksGateway || asked === undefined ? [] : [redirectOf(asked)])];
+    const items = [
+      ...own.flatMap(shieldOf),
+      ...own.flatMap((one) => returnRoutesOf(one, one.plan, views.get(one.networkId))),
+      ...(asker.asksGateway || asked === undefined ? [] : [redirectOf(asked)]),
+    ];
     places.push({ place: { kind: 'container', container }, items });
   }
   return { places, names: { askers, ...taskNames(plugged) } };

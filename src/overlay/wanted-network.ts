@@ -5,6 +5,7 @@ import { itemsOf, namesOf, type FoundItem, type Item } from './items.js';
 import { ENCRYPTION, networkPlace } from './machine.js';
 import type { LocalNetwork, OwnNode, GatewayBridge } from './node-spec.js';
 import { innerMtu, MAC_PREFIX, macOf, MACVLAN_CABLE, versionOf, type OverlayPlan } from './plan.js';
+import { keptAtBalancer } from './wanted-clients.js';
 
 /** The items in a network's namespace. Undefined while too little is known. */
 export function wantedNetwork(
@@ -24,7 +25,7 @@ export function wantedNetwork(
     return found.length === 0 ? undefined : withOthers(nameServers, found);
   }
   const mtu = innerMtu(plan, versionOf(source));
-  const { services, ports } = view;
+  const { services } = view;
   const addresses = new Set([
     ...plan.subnets.map(({ gateway, prefixLength }) => `${gateway}/${prefixLength}`),
     ...[balancer, ...services.map(({ virtualAddress }) => virtualAddress)].map((address) => `${address}/32`),
@@ -45,6 +46,7 @@ export function wantedNetwork(
   // The rules and entries of an earlier run serve until the other nodes have been heard.
   if (!view.isSynced) return withOthers(items, found);
   const { isInternal } = plan;
+  const ports = keptAtBalancer(view.ports, spec.wayOut);
   return [...items, { kind: 'balancer', name: '', balancer, isInternal, services, ports, endpoints: view.endpoints }];
 }
 

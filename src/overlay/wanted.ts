@@ -2,11 +2,12 @@ import { withOthers } from './difference.js';
 import { encryptionItems } from './encryption-plan.js';
 import type { Facts, LocalEndpoint, WantedPlace } from './facts.js';
 import { itemsOf, namesOf, type Item } from './items.js';
-import { ENCRYPTION, HOST, networkPlace } from './machine.js';
+import { ENCRYPTION, FENCE, HOST, networkPlace } from './machine.js';
 import { versionOf } from './plan.js';
 import { encryptionKeysOf } from './spec-changes.js';
 import { uplinkAddresses } from './uplinks.js';
 import { announcementsOf, type Announcement } from './wanted-announcements.js';
+import { keptAtEntrance } from './wanted-clients.js';
 import { wantedContainers, type LocalNames } from './wanted-containers.js';
 import { wantedNetwork } from './wanted-network.js';
 
@@ -40,8 +41,8 @@ export function wantedState(facts: Facts): Wanted {
     plugged.push(...whole);
     unplugged.push(...lost.filter(({ isPresent }) => isPresent));
   }
-  const containers = wantedContainers(facts.spec, plugged);
-  places.push(...containers.places, ...wantedHost(facts, uplinks), ...wantedEncryption(facts));
+  const containers = wantedContainers(facts, plugged);
+  places.push(...containers.places, ...wantedHost(facts, uplinks), ...wantedFence(facts), ...wantedEncryption(facts));
   return { places, announcements, names: containers.names, unplugged };
 }
 
@@ -55,12 +56,21 @@ function wantedHost({ spec, views }: Facts, uplinks: ReadonlyMap<string, string>
   const ports = view.ports
     .map(({ protocol, port }) => ({ protocol, port }))
     .sort((a, b) => a.port - b.port || (a.protocol < b.protocol ? -1 : 1));
+  const kept = keptAtEntrance(ingress.plan, spec.wayOut, view.ports);
   const items: Item[] = [
     { kind: 'pass', name: '' },
-    { kind: 'entrance', name: '', bridge: spec.wayOut.bridge, address, ports },
+    { kind: 'entrance', name: '', bridge: spec.wayOut.bridge, address, ports, ...kept },
     { kind: 'reservation', name: '', ports },
   ];
   return [{ place: HOST, items }];
+}
+
+function wantedFence({ spec: { tasks, wayOut } }: Facts): readonly WantedPlace[] {
+  const containers = Object.values(tasks).flatMap(({ privatePorts: ports, localAddresses: addresses = [] }) =>
+    ports === undefined ? [] : [{ addresses, ports }],
+  );
+  if (containers.length === 0) return [];
+  return [{ place: FENCE, items: [{ kind: 'fence', name: '', bridge: wayOut?.bridge ?? '', containers }] }];
 }
 
 function wantedEncryption({ spec, views, source, found }: Facts): readonly WantedPlace[] {

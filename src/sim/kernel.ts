@@ -4,7 +4,15 @@ import type { Container, Place } from '../overlay/index.js';
 /** Kinds that are sockets. Each process has its own. */
 export const SOCKETS: ReadonlySet<Item['kind']> = new Set(['name-server', 'reservation']);
 /** Kinds that are tables of rules. Only the process that wrote one knows what it holds. */
-export const RULES: ReadonlySet<Item['kind']> = new Set(['balancer', 'entrance', 'guard', 'shield', 'names']);
+export const RULES: ReadonlySet<Item['kind']> = new Set([
+  'balancer',
+  'entrance',
+  'fence',
+  'guard',
+  'shield',
+  'names',
+  'return-routes',
+]);
 
 export interface KernelProcess {
   readonly pid: number;

@@ -11,7 +11,8 @@ const COMMANDS: readonly (readonly Item['kind'][])[] = [
   ['bridge', 'tuning', 'guard', 'pass'],
   ['address', 'cable', 'tunnel', 'uplink', 'association', 'policy'],
   ['neighbour', 'forward'],
-  ['balancer', 'entrance', 'shield', 'names'],
+  ['balancer', 'entrance', 'fence', 'shield', 'names'],
+  ['return-routes'],
   ['name-server', 'reservation'],
 ];
 

@@ -22,6 +22,12 @@ export interface Site {
   readonly place: Place;
 }
 
+/** The end of a connection from outside. */
+interface Arrival {
+  readonly sandbox: Sandbox;
+  readonly seesClient: boolean;
+}
+
 /** What has an address in a network: a container's device, or else the bridge. */
 interface Station extends Site {
   readonly mac: string;
@@ -61,7 +67,7 @@ export class SimPackets {
   }
 
   /** The containers that a connection from outside to a published port may reach. */
-  enter(kernel: SimKernel, { protocol, port }: Port): readonly Sandbox[] {
+  enter(kernel: SimKernel, { protocol, port }: Port): readonly Arrival[] {
     const host = { kernel, place: HOST };
     const isMeant = (one: Port): boolean => one.protocol === protocol && one.port === port;
     const entrance = need(host, 'entrance');
@@ -80,7 +86,10 @@ export class SimPackets {
       const inside = { kernel: sandbox.kernel, place: sandboxPlace(sandbox.path) };
       const { address, ports } = need(inside, 'shield');
       const isOpen = ports.some((one) => one.protocol === protocol && one.targetPort === target.port);
-      return isOpen && address === target.address ? sandbox : lose(inside, `the shield closes port ${target.port}`);
+      if (!isOpen || address !== target.address) lose(inside, `the shield closes port ${target.port}`);
+      const seesClient = target.keepsOutside !== undefined && entrance.kept?.ports.some(isMeant) === true;
+      if (seesClient) answerThrough(site, inside);
+      return { sandbox, seesClient };
     });
   }
 
@@ -119,6 +128,12 @@ export class SimPackets {
     const { place } = kernel.tunnelOf(tunnel) ?? lose(from, `${host} has no tunnel ${tunnel.vni}`);
     return placeKey(place) === placeKey(from.place) ? { kernel, place } : lose(from, `it leads to ${placeKey(place)}`);
   }
+}
+
+function answerThrough(entry: Site, inside: Site): void {
+  const { mac } = need(entry, 'bridge');
+  const route = need(inside, 'return-routes').entries.find((one) => one.mac === mac);
+  if (route?.address !== need(entry, 'balancer').balancer) lose(inside, `no route leads back to ${entry.kernel.host}`);
 }
 
 /** NAT changes the addresses on the way, so each side knows its own address and the other's public one. */

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { create, EncryptionKeySchema } from '../../src/api/index.js';
 import { difference, withOthers } from '../../src/overlay/difference.js';
 import { encryptionItems } from '../../src/overlay/encryption-plan.js';
-import { ENCRYPTION, HOST, itemKey, networkPlace } from '../../src/overlay/index.js';
+import { ENCRYPTION, FENCE, HOST, itemKey, networkPlace } from '../../src/overlay/index.js';
 import type {
   Container,
   FoundItem,
@@ -103,6 +103,17 @@ const SAMPLES: Readonly<Record<Place['kind'], { readonly items: readonly Item[];
       ],
     },
     host: { items: hostItems([PORT, { protocol: 'udp', port: 5353 }]), changed: hostItems([]) },
+    fence: {
+      items: [
+        {
+          kind: 'fence',
+          name: '',
+          bridge: 'way-out',
+          containers: [{ addresses: [OWN, 'fd00::5'], ports: [PORT, PORT] }],
+        },
+      ],
+      changed: [{ kind: 'fence', name: '', bridge: '', containers: [{ addresses: [], ports: [PORT] }] }],
+    },
     container: {
       items: [
         { kind: 'shield', name: '', address: '10.0.0.5', ports: [{ ...PORT, targetPort: 80 }] },
@@ -113,13 +124,13 @@ const SAMPLES: Readonly<Record<Place['kind'], { readonly items: readonly Item[];
     encryption: { items: encryptedItems(1), changed: encryptedItems(2) },
   };
 
-const RULES = new Set(['balancer', 'entrance', 'guard', 'shield', 'names']);
+const RULES = new Set(['balancer', 'entrance', 'fence', 'guard', 'shield', 'names']);
 const SOCKETS = new Set(['name-server', 'reservation']);
 
 /** The tests that every {@link NetworkMachine} must pass. Call it in a `describe`. */
 export function testNetworkMachine(make: () => MachineFixture, hasEsp = true): void {
   const inEachPlace = (name: string, test: (kind: Place['kind']) => Promise<void>): void => {
-    it.for(['network', 'host', 'container'] as const)(`${name}: %s`, (kind) => test(kind));
+    it.for(['network', 'host', 'fence', 'container'] as const)(`${name}: %s`, (kind) => test(kind));
     it.runIf(hasEsp)(`${name}: encryption on a kernel with ESP`, () => test('encryption'));
   };
   let fixture: MachineFixture;
@@ -138,7 +149,7 @@ export function testNetworkMachine(make: () => MachineFixture, hasEsp = true): v
     const place =
       kind === 'container'
         ? { kind, container: fixture.addContainer() }
-        : { network: BLUE, host: HOST, encryption: ENCRYPTION }[kind];
+        : { network: BLUE, host: HOST, fence: FENCE, encryption: ENCRYPTION }[kind];
     await expectItems(place, []);
     await put(place, ...SAMPLES[kind].items);
     return place;

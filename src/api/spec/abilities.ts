@@ -1,6 +1,8 @@
 import { ABILITY_LABEL_PREFIX } from '../labels.js';
 import type { Node, TaskSpec } from '../messages.js';
+import { keepsClientIp } from './client-ip.js';
 import { containerLabelsOf } from './label-values.js';
+import { privatePortsOf } from './private-ports.js';
 import { rightsOf } from './rights.js';
 
 /** What every agent announces: its program knows the labels of this release, also when it leads. */
@@ -21,7 +23,7 @@ export interface Need {
 }
 
 /** Each finds needs in the labels of a container. None throws. */
-const NEEDS: readonly ((spec: TaskSpec) => readonly Need[])[] = [rightsNeeds];
+const NEEDS: readonly ((spec: TaskSpec) => readonly Need[])[] = [portNeeds, rightsNeeds];
 
 const NONE: readonly Need[] = [];
 const ofSpecs = new WeakMap<TaskSpec, readonly Need[]>();
@@ -79,4 +81,11 @@ export function rightsNeeds(spec: TaskSpec | undefined): readonly Need[] {
     ...(gpus === 0 ? [] : [need(GPUS_ABILITY, 'GPUs', '--allow-gpus, and see that nvidia-smi -L lists a card')]),
     ...(privileged ? [need(PRIVILEGED_ABILITY, 'privileged tasks', '--allow-privileged')] : []),
   ];
+}
+
+function portNeeds(spec: TaskSpec): readonly Need[] {
+  return [
+    ...(privatePortsOf(spec).length > 0 ? ['cannot publish a port on one address'] : []),
+    ...(keepsClientIp(spec) ? ['cannot keep the addresses of clients'] : []),
+  ].map((lack) => ({ ability: CONTAINERS_ABILITY, lack, remedy: 'start swarmd with --executor docker' }));
 }

@@ -1,9 +1,18 @@
 import { Code, SwarmError } from '../../base/index.js';
-import { AFTER_LABEL, DATA_LABEL, DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL } from '../labels.js';
+import {
+  AFTER_LABEL,
+  CLIENT_IP_LABEL,
+  DATA_LABEL,
+  DEVICES_LABEL,
+  GPUS_LABEL,
+  PRIVILEGED_LABEL,
+  PUBLISH_LABEL,
+} from '../labels.js';
 import type { ServiceSpec } from '../messages.js';
 import { parseAfter } from './after.js';
 import { checkDataLabel } from './data-label.js';
 import { containerLabelsOf } from './label-values.js';
+import { checkClientIp, checkPrivatePorts } from './port-rules.js';
 import { parseDevices, parseGpus, parsePrivileged } from './rights.js';
 
 /** A label that managers check when a service is written. */
@@ -29,6 +38,18 @@ export const LABEL_RULES: readonly LabelRule[] = [
     place: 'service',
     check: checkDataLabel,
     loss: 'tasks may start without their data after a deployment, or if the replicas have volumes on several nodes',
+  },
+  {
+    label: PUBLISH_LABEL,
+    place: 'container',
+    check: checkPrivatePorts,
+    loss: 'tasks may go to nodes that do not publish their private ports, or where these are taken',
+  },
+  {
+    label: CLIENT_IP_LABEL,
+    place: 'container',
+    check: checkClientIp,
+    loss: 'tasks may go to nodes where they do not see the addresses of clients',
   },
   {
     label: DEVICES_LABEL,

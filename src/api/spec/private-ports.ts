@@ -1,6 +1,7 @@
 import { formatIp, formatSubnet, parseIp, parseSubnet } from '../../base/index.js';
 import { PUBLISH_LABEL } from '../labels.js';
 import { PortConfig_Protocol, type PortConfig, type TaskSpec } from '../messages.js';
+import { containerLabelsOf } from './label-values.js';
 
 const PORT_MAX = 65_535;
 /** The engine starts a proxy process for each port. */
@@ -40,10 +41,15 @@ export function parsePrivatePorts(value: string): Parsed {
 
 /** None if the label is wrong, which only a manager that does not know it lets pass. */
 export function privatePortsOf(spec: TaskSpec | undefined): readonly PrivatePort[] {
-  const value = spec?.runtime.case === 'container' ? spec.runtime.value.labels[PUBLISH_LABEL] : undefined;
+  const value = containerLabelsOf(spec)[PUBLISH_LABEL];
   if (value === undefined) return NONE;
   const parsed = parsePrivatePorts(value);
   return 'ports' in parsed ? parsed.ports : NONE;
+}
+
+/** Whether a new task could not start on a node before the old one has stopped. Updates then stop first. */
+export function holdsPrivatePort(spec: TaskSpec | undefined): boolean {
+  return privatePortsOf(spec).some(({ publishedPort }) => publishedPort !== 0);
 }
 
 /** The status of a task has no field for a port's address, so a private port has it as its name. */

@@ -1,5 +1,6 @@
 import {
   create,
+  privateAddressOf,
   TaskSpecSchema,
   TaskState,
   type NetworkAttachment,
@@ -41,7 +42,8 @@ export function stateWord(state: TaskState): string {
 
 function taskStatusToJson(status: TaskStatus | undefined): Record<string, unknown> {
   const container = status?.runtimeStatus.case === 'container' ? status.runtimeStatus.value : undefined;
-  const ports = status?.portStatus?.ports ?? [];
+  // Clients take every port here for open on all addresses.
+  const ports = (status?.portStatus?.ports ?? []).filter((port) => privateAddressOf(port) === undefined);
   return {
     Timestamp: timeText(status?.timestamp),
     State: stateWord(status?.state ?? TaskState.NEW),

@@ -12,7 +12,7 @@ import {
   nsFromDuration,
   parseImageReference,
 } from '../../api/index.js';
-import type { ContainerSpec, HealthConfig, Mount, PortConfig, Task } from '../../api/index.js';
+import type { ContainerSpec, HealthConfig, Mount, PortConfig, PrivatePort, Task } from '../../api/index.js';
 import type { PortBinding } from '../../platform/docker-client/index.js';
 import { engineMount } from './mounts.js';
 import { endpointsConfig, networkMode, type NetworkUse } from './networks.js';
@@ -45,20 +45,22 @@ export interface ContainerSurroundings {
   readonly volumes?: readonly ClusterVolume[];
   /** Absent: only those that every engine has. */
   readonly networks?: readonly NetworkUse[];
+  /** With addresses of the engine's machine. Absent: none. */
+  readonly privatePorts?: readonly PrivatePort[];
 }
 
 /** The body of the engine's create request for a task's container. */
 export function createRequest(task: Task, surroundings: ContainerSurroundings): object {
   const container = containerSpec(task);
   return {
-    ...configOf(task, container),
+    ...configOf(task, container, surroundings),
     HostConfig: hostConfig(task, container, surroundings),
     NetworkingConfig: { EndpointsConfig: endpointsConfig(task, surroundings.networks ?? []) },
   };
 }
 
-function configOf(task: Task, container: ContainerSpec): object {
-  const ports = hostPorts(task);
+function configOf(task: Task, container: ContainerSpec, surroundings: ContainerSurroundings): object {
+  const ports = nodePorts(task, surroundings);
   return {
     Image: imageName(container.image),
     Labels: containerLabels(task),
@@ -116,7 +118,7 @@ function hostConfig(task: Task, container: ContainerSpec, surroundings: Containe
     ...filled('Mounts', [...container.mounts.filter(isOfEngine).map(engineMount), ...files, ...clusterVolumes]),
     ...filled('Devices', volumes.filter(({ isDevice }) => isDevice === true).map(deviceOf)),
     ...filled('GroupAdd', container.groups),
-    PortBindings: portBindings(hostPorts(task)),
+    PortBindings: portBindings(nodePorts(task, surroundings)),
     ReadonlyRootfs: container.readOnly,
     Isolation: ISOLATIONS[container.isolation],
     Sysctls: container.sysctls,
@@ -175,16 +177,25 @@ function extraHost(entry: string): string[] {
   return address === undefined || name === undefined ? [] : [`${name}:${address}`];
 }
 
+type NodePort = PortConfig | PrivatePort;
+
+function nodePorts(task: Task, { privatePorts = [] }: ContainerSurroundings): readonly NodePort[] {
+  return [...hostPorts(task), ...privatePorts];
+}
+
 /** A container port may be published more than once. */
-function portBindings(ports: readonly PortConfig[]): Record<string, PortBinding[]> {
+function portBindings(ports: readonly NodePort[]): Record<string, PortBinding[]> {
   const bindings: Record<string, PortBinding[]> = {};
   for (const port of ports) {
-    (bindings[portKey(port)] ??= []).push({ HostPort: port.publishedPort === 0 ? '' : String(port.publishedPort) });
+    (bindings[portKey(port)] ??= []).push({
+      ...('address' in port ? { HostIp: port.address } : {}),
+      HostPort: port.publishedPort === 0 ? '' : String(port.publishedPort),
+    });
   }
   return bindings;
 }
 
-function portKey({ targetPort, protocol }: PortConfig): string {
+function portKey({ targetPort, protocol }: NodePort): string {
   return `${targetPort}/${PortConfig_Protocol[protocol].toLowerCase()}`;
 }
 

@@ -324,7 +324,12 @@ export class DockerController implements Controller {
 
   async #create(volumes: readonly ClusterVolume[], signal: AbortSignal): Promise<void> {
     const boundFiles = await this.#writeBoundFiles();
-    const body = createRequest(this.#task, { boundFiles, volumes, networks: this.#networks.uses });
+    const body = createRequest(this.#task, {
+      boundFiles,
+      volumes,
+      networks: this.#networks.uses,
+      privatePorts: this.#networks.privatePorts(),
+    });
     const request = { method: 'POST', path: '/containers/create', query: { name: this.#name }, body } as const;
     signal.throwIfAborted();
     const making = this.#engine.call(request, NEVER);

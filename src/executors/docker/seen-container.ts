@@ -1,4 +1,4 @@
-import { NAME_SERVERS_LABEL, type Task } from '../../api/index.js';
+import { NAME_SERVERS_LABEL, privatePortsOf, type Task } from '../../api/index.js';
 import { cableOf, MACVLAN_CABLE, overlaysOf, planOf, type SeenContainer } from '../../overlay/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
 import { copyName, endpointIn } from './overlay-copy.js';
@@ -22,9 +22,18 @@ export function seenContainer(task: Task, container: ContainerInspect): SeenCont
   return {
     name,
     ...nameServersOf(task, container),
+    ...(privatePortsOf(task.spec).length > 0 ? { localAddresses: localAddressesOf(task, container) } : {}),
     endpoints: Object.fromEntries(endpoints),
     ...(runs ? { container: { sandbox, process: { pid: State.Pid, containerId: Id } } } : {}),
   };
+}
+
+function localAddressesOf(task: Task, { NetworkSettings }: ContainerInspect): readonly string[] {
+  const overlays = overlaysOf(task).map(({ id }) => copyName(id));
+  return Object.entries(NetworkSettings?.Networks ?? {})
+    .filter(([name]) => !overlays.includes(name))
+    .flatMap(([, { IPAddress = '', GlobalIPv6Address = '' }]) => [IPAddress, GlobalIPv6Address])
+    .filter((address) => address !== '');
 }
 
 function nameServersOf(

@@ -21,22 +21,27 @@ export function containerStatusOf({ Id, State }: ContainerInspect): ContainerSta
 }
 
 /** The ports bound on the host, sorted. A port that is bound for both address families appears once. */
-export function portStatusOf({ NetworkSettings }: ContainerInspect): PortStatus {
-  return create(PortStatusSchema, { ports: boundPorts(NetworkSettings?.Ports ?? {}) });
+export function portStatusOf({ NetworkSettings, HostConfig }: ContainerInspect): PortStatus {
+  return create(PortStatusSchema, { ports: boundPorts(NetworkSettings?.Ports ?? {}, HostConfig?.PortBindings ?? {}) });
 }
 
-function boundPorts(ports: PortMap): PortConfig[] {
+function boundPorts(ports: PortMap, requested: PortMap): PortConfig[] {
   const bound = new Map<string, PortConfig>();
   for (const [key, bindings] of Object.entries(ports)) {
     const [target = '', protocolName = ''] = key.split('/');
     const protocol = PROTOCOLS.get(protocolName);
-    for (const { HostPort } of protocol === undefined ? [] : (bindings ?? [])) {
+    const isPrivate = requested[key]?.every(({ HostIp = '' }) => HostIp !== '') ?? false;
+    for (const { HostIp = '', HostPort } of protocol === undefined ? [] : (bindings ?? [])) {
       const port = {
+        name: isPrivate ? HostIp : '',
         protocol: protocol ?? PortConfig_Protocol.TCP,
         targetPort: Number(target),
         publishedPort: Number(HostPort),
       };
-      bound.set(`${key} ${HostPort}`, create(PortConfigSchema, { ...port, publishMode: PortConfig_PublishMode.HOST }));
+      bound.set(
+        `${key} ${port.name} ${HostPort}`,
+        create(PortConfigSchema, { ...port, publishMode: PortConfig_PublishMode.HOST }),
+      );
     }
   }
   return [...bound.values()].sort(

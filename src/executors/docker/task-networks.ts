@@ -1,5 +1,5 @@
 import { TemporaryError } from '../../agent/exec/index.js';
-import type { Task } from '../../api/index.js';
+import { privatePortsOf, type PrivatePort, type Task } from '../../api/index.js';
 import { errorText, type WakeUp } from '../../base/index.js';
 import type { OverlayNetworks } from '../../overlay/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
@@ -8,12 +8,13 @@ import type { EngineNetworks } from './engine-networks.js';
 import { networkUses, type NetworkUse } from './networks.js';
 import { endpointIn } from './overlay-copy.js';
 import { ownHostsOf, startWithOwnHosts } from './own-hosts.js';
+import { boundPrivatePorts, machineAddresses } from './private-ports.js';
 import { seenContainer } from './seen-container.js';
 
 /** The networks of one task: their copies on the engine, and what the network process is told. */
 export class TaskNetworks {
   readonly #uses: readonly NetworkUse[];
-  /** Undefined unless the task has overlay networks. */
+  /** Undefined unless the task has overlay networks or private ports. */
   readonly #overlay: OverlayNetworks | undefined;
   #isMade = false;
 
@@ -23,7 +24,8 @@ export class TaskNetworks {
     private readonly engine: Engine,
   ) {
     this.#uses = networkUses(task, networks.overlay !== undefined);
-    this.#overlay = this.#uses.some(({ isOverlay }) => isOverlay) ? networks.overlay : undefined;
+    const needsRules = this.#uses.some(({ isOverlay }) => isOverlay) || privatePortsOf(task.spec).length > 0;
+    this.#overlay = needsRules ? networks.overlay : undefined;
   }
 
   /** After {@link make}, their endpoints are as the engine takes them. */
@@ -37,6 +39,11 @@ export class TaskNetworks {
 
   get reachOthers(): boolean {
     return this.#overlay !== undefined;
+  }
+
+  /** Throws if this machine lacks an address. */
+  privatePorts(): readonly PrivatePort[] {
+    return boundPrivatePorts(this.task, this.engine.sharedFiles ? machineAddresses : undefined);
   }
 
   /** Why the container will never be reached again; undefined if it can be. */

@@ -5,6 +5,7 @@ import {
   LABEL_PLACES,
   LABEL_RULES,
   msFromTimestamp,
+  privatePortWarnings,
   wantsAlerts,
   CRON_DEADLINE_LABEL,
   CRON_LABEL,
@@ -43,7 +44,11 @@ const WARNINGS = new WeakMap<ServiceSpec, readonly string[]>();
 /** Warnings for labels of an accepted service that do not have the effect that their author expects. */
 export function labelWarnings(spec: ServiceSpec | undefined): readonly string[] {
   const problem = hasOwnLabels(spec?.annotations) ? serviceProblem(spec) : undefined;
-  return [...labelMistakes(spec), ...(problem === undefined ? [] : [`without effect: ${problem}`])];
+  return [
+    ...labelMistakes(spec),
+    ...privatePortWarnings(spec),
+    ...(problem === undefined ? [] : [`without effect: ${problem}`]),
+  ];
 }
 
 /** The warnings for labels that are mistyped, misplaced or misleading, or that break their rule. */

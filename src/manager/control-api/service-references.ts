@@ -3,9 +3,13 @@ import {
   isInternalSecret,
   needsIngress,
   PortConfig_PublishMode,
+  privatePortsOf,
+  PUBLISH_LABEL,
   unlessInternal,
   serviceNetworks,
+  type Network,
   type PortConfig,
+  type PrivatePort,
   type Service,
   type ServiceSpec,
 } from '../../api/index.js';
@@ -30,6 +34,19 @@ export function checkNetworks(tx: ReadTransaction, spec: ServiceSpec): void {
       throw invalidArgument(`Service cannot be explicitly attached to the ingress network ${name}`);
     }
   }
+  if (privatePortsOf(spec.task).length === 0 || needsIngress(spec)) return;
+  checkPublishable(serviceNetworks(spec).flatMap(({ target }) => tx.get('network', target) ?? []));
+}
+
+/** The engine would ignore the ports. In the host's network, the task would even listen on every address. */
+function checkPublishable(networks: readonly Network[]): void {
+  const publishes = ({ spec }: Network): boolean =>
+    spec?.internal !== true && !['host', 'macvlan', 'ipvlan'].includes(spec?.driverConfig?.name ?? '');
+  if (networks.length === 0 || networks.some(publishes)) return;
+  const names = networks.map(({ spec }) => spec?.annotations?.name).join(', ');
+  throw invalidArgument(
+    `label ${PUBLISH_LABEL}: no port can be published from ${counted('network', networks.length)} ${names}: use an overlay or bridge network that is not internal`,
+  );
 }
 
 /** Refuses a service that publishes ports through the routing mesh when there is no ingress network. */
@@ -76,10 +93,12 @@ function refuseMissing(kind: string, names: readonly string[]): void {
  */
 export function checkPorts(tx: ReadTransaction, spec: ServiceSpec, ownId: string | undefined): void {
   const ingress = publishedPorts(spec, PortConfig_PublishMode.INGRESS);
-  const host = publishedPorts(spec, PortConfig_PublishMode.HOST);
+  const host = new Set([...publishedPorts(spec, PortConfig_PublishMode.HOST), ...fixedKeys(privatePortsOf(spec.task))]);
   if (ingress.size === 0 && host.size === 0) return;
   for (const service of tx.find('service', by.all())) {
     if (service.id === ownId) continue;
+    const held = privatePortsOf(service.spec?.task).find((port) => ingress.has(portKey(port)));
+    if (held !== undefined) throw portInUse(held, service, `a private port (label ${PUBLISH_LABEL})`);
     for (const port of [...(service.spec?.endpoint?.ports ?? []), ...(service.endpoint?.ports ?? [])]) {
       const taken = ingress.has(portKey(port));
       if (port.publishMode === PortConfig_PublishMode.HOST) {
@@ -93,16 +112,18 @@ export function checkPorts(tx: ReadTransaction, spec: ServiceSpec, ownId: string
 
 function publishedPorts(spec: ServiceSpec, mode: PortConfig_PublishMode): ReadonlySet<string> {
   const ports = spec.endpoint?.ports ?? [];
-  return new Set(
-    ports.filter((port) => port.publishedPort !== 0 && port.publishMode === mode).map((port) => portKey(port)),
-  );
+  return new Set(fixedKeys(ports.filter((port) => port.publishMode === mode)));
 }
 
-function portKey(port: PortConfig): string {
+function fixedKeys(ports: readonly (PortConfig | PrivatePort)[]): readonly string[] {
+  return ports.filter((port) => port.publishedPort !== 0).map(portKey);
+}
+
+function portKey(port: PortConfig | PrivatePort): string {
   return `${port.publishedPort}/${port.protocol}`;
 }
 
-function portInUse(port: PortConfig, service: Service, how: string): Error {
+function portInUse(port: PortConfig | PrivatePort, service: Service, how: string): Error {
   const name = service.spec?.annotations?.name ?? '';
   return invalidArgument(
     `port '${port.publishedPort}' is already in use by service '${name}' (${service.id}) as ${how}`,

@@ -1,6 +1,7 @@
 import {
   create,
   encodedLength,
+  holdsPrivatePort,
   JobStatusSchema,
   keepingWayBack,
   ServiceSchema,
@@ -151,7 +152,9 @@ function checkedUpdate(
   checkNetworks(tx, change.spec);
   const old = requiredService(tx, serviceId);
   const spec = prepared(tx, control, change.spec, old);
-  if (!sameEndpointSpec(spec.endpoint, old.spec?.endpoint)) checkPorts(tx, spec, serviceId);
+  if (!sameEndpointSpec(spec.endpoint, old.spec?.endpoint) || holdsPrivatePort(spec.task)) {
+    checkPorts(tx, spec, serviceId);
+  }
   checkReferences(tx, spec);
   checkUnchangeable(old, spec);
   const kept = rollback ? undefined : control.automation?.keptByRequest(change.spec, spec, old);

@@ -1,6 +1,7 @@
 import {
   DirtyCheck,
   effectiveUpdate,
+  holdsPrivatePort,
   NodeSpec_Availability,
   NodeStatus_State,
   TaskState,
@@ -153,7 +154,7 @@ function updateSteps(
   );
   const config = effectiveUpdate(service.spec?.update);
   const parallelism = config.parallelism === 0n ? Math.max(1, dirty.length) : Number(config.parallelism);
-  const startFirst = config.order === UpdateConfig_UpdateOrder.START_FIRST;
+  const startFirst = config.order === UpdateConfig_UpdateOrder.START_FIRST && !holdsPrivatePort(service.spec?.task);
   const steps = dirty.map((slot, at) => ({
     key: slot[0].slot === 0n ? slot[0].nodeId : String(slot[0].slot),
     nodeId: nodeOf(slot),

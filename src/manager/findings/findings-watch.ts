@@ -5,6 +5,7 @@ import { payloadFindings, stackFindings } from '../automation/index.js';
 import { dataFindings } from '../data/index.js';
 import type { Diagnosis } from '../operator-api/index.js';
 import { loginFindings } from '../registries/index.js';
+import { clientIpFindings } from './client-ip-rules.js';
 import { holdFindings, nodeFindings, olderManagerFindings } from './cluster-rules.js';
 import { isDismissed } from './dismissals.js';
 import { identified, listed } from './listing.js';
@@ -101,6 +102,7 @@ export class FindingsWatch implements Component {
       ...olderManagerFindings(tx, nowMs),
       ...loginFindings(tx),
       ...dataFindings(tx, nowMs),
+      ...clientIpFindings(tx, nowMs),
       ...stackFindings(tx, nowMs),
       ...payloadFindings(tx, nowMs),
     ]);

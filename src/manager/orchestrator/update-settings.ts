@@ -1,5 +1,6 @@
 import {
   effectiveUpdate,
+  holdsPrivatePort,
   msFromDuration,
   UpdateConfig_UpdateOrder,
   UpdateStatus_UpdateState,
@@ -37,7 +38,7 @@ export function updateSettings(service: Service, dirtySlots: number): UpdateSett
     lastMonitorMs: delayMs >= monitorMs ? delayMs + MONITOR_EXTENSION_MS : monitorMs,
     failureAction: config.failureAction,
     failureRatioMax: config.maxFailureRatio,
-    startFirst: config.order === UpdateConfig_UpdateOrder.START_FIRST,
+    startFirst: config.order === UpdateConfig_UpdateOrder.START_FIRST && !holdsPrivatePort(service.spec?.task),
   };
 }
 

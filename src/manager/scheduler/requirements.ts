@@ -8,6 +8,7 @@ import {
   needsOf,
   parseConstraints,
   PortConfig_PublishMode,
+  privatePortsOf,
   resourceKind,
   rightsOf,
   withoutPins,
@@ -16,6 +17,7 @@ import {
   type Mount,
   type Need,
   type Platform,
+  type PortConfig,
   type Task,
   type TaskSpec,
 } from '../../api/index.js';
@@ -41,6 +43,8 @@ interface SpecRequirements {
   /** Undefined when any driver will do. */
   readonly logDriver: string | undefined;
   readonly clusterMounts: readonly Mount[];
+  /** As `protocol/port`, whatever their address. */
+  readonly privatePorts: readonly string[];
 }
 
 /** What a task requires of a node. */
@@ -67,6 +71,7 @@ const NO_SPEC: SpecRequirements = {
   volumePlugins: NOTHING,
   logDriver: undefined,
   clusterMounts: NOTHING,
+  privatePorts: NOTHING,
 };
 
 const ofSpecs = new WeakMap<TaskSpec, SpecRequirements>();
@@ -109,10 +114,14 @@ export function reservationsOf(task: Task): Pick<SpecRequirements, 'nanoCpus' | 
 
 /** Ports that the task publishes directly on its node, as `protocol/port`. */
 export function hostPortsOf(task: Task): readonly string[] {
-  if (task.endpoint === undefined || task.endpoint.ports.length === 0) return NOTHING;
-  return task.endpoint.ports
-    .filter((port) => port.publishMode === PortConfig_PublishMode.HOST && port.publishedPort !== 0)
-    .map((port) => `${port.protocol}/${port.publishedPort}`);
+  const { privatePorts } = ofSpec(task.spec);
+  if (task.endpoint === undefined || task.endpoint.ports.length === 0) return privatePorts;
+  const ports = task.endpoint.ports.filter((port) => port.publishMode === PortConfig_PublishMode.HOST);
+  return [...fixedPorts(ports), ...privatePorts];
+}
+
+function fixedPorts(ports: readonly Pick<PortConfig, 'protocol' | 'publishedPort'>[]): readonly string[] {
+  return ports.filter((port) => port.publishedPort !== 0).map((port) => `${port.protocol}/${port.publishedPort}`);
 }
 
 function networkPluginsOf(task: Task, hasMesh: boolean): readonly string[] {
@@ -149,6 +158,7 @@ function compile(spec: TaskSpec): SpecRequirements {
     volumePlugins: mounts.map(volumePluginOf).filter((name) => name !== ''),
     logDriver: logDriverOf(spec),
     clusterMounts: mounts.filter((mount) => mount.type === Mount_Type.CLUSTER),
+    privatePorts: [...new Set(fixedPorts(privatePortsOf(spec)))],
   };
 }
 

@@ -82,6 +82,7 @@ export interface EngineEndpoint {
   /** The configured addresses. */
   readonly IPAMConfig?: { readonly IPv4Address?: string; readonly IPv6Address?: string } | null;
   readonly IPAddress?: string;
+  readonly GlobalIPv6Address?: string;
   readonly MacAddress?: string;
   readonly Aliases?: readonly string[] | null;
   readonly DNSNames?: readonly string[] | null;

@@ -1,6 +1,7 @@
 import { parseIp } from '../../base/index.js';
 import { namesOf, type Changes, type FoundItem, type ItemOf } from '../../overlay/index.js';
 import { EngineResolver, RESOLVER } from './engine-resolver.js';
+import { ReturnRoutes } from './return-routes.js';
 import { TABLE } from './rules.js';
 import { chain, Table, type Rules } from './tables.js';
 import { runAll, runTool } from './tools.js';
@@ -13,17 +14,22 @@ export class ContainerRules {
   readonly resolver = new EngineResolver();
   readonly #shield = new Table('shield', TABLE, shieldRules);
   readonly #names = new Table('names', `${TABLE}-names`, nameRules);
+  readonly #returnRoutes = new ReturnRoutes();
   #routesLoopback = false;
 
   async read(namespace: string): Promise<readonly FoundItem[]> {
     const names = (await this.#names.read(namespace)).map(
       (item): FoundItem => (this.#routesLoopback ? item : { kind: 'names', name: '', isUnknown: true }),
     );
-    return [...names, ...(await this.#shield.read(namespace))];
+    return [...names, ...(await this.#shield.read(namespace)), ...(await this.#returnRoutes.read(namespace))];
   }
 
   apply(namespace: string, changes: Changes): Promise<void> {
-    return runAll([() => this.#applyNames(namespace, changes), () => this.#shield.apply(namespace, changes)]);
+    return runAll([
+      () => this.#applyNames(namespace, changes),
+      () => this.#shield.apply(namespace, changes),
+      () => this.#returnRoutes.apply(namespace, changes),
+    ]);
   }
 
   /** The loopback addresses are routed only while the rules protect them. */

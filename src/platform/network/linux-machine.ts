@@ -12,6 +12,7 @@ import type {
 import { ContainerFinder } from './container-finder.js';
 import { ContainerRules } from './container-rules.js';
 import { Encryption } from './encryption.js';
+import { Fence } from './fence.js';
 import { IngressLink } from './ingress-link.js';
 import { askByDatagram, askOnConnection, DNS_PORT, serversOfMachine } from './name-clients.js';
 import { namespaceKeys } from './namespaces.js';
@@ -24,7 +25,7 @@ import { runBatch } from './tools.js';
 export class LinuxMachine implements NetworkMachine {
   readonly sourceAddress = ownSource;
   readonly nameServers = serversOfMachine;
-  readonly #fixed: { readonly host: IngressLink; readonly encryption: Encryption };
+  readonly #fixed: { readonly host: IngressLink; readonly fence: Fence; readonly encryption: Encryption };
   readonly #namespaces = new Map<string, NetworkNamespace>();
   /** By sandbox. */
   readonly #containers = new Map<string, { readonly container: Container; readonly rules: ContainerRules }>();
@@ -36,7 +37,7 @@ export class LinuxMachine implements NetworkMachine {
   #listener: MachineListener | undefined;
 
   constructor(log: Logger) {
-    this.#fixed = { host: new IngressLink(log), encryption: new Encryption() };
+    this.#fixed = { host: new IngressLink(log), fence: new Fence(), encryption: new Encryption() };
   }
 
   listen(listener: MachineListener): void {

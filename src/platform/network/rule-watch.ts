@@ -10,7 +10,8 @@ const POLL_PERIOD_MS = 2_000;
 /** Runs in a process group of its own, and ends with its input, even if this process is killed. */
 const MONITOR = 'exec 3<&0; (read -r _ <&3; kill 0) >/dev/null & exec nft monitor';
 
-const RELEVANT = /^\w+ rule ip filter (FORWARD|DOCKER-USER) |^delete \w+ ip6? swarmkit-ts|^delete table|^# ERROR/;
+const RELEVANT =
+  /^\w+ rule ip filter (FORWARD|DOCKER-USER) |^delete \w+ (ip6?|inet) swarmkit-ts|^delete table|^# ERROR/;
 
 /** Tells when this machine's firewall may have changed, as it does when it or the engine restarts. Never rejects. */
 export async function watchRules(onChanged: () => void, signal: AbortSignal): Promise<void> {

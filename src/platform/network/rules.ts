@@ -54,6 +54,7 @@ export function balancerRules({ isInternal, balancer, services, ports, endpoints
       `${toGone} meta l4proto tcp reject with tcp reset`,
     ]),
     chain('answers', 'nat hook postrouting priority srcnat - 10', [
+      ...keptSources(ports),
       `oifname "${BRIDGE}" ct mark ${MARK} snat to ${balancer}`,
       `oifname "${OUT}" masquerade`,
     ]),
@@ -71,10 +72,14 @@ export function sampleRules(): string {
 }
 
 /** The rules for this machine, which forward published ports to the ingress network. */
-export function entranceRules({ bridge, address, ports }: ItemOf<'entrance'>, hasPatience: boolean): Rules {
+export function entranceRules({ bridge, address, ports, kept }: ItemOf<'entrance'>, hasPatience: boolean): Rules {
   const published = ports.map((port) => `${toPort(port)} ct mark set ${MARK} dnat to ${address}`);
   // Clients may have sent packets before the port was published.
   const strayed = strayedToPorts(ports.map((port) => ({ ...port, targets: [{ address, port: port.port }] })));
+  const entering = `oifname "${bridge}" ct mark ${MARK}`;
+  const unchanged = kept?.ports.map(
+    ({ protocol, port }) => `${entering} ${protocol} dport ${port} ${notFrom(kept.outside)} accept`,
+  );
   const patient = hasPatience ? [`ct mark ${MARK} ct state new meta l4proto tcp ct timeout set "patience"`] : [];
   const chains = [
     chain('zones', 'filter hook prerouting priority raw', [ENTER_ZONE]),
@@ -88,11 +93,24 @@ export function entranceRules({ bridge, address, ports }: ItemOf<'entrance'>, ha
       `ct mark ${MARK} ct direction original meta mark set ${MARK}`,
     ]),
     chain('timeouts', 'filter hook postrouting priority mangle', patient),
-    chain('answers', 'nat hook postrouting priority srcnat - 10', [`oifname "${bridge}" ct mark ${MARK} masquerade`]),
+    chain('answers', 'nat hook postrouting priority srcnat - 10', [...(unchanged ?? []), `${entering} masquerade`]),
     // Packets from this machine to itself may return over the bridge. Others with loopback addresses may not.
     chain('loopback', 'filter hook prerouting priority raw', [`iifname "${bridge}" ip daddr 127.0.0.0/8 drop`]),
   ];
   return { objects: [ZONES_MAP, ...(hasPatience ? [PATIENCE] : [])], chains };
+}
+
+/** Not a set, because the subnets may overlap. */
+export function notFrom(subnets: readonly string[]): string {
+  return subnets.map((subnet) => `ip saddr != ${subnet}`).join(' ');
+}
+
+function keptSources(ports: readonly PublishedPort[]): readonly string[] {
+  const keeping = ports.flatMap(({ targets }) => targets.filter(({ keepsOutside }) => keepsOutside !== undefined));
+  return [...Map.groupBy(keeping, ({ keepsOutside = [] }) => notFrom(keepsOutside))].map(([clients, targets]) => {
+    const addresses = new Set(targets.map(({ address }) => address));
+    return `oifname "${BRIDGE}" ip daddr { ${[...addresses].join(', ')} } ${clients} accept`;
+  });
 }
 
 function serviceRule({ virtualAddress, backends }: BalancedService): string {

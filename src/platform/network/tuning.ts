@@ -2,8 +2,11 @@ import { BRIDGE } from './links.js';
 import { HALF_CLOSED_S } from './rules.js';
 import { runTool } from './tools.js';
 
+/** By their path below /proc/sys/net. */
+type Settings = Readonly<Record<string, number>>;
+
 /** The kernel's settings in a network's namespace. Some exist only once a module is loaded. */
-const SETTINGS: Readonly<Record<string, number>> = {
+const SETTINGS: Settings = {
   'ipv4/ip_forward': 1,
   // Containers must reach other subnets through their gateway.
   'ipv4/conf/all/send_redirects': 0,
@@ -19,18 +22,18 @@ const SETTINGS: Readonly<Record<string, number>> = {
   'netfilter/nf_conntrack_tcp_be_liberal': 1,
 };
 
-export async function isTuned(namespace: string): Promise<boolean> {
+export async function isTuned(namespace: string, settings = SETTINGS): Promise<boolean> {
   const listed = await runTool(namespace, [
     'sh',
     '-c',
     `cd /proc/sys/net; grep -s . "$@"; true`,
     'sh',
-    ...Object.keys(SETTINGS),
+    ...Object.keys(settings),
   ]);
-  return [...listed.matchAll(/(.+):(.+)/g)].every(([, path = '', value]) => SETTINGS[path] === Number(value));
+  return [...listed.matchAll(/(.+):(.+)/g)].every(([, path = '', value]) => settings[path] === Number(value));
 }
 
-export async function tune(namespace: string): Promise<void> {
-  const lines = Object.entries(SETTINGS).map(([path, value]) => `[ ! -e ${path} ] || echo ${value} >${path}`);
+export async function tune(namespace: string, settings = SETTINGS): Promise<void> {
+  const lines = Object.entries(settings).map(([path, value]) => `[ ! -e ${path} ] || echo ${value} >${path}`);
   await runTool(namespace, ['sh', '-ec', ['cd /proc/sys/net', ...lines].join('\n')]);
 }

@@ -1,5 +1,12 @@
 import { ExitError, type Controller, type Executor } from '../../../src/agent/exec/index.js';
-import type { Task } from '../../../src/api/index.js';
+import {
+  abilityLabels,
+  CONTAINERS_ABILITY,
+  create,
+  EngineDescriptionSchema,
+  type NodeDescription,
+  type Task,
+} from '../../../src/api/index.js';
 import { sleep, type Clock } from '../../../src/base/index.js';
 import type { OverlayNetworks } from '../../../src/overlay/index.js';
 import type { Engine, EngineContainer } from './engine.js';
@@ -19,7 +26,10 @@ export function networkExecutor(plain: Executor, deps: ExecutorDeps): Executor {
   return {
     networkProblems: overlay.problems,
     paths: overlay,
-    describe: (signal) => reachEngine(deps, signal).then(() => plain.describe(signal)),
+    describe: (signal) =>
+      reachEngine(deps, signal)
+        .then(() => plain.describe(signal))
+        .then(withContainers),
     configure: async (node) => {
       overlay.configure(node);
       overlay.setGatewayBridge(GATEWAY_BRIDGE);
@@ -31,6 +41,11 @@ export function networkExecutor(plain: Executor, deps: ExecutorDeps): Executor {
       reachEngine(deps, signal).then(() => [...engine.containers.values()].map(({ task }) => task)),
     close: () => overlay.close(),
   };
+}
+
+function withContainers(description: NodeDescription): NodeDescription {
+  const { engine = create(EngineDescriptionSchema) } = description;
+  return { ...description, engine: { ...engine, labels: abilityLabels([CONTAINERS_ABILITY]) } };
 }
 
 class NetworkController implements Controller {

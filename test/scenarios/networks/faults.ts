@@ -1,5 +1,5 @@
 import { errorText, isSwarmError } from '../../../src/base/index.js';
-import { ENCRYPTION, HOST } from '../../../src/overlay/index.js';
+import { ENCRYPTION, FENCE, HOST } from '../../../src/overlay/index.js';
 import { SOCKETS } from '../../../src/sim/kernel.js';
 import type { Host } from './host.js';
 import type { Operator } from './operator.js';
@@ -68,7 +68,7 @@ export class Faults {
         () => (kernel.hangRate = 0.3),
         () => (kernel.hangRate = 0),
       ),
-    'the firewall is flushed': ({ kernel }) => kernel.flush(HOST, ENCRYPTION),
+    'the firewall is flushed': ({ kernel }) => kernel.flush(HOST, FENCE, ENCRYPTION),
     'devices or rules are removed': (host) => this.#damage(host),
     'the keys rotate': () => this.#operate('rotateKeys'),
     'a service is redefined': () => this.#operate('redefine'),

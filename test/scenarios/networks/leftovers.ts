@@ -1,8 +1,10 @@
+import { PUBLISH_LABEL } from '../../../src/api/index.js';
 import { withoutPrefixLength } from '../../../src/base/index.js';
 import { ENCRYPTION, itemKey, placeKey, type Place } from '../../../src/overlay/index.js';
 import type { KernelEntry, SimKernel } from '../../../src/sim/kernel.js';
 import { LostPacket, type Site } from '../../../src/sim/packets.js';
 import type { Host } from './host.js';
+import { hasLabel } from './port-labels.js';
 import type { World } from './world.js';
 
 /** With another node: one association to send, and one for each of the three keys to receive. */
@@ -45,6 +47,13 @@ function isNeeded(world: World, site: Site, { item, device }: KernelEntry): bool
     case 'entrance':
     case 'reservation':
       return item.ports.every(({ port }) => isPublished(world, port));
+    case 'fence':
+      return (
+        item.containers.length <=
+        world.running.filter((one) => one.sandbox?.kernel === kernel && hasLabel(one, PUBLISH_LABEL)).length
+      );
+    case 'return-routes':
+      return item.entries.length <= world.hosts.length;
     case 'association':
       return kernel.entries(ENCRYPTION, 'association').length <= ASSOCIATIONS_PER_PEER * encryptedPeers(kernel);
     case 'policy':

@@ -3,7 +3,9 @@ import {
   durationFromMs,
   EndpointSpec_ResolutionMode,
   isIngressNetwork,
+  needsIngress,
   ServiceSpecSchema,
+  TaskSpecSchema,
 } from '../../../src/api/index.js';
 import {
   RestartPolicy_RestartCondition,
@@ -16,6 +18,7 @@ import {
 import { NEVER, randomInt } from '../../../src/base/index.js';
 import { rotateKeys } from '../../../src/manager/key-manager/rotate-keys.js';
 import { by } from '../../../src/store/index.js';
+import { somePortLabels } from './port-labels.js';
 import type { World } from './world.js';
 
 const CALL = { signal: NEVER };
@@ -62,11 +65,13 @@ export class Operator {
     await this.world.cluster.control().createService({ spec: this.#spec(name, networkIds) }, CALL);
   }
 
+  /** Replaces the tasks of a service. Labels for ports may come or go. */
   roll(): Promise<void> {
-    return this.#update((spec) => ({
-      ...spec,
-      task: spec.task && { ...spec.task, forceUpdate: spec.task.forceUpdate + 1n },
-    }));
+    return this.#update((spec) => {
+      const networkIds = spec.task?.networks.map(({ target }) => target) ?? [];
+      const labels = somePortLabels(this.world, needsIngress(spec));
+      return { ...spec, task: create(TaskSpecSchema, this.#task(networkIds, labels)) };
+    });
   }
 
   scale(): Promise<void> {
@@ -126,11 +131,12 @@ export class Operator {
     const { world } = this;
     const port = { publishedPort: 8_000 + SERVICE_NAMES.indexOf(name), targetPort: 80 + randomInt(world.random, 2) };
     const mode = world.chance(0.5) ? EndpointSpec_ResolutionMode.DNSRR : EndpointSpec_ResolutionMode.VIP;
+    const isPublished = name === 'web' || world.chance(0.3);
     return create(ServiceSpecSchema, {
       annotations: { name },
-      task: this.#task(networkIds),
+      task: this.#task(networkIds, somePortLabels(world, isPublished)),
       mode: { case: 'replicated', value: { replicas: BigInt(1 + randomInt(world.random, 3)) } },
-      endpoint: name === 'web' || world.chance(0.3) ? { ports: [port] } : { mode },
+      endpoint: isPublished ? { ports: [port] } : { mode },
       update: {
         parallelism: 1n,
         monitor: durationFromMs(500),
@@ -140,9 +146,9 @@ export class Operator {
     });
   }
 
-  #task(networkIds: readonly string[]) {
+  #task(networkIds: readonly string[], labels: Record<string, string> = {}) {
     return {
-      runtime: { case: 'container', value: { image: `image:${++this.#images}` } } as const,
+      runtime: { case: 'container', value: { image: `image:${++this.#images}`, labels } } as const,
       networks: networkIds.map((target) => ({ target })),
       restart: { condition: RestartPolicy_RestartCondition.ANY, delay: durationFromMs(1_000) },
     };

@@ -4,6 +4,7 @@ import type { Device, Sandbox } from '../../../src/sim/kernel.js';
 import { LostPacket } from '../../../src/sim/packets.js';
 import type { EngineContainer } from './engine.js';
 import { SERVICE_NAMES } from './operator.js';
+import { openPrivatePorts, wrongClients } from './port-labels.js';
 import type { World } from './world.js';
 
 /** Changes within this time are followed by one round of requests. */
@@ -26,7 +27,7 @@ export async function unreached(world: World, containers: readonly EngineContain
       if (fault !== undefined) return [fault];
     }
   }
-  return [];
+  return [...openPrivatePorts(containers), ...wrongClients(world, containers)];
 }
 
 /**
@@ -39,6 +40,7 @@ export function watchRequests(world: World): () => void {
     isPlanned = false;
     if (world.onChanged === undefined) return;
     const { running } = world;
+    for (const fault of openPrivatePorts(running)) world.fail(new Error(fault));
     const clients = running.filter(({ state }) => state === 'running' || (state === 'healthy' && world.chance(0.15)));
     for (const request of SERVICE_NAMES.flatMap((name) => requestsFor(world, name, clients, running))) {
       if (!request.targets.some(({ isInService }) => isInService)) continue;
@@ -80,7 +82,7 @@ function requestsFor(
       ({ kernel }): Request => ({
         what: `${kernel.host}:${port}`,
         targets,
-        send: () => world.packets.enter(kernel, { protocol: 'tcp', port }),
+        send: () => world.packets.enter(kernel, { protocol: 'tcp', port }).map(({ sandbox }) => sandbox),
       }),
     ),
   );

@@ -23,8 +23,8 @@ export class Application {
   }
 
   /** The last arguments of `docker run` or `docker service create`. */
-  container(script: 'server' | 'counter'): readonly string[] {
+  container(script: 'server' | 'counter' | 'mirror', image = 'busybox'): readonly string[] {
     const mount = `type=bind,source=${this.directory},target=/app,readonly`;
-    return ['--mount', mount, 'busybox', ...NODE, `/app/${script}.mjs`];
+    return ['--mount', mount, image, ...NODE, `/app/${script}.mjs`];
   }
 }

@@ -1,4 +1,12 @@
-import { PortConfig_Protocol, taskState, taskStateName, TaskState, type Task } from '../../../api/index.js';
+import {
+  PortConfig_Protocol,
+  privateAddressOf,
+  taskState,
+  taskStateName,
+  TaskState,
+  type Task,
+} from '../../../api/index.js';
+import { joinHostPort } from '../../../base/index.js';
 import { nodeNames, type Names } from '../names.js';
 import { ago } from '../render/human.js';
 import type { Column } from '../render/table.js';
@@ -50,9 +58,11 @@ export function reason({ status }: Task): string {
 /** Ports that a task publishes on its node. */
 export function portsText(task: Task): string {
   return (task.status?.portStatus?.ports ?? [])
-    .map(({ publishedPort, targetPort, protocol }) => {
+    .map((port) => {
+      const { publishedPort, targetPort, protocol } = port;
+      const published = joinHostPort(privateAddressOf(port) ?? '*', publishedPort);
       const name = (PortConfig_Protocol[protocol] ?? '').toLowerCase();
-      return publishedPort === 0 ? `${targetPort}/${name}` : `*:${publishedPort}->${targetPort}/${name}`;
+      return publishedPort === 0 ? `${targetPort}/${name}` : `${published}->${targetPort}/${name}`;
     })
     .join(', ');
 }

@@ -3,6 +3,7 @@ import {
   create,
   DATA_KIND,
   namesMissedBy,
+  PUBLISH_LABEL,
   StoreSnapshotSchema,
   type Service,
   type StoreSnapshot,
@@ -55,7 +56,7 @@ export async function planDeployment(
   // The docker command repeats the warnings of updated services.
   const warnings = new Set(steps.flatMap(({ plan }) => plan?.warnings ?? []));
   const messages = run.err.split('\n').filter((line) => !warnings.has(line));
-  return { steps: withoutSettledWarnings(steps), messages: messages.join('\n'), isComplete };
+  return { steps: withoutSettledWarnings(steps), messages: messages.map(withPortRemedy).join('\n'), isComplete };
 }
 
 /** A service may wait for one that the same deployment creates later. */
@@ -102,4 +103,10 @@ function kept(stack: string, services: readonly Service[], steps: readonly Plann
     .map(nameOf)
     .filter((name) => !touched.has(name))
     .map((name) => ({ kind: 'service', name, action: 'keep' }));
+}
+
+/** The docker command drops the address of a port, so managers never see it. */
+function withPortRemedy(line: string): string {
+  if (!line.includes('ignoring IP-address')) return line;
+  return `${line}\nto publish on that address only, move the entry from "ports" to the container label ${PUBLISH_LABEL}`;
 }

@@ -1,7 +1,9 @@
 import {
   create,
+  parsePrivatePorts,
   PortConfig_Protocol,
   PortConfigSchema,
+  PUBLISH_LABEL,
   type PortConfig,
   type PortConfig_PublishMode,
 } from '../../../api/index.js';
@@ -27,6 +29,14 @@ const PUBLISHED_FIRST = /^(\d+):(\d+)((?:\/[a-z]+)?)$/i;
  * `published:target[/protocol]`. A name must contain a letter, so that it differs from ports and addresses.
  */
 export function parsePort(flag: string, text: string, publishMode: PortConfig_PublishMode): PortConfig {
+  // A port may be named localhost.
+  if (/^\s*[\d[]/.test(text) && 'ports' in parsePrivatePorts(text)) {
+    throw badValue(
+      flag,
+      text,
+      `for a port on one address, use docker's --container-label ${PUBLISH_LABEL}=${text.trim()}`,
+    );
+  }
   const [name = '', targetText, publishedText, ...more] = text.trim().replace(PUBLISHED_FIRST, ':$2$3:$1$3').split(':');
   if (name !== '' && !/[a-z]/i.test(name)) throw badValue(flag, text, ALLOWED);
   const target = side(targetText);

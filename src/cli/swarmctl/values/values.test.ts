@@ -166,6 +166,9 @@ describe('ports', () => {
       targetPort: 5353,
       publishedPort: 53,
     });
+    expect(() => host('--ports', '127.0.0.1:8080:80')).toThrow(
+      '--container-label com.swarmkit.publish=127.0.0.1:8080:80',
+    );
     refuses(host, ['127.0.0.1:8080:80', '8000-8010:80', '8080:80:9090', '70000:80', '8080:0']);
   });
 

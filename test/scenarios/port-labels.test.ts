@@ -1,0 +1,85 @@
+import type { MessageInitShape } from '@bufbuild/protobuf';
+import { beforeAll, describe, expect, it } from 'vitest';
+
+import {
+  CLIENT_IP_LABEL,
+  create,
+  PUBLISH_LABEL,
+  ServiceSpecSchema,
+  TaskSchema,
+  UpdateConfig_UpdateOrder,
+  type EndpointSpecSchema,
+  type ServiceSpec,
+} from '../../src/api/index.js';
+import { NEVER } from '../../src/base/index.js';
+import { labelWarnings } from '../../src/manager/automation/index.js';
+import { hostPortsOf } from '../../src/manager/scheduler/requirements.js';
+import { SimCluster } from '../../src/sim/cluster.js';
+
+const CALL = { signal: NEVER };
+
+function specOf(
+  name: string,
+  labels: Record<string, string>,
+  endpoint: MessageInitShape<typeof EndpointSpecSchema> = {},
+  networkId?: string,
+): ServiceSpec {
+  return create(ServiceSpecSchema, {
+    annotations: { name },
+    task: {
+      runtime: { case: 'container', value: { image: 'web', labels } },
+      networks: networkId === undefined ? [] : [{ target: networkId }],
+    },
+    mode: { case: 'replicated', value: { replicas: 1n } },
+    update: { order: UpdateConfig_UpdateOrder.START_FIRST },
+    endpoint,
+  });
+}
+
+const onLoopback = (ports: string) => ({ [PUBLISH_LABEL]: `127.0.0.1:${ports}` });
+const inMesh = (publishedPort: number, targetPort: number) => ({ ports: [{ publishedPort, targetPort }] });
+
+describe('labels for ports', () => {
+  const cluster = new SimCluster({ seed: 1 });
+  const add = (spec: ServiceSpec) => cluster.wait(cluster.control().createService({ spec }, CALL));
+
+  beforeAll(async () => {
+    await cluster.wait(cluster.addManager().life?.node.ready ?? Promise.resolve());
+    await cluster.step(1_000);
+    await add(specOf('open', {}, inMesh(8000, 80)));
+    await add(specOf('private', onLoopback('9000:80')));
+  });
+
+  it.each([
+    ['for example com.swarmkit.publish=', specOf('a', onLoopback('80'))],
+    ['target port 80 is also under "ports"', specOf('a', onLoopback('81:80'), inMesh(82, 80))],
+    ['published port 81 is also under "ports"', specOf('a', onLoopback('81:80'), inMesh(81, 90))],
+    ["in use by service 'open'", specOf('a', onLoopback('8000:80'))],
+    ['as a private port', specOf('a', {}, inMesh(9000, 80))],
+    ['the only value is keep', specOf('a', { [CLIENT_IP_LABEL]: 'local' }, inMesh(81, 80))],
+    ['no port in the routing mesh', specOf('a', { [CLIENT_IP_LABEL]: ' Keep ' })],
+  ])('are refused: %s', async (words, spec) => {
+    await expect(add(spec)).rejects.toThrow(words);
+  });
+
+  it('may share a private port between services, but not move it to one of the mesh', async () => {
+    const { service } = await add(specOf('second', onLoopback('9000:80')));
+    const spec = specOf('second', onLoopback('8000:80'));
+    const request = { serviceId: service?.id ?? '', serviceVersion: service?.meta?.version, spec };
+    await expect(cluster.wait(cluster.control().updateService(request, CALL))).rejects.toThrow("by service 'open'");
+  });
+
+  it.each([
+    { annotations: { name: 'inner' }, internal: true },
+    { annotations: { name: 'machine' }, driverConfig: { name: 'host' } },
+  ])('publish no private port from network $annotations.name', async (spec) => {
+    const { network } = await cluster.wait(cluster.control().createNetwork({ spec }, CALL));
+    await expect(add(specOf('a', onLoopback('81:80'), {}, network?.id))).rejects.toThrow('no port can be published');
+  });
+
+  it('take a place on the node, and override start-first, unless any free port will do', () => {
+    const specs = ['81:80', ':80'].map((ports) => specOf('a', onLoopback(ports)));
+    expect(specs.map(({ task: spec }) => hostPortsOf(create(TaskSchema, { spec })))).toEqual([['0/81'], []]);
+    expect(specs.map(labelWarnings)).toEqual([[expect.stringContaining('old tasks stop first')], []]);
+  });
+});
