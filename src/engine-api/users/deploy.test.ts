@@ -118,6 +118,17 @@ describe('something new', () => {
   });
 
   test.each([
+    ['networks', { Driver: 'overlay', Options: { encrypted: '' } }],
+    ['secrets', { Data: 'eA==' }],
+    ['configs', { Data: 'eA==' }],
+  ])('%s of the stack come and go', async (kind, body) => {
+    expect(await world.ask('deploy', `POST /${kind}/create`, { Name: 'shop_y', Labels: SHOP, ...body })).toMatchObject({
+      status: 201,
+    });
+    expect(await world.ask('deploy', `DELETE /${kind}/shop_y`)).toMatchObject({ status: 204 });
+  });
+
+  test.each([
     ['secrets', 'driver', { Driver: { Name: 'vault' } }],
     ['configs', 'only managers', { Labels: { ...SHOP, 'com.swarmkit.version.of': 'db' } }],
     ['networks', 'driver_config', { Driver: 'macvlan', Scope: 'swarm' }],

@@ -60,6 +60,7 @@ describe('every route of the Engine API', () => {
 
   test.each(['view', 'deploy'])('lets %s only read what is not its own, without hidden values', async (role) => {
     await using world = await marked();
+    await world.clock.advance(5_000);
     const { version } = world.swarm.store;
     const answers = await walk(world, role);
     const statusOf = (route: string): number => {

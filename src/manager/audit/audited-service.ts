@@ -1,10 +1,10 @@
 import type { DescMethod } from '@bufbuild/protobuf';
 
-import { Tunnels, Users, type Annotations, type TunnelMessage } from '../../api/index.js';
+import { masked, Tunnels, Users, type Annotations, type TunnelMessage } from '../../api/index.js';
 import { relay } from '../../base/index.js';
 import { mapHandlers, type AnyHandler, type BoundService } from '../../rpc/index.js';
 import type { Store } from '../../store/index.js';
-import { resultOf, SOCKET_USER, type AuditLog, type Deed } from './audit-log.js';
+import { resultOf, SOCKET_USER, type AuditLog } from './audit-log.js';
 import { objectName } from './object-name.js';
 
 /** Every other method is logged, so a new one is too. */
@@ -12,22 +12,22 @@ const ONLY_READS = /^(Get(?!UnlockKey)|List|Read|Check|Examine|Explain|Plan|Comp
 
 /** Fields of requests that name their object, and hold nothing secret. */
 const NAMING =
-  /^(name|prefix|volume|image|reference|(service|node|task|network|secret|config|volume|cluster|resource|extension)Ids?)$/;
+  /^(name|prefix|volumes?|image|reference|(service|node|task|network|secret|config|volume|cluster|resource|extension)Ids?)$/;
 
-type Subject = Pick<Deed, 'action' | 'object'>;
+interface Subject {
+  readonly action: string;
+  /** Names or ids. */
+  readonly objects: readonly string[];
+}
 
 /** Logs the changes and execs of the control socket's clients. */
 export function auditedService(bound: BoundService, audit: AuditLog, store: Pick<Store, 'view'>): BoundService {
   return mapHandlers(bound, (handler, method) => {
     if (ONLY_READS.test(method.name)) return handler;
     const logged = withEntry(handler, method, (request) => {
-      const { action, object } = subjectOf(method, request as object);
-      return audit.begin({
-        user: SOCKET_USER,
-        address: '',
-        action,
-        object: store.view((tx) => objectName(tx, object)),
-      });
+      const { action, objects } = subjectOf(method, request as object);
+      const object = store.view((tx) => objects.map((id) => objectName(tx, id)).join(' '));
+      return audit.begin({ user: SOCKET_USER, address: '', action, object: masked(object) });
     });
     // Adding the first user switches the log on.
     return (request, context) => (audit.isOn || bound.service === Users ? logged : handler)(request, context);
@@ -77,17 +77,19 @@ function subjectOf(method: DescMethod, request: object): Subject {
   const names = Object.entries(request).flatMap(([field, value]: [string, unknown]) =>
     NAMING.test(field) ? value : [],
   );
+  const objects = names.filter((name): name is string => typeof name === 'string' && name !== '');
+  const isDryRun = 'dryRun' in request && request.dryRun === true;
   return {
-    action,
-    object: names.find((name): name is string => typeof name === 'string' && name !== '') ?? annotations?.name ?? '',
+    action: isDryRun ? `${action} (dry run)` : action,
+    objects: objects.length > 0 ? objects : [annotations?.name ?? ''],
   };
 }
 
 function tunnelSubject({ part }: TunnelMessage): Subject {
   const start = part.case === 'start' ? part.value : undefined;
-  if (start?.kind.case !== 'task') return { action: 'tunnel open', object: start?.nodeId ?? '' };
+  if (start?.kind.case !== 'task') return { action: 'tunnel open', objects: [start?.nodeId ?? ''] };
   const { action, taskId } = start.kind.value;
-  return { action: ['task', ...wordsOf(action.case ?? '')].join(' '), object: taskId };
+  return { action: ['task', ...wordsOf(action.case ?? '')].join(' '), objects: [taskId] };
 }
 
 function wordsOf(name: string): readonly string[] {

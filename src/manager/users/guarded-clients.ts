@@ -67,9 +67,12 @@ function reads(guard: Guard): Partial<ControlClient> {
     listNodes: changing(control.listNodes, ({ nodes }) => ({ nodes: nodes.map(hiddenNode) })),
     listServiceStatuses: control.listServiceStatuses,
     listClusters: changing(control.listClusters, ({ clusters }) => ({ clusters: clusters.map(hiddenCluster) })),
-    getService: changing(control.getService, ({ service: one }) =>
-      one === undefined || guard.owns(one.spec?.annotations) ? {} : { service: hiddenService(one) },
-    ),
+    getService: async (request, options) => {
+      const reply = await control.getService(request, options);
+      const one = reply.service;
+      if (one === undefined || guard.owns(one.spec?.annotations)) return reply;
+      return { ...reply, service: request.insertDefaults === true ? hiddenService(one) : service(one) };
+    },
     listServices: changing(control.listServices, ({ services }) => ({ services: services.map(service) })),
     getTask: changing(control.getTask, (reply) => ({ task: reply.task && task(reply.task) })),
     listTasks: changing(control.listTasks, ({ tasks }) => ({ tasks: tasks.map(task) })),

@@ -36,6 +36,7 @@ export function judgeNew(asker: Asker, table: NamedTable, spec: Spec): void {
   if (!isOwnName(asker, name))
     throw refusal(asker.user, `${table} ${name}: that name belongs to another stack; choose another`);
   if (table === 'service') judgeStackRollback(asker, spec as ServiceSpec);
+  else if (table !== 'network') judgeReceivers(asker, table, name);
 }
 
 /** What an admin has given more rights is the admin's, also within the stack. */
@@ -60,14 +61,21 @@ export function judgeServiceUpdate(
   judgeStackRollback(asker, spec);
 }
 
-/** New data reach every service that uses the old, and may be a script there. */
 export function judgePayloadUpdate(asker: Asker, table: 'secret' | 'config', id: string, spec: Spec): void {
   const old = judgeStored(asker, table, id);
   judgeSpec(asker, table, spec, old.spec);
   if ([spec, old.spec].every((each) => each?.annotations?.labels[VERSIONS_LABEL] === undefined)) return;
-  const name = old.spec?.annotations?.name ?? '';
+  judgeReceivers(asker, table, old.spec?.annotations?.name ?? '');
+}
+
+/** New data reach every service that uses the old, and may be a script there. */
+function judgeReceivers(asker: Asker, table: 'secret' | 'config', name: string): void {
   for (const service of asker.facts.all('service')) {
-    if (referencesOf(service.spec).some((each) => each.table === table && `${each.name}.v`.startsWith(`${name}.v`))) {
+    if (
+      referencesOf(service.spec).some(
+        (each) => each.table === table && [each.name, each.name.replace(/\.v\d+$/, '')].includes(name),
+      )
+    ) {
       judgeSpec(asker, 'service', service.spec, service.spec, `, which would get the data of ${table} ${name}`);
     }
   }

@@ -18,6 +18,7 @@ export const LABEL_DECISIONS: Readonly<Record<'free' | 'checked' | 'unchanged' |
     api.CRON_RUN_LABEL,
     api.CRON_TASKS_LABEL,
     api.CRON_ZONE_LABEL,
+    api.DATA_LABEL,
     api.MOVE_ORDER_LABEL,
     api.PLAN_LABEL,
     api.REBALANCE_LABEL,
@@ -40,6 +41,7 @@ export const LABEL_DECISIONS: Readonly<Record<'free' | 'checked' | 'unchanged' |
     // These belong on objects that the role does not write.
     api.ABILITY_LABEL_PREFIX,
     api.ATTACHMENT_LABEL_PREFIX,
+    api.DATA_MOVE_LABEL,
     api.DISK_LABEL,
     api.DRAIN_LABEL,
     api.HOLD_LABEL,
