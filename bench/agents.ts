@@ -91,7 +91,12 @@ const tally = new Tally();
 
 /** Offers all that the product's executors offer, so that the agents open the same streams. */
 class BenchExecutor extends SimExecutor {
-  readonly images: ImageStore = { present: () => Promise.resolve('all'), load: () => Promise.resolve() };
+  readonly images: ImageStore = {
+    has: () => Promise.resolve(true),
+    save: () => ReadableStream.from([]),
+    present: () => Promise.resolve('all'),
+    load: () => Promise.resolve(),
+  };
 
   usage(): Promise<UsageSample> {
     return Promise.resolve({ tasks: new Map() });

@@ -1,3 +1,5 @@
+import { text } from 'node:stream/consumers';
+
 import { expect, it } from 'vitest';
 
 import type { ImageStore } from '../../src/agent/exec/index.js';
@@ -19,7 +21,7 @@ function equip({ cluster }: QuorumWorld, machine: SimMachine, archives: string[]
     },
     load: async (archive) => {
       seen.begun++;
-      archives.push(Buffer.concat(await Array.fromAsync(archive)).toString());
+      archives.push(await text(archive));
     },
   };
   Object.assign(machine.executor, { images });

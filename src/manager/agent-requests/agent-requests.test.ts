@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 
 import { answerRequests } from '../../agent/manager-requests.js';
-import { AgentRequests as AgentRequestsService, Images, Usage } from '../../api/index.js';
+import { AgentRequests as AgentRequestsService, Images, Tunnels, Usage } from '../../api/index.js';
 import { canceled, Code, SILENT_LOGGER } from '../../base/index.js';
 import { createClient, LocalChannel, type BoundService } from '../../rpc/index.js';
 import { SeededRandom, SimClock } from '../../sim/index.js';
@@ -42,7 +42,13 @@ describe('an agent', () => {
     const services = [
       agents.service(),
       new UsageServer({ clock, agents, leader, store: new MemoryStore({}, { clock }), log: SILENT_LOGGER }).service(),
-      new ImageServer({ clock, random: new SeededRandom(1), agents }).service(),
+      new ImageServer({
+        clock,
+        random: new SeededRandom(1),
+        agents,
+        store: new MemoryStore({}, { clock }),
+        tunnels: createClient(Tunnels, new LocalChannel([], () => undefined)),
+      }).service(),
     ];
     const life = new AbortController();
     onTestFinished(() => life.abort(canceled('the test')));
