@@ -1,6 +1,7 @@
 import type { Executor } from '../../agent/index.js';
 import type { GenericResource } from '../../api/index.js';
 import type { Clock, Logger, Random } from '../../base/index.js';
+import type { Allowed } from '../../executors/docker/grants.js';
 import type { GivenAddresses } from '../../overlay/index.js';
 import type { EngineTls } from '../../platform/index.js';
 import type { NetworkProcess } from '../../platform/network-process/client.js';
@@ -15,6 +16,7 @@ export interface ExecutorChoice {
   readonly hostname?: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly genericResources: readonly GenericResource[];
+  readonly allowed: Allowed;
   /** Whether containers join networks that span nodes. */
   readonly spansNodes: boolean;
 }
@@ -31,7 +33,7 @@ export async function createExecutor(
   choice: ExecutorChoice,
   deps: { readonly clock: Clock; readonly random: Random; readonly log: Logger },
 ): Promise<OwnedExecutor> {
-  const { kind, stateDir, engineAddr, engineTls, engineVersion, spansNodes, ...common } = choice;
+  const { kind, stateDir, engineAddr, engineTls, engineVersion, spansNodes, allowed, ...common } = choice;
   if (kind === 'process') {
     const { ProcessExecutor } = await import('../../executors/process/index.js');
     const executor = new ProcessExecutor({ ...common, engineVersion, stateDir: `${stateDir}/process` }, deps);
@@ -40,7 +42,7 @@ export async function createExecutor(
   const { genericResources, ...described } = common;
   const offered = genericResources.length === 0 ? {} : { genericResources };
   const engine = { engineAddr, ...(engineTls === undefined ? {} : { engineTls }) };
-  const own = { ...engine, stateDir: `${stateDir}/docker` };
+  const own = { ...engine, allowed, stateDir: `${stateDir}/docker` };
   const { DockerExecutor } = await import('../../executors/docker/index.js');
   const networks = spansNodes ? { networkProcess: await networkProcessOf(stateDir, deps) } : {};
   const executor = new DockerExecutor({ ...described, ...offered, ...own }, { ...deps, ...networks });

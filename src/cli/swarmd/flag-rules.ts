@@ -1,3 +1,4 @@
+import { ABILITY_LABEL_PREFIX, GPU_RESOURCE, parseGenericResources, resourceKind } from '../../api/index.js';
 import { Code, SwarmError, type Disk } from '../../base/index.js';
 import type { DaemonFlags } from './flags.js';
 
@@ -48,6 +49,7 @@ export function checkFlags(flags: DaemonFlags, isGiven: (flag: keyof DaemonFlags
   for (const [one, other, text] of EITHER) if (isGiven(one) && isGiven(other)) throw refused(text);
   checkAccess(flags, isGiven);
   checkDashboard(flags, isGiven);
+  checkAllowed(flags, isGiven);
   if (flags.joinAddr === undefined && (isGiven('joinToken') || isGiven('joinTokenFile'))) {
     throw refused('--join-token: of use only with --join-addr, the address of a manager');
   }
@@ -83,6 +85,25 @@ function checkDashboard({ listenDashboard }: DaemonFlags, isGiven: (flag: keyof 
   }
   if (isGiven('dashboardCert') !== isGiven('dashboardKey')) {
     throw refused('--dashboard-cert and --dashboard-key: only both together');
+  }
+}
+
+function checkAllowed(flags: DaemonFlags, isGiven: (flag: keyof DaemonFlags) => boolean): void {
+  if (flags.label.some((label) => label.startsWith(ABILITY_LABEL_PREFIX))) {
+    throw refused(
+      `--label: swarmd sets ${ABILITY_LABEL_PREFIX}* itself: use --allow-device, --allow-gpus or --allow-privileged`,
+    );
+  }
+  for (const flag of (['allowDevice', 'allowGpus', 'allowPrivileged'] as const).filter(isGiven)) {
+    const name = flag.replace('allow', '--allow-').toLowerCase();
+    if (flags.executor !== 'docker') throw refused(`${name}: of use only with --executor docker`);
+    if (flag !== 'allowPrivileged' && isTcp(flags.engineAddr)) {
+      throw refused(`${name}: swarmd sees only the devices of this machine: use --engine-addr unix://…`);
+    }
+  }
+  const kinds = parseGenericResources(flags.genericNodeResources ?? '').map(resourceKind);
+  if (isGiven('allowGpus') && kinds.includes(GPU_RESOURCE)) {
+    throw refused(`--allow-gpus offers the resource ${GPU_RESOURCE} itself: take it out of --generic-node-resources`);
   }
 }
 

@@ -27,6 +27,9 @@ export interface DaemonFlags
   readonly executor: 'process' | 'docker';
   readonly engineAddr: string;
   readonly genericNodeResources?: string;
+  readonly allowDevice?: readonly string[];
+  readonly allowGpus?: boolean;
+  readonly allowPrivileged?: boolean;
   readonly label: readonly string[];
   readonly csiPlugin: readonly string[];
   readonly externalCa: readonly ExternalCA[];

@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 
 import { Command, InvalidArgumentError, Option } from 'commander';
 
-import { parseGenericResources, type ExternalCA } from '../../api/index.js';
+import { devicePath, parseGenericResources, type ExternalCA } from '../../api/index.js';
 import { errorText } from '../../base/index.js';
 import { completeAddress } from '../../engine-api/cluster/addresses.js';
 import { PRODUCT_VERSION } from '../product.js';
@@ -50,6 +50,9 @@ function addGeneralOptions(program: Command): void {
       [],
     )
     .option('--no-exec', 'refuse exec, attach and cp that come through managers for the tasks of this node')
+    .option('--allow-device <path>', 'let tasks use this device, such as /dev/ttyUSB0; may be repeated', devices)
+    .option('--allow-gpus', 'let tasks use the cards that nvidia-smi -L lists')
+    .option('--allow-privileged', 'let tasks run privileged, which makes them root on this machine')
     .option('--no-overlay-networks', 'with --executor docker: disable overlay networks and the routing mesh')
     .option('--label <key=value>', 'engine label of this node; may be repeated', label, []);
 }
@@ -146,6 +149,12 @@ function label(value: string, previous: readonly string[]): readonly string[] {
   } catch {
     throw new InvalidArgumentError('Write key=value, such as disk=ssd.');
   }
+}
+
+function devices(value: string, previous: readonly string[] = []): readonly string[] {
+  const paths = value.split(',').map(devicePath);
+  if (paths.every((path) => path !== undefined) && !/[*?]|:[rwm]+$/.test(value)) return [...previous, ...paths];
+  throw new InvalidArgumentError('Write only its path below /dev, without ".." or "*", such as /dev/ttyUSB0.');
 }
 
 function managerAddress(value: string): string {

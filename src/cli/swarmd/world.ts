@@ -67,6 +67,11 @@ export async function createWorld(flags: DaemonFlags, engineTls?: EngineTls): Pr
       ...(engineTls === undefined ? {} : { engineTls }),
       engineVersion: PRODUCT_VERSION,
       spansNodes: refusal === undefined,
+      allowed: {
+        devices: flags.allowDevice ?? [],
+        gpus: flags.allowGpus === true,
+        privileged: flags.allowPrivileged === true,
+      },
       labels: labelsOf(flags.label),
       genericResources: parseGenericResources(flags.genericNodeResources ?? ''),
       ...(flags.hostname === undefined ? {} : { hostname: flags.hostname }),

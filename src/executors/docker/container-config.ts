@@ -14,6 +14,7 @@ import {
 } from '../../api/index.js';
 import type { ContainerSpec, HealthConfig, Mount, PortConfig, PrivatePort, Task } from '../../api/index.js';
 import type { PortBinding } from '../../platform/docker-client/index.js';
+import { rightsConfig } from './grants.js';
 import { engineMount } from './mounts.js';
 import { endpointsConfig, networkMode, type NetworkUse } from './networks.js';
 import { securityOptions } from './privileges.js';
@@ -116,7 +117,7 @@ function hostConfig(task: Task, container: ContainerSpec, surroundings: Containe
   return {
     ...resourcesOf(task, container),
     ...filled('Mounts', [...container.mounts.filter(isOfEngine).map(engineMount), ...files, ...clusterVolumes]),
-    ...filled('Devices', volumes.filter(({ isDevice }) => isDevice === true).map(deviceOf)),
+    ...rightsConfig(task, volumes.filter(({ isDevice }) => isDevice === true).map(deviceOf)),
     ...filled('GroupAdd', container.groups),
     PortBindings: portBindings(nodePorts(task, surroundings)),
     ReadonlyRootfs: container.readOnly,

@@ -30,6 +30,7 @@ import { ContainerAccess } from './container-access.js';
 import { createRequest, type BoundFile, type ClusterVolume } from './container-config.js';
 import { ContainerLog } from './container-logs.js';
 import { containerPath, type Engine } from './engine.js';
+import type { Grants } from './grants.js';
 import { pullImage } from './image-puller.js';
 import { checkMounts, checkMountVersions, volumeRequests } from './mounts.js';
 import type { EngineNetworks } from './engine-networks.js';
@@ -56,9 +57,10 @@ export class DockerController implements Controller {
   readonly #name: string;
   readonly #dependencies: Dependencies;
   readonly #engine: Engine;
+  readonly #grants: Grants;
   readonly #networks: TaskNetworks;
 
-  constructor(task: Task, dependencies: Dependencies, engine: Engine, networks: EngineNetworks) {
+  constructor(task: Task, dependencies: Dependencies, engine: Engine, networks: EngineNetworks, grants: Grants) {
     const container = containerSpec(task);
     if (container.image === '') throw new SwarmError(Code.INVALID_ARGUMENT, 'dockerexec: image required');
     checkMounts(container.mounts);
@@ -66,6 +68,7 @@ export class DockerController implements Controller {
     this.#name = taskName(task);
     this.#dependencies = dependencies;
     this.#engine = engine;
+    this.#grants = grants;
     this.#networks = new TaskNetworks(task, networks, engine);
   }
 
@@ -83,6 +86,7 @@ export class DockerController implements Controller {
   }
 
   async wait(signal: AbortSignal): Promise<void> {
+    await this.#checkRights(signal);
     await this.#networks.restore(signal);
     await this.#step(this.#watch('end', signal), signal);
     await this.#release();
@@ -204,7 +208,16 @@ export class DockerController implements Controller {
     await this.#engine.callIfPresent({ method: 'POST', path: `${containerPath(this.#name)}/stop`, query }, signal);
   }
 
+  /** Every step checks, because swarmd may have restarted without a flag. */
+  async #checkRights(signal: AbortSignal): Promise<void> {
+    const refusal = this.#grants.refusal(this.#task);
+    if (refusal === undefined) return;
+    await this.shutdown(signal);
+    throw new SwarmError(Code.FAILED_PRECONDITION, refusal);
+  }
+
   async #prepare(signal: AbortSignal): Promise<void> {
+    await this.#checkRights(signal);
     const present = await this.#find(signal);
     if (present === undefined) await this.#make(signal);
     else if (present.State.Status === 'created') await this.#networks.make(signal);
@@ -219,6 +232,7 @@ export class DockerController implements Controller {
 
   async #run(signal: AbortSignal): Promise<void> {
     this.#networks.keep();
+    await this.#checkRights(signal);
     const container = await this.#engine.inspect(this.#name, signal);
     if (container.State.Status === 'created') {
       this.#checkBindSources();

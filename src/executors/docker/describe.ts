@@ -1,14 +1,18 @@
 import {
+  ABILITY_LABEL_PREFIX,
   abilityLabels,
   CONTAINERS_ABILITY,
   COPY_DRIVER,
   create,
+  GPU_RESOURCE,
   NodeDescriptionSchema,
   discreteResource,
   namedResource,
+  resourceKind,
 } from '../../api/index.js';
 import type { GenericResource, NodeDescription } from '../../api/index.js';
 import type { EngineGenericResource, EngineInfo, EnginePlugin } from '../../platform/docker-client/index.js';
+import type { Granted } from './grants.js';
 import type { DockerExecutorOptions } from './options.js';
 
 /** The multi-host network driver that every engine has. Source: Docker Engine. */
@@ -29,18 +33,23 @@ export function describeEngine(
   info: EngineInfo,
   plugins: readonly EnginePlugin[],
   options: DockerExecutorOptions,
+  { abilities, cards }: Granted = { abilities: [], cards: [] },
 ): NodeDescription {
+  const configured = options.genericResources ?? (info.GenericResources ?? []).flatMap(genericOf);
   return create(NodeDescriptionSchema, {
     hostname: options.hostname ?? info.Name,
     platform: { architecture: info.Architecture, os: info.OSType },
     resources: {
       nanoCpus: BigInt(info.NCPU) * 1_000_000_000n,
       memoryBytes: BigInt(info.MemTotal),
-      generic: [...(options.genericResources ?? (info.GenericResources ?? []).flatMap(genericOf))],
+      generic: [
+        ...configured.filter((each) => cards.length === 0 || resourceKind(each) !== GPU_RESOURCE),
+        ...cards.map((card) => namedResource(GPU_RESOURCE, card)),
+      ],
     },
     engine: {
       engineVersion: info.ServerVersion,
-      labels: { ...labelsOf(info.Labels ?? []), ...options.labels, ...abilityLabels(ABILITIES) },
+      labels: { ...labelsOf(info.Labels ?? []), ...options.labels, ...abilityLabels([...ABILITIES, ...abilities]) },
       plugins: pluginsOf(info, plugins),
     },
   });
@@ -49,7 +58,7 @@ export function describeEngine(
 function labelsOf(labels: readonly string[]): Record<string, string> {
   return Object.fromEntries(
     labels
-      .filter((label) => label.includes('='))
+      .filter((label) => label.includes('=') && !label.startsWith(ABILITY_LABEL_PREFIX))
       .map((label) => {
         const at = label.indexOf('=');
         return [label.slice(0, at), label.slice(at + 1)];

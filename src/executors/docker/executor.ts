@@ -28,6 +28,7 @@ import { describeEngine } from './describe.js';
 import { Engine, containerPath } from './engine.js';
 import { EngineVolumes } from './local-volumes.js';
 import type { DockerExecutorDeps, DockerExecutorOptions } from './options.js';
+import { Grants } from './grants.js';
 import { EngineImages } from './images.js';
 import { NodeNetworks } from './node-networks.js';
 import { PluginClaims } from './plugin-claims.js';
@@ -54,6 +55,7 @@ export class DockerExecutor implements Executor {
   readonly #overlay: OverlayNetworks | undefined;
   readonly #networks: NodeNetworks;
   readonly #attachments = new AttachmentClaims();
+  readonly #grants: Grants;
   #firewall: string | undefined;
   readonly images: EngineImages;
   readonly localVolumes: EngineVolumes;
@@ -66,6 +68,7 @@ export class DockerExecutor implements Executor {
     const client = new DockerClient(options.engineAddr, options.engineTls);
     const runtimeDir = options.runtimeDir ?? memoryDirectory('swarmkit-ts/docker') ?? RUNTIME_DIR;
     this.#engine = new Engine(client, runtimeDir, options.runtimeDir !== undefined, deps.clock, deps.log);
+    this.#grants = new Grants(options.allowed, deps);
     this.images = new EngineImages(this.#engine);
     this.localVolumes = new EngineVolumes(this.#engine);
     this.#networks = new NodeNetworks(this.#engine, options.stateDir, deps);
@@ -78,7 +81,7 @@ export class DockerExecutor implements Executor {
     const info = await this.#engine.call<EngineInfo>({ method: 'GET', path: '/info' }, signal);
     this.#engine.dataDir = info.DockerRootDir ?? this.#engine.dataDir;
     this.#noteFirewall(info.FirewallBackend?.Driver);
-    return describeEngine(info, await this.#plugins(signal), this.#options);
+    return describeEngine(info, await this.#plugins(signal), this.#options, await this.#grants.look(signal));
   }
 
   async configure(node: Node): Promise<void> {
@@ -99,7 +102,7 @@ export class DockerExecutor implements Executor {
     if (plugin !== undefined) return new PluginController(task, plugin, this.#engine, this.#pluginClaims);
     const runtime = task.spec?.runtime;
     if (runtime?.case !== 'attachment')
-      return new DockerController(task, dependencies, this.#engine, this.#networks.copies);
+      return new DockerController(task, dependencies, this.#engine, this.#networks.copies, this.#grants);
     const { containerId } = runtime.value;
     try {
       return new AttachmentController(task, containerId, this.#engine, this.#networks.copies, this.#attachments);

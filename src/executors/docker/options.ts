@@ -2,6 +2,7 @@ import type { GenericResource } from '../../api/index.js';
 import type { Clock, Logger, Random } from '../../base/index.js';
 import type { EngineTls } from '../../platform/docker-client/index.js';
 import type { NetworkProcess } from '../../platform/network-process/client.js';
+import type { Allowed } from './grants.js';
 
 export interface DockerExecutorOptions {
   /** The engine: `unix:///path` or `tcp://host:port`. */
@@ -16,6 +17,8 @@ export interface DockerExecutorOptions {
   readonly labels?: Readonly<Record<string, string>>;
   /** Default: the resources in the engine's configuration. */
   readonly genericResources?: readonly GenericResource[];
+  /** Default: no devices, GPUs or privileged tasks. */
+  readonly allowed?: Allowed;
   /**
    * Directory for the secrets and configs of running containers, absolute. It should be in memory, and the engine must
    * be able to read it. Default: in `/run` or `/dev/shm`, if one of them is in memory.

@@ -4,6 +4,7 @@ import {
   Mount_Type,
   Privileges_AppArmorOpts_AppArmorMode,
   Privileges_SeccompOpts_SeccompMode,
+  rightsNeeds,
 } from '../../api/index.js';
 import type { ContainerSpec, Mount, Privileges, Privileges_SELinuxContext, Task } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
@@ -81,6 +82,7 @@ function isSet({ disable, user, role, type, level }: Privileges_SELinuxContext):
 
 function unsupportedOfTask(task: Task): string | undefined {
   const { resources } = task.spec ?? {};
+  if (rightsNeeds(task.spec).length > 0) return 'labels (devices, GPUs and privileged)';
   if (resources?.swapBytes !== undefined) return 'resources.swap_bytes';
   if (resources?.memorySwappiness !== undefined) return 'resources.memory_swappiness';
   const driver = logDriverOf(task);
