@@ -64,6 +64,12 @@ export const LABELS = {
   privileged: ['container', USER, '`true`: run [privileged](devices.md), on nodes that allow it'],
   'can.': ['engine', 'nodes', 'something that the node can do or allows. Tasks that need it run only there'],
   disk: ['engine', 'nodes', '`full`: the node [gets no new tasks](disks.md#full-disks)'],
+  'disk.free': ['engine', 'nodes', 'about how much is free on a full disk'],
+  'keep-images': [
+    'cluster',
+    '`swarmctl cluster update`',
+    'how long nodes [keep unneeded images](disks.md): `168h`, or `forever`',
+  ],
   move: ['service', USER, '`start-first`, `stop-first` or `never`: overrides the update order when tasks are moved'],
   drain: [
     'node',

@@ -31,6 +31,7 @@ import {
 } from '../base/index.js';
 import type { CsiPlugins, RpcChannel } from '../rpc/index.js';
 import { NetworkAttachments } from './attachments.js';
+import { Cleaner, DiskWatch, type CleanerDeps } from './cleanup/index.js';
 import type { AgentDatabase } from './database.js';
 import { RPC_TIMEOUT_MS, callWithin } from './deadline.js';
 import { TemporaryError, type Executor } from './exec/index.js';
@@ -79,6 +80,8 @@ export interface AgentDeps {
   readonly connect: (signal: AbortSignal) => Promise<ManagerConnection> | ManagerConnection;
   readonly executor: Executor;
   readonly database: AgentDatabase;
+  /** Where to note the images that this node fetches. Absent: it removes none. */
+  readonly imageFile?: CleanerDeps['file'];
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -101,6 +104,8 @@ export interface AgentFigures {
   /** Status reports that wait to be sent. */
   readonly reportsWaiting: number;
   readonly networkProblems: number;
+  /** Undefined on a node without images. */
+  readonly removedImages?: number | undefined;
   /** The state of each task on this node. */
   readonly states: readonly TaskState[];
 }
@@ -138,6 +143,8 @@ export class Agent implements Component {
   readonly #problems: ProblemReporter;
   readonly #logs: LogSubscriptions;
   readonly #leftovers: Leftovers;
+  readonly #cleaner: Cleaner | undefined;
+  readonly #disk: DiskWatch;
   readonly #swarmImages: SwarmImages;
 
   constructor(options: AgentOptions, deps: AgentDeps) {
@@ -177,12 +184,21 @@ export class Agent implements Component {
     this.attachments = new NetworkAttachments({ worker: this.#worker, clock, log });
     this.#logs = new LogSubscriptions({ worker: this.#worker, log });
     this.#leftovers = new Leftovers({ executor, worker: this.#worker, clock, log });
+    const [storage, file] = [executor.storage, deps.imageFile];
+    this.#cleaner = storage && file && new Cleaner({ executor, storage, file, worker: this.#worker, clock, log });
+    this.#disk = new DiskWatch(deps, () => this.#cleaner?.isPruning === true);
   }
 
   figures(): AgentFigures {
     const states = [...this.#worker.tasks()].map(({ task }) => statusOf(task)?.state ?? TaskState.NEW);
     const networkProblems = this.#deps.executor.networkProblems?.current.length ?? 0;
-    return { isRegistered: this.#registered, reportsWaiting: this.#reporter.waiting, networkProblems, states };
+    return {
+      isRegistered: this.#registered,
+      reportsWaiting: this.#reporter.waiting,
+      networkProblems,
+      removedImages: this.#cleaner?.removedImages,
+      states,
+    };
   }
 
   /**
@@ -192,6 +208,7 @@ export class Agent implements Component {
   async run(signal: AbortSignal): Promise<void> {
     try {
       await this.#describeAtLast(signal);
+      await this.#cleaner?.open();
       await this.#worker.init(await this.#deps.database.load(), signal);
       await runTogether(signal, [
         (inner) => this.#journal.run(inner),
@@ -200,12 +217,14 @@ export class Agent implements Component {
         (inner) => this.#watchDescription(inner),
         (inner) => this.#takeNews(inner),
         (inner) => this.#leftovers.run(inner),
+        (inner) => this.#disk.run(() => this.checkDescription(), inner),
       ]);
     } catch (error) {
       this.#rejectReady(error);
       if (!signal.aborted) throw error;
     } finally {
       await this.#worker.close();
+      await this.#cleaner?.close();
     }
     this.#rejectReady(canceled('the agent'));
   }
@@ -278,7 +297,7 @@ export class Agent implements Component {
         (via: RpcChannel, _sessionId: string, inner: AbortSignal) => this.attachments.run(via, inner),
         (via: RpcChannel, _sessionId: string, inner: AbortSignal) => this.#swarmImages.run(via, inner),
         (via: RpcChannel, _sessionId: string, inner: AbortSignal) =>
-          answerRequests(via, { ...this.#deps, tunnels }, inner),
+          answerRequests(via, { ...this.#deps, tunnels, cleaner: this.#cleaner }, inner),
         (via: RpcChannel, sessionId: string, inner: AbortSignal) => this.#problems.run(via, sessionId, inner),
       ],
     };
@@ -395,9 +414,10 @@ export class Agent implements Component {
       const { hostname } = this.#options;
       const csiInfo = await this.#worker.volumes.describe(signal);
       const { engine } = described;
+      const own = { ...abilityLabels([LABELS_ABILITY]), ...(await this.#disk.labels(signal)) };
       return {
         ...described,
-        ...(engine && { engine: { ...engine, labels: { ...engine.labels, ...abilityLabels([LABELS_ABILITY]) } } }),
+        ...(engine && { engine: { ...engine, labels: { ...engine.labels, ...own } } }),
         ...(csiInfo.length === 0 ? {} : { csiInfo }),
         ...(hostname === undefined || hostname === '' ? {} : { hostname }),
         ...(info === undefined ? {} : { tlsInfo: info }),

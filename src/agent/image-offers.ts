@@ -2,10 +2,11 @@ import { Images, type ImageOffer } from '../api/index.js';
 import { errorText, type Clock, type Logger } from '../base/index.js';
 import { createClient, type RpcChannel } from '../rpc/index.js';
 import { callWithin, RPC_TIMEOUT_MS } from './deadline.js';
-import type { Executor } from './exec/index.js';
+import type { Executor, FetchWatcher } from './exec/index.js';
 
 export interface ImageOffersDeps {
   readonly executor: Pick<Executor, 'images'>;
+  readonly cleaner?: { readonly fetching: FetchWatcher } | undefined;
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -14,19 +15,22 @@ export interface ImageOffersDeps {
 export async function takeImage(
   channel: RpcChannel,
   offer: ImageOffer,
-  { executor, clock, log }: ImageOffersDeps,
+  { executor, cleaner, clock, log }: ImageOffersDeps,
   signal: AbortSignal,
 ): Promise<void> {
   const client = createClient(Images, channel);
   const { offerId, name } = offer;
-  let error = '';
-  try {
+  const receive = async (): Promise<void> => {
     const present = (await executor.images?.present(offer, signal)) ?? 0;
     if (present !== 'all') {
       const parts = client.receiveImage({ offerId, layersPresent: present }, { signal });
       await executor.images?.load(dataOf(parts), signal);
       log.info({ image: name }, 'received an image');
     }
+  };
+  let error = '';
+  try {
+    await (cleaner?.fetching(name, receive, signal) ?? receive());
   } catch (failure) {
     if (signal.aborted) return;
     error = errorText(failure);

@@ -1,6 +1,7 @@
 import { AgentRequests, type ProbeOrder } from '../api/index.js';
 import { aborted, Code, isSwarmError, runTogether, untilAborted } from '../base/index.js';
 import { createClient, type RpcChannel } from '../rpc/index.js';
+import type { Cleaner } from './cleanup/index.js';
 import { takeImage, type ImageOffersDeps } from './image-offers.js';
 import { followProbeOrder, joinedOrder, type ProbeOrderDeps } from './probe-orders.js';
 import type { AgentTunnels } from './tunnels.js';
@@ -8,7 +9,7 @@ import { UsageReports, type UsageReportDeps } from './usage-reports.js';
 
 export type ManagerRequestsDeps = UsageReportDeps &
   ImageOffersDeps &
-  ProbeOrderDeps & { readonly tunnels?: AgentTunnels };
+  ProbeOrderDeps & { readonly tunnels?: AgentTunnels; readonly cleaner?: Cleaner | undefined };
 
 /**
  * Does what the leader asks for beyond SwarmKit's protocol. Runs until the signal aborts or the stream of requests
@@ -27,6 +28,7 @@ export async function answerRequests(
   try {
     await runTogether(signal, [
       (inner) => reports.run(channel, inner),
+      (inner) => deps.cleaner?.run(channel, inner) ?? aborted(inner),
       (inner) => listen(channel, able, { ...deps, reports }, inner),
     ]);
   } catch (error) {
@@ -49,13 +51,14 @@ async function listen(
   };
   try {
     const requests = createClient(AgentRequests, channel).listen(
-      { ...able, takesProbes: true, takesTunnels: deps.tunnels !== undefined },
+      { ...able, takesProbes: true, takesTunnels: deps.tunnels !== undefined, cleansUp: deps.cleaner !== undefined },
       { signal },
     );
     for await (const { request } of untilAborted(requests, signal)) {
       if (request.case === 'usageDemand') reports.demand(request.value);
       if (request.case === 'imageOffer') start(takeImage(channel, request.value, deps, signal));
       if (request.case === 'tunnelOffer' && deps.tunnels) start(deps.tunnels.take(request.value, signal));
+      if (request.case === 'cleanupOrder') deps.cleaner?.take(request.value);
       if (request.case !== 'probeOrder') continue;
       order = joinedOrder(order, request.value);
       start(followProbeOrder(channel, order, deps, signal));

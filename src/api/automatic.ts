@@ -66,7 +66,10 @@ export function asByPerson(spec: ServiceSpec): ServiceSpec {
 }
 
 /** The spec with changed labels; undefined removes a label. */
-export function withLabels(spec: ServiceSpec, changes: Readonly<Record<string, string | undefined>>): ServiceSpec {
+export function withLabels<T extends Pick<ServiceSpec, 'annotations'>>(
+  spec: T,
+  changes: Readonly<Record<string, string | undefined>>,
+): T {
   const labels: Record<string, string> = { ...spec.annotations?.labels };
   for (const [label, value] of Object.entries(changes)) {
     if (value === undefined) delete labels[label];

@@ -8,6 +8,8 @@ import {
   DEFAULT_VXLAN_PORT,
   DriverSchema,
   IPAMOptionsSchema,
+  KEEP_IMAGES_DEFAULT,
+  KEEP_IMAGES_LABEL,
   ManagerStatusSchema,
   NetworkSchema,
   NodeRole,
@@ -69,7 +71,7 @@ export function newCluster(facts: NewClusterFacts): Cluster {
         ? []
         : [create(EncryptionKeySchema, { subsystem: MANAGER_SUBSYSTEM, key: facts.unlockKey })],
     spec: {
-      annotations: { name: CLUSTER_NAME },
+      annotations: { name: CLUSTER_NAME, labels: { [KEEP_IMAGES_LABEL]: KEEP_IMAGES_DEFAULT } },
       orchestration: { taskHistoryRetentionLimit: DEFAULTS.taskHistoryRetentionLimit },
       raft: {
         snapshotInterval: DEFAULTS.snapshotInterval,

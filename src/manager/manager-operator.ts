@@ -4,7 +4,7 @@ import { rootIssuer, type KeyFiles, type SecurityConfig } from '../ca/index.js';
 import type { RaftGroup } from '../consensus/group/index.js';
 import type { BoundService, RpcNetwork } from '../rpc/index.js';
 import type { ReplicatedStore } from '../store/index.js';
-import { findingsResponse, FindingsWatch, fullDisks, type PathChecks } from './findings/index.js';
+import { diskDiagnoses, findingsResponse, FindingsWatch, type PathChecks } from './findings/index.js';
 import {
   diagnose,
   examineAll,
@@ -71,10 +71,7 @@ export function managerOperator(deps: ManagerOperatorDeps): {
     examine: async (signal) => {
       const examined = await examineAll(operator, signal);
       deps.paths().follow(examined);
-      return [
-        ...diagnose(examined, clock.nowMs()),
-        ...fullDisks(deps.disks(), (id) => store.view((tx) => tx.get('node', id))?.description?.hostname),
-      ];
+      return [...diagnose(examined, clock.nowMs()), ...store.view((tx) => diskDiagnoses(tx, deps.disks()))];
     },
     standing: () => standingOf(group),
     others: deps.otherFindings,

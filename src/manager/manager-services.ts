@@ -19,7 +19,8 @@ import { AgentRequests } from './agent-requests/index.js';
 import type { Alerts, AlertsDeps } from './alerts/index.js';
 import { Allocator } from './allocator/index.js';
 import { auditedService } from './audit/index.js';
-import { Automation, runOf, runsOf, type ActKind } from './automation/index.js';
+import { Automation, rememberedServices, runOf, runsOf, type ActKind } from './automation/index.js';
+import { CleanupServer } from './cleanup/index.js';
 import { checkStored, controlService } from './control-api/index.js';
 import { DataServer } from './data/index.js';
 import { Dispatcher } from './dispatcher/index.js';
@@ -122,6 +123,7 @@ export function createServices(deps: ServicesDeps): ManagerServices {
   const data = new DataServer({ ...base, tunnels: tunnels.opener, obstacleOn: planning.obstacleOn });
   const usage = new UsageServer({ ...base, agents, leader: deps.leader });
   const paths = new PathChecks({ ...base, agents });
+  const cleanup = new CleanupServer({ ...base, agents, remembered: rememberedServices });
   const alerts: Alerts = managerAlerts(deps, () => local);
   const users: ManagerUsers = new ManagerUsers({
     ...deps,
@@ -146,6 +148,7 @@ export function createServices(deps: ServicesDeps): ManagerServices {
     agents.service(),
     usage.service(),
     paths.service(),
+    withReadBarrier(cleanup.service(), group),
     new ImageServer({ clock, random, agents, store, tunnels: tunnels.opener }).service(),
     tunnels.service(),
     withReadBarrier(data.service(), group),
@@ -173,6 +176,7 @@ export function createServices(deps: ServicesDeps): ManagerServices {
       logins,
       logBroker,
       paths,
+      cleanup,
       metrics.collector({ store, log }),
     ],
     usage,

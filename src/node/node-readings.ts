@@ -13,7 +13,8 @@ export function nodeReadings(view: NodeView, agent: AgentFigures | undefined): r
   return [gauge('swarm_node_info', 'Information related to the swarm', 1, labels), manager, ...agentReadings(agent)];
 }
 
-function agentReadings({ isRegistered, reportsWaiting, networkProblems, states }: AgentFigures): readonly Reading[] {
+function agentReadings(figures: AgentFigures): readonly Reading[] {
+  const { isRegistered, reportsWaiting, networkProblems, removedImages = 0, states } = figures;
   const counts = new Map<string, number>();
   for (const state of Object.values(TaskState)) if (typeof state === 'string') counts.set(state.toLowerCase(), 0);
   for (const state of states) {
@@ -24,6 +25,10 @@ function agentReadings({ isRegistered, reportsWaiting, networkProblems, states }
     gauge('swarm_agent_session', 'Whether the agent has a session with a manager', isRegistered ? 1 : 0),
     gauge('swarm_agent_reports_waiting', 'Reports on tasks that wait to be sent', reportsWaiting),
     gauge('swarm_agent_network_problems', 'Things that this node cannot set up for its networks', networkProblems),
+    {
+      ...gauge('swarm_agent_images_removed_total', 'Unneeded images that this node has removed', removedImages),
+      type: 'counter',
+    },
     ...[...counts].map(([state, count]) =>
       gauge('swarm_agent_tasks', 'Tasks on this node by their state', count, { state }),
     ),

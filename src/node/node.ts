@@ -310,6 +310,7 @@ export class Node implements SwarmNode {
         executor,
         ...(csiPlugins === undefined ? {} : { csiPlugins }),
         database,
+        imageFile: { disk: this.#deps.disk, path: `${this.#options.stateDir}/worker/images.json` },
         clock,
         random,
         log,

@@ -1,7 +1,7 @@
 import { readFile, statfs } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 
-import type { MachineSample } from '../agent/exec/index.js';
+import type { DiskSpace, MachineSample } from '../agent/exec/index.js';
 
 /** Length of a clock tick in /proc/stat. Source: Linux, where it is fixed for programs. */
 export const TICK_MS = 10;
@@ -22,6 +22,17 @@ export async function measureMachine(dataDir: string): Promise<MachineSample> {
     diskBytes: (disk.blocks - disk.bfree) * disk.bsize,
     // Leaves out the blocks reserved for root, as `df` does, because the disk is full for other users without them.
     diskBytesTotal: (disk.blocks - disk.bfree + disk.bavail) * disk.bsize,
+  };
+}
+
+/** Leaves out the blocks reserved for root, as above. */
+export async function measureDisk(directory: string): Promise<DiskSpace> {
+  const { blocks, bfree, bavail, bsize, files, ffree } = await statfs(directory);
+  return {
+    freeBytes: bavail * bsize,
+    totalBytes: (blocks - bfree + bavail) * bsize,
+    freeInodes: ffree,
+    totalInodes: files,
   };
 }
 

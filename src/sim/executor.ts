@@ -97,6 +97,9 @@ export class SimExecutor implements Executor {
   keys: readonly EncryptionKey[] = [];
   /** Tests set it before the agent's session begins. */
   networkProblems: Executor['networkProblems'];
+  /** Tests set them before the agent is created. */
+  storage: Executor['storage'];
+  space: Executor['space'];
   description: NodeDescription;
   localVolumes: SimVolumes;
   readonly options: SimExecutorOptions;
@@ -124,6 +127,8 @@ export class SimExecutor implements Executor {
     next.localVolumes = this.localVolumes;
     next.trace = this.trace;
     next.intercept = this.intercept;
+    next.storage = this.storage;
+    next.space = this.space;
     next.description = this.description;
     this.#engine = { containers: new Map(), isAway: false };
     return next;

@@ -140,7 +140,9 @@ export function normalizeJson(value: unknown, key = ''): unknown {
   if (Array.isArray(value)) return value.map((item) => normalizeJson(item));
   if (typeof value !== 'object' || value === null) return value;
   const entries = Object.entries(value).filter(([name, item]) => NEWER_EMPTY_VALUES[name] !== item || !isStockOld());
-  const compared = entries.filter(([name, item]) => !(key === 'Engine' && name === 'Labels' && areAbilities(item)));
+  const isOnlyOurs = (name: string, item: unknown): boolean =>
+    name === 'com.swarmkit.keep-images' || (key === 'Engine' && name === 'Labels' && areAbilities(item));
+  const compared = entries.filter(([name, item]) => !isOnlyOurs(name, item));
   return Object.fromEntries(compared.map(([name, item]) => [name, normalizeJson(item, name)]));
 }
 

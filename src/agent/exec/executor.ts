@@ -5,6 +5,7 @@ import type { JoinedNetwork } from './joined-network.js';
 import type { LocalVolumes } from './local-volumes.js';
 import type { PathProber } from './probes.js';
 import type { NetworkProblems } from './problems.js';
+import type { DiskSpace, EngineStorage } from './storage.js';
 import type { UsageSample } from './usage.js';
 
 /** A config as a task sees it. `sensitive`: its template used a secret, so it must not be written to disk. */
@@ -64,6 +65,9 @@ export interface Executor {
   readonly images?: ImageStore;
   /** Absent when the executor has no named volumes. */
   readonly localVolumes?: LocalVolumes;
+  readonly storage?: EngineStorage | undefined;
+  /** Absent, or undefined, when the executor cannot see the disk of its tasks. */
+  readonly space?: (() => Promise<DiskSpace | undefined>) | undefined;
   /** Measures this machine and its running tasks. Absent when the executor cannot. */
   usage?(signal: AbortSignal): Promise<UsageSample>;
   /** Releases the executor's resources. Tasks that should outlive the agent keep running. */

@@ -11,3 +11,4 @@ export * from './problems.js';
 export * from './usage.js';
 export * from './volume-paths.js';
 export type * from './probes.js';
+export type * from './storage.js';

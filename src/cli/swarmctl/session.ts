@@ -4,6 +4,7 @@ import {
   AlertSender,
   Audit,
   CA,
+  Cleanup,
   Control,
   Data,
   Explain,
@@ -55,6 +56,7 @@ export class Session {
   readonly users: RpcClient<typeof Users>;
   readonly userAccess: RpcClient<typeof UserAccess>;
   readonly audit: RpcClient<typeof Audit>;
+  readonly cleanup: RpcClient<typeof Cleanup>;
   readonly images: RpcClient<typeof Images>;
   readonly registries: RpcClient<typeof Registries>;
   readonly settings: RpcClient<typeof Settings>;
@@ -87,6 +89,7 @@ export class Session {
     this.users = createClient(Users, channel);
     this.userAccess = createClient(UserAccess, channel);
     this.audit = createClient(Audit, channel);
+    this.cleanup = createClient(Cleanup, channel);
     this.images = createClient(Images, channel);
     this.registries = createClient(Registries, channel);
     this.settings = createClient(Settings, channel);

@@ -1,4 +1,4 @@
-import { TemporaryError } from '../../agent/exec/index.js';
+import { TemporaryError, type FetchWatcher } from '../../agent/exec/index.js';
 import type { Clock, Logger } from '../../base/index.js';
 import { Code, SwarmError, isSwarmError } from '../../base/index.js';
 import {
@@ -22,6 +22,8 @@ export class Engine {
 
   /** The engine's data directory. `/` until the engine has reported it. */
   dataDir = '/';
+
+  aroundPull: FetchWatcher = (_name, pull) => pull();
 
   constructor(
     readonly client: DockerClient,

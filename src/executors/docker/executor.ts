@@ -20,6 +20,7 @@ import { DockerClient, type EngineInfo, type EnginePlugin } from '../../platform
 import { forAll } from '../for-all.js';
 import { memoryDirectory } from '../memory-directory.js';
 import type { GivenAddresses, OverlayNetworks } from '../../overlay/index.js';
+import { measureDisk } from '../../platform/machine-usage.js';
 import { MARK } from '../../platform/network/rules.js';
 import { AttachmentClaims } from './attachment-claims.js';
 import { AttachmentController } from './attachment-controller.js';
@@ -34,6 +35,7 @@ import { NodeNetworks } from './node-networks.js';
 import { PluginClaims } from './plugin-claims.js';
 import { PluginController } from './plugin-controller.js';
 import { removeBoundFiles } from './bound-files.js';
+import { DockerStorage } from './storage.js';
 import { measureEngine } from './usage.js';
 
 /** Directory for secrets on machines without an in-memory file system, where secrets are refused. */
@@ -59,6 +61,8 @@ export class DockerExecutor implements Executor {
   #firewall: string | undefined;
   readonly images: EngineImages;
   readonly localVolumes: EngineVolumes;
+  readonly storage: DockerStorage;
+  readonly space: Executor['space'];
   readonly networkProblems: NetworkProblems | undefined;
   readonly paths: Executor['paths'];
 
@@ -71,6 +75,8 @@ export class DockerExecutor implements Executor {
     this.#grants = new Grants(options.allowed, deps);
     this.images = new EngineImages(this.#engine);
     this.localVolumes = new EngineVolumes(this.#engine);
+    this.storage = new DockerStorage(this.#engine);
+    this.space = this.#engine.sharedFiles ? () => measureDisk(this.#engine.dataDir) : undefined;
     this.#networks = new NodeNetworks(this.#engine, options.stateDir, deps);
     this.#overlay = this.#networks.overlay;
     this.networkProblems = this.#overlay?.problems;

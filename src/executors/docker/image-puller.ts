@@ -1,7 +1,7 @@
 import { isSwarmImage, parseImageReference } from '../../api/index.js';
 import type { ContainerSpec } from '../../api/index.js';
 import { Code, isSwarmError } from '../../base/index.js';
-import { isImageId } from './container-config.js';
+import { imageName, isImageId } from './container-config.js';
 import type { Engine } from './engine.js';
 
 /** Pulls a task's image. Skips images given by id, the swarm's own, and those with a digest that the engine already has. */
@@ -11,15 +11,13 @@ export async function pullImage(engine: Engine, container: ContainerSpec, signal
   const { domain, path, tag, digest } = parseImageReference(image);
   if (digest !== undefined && (await isPresent(engine, image, signal))) return;
   const auth = container.pullOptions?.registryAuth ?? '';
-  await engine.progress(
-    {
-      method: 'POST',
-      path: '/images/create',
-      query: { fromImage: `${domain}/${path}`, tag: digest ?? tag ?? 'latest' },
-      ...(auth === '' ? {} : { headers: { 'X-Registry-Auth': auth } }),
-    },
-    signal,
-  );
+  const request = {
+    method: 'POST',
+    path: '/images/create',
+    query: { fromImage: `${domain}/${path}`, tag: digest ?? tag ?? 'latest' },
+    ...(auth === '' ? {} : { headers: { 'X-Registry-Auth': auth } }),
+  } as const;
+  await engine.aroundPull(imageName(image), () => engine.progress(request, signal), signal);
 }
 
 async function isPresent(engine: Engine, image: string, signal: AbortSignal): Promise<boolean> {

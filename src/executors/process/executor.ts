@@ -2,6 +2,7 @@ import { readdir, rm } from 'node:fs/promises';
 
 import type { Dependencies, Executor, UsageSample } from '../../agent/exec/index.js';
 import { create, TaskSchema, type NodeDescription, type Task } from '../../api/index.js';
+import { measureDisk } from '../../platform/machine-usage.js';
 import { forAll } from '../for-all.js';
 import { ProcessController } from './controller.js';
 import { describeHost } from './host.js';
@@ -37,6 +38,8 @@ export class ProcessExecutor implements Executor {
 
   /** Processes have no overlay networks, so the keys are not needed. */
   async setNetworkBootstrapKeys(): Promise<void> {}
+
+  readonly space: Executor['space'] = () => measureDisk(this.#host.directories.tasks);
 
   async usage(): Promise<UsageSample> {
     await this.#host.ready();

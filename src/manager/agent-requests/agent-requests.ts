@@ -11,9 +11,9 @@ import { bindService, callingNode, type BoundService, type CallContext } from '.
 const WAITING_MAX = 64;
 
 /** What an agent can do beyond SwarmKit's protocol. */
-export type Ability = 'reportsUsage' | 'takesImages' | 'takesProbes' | 'takesTunnels';
+export type Ability = 'reportsUsage' | 'takesImages' | 'takesProbes' | 'takesTunnels' | 'cleansUp';
 
-const ABILITIES: readonly Ability[] = ['reportsUsage', 'takesImages', 'takesProbes', 'takesTunnels'];
+const ABILITIES: readonly Ability[] = ['reportsUsage', 'takesImages', 'takesProbes', 'takesTunnels', 'cleansUp'];
 
 type Request = Exclude<AgentRequest['request'], { readonly case: undefined }>;
 
@@ -42,6 +42,7 @@ export class AgentRequests {
     takesImages: new Map(),
     takesProbes: new Map(),
     takesTunnels: new Map(),
+    cleansUp: new Map(),
   };
   /** The newest announcement for each ability. */
   readonly #announced = new Map<Ability, Request>();

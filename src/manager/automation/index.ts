@@ -26,6 +26,7 @@ export { defaultTarget, planRestore, type RestorePlan } from './stacks/stack-res
 export {
   asRemembered,
   nameOf,
+  rememberedServices,
   REVISION_KIND,
   servicesIn,
   sortedRevisions,

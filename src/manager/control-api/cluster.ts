@@ -4,7 +4,12 @@ import {
   create,
   EncryptionKeySchema,
   JoinTokensSchema,
+  KEEP_IMAGES_ALLOWED,
+  KEEP_IMAGES_LABEL,
+  parseKeepImages,
   RootCASchema,
+  withLabels,
+  wrongLabel,
   type Cluster,
   type ClusterSpec,
   type EncryptionKey,
@@ -81,10 +86,19 @@ function updatedCluster(
   return {
     ...old,
     meta: seenAt(old, version),
-    spec,
+    spec: withKeepImages(spec, old.spec),
     unlockKeys: unlockKeys(control, old.unlockKeys, spec, rotation),
     blacklistedCertificates: unexpired(old.blacklistedCertificates, nowMs),
   };
+}
+
+/** Clients that write all labels know nothing of this one, so leaving it out keeps it. */
+function withKeepImages(spec: ClusterSpec, old: ClusterSpec | undefined): ClusterSpec {
+  const [given, stored] = [spec, old].map((each) => each?.annotations?.labels[KEEP_IMAGES_LABEL]);
+  if (given === stored) return spec;
+  if (given === undefined) return withLabels(spec, { [KEEP_IMAGES_LABEL]: stored });
+  if (parseKeepImages(given) === undefined) throw wrongLabel(KEEP_IMAGES_LABEL, given, KEEP_IMAGES_ALLOWED, '');
+  return spec;
 }
 
 /** The root CA with new join tokens, where requested. The old tokens are invalid from then on. */

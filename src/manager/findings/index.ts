@@ -1,5 +1,5 @@
 /** The one list of what is wrong with a swarm: for the dashboard, `cluster doctor`, metrics and alerts. */
-export { fullDisks } from './disk-rules.js';
+export { diskDiagnoses, fullDisks } from './disk-rules.js';
 export { dismiss } from './dismissals.js';
 export { FindingsWatch } from './findings-watch.js';
 export { identified, listed } from './listing.js';

@@ -3,6 +3,7 @@ import type { DescMethod, DescService } from '@bufbuild/protobuf';
 import {
   AgentRequests,
   CA,
+  Cleanup,
   Control,
   Data,
   Dispatcher,
@@ -33,6 +34,7 @@ const FOR_THE_LEADER: readonly DescService[] = [
   AgentRequests,
   CA,
   Data,
+  Cleanup,
   Dispatcher,
   Explain,
   Heartbeats,
@@ -76,6 +78,7 @@ export const LINEARIZABLE_READS: ReadonlyMap<DescService, (method: string) => bo
 >([
   [Control, (method) => /^(get|list)/.test(method)],
   [CA, (method) => method === 'getUnlockKey'],
+  [Cleanup, (method) => method === 'listKept'],
   [Registries, (method) => method.startsWith('list')],
   [Settings, (method) => method.startsWith('list')],
   // Only the leader's components have the data for these.

@@ -6,6 +6,7 @@ import { NodeInfo } from './node-info.js';
 import { NodesByLoad } from './nodes-by-load.js';
 import { RefusedTasks, type RefusedGroup } from './refused-tasks.js';
 import { requirementsOf } from './requirements.js';
+import { SlotHomes } from './slot-homes.js';
 import { VolumeSet } from './volume-set.js';
 
 /** A failed task, and how often its service version has failed on that node recently. For the log. */
@@ -22,6 +23,7 @@ export class ClusterState {
   readonly volumes = new VolumeSet();
   readonly data = new DataPlaces((id) => this.node(id));
   readonly byLoad = new NodesByLoad();
+  readonly homes = new SlotHomes();
   readonly #nodes = new Map<string, NodeInfo>();
   #nodeList: readonly NodeInfo[] | undefined;
   /** Tasks in the states from PENDING to RUNNING. */
@@ -93,7 +95,9 @@ export class ClusterState {
         this.#roomGrew = true;
         return undefined;
       case 'service':
-        if (event.kind === 'remove') for (const info of this.nodes) info.forgetFailures(event.object.id);
+        if (event.kind !== 'remove') return undefined;
+        for (const info of this.nodes) info.forgetFailures(event.object.id);
+        this.homes.forget(event.object.id);
         return undefined;
       default:
         return undefined;
@@ -112,6 +116,7 @@ export class ClusterState {
   updateTask(task: Task, nowMs: number): FailureNote | undefined {
     const state = taskState(task);
     if (state < TaskState.PENDING) return undefined;
+    if (state > TaskState.PENDING) this.homes.note(task);
     if (state > TaskState.RUNNING) return this.#endTask(task, nowMs);
     if (state > TaskState.PENDING) this.#settleTask(task);
     else if (!this.#inFlight.has(task.id)) this.#enqueue(task);

@@ -1,5 +1,6 @@
 import {
   constraintMatches,
+  diskFullWords,
   lackWords,
   meetsNeeds,
   NodeSpec_Availability,
@@ -149,6 +150,14 @@ const clusterVolumes: Filter = {
   detail: (required, info, volumes) => volumes.refusalWords(required.clusterMounts, info.node),
 };
 
+const disk: Filter = {
+  name: 'disk',
+  applies: () => true,
+  passes: (_required, info) => !info.isFull,
+  explain: (nodes) => `disk full on ${count(nodes)}`,
+  detail: (_required, info) => `${diskFullWords(info.node)}; make room, for example with swarmctl node prune`,
+};
+
 /** In the order of evaluation. The first filter that refuses a node is the one that errors name. */
 const FILTERS: readonly Filter[] = [
   data,
@@ -161,6 +170,8 @@ const FILTERS: readonly Filter[] = [
   hostPorts,
   maxReplicas,
   clusterVolumes,
+  // Last, so that a node which it refuses passes all others.
+  disk,
 ];
 
 /** The filters that a task needs, in order. */
@@ -176,6 +187,10 @@ export class Pipeline {
 
   passes(info: NodeInfo): boolean {
     return this.#refusal(info) === undefined;
+  }
+
+  lacksOnlyDisk(info: NodeInfo): boolean {
+    return this.#refusal(info) === disk;
   }
 
   /** Why the node does not suit the task; undefined when it does. */

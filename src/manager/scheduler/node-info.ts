@@ -1,4 +1,11 @@
-import { GenericResourcePool, TaskState, type GenericResource, type Node, type Task } from '../../api/index.js';
+import {
+  GenericResourcePool,
+  isDiskFull,
+  TaskState,
+  type GenericResource,
+  type Node,
+  type Task,
+} from '../../api/index.js';
 import { hostPortsOf, reservationsOf } from './requirements.js';
 
 /** Only failures within this time count. Source: SwarmKit. */
@@ -15,6 +22,7 @@ export class NodeInfo {
   /** Times of failures by service and version of its spec, oldest first. */
   readonly #failures = new Map<string, number[]>();
   #node: Node;
+  #isFull: boolean;
   #freeNanoCpus = 0;
   #freeMemoryBytes = 0;
   #generic = new GenericResourcePool([]);
@@ -22,11 +30,17 @@ export class NodeInfo {
 
   constructor(node: Node) {
     this.#node = node;
+    this.#isFull = isDiskFull(node);
     this.#recount();
   }
 
   get node(): Node {
     return this.#node;
+  }
+
+  /** Whether its disk is full. */
+  get isFull(): boolean {
+    return this.#isFull;
   }
 
   get freeNanoCpus(): number {
@@ -68,6 +82,7 @@ export class NodeInfo {
   update(node: Node): void {
     const redescribed = node.description?.resources !== this.#node.description?.resources;
     this.#node = node;
+    this.#isFull = isDiskFull(node);
     if (redescribed) this.#recount();
   }
 

@@ -90,7 +90,9 @@ function endUnwanted(state: ClusterState, task: Task): readonly Decision[] {
 function confirm(state: ClusterState, task: Task): readonly Decision[] {
   const info = state.node(task.nodeId);
   const pipeline = state.pipeline(task);
-  if (info !== undefined && pipeline.passes(info)) return [assign(state, task, info, pipeline.required, CONFIRMED)];
+  if (info !== undefined && (pipeline.passes(info) || fullHome(state, task, pipeline) === info)) {
+    return [assign(state, task, info, pipeline.required, CONFIRMED)];
+  }
   const error = info === undefined ? '' : pipeline.explain([info]);
   state.refuse(task.id, error);
   return info === undefined ? [] : [{ kind: 'refuse', task, error }];
@@ -128,7 +130,12 @@ function* placeGroup(
     if (!placement.place(take)) {
       const error = noSuitableNode(pipeline, nodes);
       yield { decisions, effort: placement.takeLooks() + nodes.length + decisions.length * EFFORT_PER_TASK };
-      if (error !== told) yield* inChunks([task, ...rest], (each) => refuse(state, each, error, context));
+      if (error === told && !nodes.some(({ isFull }) => isFull)) return;
+      yield* inChunks([task, ...rest], (each) => {
+        const home = fullHome(state, each, pipeline);
+        if (home !== undefined) return [assign(state, each, home, pipeline.required, CHOSEN)];
+        return error === told ? [] : refuse(state, each, error, context);
+      });
       return;
     }
     if (decisions.length < CHUNK) continue;
@@ -136,6 +143,12 @@ function* placeGroup(
     decisions = [];
   }
   yield { decisions, effort: placement.takeLooks() + decisions.length * EFFORT_PER_TASK };
+}
+
+/** The node of the task that this one replaces, if only its full disk speaks against it. */
+function fullHome(state: ClusterState, task: Task, pipeline: Pipeline): NodeInfo | undefined {
+  const info = state.node(state.homes.of(task) ?? '');
+  return info !== undefined && pipeline.lacksOnlyDisk(info) ? info : undefined;
 }
 
 function noSuitableNode(pipeline: Pipeline, nodes: readonly NodeInfo[]): string {

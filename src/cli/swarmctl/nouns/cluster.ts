@@ -2,6 +2,8 @@ import type { MessageInitShape } from '@bufbuild/protobuf';
 import { Option } from 'commander';
 
 import {
+  KEEP_IMAGES_ALLOWED,
+  KEEP_IMAGES_LABEL,
   onLatest,
   create,
   CAConfigSchema,
@@ -12,7 +14,9 @@ import {
   HealthCheckResponse_ServingStatus,
   NodeRole,
   OrchestrationConfigSchema,
+  parseKeepImages,
   TaskDefaultsSchema,
+  withLabels,
   type Cluster,
   type ClusterSpec,
   type KeyRotationSchema,
@@ -27,7 +31,7 @@ import { renderJson } from '../render/json.js';
 import { renderPage } from '../render/page.js';
 import { logDriverOf } from '../service/log-driver.js';
 import type { Session } from '../session.js';
-import { UsageError } from '../usage-error.js';
+import { badValue, UsageError } from '../usage-error.js';
 import { parseCount } from '../values/amounts.js';
 import { parseChoice } from '../values/choice.js';
 import { parseDuration } from '../values/duration.js';
@@ -47,6 +51,7 @@ const ROLES = { worker: 'worker', manager: 'manager' } as const;
 
 interface UpdateFlags {
   readonly taskhistory?: string;
+  readonly keepImages?: string;
   readonly certexpiry?: string;
   readonly externalCa?: readonly string[];
   readonly heartbeatperiod?: string;
@@ -73,6 +78,7 @@ export function addClusterCommands(program: Program, files: BackupFiles): void {
       description: 'Change settings of the cluster',
       options: [
         new Option('--taskhistory <count>', 'ended tasks kept for each slot or node'),
+        new Option('--keep-images <duration>', 'how long nodes keep images that nothing needs: 168h, 7d or forever'),
         new Option('--certexpiry <duration>', 'validity of node certificates (stock default 2160h)'),
         repeatedOption('--external-ca <ca>', 'signing service: protocol=cfssl,url=https://…; may be repeated'),
         new Option('--heartbeatperiod <duration>', 'time between two heartbeats of an agent'),
@@ -188,6 +194,7 @@ const FLAG_NAMES: Readonly<Record<keyof UpdateFlags, string>> = {
   rotateJoinToken: '--rotate-join-token',
   rotateUnlockKey: '--rotate-unlock-key',
   autolock: '--autolock',
+  keepImages: '--keep-images',
 };
 
 /**
@@ -211,7 +218,7 @@ function withSettings(
     ...(externalCa === undefined ? {} : { externalCas }),
   };
   return {
-    ...spec,
+    ...withKeepImages(spec, flags.keepImages),
     caConfig,
     ...(taskhistory === undefined
       ? {}
@@ -224,6 +231,12 @@ function withSettings(
       : { taskDefaults: { ...(spec.taskDefaults ?? create(TaskDefaultsSchema)), logDriver } }),
     ...(autolock === undefined ? {} : { encryptionConfig: { ...encryptionConfig, autoLockManagers: autolock } }),
   };
+}
+
+function withKeepImages(spec: ClusterSpec, given: string | undefined): ClusterSpec {
+  if (given === undefined) return spec;
+  if (parseKeepImages(given) === undefined) throw badValue('--keep-images', given, KEEP_IMAGES_ALLOWED);
+  return withLabels(spec, { [KEEP_IMAGES_LABEL]: given.trim().toLowerCase() });
 }
 
 async function joinToken(

@@ -27,6 +27,7 @@ import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { changeLabels, type LabelFlags } from '../values/pairs.js';
 import { addDrainCommand } from './drain.js';
+import { addNodePrune } from './prune.js';
 import { addNodeTop } from './top.js';
 
 const COLUMNS: readonly Column[] = [
@@ -60,6 +61,7 @@ export function addNodeCommands(program: Program): void {
   }
   addDrainCommand(noun, changeNode);
   addNodeTop(noun);
+  addNodePrune(noun);
   noun.command<LabelFlags>(
     {
       usage: 'update <node>',

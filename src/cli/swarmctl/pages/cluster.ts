@@ -1,4 +1,11 @@
-import { ExternalCA_CAProtocol, HOLD_LABEL, type Cluster, type Node } from '../../../api/index.js';
+import {
+  ExternalCA_CAProtocol,
+  HOLD_LABEL,
+  KEEP_IMAGES_LABEL,
+  keepImagesMs,
+  type Cluster,
+  type Node,
+} from '../../../api/index.js';
 import { ago, humanDuration } from '../render/human.js';
 import { entry, section, type PageLine } from '../render/page.js';
 import { driverLines } from './driver.js';
@@ -27,6 +34,7 @@ export function clusterPage(
     ...managersSection(managers),
     ...section(0, 'Orchestration settings', [
       ...entry(1, 'Task history entries', spec?.orchestration?.taskHistoryRetentionLimit),
+      ...entry(1, 'Keep images', keepImagesMs(cluster) > 0 ? spec?.annotations?.labels[KEEP_IMAGES_LABEL] : 'forever'),
     ]),
     ...section(0, 'Dispatcher settings', [
       ...entry(1, 'Heartbeat period', humanDuration(spec?.dispatcher?.heartbeatPeriod)),

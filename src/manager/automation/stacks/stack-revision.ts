@@ -96,6 +96,11 @@ export function servicesIn({ resource }: Pick<StackRevision, 'resource'>): reado
   return services;
 }
 
+/** The services in all revisions of all stacks. */
+export function rememberedServices(tx: ReadTransaction): readonly Service[] {
+  return tx.find('resource', by.resourceKind(REVISION_KIND)).flatMap((resource) => servicesIn({ resource }));
+}
+
 /** Users may create resources of any kind, so the payload may be something else. */
 function unpacked(packed: Uint8Array): readonly Service[] {
   try {

@@ -1,0 +1,89 @@
+import { DISK_FREE_LABEL, DISK_LABEL } from '../../api/index.js';
+import { aborted, sleep, within, type Clock } from '../../base/index.js';
+import type { DiskSpace, Executor } from '../exec/index.js';
+
+const MIB = 2 ** 20;
+const GIB = 2 ** 30;
+
+/** Period between two looks, and the time-out of one. */
+export const DISK_PERIOD_MS = 5_000;
+
+/** A disk is full with less than this share and less than this amount free. It stays so until twice that is free. */
+const FREE_SHARE_MIN = 0.05;
+const FREE_BYTES_MIN = 2 * GIB;
+const FREE_INODES_MIN = 1_000;
+
+export interface DiskWatchDeps {
+  readonly executor: Pick<Executor, 'space'>;
+  readonly clock: Clock;
+}
+
+/** Keeps the engine labels that tell managers of a full disk. */
+export class DiskWatch {
+  /** What the labels show; undefined while there is room. */
+  #full: DiskSpace | undefined;
+
+  /** @param mustWait whether this is a bad time for the new session that new labels need. */
+  constructor(
+    private readonly deps: DiskWatchDeps,
+    private readonly mustWait: () => boolean,
+  ) {}
+
+  async labels(signal: AbortSignal): Promise<Readonly<Record<string, string>>> {
+    const space = await measure(this.deps, signal);
+    if (!this.mustWait()) this.#full = whileFull(space, this.#full);
+    return this.#full === undefined ? {} : { [DISK_LABEL]: 'full', [DISK_FREE_LABEL]: freeWords(this.#full) };
+  }
+
+  /** Calls `onChange` while the labels are outdated. */
+  async run(onChange: () => void, signal: AbortSignal): Promise<void> {
+    if (this.deps.executor.space === undefined) return aborted(signal);
+    for (;;) {
+      await sleep(this.deps.clock, DISK_PERIOD_MS, signal);
+      if (whileFull(await measure(this.deps, signal), this.#full) !== this.#full) onChange();
+    }
+  }
+}
+
+/** Undefined if the disk does not tell. */
+export async function measure(
+  { executor: { space }, clock }: DiskWatchDeps,
+  signal: AbortSignal,
+): Promise<DiskSpace | undefined> {
+  return space && within(clock, DISK_PERIOD_MS, signal, space).catch(() => undefined);
+}
+
+/** The share in use of the bytes, or of the inodes if that is higher. */
+export function usedShare(space: DiskSpace | undefined): number {
+  if (space === undefined) return 0;
+  const used = (free: number, total: number): number => (total === 0 ? 0 : 1 - free / total);
+  return Math.max(used(space.freeBytes, space.totalBytes), used(space.freeInodes, space.totalInodes));
+}
+
+/** Small changes keep what is shown, because each new label costs a session and a write to the log. */
+function whileFull(space: DiskSpace | undefined, shown: DiskSpace | undefined): DiskSpace | undefined {
+  if (space === undefined) return shown;
+  const factor = shown === undefined ? 1 : 2;
+  if (space.freeBytes >= factor * bytesMin(space) && space.freeInodes >= factor * inodesMin(space)) return undefined;
+  if (shown === undefined || lacksBytes(space) !== lacksBytes(shown)) return space;
+  return lacksBytes(space) && Math.abs(space.freeBytes - shown.freeBytes) > bytesMin(space) / 2 ? space : shown;
+}
+
+function bytesMin({ totalBytes }: DiskSpace): number {
+  return Math.min(FREE_SHARE_MIN * totalBytes, FREE_BYTES_MIN);
+}
+
+function inodesMin({ totalInodes }: DiskSpace): number {
+  return Math.min(FREE_SHARE_MIN * totalInodes, FREE_INODES_MIN);
+}
+
+function lacksBytes(space: DiskSpace): boolean {
+  return space.freeBytes < 2 * bytesMin(space);
+}
+
+function freeWords(space: DiskSpace): string {
+  if (!lacksBytes(space)) return `${space.freeInodes} inodes`;
+  return space.freeBytes < GIB
+    ? `${Math.floor(space.freeBytes / MIB)} MiB`
+    : `${(space.freeBytes / GIB).toFixed(1)} GiB`;
+}

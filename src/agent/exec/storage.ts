@@ -1,0 +1,46 @@
+/** The file system that holds the images and the tasks' data. */
+export interface DiskSpace {
+  readonly freeBytes: number;
+  readonly totalBytes: number;
+  readonly freeInodes: number;
+  /** 0 if the file system has no limit. */
+  readonly totalInodes: number;
+}
+
+export interface NamedImage {
+  readonly id: string;
+  /** With tag or digest. */
+  readonly names: readonly string[];
+}
+
+export interface StoredImage extends NamedImage {
+  readonly sizeBytes: number;
+  /** Lowest first. */
+  readonly layers: readonly string[];
+  readonly createdMs: number;
+  /** When it last got a tag on this node; 0 if unknown. */
+  readonly taggedMs: number;
+}
+
+export interface StoredContainer {
+  readonly id: string;
+  readonly imageId: string;
+  readonly name: string;
+  readonly createdMs: number;
+  readonly isStopped: boolean;
+}
+
+/** Runs `fetch`, which may bring the image of this name. */
+export type FetchWatcher = (name: string, fetch: () => Promise<void>, signal: AbortSignal) => Promise<void>;
+
+/** All images and containers of this node, also those of people. */
+export interface EngineStorage {
+  /** Every pull goes through the watcher from now on. */
+  watchPulls(watcher: FetchWatcher): void;
+  listImages(signal: AbortSignal): Promise<readonly NamedImage[]>;
+  findImage(nameOrId: string, signal: AbortSignal): Promise<StoredImage | undefined>;
+  listContainers(signal: AbortSignal): Promise<readonly StoredContainer[]>;
+  /** Neither forces: they throw if the object is in use. */
+  removeImage(image: NamedImage, signal: AbortSignal): Promise<void>;
+  removeContainer(id: string, signal: AbortSignal): Promise<void>;
+}

@@ -1,0 +1,1 @@
+export { CleanupServer } from './cleanup-server.js';
