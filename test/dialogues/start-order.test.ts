@@ -104,3 +104,15 @@ it('warns of an unknown name in a plan, so that the plan of a stack can tell wha
   );
   expect(namesMissedBy(plan)).toEqual(['shop_db', 'db']);
 });
+
+it('takes the whole deployment back if data arrive during its wait, and lets no rollback start its code', async () => {
+  const inStack = '--label com.docker.stack.namespace=shop,com.swarmkit.stack.on-failure=rollback';
+  await run('secret create key --label com.swarmkit.versions=3 --file one', 'image late ends=60s exit=1');
+  await run(`${JOB} good ${inStack}`, `${WEB} web:1 --secret key ${inStack}`, 'advance 1m');
+  await run('secret update key --file two', 'service update migrate --image late', 'service update web --image web:2');
+  await run('secret update key --file three', 'advance 3m');
+  expect(web().service.spec?.task?.runtime.value).toMatchObject({ image: 'web:1' });
+  await run('service update web --add-label com.swarmkit.stack.rollback=2', 'advance 10s');
+  expect(web().service.updateStatus?.message).toBe(`update paused: it ${FAILED}`);
+  expect(await dialogue.answer('images')).toMatch(/^\S+ +web:1\n$/);
+});

@@ -11,6 +11,9 @@ import { updateWait } from './wait.js';
 /** Part of the reason that every rollback of a stack gives. */
 export const STACK_ROLLBACK_REASON = 'back to revision';
 
+/** Ends that reason if the service has to wait all the same. */
+export const NOT_EXEMPT = '; the start order applies';
+
 /** Whether tasks of the service's present spec may start without a wait: it has none, or has been through it. */
 export function isCleared(service: Service, tasksOf: () => readonly Task[]): boolean {
   if (afterNames(service.spec).length === 0) return true;
@@ -63,7 +66,7 @@ function wasCleared({ annotations, desiredState }: Task): boolean {
 /** A rollback of the stack, or new data for the previous spec with no change by a user in between. */
 function bringsNoNewCode(service: Service): boolean {
   const change = automaticChange(service);
-  if (change === undefined) return false;
+  if (change === undefined || change.reason.endsWith(NOT_EXEMPT)) return false;
   const before = automaticChange({ ...service, spec: service.previousSpec, specVersion: service.previousSpecVersion });
   return change.reason.includes(STACK_ROLLBACK_REASON) || change.knownFrom === before?.knownFrom;
 }

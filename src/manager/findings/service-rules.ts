@@ -16,6 +16,7 @@ import {
   taskWait,
   UpdateStatus_UpdateState,
   updateWait,
+  waitOf,
   type Finding,
   type Service,
   type Task,
@@ -84,7 +85,7 @@ function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceM
   const tells = (task: Task): boolean => (isWanted(task) || isPresent(task, facts)) && taskReason(task) !== '';
   const task = tasks.find(tells) ?? tasks.find(isWanted) ?? tasks[0];
   const name = nameOf(service);
-  const cause = { sinceMs, ...withUpdate(causeIn(task, name), service) };
+  const cause = { sinceMs, ...withWait(withUpdate(causeIn(task, name), service), facts) };
   return isDown
     ? { ...cause, severity: 'critical', code: 'service-down', what: `${name} does not run` }
     : { ...cause, code: 'service-lacks-tasks', what: `${name} runs ${working} of ${wanted} tasks` };
@@ -109,7 +110,7 @@ function failing(facts: ServiceFacts): Trouble | undefined {
   if (nowMs - lastMs >= Math.max(RECENT_MS, lastMs - statusMs(first))) return undefined;
   const name = nameOf(service);
   const what = `tasks of ${name} keep failing`;
-  return { code: 'service-failing', what, sinceMs: statusMs(first), ...causeIn(failures[0], name) };
+  return { code: 'service-failing', what, sinceMs: statusMs(first), ...withWait(causeIn(failures[0], name), facts) };
 }
 
 function pausedUpdate(facts: ServiceFacts): Trouble | undefined {
@@ -212,14 +213,19 @@ function withUpdate(cause: Cause, service: Service): Cause {
   const { PAUSED, UPDATING } = UpdateStatus_UpdateState;
   const state = service.updateStatus?.state;
   if ((state !== PAUSED && state !== UPDATING) || service.previousSpec === undefined) return cause;
-  const wait = updateWait(service);
-  if (wait !== undefined) return { ...cause, why: `${cause.why}; its update ${wait.text}` };
+  if (updateWait(service) !== undefined) return cause;
   const reason = automaticChange(service)?.reason;
   return {
     ...cause,
     why: `${cause.why}; its update ${reason ? `(${reason}) ` : ''}is ${state === PAUSED ? 'paused' : 'under way'}`,
     action: `${cause.action}; or go back: swarmctl service rollback ${nameOf(service)}`,
   };
+}
+
+/** A service has one finding, and a worse problem must not hide the wait. */
+function withWait(cause: Cause, { service, tasks }: ServiceFacts): Cause {
+  const wait = waitOf(service, tasks);
+  return wait === undefined ? cause : { ...cause, why: `${cause.why}; it also ${wait.text}` };
 }
 
 function causeIn(task: Task | undefined, name: string): Cause {

@@ -8,6 +8,7 @@ import {
 import type { ReadTransaction } from '../../../store/index.js';
 import { NEW_DATA_REASON } from '../payloads/payload-fallback.js';
 import { failedUpdateMs, recoveryMs, runningMs, specDigest, taskDigest } from './stack-health.js';
+import { isWaiting } from './stack-order.js';
 import type { Deployment, Failure, Member, StackRecord } from './stack-record.js';
 import { asRemembered, nameOf } from './stack-revision.js';
 
@@ -48,10 +49,12 @@ export function followed(
     if (!goesOn) last = { number: last.number + 1, by };
     lastMs = seen.updatedMs;
     if (by === 'person' || (by === 'data' && wentBack?.isData === true)) wentBack = undefined;
-    // Corrected data give a failed deployment another try.
-    const isRetry = by === 'data' && old?.failure?.isHandled === false;
+    // Corrected data give a failed deployment another try. Data that arrive during a wait join its deployment.
+    const service = present.get(seen.name);
+    const isRetry =
+      by === 'data' && (old?.failure?.isHandled === false || (service !== undefined && isWaiting(tx, service)));
     const changedIn = old !== undefined && (!isChange || isRetry) ? old.changedIn : last;
-    const failure = old === undefined ? oldFailure(present.get(seen.name), nowMs) : undefined;
+    const failure = old === undefined ? oldFailure(service, nowMs) : undefined;
     members.set(seen.name, { ...seen, failure, updatedIn: last.number, changedIn, crashes: old?.crashes ?? [] });
   }
   const inUse = new Set([last.number, ...services.map((service) => members.get(nameOf(service))?.changedIn.number)]);

@@ -1,11 +1,8 @@
 import {
-  afterNames,
-  AUTO_LABEL,
   changedByItself,
   create,
   isJob,
   keepingWayBack,
-  madeByItself,
   ServiceSchema,
   VersionSchema,
   withLabels,
@@ -20,6 +17,7 @@ import { asFallback } from '../payloads/payload-fallback.js';
 import { servicesOfStack } from '../quiet.js';
 import { referencedIds, withPresentNames, type Names } from '../references.js';
 import { failedUpdateMs } from './stack-health.js';
+import { reasonFor, withReason } from './stack-order.js';
 import {
   isPresent,
   isSameService,
@@ -104,7 +102,7 @@ interface Restore {
 
 /** Rolls a stack back in one transaction. @throws CannotGoBack if it cannot be restored completely. */
 export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: RestoreDeps): void {
-  const { stack, target, reason, before, failure } = wanted;
+  const { stack, target, before, failure } = wanted;
   const services = servicesOfStack(tx, stack);
   const { changed, created } = failure ?? planRestore(tx, target, services);
   if (changed.length + created.length + OTHER_CHANGES > TRANSACTION_CHANGES_MAX) {
@@ -131,7 +129,12 @@ export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: Restor
     // An object that is written twice in a transaction already has its new version, which the next change uses for its
     // own spec. Two specs with the same version would count as one.
     const old = before?.id === now.id ? before : now;
-    const next = changedByItself(old, spec, reason, old.spec && asFallback(tx, old.spec, spec));
+    const next = changedByItself(
+      old,
+      spec,
+      reasonFor(tx, old, spec, wanted),
+      old.spec && asFallback(tx, old.spec, spec),
+    );
     const restored = keepingWayBack(old, next, () => tx.find('task', by.service(old.id)));
     tx.update('service', now.meta === undefined ? restored : { ...restored, meta: now.meta });
   }
@@ -139,7 +142,7 @@ export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: Restor
     if (tx.find('service', by.name(nameOf(earlier))).length > 0) {
       throw impossible(stack, target, `service ${nameOf(earlier)} belongs to something else now`);
     }
-    const spec = exemptFromWait(deps.prepare(specOf(earlier), undefined), reason);
+    const spec = withReason(deps.prepare(specOf(earlier), undefined), wanted);
     const service = create(ServiceSchema, { id: newId(deps.random), spec, specVersion: create(VersionSchema) });
     tx.create('service', service);
     return service;
@@ -150,11 +153,6 @@ export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: Restor
   const left = failure && planRestore(tx, target, after);
   const isWhole = left === undefined || left.changed.length + left.created.length === 0;
   recordRevision(tx, deps.random, { stack, services: after, ...(isWhole && { from: target.number }) });
-}
-
-/** The reason tells the orchestrator that this new service is part of a rollback. */
-function exemptFromWait(spec: ServiceSpec, reason: string): ServiceSpec {
-  return afterNames(spec).length === 0 ? spec : withLabels(spec, { [AUTO_LABEL]: madeByItself(reason) });
 }
 
 function checkRestored(

@@ -25,7 +25,7 @@ import { jobIteration } from '../mode.js';
 import { isRunnable, startedState } from '../task.js';
 import { forgetImages, leftImages, noteImage, servicesWithImages } from './left-images.js';
 import { nextWait } from './readiness.js';
-import { asWaiting, hasWaitLabel, modelTask, withoutWait, withWait } from './waiting.js';
+import { asWaiting, hasWaitLabel, modelTask, withoutWait, withoutWaitLabel, withWait } from './waiting.js';
 
 /** How long a service and its stack must be unchanged: `docker stack deploy` updates services in random order. */
 const QUIET_MS = 5_000;
@@ -177,7 +177,7 @@ export class StartOrder {
       this.deps.reconcile(service.id);
     } else if (said === undefined || wait === undefined) {
       const desiredState = this.deps.delays.has(task.id) ? task.desiredState : startedState(task);
-      tx.update('task', { ...task, annotations: undefined, desiredState });
+      tx.update('task', { ...withoutWaitLabel(task), desiredState });
     } else if (said.text !== wait.text) tx.update('task', asWaiting(task, wait));
   }
 }

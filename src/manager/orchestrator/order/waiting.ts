@@ -47,8 +47,13 @@ export function modelTask(service: Service, tasks: readonly Task[]): Task | unde
 }
 
 export function asWaiting(task: Task, { text }: Wait): Task {
-  const annotations = create(AnnotationsSchema, { labels: { [WAITS_LABEL]: text } });
+  const annotations = create(AnnotationsSchema, { labels: { ...task.annotations?.labels, [WAITS_LABEL]: text } });
   return { ...task, annotations, desiredState: TaskState.READY };
+}
+
+export function withoutWaitLabel(task: Task): Task {
+  const { [WAITS_LABEL]: _, ...labels } = task.annotations?.labels ?? {};
+  return { ...task, annotations: Object.keys(labels).length === 0 ? undefined : create(AnnotationsSchema, { labels }) };
 }
 
 export function hasWaitLabel({ annotations }: Task): boolean {
