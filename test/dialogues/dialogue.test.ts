@@ -22,9 +22,16 @@ const DAY_MS = 86_400_000;
 
 /**
  * Dialogues whose output depends on the wall clock: a delay printed as a time of day, and windows that clock changes
- * reset. Those about automation print ages and times.
+ * reset. Those about automation print ages and times. A rollback that replaces nothing monitors the tasks that seem
+ * newer than its start.
  */
-const TIMELY = new Set(['restart_policy.txt', 'restart_window.txt', 'restart_window_short.txt']);
+const TIMELY = new Set([
+  'order_chain.txt',
+  'order_third.txt',
+  'restart_policy.txt',
+  'restart_window.txt',
+  'restart_window_short.txt',
+]);
 const timeless = files.filter((name) => !TIMELY.has(name) && !/^(cron|stack|stock|versions)/.test(name));
 
 /** Removes ages, because they depend on the wall clock. */
