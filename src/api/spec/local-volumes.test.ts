@@ -1,0 +1,37 @@
+import { expect, it } from 'vitest';
+
+import { expandTaskSpec } from '../../agent/template/index.js';
+import { create, Mount_Type, TaskSchema, type Task } from '../index.js';
+import { localVolumesOf, localVolumeSources, slotOfVolume } from './local-volumes.js';
+
+function taskWith(source: string, driverConfig = {}): Task {
+  const mounts = [{ type: Mount_Type.VOLUME, source, volumeOptions: { driverConfig } }];
+  const serviceAnnotations = { name: 'db', labels: { 'a.b': 'shop', tier: 'gold' } };
+  return create(TaskSchema, {
+    serviceId: 's1',
+    slot: 12n,
+    serviceAnnotations,
+    spec: { runtime: { case: 'container', value: { mounts } } },
+  });
+}
+
+it.each([
+  'Pg',
+  '{{.Service.Name}}-{{ .Task.Slot }}',
+  'x{{- .Service.ID -}}',
+  '{{index .Service.Labels "a.b"}}_{{.Service.Labels.tier}}',
+])('gives %s the name that the agent does', (source) => {
+  const task = taskWith(source, { name: 'local' });
+  expect(localVolumesOf(task)).toEqual([localVolumeSources(expandTaskSpec(task, undefined).spec)[0]]);
+});
+
+it('leaves out volumes that are anonymous, remote, or named after task or node', () => {
+  const remote = [{ name: 'rexray' }, { options: { type: 'nfs' } }].map((driver) => taskWith('pg', driver));
+  const changing = ['', 'a{{.Task.ID}}', 'a{{.Node.Hostname}}'].map((source) => taskWith(source));
+  expect([...remote, ...changing].flatMap(localVolumesOf)).toEqual([]);
+});
+
+it('finds the slot in a name', () => {
+  const slots = ['v1120', 'v10', 'v1010', 'w1120'].map((name) => slotOfVolume('v1{{.Task.Slot}}0', name));
+  expect(slots).toEqual([12n, undefined, undefined, undefined]);
+});

@@ -1,0 +1,122 @@
+import { afterEach, beforeEach, expect, it } from 'vitest';
+
+import {
+  Control,
+  isOnNode,
+  pinOf,
+  taskState,
+  TaskState,
+  unpinned,
+  type Service,
+  type Task,
+} from '../../src/api/index.js';
+import { NEVER } from '../../src/base/index.js';
+import { revisionsOf } from '../../src/manager/automation/stacks/stack-revision.js';
+import { dataFindings } from '../../src/manager/data/index.js';
+import { createClient } from '../../src/rpc/index.js';
+import { by, dataRecords, putDataRecord } from '../../src/store/index.js';
+import { SeededRandom } from '../../src/sim/index.js';
+import { ServiceDialogue } from './dialogue.test-helper.js';
+
+const CREATE = 'service create --name db --image db:1 --volume pg:/pg';
+const STAY = '--label com.swarmkit.data=stay';
+
+let dialogue: ServiceDialogue;
+
+beforeEach(async () => {
+  dialogue = new ServiceDialogue();
+  await dialogue.start();
+  await run('nodes w1');
+});
+
+afterEach(() => dialogue.stop());
+
+async function run(...commands: readonly string[]): Promise<void> {
+  for (const command of commands) expect(await dialogue.answer(command)).not.toContain('swarmctl:');
+}
+
+const db = (): Service => dialogue.world.store.view((tx) => tx.find('service', by.name('db'))[0]) as Service;
+const tasks = (): readonly Task[] => dialogue.world.store.view((tx) => tx.find('task', by.all()));
+const runningOn = () => tasks().flatMap((task) => (taskState(task) === TaskState.RUNNING ? task.nodeId : []));
+const findings = () => dialogue.world.store.view((tx) => dataFindings(tx, dialogue.world.clock.nowMs()));
+
+it('moves every pin that a stock leader reads, and fails no update that began before', async () => {
+  await run(`${CREATE} ${STAY}`, 'nodes w2', 'service update db --image db:2', 'advance 10s');
+  const control = createClient(Control, dialogue.world.channel());
+  const { service: read } = await control.getService({ serviceId: db().id }, { signal: NEVER });
+  await run('data move pg --to w2');
+  const before = tasks().filter(isOnNode);
+  expect([db().spec?.task, db().previousSpec?.task, before[0]?.spec].map(pinOf)).toEqual(['w2', 'w2', 'w2']);
+  await control.updateService(
+    { serviceId: db().id, serviceVersion: read?.meta?.version, spec: read?.spec },
+    { signal: NEVER },
+  );
+  await run('advance 10s');
+  expect([pinOf(db().spec?.task), tasks().filter(isOnNode)]).toEqual(['w2', before]);
+});
+
+it('makes no revision of a move, and rolls a stack back on the new node', async () => {
+  const stack = 'com.docker.stack.namespace=shop,com.swarmkit.stack.revisions=5';
+  await run(`${CREATE} ${STAY},${stack}`, 'nodes w2', 'advance 90s', 'service update db --image db:2', 'advance 90s');
+  await run('data move pg --to w2', 'advance 90s');
+  expect(dialogue.world.store.view((tx) => revisionsOf(tx, 'shop'))).toHaveLength(2);
+  await run('stack rollback shop', 'advance 10s');
+  expect([runningOn(), pinOf(db().spec?.task)]).toEqual([['w2'], 'w2']);
+  expect(await dialogue.answer('images')).toContain('db:1');
+});
+
+it('keeps the runs of a cron job with their data', async () => {
+  await run(
+    'image db:1 ends=1s',
+    `${CREATE} --replicas 0 --label "com.swarmkit.data=stay,com.swarmkit.cron=* * * * *"`,
+  );
+  await run('advance 70s', 'nodes w2', 'node pause w1', 'advance 70s');
+  expect(tasks().map(({ status }) => status?.err)).toContain(
+    'no suitable node (its volume pg is on w1, which is paused)',
+  );
+});
+
+it('starts no task early that waits for another service', async () => {
+  await run(
+    'service create --name init --image init:1 --mode replicated-job',
+    `${CREATE} ${STAY},com.swarmkit.after=init`,
+  );
+  await run('nodes w2', 'data move pg --to w2 --detach', 'advance 20s');
+  expect(runningOn()).toEqual(['w1']);
+  await run('finish init.0', 'advance 10s');
+  expect(runningOn()).toEqual(['w2']);
+});
+
+it('tells volumes apart whose names differ in case, and brings those of one task together', async () => {
+  await run(`${CREATE} ${STAY}`, 'nodes w2', 'plain w2 PG', 'plain w2', 'data assign PG --node w2 --yes');
+  expect(await dialogue.answer('service update db --volume PG:/other')).toContain('on w1, but its volume PG is on w2');
+  await run('data move PG --to w1');
+  expect(runningOn()).toEqual(['w1']);
+});
+
+it('reports a volume that a service without the label leaves behind, with a command that mends it', async () => {
+  await run(CREATE, 'nodes w2');
+  expect(findings()).toEqual([]);
+  await run('node drain w1', 'advance 10s', 'node activate w1');
+  expect(findings()).toMatchObject([{ what: 'service db has left pg behind on w1' }]);
+  await run(`${findings()[0]?.action.split('swarmctl ')[1]} --yes`, 'advance 10s');
+  expect([findings(), runningOn()]).toEqual([[], ['w1']]);
+});
+
+it('reports what a stock leader has done, and restores the pin', async () => {
+  const { world } = dialogue;
+  await run(`${CREATE} ${STAY}`, 'nodes w2');
+  await world.stepDown();
+  const { spec } = db();
+  await world.store.update((tx) => tx.update('service', { ...db(), spec: spec && unpinned(spec) }));
+  await world.pass(11_000);
+  expect(findings()).toMatchObject([{ code: 'data-unpinned' }]);
+  world.lead();
+  await run('advance 10s');
+  expect([findings(), pinOf(db().spec?.task), tasks().length]).toEqual([[], 'w1', 1]);
+  await world.store.update((tx) => {
+    for (const record of dataRecords(tx)) putDataRecord(tx, new SeededRandom(1), { ...record, nodeId: 'w2' });
+  });
+  expect(findings()).toMatchObject([{ what: 'service db runs on w1, but its volume pg is on w2' }]);
+  expect(await dialogue.answer('data move pg --to w1 --replace')).toContain('first say which one counts');
+});
