@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 
-import { create, VolumeCopySchema } from '../api/index.js';
+import { create, DATA_MOVE_LABEL, VolumeCopySchema } from '../api/index.js';
 import { NEVER } from '../base/index.js';
 import { SimClock } from '../sim/clock.js';
 import { SimVolumes } from '../sim/local-volumes.js';
@@ -80,6 +80,15 @@ it('never undoes a copy that it has kept, not even for a manager from an older b
   await target.settle('m');
   await target.settle('');
   expect(target.files).toEqual({ pg: 'new' });
+});
+
+it.each([100, undefined])('does not take restored files for the copy (crash of the undo: %s)', async (crashMs) => {
+  const target = new Target();
+  await target.receive();
+  await target.settle('', crashMs);
+  await target.settle('m');
+  expect(target.files).toEqual({ pg: 'old' });
+  expect(target.engine.volumes.get('pg')?.labels[DATA_MOVE_LABEL]).not.toBe('m');
 });
 
 it('removes nothing if somebody has made the volume anew before the clean-up', async () => {

@@ -41,7 +41,8 @@ export class IncomingVolume {
     const [mark, spare] = [await volumes.inspect(this.#mark, signal), await volumes.inspect(this.#spare, signal)];
     const moveId = moveOf(mark ?? spare);
     if (moveId === undefined) return;
-    if (moveId !== keptMoveId) await this.#undo(moveId, mark !== undefined, spare);
+    const isKept = moveId === keptMoveId && moveOf(await volumes.inspect(this.name, signal)) === moveId;
+    if (!isKept) await this.#undo(moveId, mark !== undefined, spare);
     if (mark !== undefined) await volumes.remove(this.#mark, signal);
     if (spare !== undefined) await volumes.remove(this.#spare, signal);
   }
@@ -58,7 +59,9 @@ export class IncomingVolume {
   async #undo(moveId: string, isMarked: boolean, spare: LocalVolume | undefined): Promise<void> {
     const { name, volumes, signal } = this;
     const present = await volumes.inspect(name, signal);
-    if (present !== undefined && moveOf(present) !== moveId) {
+    // The restored files get another id, so that nobody takes them for the copy.
+    const undoId = `${moveId}.undone`;
+    if (present !== undefined && moveOf(present) !== moveId && moveOf(present) !== undoId) {
       // This is the original, or somebody has made the volume anew.
       if (!isMarked || spare === undefined || (await this.#digest(name)) === (await this.#digest(this.#spare))) return;
       throw refusal(`volume ${name} differs from ${this.#spare}, its content before a failed move: remove one of them`);
@@ -68,7 +71,7 @@ export class IncomingVolume {
       throw refusal(`container ${user.name} mounts the half copy of ${name}: remove the container`);
     if (present !== undefined) await volumes.remove(name, signal);
     if (spare === undefined) return;
-    await this.#create(name, spare.labels, moveId);
+    await this.#create(name, spare.labels, undoId);
     await this.#copy(this.#spare, name);
   }
 
