@@ -71,6 +71,7 @@ export const LABELS = {
     'how long nodes [keep unneeded images](disks.md): `168h`, or `forever`',
   ],
   move: ['service', USER, '`start-first`, `stop-first` or `never`: overrides the update order when tasks are moved'],
+  data: ['service', USER, '`stay`: its tasks [stay with their local volumes](data.md)'],
   drain: [
     'node',
     'you, or `swarmctl node drain --wait`',
@@ -95,7 +96,8 @@ export const LABELS = {
   ignored: ['secret, config', MANAGERS, 'what had no effect in the last request'],
   waits: ['task', MANAGERS, 'what a first task waits for'],
   'move.from': ['task', MANAGERS, 'the id of the task that it replaces; stock managers keep and ignore it'],
-  'move.reason': ['task', MANAGERS, '`drain` or `rebalance`'],
+  'move.reason': ['task', MANAGERS, '`drain`, `rebalance` or `data`'],
+  'data.move': ['local volume, container', 'nodes', 'the move that made it'],
   'stack.number': ['revision', MANAGERS, 'its number'],
   'stack.state': ['revision', MANAGERS, '`new`, `good` or `failed`'],
   'stack.from': ['revision', MANAGERS, 'the revision that it restored'],
