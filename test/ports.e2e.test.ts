@@ -79,9 +79,15 @@ requires(MACHINES)('ports', () => {
     const ANSWER = [expect.stringMatching(/^[\d.]+$/)];
 
     beforeAll(async () => {
-      await publish('admin', `127.0.0.1:8080:80,[::1]:8080:80,${lan.address}/24:9099-9100:79-80/udp`, '--mode global');
+      await createMirror('admin', '--mode global --publish 8080:80');
       await publish('db', '127.0.0.1:5432:80', '--network blue --constraint node.hostname==worker');
       await Promise.all([converged(manager.docker, 'admin', 2), converged(manager.docker, 'db', 1)]);
+    });
+
+    it('take the place of a port in the routing mesh, task by task', async () => {
+      await expectAnswers(OUTSIDE, [`tcp ${worker.address} 8080`], ANSWER);
+      const ports = `127.0.0.1:8080:80,[::1]:8080:80,${lan.address}/24:9099-9100:79-80/udp`;
+      await update('admin', `--publish-rm 80 --container-label-add com.swarmkit.publish=${ports}`);
     });
 
     it("answer at that address of the task's node, and at no other", async () => {
@@ -178,6 +184,8 @@ requires(MACHINES)('ports', () => {
         await expectRewritten(own.view, through({ address: '127.0.0.1' }));
         await expectRewritten(container, through(own));
       }
+      await worker.engine.ok(words('run --detach --stop-timeout 0 --name plain busybox sleep 1000'));
+      await expectRewritten(await inside(worker, 'plain'), through(worker));
     });
 
     it.for(['10.0.0.200', '10.0.9.200'])("rewrite %s, which lies in one of the task's networks", async (address) => {

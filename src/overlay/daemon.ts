@@ -147,6 +147,8 @@ export class NetworkDaemon implements NetworkService {
     if (container !== undefined) places.push({ kind: 'container', container });
     if (places.includes(ENCRYPTION)) await this.#appliedOrRefused([ENCRYPTION]);
     await this.#appliedOrRefused(places);
+    // The routing mesh may still have to give up its reservation of the port.
+    if (privatePorts !== undefined) await this.#atMost(SPREAD_MAX_MS, (signal) => this.#applied([HOST], signal));
   }
 
   async catchUp(taskId: string): Promise<void> {

@@ -66,9 +66,10 @@ export function localTask(task: Task, state: LocalTask['state'], seen?: SeenCont
 }
 
 function portLabelsOf({ spec }: Task): Pick<LocalTask, 'keepsClientIp' | 'privatePorts'> {
-  const privatePorts = privatePortsOf(spec).map(({ protocol, targetPort: port }) => ({
+  const privatePorts = privatePortsOf(spec).map(({ protocol, publishedPort: port, targetPort }) => ({
     protocol: PROTOCOLS[protocol],
     port,
+    targetPort,
   }));
   return {
     ...(keepsClientIp(spec) ? { keepsClientIp: true } : {}),

@@ -66,8 +66,8 @@ export interface LocalTask {
   /** Up to release 0.5.0, containers had the network's gateway as the name server behind the engine's resolver. */
   readonly asksGateway: boolean;
   readonly keepsClientIp?: true;
-  /** The container's ports behind its private ports, and its addresses outside the overlay networks. */
-  readonly privatePorts?: readonly Port[];
+  readonly privatePorts?: readonly IngressPort[];
+  /** With private ports: the container's addresses outside the overlay networks. */
   readonly localAddresses?: readonly string[];
   /** Absent unless it runs. */
   readonly container?: Container;

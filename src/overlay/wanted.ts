@@ -56,18 +56,25 @@ function wantedHost({ spec, views }: Facts, uplinks: ReadonlyMap<string, string>
   const ports = view.ports
     .map(({ protocol, port }) => ({ protocol, port }))
     .sort((a, b) => a.port - b.port || (a.protocol < b.protocol ? -1 : 1));
+  // During an update that makes a port private, new tasks must bind it while old ones are still in the mesh.
+  const bound = Object.values(spec.tasks).flatMap(({ privatePorts = [] }) => privatePorts);
+  const reserved = ports.filter(
+    (one) => !bound.some(({ protocol, port }) => protocol === one.protocol && port === one.port),
+  );
   const kept = keptAtEntrance(ingress.plan, spec.wayOut, view.ports);
   const items: Item[] = [
     { kind: 'pass', name: '' },
     { kind: 'entrance', name: '', bridge: spec.wayOut.bridge, address, ports, ...kept },
-    { kind: 'reservation', name: '', ports },
+    { kind: 'reservation', name: '', ports: reserved },
   ];
   return [{ place: HOST, items }];
 }
 
 function wantedFence({ spec: { tasks, wayOut } }: Facts): readonly WantedPlace[] {
-  const containers = Object.values(tasks).flatMap(({ privatePorts: ports, localAddresses: addresses = [] }) =>
-    ports === undefined ? [] : [{ addresses, ports }],
+  const containers = Object.values(tasks).flatMap(({ privatePorts, localAddresses: addresses = [] }) =>
+    privatePorts === undefined
+      ? []
+      : [{ addresses, ports: privatePorts.map(({ protocol, targetPort: port }) => ({ protocol, port })) }],
   );
   if (containers.length === 0) return [];
   return [{ place: FENCE, items: [{ kind: 'fence', name: '', bridge: wayOut?.bridge ?? '', containers }] }];
