@@ -20,6 +20,7 @@ const END_TO_END_PACKAGES = [
   ['curl', '/usr/bin/curl'],
   ['openssl', '/usr/bin/openssl'],
   ['e2fsprogs', '/sbin/mkfs.ext4'],
+  ['pebble', '/usr/bin/pebble'],
   ['golang-cfssl', '/usr/bin/cfssl'],
   ['docker-registry', '/usr/bin/docker-registry'],
   ['docker-compose', '/usr/bin/docker-compose'],

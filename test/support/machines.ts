@@ -57,7 +57,7 @@ export async function startMachine(
 }
 
 /** Starts a swarmd with its own Node.js, /usr/local/sbin and resolv.conf. The last names no working server. */
-export async function addSwarmd(lab: Lab, machine: Machine): Promise<OurMachine> {
+export async function addSwarmd(lab: Lab, machine: Machine, flags: readonly string[] = []): Promise<OurMachine> {
   const home = lab.makeDirectory('m');
   const nodePath = `${home}/node_modules/node-linux-${process.arch}/bin/node`;
   await mkdir(dirname(nodePath), { recursive: true });
@@ -76,7 +76,7 @@ export async function addSwarmd(lab: Lab, machine: Machine): Promise<OurMachine>
       done
       exec "$0/bin/swarmd" "$@"' ${home} "$@"`,
   );
-  const args = ['--engine-addr', `unix://${machine.dockerd.socketPath}`];
+  const args = ['--engine-addr', `unix://${machine.dockerd.socketPath}`, ...flags];
   const swarmd = lab.swarmd(machine.hostname, {
     executor: 'docker',
     netns: machine.name,

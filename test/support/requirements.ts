@@ -35,6 +35,8 @@ export interface Requirements {
   readonly etcd?: boolean;
   /** The store ZooKeeper. */
   readonly zookeeper?: boolean;
+  /** Traefik, and the ACME server Pebble. */
+  readonly https?: boolean;
   /** A headless browser. */
   readonly browser?: boolean;
   /** Docker Engine 28 or later. */
@@ -60,6 +62,8 @@ const FAKETIME = ['x86_64', 'aarch64']
 export const COMPOSE = '/usr/bin/docker-compose';
 export const ETCD = '/usr/bin/etcd';
 export const ZOOKEEPER_JAR = '/usr/share/java/zookeeper.jar';
+export const TRAEFIK = '/var/cache/swarmkit-ts/traefik/bin/traefik';
+export const PEBBLE = '/usr/bin/pebble';
 export const BROWSER = '/usr/bin/chromium';
 const SYSTEMD = ['/lib/systemd/systemd', '/lib/systemd/system/docker.service'];
 /** If there are two, tests use both. */
@@ -139,6 +143,8 @@ export function missing(requirements: Requirements): readonly string[] {
   if (requirements.etcd === true && !isExecutable(ETCD)) reasons.push(`needs ${ETCD} (Debian: etcd-server)`);
   if (requirements.zookeeper === true && !existsSync(ZOOKEEPER_JAR))
     reasons.push(`needs ${ZOOKEEPER_JAR} (Debian: zookeeper)`);
+  if (requirements.https === true && ![TRAEFIK, PEBBLE].every(isExecutable))
+    reasons.push(`needs ${PEBBLE} (Debian: pebble) and ${TRAEFIK} (npm test installs it if micromamba exists)`);
   if (requirements.browser === true && !isExecutable(BROWSER)) reasons.push(`needs ${BROWSER} (Debian: chromium)`);
   if (requirements.newestEngine === true && !hasNewestEngine())
     reasons.push(`needs Docker Engine 28 or later in ${NEWEST_ENGINE}`);
