@@ -18,6 +18,8 @@ const FLAGS: Readonly<Record<string, string>> = {
   '-l': '--label key=value',
   '--label-add': '--add-label',
   '--label-rm': '--rm-label',
+  '--container-label-add': '--container-label',
+  '--container-label-rm': '--rm-container-label',
   '--secret-add': '--add-secret',
   '--secret-rm': '--rm-secret',
   '--config-add': '--add-config',
@@ -43,7 +45,7 @@ const FLAGS: Readonly<Record<string, string>> = {
 
 /** Flags of docker for settings that only docker changes. */
 const DOCKER_ONLY =
-  /^--(cap|container-label|credential-spec|dns|endpoint-mode|group|health|host|isolation|limit-pids|no-healthcheck|stop-signal|sysctl|with-registry-auth)(-|$)/;
+  /^--(cap|credential-spec|dns|endpoint-mode|group|health|host|isolation|limit-pids|no-healthcheck|stop-signal|sysctl|with-registry-auth)(-|$)/;
 
 /** For commands whose docker version takes an operand: how to pass it to swarmctl. */
 const OPERANDS: Readonly<Record<string, string>> = {

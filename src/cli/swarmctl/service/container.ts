@@ -17,6 +17,7 @@ import { parseInteger } from '../values/amounts.js';
 import { parseAttachment } from '../values/attachment.js';
 import { parseDuration } from '../values/duration.js';
 import { parseBind, parseNamedPipe, parseTmpfs, parseVolume, withMounts } from '../values/mounts.js';
+import { changeLabels, parseLabels } from '../values/pairs.js';
 import { parseClusterVolume } from '../values/volume.js';
 import { parseUlimit } from '../values/ulimit.js';
 import type { References, ServiceFlags } from './flags.js';
@@ -29,6 +30,8 @@ const OOM_SCORE = { min: -1000, max: 1000 } as const;
 
 const CONTAINER_FLAGS: readonly (keyof ServiceFlags)[] = [
   'image',
+  'containerLabel',
+  'rmContainerLabel',
   'hostname',
   'command',
   'args',
@@ -65,12 +68,14 @@ export function withContainer(task: TaskSpec, flags: ServiceFlags, references: R
   }
   const present = task.runtime.value ?? create(ContainerSpecSchema);
   const container = withLists(withScalars(present, flags), flags);
+  const labels = { ...present.labels, ...parseLabels('--container-label', flags.containerLabel ?? []) };
   return {
     ...task,
     runtime: {
       case: 'container',
       value: {
         ...container,
+        labels: changeLabels(labels, { rmLabel: flags.rmContainerLabel ?? [] }),
         secrets: secretsOf(container.secrets, flags, references),
         configs: configsOf(container.configs, flags, references),
         ...capabilitiesOf(container, flags),

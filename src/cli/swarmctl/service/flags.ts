@@ -4,6 +4,8 @@ export interface ServiceFlags {
   readonly label?: readonly string[];
   readonly addLabel?: readonly string[];
   readonly rmLabel?: readonly string[];
+  readonly containerLabel?: readonly string[];
+  readonly rmContainerLabel?: readonly string[];
   readonly mode?: string;
   readonly replicas?: string;
   readonly maxConcurrent?: string;

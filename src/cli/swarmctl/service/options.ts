@@ -26,6 +26,7 @@ export function updateOptions(): readonly Option[] {
   return [
     listOption('--add-label <list>', 'add or change labels (key=value); --label replaces all of them'),
     listOption('--rm-label <list>', 'remove labels by key'),
+    listOption('--rm-container-label <list>', 'remove labels of the containers by key'),
     listOption('--add-secret <list>', 'add secrets: name[:file]'),
     listOption('--rm-secret <list>', 'remove secrets by name'),
     listOption('--add-config <list>', 'add configs: name[:file]'),
@@ -40,6 +41,7 @@ function identity(): readonly Option[] {
   return [
     new Option('--name <name>', 'service name'),
     listOption('--label <list>', 'service labels (key=value)'),
+    repeatedOption('--container-label <key=value>', 'add or change a label of the containers; may be repeated'),
     new Option(
       '--replicas <count>',
       'number of tasks of a replicated service, or completions of a replicated job (default 1)',

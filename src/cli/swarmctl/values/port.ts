@@ -31,11 +31,7 @@ const PUBLISHED_FIRST = /^(\d+):(\d+)((?:\/[a-z]+)?)$/i;
 export function parsePort(flag: string, text: string, publishMode: PortConfig_PublishMode): PortConfig {
   // A port may be named localhost.
   if (/^\s*[\d[]/.test(text) && 'ports' in parsePrivatePorts(text)) {
-    throw badValue(
-      flag,
-      text,
-      `for a port on one address, use docker's --container-label ${PUBLISH_LABEL}=${text.trim()}`,
-    );
+    throw badValue(flag, text, `for a port on one address, use --container-label ${PUBLISH_LABEL}=${text.trim()}`);
   }
   const [name = '', targetText, publishedText, ...more] = text.trim().replace(PUBLISHED_FIRST, ':$2$3:$1$3').split(':');
   if (name !== '' && !/[a-z]/i.test(name)) throw badValue(flag, text, ALLOWED);
