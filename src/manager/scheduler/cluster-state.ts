@@ -116,7 +116,7 @@ export class ClusterState {
   updateTask(task: Task, nowMs: number): FailureNote | undefined {
     const state = taskState(task);
     if (state < TaskState.PENDING) return undefined;
-    if (state > TaskState.PENDING) this.homes.note(task);
+    if (state > TaskState.PENDING && this.#nodes.has(task.nodeId)) this.homes.note(task);
     if (state > TaskState.RUNNING) return this.#endTask(task, nowMs);
     if (state > TaskState.PENDING) this.#settleTask(task);
     else if (!this.#inFlight.has(task.id)) this.#enqueue(task);
@@ -252,6 +252,7 @@ export class ClusterState {
     const info = this.#nodes.get(nodeId);
     if (info === undefined) return;
     this.#nodes.delete(nodeId);
+    this.homes.forgetNode(nodeId);
     if (this.#mesh.delete(nodeId) && this.#mesh.size === 0) this.#roomGrew = true;
     this.byLoad.remove(info);
     this.#nodeList = undefined;

@@ -5,9 +5,9 @@ export class SlotHomes {
   /** By service, then by slot. It outlasts the tasks, which a short history deletes before they are replaced. */
   readonly #homes = new Map<string, Map<number | string, { readonly nodeId: string; readonly sinceMs: number }>>();
 
-  /** Call this for tasks past PENDING. */
+  /** Call this for tasks that a known node has got. */
   note(task: Task): void {
-    if (task.nodeId === '' || task.serviceId === '') return;
+    if (task.serviceId === '') return;
     let slots = this.#homes.get(task.serviceId);
     const known = slots?.get(slotOf(task));
     const sinceMs = createdMs(task);
@@ -23,6 +23,13 @@ export class SlotHomes {
 
   forget(serviceId: string): void {
     this.#homes.delete(serviceId);
+  }
+
+  forgetNode(nodeId: string): void {
+    for (const [serviceId, slots] of this.#homes) {
+      for (const [slot, home] of slots) if (home.nodeId === nodeId) slots.delete(slot);
+      if (slots.size === 0) this.forget(serviceId);
+    }
   }
 
   of(task: Task): string | undefined {
