@@ -32,7 +32,7 @@ export function holdFindings(tx: ReadTransaction): readonly Finding[] {
       code: 'on-hold',
       subject: '',
       what: 'automation is on hold',
-      why: 'no cron job starts, no new secret or config is rolled out, and no stack rolls back',
+      why: 'no cron job starts, no new secret or config is rolled out, no stack rolls back, and old images stay',
       action: 'swarmctl cluster release',
       sinceMs: Date.parse(since) || msFromTimestamp(cluster?.meta?.updatedAt),
     },

@@ -56,12 +56,13 @@ export class StateDisk {
     return StateDisk.mount(directory, name, join(data, 'swarm'));
   }
 
-  /** Fills the disk completely. */
-  async fill(): Promise<void> {
+  /** Fills the disk completely, or but for so many bytes. */
+  async fill(leftBytes?: number): Promise<void> {
     const { bavail, blocks, bsize } = statfsSync(this.#mountPoint);
     if (blocks * bsize > DISK_BYTES) throw new Error(`${this.#mountPoint} is not mounted any more`);
     const [reserved, last] = FILLERS.map((name) => join(this.#mountPoint, name)) as [string, string];
-    await must('fallocate', ['--length', String(Math.max(1, bavail * bsize - LAST_BYTES)), reserved]);
+    await must('fallocate', ['--length', String(Math.max(1, bavail * bsize - (leftBytes ?? LAST_BYTES))), reserved]);
+    if (leftBytes !== undefined) return;
     // dd fails when the disk is full, as intended.
     await runCommand('dd', ['if=/dev/zero', `of=${last}`, 'bs=4096'], { timeoutMs: 60_000 });
   }

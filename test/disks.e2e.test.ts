@@ -1,0 +1,165 @@
+import { copyFileSync, writeFileSync } from 'node:fs';
+
+import { beforeAll, expect, it } from 'vitest';
+
+import { busyboxTar } from './support/busybox-image.js';
+import { StateDisk } from './support/chaos/state-disk.js';
+import { runCommand, words, type DockerCli } from './support/docker-cli.js';
+import { Dockerd, type EngineChoice } from './support/dockerd.js';
+import { EngineNode } from './support/engine-nodes.js';
+import { useLab } from './support/lab.js';
+import { Program } from './support/program.js';
+import { installedClis, requires } from './support/requirements.js';
+import { converged, tasksOf } from './support/swarm.js';
+import { HOST_NETWORK_ONLY, SLOW } from './support/test-swarm.js';
+import { waitFor } from './support/wait.js';
+
+const POLL = { timeout: SLOW.timeoutMs, interval: 250 };
+const CREATE = 'service create -d --no-resolve-image --stop-signal KILL --constraint node.role==manager';
+
+requires({ root: true, dockerd: true, netns: true, cli: true, newestEngine: true, registry: true })('a node', () => {
+  const lab = useLab();
+  let nodes: readonly [EngineNode, EngineNode, EngineNode];
+  let first: EngineNode;
+  let stock: Dockerd;
+  let builder: DockerCli;
+  let registry: Program;
+  let app: string;
+  let disk: StateDisk;
+
+  beforeAll(async () => {
+    const network = await lab.network();
+    const [addr, store, small] = [`${network.address}:5000`, lab.makeDirectory(), lab.makeDirectory()];
+    app = `${addr}/app`;
+    const config = { version: '0.1', storage: { filesystem: { rootdirectory: store } }, http: { addr } };
+    writeFileSync(`${store}/config.yml`, JSON.stringify(config));
+    registry = new Program({ name: 'registry', command: 'docker-registry', args: ['serve', `${store}/config.yml`] });
+    lab.keepKilled(registry).start();
+    disk = await StateDisk.mount(lab.directory, 'small', small);
+    const args = [...HOST_NETWORK_ONLY, '--insecure-registry', addr];
+    const engine = async (name: string, choice: EngineChoice, directory = lab.makeDirectory()) => {
+      const host = await network.namespace();
+      const dockerd = new Dockerd({ ...choice, name, directory, netns: host.name, args });
+      lab.keepKilled(dockerd.program);
+      await dockerd.start();
+      return [dockerd, host] as const;
+    };
+    const [classic, containerd, old, other] = await Promise.all([
+      engine('classic', {}, small),
+      engine('containerd', { imageStore: 'containerd' }),
+      engine('old', { engine: 'machine' }),
+      engine('stock', {}),
+    ]);
+    nodes = [new EngineNode(lab, ...classic), new EngineNode(lab, ...containerd), new EngineNode(lab, ...old)];
+    [first] = nodes;
+    [stock] = other;
+    builder = lab.cli(installedClis()[0]?.path ?? '', stock);
+    await EngineNode.form(...nodes);
+    await first.admit(builder, other[1].address, 'worker');
+    await waitFor('the registry', () => registry.output.includes('listening on'));
+  });
+
+  /** Makes an image with a layer of its own on the stock node. */
+  async function build(name: string, tag: string): Promise<void> {
+    const directory = lab.makeDirectory();
+    copyFileSync(await busyboxTar(), `${directory}/tar`);
+    writeFileSync(`${directory}/${name}`, name);
+    await runCommand('tar', words(`-rf ${directory}/tar -C ${directory} ${name}`));
+    await builder.ok(['import', '-c', `LABEL name=${name}`, `${directory}/tar`, tag]);
+  }
+
+  /** Returns the name with its digest, as the docker CLI writes it into a spec. */
+  async function publish(name: string, tag = name): Promise<string> {
+    await build(name, `${app}:${tag}`);
+    return `${app}:${tag}@${/sha256:\w+/.exec(await builder.ok(['push', `${app}:${tag}`]))?.[0]}`;
+  }
+
+  /** The images or running containers of each node, by their label. */
+  function listed(kind: 'images' | 'containers'): Promise<readonly string[]> {
+    return Promise.all(
+      nodes.map(async ({ local }) => {
+        const list = await local.engine.json<{ Labels: { name: string } }[]>('GET', `/${kind}/json`);
+        return list
+          .map(({ Labels }) => Labels.name)
+          .sort()
+          .join(' ');
+      }),
+    );
+  }
+
+  const images = (): Promise<readonly string[]> => listed('images');
+
+  async function runs(name: string, state?: string): Promise<void> {
+    const service = () => first.docker.engine.json<{ UpdateStatus?: { State: string } }>('GET', '/services/web');
+    await expect.poll(async () => (await service()).UpdateStatus?.State, POLL).toBe(state);
+    await expect.poll(() => listed('containers'), POLL).toEqual(nodes.map(() => name));
+  }
+
+  async function deploy(name: string, image: string): Promise<void> {
+    await first.docker.ok(words(`service update -d --force --no-resolve-image --image ${image} web`));
+    await runs(name, 'completed');
+  }
+
+  async function onAll(command: string): Promise<void> {
+    await Promise.all(nodes.map(({ local }) => local.ok(words(command))));
+  }
+
+  it('removes old versions, but nothing that a person has pulled, tagged or built on', async () => {
+    await onAll(`pull ${await publish('early')}`);
+    const brisk = '--update-parallelism 0 --update-monitor 1ms --rollback-parallelism 0 --rollback-monitor 1ms';
+    await first.docker.ok(words(`${CREATE} --mode global ${brisk} --name web ${app}:early sleep 3600`));
+    await runs('early');
+    for (const name of ['tagged', 'base', 'pushed']) {
+      await build(name, `${name}:1`);
+      const push = `image push ${name}:1 --node classic,containerd,old --engine unix://${stock.socketPath}`;
+      await expect.poll(() => first.ctl(push), POLL).toMatch(/(: (received|has it).*){3}/s);
+    }
+    await onAll('tag tagged:1 mine:1');
+    await onAll('create --name work base:1 true');
+    await Promise.all(nodes.map(({ local }) => local.ok(['commit', '-c', 'LABEL name=built', 'work', 'built:1'])));
+    await onAll('rm work');
+    // The first loses its tag to the second, which gets another. The rest come by digest.
+    for (const name of ['v1', 'v2']) {
+      await publish(name, 'latest');
+      await deploy(name, app);
+    }
+    await builder.ok(words(`tag ${app} ${app}:again`));
+    await builder.ok(words(`push ${app}:again`));
+    await deploy('v2', `${app}:again`);
+    for (const name of ['v3', 'v4', 'v5']) await deploy(name, await publish(name));
+    await expect.poll(() => first.ctl('node prune classic'), POLL).toContain('kept 4 images fetched or used');
+
+    await first.ctl('cluster hold');
+    await first.ctl('cluster update --keep-images 1s');
+    await first.docker.ok(words('swarm update --task-history-limit 9'));
+    await nodes[1].restartWith();
+    await expect
+      .poll(() => nodes[2].ctl('node prune --dry-run'), POLL)
+      .toMatch(/(would remove 4 images .*pushed:1 .*){3}stock: skipped: it runs stock Docker/s);
+    expect(await images()).toEqual(nodes.map(() => 'base built early pushed tagged v1 v2 v3 v4 v5'));
+    await first.ctl('cluster release');
+    await expect.poll(images, POLL).toEqual(nodes.map(() => 'base built early tagged v4 v5'));
+  }, 400_000);
+
+  it('removes the others by order, unless a container has them, and rolls back without the registry', async () => {
+    await onAll(`create ${app}:early true`);
+    expect(await first.ctl('node prune classic containerd old --foreign')).not.toContain('swarmctl:');
+    expect(await images()).toEqual(nodes.map(() => 'early v4 v5'));
+    await registry.kill();
+    await first.docker.ok(words('service rollback -d web'));
+    await runs('v4', 'rollback_completed');
+  });
+
+  it('gets no new tasks while its disk is full', async () => {
+    await disk.fill(100 * 2 ** 20);
+    await expect
+      .poll(() => first.ctl('cluster doctor'), POLL)
+      .toMatch(/node classic gets no new tasks.*disk full: \d+ MiB free/s);
+    await first.docker.ok(words(`${CREATE} --name new --replicas 3 --replicas-max-per-node 1 ${app}:early sleep 3600`));
+    const places = async () =>
+      (await tasksOf(first.docker, 'new')).map(({ Node, Error }) => Node || /disk full/.exec(Error)?.[0] || '').sort();
+    await expect.poll(places, POLL).toEqual(['containerd', 'disk full', 'old']);
+    disk.free();
+    await converged(first.docker, 'new', 3, SLOW);
+  });
+});
