@@ -176,10 +176,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
       '{{index .Spec.TaskTemplate.Placement.Constraints 0}}',
       'shop_db',
     ]);
-    const [own = '', before] = [
-      await w1.docker.ok(words('info -f {{.Swarm.NodeID}}')),
-      await tasksOf(docker, 'shop_db'),
-    ];
+    const [own, before] = [await w1.docker.ok(words('info -f {{.Swarm.NodeID}}')), await tasksOf(docker, 'shop_db')];
     expect(await swarmctl.ok(words('stack deploy --plan --compose-file - shop'), { stdin: STACK })).toContain(
       'service shop_db: stays as it is',
     );

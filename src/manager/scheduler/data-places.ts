@@ -11,13 +11,7 @@ import {
   type Task,
 } from '../../api/index.js';
 import type { NodeInfo } from './node-info.js';
-
-/** Where its local volumes allow a task to run. */
-export interface DataPlace {
-  /** Undefined: nowhere at the moment. */
-  readonly nodeId: string | undefined;
-  readonly why: string;
-}
+import type { DataPlace } from './requirements.js';
 
 /** The scheduler's view of the records of local volumes. */
 export class DataPlaces {

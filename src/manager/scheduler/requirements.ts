@@ -21,7 +21,6 @@ import {
   type Task,
   type TaskSpec,
 } from '../../api/index.js';
-import type { DataPlace } from './data-places.js';
 
 /** A label over whose values tasks are spread evenly. */
 export interface Spread {
@@ -45,6 +44,13 @@ interface SpecRequirements {
   readonly clusterMounts: readonly Mount[];
   /** As `protocol/port`, whatever their address. */
   readonly privatePorts: readonly string[];
+}
+
+/** Where its local volumes allow a task to run. */
+export interface DataPlace {
+  /** Undefined: nowhere at the moment. */
+  readonly nodeId: string | undefined;
+  readonly why: string;
 }
 
 /** What a task requires of a node. */

@@ -21,6 +21,10 @@ const TASKS = 4;
 /** The volumes that move together. */
 const GROUPS = [['pg', 'wal'], ['kv-1'], ['kv-2']] as const;
 
+/** Faults come soon after one of these lines of a move. */
+const MOMENTS = [/./, /^copying/m, /^comparing/m, /^comparing [^.]+ on/m] as const;
+const LOOKS_MAX = 30;
+
 const ROUNDS = 3;
 const MOVES_PER_ROUND = 3;
 
@@ -55,6 +59,8 @@ class DataScenario {
     await this.#start();
     try {
       await this.#do(`nodes ${NODES.join(' ')}`, ...NAMES.map(creation), 'advance 5s');
+      // It leaves sources that later moves have to replace.
+      await this.#calmMove();
       for (let round = 0; round < ROUNDS; round++) {
         for (let move = 0; move < MOVES_PER_ROUND; move++) await this.#troubledMove();
         await this.#recover();
@@ -89,10 +95,15 @@ class DataScenario {
     this.#rules.asksForMove(group, node, replace === '' ? [] : named);
     await this.#do(`data move ${named.join(' ')} --to ${node}${replace} --detach &`);
     for (let faults = randomInt(this.random, 3); faults > 0; faults--) {
-      await this.#do(`advance ${randomInt(this.random, 3_000)}ms`);
+      await this.#until(this.#pick(MOMENTS));
+      await this.#do(`advance ${randomInt(this.random, 600)}ms`);
       await this.#do(...this.#trouble(this.#pick([node, node, ...NODES]), this.#pick(NAMES)));
     }
     await this.#do(`advance ${this.#pick(['1s', '10s', '40s'])}`);
+  }
+
+  async #until(moment: RegExp): Promise<void> {
+    for (let looks = 0; looks < LOOKS_MAX; looks++) if (moment.test(await this.#do('advance 200ms'))) return;
   }
 
   #trouble(node: string, service: (typeof NAMES)[number]): readonly string[] {
