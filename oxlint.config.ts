@@ -65,9 +65,9 @@ function override(files: string[], patterns: ForbiddenImport[], nested: string[]
 
 /** The page of the dashboard runs in browsers, so it shares only pure code with the server. */
 function pageRules(): OxlintOverride[] {
-  const message = 'the page may import src/dashboard/model and preact only; the model imports nothing else';
+  const message = 'the page may import src/dashboard/model, preact and xterm only; the model imports nothing else';
   const files = ['src/dashboard/page/**/*.tsx', 'src/dashboard/page/**/*.ts'];
-  const foreign = { regex: '^(\\.\\./\\.\\./|\\.\\./[\\w-]+\\.js$|node:|@)', message };
+  const foreign = { regex: '^(\\.\\./\\.\\./|\\.\\./[\\w-]+\\.js$|node:|@[^x])', message };
   const markup = ['innerHTML', 'outerHTML', 'insertAdjacentHTML', 'dangerouslySetInnerHTML'].map((property) => ({
     property,
     message: 'text of others must stay text',

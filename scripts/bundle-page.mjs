@@ -12,21 +12,36 @@ const target = `${root}dist/programs/dashboard`;
 const PACKED_BYTES_MAX = 100_000;
 
 export async function bundlePage() {
+  await bundleScript({ page: `${source}/main.tsx` });
+  await bundleScript({ terminal: `${source}/terminal.ts` });
+  for (const name of ['index.html', 'terminal.html', 'icon.svg'])
+    copyFileSync(`${source}/${name}`, `${target}/${name}`);
+  writeFileSync(`${target}/page.css`, styles());
+  writeFileSync(`${target}/terminal.css`, terminalStyles());
+  const bytes = readdirSync(target)
+    .filter((name) => !name.startsWith('terminal.'))
+    .reduce((sum, name) => sum + gzipSync(readFileSync(`${target}/${name}`)).length, 0);
+  if (bytes > PACKED_BYTES_MAX) {
+    throw new Error(`the page of the dashboard has ${bytes} bytes gzipped: at most ${PACKED_BYTES_MAX} are allowed`);
+  }
+}
+
+async function bundleScript(input) {
   const bundle = await rolldown({
     cwd: root,
-    input: { page: `${source}/main.tsx` },
+    input,
     platform: 'browser',
     resolve: { extensionAlias: { '.js': ['.ts', '.tsx', '.js'] } },
     transform: { jsx: { runtime: 'automatic', importSource: 'preact' }, target: 'es2022' },
   });
   await bundle.write({ dir: target, format: 'esm', minify: true });
   await bundle.close();
-  for (const name of ['index.html', 'icon.svg']) copyFileSync(`${source}/${name}`, `${target}/${name}`);
-  writeFileSync(`${target}/page.css`, styles());
-  const bytes = readdirSync(target).reduce((sum, name) => sum + gzipSync(readFileSync(`${target}/${name}`)).length, 0);
-  if (bytes > PACKED_BYTES_MAX) {
-    throw new Error(`the page of the dashboard has ${bytes} bytes gzipped: at most ${PACKED_BYTES_MAX} are allowed`);
-  }
+}
+
+function terminalStyles() {
+  const own = ['styles/base.css', 'styles/controls.css', 'terminal.css'].map((name) => `${source}/${name}`);
+  const xterm = new URL(import.meta.resolve('@xterm/xterm/css/xterm.css'));
+  return [xterm, ...own].map((path) => readFileSync(path, 'utf8')).join('\n');
 }
 
 /** All style sheets in one. The rules for narrow screens come last, because they override the others. */

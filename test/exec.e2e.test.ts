@@ -3,6 +3,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 
 import { beforeAll, expect, it } from 'vitest';
 
+import { terminalTests } from './support/dashboard-terminal.js';
 import { runCommand, words, type CommandResult, type DockerCli, type TerminalStep } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import type { Program } from './support/program.js';
@@ -203,6 +204,8 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('exec, attach an
     await client.kill();
     await waitFor('the command to end', () => !isAlive());
   });
+
+  requires({ browser: true })("the dashboard's terminal", () => terminalTests(lab, () => nodes.m2));
 
   it('ends open commands when the leader is killed, and serves new ones under the next', async () => {
     const listed = await docker.ok(['node', 'ls', '--format', '{{.Hostname}} {{.ManagerStatus}}']);

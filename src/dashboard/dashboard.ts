@@ -9,12 +9,13 @@ import { HealthReader } from './health.js';
 import { bodyOf, refusal, refused, takesGzip } from './http.js';
 import type { Manager } from './manager.js';
 import { maskedManagers, type MaskedManager } from './mask.js';
-import { HEADERS, PAGE_FILES } from './page-files.js';
+import { HEADERS, headersOfFile, PAGE_FILES } from './page-files.js';
 import { checkRoute, type DashboardUsers } from './permissions.js';
 import { PictureReader } from './picture.js';
 import { ReasonReader } from './reasons.js';
 import { ROUTES } from './routes.js';
 import { answerInSession } from './session-answer.js';
+import { Terminals } from './terminals.js';
 import { UsageReader } from './usage.js';
 
 export interface DashboardOptions extends GateOptions {
@@ -43,6 +44,7 @@ export class Dashboard implements Component {
   readonly #deps: Omit<DashboardDeps, 'manager'> & { readonly manager: () => MaskedManager | undefined };
   readonly #access: Access;
   readonly #feed: Feed;
+  readonly #terminals: Terminals;
   readonly #usage: UsageReader;
   /** The files of the page, compressed. */
   readonly #packed = new Map<string, { readonly plain: Uint8Array; readonly packed: Uint8Array }>();
@@ -53,6 +55,7 @@ export class Dashboard implements Component {
     this.#deps = deps;
     this.#access = new Access(deps);
     this.#feed = new Feed(deps);
+    this.#terminals = new Terminals(deps);
     this.#usage = new UsageReader({ ...deps, feed: this.#feed });
   }
 
@@ -70,6 +73,7 @@ export class Dashboard implements Component {
     await runTogether(signal, running).catch((error: unknown) => {
       if (!signal.aborted) throw error;
     });
+    await this.#terminals.close();
   }
 
   /** Answers a request. Never throws. */
@@ -104,6 +108,7 @@ export class Dashboard implements Component {
       manager: () => this.#manager(),
       feed: this.#feed,
       usage: this.#usage,
+      terminals: this.#terminals,
     };
     return answerInSession({ session, signal: request.signal, clock, linkHint: options.linkHint }, async (signal) =>
       route.answer({ ...parts, request: { ...request, signal } }),
@@ -111,15 +116,15 @@ export class Dashboard implements Component {
   }
 
   async #file(path: keyof typeof PAGE_FILES, headers: IncomingRequest['headers']): Promise<HttpResponse> {
-    const { name, type } = PAGE_FILES[path];
+    const { name } = PAGE_FILES[path];
     let file = this.#packed.get(name);
     if (file === undefined) {
       const plain = await this.#deps.pageFile(name);
       file = { plain, packed: gzipSync(plain) };
       this.#packed.set(name, file);
     }
-    if (!takesGzip(headers)) return { status: 200, headers: { 'Content-Type': type }, body: file.plain };
-    return { status: 200, headers: { 'Content-Type': type, 'Content-Encoding': 'gzip' }, body: file.packed };
+    if (!takesGzip(headers)) return { status: 200, headers: headersOfFile(path), body: file.plain };
+    return { status: 200, headers: { ...headersOfFile(path), 'Content-Encoding': 'gzip' }, body: file.packed };
   }
 
   async #login(request: IncomingRequest): Promise<HttpResponse> {

@@ -1,7 +1,7 @@
-import { Control, Explain, Logs, Operator, Paths, Usage, Watch } from '../api/index.js';
+import { Control, Explain, Logs, Operator, Paths, Tunnels, Usage, Watch } from '../api/index.js';
 import { Code, isSwarmError } from '../base/index.js';
 import { isLeaderStock } from '../manager/automation/index.js';
-import { createClient, type CallOptions, type RpcChannel, type RpcClient } from '../rpc/index.js';
+import { createClient, type CallOptions, type RpcChannel, type RpcClient, type TunnelOpener } from '../rpc/index.js';
 import type { Objects, Store } from '../store/index.js';
 import { KINDS, type Kind } from './model/rows.js';
 
@@ -26,6 +26,7 @@ export interface Manager {
   readonly operator: RpcClient<typeof Operator>;
   readonly paths: RpcClient<typeof Paths>;
   readonly logs: RpcClient<typeof Logs>;
+  readonly tunnels: TunnelOpener;
   readonly usage: RpcClient<typeof Usage>;
   /** The manager's store, if it is in the same process; it can be read without a leader. */
   readonly store?: StoredObjects;
@@ -39,6 +40,7 @@ export function managerAt(channel: RpcChannel, store?: Pick<Store, 'view' | 'wat
     operator: createClient(Operator, channel),
     paths: createClient(Paths, channel),
     logs: createClient(Logs, channel),
+    tunnels: createClient(Tunnels, channel),
     usage: createClient(Usage, channel),
     ...(store === undefined ? {} : { store: storedObjects(store) }),
   };

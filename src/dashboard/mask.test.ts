@@ -63,7 +63,10 @@ const ACTIONS: readonly (readonly [Action, string])[] = [
 ];
 
 test('every route and every action is searched for hidden values', () => {
-  expect(Object.keys(VISITS).sort()).toEqual([...ROUTES.keys()].sort());
+  // A shell shows all that its task has.
+  const unmasked = ['POST /terminal', 'POST /terminal/input'];
+  expect(unmasked.map((route) => ROUTES.get(route)?.role)).toEqual(['exec', 'exec']);
+  expect([...Object.keys(VISITS), ...unmasked].sort()).toEqual([...ROUTES.keys()].sort());
   expect(ACTIONS.map(([{ kind }]) => kind).sort()).toEqual(Object.keys(ACTION_TARGETS).sort());
 });
 

@@ -65,7 +65,7 @@ export function maskedManagers(find: () => Manager | undefined): () => MaskedMan
 }
 
 function maskedManager(manager: Manager): MaskedManager {
-  const { control, watch, explain, operator, paths, logs, usage, store } = manager;
+  const { control, watch, explain, operator, paths, logs, tunnels, usage, store } = manager;
   return {
     control: wrapped(control, (call, name) => (/^(get|list)/.test(name) ? maskedCall(call) : refusedCall(name))),
     watch: wrapped(watch, maskedCall),
@@ -73,6 +73,8 @@ function maskedManager(manager: Manager): MaskedManager {
     operator: wrapped(operator, maskedCall),
     paths: wrapped(paths, maskedCall),
     logs: wrapped(logs, maskedCall),
+    // Whoever gets a shell in a task can read all that it has.
+    tunnels,
     // Only ids and numbers, and many of them.
     usage,
     ...(store === undefined ? {} : { store: maskedStore(store) }),
@@ -83,7 +85,7 @@ function maskedManager(manager: Manager): MaskedManager {
         read.push(answer);
         return answer;
       });
-      return maskedAnswer(work({ control: noting, watch, explain, operator, paths, logs, usage }), read);
+      return maskedAnswer(work({ control: noting, watch, explain, operator, paths, logs, tunnels, usage }), read);
     },
   };
 }

@@ -3,6 +3,9 @@ export const PAGE_FILES = {
   '/': { name: 'index.html', type: 'text/html; charset=utf-8' },
   '/page.js': { name: 'page.js', type: 'text/javascript; charset=utf-8' },
   '/page.css': { name: 'page.css', type: 'text/css; charset=utf-8' },
+  '/terminal.html': { name: 'terminal.html', type: 'text/html; charset=utf-8' },
+  '/terminal.js': { name: 'terminal.js', type: 'text/javascript; charset=utf-8' },
+  '/terminal.css': { name: 'terminal.css', type: 'text/css; charset=utf-8' },
   '/icon.svg': { name: 'icon.svg', type: 'image/svg+xml' },
 } as const;
 
@@ -29,3 +32,9 @@ export const HEADERS: Readonly<Record<string, string>> = {
   'Cross-Origin-Resource-Policy': 'same-origin',
   'Cache-Control': 'no-store',
 };
+
+/** Only the terminal's page may have inline styles, with which xterm.js draws. */
+export function headersOfFile(path: keyof typeof PAGE_FILES): Readonly<Record<string, string>> {
+  const policy = path === '/terminal.html' ? POLICY.replace("style-src 'self'", "$& 'unsafe-inline'") : POLICY;
+  return { 'Content-Type': PAGE_FILES[path].type, 'Content-Security-Policy': policy };
+}

@@ -16,6 +16,7 @@ import { configRows, secretRows } from './payloads.js';
 import { allowAction, audited, auditRefusal, type Visit } from './permissions.js';
 import { networksDetail, serviceDetail, taskDetail } from './questions.js';
 import { stackDetail, stackRows } from './stacks.js';
+import type { Terminals } from './terminals.js';
 import type { UsageReader } from './usage.js';
 import { volumeRows } from './volumes.js';
 
@@ -24,6 +25,7 @@ export interface Asked extends Visit {
   /** @throws Unavailable if this node is no manager. */
   readonly manager: () => MaskedManager;
   readonly feed: Feed;
+  readonly terminals: Terminals;
   readonly usage: UsageReader;
   readonly options: { readonly version: string; readonly socket?: string };
   readonly clock: Clock;
@@ -57,6 +59,8 @@ export const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
   ['POST /do', { role: 'deploy', answer: act }],
   ['POST /dismiss', { role: 'operate', answer: dismissFinding }],
   ['POST /paths', { role: 'operate', answer: paths }],
+  ['POST /terminal', { role: 'exec', answer: (asked) => asked.terminals.open(asked) }],
+  ['POST /terminal/input', { role: 'exec', answer: (asked) => asked.terminals.type(asked) }],
 ]);
 
 function viewer({ session: { name, role, pass }, options: { version, socket } }: Asked): HttpResponse {

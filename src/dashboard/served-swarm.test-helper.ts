@@ -51,7 +51,6 @@ export async function callDashboard(
 
 /** A running dashboard in front of a {@link StoredSwarm}, in virtual time. */
 export class ServedSwarm implements AsyncDisposable {
-  readonly clock = new SimClock();
   readonly swarm: StoredSwarm;
   readonly dashboard: Dashboard;
   manager: Manager;
@@ -59,7 +58,7 @@ export class ServedSwarm implements AsyncDisposable {
   readonly #stop = new AbortController();
   readonly #running: Promise<unknown>[];
 
-  constructor() {
+  constructor(readonly clock = new SimClock()) {
     const deps = { clock: this.clock, random: new SeededRandom(1), log: SILENT_LOGGER };
     this.swarm = new StoredSwarm(deps);
     this.manager = this.swarm.manager;

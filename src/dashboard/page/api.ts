@@ -21,10 +21,15 @@ const RETRY_MS = 300;
  * Sends a query to the server. Throws {@link Refused} with the server's message, or another error if it does not
  * respond.
  */
-export async function ask<T>(path: string, signal?: AbortSignal): Promise<T> {
+export function ask<T>(path: string, signal?: AbortSignal): Promise<T> {
+  return repeated(async () => (await (await answer(path, signal === undefined ? {} : { signal })).json()) as T, signal);
+}
+
+/** Repeats a request that got no answer. It must be harmless if it arrives twice. */
+export async function repeated<T>(request: () => Promise<T>, signal?: AbortSignal): Promise<T> {
   for (let attempt = 1; ; attempt++) {
     try {
-      return (await (await answer(path, signal === undefined ? {} : { signal })).json()) as T;
+      return await request();
     } catch (error) {
       if (error instanceof Refused || signal?.aborted === true || attempt === ATTEMPTS_MAX) throw error;
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS * attempt));

@@ -2,9 +2,10 @@ import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 
 import type { Explanation, TaskDetail } from '../model/details.js';
+import { stackOfService } from '../model/roles.js';
 import type { TaskRow } from '../model/rows.js';
 import type { Swarm } from '../model/swarm.js';
-import { hasEnded, isWanted, kindOf, stateName } from '../model/task-kind.js';
+import { hasEnded, isWanted, kindOf, STATE, stateName } from '../model/task-kind.js';
 import { duration } from '../model/text.js';
 import { reasonOf, reportedBy, serviceHref, taskHref, taskLabel } from '../model/verdict.js';
 import { ask, errorText } from './api.js';
@@ -17,7 +18,7 @@ import { useUsage } from './use-usage.js';
 const LOG_LINES = 200;
 
 /** Explains the state of a task, node by node if it waits for one, and shows its output. */
-export function Task({ swarm, nowMs, verdict, name }: ViewProps & { readonly name: string }): JSX.Element {
+export function Task({ swarm, nowMs, verdict, canIn, name }: ViewProps & { readonly name: string }): JSX.Element {
   const task = find(swarm, name);
   if (task === undefined) {
     return (
@@ -51,6 +52,7 @@ export function Task({ swarm, nowMs, verdict, name }: ViewProps & { readonly nam
             </>
           )}
         </p>
+        {canIn('exec', stackOfService(swarm, service)) && <TerminalLink task={task} />}
       </header>
       <Successor {...{ swarm, nowMs, task }} />
       <Told key={task.id} task={task} nodeProblems={nodeProblems} />
@@ -61,6 +63,17 @@ export function Task({ swarm, nowMs, verdict, name }: ViewProps & { readonly nam
         <LogView key={task.id} tasks={[task.id]} tail={LOG_LINES} />
       )}
     </>
+  );
+}
+
+function TerminalLink({ task }: { readonly task: TaskRow }): JSX.Element {
+  if (task.state <= STATE.ready || hasEnded(task)) return <></>;
+  return (
+    <div class="buttons">
+      <a class="button" href={`/terminal.html?task=${encodeURIComponent(task.id)}`} target="_blank">
+        Terminal
+      </a>
+    </div>
   );
 }
 

@@ -93,7 +93,7 @@ describe('every route of the Engine API', () => {
 
 describe('the dashboard', () => {
   const REFUSED = {
-    view: ['POST /plan', 'POST /do', 'POST /dismiss', 'POST /paths'],
+    view: ['POST /plan', 'POST /do', 'POST /dismiss', 'POST /paths', 'POST /terminal', 'POST /terminal/input'],
     deploy: ['POST /dismiss', 'POST /paths'],
     admin: [],
   };
@@ -121,6 +121,7 @@ describe('the dashboard', () => {
       }
     }
     expect(await world.audit('deploy')).toContain('dashboard drain node-1: refused');
+    expect((await world.visit('POST /terminal', cookie, { task: 'failed', rows: 1, columns: 1 })).status).toBe(403);
   });
 });
 
