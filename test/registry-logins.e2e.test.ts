@@ -89,19 +89,19 @@ requires({ ...MACHINES, registry: true })('registry logins', () => {
     await nodeIs(docker, 'stock', 'Ready');
   });
 
-  const create = (name: string, flags: string) =>
-    docker.ok(
-      words(
-        `service create -d --name ${name} --network host --stop-signal KILL ${flags} ${registry}/shop/${name}:1 sleep 3000`,
-      ),
-      SLOW,
-    );
   const login = (password: string) =>
     swarmctl(m3, words(`registry login http://${registry}/ -u ci --password-stdin`), { stdin: `${password}\n` });
 
-  it("show the registry's refusal, and need only the right password", async () => {
+  it("show the registry's refusal, and win over the service's own once they are right", async () => {
     await login('wrong-sesame');
-    await create('web', '--restart-delay 1s');
+    const ContainerSpec = { Image: `${registry}/shop/web:1`, Command: ['sleep', '3000'], StopSignal: 'KILL' };
+    await m3.engine.json('POST', '/services/create', {
+      body: {
+        Name: 'web',
+        TaskTemplate: { ContainerSpec, Networks: [{ Target: 'host' }], RestartPolicy: { Delay: 1e9 } },
+      },
+      headers: { 'X-Registry-Auth': btoa(JSON.stringify({ username: 'ci', password: 'expired' })) },
+    });
     const refusal = await waitFor('a refused pull', async () =>
       (await tasksOf(docker, 'web')).find((task) => task.Error !== ''),
     );
@@ -113,7 +113,8 @@ requires({ ...MACHINES, registry: true })('registry logins', () => {
   it('pin the digest for a client without a login', async () => {
     await swarmctl(m3, words(`registry login ${registry}/shop --helper test`));
     await swarmctl(m3, words('node activate stock'));
-    await create('db', '--constraint node.role==worker');
+    const flags = '--detach --name db --network host --constraint node.role==worker';
+    await docker.ok(words(`service create ${flags} ${registry}/shop/db:1 sleep 3000`), SLOW);
     await converged(docker, 'db', 1, SLOW);
     expect(await docker.ok(words('service inspect db'))).toContain('/shop/db:1@sha256:');
   });
