@@ -69,7 +69,7 @@ export class Operator {
   roll(): Promise<void> {
     return this.#update((spec) => {
       const networkIds = spec.task?.networks.map(({ target }) => target) ?? [];
-      const labels = somePortLabels(this.world, needsIngress(spec));
+      const labels = somePortLabels(this.world, needsIngress(spec), networkIds);
       return { ...spec, task: create(TaskSpecSchema, this.#task(networkIds, labels)) };
     });
   }
@@ -134,7 +134,7 @@ export class Operator {
     const isPublished = name === 'web' || world.chance(0.3);
     return create(ServiceSpecSchema, {
       annotations: { name },
-      task: this.#task(networkIds, somePortLabels(world, isPublished)),
+      task: this.#task(networkIds, somePortLabels(world, isPublished, networkIds)),
       mode: { case: 'replicated', value: { replicas: BigInt(1 + randomInt(world.random, 3)) } },
       endpoint: isPublished ? { ports: [port] } : { mode },
       update: {

@@ -6,10 +6,16 @@ import type { World } from './world.js';
 const PRIVATE_TARGET = 90;
 
 /** Labels for the containers of a random service. */
-export function somePortLabels(world: World, isPublished: boolean): Record<string, string> {
+export function somePortLabels(
+  world: World,
+  isPublished: boolean,
+  networkIds: readonly string[],
+): Record<string, string> {
+  const isInternal = (id: string) => world.cluster.view((tx) => tx.get('network', id)?.spec?.internal);
+  const mayPublish = isPublished || !networkIds.some(isInternal);
   return {
     ...(isPublished && world.chance(0.5) ? { [CLIENT_IP_LABEL]: 'keep' } : {}),
-    ...(world.chance(0.3) ? { [PUBLISH_LABEL]: `127.0.0.1::${PRIVATE_TARGET}` } : {}),
+    ...(world.chance(0.3) && mayPublish ? { [PUBLISH_LABEL]: `127.0.0.1::${PRIVATE_TARGET}` } : {}),
   };
 }
 
