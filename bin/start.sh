@@ -35,6 +35,8 @@ heap=--max-semi-space-size=8
 if [ "$name" = swarmd ]; then
   # The heap may double between full garbage collections. V8 often allows as little as 8 MB.
   heap="$heap --heap-growing-percent=100"
+  # Long copies free their buffers early.
+  heap="$heap --expose-gc"
   # Otherwise V8 collects the whole heap after every 64 MB of buffers. A later Node.js may refuse the flag.
   buffers=--external-memory-accounted-in-global-limit
   if "$node" $buffers --version >/dev/null 2>&1; then heap="$heap $buffers"; fi

@@ -10,7 +10,7 @@ import {
   toSwarmError,
   type Logger,
 } from '../base/index.js';
-import { createClient, type RpcChannel, type SentPart, type TunnelPart } from '../rpc/index.js';
+import { createClient, TunnelOutbox, type RpcChannel, type SentPart, type TunnelPart } from '../rpc/index.js';
 import type { ManagerConnection } from './session.js';
 
 /** Callers take these for a leader without tunnels, and for a lost one. */
@@ -51,12 +51,12 @@ export class AgentTunnels {
     if (isWithdrawn) return this.#open.get(tunnelId)?.abort(canceled('the tunnel'));
     using life = new LinkedController(signal);
     this.#open.set(tunnelId, life);
-    const [input, output] = [new Handoff<TunnelPart>(), new Handoff<{ readonly part: SentPart }>()];
+    const [input, output] = [new Handoff<TunnelPart>(), new TunnelOutbox()];
     let serving: Promise<void> | undefined;
     try {
       const { channel, dialAgain } = this.#deps.connection;
       this.#own ??= dialAgain?.();
-      void output.put({ part: { case: 'join', value: tunnelId } });
+      void output.put({ case: 'join', value: tunnelId });
       for await (const { part } of createClient(Tunnels, this.#own ?? channel).join(output, { signal: life.signal })) {
         if (part.case === 'start') serving ??= this.#serve(part.value, input, output, life.signal);
         else await orAborted(input.put(part), life.signal);
@@ -80,7 +80,7 @@ export class AgentTunnels {
   async #serve(
     { kind }: TunnelStart,
     input: Handoff<TunnelPart>,
-    output: Handoff<{ readonly part: SentPart }>,
+    output: TunnelOutbox,
     signal: AbortSignal,
   ): Promise<void> {
     let outcome = {};
@@ -92,12 +92,12 @@ export class AgentTunnels {
           'the node cannot do this: its swarmd is older, or has no engine',
         );
       }
-      for await (const part of handler(kind.value, input, signal)) if (!(await output.put({ part }))) return;
+      for await (const part of handler(kind.value, input, signal)) if (!(await output.put(part))) return;
     } catch (error) {
       const { code, message } = toSwarmError(error);
       outcome = { code: LEADER_CODES.includes(code) ? Code.FAILED_PRECONDITION : code, error: message };
     }
     input.close();
-    await output.put({ part: { case: 'outcome', value: outcome } });
+    await output.put({ case: 'outcome', value: outcome });
   }
 }

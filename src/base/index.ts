@@ -23,4 +23,5 @@ export * from './scratch.js';
 export * from './swarm-error.js';
 export * from './text.js';
 export * from './transient-set.js';
+export * from './used-buffers.js';
 export * from './varint.js';

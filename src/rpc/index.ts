@@ -8,6 +8,7 @@ export * from './network.js';
 export * from './rpc.js';
 export * from './served-call.js';
 export * from './service-table.js';
+export * from './tunnel-outbox.js';
 export * from './tunnel.js';
 export * from './wire-channel.js';
 export * from './wire.js';

@@ -3,7 +3,15 @@ import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 
 import { Code, Pace, SwarmError, errorText, type Clock } from '../base/index.js';
 
-import { create, fromBinary, toScratchBytes, type PartCache } from '../api/index.js';
+import {
+  create,
+  fromBinary,
+  toScratchBytes,
+  TunnelMessageSchema,
+  type PartCache,
+  type TunnelMessage,
+} from '../api/index.js';
+import { encodingInPlace } from './tunnel-bytes.js';
 
 /** Lists with fewer items are encoded in one go. */
 const ITEMS_AT_ONCE = 64;
@@ -17,7 +25,9 @@ type ListField = DescField & { readonly fieldKind: 'list'; readonly message: Des
 /** The result is for short-lived use: see `scratchBytes`. */
 export function encodeMessage<D extends DescMessage>(schema: D, message: MessageInitShape<D>): Uint8Array {
   try {
-    return toScratchBytes(schema, create(schema, message));
+    const whole = create(schema, message);
+    const isTunnel = (schema as DescMessage) === TunnelMessageSchema;
+    return (isTunnel ? encodingInPlace(whole as Message as TunnelMessage) : undefined) ?? toScratchBytes(schema, whole);
   } catch (error) {
     throw unencodable(error);
   }

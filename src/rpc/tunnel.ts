@@ -1,24 +1,12 @@
 import type { MessageInitShape } from '@bufbuild/protobuf';
 
-import type {
-  TaskAccessSchema,
-  TunnelMessage,
-  TunnelMessageSchema,
-  TunnelReady,
-  Tunnels,
-  TunnelStartSchema,
-} from '../api/index.js';
-import { canceled, Code, Handoff, isSwarmError, LinkedController, SwarmError, untilAborted } from '../base/index.js';
+import type { TaskAccessSchema, TunnelMessage, TunnelReady, Tunnels, TunnelStartSchema } from '../api/index.js';
+import { canceled, Code, isSwarmError, LinkedController, SwarmError, untilAborted } from '../base/index.js';
 import type { RpcClient } from './rpc.js';
-
-/** Larger data are sent in several messages: servers limit their size. */
-const DATA_BYTES_MAX = 256 * 1024;
+import { TunnelOutbox } from './tunnel-outbox.js';
 
 /** What arrives through a tunnel. */
 export type TunnelPart = TunnelMessage['part'];
-
-/** What is sent through a tunnel. */
-export type SentPart = NonNullable<MessageInitShape<typeof TunnelMessageSchema>['part']>;
 
 export type TaskAction = NonNullable<MessageInitShape<typeof TaskAccessSchema>['action']>;
 
@@ -54,14 +42,14 @@ export async function openTunnel(
   signal: AbortSignal,
 ): Promise<Tunnel> {
   const life = new LinkedController(signal);
-  const input = new Handoff<{ readonly part: SentPart }>();
+  const input = new TunnelOutbox();
   const close = (reason: unknown = canceled('the tunnel')): void => {
     life.abort(reason);
     life[Symbol.dispose]();
     input.close();
     void output.return();
   };
-  void input.put({ part: { case: 'start', value: start } });
+  void input.put({ case: 'start', value: start });
   const output = partsOf(opener.open(input, { signal: life.signal }), life.signal, close);
   const { value: first } = await output.next();
   if (first?.case !== 'ready') {
@@ -71,15 +59,9 @@ export async function openTunnel(
   const tunnel: Tunnel = {
     ready: first.value,
     output,
-    write: async (data) => {
-      for (let at = 0; at < data.length; at += DATA_BYTES_MAX) {
-        const value = data.subarray(at, at + DATA_BYTES_MAX);
-        if (!(await input.put({ part: { case: 'data', value } }))) return false;
-      }
-      return true;
-    },
-    resize: (value) => input.put({ part: { case: 'resize', value } }),
-    endInput: () => input.put({ part: { case: 'endOfInput', value: true } }),
+    write: (value) => input.put({ case: 'data', value }),
+    resize: (value) => input.put({ case: 'resize', value }),
+    endInput: () => input.put({ case: 'endOfInput', value: true }),
     feed: (source) => void feed(tunnel, untilAborted(source, life.signal)).catch((error) => life.abort(error)),
     [Symbol.dispose]: close,
   };

@@ -44,7 +44,7 @@ export class ClientCall implements OutgoingCall {
   }
 
   send(message: Uint8Array): Promise<void> {
-    return Promise.resolve(writeFrame(this.#stream, encodeFrame(message)));
+    return Promise.resolve(writeFrame(this.#stream, message));
   }
 
   end(last?: Uint8Array): void {

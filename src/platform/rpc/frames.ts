@@ -101,7 +101,7 @@ export class FrameDecoder {
   }
 
   #join(length: number): Uint8Array {
-    const joined = new Uint8Array(length);
+    const joined = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
     let filled = 0;
     let used = 0;
     for (let chunk = this.#chunks[used]; chunk !== undefined && filled < length; chunk = this.#chunks[used]) {

@@ -1,16 +1,20 @@
 import type { Http2Stream } from 'node:http2';
 
-import { toSwarmError, type SwarmError } from '../../base/index.js';
+import { toSwarmError, UsedBuffers, type SwarmError } from '../../base/index.js';
 import { MessageQueue } from '../../rpc/index.js';
 import { FrameDecoder } from './frames.js';
 
 /** Unread bytes before HTTP/2's flow control slows the sender down. */
 const WAITING_BYTES_MAX = 256 * 1024;
 
+/** Smaller messages make enough other garbage for V8 to collect in time. */
+const BULK_BYTES_MIN = 8 * 1024;
+
 /** Reads the messages of one direction of a call from its HTTP/2 stream. */
 export class MessageReader {
   readonly messages: MessageQueue;
   readonly #decoder: FrameDecoder;
+  #used: UsedBuffers | undefined;
 
   /** @param onBroken called when the sender violates the framing. Nothing is read after that. */
   constructor(
@@ -23,7 +27,10 @@ export class MessageReader {
     stream.on('data', (chunk: Buffer) => {
       if (this.messages.isEnded) return;
       try {
-        for (const message of this.#decoder.push(chunk)) this.messages.put(message);
+        for (const message of this.#decoder.push(chunk)) {
+          if (message.length >= BULK_BYTES_MIN) (this.#used ??= new UsedBuffers()).add(message.length);
+          this.messages.put(message);
+        }
       } catch (error) {
         onBroken(toSwarmError(error));
         return;

@@ -9,7 +9,7 @@ import {
   type IncomingCall,
   type Pings,
 } from '../../rpc/index.js';
-import { encodeFrame, frameParts, unknownEncoding } from './frames.js';
+import { frameParts, unknownEncoding } from './frames.js';
 import { MessageReader } from './message-reader.js';
 import { isGrpc, readEncoding, readMetadata, readTimeout, REPLY_HEADERS } from './metadata.js';
 import { statusTrailers } from './status.js';
@@ -74,7 +74,7 @@ class ServerStream implements IncomingCall, Pings {
 
   send(message: Uint8Array): Promise<void> | undefined {
     this.#begin();
-    return writeFrame(this.#stream, encodeFrame(message));
+    return writeFrame(this.#stream, message);
   }
 
   finish(error: SwarmError | undefined, last?: Uint8Array): void {
