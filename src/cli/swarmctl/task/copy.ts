@@ -76,7 +76,11 @@ async function copyOut(job: Copy, source: string, target: string): Promise<void>
   }
   const hasTop = !AS_FOLDER.test(path) && !AS_CONTENT.test(path);
   using tunnel = await job.open({ case: 'readArchive', value: hasTop ? path : `${resolve('/', path)}/.` });
-  const found = statSync(target, { throwIfNoEntry: false });
+  const found = lstatSync(target, { throwIfNoEntry: false });
+  // An earlier copy from the task may have made it.
+  if (found?.isSymbolicLink() === true) {
+    throw new SwarmError(Code.FAILED_PRECONDITION, `${target} is a link: remove it, or name what it points to`);
+  }
   const there = { path: found === undefined ? resolve(target) : realpathSync(target), isFolder: found?.isDirectory() };
   const root = rootOf({ source, target }, statIn(tunnel).mode >= DIRECTORY_MODE, there);
   if (statSync(dirname(root), { throwIfNoEntry: false }) === undefined) throw noFolder(dirname(root));
