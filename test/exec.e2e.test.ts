@@ -1,5 +1,5 @@
 import { hash, randomBytes } from 'node:crypto';
-import { existsSync } from 'node:fs';
+import { existsSync, statSync, writeFileSync } from 'node:fs';
 
 import { beforeAll, expect, it } from 'vitest';
 
@@ -92,10 +92,20 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('exec, attach an
     for (const name of Object.keys(services)) await converged(docker, name, 1);
   }, 240_000);
 
-  it('pipes 100 MB through a follower into a task, with its exit code', async () => {
-    const stdin = randomBytes(100e6);
-    const result = await docker.run([...words('exec -i web.1 sh -c'), 'busybox md5sum; exit 7'], { stdin });
-    expect(result).toEqual({ code: 7, stdout: `${hash('md5', stdin)}  -\n`, stderr: '' });
+  it('pipes 100 MB through a follower, no faster than the task reads, and returns its exit code', async () => {
+    const data = randomBytes(100e6);
+    writeFileSync(`${directory}/large`, data);
+    const piped = script(`tee sent <large |
+      docker exec -i web.1 sh -c 'touch /waits; until test -e /read; do sleep 0.1; done; busybox md5sum; exit 7'`);
+    const sent = (): number => statSync(`${directory}/sent`).size;
+    await waitFor('the input to stall, while other commands pass', async () => {
+      const before = sent();
+      await docker.ok(words('exec web.1 test -e /waits'));
+      return before > 1e6 && sent() === before;
+    });
+    expect(sent()).toBeLessThan(50e6);
+    await docker.ok(words('exec web.1 touch /read'));
+    expect(await piped).toEqual({ code: 7, stdout: `${hash('md5', data)}  -\n`, stderr: '' });
   });
 
   it('keeps the output of a command that leaves its input unread', async () => {
