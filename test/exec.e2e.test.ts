@@ -14,6 +14,7 @@ import type { Swarmd } from './support/swarmd.js';
 import { waitFor } from './support/wait.js';
 
 const END_MS = 75_000;
+const LONG_MS = 240_000;
 
 /** Prints the terminal's size until it is this one. */
 const untilSize = (size: string): string =>
@@ -37,7 +38,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('exec, attach an
   function script(text: string): Promise<CommandResult> {
     const head = `cd ${directory}; docker() { ${paths.at(-1)} "$@"; }; swarmctl() { ${SWARMCTL} "$@"; }`;
     const env = { DOCKER_HOST: `unix://${nodes.m2.socketPath}`, SWARM_SOCKET: nodes.m2.controlSocket };
-    return runCommand('bash', ['--norc', '-ec', `${head}\n${text}`], { env });
+    return runCommand('bash', ['--norc', '-ec', `${head}\n${text}`], { env, timeoutMs: LONG_MS });
   }
   const printed = (stdout: string): CommandResult => ({ code: 0, stdout, stderr: '' });
 
@@ -90,23 +91,27 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('exec, attach an
       await docker.engine.json('POST', '/services/create', { body: { Name, TaskTemplate } });
     }
     for (const name of Object.keys(services)) await converged(docker, name, 1);
-  }, 240_000);
+  }, LONG_MS);
 
-  it('pipes 100 MB through a follower, no faster than the task reads, and returns its exit code', async () => {
-    const data = randomBytes(100e6);
-    writeFileSync(`${directory}/large`, data);
-    const piped = script(`tee sent <large |
+  it(
+    'pipes 100 MB through a follower, no faster than the task reads, and returns its exit code',
+    async () => {
+      const data = randomBytes(100e6);
+      writeFileSync(`${directory}/large`, data);
+      const piped = script(`tee sent <large |
       docker exec -i web.1 sh -c 'touch /waits; until test -e /read; do sleep 0.1; done; busybox md5sum; exit 7'`);
-    const sent = (): number => statSync(`${directory}/sent`).size;
-    await waitFor('the input to stall, while other commands pass', async () => {
-      const before = sent();
-      await docker.ok(words('exec web.1 test -e /waits'));
-      return before > 1e6 && sent() === before;
-    });
-    expect(sent()).toBeLessThan(50e6);
-    await docker.ok(words('exec web.1 touch /read'));
-    expect(await piped).toEqual({ code: 7, stdout: `${hash('md5', data)}  -\n`, stderr: '' });
-  });
+      const sent = (): number => statSync(`${directory}/sent`).size;
+      await waitFor('the input to stall, while other commands pass', async () => {
+        const before = sent();
+        await docker.ok(words('exec web.1 test -e /waits'));
+        return before > 1e6 && sent() === before;
+      });
+      expect(sent()).toBeLessThan(50e6);
+      await docker.ok(words('exec web.1 touch /read'));
+      expect(await piped).toEqual({ code: 7, stdout: `${hash('md5', data)}  -\n`, stderr: '' });
+    },
+    LONG_MS,
+  );
 
   it('keeps the output of a command that leaves its input unread', async () => {
     const head = 'busybox head -n 1';

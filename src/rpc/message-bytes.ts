@@ -27,7 +27,7 @@ export function encodeMessage<D extends DescMessage>(schema: D, message: Message
   try {
     const whole = create(schema, message);
     const isTunnel = (schema as DescMessage) === TunnelMessageSchema;
-    return (isTunnel ? encodingInPlace(whole as Message as TunnelMessage) : undefined) ?? toScratchBytes(schema, whole);
+    return (isTunnel ? encodingInPlace(whole as TunnelMessage) : undefined) ?? toScratchBytes(schema, whole);
   } catch (error) {
     throw unencodable(error);
   }
