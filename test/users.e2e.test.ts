@@ -7,7 +7,7 @@ import { useLab } from './support/lab.js';
 import { MACHINES, startMachine } from './support/machines.js';
 import { Program } from './support/program.js';
 import { installedClis, requires } from './support/requirements.js';
-import { converged, nodes } from './support/swarm.js';
+import { nodes } from './support/swarm.js';
 import { swarmctl } from './support/swarmctl.js';
 import type { Swarmd } from './support/swarmd.js';
 import { SLOW } from './support/test-swarm.js';
@@ -97,9 +97,17 @@ requires(MACHINES)('users', () => {
     await swarmctl(m2, words(remedy));
     await waitFor('the wider grant', () => ok('ci', command));
     for (const cli of clis) {
-      await converged(socket, 'shop_web', 1, SLOW);
       expect(await runCommand(cli, words(command), { env: envOf('ci', m3) })).toMatchObject({ code: 0 });
     }
+    const filters = encodeURIComponent(JSON.stringify({ 'desired-state': ['running'], '_up-to-date': ['true'] }));
+    await waitFor(
+      'a task of the last spec',
+      async () => {
+        const [task] = await socket.engine.json<{ Status: { State: string } }[]>('GET', `/tasks?filters=${filters}`);
+        return task?.Status.State === 'running';
+      },
+      SLOW,
+    );
   });
 
   it('see and enter by their role', async () => {
@@ -135,6 +143,7 @@ requires(MACHINES)('users', () => {
     ].map((args) => lab.keepKilled(new Program({ name: args.join(' '), command: newest, args, env: envOf('ci', m3) })));
     for (const stream of streams) stream.start();
     for (const stream of streams) await stream.waitForOutput(/started/);
+    await expect(swarmctl(m2, words('dashboard link ci --role admin'))).rejects.toThrow('has the role deploy');
     const [base, code] = (await swarmctl(m2, words('dashboard link ci'))).trim().split('/#code=');
     const login = await fetch(`${base}/login`, {
       method: 'POST',

@@ -85,7 +85,7 @@ async function dashboardOf(
 /** Lets clients of the control socket create login links for the dashboard. */
 function withLinks(world: World, dashboard: ServedDashboard | undefined): World {
   if (dashboard === undefined) return world;
-  return { ...world, deps: { ...world.deps, dashboardLink: (grant) => dashboard.newLink(grant) } };
+  return { ...world, deps: { ...world.deps, dashboardLink: dashboard.newLink } };
 }
 
 /** Completes relative paths and addresses. */

@@ -80,7 +80,7 @@ export async function serveDashboard(
   };
   deps.log.info({ port: server.port }, 'the dashboard is served: swarmctl dashboard link NAME lets somebody in');
   return {
-    newLink: (grant) => `${base()}${dashboard.newLink(grantFor(grant, node()))}`,
+    newLink: (grant, isRoleGiven) => `${base()}${dashboard.newLink(grantFor(grant, isRoleGiven, node()))}`,
     [Symbol.asyncDispose]: async () => {
       stop.abort(canceled('the dashboard'));
       await Promise.all([running, server.close()]);
@@ -89,11 +89,11 @@ export async function serveDashboard(
 }
 
 /** A link with the name of a user acts as that user. */
-function grantFor({ name, role, forMs }: Parameters<DashboardLink>[0], node: Node | undefined): Grant {
+function grantFor({ name, role, forMs }: Grant, isRoleGiven: boolean, node: Node | undefined): Grant {
   const passes = node?.users()?.passes;
-  if (passes?.has(name) !== true) return { name, role: role ?? 'view', forMs };
+  if (passes?.has(name) !== true) return { name, role, forMs };
   const pass = passes.admit(name, undefined);
-  if (role === undefined || role === pass.user.role) return { name: pass.user.name, role: 'view', forMs, pass };
+  if (!isRoleGiven || role === pass.user.role) return { name: pass.user.name, role, forMs, pass };
   throw new SwarmError(
     Code.INVALID_ARGUMENT,
     `--role ${role}: user ${name} has the role ${pass.user.role}; leave the flag out, or use another name`,

@@ -106,7 +106,7 @@ describe('the dashboard', () => {
     for (const route of ROUTES.keys()) {
       if ((await world.visit(route, await world.logIn(role))).status === 403) refused.push(route);
     }
-    expect(refused.sort()).toEqual(REFUSED[role].toSorted());
+    expect(new Set(refused)).toEqual(new Set(REFUSED[role]));
   });
 
   test('refuses deploy every action outside its stacks', async () => {

@@ -44,7 +44,11 @@ export class LogFiles {
     const file = this.#file;
     if (file === undefined) return;
     this.#file = undefined;
-    await file.sync().finally(() => file.close());
+    try {
+      await file.sync();
+    } finally {
+      await file.close();
+    }
     if (this.#isNew) await this.#disk.syncDirectory(this.#stateDir);
   }
 

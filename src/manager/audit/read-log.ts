@@ -45,7 +45,9 @@ export async function readLog(
   const entries = [...found.values()]
     .sort((a, b) => a.atMs - b.atMs || a.number - b.number)
     .slice(-ENTRIES_MAX)
-    .map(({ atMs, number: _, ...line }) => create(AuditEntrySchema, { ...line, time: timestampFromMs(atMs) }));
+    .map(({ atMs, user, address, action, object, result }) =>
+      create(AuditEntrySchema, { user, address, action, object, result, time: timestampFromMs(atMs) }),
+    );
   return { entries, hasMore: found.size > ENTRIES_MAX };
 }
 

@@ -35,12 +35,14 @@ export interface OperatorDeps extends AskDeps, BackupSourceDeps {
 const LINK_ROLES = ['view', 'operate', 'admin'] as const;
 
 /** Creates a link to the dashboard for a person. */
-export type DashboardLink = (grant: {
-  readonly name: string;
-  /** Undefined if none was asked for. */
-  readonly role: (typeof LINK_ROLES)[number] | undefined;
-  readonly forMs: number;
-}) => string;
+export type DashboardLink = (
+  grant: {
+    readonly name: string;
+    readonly role: (typeof LINK_ROLES)[number];
+    readonly forMs: number;
+  },
+  isRoleGiven: boolean,
+) => string;
 
 /** Maximum duration of a dashboard session: a year. */
 const SESSION_MS_MAX = 366 * 24 * 3_600_000;
@@ -85,7 +87,7 @@ function linkFor(
   const role = LINK_ROLES.find((each) => each === given);
   if (role === undefined && given !== '')
     throw new SwarmError(Code.INVALID_ARGUMENT, `role: must be one of ${LINK_ROLES.join(', ')}`);
-  return dashboardLink({ name, role: role ?? (operate ? 'operate' : undefined), forMs });
+  return dashboardLink({ name, role: role ?? (operate ? 'operate' : 'view'), forMs }, operate || role !== undefined);
 }
 
 async function examineSelf(deps: OperatorDeps): Promise<Examination> {

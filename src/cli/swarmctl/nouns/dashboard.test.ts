@@ -27,8 +27,8 @@ test('the dashboard is served until Ctrl-C, and Enter prints another link', asyn
     return '';
   };
   const { out, code } = await world.run('dashboard --port 9325 -s /run/a.sock');
-  expect(out).toContain('http://127.0.0.1:9325/#code=operate1\n');
-  expect(out).toContain('http://127.0.0.1:9325/#code=operate2\n');
+  expect(out).toContain('http://127.0.0.1:9325/#code=admin1\n');
+  expect(out).toContain('http://127.0.0.1:9325/#code=admin2\n');
   expect({ code, isClosed, opened }).toEqual({ code: 0, isClosed: true, opened: [9325, '/run/a.sock'] });
 });
 
