@@ -1,11 +1,12 @@
 import { canceled, Code, NEVER, newId, SwarmError, within, type Clock, type Random } from '../base/index.js';
 import type { HttpResponse } from '../engine-api/index.js';
 import type { Session } from './access.js';
+import type { Feed } from './feed.js';
 import { bodyOf, events } from './http.js';
+import type { Manager } from './manager.js';
 import type { TerminalSize } from './model/terminal.js';
 import { taskLabel } from './model/verdict.js';
-import { inTask } from './permissions.js';
-import type { Asked } from './routes.js';
+import { inTask, type Visit } from './permissions.js';
 import { Shell } from './shell.js';
 
 /** Browsers open six connections to a server. The live page and a log hold two, and the keys need one. */
@@ -28,13 +29,13 @@ export class Terminals {
 
   constructor(private readonly deps: { readonly clock: Clock; readonly random: Random }) {}
 
-  async open(asked: Asked): Promise<HttpResponse> {
-    const { request, session, manager, clock, feed } = asked;
+  async open(asked: Visit & { readonly manager: () => Manager; readonly feed: Feed }): Promise<HttpResponse> {
+    const { request, session, manager, feed } = asked;
     const body = (await bodyOf(request)) as Body;
     const [taskId, size] = [textIn(body, 'task'), sizeIn(body)];
     const id = this.#reserve(session);
     try {
-      const deps = { tunnels: manager().tunnels, clock, signal: request.signal };
+      const deps = { tunnels: manager().tunnels, clock: this.deps.clock, signal: request.signal };
       const shell = await inTask(asked, taskId, () => Shell.open(taskId, size, deps));
       this.#open.set(id, { session, shell });
       const task = feed.swarm.tasks.get(taskId);
@@ -48,7 +49,7 @@ export class Terminals {
     }
   }
 
-  async type({ request, session }: Asked): Promise<HttpResponse> {
+  async type({ request, session }: Visit): Promise<HttpResponse> {
     const body = (await bodyOf(request)) as Body;
     const input = { id: textIn(body, 'id'), keys: textIn(body, 'keys'), seq: Number(body['seq']), ...sizeIn(body) };
     const terminal = this.#open.get(input.id);
