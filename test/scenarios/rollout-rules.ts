@@ -1,5 +1,8 @@
 import {
+  DATA_KIND,
+  dataRecordIn,
   isTerminal,
+  localVolumesOf,
   NodeSpec_Availability,
   NodeStatus_State,
   RestartPolicy_RestartCondition,
@@ -30,6 +33,8 @@ export class RolloutRules implements StoreWatcher {
   /** Slots that an update stopped and that do not run again yet, by service. */
   readonly #down = new Map<string, Set<string>>();
   readonly #touchedJobs = new Set<string>();
+  /** By volume. A move stops its tasks as a drain does, whatever an update is doing. */
+  readonly #isMoving = new Map<string, boolean>();
   /** Statistics that show whether the rules were tested. */
   readonly seen = { taken: 0, relieved: 0, jobTasks: 0 };
 
@@ -56,6 +61,10 @@ export class RolloutRules implements StoreWatcher {
       // A lost or drained node has no tasks of global services. When it is back, it gets new ones, whatever the update
       // does.
       if (hasLostTasks(event.object)) for (const places of this.#down.values()) places.delete(event.object.id);
+    }
+    if (event.table === 'resource' && event.object.kind === DATA_KIND) {
+      const { volume, movingTo } = dataRecordIn(event.object);
+      this.#isMoving.set(volume, movingTo !== '');
     }
     if (event.table !== 'task') return;
     const { object: task } = event;
@@ -87,6 +96,7 @@ export class RolloutRules implements StoreWatcher {
     const isTold = old.desiredState <= TaskState.RUNNING && task.desiredState === TaskState.SHUTDOWN;
     if (service === undefined || !isTold || taskState(task) !== TaskState.RUNNING) return;
     if (!isUpdating(service) || !isOutdated(service, task) || !this.#isGood(task.nodeId)) return;
+    if (localVolumesOf(task).some((volume) => this.#isMoving.get(volume) === true)) return;
     const slot = slotOf(task);
     const others = this.#tasks
       .ofService(service.id)
