@@ -109,6 +109,9 @@ export const LABELS = {
 /** Variables that the programs read: which programs, and what for. */
 export const VARIABLES = {
   SWARM_SOCKET: ['`swarmctl`', 'default for `--socket`'],
+  COMPOSE_FILE: ['`swarmctl stack deploy`', 'default for `--file`; Compose and docker read their other variables too'],
+  SUDO_USER: ['`swarmctl stack deploy`', 'if set, a project with unset variables is refused'],
+  DOCKER_CONFIG: ['`swarmctl stack deploy`', 'the folder with the logins and plugins of the docker command'],
   DOCKER_HOST: ['`swarmctl image push`, `swarm engine`', 'the engine or manager to connect to'],
   DOCKER_TLS_VERIFY: ['`swarmd`, `swarm engine`', 'if not empty, connect to a `tcp://` engine or manager with TLS'],
   DOCKER_CERT_PATH: [

@@ -31,25 +31,42 @@ const END_TO_END_PACKAGES = [
   ['chromium', '/usr/bin/chromium'],
   ['mmdebstrap', '/usr/bin/mmdebstrap'],
   ['patchelf', '/usr/bin/patchelf'],
+  ['postgresql', '/usr/share/doc/postgresql'],
 ];
-/** The release of Debian that has the engine of the end-to-end tests. It is only unpacked. */
+/** The release of Debian that has the engine and the clients of the end-to-end tests. They are only unpacked. */
 const ENGINE_SUITE = 'forky';
-const UNPACK_ENGINE = `
+const UNPACK_PACKAGES = `
 rm -rf "$0.new"
 mkdir -p "$0.new"
 # mmdebstrap does not read this machine's settings about the age of a mirror's index.
 settings="$(apt-config dump Acquire::Check-Valid-Until Acquire::Check-Date | tr '\\n' ' ')"
 mmdebstrap --quiet --mode=root --variant=extract --aptopt="$settings"'APT::Install-Recommends "false"' \\
-  --keyring=/usr/share/keyrings/debian-archive-keyring.gpg --include=docker.io,iptables,busybox-static \\
+  --keyring=/usr/share/keyrings/debian-archive-keyring.gpg --include="$2" \\
   "$1" "$0.new" "$(apt-get indextargets --format '$(REPO_URI)' | grep -v security | head -n 1)"
-# Packages that are only unpacked lack these.
+`;
+/** Packages that are only unpacked lack these. */
+const COMPLETE_ENGINE = `
 cd "$0.new"
 mkdir -p proc sys run
 for part in bin sbin lib lib64; do [ -e "$part" ] || ln -s "usr/$part" "$part"; done
 ln -s busybox usr/bin/sh
 ln -s iptables-nft usr/sbin/iptables
-ln -s ip6tables-nft usr/sbin/ip6tables
-mv "$0.new" "$0"`;
+ln -s ip6tables-nft usr/sbin/ip6tables`;
+/** A folder that exists is never refreshed: other packages need another name. */
+const UNPACKED = [
+  {
+    name: 'docker',
+    packages: 'docker.io,iptables,busybox-static',
+    finish: COMPLETE_ENGINE,
+    otherwise: 'the tests will fall back to the engine of this machine',
+  },
+  {
+    name: 'docker-clients',
+    packages: 'docker-cli,docker-compose,docker-buildx',
+    finish: '',
+    otherwise: 'tests that need them will be skipped',
+  },
+];
 
 const KERNEL = '/var/cache/swarmkit-ts/kernel';
 const UNPACK_KERNEL = `
@@ -72,10 +89,10 @@ mv "$0.new" "$0"`;
 /** Debian checks this file before it starts a newly installed service. */
 const SERVICE_POLICY = '/usr/sbin/policy-rc.d';
 
-/** Installs missing packages and the newest engine. First it prints what it installs, or why it cannot. */
+/** Installs missing packages, and the newest engine and clients. First it prints what it installs, or why it cannot. */
 export async function installSystemPackages() {
   await installPackages([...HOST_PACKAGES, ...END_TO_END_PACKAGES]);
-  await unpackEngine(ENGINE_SUITE);
+  for (const folder of UNPACKED) await unpack(folder);
 }
 
 /** The same for the kernel tests. The kernel is only unpacked, so this machine boots as before. */
@@ -88,15 +105,15 @@ export async function installEmulatorAndKernel() {
   if (status !== 0) process.stdout.write('linux-image-amd64 could not be unpacked: the kernel tests will be skipped\n');
 }
 
-async function unpackEngine(suite) {
-  const root = `/var/cache/swarmkit-ts/docker-${suite}`;
+async function unpack({ name, packages, finish, otherwise }) {
+  const root = `/var/cache/swarmkit-ts/${name}-${ENGINE_SUITE}`;
   if (existsSync(root) || reasonNotToInstall() !== undefined) return;
-  process.stdout.write(`unpacking a newer Docker Engine into ${root}: some 100 MB, half a minute\n`);
-  const { status } = await runChild('sh', ['-ec', UNPACK_ENGINE, root, suite], {
+  process.stdout.write(`unpacking ${packages} into ${root}: some 100 MB, half a minute\n`);
+  const script = `${UNPACK_PACKAGES}${finish}\nmv "$0.new" "$0"`;
+  const { status } = await runChild('sh', ['-ec', script, root, ENGINE_SUITE, packages], {
     stdio: ['ignore', 'ignore', 'inherit'],
   });
-  if (status !== 0)
-    process.stdout.write('it could not be unpacked: the tests will fall back to the engine of this machine\n');
+  if (status !== 0) process.stdout.write(`they could not be unpacked: ${otherwise}\n`);
 }
 
 async function installPackages(packages) {

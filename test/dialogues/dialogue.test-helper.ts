@@ -159,6 +159,7 @@ export class ServiceDialogue {
         absolute: (path) => path,
       },
       web: { openDashboard: () => Promise.reject(new Error('there is no browser here')) },
+      openDocker: () => Promise.reject(new Error('there is no docker command here')),
       openEngine: () => {
         throw new Error('there is no engine here');
       },

@@ -13,6 +13,7 @@ export interface CommandResult {
 
 export interface CommandOptions {
   readonly timeoutMs?: number;
+  readonly cwd?: string;
   readonly stdin?: string | Buffer;
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -38,10 +39,10 @@ export interface TerminalResult {
 export function runCommand(
   command: string,
   args: readonly string[],
-  { timeoutMs = TIMEOUT_MS, stdin, env = {} }: CommandOptions = {},
+  { timeoutMs = TIMEOUT_MS, stdin, env = {}, cwd }: CommandOptions = {},
 ): Promise<CommandResult> {
   return new Promise((resolve, reject) => {
-    const child = spawn(command, args, { env: cleanEnvironment(env), timeout: timeoutMs, killSignal: 'SIGKILL' });
+    const child = spawn(command, args, { cwd, env: cleanEnvironment(env), timeout: timeoutMs, killSignal: 'SIGKILL' });
     let stdout = '';
     let stderr = '';
     child.stdout.setEncoding('utf8').on('data', (chunk: string) => (stdout += chunk));

@@ -31,6 +31,10 @@ export interface Requirements {
   readonly faketime?: boolean;
   /** Docker Compose 1, a client of the SDK for Python. */
   readonly compose?: boolean;
+  /** Compose 2 or later, with buildx and a docker CLI for them. */
+  readonly newestClients?: boolean;
+  /** The server of PostgreSQL. */
+  readonly postgres?: boolean;
   /** The store etcd. */
   readonly etcd?: boolean;
   /** The store ZooKeeper. */
@@ -66,6 +70,11 @@ export const TRAEFIK = '/var/cache/swarmkit-ts/traefik/bin/traefik';
 export const PEBBLE = '/usr/bin/pebble';
 export const BROWSER = '/usr/bin/chromium';
 const SYSTEMD = ['/lib/systemd/systemd', '/lib/systemd/system/docker.service'];
+const POSTGRES = '/usr/share/doc/postgresql';
+/** `npm test` unpacks them on Debian. */
+const NEWEST_CLIENTS = '/var/cache/swarmkit-ts/docker-clients-forky';
+export const NEWEST_CLI = `${NEWEST_CLIENTS}/usr/bin/docker`;
+export const NEWEST_PLUGINS = `${NEWEST_CLIENTS}/usr/libexec/docker/cli-plugins`;
 /** If there are two, tests use both. */
 export const CLIS = ['/usr/bin/docker', '/usr/local/bin/docker'];
 
@@ -89,12 +98,15 @@ export interface InstalledCli {
   readonly version: string;
 }
 
-/** The docker CLIs on this machine, one per version. */
+/** The docker CLIs on this machine, one per version. The unpacked one is added if all are older than 23. */
 export function installedClis(): readonly InstalledCli[] {
   const found = CLIS.filter(isExecutable).map((installed) => {
     const path = quickToStart(installed);
     return { path, version: versionOf(path) };
   });
+  if (found.every(({ version }) => Number.parseInt(version, 10) < 23) && hasNewestClients()) {
+    found.push({ path: NEWEST_CLI, version: versionOf(NEWEST_CLI) });
+  }
   return found.filter(({ version }, at) => found.findIndex((cli) => cli.version === version) === at);
 }
 
@@ -140,6 +152,8 @@ export function missing(requirements: Requirements): readonly string[] {
     reasons.push(`needs ${PYTHON_SDK} (Debian: python3-docker)`);
   if (requirements.compose === true && !isExecutable(COMPOSE))
     reasons.push(`needs ${COMPOSE} (Debian: docker-compose)`);
+  if (requirements.newestClients === true && !hasNewestClients()) reasons.push(`needs Compose 2 in ${NEWEST_CLIENTS}`);
+  if (requirements.postgres === true && !existsSync(POSTGRES)) reasons.push('needs PostgreSQL (Debian: postgresql)');
   if (requirements.etcd === true && !isExecutable(ETCD)) reasons.push(`needs ${ETCD} (Debian: etcd-server)`);
   if (requirements.zookeeper === true && !existsSync(ZOOKEEPER_JAR))
     reasons.push(`needs ${ZOOKEEPER_JAR} (Debian: zookeeper)`);
@@ -175,6 +189,11 @@ export function requires(requirements: Requirements): (name: string, body: () =>
     process.stderr.write(`skipped: ${name}: ${reason}\n`);
     describe.skip(`${name} (${reason})`, body);
   };
+}
+
+/** They may be unpacked and still need a newer C library. */
+function hasNewestClients(): boolean {
+  return spawnSync(NEWEST_CLI, ['--version'], { timeout: 60_000 }).status === 0;
 }
 
 function namespaceProblems(): readonly string[] {

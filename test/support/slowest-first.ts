@@ -11,6 +11,7 @@ export class SlowestFirst extends BaseSequencer {
 /** From the list that `npm test` prints at its end. */
 const SLOWEST = [
   'test/traffic',
+  'test/compose',
   'test/alerts',
   'test/container-view',
   'test/host-networks',

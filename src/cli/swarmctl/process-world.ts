@@ -39,10 +39,11 @@ export function processWorld(signal: AbortSignal): World {
         [Symbol.dispose]: () => client.close(),
       };
     },
-    docker: async (engine, args, inner) => {
+    docker: async (engine, args, inner, input) => {
       const { runDocker } = await import('./stack/run-docker.js');
-      return runDocker(engine, args, inner);
+      return runDocker(engine, args, inner, input);
     },
+    openDocker: async () => (await import('./compose/process-docker.js')).processDocker(),
     dial: (path) => dialControlSocket(path, { clock }),
     socketProblem,
   };

@@ -6,6 +6,7 @@ import type { BackupCrypto, ScryptCost } from '../../manager/operator-api/index.
 import type { RpcChannel } from '../../rpc/index.js';
 import { commandTree, type CommandEntry } from '../command-tree.js';
 import { normalizeSwitches } from './arguments.js';
+import type { DockerCommand } from './compose/docker-command.js';
 import { dockerHint } from './docker-hint.js';
 import { oneLine } from './render/text.js';
 import { Session, type GlobalFlags } from './session.js';
@@ -44,6 +45,7 @@ export interface World {
   /** Connects to the Docker Engine at this address. */
   openEngine(address: string): ImageSource;
   readonly docker: RunDocker;
+  openDocker(): Promise<DockerCommand>;
   dial(path: string): RpcChannel;
   /** Why a connection to a socket fails; undefined if it succeeds. */
   socketProblem(path: string): Promise<SocketProblem | undefined>;

@@ -66,6 +66,10 @@ export class TestWorld {
   };
   /** The docker command. */
   docker: World['docker'] = () => Promise.reject(new Error('there is no docker command here'));
+  openDocker: World['openDocker'] = () => Promise.reject(new Error('there is no docker command here'));
+  openEngine: World['openEngine'] = () => {
+    throw new Error('there is no engine here');
+  };
   readonly store: MemoryStore;
   readonly planning: Planning;
   /** Additional services of the manager. */
@@ -132,10 +136,9 @@ export class TestWorld {
         absolute: (path) => (path.startsWith('/') ? path : `/home/${path}`),
       },
       web: this.web,
-      openEngine: () => {
-        throw new Error('there is no engine here');
-      },
-      docker: (engine, args, signal) => this.docker(engine, args, signal),
+      openEngine: this.openEngine,
+      openDocker: this.openDocker,
+      docker: (...call) => this.docker(...call),
       dial: (path) => {
         this.dialled.push(path);
         return this.connect();

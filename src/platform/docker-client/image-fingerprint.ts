@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 export interface ImageInspect {
   readonly Id: string;
   readonly RepoTags?: readonly string[] | null;
+  readonly RepoDigests?: readonly string[] | null;
   readonly Created?: string;
   readonly Author?: string;
   readonly Os?: string;

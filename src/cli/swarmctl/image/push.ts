@@ -29,6 +29,18 @@ export async function pushImage(
   nodes: readonly string[],
   source: ImageSource,
 ): Promise<void> {
+  const say = (line: string): Promise<void> => session.print(line);
+  const { exact, asked, hasFailed } = await sendImage(session, { name, nodes, say }, source);
+  if (nodes.length === 0) await noteLeftOut(session, exact, asked);
+  if (hasFailed) throw new ReportedFailure();
+}
+
+/** `nodes` empty: all that can receive images. `say` gets a line for each. */
+export async function sendImage(
+  session: Session,
+  { name, nodes, say }: { readonly name: string; readonly nodes: readonly string[]; readonly say: Session['print'] },
+  source: ImageSource,
+): Promise<{ readonly exact: string; readonly asked: readonly OfferedNode[]; readonly hasFailed: boolean }> {
   const image = await localImage(source, name, session.signal);
   const layers = [...(image.RootFS?.Layers ?? [])];
   const nodeIds = (await Promise.all(nodes.map((given) => resolveNode(session, given)))).map(({ id }) => id);
@@ -44,7 +56,7 @@ export async function pushImage(
   if (offer.nodes.length === 0) await session.note('no node can receive images: that needs swarmd --executor docker');
   for (const node of offer.nodes) {
     const text = answerText(node);
-    if (text !== undefined) await session.print(`${nameOf(node, names)}: ${text}`);
+    if (text !== undefined) await say(`${nameOf(node, names)}: ${text}`);
     hasFailed ||= node.answer === OfferedNode_Answer.NONE || node.answer === OfferedNode_Answer.REFUSED;
   }
   if (ready.length > 0) {
@@ -52,12 +64,11 @@ export async function pushImage(
     const archive = await archiveOf(source, exact, layers, present, session.signal);
     const parts = partsOf(offer.offerId, withProgress(session, archive, `${name} to ${ready.length} nodes`));
     for (const { nodeId, error } of (await session.images.pushImage(parts, session.stream)).nodes) {
-      await session.print(`${nameOf({ nodeId }, names)}: ${error === '' ? 'received' : error}`);
+      await say(`${nameOf({ nodeId }, names)}: ${error === '' ? 'received' : error}`);
       hasFailed ||= error !== '';
     }
   }
-  if (nodes.length === 0) await noteLeftOut(session, exact, offer.nodes);
-  if (hasFailed) throw new ReportedFailure();
+  return { exact, asked: offer.nodes, hasFailed };
 }
 
 async function noteLeftOut(session: Session, image: string, asked: readonly OfferedNode[]): Promise<void> {
@@ -69,7 +80,7 @@ async function noteLeftOut(session: Session, image: string, asked: readonly Offe
   await session.note(oneLine(`not sent to ${names.sort().join(', ')}: stock, down or without Docker; ${remedy}`));
 }
 
-async function localImage(source: ImageSource, name: string, signal: AbortSignal): Promise<ImageInspect> {
+export async function localImage(source: ImageSource, name: string, signal: AbortSignal): Promise<ImageInspect> {
   try {
     return await source.json<ImageInspect>({ method: 'GET', path: `/images/${encodeURIComponent(name)}/json` }, signal);
   } catch (error) {

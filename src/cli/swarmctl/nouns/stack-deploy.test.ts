@@ -160,10 +160,10 @@ secret shop_key: is refused: only updates to Labels are allowed
   expect(code).toBe(1);
 });
 
-it('leaves deployments themselves to the docker command', async () => {
+it('leaves deployments of stack files to the docker command', async () => {
   expect(await world.run('stack deploy -c shop.yml shop')).toMatchObject({
     code: 2,
-    err: 'swarmctl: stack deploy: add --plan to see what would change; docker stack deploy makes the change\n',
+    err: 'swarmctl: stack deploy: add --plan to see what would change; docker stack deploy makes the change, or use --file for a Compose project\n',
   });
 });
 

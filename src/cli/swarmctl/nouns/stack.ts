@@ -13,8 +13,9 @@ import {
   rollbackTarget,
   type StackRevision,
 } from '../../../manager/automation/index.js';
+import type { DeployWorld } from '../compose/deploy-project.js';
 import { historyText, restoreText } from '../pages/stack.js';
-import type { Program, World } from '../program.js';
+import type { Program } from '../program.js';
 import { ago } from '../render/human.js';
 import { renderJson } from '../render/json.js';
 import { resolveService } from '../resolve.js';
@@ -31,7 +32,7 @@ interface RollbackFlags extends WaitFlags {
   readonly prune?: boolean;
 }
 
-export function addStackCommands(program: Program, world: Pick<World, 'docker' | 'files' | 'version'>): void {
+export function addStackCommands(program: Program, world: DeployWorld): void {
   const noun = program.noun('stack', 'Stacks, as docker stack deploy makes them');
   noun.command({ usage: 'ls', aliases: ['list'], description: 'List stacks' }, list);
   noun.command(

@@ -69,7 +69,7 @@ function timedOut(progress: Progress): SwarmError {
   return new SwarmError(Code.DEADLINE_EXCEEDED, message);
 }
 
-function detailsOf({ reasons }: Progress): string {
+export function detailsOf({ reasons }: Progress): string {
   return reasons.length === 0 ? '' : ` (${reasons.join('; ')})`;
 }
 
@@ -78,15 +78,21 @@ function rollbackCause({ updateStatus }: Service): string | undefined {
   return updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_STARTED ? updateStatus.message : undefined;
 }
 
-/** Polls the service, and retries while no leader answers. An election takes some seconds. */
 async function lookPatiently(session: Session, serviceId: string): Promise<ServiceView> {
+  try {
+    return await patiently(session, () => look(session, serviceId));
+  } catch (error) {
+    if (!isSwarmError(error, Code.NOT_FOUND)) throw error;
+    throw new SwarmError(Code.NOT_FOUND, `service ${serviceId} was removed meanwhile`);
+  }
+}
+
+/** Retries while no leader answers. An election takes some seconds. */
+export async function patiently<T>(session: Session, read: () => Promise<T>): Promise<T> {
   for (let failed = 1; ; failed++) {
     try {
-      return await look(session, serviceId);
+      return await read();
     } catch (error) {
-      if (isSwarmError(error, Code.NOT_FOUND)) {
-        throw new SwarmError(Code.NOT_FOUND, `service ${serviceId} was removed meanwhile`);
-      }
       if (!isSwarmError(error, Code.UNAVAILABLE) || failed >= FAILED_LOOKS_MAX) throw error;
       await sleep(session.clock, LOOK_PERIOD_MS * PAUSE_PER_LOOK, session.signal);
     }

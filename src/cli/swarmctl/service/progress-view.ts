@@ -2,24 +2,31 @@ import { fit, oneLine } from '../render/text.js';
 import type { Terminal } from '../terminal.js';
 import type { Progress } from './progress.js';
 
+/** A block that is higher than the terminal cannot be redrawn. Few have less than 24 rows. */
+const ROWS_MAX = 23;
+
 /** Shows progress on standard error. On a terminal it redraws a block, otherwise it prints a line per change. */
 export class ProgressView {
   readonly #terminal: Terminal;
   #drawnLines = 0;
-  #shown = '';
+  #shown: readonly string[] = [];
 
   constructor(terminal: Terminal) {
     this.#terminal = terminal;
   }
 
-  /** Shows the state if it differs from the last one. */
-  async show(progress: Progress): Promise<void> {
-    const lines = linesOf(progress);
-    const text = lines.join('\n');
-    if (text === this.#shown) return;
-    this.#shown = text;
+  /** Shows the states of services if they differ from the last ones. */
+  async show(...services: readonly Progress[]): Promise<void> {
+    const blocks = services.map(linesOf);
+    const texts = blocks.map((lines) => `${lines.join('; ')}\n`);
+    const changed = texts.filter((text, at) => text !== this.#shown[at]);
+    if (changed.length === 0) return;
+    this.#shown = texts;
     const width = this.#terminal.errorColumns;
-    await this.#terminal.writeError(width === undefined ? `${lines.join('; ')}\n` : this.#redrawn(lines, width));
+    const rows = blocks.flatMap((lines) => lines.map((line, at) => (at === 0 ? line : `  ${line}`)));
+    const isDrawn = width !== undefined && width > 0 && rows.length <= ROWS_MAX;
+    if (!isDrawn) this.#drawnLines = 0;
+    await this.#terminal.writeError(isDrawn ? this.#redrawn(rows, width) : changed.join(''));
   }
 
   /** Cuts lines to the terminal's width: the next redraw needs each line to take exactly one row. */
@@ -27,7 +34,7 @@ export class ProgressView {
     const back = this.#drawnLines === 0 ? '' : `\u001b[${this.#drawnLines}A\u001b[J`;
     this.#drawnLines = lines.length;
     // Leave the last column free: some terminals wrap as soon as it is written.
-    return back + lines.map((line, at) => `${fit(at === 0 ? line : `  ${line}`, width - 1)}\n`).join('');
+    return back + lines.map((line) => `${fit(line, width - 1)}\n`).join('');
   }
 }
 

@@ -22,35 +22,36 @@ export type RunDocker = (
   engine: Pick<Router, 'handle'>,
   args: readonly string[],
   signal: AbortSignal,
+  input?: string,
 ) => Promise<{ readonly code: number; readonly err: string }>;
+
+export interface Deployment {
+  readonly stack: string;
+  /** The arguments and the standard input of `docker stack deploy`. */
+  readonly args: readonly string[];
+  readonly input?: string;
+  /** What will be stored before the deployment. */
+  readonly records?: StoreSnapshot['resources'];
+}
 
 /**
  * Has `docker stack deploy` deploy a stack into a copy of the swarm. So compose files mean exactly what they mean to the
  * installed docker command.
- * @param args the arguments of `docker stack deploy`.
  */
 export async function planDeployment(
   session: Session,
-  { stack, args }: { readonly stack: string; readonly args: readonly string[] },
+  { stack, args, input, records = [] }: Deployment,
   deps: { readonly runDocker: RunDocker; readonly random: Random; readonly version: string },
 ): Promise<DeployPlan> {
   const { clock, signal, explain } = session;
   const { random, version, runDocker } = deps;
   const swarm = await copyOf(session);
+  swarm.resources.push(...records);
   const rehearsal = await rehearse(swarm, { clock, random, checkTemplate: checkTaskTemplates }, signal);
   const recorder = new Recorder(rehearsal, explain);
   const engine = rehearsalEngine(recorder.control, { clock, random, version });
   // Without the registry, unchanged images keep the digests that they have.
-  const command = ['stack', 'deploy', '--resolve-image', 'never', '--detach', ...args];
-  let run = await runDocker(engine, command, signal);
-  // Earlier docker commands never wait, and lack the flag.
-  if (run.code !== 0 && run.err.includes('unknown flag: --detach')) {
-    run = await runDocker(
-      engine,
-      command.filter((arg) => arg !== '--detach'),
-      signal,
-    );
-  }
+  const run = await runDetached('never', args, (all) => runDocker(engine, all, signal, input));
   const isComplete = run.code === 0;
   const steps = isComplete ? [...recorder.steps, ...kept(stack, swarm.services, recorder.steps)] : recorder.steps;
   // The docker command repeats the warnings of updated services.
@@ -67,6 +68,18 @@ function withoutSettledWarnings(steps: readonly PlannedStep[]): readonly Planned
     ...step,
     ...(plan && { plan: { ...plan, warnings: plan.warnings.filter((text) => !namesMissedBy(text).some(isCreated)) } }),
   }));
+}
+
+/** Runs `docker stack deploy` without waiting for the tasks. */
+export async function runDetached(
+  resolveImage: 'never' | 'changed',
+  args: readonly string[],
+  run: (args: readonly string[]) => ReturnType<RunDocker>,
+): ReturnType<RunDocker> {
+  const command = ['stack', 'deploy', '--resolve-image', resolveImage];
+  const result = await run([...command, '--detach', ...args]);
+  // Earlier docker commands never wait, and lack the flag.
+  return result.code !== 0 && result.err.includes('unknown flag: --detach') ? run([...command, ...args]) : result;
 }
 
 async function copyOf({ control, call }: Session): Promise<StoreSnapshot> {

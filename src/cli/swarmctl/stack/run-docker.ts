@@ -5,6 +5,7 @@ import { join } from 'node:path';
 
 import { Code, SwarmError } from '../../../base/index.js';
 import { HttpServer } from '../../../platform/http-server.js';
+import type { DockerResult, RunOptions } from '../compose/docker-command.js';
 import type { RunDocker } from './plan-deployment.js';
 
 /** Settings that would lead the docker command to another engine. */
@@ -14,14 +15,15 @@ const OTHER_ENGINE = /^DOCKER_(HOST|CONTEXT|TLS|TLS_VERIFY|CERT_PATH|API_VERSION
 const ERROR_CHARACTERS_MAX = 2 ** 16;
 
 /** Serves the API on a socket that only this user can reach, as long as the docker command runs. */
-export const runDocker: RunDocker = async (engine, args, signal) => {
+export const runDocker: RunDocker = async (engine, args, signal, input) => {
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !OTHER_ENGINE.test(name)));
   // Created with mode 0700.
   const directory = await mkdtemp(join(tmpdir(), 'swarmctl-'));
   const path = join(directory, 'docker.sock');
   try {
     const server = await HttpServer.listen({ kind: 'unix', path }, engine);
     try {
-      return await run(['--host', `unix://${path}`, ...args], signal);
+      return await spawnDocker(['--host', `unix://${path}`, ...args], { env, input }, signal);
     } finally {
       await server.close();
     }
@@ -30,17 +32,30 @@ export const runDocker: RunDocker = async (engine, args, signal) => {
   }
 };
 
-function run(args: readonly string[], signal: AbortSignal): ReturnType<RunDocker> {
-  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !OTHER_ENGINE.test(name)));
+/** Without `input` the command has our standard input, from which a compose file may come. */
+export function spawnDocker(
+  args: readonly string[],
+  { env, input, isShown = false }: RunOptions & { readonly env: NodeJS.ProcessEnv },
+  signal: AbortSignal,
+): Promise<DockerResult> {
   return new Promise((resolve, reject) => {
-    // A compose file may come from standard input.
-    const child = spawn('docker', args, { env, signal, stdio: ['inherit', 'ignore', 'pipe'] });
-    let err = '';
-    child.stderr.setEncoding('utf8').on('data', (text: string) => {
-      err = (err + text).slice(0, ERROR_CHARACTERS_MAX);
+    const output = isShown ? process.stderr.fd : 'pipe';
+    const child = spawn('docker', args, {
+      env,
+      signal,
+      stdio: [input === undefined ? 'inherit' : 'pipe', output, output],
     });
+    let [out, err] = ['', ''];
+    child.stdout?.setEncoding('utf8').on('data', (text: string) => {
+      out += text;
+    });
+    child.stderr?.setEncoding('utf8').on('data', (text: string) => {
+      err = (err + text).slice(-ERROR_CHARACTERS_MAX);
+    });
+    // A command that fails early does not read its input.
+    child.stdin?.on('error', () => undefined).end(input);
     child.on('error', (error) => reject(startError(error)));
-    child.on('close', (code) => resolve({ code: code ?? 1, err }));
+    child.on('close', (code) => resolve({ code: code ?? 1, out, err }));
   });
 }
 

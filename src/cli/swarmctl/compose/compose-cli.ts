@@ -1,0 +1,154 @@
+import { dirname, join } from 'node:path';
+
+import { Code, decodeText, encodingOf, SwarmError } from '../../../base/index.js';
+import type { Session } from '../session.js';
+import type { DockerCommand } from './docker-command.js';
+import { mapValues, type Named, type Payload, type Project } from './project.js';
+import type { Remarks } from './remarks.js';
+
+/** Which project to read: the flags that Compose has too. */
+export interface ProjectFlags {
+  readonly file?: readonly string[];
+  readonly profile?: readonly string[];
+  readonly envFile?: readonly string[];
+}
+
+const DEFAULT_FILES = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
+
+/** Far more than any compose file or file of variables. */
+const FILE_BYTES_MAX = 16 * 2 ** 20;
+
+interface Invocation {
+  readonly stack: string;
+  readonly directory: string;
+  /** Flags that choose files and profiles. */
+  readonly selection: readonly string[];
+  /** Flags that name files of variables. */
+  readonly variables: readonly string[];
+  readonly input: string | undefined;
+}
+
+/** `docker compose` for one project. */
+export class ComposeCli {
+  private constructor(
+    private readonly session: Session,
+    private readonly docker: DockerCommand,
+    readonly invocation: Invocation,
+  ) {}
+
+  static async open(
+    session: Session,
+    { stack, file = [], profile = [], envFile = [] }: ProjectFlags & { readonly stack: string },
+    { docker, absolute }: { readonly docker: DockerCommand; readonly absolute: (path: string) => string },
+  ): Promise<ComposeCli> {
+    const { terminal, environment } = session;
+    const first = file[0] ?? environment['COMPOSE_FILE']?.split(':')[0];
+    const directory = first ? dirname(absolute(first)) : (nearestProject(absolute('.'), docker) ?? absolute('.'));
+    const variables: string[] = [];
+    const standard = [join(directory, '.env')].filter((path) => docker.exists(path) && !docker.exists(`${path}/.`));
+    for (const path of envFile.length > 0 ? envFile : standard) {
+      const bytes = await terminal.readFile(path, FILE_BYTES_MAX);
+      // Compose reads variables only in UTF-8 with LF, and a pipe can be read only once.
+      const hasOnlyCr = bytes.includes(0x0d) && !bytes.includes(0x0a);
+      const needsCopy = encodingOf(bytes) !== 'utf-8' || hasOnlyCr || path.startsWith('/dev/');
+      if (needsCopy) variables.push(`--env-file=${docker.lend(decodeText(bytes, path))}`);
+      else if (envFile.length > 0) variables.push(`--env-file=${path}`);
+    }
+    const selection = [...file.map((path) => `--file=${path}`), ...profile.map((name) => `--profile=${name}`)];
+    const input = file.includes('-') ? decodeText(await terminal.readInput(FILE_BYTES_MAX), '--file -') : undefined;
+    return new ComposeCli(session, docker, { stack, directory, selection, variables, input });
+  }
+
+  /** The project, with a file for every secret and config. */
+  async read(remarks: Remarks): Promise<Project> {
+    const { stack, selection, input } = this.invocation;
+    const { printed, warnings } = await this.#config([`--project-name=${stack}`, ...selection], input);
+    for (const warning of warnings) this.#judge(warning, remarks);
+    if (Object.keys({ ...printed.services }).length === 0) {
+      throw new SwarmError(Code.INVALID_ARGUMENT, 'the project has no active service: add one, or use --profile');
+    }
+    const secrets = await this.#withFiles('secrets', printed.secrets, remarks);
+    return { ...printed, secrets, configs: await this.#withFiles('configs', printed.configs, remarks) };
+  }
+
+  /** The name that `docker compose up` gives the project. */
+  async usualName(): Promise<string> {
+    return (await this.#config(this.invocation.selection, this.invocation.input)).printed.name;
+  }
+
+  /** Shows the progress. Returns whether it succeeded. */
+  async build(services: readonly string[]): Promise<boolean> {
+    const { stack, selection, variables, input } = this.invocation;
+    const args = ['compose', `--project-name=${stack}`, ...selection, ...variables, 'build', '--', ...services];
+    return (await this.docker.run(args, { input, isShown: true }, this.session.signal)).code === 0;
+  }
+
+  #judge(warning: string, remarks: Remarks): void {
+    const unset = /"(\w+)" variable is not set/.exec(warning)?.[1];
+    if (unset === undefined || this.session.environment['SUDO_USER'] === undefined) {
+      remarks.note('docker compose', warning);
+      return;
+    }
+    const remedy = `use sudo --preserve-env=${unset}, or set it in .env, where it may be empty`;
+    remarks.refuse(`\${${unset}}`, `it is not set, and sudo hides the variables of your shell: ${remedy}`);
+  }
+
+  async #withFiles(kind: string, payloads: Named<Payload> | undefined, remarks: Remarks): Promise<Named<Payload>> {
+    const values = await this.#values(Object.values(payloads ?? {}).flatMap(({ environment }) => environment ?? []));
+    return mapValues(payloads, (payload, key) => {
+      const { external, driver, file, environment, content = '' } = payload;
+      if (external === true || driver !== undefined) return payload;
+      if (file !== undefined) {
+        const isFile = this.docker.exists(file) && !this.docker.exists(`${file}/.`);
+        if (!isFile) remarks.refuse(`${kind}.${key}.file`, `${file} is no file: create it, or correct the path`);
+        return payload;
+      }
+      const text = environment === undefined ? content : (values[environment] ?? '');
+      const remedy = environment === undefined ? 'give it content' : `set ${environment} in .env`;
+      if (text === '') remarks.refuse(`${kind}.${key}`, `a swarm has no empty ${kind}: ${remedy}`);
+      return { ...payload, file: this.docker.lend(text) };
+    });
+  }
+
+  /** Compose prints only the name of a secret's variable. It fills in the value for a project that holds nothing else. */
+  async #values(names: readonly string[]): Promise<Named<string>> {
+    if (names.length === 0) return {};
+    const { stack, directory } = this.invocation;
+    const labels = Object.fromEntries(names.map((name) => [name, `\${${name}:-}`]));
+    const args = [`--project-name=${stack}`, `--project-directory=${directory}`, '--file=-'];
+    const { printed } = await this.#config(args, JSON.stringify({ services: { s: { image: 'i', labels } } }));
+    return printed.services['s']?.labels ?? {};
+  }
+
+  async #config(
+    flags: readonly string[],
+    input: string | undefined,
+  ): Promise<{ printed: Project; warnings: string[] }> {
+    const args = ['compose', ...flags, ...this.invocation.variables, 'config', '--format=json'];
+    const { code, out, err } = await this.docker.run(args, { input }, this.session.signal);
+    const warnings = [...new Set(err.split('\n').filter(Boolean).map(messageOf))];
+    if (code !== 0) throw new SwarmError(Code.INVALID_ARGUMENT, failureText(warnings.join('; ')));
+    // Compose doubles every `$`, also in keys.
+    return { printed: JSON.parse(out.replaceAll('$$', '$')) as Project, warnings };
+  }
+}
+
+function nearestProject(directory: string, docker: DockerCommand): string | undefined {
+  if (DEFAULT_FILES.some((name) => docker.exists(join(directory, name)))) return directory;
+  return directory === dirname(directory) ? undefined : nearestProject(dirname(directory), docker);
+}
+
+function messageOf(line: string): string {
+  return /^time=.* msg="(.*)"$/.exec(line)?.[1]?.replaceAll('\\"', '"') ?? line;
+}
+
+function failureText(message: string): string {
+  if (message.includes('no configuration file provided')) {
+    return 'there is no compose.yaml in this folder or above: change to the project, or name its file with --file';
+  }
+  // Compose would quote a line of the file, with its value.
+  const wide = /failed to read (.*?): line \d+: .*\\x00/.exec(message)?.[1];
+  return wide === undefined
+    ? `docker compose: ${message}`
+    : `env_file ${wide}: Compose cannot read UTF-16: save the file as UTF-8`;
+}

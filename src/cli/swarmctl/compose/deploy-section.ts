@@ -1,0 +1,64 @@
+import { AFTER_LABEL, DATA_LABEL } from '../../../api/index.js';
+import { staysWithData } from './placement.js';
+import { isGlobal, isJob, type Member, type Named, type ProjectService } from './project.js';
+import type { Labelled } from './stack-file.js';
+
+/** Retries of a job whose `restart` has no limit. Without one, a failing migration would never count as failed. */
+const JOB_RETRIES = 2;
+
+/** The key `deploy` of a service. What the user wrote there comes before what other keys imply. */
+export function deploySection(member: Member, constraints: readonly string[]): Labelled {
+  const { service } = member;
+  const { deploy = {} } = service;
+  const job = {
+    mode: isGlobal(service) ? 'global-job' : 'replicated-job',
+    // Jobs may not have them, but often inherit them from the service whose image they use.
+    update_config: undefined,
+    rollback_config: undefined,
+  };
+  return {
+    ...deploy,
+    ...(isJob(member) ? job : {}),
+    replicas: isGlobal(service) ? undefined : (deploy.replicas ?? service.scale),
+    labels: labelsOf(member),
+    restart_policy: deploy.restart_policy ?? restartPolicyOf(member),
+    resources: resourcesOf(service),
+    placement: { ...deploy.placement, constraints },
+  };
+}
+
+function labelsOf(member: Member): Named<string | undefined> {
+  const { depends_on = {}, deploy } = member.service;
+  // Compose keeps optional dependencies on services whose profile is off.
+  const needed = Object.keys(depends_on).filter((name) => name in member.project.services);
+  const written = deploy?.labels?.[AFTER_LABEL]?.match(/[^\s,]+/g) ?? [];
+  return {
+    [DATA_LABEL]: staysWithData(member) ? 'stay' : undefined,
+    ...deploy?.labels,
+    [AFTER_LABEL]: [...new Set([...needed, ...written])].join(',') || undefined,
+  };
+}
+
+/** Without `restart` a service keeps the default of the swarm, or a lost node would end it for good. */
+function restartPolicyOf(member: Member): object | undefined {
+  const [kind, attempts] = member.service.restart?.split(':') ?? [];
+  if (kind === 'no' || (kind === undefined && isJob(member))) return { condition: 'none' };
+  if (isJob(member)) return { condition: 'on-failure', max_attempts: Number(attempts) || JOB_RETRIES };
+  return kind === 'on-failure' ? { condition: kind, max_attempts: Number(attempts) || undefined } : undefined;
+}
+
+function resourcesOf({ deploy, cpus, mem_limit, mem_reservation, pids_limit }: ProjectService): object {
+  const { limits = {}, reservations = {} } = deploy?.resources ?? {};
+  return {
+    limits: {
+      cpus: (limits.cpus ?? cpus)?.toString(),
+      memory: (limits.memory ?? mem_limit)?.toString(),
+      pids: limits.pids ?? pids_limit,
+    },
+    reservations: {
+      cpus: reservations.cpus?.toString(),
+      memory: (reservations.memory ?? mem_reservation)?.toString(),
+      generic_resources: reservations.generic_resources,
+    },
+  };
+}

@@ -1,0 +1,43 @@
+import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL } from '../../../api/index.js';
+import type { Member, Named } from './project.js';
+import type { Remarks } from './remarks.js';
+
+/** The container labels for `devices`, `gpus` and `privileged`. */
+export function hardwareLabels(member: Member, remarks: Remarks): Named<string | undefined> {
+  return {
+    [DEVICES_LABEL]: devicesOf(member, remarks).join(',') || undefined,
+    [GPUS_LABEL]: gpusOf(member, remarks),
+    [PRIVILEGED_LABEL]: member.service.privileged === true ? 'true' : undefined,
+  };
+}
+
+function devicesOf({ name, service }: Member, remarks: Remarks): readonly string[] {
+  return (service.devices ?? []).map((device, at) => {
+    const text =
+      typeof device === 'string'
+        ? device
+        : `${device['source']}:${device['target'] ?? device['source']}:${device['permissions'] ?? 'rwm'}`;
+    if (!text.startsWith('/dev/')) {
+      remarks.refuse(`services.${name}.devices.${at}`, 'nodes offer devices by path: name one in /dev, or use gpus');
+    }
+    return text;
+  });
+}
+
+function gpusOf({ name, service }: Member, remarks: Remarks): string | undefined {
+  const requests = {
+    gpus: service.gpus,
+    'deploy.resources.reservations.devices': service.deploy?.resources?.reservations?.devices,
+  };
+  const counts = Object.entries(requests).flatMap(([key, list = []]) =>
+    list.map(({ driver = 'nvidia', capabilities = [], count = -1 }, at) => {
+      if (driver !== 'nvidia' || capabilities.some((one) => !['gpu', 'compute', 'utility'].includes(one))) {
+        const remedy = 'use capabilities: [gpu], or name the card under devices';
+        remarks.refuse(`services.${name}.${key}.${at}`, `a swarm assigns only NVIDIA cards for computing: ${remedy}`);
+      }
+      return count;
+    }),
+  );
+  if (counts.length === 0) return undefined;
+  return counts.includes(-1) ? 'all' : String(counts.reduce((sum, count) => sum + count));
+}

@@ -1,0 +1,99 @@
+import { isSwarmImage, parseImageReference } from '../../../api/index.js';
+import { errorText, isSwarmError } from '../../../base/index.js';
+import { imageFingerprint } from '../../../platform/docker-client/index.js';
+import { localImage, sendImage } from '../image/push.js';
+import { oneLine } from '../render/text.js';
+import { localImagesOf } from './builds.js';
+import { deployedAs, type Site } from './placement.js';
+import type { Prepared, Tools } from './prepare.js';
+import { membersOf, type Member, type Project } from './project.js';
+import { refusal } from './surroundings.js';
+
+/** As many as docker shows of an id. */
+const TAG_DIGITS = 12;
+
+/** The name of an image for each service. */
+export type Images = ReadonlyMap<string, string>;
+
+/** Builds, and tags each image by its content: an unchanged one replaces no task. */
+export async function buildImages({ session, docker, compose, engine }: Tools, project: Project): Promise<Images> {
+  const local = localImagesOf(project);
+  const builders = local.flatMap(({ builder }) => builder ?? []);
+  if (builders.length > 0 && !(await compose.build(builders))) {
+    throw refusal(session, 'docker compose build failed, and no service was changed');
+  }
+  const images = new Map<string, string>();
+  for (const { name, repository, users } of local) {
+    const image = await localImage(engine, name, session.signal);
+    const tagged = `${repository}:${imageFingerprint(image).slice(0, TAG_DIGITS)}`;
+    const { code, err } = await docker.run(['tag', image.Id, tagged], {}, session.signal);
+    if (code !== 0) throw refusal(session, `docker tag ${name}: ${err}`);
+    for (const user of users) images.set(user.name, tagged);
+  }
+  return images;
+}
+
+/** In place of a build: the images that the services have now. */
+export function unbuiltImages({ project, site }: Prepared): Images {
+  return new Map(
+    localImagesOf(project).flatMap(({ repository, users }) =>
+      users.map((user) => {
+        const present = deployedImage(user, site);
+        return [user.name, present.startsWith(`${repository}:`) ? present : `${repository}:unbuilt`] as const;
+      }),
+    ),
+  );
+}
+
+/** In place of {@link newestImages}: the digests that it found the last time. */
+export function unpulledImages({ project, site }: Prepared): Images {
+  const pinned = membersOf(project).filter((one) => deployedImage(one, site).startsWith(`${one.service.image}@`));
+  return new Map(pinned.map((one) => [one.name, deployedImage(one, site)]));
+}
+
+/** The present digests for services whose `pull_policy` asks for new images. The others keep theirs. */
+export async function newestImages(
+  { session, docker, engine }: Tools,
+  project: Project,
+  built: Images,
+): Promise<Images> {
+  const images = new Map<string, string>();
+  for (const { name, service } of membersOf(project)) {
+    const { image = '', pull_policy = '' } = service;
+    if (built.has(name) || image.includes('@') || !/^(always|daily|weekly|every_)/.test(pull_policy)) continue;
+    // Only the docker command has the user's logins.
+    const { code } = await docker.run(['pull', '--', image], { isShown: true }, session.signal);
+    if (code !== 0) throw refusal(session, `services.${name}.pull_policy: cannot pull ${image}: see docker login`);
+    const { RepoDigests } = await localImage(engine, image, session.signal);
+    const digest = RepoDigests?.find((one) => repositoryOf(one) === repositoryOf(image))?.split('@')[1];
+    if (digest !== undefined) images.set(name, `${image}@${digest}`);
+  }
+  return images;
+}
+
+/** Brings the built images to their registry, or to the nodes. */
+export async function deliverImages({ session, docker, engine }: Tools, built: Images): Promise<void> {
+  for (const image of new Set(built.values())) {
+    await session.note(`sending ${image}`);
+    if (!isSwarmImage(image)) {
+      const { code } = await docker.run(['push', image], { isShown: true }, session.signal);
+      if (code !== 0) throw refusal(session, `docker push ${image} failed, and no service was changed`);
+      continue;
+    }
+    // A broken node or an election must not prevent the deployment: a node asks for the image when it gets a task.
+    const say = (line: string): Promise<void> => session.note(`  ${oneLine(line)}`);
+    await sendImage(session, { name: image, nodes: [], say }, engine).catch((error: unknown) => {
+      if (!isSwarmError(error) || session.signal.aborted) throw error;
+      return say(`${errorText(error)}; nodes get it when they need it`);
+    });
+  }
+}
+
+function deployedImage(member: Member, site: Site): string {
+  return deployedAs(member, site)?.spec?.annotations?.labels['com.docker.stack.image'] ?? '';
+}
+
+function repositoryOf(image: string): string {
+  const { domain, path } = parseImageReference(image);
+  return `${domain}/${path}`;
+}

@@ -1,0 +1,77 @@
+import type { Named, Project } from './project.js';
+import type { Remarks } from './remarks.js';
+
+/** Keys of a service that mean the same to `docker stack`. */
+export const UNCHANGED_KEYS = words(`cap_add cap_drop command credential_spec dns dns_search healthcheck hostname init
+  isolation logging oom_score_adj read_only stdin_open stop_grace_period stop_signal sysctls tty user working_dir`);
+
+const TRANSLATED_KEYS = words(`build configs container_name cpus depends_on deploy devices entrypoint environment
+  extra_hosts gpus image labels links mem_limit mem_reservation network_mode networks pids_limit platform ports
+  privileged pull_policy restart scale secrets shm_size tmpfs ulimits volumes`);
+
+/** Compose has applied them already, or they change nothing in a running application. */
+const SPENT_KEYS = words('attach develop env_file expose extends label_file profiles');
+
+/** The keys that each place may have. `*` is every name or element. Any other key would be lost. */
+const KNOWN_KEYS: Named<readonly string[]> = {
+  '': words('name version services networks volumes secrets configs'),
+  'services.*': [...UNCHANGED_KEYS, ...TRANSLATED_KEYS, ...SPENT_KEYS],
+  'services.*.deploy.resources.reservations.devices.*': words('capabilities count driver'),
+  'services.*.gpus.*': words('capabilities count driver'),
+  'services.*.networks.*': words('aliases driver_opts'),
+  'services.*.ports.*': words('app_protocol host_ip mode name protocol published target'),
+  'services.*.volumes.*': words('bind consistency read_only source target tmpfs type volume'),
+  'services.*.volumes.*.bind': words('create_host_path propagation selinux'),
+  'services.*.volumes.*.tmpfs': words('size'),
+  'services.*.volumes.*.volume': words('nocopy subpath'),
+  'networks.*': words('attachable driver driver_opts external internal ipam labels name'),
+  'networks.*.ipam': words('config driver'),
+  'networks.*.ipam.config.*': words('subnet'),
+  'volumes.*': words('driver driver_opts external labels name'),
+};
+
+const REMEDIES: readonly (readonly [RegExp, string])[] = [
+  [/_address$|^link_local_ips$/, 'tasks have no fixed addresses: remove it, and reach the service by its name'],
+  [/^cpu/, 'a swarm limits only the number of processors: use cpus'],
+  [/^mem|^oom/, 'a stack limits only the amount of memory: use mem_limit'],
+  [
+    /^(pid|ipc|uts|cgroup|userns_mode)$/,
+    'tasks share no namespaces: remove it, or leave this service to docker compose',
+  ],
+  [/^volumes_from$/, 'tasks do not see other containers: mount the same named volume in both services'],
+  [/^external_links$/, 'tasks do not see other containers: join both to an external overlay network'],
+  [/^runtime$/, "tasks use the engine's default runtime: remove it, and set default-runtime on the nodes, or use gpus"],
+  [/^group_add$/, 'a stack cannot add groups: use user: "USER:GROUP", or add the group in the image'],
+  [/^security_opt$/, 'a stack cannot set it: remove it, and use cap_add, cap_drop or privileged'],
+  [/^(post_start|pre_stop)$/, 'tasks have no hooks: move the command into the entrypoint'],
+  [/^device_ids$/, 'the swarm chooses the cards: use count'],
+  [/^(gateway|ip_range|aux_addresses)$/, 'the swarm assigns the addresses: give only the subnet'],
+];
+
+/** Refuses every key that a deployment would drop. */
+export function checkKeys(project: Project, remarks: Remarks): void {
+  for (const [place, known] of Object.entries(KNOWN_KEYS)) {
+    for (const { path, key, value } of entriesAt(project, place === '' ? [] : place.split('.'))) {
+      const isDefault = value === null || value === (key === 'enable_ipv4');
+      if (known.includes(key) || key.startsWith('x-') || isDefault) continue;
+      remarks.refuse(path, REMEDIES.find(([keys]) => keys.test(key))?.[1] ?? 'a stack has no such setting: remove it');
+    }
+  }
+}
+
+interface Entry {
+  readonly path: string;
+  readonly key: string;
+  readonly value: unknown;
+}
+
+function entriesAt(parent: unknown, [step, ...rest]: readonly string[], prefix = ''): readonly Entry[] {
+  return Object.entries((parent ?? {}) as Named<unknown>).flatMap(([key, value]) => {
+    if (step === undefined) return [{ path: prefix + key, key, value }];
+    return step === '*' || step === key ? entriesAt(value, rest, `${prefix}${key}.`) : [];
+  });
+}
+
+function words(text: string): readonly string[] {
+  return text.split(/\s+/);
+}

@@ -1,0 +1,23 @@
+import { isStockOrOlder, isSwarmImage, LABEL_RULES, type Node } from '../../../api/index.js';
+import { localImagesOf } from './builds.js';
+import type { Project } from './project.js';
+import type { Remarks } from './remarks.js';
+import type { StackFile } from './stack-file.js';
+
+/** Refuses what a stock or older leader would accept and then ignore. */
+export function checkLeader(project: Project, file: StackFile, nodes: readonly Node[], remarks: Remarks): void {
+  const leader = nodes.find(({ managerStatus }) => managerStatus?.leader === true);
+  if (leader === undefined || !isStockOrOlder(leader)) return;
+  const cause = `the leader ${leader.description?.hostname ?? leader.id} is stock or older`;
+  for (const [name, { labels, deploy }] of Object.entries(file.services)) {
+    for (const { label, loss } of LABEL_RULES) {
+      if (loss === undefined || (labels[label] ?? deploy.labels[label]) === undefined) continue;
+      remarks.refuse(`services.${name}`, `${cause}, so ${loss} (${label}): upgrade or demote it`);
+    }
+  }
+  for (const { users } of localImagesOf(project).filter(({ repository }) => isSwarmImage(repository))) {
+    const remedy = 'upgrade or demote it, or name a registry in image';
+    for (const { name } of users)
+      remarks.refuse(`services.${name}.image`, `${cause}, and hands out no images: ${remedy}`);
+  }
+}

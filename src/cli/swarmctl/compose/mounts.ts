@@ -1,0 +1,101 @@
+import {
+  isGlobal,
+  mapValues,
+  picked,
+  replicasOf,
+  type Declared,
+  type Member,
+  type Mount,
+  type Project,
+} from './project.js';
+import type { Remarks } from './remarks.js';
+
+/** What every tmpfs mount of a task has. Source: Docker Engine. */
+const TMPFS_DEFAULTS = ['', 'rw', 'noexec', 'nosuid', 'nodev', 'mode=1777'];
+
+const SIZE_OPTION = /^size=(\d+)([kmg]?)$/i;
+
+/**
+ * Compose hands an anonymous volume on to the next container, but each task would get an empty one. So it gets a name,
+ * unless it only uncovers the image's files below a bind mount, such as node_modules.
+ */
+export function withNamedVolumes(project: Project, remarks: Remarks): Project {
+  const volumes: Record<string, Declared> = { ...project.volumes };
+  const services = mapValues(project.services, (service, name) => {
+    const mounts = service.volumes ?? [];
+    const named = mounts.map((mount, at) => {
+      if (mount.type !== 'volume' || mount.source !== undefined) return mount;
+      if (mounts.some(({ type, target }) => type === 'bind' && isWithin(mount.target, target))) return mount;
+      if (isGlobal(service) || replicasOf(service) > 1) {
+        remarks.note(`services.${name}.volumes.${at}`, `each new task gets an empty ${mount.target}`);
+        return mount;
+      }
+      let source = name + mount.target.replaceAll(/[^\w.]+/g, '-');
+      while (source in volumes) source += '_';
+      volumes[source] = { name: `${project.name}_${source}` };
+      return { ...mount, source };
+    });
+    return { ...service, volumes: named };
+  });
+  return { ...project, services, volumes };
+}
+
+export function isWithin(path: string, directory: string): boolean {
+  return `${path}/`.startsWith(directory.replace(/\/*$/, '/'));
+}
+
+/** The named volumes of a service whose files are in the engine of one node. */
+export function localVolumesOf({ service, project }: Member): readonly (Declared & { readonly key: string })[] {
+  return (service.volumes ?? []).flatMap(({ type, source: key = '' }) => {
+    const volume = type === 'volume' ? project.volumes?.[key] : undefined;
+    const isLocal = (volume?.driver ?? 'local') === 'local' && volume?.driver_opts === undefined;
+    return volume !== undefined && isLocal ? [{ ...volume, key }] : [];
+  });
+}
+
+/** The paths of the machine that a service mounts, directly or as the device of a volume. */
+export function hostPathsOf({ service, project }: Member): readonly string[] {
+  return (service.volumes ?? []).flatMap(({ type, source = '' }) => {
+    if (type === 'bind') return [source];
+    const device = project.volumes?.[source]?.driver_opts?.['device'] ?? '';
+    return /^\/[^/]/.test(device) ? [device] : [];
+  });
+}
+
+export function translateMounts({ name, service }: Member, remarks: Remarks): readonly object[] {
+  const { volumes = [], tmpfs = [], shm_size } = service;
+  const mounts: readonly Mount[] = [
+    ...volumes,
+    ...tmpfs.map((text, at) => tmpfsMount(text, `services.${name}.tmpfs.${at}`, remarks)),
+    ...(shm_size === undefined ? [] : [{ type: 'tmpfs', target: '/dev/shm', tmpfs: { size: shm_size } }]),
+  ];
+  return mounts.map((mount, at) => {
+    if (mount.source?.endsWith('/docker.sock') === true && !isGlobal(service)) {
+      remarks.note(
+        `services.${name}.volumes.${at}`,
+        "the socket lists only its node's containers: use the program's swarm mode",
+      );
+    }
+    if (mount.bind?.selinux !== undefined) {
+      remarks.note(`services.${name}.volumes.${at}`, 'tasks relabel no files: with SELinux, use chcon');
+    }
+    return {
+      ...picked(mount, ['type', 'source', 'target', 'read_only', 'volume']),
+      bind: picked(mount.bind, ['propagation']),
+      tmpfs: mount.tmpfs?.size === undefined ? undefined : { size: Number(mount.tmpfs.size) },
+    };
+  });
+}
+
+function tmpfsMount(text: string, key: string, remarks: Remarks): Mount {
+  const [target = '', ...options] = text.split(/[:,]/);
+  let mount: Mount = { type: 'tmpfs', target };
+  for (const option of options) {
+    const [, digits, unit = ''] = SIZE_OPTION.exec(option) ?? [];
+    const size = Number(digits) * 1024 ** ['', 'k', 'm', 'g'].indexOf(unit.toLowerCase());
+    if (digits !== undefined) mount = { ...mount, tmpfs: { size } };
+    else if (option === 'ro') mount = { ...mount, read_only: true };
+    else if (!TMPFS_DEFAULTS.includes(option)) remarks.refuse(key, `a stack sets only size and ro: remove ${option}`);
+  }
+  return mount;
+}

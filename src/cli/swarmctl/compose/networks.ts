@@ -1,0 +1,48 @@
+import { mapValues, picked, type Member, type Named, type Project } from './project.js';
+import type { Remarks } from './remarks.js';
+
+/** The key under which the stack file declares the network of the machine. */
+const HOST = 'swarmkit-host';
+
+const MTU_OPTION = 'com.docker.network.driver.mtu';
+
+export function translateNetworks({ networks, services }: Project, remarks: Remarks): Named<object> {
+  const declared = mapValues(networks, (network, key) => {
+    const { name, external, driver = 'overlay', driver_opts = {} } = network;
+    if (external === true) return { name, external };
+    if (driver !== 'bridge' && driver !== 'overlay') {
+      const remedy = 'make it with docker network create --scope swarm, and declare it as external';
+      remarks.refuse(`networks.${key}.driver`, `a ${driver} network needs settings on each node: ${remedy}`);
+    }
+    for (const option of Object.keys(driver_opts)) {
+      if (network.driver === 'overlay' || option === MTU_OPTION || option === 'encrypted') continue;
+      remarks.refuse(`networks.${key}.driver_opts.${option}`, 'the network becomes an overlay network: remove it');
+    }
+    // Plain containers can join every network that Compose makes.
+    const attachable = network.driver !== 'overlay';
+    const kept = picked(network, ['attachable', 'driver_opts', 'internal', 'ipam', 'labels']);
+    return { name, driver: 'overlay', attachable, ...kept };
+  });
+  const usesHost = Object.values(services).some(({ network_mode }) => network_mode === 'host');
+  return usesHost ? { ...declared, [HOST]: { name: 'host', external: true } } : declared;
+}
+
+/** The networks of a service, with all names that it would have under Compose. */
+export function attachmentsOf({ name, service, project }: Member, remarks: Remarks): Named<object> {
+  const { network_mode, networks, container_name, hostname } = service;
+  if (network_mode === 'host') return { [HOST]: {} };
+  if (network_mode !== undefined) {
+    const remedy = network_mode === 'none' ? 'a network of its own with internal: true' : 'networks';
+    remarks.refuse(`services.${name}.network_mode`, `tasks have only the mode host: use ${remedy}`);
+  }
+  const linked = Object.values(project.services)
+    .flatMap(({ links = [] }) => links.map((link) => link.split(':')))
+    .map(([target, alias]) => (target === name ? alias : undefined));
+  const names = [container_name, hostname, ...linked].filter(
+    (alias) => alias !== undefined && alias !== name && !alias.includes('{{'),
+  );
+  return mapValues(networks, (attachment) => ({
+    ...picked(attachment, ['driver_opts']),
+    aliases: [...new Set([...(attachment?.aliases ?? []), ...names])],
+  }));
+}

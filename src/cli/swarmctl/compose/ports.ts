@@ -1,0 +1,30 @@
+import type { Member, Port } from './project.js';
+import type { Remarks } from './remarks.js';
+
+const EVERY_ADDRESS = ['', '0.0.0.0', '::'];
+
+export function hasAddress({ host_ip = '' }: Port): boolean {
+  return !EVERY_ADDRESS.includes(host_ip);
+}
+
+/** The entries of `ports`, and those of the label for ports on one address. */
+export function translatePorts(
+  { name, service }: Member,
+  remarks: Remarks,
+): { readonly open: readonly object[]; readonly onAddress: readonly string[] } {
+  // One port may be listed for 0.0.0.0 and for ::.
+  const open = new Map<string, object>();
+  const onAddress: string[] = [];
+  const ports = service.network_mode === 'host' ? [] : (service.ports ?? []);
+  for (const [at, port] of ports.entries()) {
+    const { mode, host_ip = '', target, protocol = 'tcp' } = port;
+    const key = `services.${name}.ports.${at}`;
+    const published = Number(port.published ?? 0);
+    const address = host_ip.includes(':') ? `[${host_ip}]` : host_ip;
+    const numbers = `${published || ''}:${target}/${protocol}`;
+    if (Number.isNaN(published)) remarks.refuse(key, 'all replicas share one port: publish one number, not a range');
+    else if (!hasAddress(port)) open.set(numbers, { mode, target, protocol, published: published || undefined });
+    else onAddress.push(`${address}:${numbers}`);
+  }
+  return { open: [...open.values()], onAddress };
+}

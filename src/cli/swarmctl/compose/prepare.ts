@@ -1,0 +1,97 @@
+import { DATA_KIND, dataRecordIn } from '../../../api/index.js';
+import { Code, isSwarmError } from '../../../base/index.js';
+import { ReportedFailure, type ImageSource } from '../program.js';
+import type { Session } from '../session.js';
+import type { ComposeCli } from './compose-cli.js';
+import type { DockerCommand } from './docker-command.js';
+import { checkLeader } from './leader.js';
+import { rivalsOf, VOLUME_LABEL, volumesToClaim, type Holdings } from './local-data.js';
+import { isWithin, withNamedVolumes } from './mounts.js';
+import { homeOf, type Site } from './placement.js';
+import { membersOf, type Project } from './project.js';
+import { Remarks } from './remarks.js';
+import type { StackFile } from './stack-file.js';
+import { readSite } from './surroundings.js';
+import { translate } from './translate.js';
+
+export interface Tools {
+  readonly session: Session;
+  readonly docker: DockerCommand;
+  readonly compose: ComposeCli;
+  readonly engine: ImageSource;
+  /** That of the engine. */
+  readonly address: string;
+}
+
+/** A project that can be deployed. */
+export interface Prepared {
+  readonly project: Project;
+  readonly site: Site;
+  readonly file: StackFile;
+  /** Volumes to assign to this node. */
+  readonly claims: readonly string[];
+  /** Sources of bind mounts to create, as Compose would. */
+  readonly directories: readonly string[];
+  /** Set while `docker compose up` holds what the stack needs. */
+  readonly conflict: string | undefined;
+}
+
+/** Reads and translates the project, and changes nothing. Prints all obstacles in one message, or else the notes. */
+export async function prepare(tools: Tools): Promise<Prepared> {
+  const { session, compose, engine, address } = tools;
+  const site = await readSite(session, engine, { address, directory: compose.invocation.directory });
+  const remarks = new Remarks();
+  const project = withNamedVolumes(await compose.read(remarks), remarks);
+  const file = translate(project, site, remarks);
+  checkLeader(project, file, site.nodes, remarks);
+  const holdings = await holdingsOf(tools);
+  const { volumes } = holdings;
+  const { resources } = await session.control.listResources({ filters: { kind: DATA_KIND } }, session.call);
+  const recorded = resources.map((resource) => dataRecordIn(resource).volume);
+  const mayHaveRun = volumes.some(({ Name, Labels }) => {
+    const declared = project.volumes?.[Labels?.[VOLUME_LABEL] ?? ''];
+    return declared !== undefined && declared.name !== Name;
+  });
+  const usualName = mayHaveRun ? await compose.usualName() : project.name;
+  const claims = volumesToClaim(project, site, { volumes, recorded, usualName }, remarks);
+  const directories = missingDirectories(tools, project, site, remarks);
+  if (remarks.obstacles.length > 0) {
+    await session.note([`swarmctl: cannot deploy ${project.name}:`, ...remarks.obstacles.toSorted()].join('\n  '));
+    throw new ReportedFailure();
+  }
+  for (const note of remarks.notes) await session.note(`note: ${note}`);
+  const stops = rivalsOf(project, holdings).map((name) => `docker compose -p ${name} down`);
+  const conflict = `Compose still runs this project here: run ${stops.join(' and ')} first; named volumes stay`;
+  return { project, site, file, claims, directories, conflict: stops.length === 0 ? undefined : conflict };
+}
+
+async function holdingsOf({ engine, session }: Tools): Promise<Holdings> {
+  const get = <T>(path: string): Promise<T | undefined> =>
+    engine.json<T>({ method: 'GET', path }, session.signal).catch((error: unknown) => {
+      // A manager may have no engine.
+      if (isSwarmError(error, Code.NOT_FOUND) || isSwarmError(error, Code.UNIMPLEMENTED)) return undefined;
+      throw error;
+    });
+  const [volumes, networks = [], containers = []] = await Promise.all([
+    get<{ readonly Volumes: Holdings['volumes'] | null }>('/volumes'),
+    get<Holdings['networks']>('/networks'),
+    get<Holdings['containers']>('/containers/json'),
+  ]);
+  return { volumes: volumes?.Volumes ?? [], networks, containers };
+}
+
+function missingDirectories({ docker, session }: Tools, project: Project, site: Site, remarks: Remarks): string[] {
+  const local = membersOf(project).filter((member) => homeOf(member, site)?.nodeId === site.nodeId);
+  return local.flatMap(({ name, service }) =>
+    (service.volumes ?? []).flatMap(({ type, source = '', bind }, at) => {
+      if (type !== 'bind' || source.includes('{{') || docker.exists(source)) return [];
+      const key = `services.${name}.volumes.${at}`;
+      if (bind === undefined || bind.create_host_path === false) {
+        remarks.refuse(key, `${source} does not exist: create it`);
+      } else if (session.environment['SUDO_USER'] !== undefined && isWithin(source, '/root')) {
+        remarks.refuse(key, `${source} does not exist, and under sudo ~ is /root: write the whole path, or create it`);
+      }
+      return [source];
+    }),
+  );
+}

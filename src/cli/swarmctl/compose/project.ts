@@ -1,0 +1,152 @@
+export type Named<T> = Readonly<Record<string, T>>;
+
+/** What `docker compose config --format json` prints. Keys that are only passed on are not listed. */
+export interface Project {
+  readonly name: string;
+  readonly services: Named<ProjectService>;
+  readonly networks?: Named<Network>;
+  readonly volumes?: Named<Declared>;
+  readonly secrets?: Named<Payload>;
+  readonly configs?: Named<Payload>;
+}
+
+/** Compose prints some numbers as text, and which ones depends on its version. */
+export type Amount = string | number;
+
+export interface ProjectService {
+  readonly image?: string;
+  readonly build?: object;
+  readonly pull_policy?: string;
+  readonly platform?: string;
+  readonly entrypoint?: readonly string[] | null;
+  readonly environment?: Named<string | null>;
+  readonly labels?: Named<string>;
+  readonly healthcheck?: { readonly disable?: boolean };
+  readonly depends_on?: Named<{ readonly condition: string }>;
+  readonly container_name?: string;
+  readonly hostname?: string;
+  readonly links?: readonly string[];
+  readonly network_mode?: string;
+  readonly networks?: Named<{ readonly aliases?: readonly string[] } | null>;
+  readonly extra_hosts?: readonly string[] | Named<string>;
+  readonly ports?: readonly Port[];
+  readonly volumes?: readonly Mount[];
+  readonly tmpfs?: readonly string[];
+  readonly shm_size?: Amount;
+  readonly secrets?: readonly PayloadUse[];
+  readonly configs?: readonly PayloadUse[];
+  readonly devices?: readonly (string | Named<string>)[];
+  readonly gpus?: readonly DeviceRequest[];
+  readonly privileged?: boolean;
+  readonly ulimits?: Named<number | object>;
+  readonly restart?: string;
+  readonly scale?: number;
+  readonly cpus?: Amount;
+  readonly mem_limit?: Amount;
+  readonly mem_reservation?: Amount;
+  readonly pids_limit?: number;
+  readonly deploy?: Deploy;
+}
+
+interface Deploy {
+  readonly mode?: string;
+  readonly replicas?: number;
+  readonly labels?: Named<string>;
+  readonly restart_policy?: object;
+  readonly resources?: { readonly limits?: Resources; readonly reservations?: Resources };
+  readonly placement?: {
+    readonly constraints?: readonly string[];
+    readonly preferences?: readonly object[];
+    readonly max_replicas_per_node?: number;
+  };
+}
+
+interface Resources {
+  readonly cpus?: Amount;
+  readonly memory?: Amount;
+  readonly pids?: number;
+  readonly devices?: readonly DeviceRequest[];
+  readonly generic_resources?: readonly object[];
+}
+
+interface DeviceRequest {
+  readonly driver?: string;
+  readonly capabilities?: readonly string[];
+  /** -1: all. */
+  readonly count?: number;
+}
+
+export interface Port {
+  readonly mode?: string;
+  readonly host_ip?: string;
+  readonly target: number;
+  readonly published?: Amount;
+  readonly protocol?: string;
+}
+
+export interface Mount {
+  readonly type: string;
+  readonly source?: string;
+  readonly target: string;
+  readonly read_only?: boolean;
+  readonly bind?: { readonly propagation?: string; readonly selinux?: string; readonly create_host_path?: boolean };
+  readonly tmpfs?: { readonly size?: Amount };
+}
+
+export interface PayloadUse {
+  readonly source: string;
+  /** Octal if it is text. */
+  readonly mode?: Amount;
+}
+
+/** A network, volume, secret or config. */
+export interface Declared {
+  readonly name: string;
+  readonly external?: boolean;
+  readonly driver?: string;
+  readonly driver_opts?: Named<string>;
+  readonly labels?: Named<string>;
+}
+
+export interface Network extends Declared {
+  readonly ipam?: object;
+}
+
+export interface Payload extends Declared {
+  readonly file?: string;
+  readonly environment?: string;
+  readonly content?: string;
+}
+
+/** A service with its name, in its project. */
+export interface Member {
+  readonly name: string;
+  readonly service: ProjectService;
+  readonly project: Project;
+}
+
+export function membersOf(project: Project): readonly Member[] {
+  return Object.entries(project.services).map(([name, service]) => ({ name, service, project }));
+}
+
+export function isGlobal({ deploy }: ProjectService): boolean {
+  return deploy?.mode?.startsWith('global') === true;
+}
+
+export function isJob({ name, service, project }: Member): boolean {
+  const awaitsEnd = ({ depends_on }: ProjectService): boolean =>
+    depends_on?.[name]?.condition === 'service_completed_successfully';
+  return service.deploy?.mode?.endsWith('-job') === true || Object.values(project.services).some(awaitsEnd);
+}
+
+export function replicasOf({ deploy, scale }: ProjectService): number {
+  return deploy?.replicas ?? scale ?? 1;
+}
+
+export function mapValues<T, U>(named: Named<T> | undefined, change: (value: T, name: string) => U): Named<U> {
+  return Object.fromEntries(Object.entries(named ?? {}).map(([name, value]) => [name, change(value, name)]));
+}
+
+export function picked(object: object | null | undefined, keys: readonly string[]): object {
+  return Object.fromEntries(Object.entries(object ?? {}).filter(([key]) => keys.includes(key)));
+}

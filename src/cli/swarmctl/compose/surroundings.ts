@@ -1,0 +1,72 @@
+import type { Node } from '../../../api/index.js';
+import { Code, SwarmError } from '../../../base/index.js';
+import type { ImageSource } from '../program.js';
+import type { Session } from '../session.js';
+import type { DockerCommand } from './docker-command.js';
+import type { Site } from './placement.js';
+
+/** The first docker command whose stack files may have jobs. */
+const DOCKER_MAJOR_MIN = 23;
+
+interface Info {
+  readonly Architecture: string;
+  readonly Swarm?: { readonly NodeID?: string; readonly Cluster?: { readonly ID?: string } | null };
+}
+
+/** Checks the docker command and Compose. Returns the address of the engine that they use. */
+export async function checkTools(session: Session, docker: DockerCommand): Promise<string> {
+  const ask = (...args: readonly string[]) => docker.run(args, {}, session.signal);
+  const [cli, compose, context] = await Promise.all([
+    ask('--version'),
+    ask('compose', 'version', '--short'),
+    ask('context', 'inspect', '--format={{.Endpoints.docker.Host}}'),
+  ]);
+  const lacking = [
+    ...(majorOf(cli.out) >= DOCKER_MAJOR_MIN ? [] : [`docker ${DOCKER_MAJOR_MIN} or later (package docker-ce-cli)`]),
+    ...(compose.code === 0 && majorOf(compose.out) >= 2 ? [] : ['Compose 2 or later (package docker-compose-plugin)']),
+  ];
+  if (lacking.length > 0) throw refusal(session, `to deploy a Compose project, install ${lacking.join(' and ')}`);
+  if (context.code !== 0) throw refusal(session, `docker: ${context.err}`);
+  const address = context.out.trim();
+  if (!address.startsWith('unix://')) throw wrongEngine(session, address, 'is no socket of this machine');
+  return address;
+}
+
+/** Checks that the docker command and swarmctl reach the same swarm, and reads it. */
+export async function readSite(
+  session: Session,
+  engine: ImageSource,
+  { address, directory }: { readonly address: string; readonly directory: string },
+): Promise<Site & { readonly nodes: readonly Node[] }> {
+  const { control, call, signal } = session;
+  const [{ clusters }, { nodes }, { services }] = await Promise.all([
+    control.listClusters({}, call),
+    control.listNodes({}, call),
+    control.listServices({}, call),
+  ]);
+  const { Swarm, Architecture } = await engine.json<Info>({ method: 'GET', path: '/info' }, signal).catch(() => {
+    throw wrongEngine(session, address, 'does not answer');
+  });
+  if (!clusters.some(({ id }) => id === Swarm?.Cluster?.ID)) {
+    throw wrongEngine(session, address, `is no manager of the swarm at ${session.flags.socket}`);
+  }
+  const hostnames = new Map(nodes.map(({ id, description }) => [id, description?.hostname ?? id]));
+  return { directory, nodeId: Swarm?.NodeID ?? '', architecture: Architecture, hostnames, nodes, services };
+}
+
+/** An error about the docker command, whose cause may be sudo. */
+export function refusal({ environment }: Session, text: string): SwarmError {
+  const isRoots = environment['SUDO_USER'] !== undefined && environment['DOCKER_CONFIG'] === undefined;
+  const hint = isRoots ? "; under sudo, docker has root's plugins, logins and variables, not yours" : '';
+  return new SwarmError(Code.FAILED_PRECONDITION, text + hint);
+}
+
+function wrongEngine(session: Session, address: string, fault: string): SwarmError {
+  const remedy = 'set DOCKER_HOST to the socket that this swarmd serves with --engine-api';
+  return refusal(session, `the docker command uses ${address}, which ${fault}: ${remedy}`);
+}
+
+/** Some builds have no number, and call themselves `dev`. */
+function majorOf(version: string): number {
+  return Number(/(\d+)\.\d/.exec(version)?.[1] ?? Infinity);
+}

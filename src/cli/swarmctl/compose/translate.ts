@@ -1,0 +1,86 @@
+import { PUBLISH_LABEL, VERSIONS_LABEL } from '../../../api/index.js';
+import { deploySection } from './deploy-section.js';
+import { hardwareLabels } from './hardware.js';
+import { checkKeys, UNCHANGED_KEYS } from './keys.js';
+import { translateMounts } from './mounts.js';
+import { attachmentsOf, translateNetworks } from './networks.js';
+import { constraintsOf, type Site } from './placement.js';
+import { translatePorts } from './ports.js';
+import {
+  mapValues,
+  picked,
+  type Member,
+  type Named,
+  type Payload,
+  type PayloadUse,
+  type Project,
+  type ProjectService,
+} from './project.js';
+import type { Remarks } from './remarks.js';
+import type { StackFile, StackService } from './stack-file.js';
+
+/** Versions that stay of a secret or config. With the label, its data may change. */
+const VERSIONS_KEPT = '3';
+
+/** Braces that begin none of the swarm's templates, such as `{{.Task.Slot}}`. */
+const LITERAL_BRACES = /\{\{(?![^{}]*\.(Service|Node|Task)\.)/g;
+
+/** Turns a Compose project into a file for `docker stack deploy`. Secrets and configs must be files by now. */
+export function translate(project: Project, site: Site, remarks: Remarks): StackFile {
+  checkKeys(project, remarks);
+  return {
+    services: mapValues(project.services, (service, name) =>
+      translateService({ name, service, project }, site, remarks),
+    ),
+    networks: translateNetworks(project, remarks),
+    volumes: project.volumes ?? {},
+    secrets: mapValues(project.secrets, translatePayload),
+    configs: mapValues(project.configs, translatePayload),
+  };
+}
+
+function translateService(member: Member, site: Site, remarks: Remarks): StackService {
+  const { service } = member;
+  const { open, onAddress } = translatePorts(member, remarks);
+  return {
+    image: service.image,
+    ...picked(service, UNCHANGED_KEYS),
+    ...(service.healthcheck?.disable === true ? { healthcheck: { disable: true } } : {}),
+    // In a spec an empty list means the image's entrypoint. Engines take one empty word for none.
+    entrypoint: service.entrypoint?.length === 0 ? [''] : service.entrypoint,
+    environment: mapValues(service.environment, (value) => value?.replaceAll(LITERAL_BRACES, '{{"{{"}}')),
+    labels: {
+      ...hardwareLabels(member, remarks),
+      [PUBLISH_LABEL]: onAddress.join(',') || undefined,
+      ...service.labels,
+    },
+    ports: open,
+    networks: attachmentsOf(member, remarks),
+    extra_hosts: extraHostsOf(service),
+    volumes: translateMounts(member, remarks),
+    secrets: service.secrets?.map(withNumericMode),
+    configs: service.configs?.map(withNumericMode),
+    // Compose leaves out limits of 0.
+    ulimits: mapValues(service.ulimits, (limit) =>
+      typeof limit === 'number' ? limit : { soft: 0, hard: 0, ...limit },
+    ),
+    deploy: deploySection(member, constraintsOf(member, site, remarks)),
+  };
+}
+
+function extraHostsOf({ extra_hosts: hosts }: ProjectService): readonly string[] | Named<string> | undefined {
+  return Array.isArray(hosts) ? hosts.map((entry: string) => entry.replace('=', ':')).sort() : hosts;
+}
+
+function withNumericMode({ mode, ...use }: PayloadUse): object {
+  return { ...use, mode: typeof mode === 'string' ? Number.parseInt(mode, 8) : mode };
+}
+
+function translatePayload(payload: Payload): object {
+  const { name, external, driver, labels } = payload;
+  if (external === true) return { name, external };
+  return {
+    ...picked(payload, ['name', 'file', 'driver', 'driver_opts', 'template_driver']),
+    labels: driver === undefined ? { [VERSIONS_LABEL]: VERSIONS_KEPT, ...labels } : labels,
+  };
+}

@@ -1,0 +1,219 @@
+import { cp, readFile, symlink, writeFile } from 'node:fs/promises';
+import { setTimeout as delay } from 'node:timers/promises';
+
+import { beforeAll, expect, it } from 'vitest';
+
+import { runCommand, words, type CommandResult } from './support/docker-cli.js';
+import { useLab } from './support/lab.js';
+import { addSwarmd, MACHINES, startMachine, type OurMachine } from './support/machines.js';
+import { importPostgres } from './support/postgres-image.js';
+import { eventually } from './support/probes.js';
+import { REPOSITORY } from './support/repository.js';
+import { NEWEST_CLI, NEWEST_PLUGINS, requires } from './support/requirements.js';
+import { containersOf, converged, nodeIs, runningTasks } from './support/swarm.js';
+import { SWARMCTL, swarmctl } from './support/swarmctl.js';
+
+/** A deployment builds, copies and replaces tasks, beside other test files. */
+const LONG = { timeout: 420_000 };
+
+const OVERRIDE = `
+services:
+  web:
+    deploy:
+      update_config: { parallelism: 0, monitor: 1s }
+  tools:
+    image: busybox
+    profiles: [tools]
+    entrypoint: []
+    command: [sh, -c, 'trap exit TERM; sleep 9999 & wait']
+    env_file: tools.env
+    links: ['web:front']
+    expose: [80]
+    ports: [80]
+    shm_size: 1m
+    volumes: [/kept, ./shared:/shared]
+    secrets: [token, key]
+    configs: [motto]
+secrets:
+  token: { environment: TOKEN }
+  key: { file: key.txt }
+configs:
+  motto: { content: '$$5 for \${TOKEN} ' }
+`;
+
+const ROWS = "tea\nit's $5\nmüsli\n";
+
+requires({ ...MACHINES, newestClients: true, postgres: true })('the Compose project in examples/shop', () => {
+  const lab = useLab();
+  const project = `${lab.makeDirectory('my projects')}/shop`;
+  const home = lab.makeDirectory();
+  let hosts: [OurMachine, OurMachine, OurMachine];
+
+  beforeAll(async () => {
+    const network = await lab.network();
+    const start = async (name: string): Promise<OurMachine> => addSwarmd(lab, await startMachine(lab, network, name));
+    hosts = await Promise.all([start('m1'), start('m2'), start('m3')]);
+    await importPostgres(
+      'postgres:17',
+      lab.makeDirectory(),
+      hosts.map(({ engine }) => engine),
+    );
+    await hosts[0].engine.ok(words('tag busybox busybox:musl'));
+    await hosts[0].docker.ok(words(`swarm init --advertise-addr ${hosts[0].address}`));
+    await join(hosts[1]);
+    await symlink(NEWEST_CLI, `${home}/docker`);
+    await symlink(process.env['E2E_DOCKER_PLUGINS'] ?? NEWEST_PLUGINS, `${home}/cli-plugins`);
+    await cp(`${REPOSITORY}/examples/shop`, project, { recursive: true });
+    await writeFile(`${project}/compose.override.yaml`, asOnWindows(OVERRIDE), 'utf16le');
+    await writeFile(`${project}/tools.env`, asOnWindows("LINE='$HOME {{name}} '\n"));
+    await writeFile(`${project}/key.txt`, 'key1 ');
+  }, LONG.timeout);
+
+  async function join(host: OurMachine): Promise<void> {
+    const token = await hosts[0].docker.ok(words('swarm join-token --quiet manager'));
+    await host.docker.ok(words(`swarm join --token ${token} ${hosts[0].address}:2377`));
+    await nodeIs(hosts[0].docker, host.hostname, 'Ready');
+  }
+
+  function inProject(command: string, args: string): Promise<CommandResult> {
+    const { socketPath, controlSocket } = hosts[0].swarmd;
+    const PATH = `${home}:${process.env['PATH']}`;
+    const env = { PATH, DOCKER_CONFIG: home, DOCKER_HOST: `unix://${socketPath}`, SWARM_SOCKET: controlSocket };
+    return runCommand(command, words(args), { cwd: project, env, timeoutMs: LONG.timeout - 60_000 });
+  }
+
+  /** Returns all that the command printed. */
+  async function deploy(wanted = 0): Promise<string> {
+    const { code, stdout, stderr } = await inProject(SWARMCTL, 'stack deploy shop --yes --profile tools');
+    expect(code, stdout + stderr).toBe(wanted);
+    expect(stdout + stderr).not.toContain('pa$$');
+    return stdout + stderr;
+  }
+
+  function writeVariables(token: string): Promise<void> {
+    return writeFile(`${project}/.env`, asOnWindows(`DB_PASSWORD='pa$$w$rd'\nTOKEN='${token}'\n`), 'utf16le');
+  }
+
+  function inTools(script: string): Promise<string> {
+    return swarmctl(hosts[1].swarmd, [...words('task exec shop_tools.1 sh -c'), script]);
+  }
+
+  async function taskIds(...services: readonly string[]): Promise<readonly string[]> {
+    const tasks = await Promise.all(services.map((name) => runningTasks(hosts[0].docker, `shop_${name}`)));
+    return tasks
+      .flat()
+      .map(({ ID }) => ID)
+      .sort();
+  }
+
+  /** Asks every host again and again, until the action has ended. Counts the requests by their answer. */
+  async function countRequests(action: () => Promise<void>): Promise<Record<string, number>> {
+    const counts: Record<string, number> = {};
+    const done = new AbortController();
+    const ask = async (host: OurMachine): Promise<void> => {
+      const answer = await request(host);
+      counts[answer] = (counts[answer] ?? 0) + 1;
+    };
+    await Promise.all(hosts.map(ask));
+    const asking = hosts.map(async (host) => {
+      while (!done.signal.aborted) await ask(host).then(() => delay(500));
+      await ask(host);
+    });
+    await Promise.all([action().finally(() => done.abort()), ...asking]);
+    return counts;
+  }
+
+  it('is refused while docker compose has it', LONG, async () => {
+    expect(await inProject('docker', 'compose create db')).toMatchObject({ code: 0 });
+    await writeFile(`${project}/.env`, 'DB_PASSWORD=a\nTOKEN=b');
+    expect(await deploy(1)).toContain('run docker compose -p shop down first');
+    expect(await inProject('docker', 'compose down')).toMatchObject({ code: 0 });
+  });
+
+  it('is deployed with one command, on the volume that is there, and takes rows', LONG, async () => {
+    await writeVariables('t$1');
+    const printed = await deploy();
+    expect(printed).toContain('shop_pg is on this machine already');
+    expect(printed).toContain('service shop_db: new\n  slot 1: start on m1');
+    expect(printed).toMatch(/port 30\d+\/tcp -> shop_tools:80\n/);
+    expect(await containersOf(hosts[0].engine, 'shop_db')).toHaveLength(1);
+    for (const host of hosts.slice(0, 2)) await answers(host, 'shop 1\n\n');
+    for (const item of ROWS.trim().split('\n')) expect(await request(hosts[1], item)).toContain(item);
+    const script = 'echo -n "$LINE"; cat /motto /run/secrets/*; echo old >/kept/file; wget -qO- front:8080/health';
+    expect(await inTools(script)).toBe('$HOME {{name}} $5 for t$1 key1 t$1ok\n');
+  });
+
+  it('runs only the migration again when nothing has changed', LONG, async () => {
+    const before = await taskIds('db', 'web', 'tools');
+    expect(await deploy()).toContain('service shop_migrate: stays as it is: the job runs again');
+    expect(await taskIds('db', 'web', 'tools')).toEqual(before);
+  });
+
+  it('reaches a node that joins after the images were sent', LONG, async () => {
+    await join(hosts[2]);
+    await hosts[0].docker.ok(words('service scale --detach shop_web=3'));
+    await converged(hosts[0].docker, 'shop_web', 3, { timeoutMs: LONG.timeout / 2 });
+    expect(await containersOf(hosts[2].engine, 'shop_web')).toHaveLength(1);
+    await answers(hosts[2], `shop 1\n${ROWS}`);
+  });
+
+  it('answers every request with the old version when the migration fails', LONG, async () => {
+    const page = `${project}/app/www/cgi-bin/index.cgi`;
+    const code = await readFile(page, 'utf8');
+    await writeFile(page, code.replace('shop 1', 'shop 2').replace('FROM orders', 'FROM orders WHERE NOT paid'));
+    await writeFile(`${project}/app/migrations/2-paid.sql`, 'ALTER TABLE odrers ADD paid bool;');
+    const counts = await countRequests(async () => {
+      const printed = await deploy(1);
+      expect(printed).toMatch(/last lines of shop_migrate:[^]*relation "odrers" does not exist/);
+      expect(printed).toMatch(/swarmctl: shop_migrate: .*exit \(3\)/);
+    });
+    expect(Object.keys(counts)).toEqual([`shop 1\n${ROWS}`]);
+  });
+
+  it('needs only the same command after the mend, which also brings changed secrets', LONG, async () => {
+    const database = await taskIds('db');
+    await writeFile(
+      `${project}/app/migrations/2-paid.sql`,
+      'ALTER TABLE orders ADD IF NOT EXISTS paid bool DEFAULT false;',
+    );
+    await writeFile(`${project}/key.txt`, 'key2 ');
+    await writeVariables('t$2');
+    const counts = await countRequests(async () => void (await deploy()));
+    expect(Object.keys(counts)).toEqual([`shop 1\n${ROWS}`, `shop 2\n${ROWS}`]);
+    expect(await taskIds('db')).toEqual(database);
+    expect(await inTools('cat /motto /run/secrets/* /kept/file')).toBe('$5 for t$2 key2 t$2old\n');
+  });
+
+  it('gives a shell in the database from another node', async () => {
+    const stdin = 'psql -U postgres -Atc "SELECT item FROM orders ORDER BY id"';
+    expect(await swarmctl(hosts[2].swarmd, words('task exec shop_db.1 sh'), { stdin })).toBe(ROWS);
+  });
+
+  it('has all rows after the database has moved', LONG, async () => {
+    await swarmctl(hosts[1].swarmd, words('data move shop_pg --to m3'), { timeoutMs: LONG.timeout / 2 });
+    for (const host of hosts) await answers(host, `shop 2\n${ROWS}`);
+    expect(await runningTasks(hosts[0].docker, 'shop_db')).toMatchObject([{ Node: 'm3' }]);
+    const { stdout } = await inProject(SWARMCTL, 'stack deploy shop --plan --profile tools');
+    expect(stdout).toContain('service shop_db: stays as it is');
+    expect(stdout).toContain('service shop_tools: stays as it is');
+  });
+});
+
+/** The page, or why there is none. */
+async function request({ address }: OurMachine, body?: string): Promise<string> {
+  try {
+    const options = { signal: AbortSignal.timeout(60_000), ...(body === undefined ? {} : { method: 'POST', body }) };
+    const response = await fetch(`http://${address}:8080/`, options);
+    return response.ok ? await response.text() : `status ${response.status}`;
+  } catch (error) {
+    return `${address}: ${String(error)} (${String((error as Error).cause)})`;
+  }
+}
+
+function answers(host: OurMachine, page: string): Promise<void> {
+  return eventually(async () => expect(await request(host)).toBe(page));
+}
+
+function asOnWindows(text: string): string {
+  return `\ufeff${text.replaceAll('\n', '\r\n')}`;
+}

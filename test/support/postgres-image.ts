@@ -1,0 +1,43 @@
+import { writeFile } from 'node:fs/promises';
+
+import { runCommand, type DockerCli } from './docker-cli.js';
+
+/** Like the public image: it makes a database at the first start, with the password of POSTGRES_PASSWORD. */
+const START = `#!/bin/sh -e
+if [ ! -s "$PGDATA/PG_VERSION" ]; then
+  printf '%s\\n' "$POSTGRES_PASSWORD" >/tmp/password
+  initdb --no-sync --auth-local=trust --auth-host=md5 --pwfile=/tmp/password
+  echo 'host all all all md5' >>"$PGDATA/pg_hba.conf"
+fi
+chmod 700 "$PGDATA"
+exec postgres -c 'listen_addresses=*' -c fsync=off -c jit=off
+`;
+
+const COLLECT = `
+server="$(ls -v /usr/lib/postgresql/*/bin/postgres | tail -n 1)"
+home="\${server%/bin/postgres}"
+mkdir -p root && cd root
+mkdir -p bin etc tmp usr/share/zoneinfo var/run/postgresql var/lib/postgresql/data
+for name in postgres initdb psql pg_isready; do
+  cp --parents --dereference --update "$home/bin/$name" $(ldd "$home/bin/$name" | grep -o '/[^ ]*') .
+  ln -s "$home/bin/$name" bin
+done
+cp --parents --recursive --dereference "$home/lib/plpgsql.so" "$home/lib/dict_snowball.so" "/usr/share/postgresql/\${home##*/}" .
+cp /bin/busybox ../start bin
+for name in sh cat chmod head sleep; do ln -s busybox "bin/$name"; done
+printf 'root:x:0:0::/:/bin/sh\\npostgres:x:999:999::/:/bin/sh\\n' >etc/passwd
+printf 'root:x:0:\\npostgres:x:999:\\n' >etc/group
+chmod -R a+rX .
+chown 999:999 tmp var/run/postgresql var/lib/postgresql/data
+tar -cf ../image.tar .`;
+
+const SETTINGS = ['USER postgres', 'ENV PGDATA=/var/lib/postgresql/data', 'STOPSIGNAL SIGINT', 'CMD ["/bin/start"]'];
+
+/** Gives engines an image with this machine's PostgreSQL. */
+export async function importPostgres(name: string, directory: string, engines: readonly DockerCli[]): Promise<void> {
+  await writeFile(`${directory}/start`, START, { mode: 0o755 });
+  const { code, stderr } = await runCommand('sh', ['-ec', COLLECT], { cwd: directory });
+  if (code !== 0) throw new Error(`cannot make an image of PostgreSQL: ${stderr}`);
+  const args = ['import', ...SETTINGS.map((setting) => `--change=${setting}`), `${directory}/image.tar`, name];
+  await Promise.all(engines.map((engine) => engine.ok(args)));
+}
