@@ -15,7 +15,7 @@ export default defineConfig({
       {
         test: {
           name: 'unit',
-          include: ['{src,scripts,test/dialogues,test/scenarios}/**/*.test.ts'],
+          include: ['{src,scripts,test/dialogues,test/scenarios,test/soak}/**/*.test.ts'],
           setupFiles: ['test/support/property-seed.ts'],
           // Simulations take long where other programs are busy.
           testTimeout: 180_000,
@@ -58,6 +58,15 @@ export default defineConfig({
           globalSetup: ['test/support/global-setup.ts'],
           testTimeout: 600_000,
           hookTimeout: 180_000,
+        },
+      },
+      {
+        test: {
+          name: 'soak',
+          include: ['test/soak/soak.ts'],
+          globalSetup: ['test/support/global-setup.ts'],
+          hookTimeout: 180_000,
+          ...(canUnshare ? { pool: ownNetwork, setupFiles: ['test/support/clean-network.ts'] } : {}),
         },
       },
       {

@@ -1,5 +1,5 @@
 // Runs all tests that this machine supports: `npm test`, or `npm test -- unit|e2e [vitest options]`.
-// Two slow groups run only when they are named: `npm run test:kernel` and `npm run test:machine`.
+// Slow groups run only when they are named: `npm run test:kernel`, `npm run test:machine` and `npm run test:soak`.
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
@@ -12,7 +12,7 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const NODE = [`${root}node_modules/.bin/node`].find((path) => existsSync(path)) ?? process.execPath;
 const DEFAULT_PROJECTS = ['unit', 'e2e'];
 /** Durations in minutes, measured on two cores. The user sees them at the start. */
-const MINUTES = { unit: 3, e2e: 12, kernel: 15, machine: 9 };
+const MINUTES = { unit: 3, e2e: 12, kernel: 15, machine: 9, soak: 32 };
 const SLOWEST_SHOWN = 10;
 const SKIPPED = ['pending', 'skipped', 'todo'];
 /** The only end-to-end tests that CI may skip: no machine has both kernels. */
@@ -22,7 +22,7 @@ const given = process.argv.slice(2);
 const projects = Object.hasOwn(MINUTES, given[0]) ? [given.shift()] : DEFAULT_PROJECTS;
 const minutes = projects.reduce((sum, project) => sum + MINUTES[project], 0);
 process.stdout.write(`${projects.join(' and ')} tests: up to ${minutes} minutes on two cores\n`);
-if (projects.includes('e2e') || projects.includes('machine')) await installSystemPackages();
+if (projects.some((project) => ['e2e', 'machine', 'soak'].includes(project))) await installSystemPackages();
 if (projects.includes('e2e')) await installTraefik();
 if (projects.includes('kernel')) await installEmulatorAndKernel();
 process.exitCode = await runTests();

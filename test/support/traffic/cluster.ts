@@ -21,20 +21,26 @@ export interface Cluster {
   readonly application: Application;
 }
 
-/** @param swarmds the path of swarmd for each host. */
-export async function startCluster(lab: Lab, swarmds: readonly string[]): Promise<Cluster> {
+/** The cluster before it has a service. @param swarmds the path of swarmd for each host. */
+export async function startEmptyCluster(lab: Lab, swarmds: readonly string[]): Promise<Cluster> {
   const network = await lab.network();
   const application = await Application.install(lab);
   const hosts = await Promise.all(
     swarmds.map(async (swarmd, at) => Host.start(lab, `host-${at + 1}`, await network.namespace(), swarmd)),
   );
-  const [{ docker, dockerd, namespace }, ...workers] = hosts as [Host, ...Host[]];
+  const [{ docker, namespace }, ...workers] = hosts as [Host, ...Host[]];
   await docker.ok(['swarm', 'init', '--advertise-addr', namespace.address]);
   const token = await docker.ok(words('swarm join-token --quiet worker'));
   for (const worker of workers)
     await worker.docker.ok(['swarm', 'join', '--token', token, `${namespace.address}:2377`]);
   for (const { name } of hosts) await nodeIs(docker, name, 'Ready');
   await docker.ok(CREATE_NETWORK);
+  return { lab, hosts, docker, application };
+}
+
+export async function startCluster(lab: Lab, swarmds: readonly string[]): Promise<Cluster> {
+  const { hosts, docker, application } = await startEmptyCluster(lab, swarmds);
+  const [{ dockerd }] = hosts as [Host];
   await docker.ok([
     ...CREATE_SERVICE,
     ...words(`--name web --replicas ${hosts.length} --publish ${PUBLISHED_PORT}:80 --env ANSWER={{.Task.ID}}`),

@@ -72,6 +72,7 @@ export class Runner {
     const swarmd = isEarlier ? await installEarlier(this.#lab) : SWARMD;
     this.#traffic = new Traffic(await startCluster(this.#lab, [swarmd, swarmd, swarmd]), this.conditions);
     await this.#traffic.start();
+    await this.#traffic.settle();
     return this.#traffic;
   }
 }

@@ -56,7 +56,6 @@ export class Traffic {
       ...pace,
       'web:80',
     ]);
-    await this.settle();
   }
 
   /** Notes a step for {@link history}. Returns its time. */
