@@ -248,3 +248,12 @@ it.each(['version', 'verions'])('names the mistyped label com.swarmkit.%s until 
   await run('config update c --file two --label com.swarmkit.versions=3');
   expect(findings()).toBe('');
 });
+
+it('removes old data in a stack that is deployed all the time', async () => {
+  await run(`secret create key --file v0 ${IN_STACK},com.swarmkit.versions=2`);
+  for (let version = 1; version <= 12; version++) await run(`secret update key --file v${version}; 25s`);
+  const names = dialogue.world.store
+    .view((tx) => tx.find('secret', by.all()))
+    .map(({ spec }) => spec?.annotations?.name);
+  expect(new Set(names)).toEqual(new Set(['key', 'key.v11', 'key.v12']));
+});

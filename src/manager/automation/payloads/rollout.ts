@@ -30,6 +30,8 @@ import { oldVersions, versionOf, versionsKept, type Payload, type PayloadTable }
  * How long users must have left a service and its stack unchanged. `docker stack deploy` updates services one by one.
  */
 const SETTLE_MS = 30_000;
+/** In a stack that is never left unchanged, spare data go this long after they were replaced. */
+const SPARE_MS_MAX = 60_000;
 
 /** Updates services to the new data of secrets and configs, and removes old data that is no longer needed. */
 export class PayloadRollout implements Component {
@@ -48,6 +50,7 @@ class RolloutWork implements Reconciler {
   /** Old data by id. */
   readonly #old = new Map<string, PayloadTable>();
   readonly #quiet: Quiet;
+  readonly #aged: Quiet;
 
   constructor(
     private readonly deps: AutomationDeps,
@@ -55,6 +58,7 @@ class RolloutWork implements Reconciler {
     tx: ReadTransaction,
   ) {
     this.#quiet = new Quiet(deps.clock.monotonicMs(), SETTLE_MS);
+    this.#aged = new Quiet(deps.clock.monotonicMs(), SPARE_MS_MAX);
     for (const table of ['secret', 'config'] as const) {
       for (const payload of tx.find(table, by.all())) this.#note(table, payload);
     }
@@ -75,6 +79,7 @@ class RolloutWork implements Reconciler {
   observe(event: ObjectEvent): void {
     this.#quiet.observe(event, this.deps.clock.monotonicMs());
     if (event.table !== 'secret' && event.table !== 'config') return;
+    this.#aged.observe(event, this.deps.clock.monotonicMs());
     if (event.kind === 'remove') this.#old.delete(event.object.id);
     else this.#note(event.table, event.object);
   }
@@ -126,7 +131,7 @@ class RolloutWork implements Reconciler {
     const spare = store.view((tx) => spareVersions(tx, table, name));
     let wakeAtMs = Infinity;
     for (const old of spare) {
-      const atMs = this.#quiet.untilMs(old.id, old.spec?.annotations);
+      const atMs = Math.min(this.#quiet.untilMs(old.id, old.spec?.annotations), this.#aged.untilMs(old.id, undefined));
       if (atMs > clock.monotonicMs()) {
         wakeAtMs = Math.min(wakeAtMs, atMs);
         continue;
