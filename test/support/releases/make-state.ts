@@ -74,6 +74,7 @@ const SERVICES: readonly string[] = [
   `--name shop_web --label com.docker.stack.namespace=shop --label com.swarmkit.stack.revisions=3
     --label com.swarmkit.stack.on-failure=rollback ${SLEEP}`,
   '--name shop_yearly --label com.docker.stack.namespace=shop --label com.swarmkit.cron=@yearly --replicas 0 busybox:1 true',
+  `--name later --label com.swarmkit.after=impossible --replicas 0 ${SLEEP}`,
   `--name impossible --constraint node.labels.zone==nowhere ${SLEEP}`,
 ];
 
@@ -93,6 +94,7 @@ export async function makeState(lab: Lab, file: string): Promise<void> {
   await swarmctl(manager, words('resource create one --kind gadget -f -'), { stdin: '{"size":3}' });
   await runServices(docker);
   await addAlert(manager);
+  await addRecords(lab, manager);
   // Otherwise, the restored swarm would start the run that it has missed.
   await swarmctl(manager, words('cluster hold'));
 
@@ -144,6 +146,14 @@ async function addAlert(manager: Swarmd): Promise<void> {
     async () => /service:impossible.*ECONNREFUSED/s.test((await swarmctlInside(list)).stdout),
     SLOW,
   );
+}
+
+async function addRecords(lab: Lab, manager: Swarmd): Promise<void> {
+  const grant = '--role deploy --stack shop --ports 8000-8099 --network back';
+  await swarmctl(manager, words(`user add ci ${grant} --out ${lab.makeDirectory('ci')}`));
+  await swarmctl(manager, words('registry login 127.0.0.1:1/shop --username ci --password-stdin'), { stdin: 'word' });
+  await swarmctl(manager, words('data assign shop_Data --node worker --yes'));
+  await swarmctl(manager, words('cluster update --keep-images 30d'));
 }
 
 async function runServices(docker: DockerCli): Promise<void> {

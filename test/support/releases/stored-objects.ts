@@ -23,6 +23,8 @@ interface Shown {
   readonly kind?: string;
 }
 
+type Listed = Partial<Record<'name' | 'prefix' | 'state', string>>;
+
 interface Alert {
   readonly name: string;
   readonly pending?: readonly string[];
@@ -61,6 +63,11 @@ export async function storedObjects(manager: Swarmd, extensionId: string): Promi
   for (const { pending = [], ...target } of (await shownBySwarmctl(manager, 'alert', 'ls')) as readonly Alert[]) {
     // Later problems add to the list.
     objects[`alert ${target.name}`] = { ...target, pending: pending.filter((id) => id === 'service:impossible') };
+  }
+  for (const kind of ['user', 'registry', 'data']) {
+    // The state of a volume is that of its node.
+    for (const { state: _, ...record } of (await shownBySwarmctl(manager, kind, 'ls')) as readonly Listed[])
+      objects[`${kind} ${record.name ?? record.prefix}`] = record;
   }
   return JSON.parse(
     JSON.stringify(objects, (name, value: unknown) => (CHANGING.has(name) ? undefined : value)),
