@@ -83,6 +83,8 @@ export class AgentTunnels {
     output: TunnelOutbox,
     signal: AbortSignal,
   ): Promise<void> {
+    // Engines send archives in small pieces, and nobody waits for a single one.
+    if (kind.case !== 'task' || kind.value.action.case === 'readArchive') output.gather();
     let outcome = {};
     try {
       const handler = kind.case && (this.#deps.handlers[kind.case] as TunnelHandler<unknown> | undefined);

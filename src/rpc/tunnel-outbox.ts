@@ -8,6 +8,9 @@ import { joinedData } from './tunnel-bytes.js';
 const DATA_BYTES_MAX = 512 * 1024;
 const CHUNKS_MAX = 1_024;
 
+/** The start of a stream goes out piece by piece: joining only pays for long ones. */
+const UNJOINED_BYTES = 64 * 1024;
+
 /** What is sent through a tunnel. Data may arrive in other pieces. */
 export type SentPart = NonNullable<MessageInitShape<typeof TunnelMessageSchema>['part']>;
 
@@ -16,7 +19,7 @@ interface Batch {
   bytes: number;
 }
 
-/** What one end sends into a tunnel. Data that come while the connection is busy share a message; none is delayed. */
+/** What one end sends into a tunnel. Data that come while the connection is busy share a message. */
 export class TunnelOutbox implements AsyncIterable<{ readonly part: SentPart }> {
   readonly #waiting = new Handoff<SentPart | Batch>();
   readonly #used = new UsedBuffers();
@@ -24,11 +27,20 @@ export class TunnelOutbox implements AsyncIterable<{ readonly part: SentPart }> 
   #open: Batch | undefined;
   #lastTaken = Promise.resolve(true);
   #isClosed = false;
+  #gathers = false;
+  #bytes = 0;
+
+  /** From now on, holds data back until their message is full, or another part follows. */
+  gather(): void {
+    if (!this.#gathers) this.#endBatch();
+    this.#gathers = true;
+  }
 
   /** Waits while a full message is unsent. Resolves with false after the end. */
   async put(part: SentPart): Promise<boolean> {
-    if (part.case !== 'data') {
-      this.#open = undefined;
+    if (part.case === 'data') this.#bytes += part.value.length;
+    if (part.case !== 'data' || this.#bytes <= UNJOINED_BYTES) {
+      this.#endBatch();
       return (this.#lastTaken = this.#waiting.put(part));
     }
     const before = this.#lastTaken;
@@ -54,11 +66,17 @@ export class TunnelOutbox implements AsyncIterable<{ readonly part: SentPart }> 
   #add(chunk: Uint8Array): void {
     let batch = this.#open;
     if (batch === undefined || batch.bytes + chunk.length > DATA_BYTES_MAX || batch.chunks.length >= CHUNKS_MAX) {
+      this.#endBatch();
       batch = this.#open = { chunks: [], bytes: 0 };
-      this.#lastTaken = this.#waiting.put(batch);
+      if (!this.#gathers) this.#lastTaken = this.#waiting.put(batch);
     }
     batch.chunks.push(chunk);
     batch.bytes += chunk.length;
+  }
+
+  #endBatch(): void {
+    if (this.#gathers && this.#open !== undefined) this.#lastTaken = this.#waiting.put(this.#open);
+    this.#open = undefined;
   }
 
   #seal(batch: Batch): SentPart {
