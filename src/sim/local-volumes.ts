@@ -79,14 +79,15 @@ export class SimVolumes implements LocalVolumes {
   async *#read(files: readonly string[], signal: AbortSignal): AsyncGenerator<Uint8Array, string, undefined> {
     for (const file of files) {
       await sleep(this.clock, FILE_MS, signal);
-      yield new TextEncoder().encode(file);
+      yield new TextEncoder().encode(`${file}\n`);
     }
     return JSON.stringify(files);
   }
 
   async #write(files: string[], archive: AsyncIterable<Uint8Array>): Promise<void> {
     for await (const data of archive) {
-      files.push(new TextDecoder().decode(data));
+      // Tunnels join pieces that wait together.
+      files.push(...new TextDecoder().decode(data).trimEnd().split('\n'));
       if (this.disk === 'full') throw new SwarmError(Code.INTERNAL, 'no space left on device');
     }
     if (this.disk === 'faulty') files.shift();
