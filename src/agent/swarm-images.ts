@@ -1,4 +1,4 @@
-import { Images, isSwarmImage, type Task } from '../api/index.js';
+import { imageOfSpec, Images, isSwarmImage, type Task } from '../api/index.js';
 import { aborted, Code, errorText, orAborted, sleep, SwarmError, type Clock } from '../base/index.js';
 import { createClient, type RpcChannel, type SentPart } from '../rpc/index.js';
 import { TemporaryError, type Executor, type ImageStore } from './exec/index.js';
@@ -31,7 +31,7 @@ export class SwarmImages {
 
   /** What has to succeed before the task is prepared; undefined for other images. */
   stepFor({ spec }: Task): ((signal: AbortSignal) => Promise<void>) | undefined {
-    const name = spec?.runtime.case === 'container' ? spec.runtime.value.image : '';
+    const name = imageOfSpec(spec);
     const { images } = this.deps.executor;
     if (images === undefined || !isSwarmImage(name)) return undefined;
     return async (signal) => {

@@ -24,6 +24,8 @@ export function hasRolledItselfBack({ updateStatus, previousSpec }: Service): bo
   return state === ROLLBACK_STARTED || state === ROLLBACK_PAUSED || state === ROLLBACK_COMPLETED;
 }
 
-export function stackNameOf(spec: ServiceSpec | undefined): string | undefined {
-  return spec?.annotations?.labels['com.docker.stack.namespace'];
+export const NAMESPACE_LABEL = 'com.docker.stack.namespace';
+
+export function stackOf(spec: Pick<ServiceSpec, 'annotations'> | undefined): string | undefined {
+  return spec?.annotations?.labels[NAMESPACE_LABEL];
 }

@@ -8,6 +8,7 @@ import {
   PortConfig_PublishMode,
   privateAddressOf,
   RaftMemberStatus_Reachability,
+  stackOf,
   taskState,
   taskWait,
   UpdateStatus_UpdateState,
@@ -21,7 +22,7 @@ import {
   type Task,
 } from '../api/index.js';
 import { joinHostPort } from '../base/index.js';
-import { isCronJob, runOf, serviceProblem, stackOf } from '../manager/automation/index.js';
+import { isCronJob, runOf, serviceProblem } from '../manager/automation/index.js';
 import type { Kind, NetworkRow, NodeRow, Rows, ServiceMode, ServiceRow, TaskRow, UpdateState } from './model/rows.js';
 
 /** Maximum length of an error in a row; the task's page shows all of it. */

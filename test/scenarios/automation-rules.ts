@@ -2,6 +2,7 @@ import {
   automaticChange,
   msFromTimestamp,
   sameTaskSpec,
+  stackOf,
   TaskState,
   taskState,
   UpdateStatus_UpdateState,
@@ -11,14 +12,7 @@ import {
   type Task,
 } from '../../src/api/index.js';
 import { sameBytes } from '../../src/base/index.js';
-import {
-  nameOf,
-  planRestore,
-  REVISION_KIND,
-  sortedRevisions,
-  stackOf,
-  type Names,
-} from '../../src/manager/automation/index.js';
+import { nameOf, planRestore, REVISION_KIND, sortedRevisions, type Names } from '../../src/manager/automation/index.js';
 import type { Objects, StoreEvent, TableName } from '../../src/store/index.js';
 import type { SimController } from '../../src/sim/executor.js';
 import type { StoreWatcher } from '../../src/sim/observer.js';

@@ -1,6 +1,6 @@
 import { AFTER_LABEL } from '../labels.js';
 import type { Service, ServiceSpec } from '../messages.js';
-import { isJob, stackNameOf } from '../service-state.js';
+import { isJob, stackOf } from '../service-state.js';
 import { afterNames } from '../spec/after.js';
 
 export type ServiceFinder = (name: string) => Service | undefined;
@@ -16,7 +16,7 @@ export interface Upstream {
 
 /** The services that a name in the label may mean, in the order in which they are looked up. */
 export function namesMeant(spec: ServiceSpec | undefined, name: string): readonly string[] {
-  const stack = stackNameOf(spec);
+  const stack = stackOf(spec);
   return stack === undefined ? [name] : [`${stack}_${name}`, name];
 }
 

@@ -32,7 +32,7 @@ export {
   sortedRevisions,
   type StackRevision,
 } from './stacks/stack-revision.js';
-export { stackOf, stackSettings } from './stacks/stack-settings.js';
+export { stackSettings } from './stacks/stack-settings.js';
 export { stackFindings } from './stacks/stack-findings.js';
 export { EMPTY_DATA_WARNING, payloadFindings, payloadLabelWarning } from './payloads/payload-findings.js';
 export { MANAGERS_LABELS, ONLY_LABELS, unversionedText } from './payloads/payload-versions.js';

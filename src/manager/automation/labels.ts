@@ -29,8 +29,6 @@ import type { SwarmError } from '../../base/index.js';
 /** Labels that are requests. A manager that does not know them stores them, and then they mean nothing. */
 export const REQUEST_LABELS = [CRON_RUN_LABEL, STACK_ROLLBACK_LABEL] as const;
 
-export const NAMESPACE_LABEL = 'com.docker.stack.namespace';
-
 /** Labels of services, with an example for each one that users may set. */
 const SERVICE_LABELS: Readonly<Record<string, string>> = {
   [CRON_LABEL]: '0 3 * * *',

@@ -1,6 +1,5 @@
-import type { Annotations, Service } from '../../api/index.js';
+import { NAMESPACE_LABEL, type Annotations, type Service } from '../../api/index.js';
 import { by, type ObjectEvent, type ReadTransaction } from '../../store/index.js';
-import { NAMESPACE_LABEL } from './labels.js';
 
 /**
  * Remembers when users last changed a service or its stack, so that nothing happens automatically in the middle of a

@@ -1,6 +1,13 @@
 import { isDeepStrictEqual } from 'node:util';
 
-import { isOnNode, nodeTrouble, type DataRecord, type MoveDataRequest, type VolumeReport } from '../../api/index.js';
+import {
+  imageOfSpec,
+  isOnNode,
+  nodeTrouble,
+  type DataRecord,
+  type MoveDataRequest,
+  type VolumeReport,
+} from '../../api/index.js';
 import { Code, newId, sleep, SwarmError, toSwarmError } from '../../base/index.js';
 import type { Tunnel } from '../../rpc/index.js';
 import { dataRecord, type ReadTransaction } from '../../store/index.js';
@@ -166,7 +173,7 @@ function portableImages(tx: ReadTransaction, from: RemoteVolume, to: RemoteVolum
     ...liveTasksOf(tx, [from.volume]).map(({ spec }) => spec),
     ...servicesOf(tx, [from.volume]).map(({ spec }) => spec?.task),
   ];
-  const images = specs.flatMap((spec) => (spec?.runtime.case === 'container' ? spec.runtime.value.image : []));
+  const images = specs.flatMap((spec) => imageOfSpec(spec) || []);
   // Without a tag, the engine would send every tag of the repository.
   const tagged = images.map((image) => (/:[^/]*$/.test(image) ? image : `${image}:latest`));
   return new Set(one === other ? tagged.filter((image) => !image.includes('@')) : []);

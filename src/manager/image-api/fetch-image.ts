@@ -1,4 +1,4 @@
-import { create, ImagePartSchema, NodeRole, type ImagePart } from '../../api/index.js';
+import { create, imageOfSpec, ImagePartSchema, NodeRole, type ImagePart } from '../../api/index.js';
 import { Code, errorText, SwarmError } from '../../base/index.js';
 import {
   callingNode,
@@ -22,7 +22,7 @@ export async function* fetchImage(
   deps: FetchDeps,
 ): AsyncGenerator<ImagePart, void, undefined> {
   const tasks = deps.store.view((tx) => tx.find('task', by.node(callingNode(context))));
-  if (!tasks.some(({ spec }) => spec?.runtime.case === 'container' && spec.runtime.value.image === name)) {
+  if (!tasks.some(({ spec }) => imageOfSpec(spec) === name)) {
     throw new SwarmError(Code.PERMISSION_DENIED, 'name: must be the image of a task on this node');
   }
   using tunnel = await openSource(name, deps, context.signal);

@@ -5,6 +5,7 @@ import {
   SecretSpecSchema,
   ServiceSpecSchema,
   STACK_ROLLBACK_LABEL,
+  stackOf,
   UpdateServiceRequest_Rollback,
   VERSIONS_LABEL,
   type ServiceSpec,
@@ -12,7 +13,7 @@ import {
 } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
 import type { Objects } from '../../store/index.js';
-import { planRestore, referencesOf, REVISION_KIND, sortedRevisions, stackOf } from '../automation/index.js';
+import { planRestore, referencesOf, REVISION_KIND, sortedRevisions } from '../automation/index.js';
 import { fieldProblems } from './field-rules.js';
 import { isOwnName, ownerOf, whyNotOwn, type Asker, type JudgedTable, type NamedTable } from './ownership.js';
 import { refusal } from './refusal.js';

@@ -1,6 +1,5 @@
-import { CRON_OF_LABEL, granted, type Annotations, type User } from '../../api/index.js';
+import { CRON_OF_LABEL, granted, stackOf, type Annotations, type User } from '../../api/index.js';
 import { by, type Objects, type ReadTransaction } from '../../store/index.js';
-import { stackOf } from '../automation/index.js';
 import { notGranted } from './refusal.js';
 
 export type NamedTable = 'service' | 'network' | 'secret' | 'config';

@@ -4,6 +4,7 @@ import {
   hasAbility,
   isStockOrOlder,
   granted,
+  stackOf,
   timestampFromMs,
   UserChangeSchema,
   UserSchema,
@@ -16,7 +17,6 @@ import {
 import { Code, SwarmError, type Clock, type Random } from '../../base/index.js';
 import { certifyUser, createUserCa, parseCertificates, type CertifiedKey, type WebCrypto } from '../../ca/index.js';
 import { by, type ReadTransaction, type Store } from '../../store/index.js';
-import { stackOf } from '../automation/index.js';
 import { changedUser, checkApart, checkUserName } from './grant.js';
 import { ensureUserCa, putUser, userCa, userNamed, usersOf } from './records.js';
 

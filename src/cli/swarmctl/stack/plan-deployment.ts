@@ -4,13 +4,14 @@ import {
   DATA_KIND,
   namesMissedBy,
   PUBLISH_LABEL,
+  stackOf,
   StoreSnapshotSchema,
   type Service,
   type StoreSnapshot,
 } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
 import type { Router } from '../../../engine-api/index.js';
-import { nameOf, runOf, stackOf } from '../../../manager/automation/index.js';
+import { nameOf, runOf } from '../../../manager/automation/index.js';
 import { rehearse } from '../../../manager/rehearsal.js';
 import type { Session } from '../session.js';
 import type { DeployPlan, PlannedStep } from './deploy-plan.js';

@@ -5,6 +5,7 @@ import {
   EndpointSpecSchema,
   JobStatusSchema,
   madeByItself,
+  NAMESPACE_LABEL,
   RestartPolicy_RestartCondition,
   RestartPolicySchema,
   ServiceSchema,
@@ -20,7 +21,7 @@ import {
 } from '../../../api/index.js';
 import { Code, newId, SwarmError, type Random } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { NAMESPACE_LABEL, isOwnLabel } from '../labels.js';
+import { isOwnLabel } from '../labels.js';
 
 /** How often a run retries a failed task, unless the service specifies something else. */
 const ATTEMPTS = 3n;

@@ -1,10 +1,9 @@
-import type { Control, Resource, Service } from '../../../api/index.js';
+import { stackOf, type Control, type Resource, type Service } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import type { CallOptions, RpcClient } from '../../../rpc/index.js';
 import type { Names } from '../references.js';
 import { defaultTarget } from './stack-restore.js';
 import { isPresent, REVISION_KIND, sortedRevisions, type StackRevision } from './stack-revision.js';
-import { stackOf } from './stack-settings.js';
 
 /** How a client, such as swarmctl or the dashboard, reaches a manager. */
 export interface ControlAccess {

@@ -1,9 +1,8 @@
-import type { Finding } from '../../../api/index.js';
+import { stackOf, type Finding } from '../../../api/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { failedUpdateMs } from './stack-health.js';
 import { recordIn, STACK_RECORD_KIND, type Member, type StackRecord } from './stack-record.js';
 import { REVISIONS_BYTES_MAX } from './stack-revision.js';
-import { stackOf } from './stack-settings.js';
 
 type Problem = Omit<Finding, 'id' | 'severity' | 'subject'>;
 

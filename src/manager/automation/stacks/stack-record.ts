@@ -1,10 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 
-import { create, ResourceSchema, type Resource } from '../../../api/index.js';
+import { create, NAMESPACE_LABEL, ResourceSchema, type Resource } from '../../../api/index.js';
 import { newId, type Random } from '../../../base/index.js';
 import { by, declareKind, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import { NAMESPACE_LABEL } from '../labels.js';
 
 /** Kind of the resources in which leaders note the deployments of a stack: one for each stack with revisions. */
 export const STACK_RECORD_KIND = 'com.swarmkit.stack.record';

@@ -1,5 +1,6 @@
 import {
   STACK_ROLLBACK_REASON,
+  stackOf,
   withLabels,
   STACK_ROLLBACK_LABEL,
   type Service,
@@ -11,7 +12,6 @@ import { wrongLabel } from '../labels.js';
 import { servicesOfStack } from '../quiet.js';
 import { defaultTarget, restoreStack, type RestoreDeps } from './stack-restore.js';
 import { revisionsOf, type StackRevision } from './stack-revision.js';
-import { stackOf } from './stack-settings.js';
 
 const PREVIOUS = 'previous';
 

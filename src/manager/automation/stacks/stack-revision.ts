@@ -5,6 +5,7 @@ import { equals } from '@bufbuild/protobuf';
 import {
   create,
   fromBinary,
+  NAMESPACE_LABEL,
   toBinary,
   asByPerson,
   AnnotationsSchema,
@@ -26,7 +27,7 @@ import {
 } from '../../../api/index.js';
 import { newId, type Random } from '../../../base/index.js';
 import { by, declareKind, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import { NAMESPACE_LABEL, REQUEST_LABELS } from '../labels.js';
+import { REQUEST_LABELS } from '../labels.js';
 import { withPresentNames, type Names } from '../references.js';
 
 /** Kind of the resources that hold revisions. Stock managers replicate them, too. */

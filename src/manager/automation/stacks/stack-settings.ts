@@ -2,11 +2,12 @@ import {
   STACK_ON_FAILURE_LABEL,
   STACK_REVISIONS_LABEL,
   STACK_ROLLBACK_LABEL,
+  stackOf,
   type Service,
   type ServiceSpec,
 } from '../../../api/index.js';
 import { isSwarmError } from '../../../base/index.js';
-import { countOf, NAMESPACE_LABEL, wrongLabel } from '../labels.js';
+import { countOf, wrongLabel } from '../labels.js';
 
 const REVISIONS_MAX = 100;
 
@@ -20,11 +21,6 @@ export interface StackSettings {
   readonly kept: number;
   /** Whether a failed update rolls the whole stack back. */
   readonly goesBack: boolean;
-}
-
-/** The name of the stack to which a service belongs. */
-export function stackOf(spec: Pick<ServiceSpec, 'annotations'> | undefined): string | undefined {
-  return spec?.annotations?.labels[NAMESPACE_LABEL];
 }
 
 /** What one service requests for its stack. @throws SwarmError that names the label. */

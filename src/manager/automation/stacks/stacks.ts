@@ -1,4 +1,4 @@
-import { isHeld, TaskState, taskState } from '../../../api/index.js';
+import { isHeld, stackOf, TaskState, taskState } from '../../../api/index.js';
 import { errorText, type Component, type Pace } from '../../../base/index.js';
 import {
   by,
@@ -16,7 +16,7 @@ import { DEPLOYMENT_PAUSE_MS } from './stack-deployments.js';
 import { recordResource, STACK_RECORD_KIND } from './stack-record.js';
 import { CannotGoBack, type RestoreDeps } from './stack-restore.js';
 import { REVISION_KIND, revisionsOf } from './stack-revision.js';
-import { stackOf, stackSettings } from './stack-settings.js';
+import { stackSettings } from './stack-settings.js';
 import { giveUp, judge, note, remember, takeBack, type Look } from './stack-steps.js';
 
 /** How often to look at the tasks of a stack that is not good. Less often in a large swarm, where looks cost more. */

@@ -1,4 +1,4 @@
-import { create, incumbents, ResourceSchema, type Service, type Task, type TaskSpec } from '../../../api/index.js';
+import { create, imageOfSpec, incumbents, ResourceSchema, type Service, type Task } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
 import { by, putResource, removeResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 
@@ -11,15 +11,15 @@ const IMAGES_MAX = 10;
 /** The images that the service leaves for its present one: those of its tasks, and those that it had before. */
 export function leftImages(tx: ReadTransaction, service: Service, tasks: readonly Task[]): readonly string[] {
   const specs = incumbents(tasks).map(({ spec }) => spec);
-  const running = [...new Set((specs.length > 0 ? specs : [service.previousSpec?.task]).map(imageOf))];
-  const isPresent = (image: string): boolean => isSameImage(image, imageOf(service.spec?.task));
+  const running = [...new Set((specs.length > 0 ? specs : [service.previousSpec?.task]).map(imageOfSpec))];
+  const isPresent = (image: string): boolean => isSameImage(image, imageOfSpec(service.spec?.task));
   if (running.some(isPresent)) return [];
   return [...running, ...notedImages(tx, service.id)].filter((image) => image !== '' && !isPresent(image));
 }
 
 /** Notes the image with which the service waits. After a third version or a rollback, no task or spec tells of it. */
 export function noteImage(tx: WriteTransaction, random: Random, { id, spec }: Service): void {
-  const [noted, image] = [notedImages(tx, id), imageOf(spec?.task).replaceAll(' ', '')];
+  const [noted, image] = [notedImages(tx, id), imageOfSpec(spec?.task).replaceAll(' ', '')];
   if (image === '' || noted.includes(image)) return;
   const labels = { images: [...noted, image].slice(-IMAGES_MAX).join(' ') };
   putResource(tx, random, KIND, create(ResourceSchema, { annotations: { name: PREFIX + id, labels } }));
@@ -38,10 +38,6 @@ export function servicesWithImages(tx: ReadTransaction): readonly string[] {
 
 function notedImages(tx: ReadTransaction, serviceId: string): readonly string[] {
   return tx.find('resource', by.name(PREFIX + serviceId))[0]?.annotations?.labels['images']?.split(' ') ?? [];
-}
-
-export function imageOf(spec: TaskSpec | undefined): string {
-  return spec?.runtime.case === 'container' ? spec.runtime.value.image : '';
 }
 
 /** The docker CLI adds the digest only when it reaches the registry. */

@@ -1,6 +1,7 @@
 import {
   CRON_LABEL,
   hasRolledItselfBack,
+  imageOfSpec,
   isJob,
   isPaused,
   isUpdating,
@@ -19,7 +20,7 @@ import { jobSlotState } from '../job-progress.js';
 import { isPerNode, jobIteration, replicas } from '../mode.js';
 import { groupTasks } from '../slot.js';
 import { isInvalidNode, isRunnable, isUp, slotKey } from '../task.js';
-import { imageOf, isSameImage } from './left-images.js';
+import { isSameImage } from './left-images.js';
 
 export interface Waiter {
   readonly tx: ReadTransaction;
@@ -63,7 +64,7 @@ function obstacleIn({ service }: Upstream, waiter: Waiter): Obstacle | undefined
 }
 
 function jobObstacle(job: Service, tasks: readonly Task[], waiter: Waiter): Obstacle | undefined {
-  if (waiter.leftImages.some((image) => isSameImage(image, imageOf(job.spec?.task)))) return 'outdated';
+  if (waiter.leftImages.some((image) => isSameImage(image, imageOfSpec(job.spec?.task)))) return 'outdated';
   const ofRun = tasks.filter((task) => task.jobIteration?.index === jobIteration(job));
   const states = [...groupTasks(ofRun, (task) => slotKey(job, task))].flatMap(([key, slot]) => {
     const state = jobSlotState(slot, isPerNode(job));

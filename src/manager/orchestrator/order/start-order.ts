@@ -6,7 +6,7 @@ import {
   isOfPresentVersion,
   sameEndpointSpec,
   sameTaskSpec,
-  stackNameOf,
+  stackOf,
   TaskState,
   taskWait,
   updateWait,
@@ -78,10 +78,10 @@ export class StartOrder {
     const before = event.kind === 'update' ? event.oldObject.spec : undefined;
     if (spec === before) return;
     if (afterNames(spec).length + afterNames(before).length > 0) this.#due.add(id);
-    const stack = stackNameOf(spec);
+    const stack = stackOf(spec);
     if (stack === undefined) return;
     for (const gate of this.#gates.values()) {
-      if (stackNameOf(gate.spec) !== stack) continue;
+      if (stackOf(gate.spec) !== stack) continue;
       gate.quietAtMs = monotonicMs + QUIET_MS;
       gate.lookAtMs = monotonicMs;
     }
