@@ -130,16 +130,19 @@ describe('doctor says why it has not checked', () => {
     };
     const [lost] = [add({}), add({}), add({}, earlierProgram('0.7.0'))];
     add({ paths: { probe: (_step, _probes, signal) => aborted(signal).then(() => ({})) } });
+    // Without usage to report, it listens for no requests, like a stock agent.
+    cluster.program = earlierProgram('0.7.0');
+    cluster.addWorker();
     await cluster.step(5_000);
     expect((await run('cluster doctor')).out).toContain('The swarm is well. Some paths were not checked');
     cluster.crash(lost, 'machine');
     await cluster.step(30_000);
     expect((await run('cluster doctor')).out.match(/(?<=not checked: ).*/g)?.sort()).toEqual([
-      'm1: stock Docker, or a swarmd that is old or not connected',
+      'm1, w3: swarmd runs no overlay networks there',
       'w2: down',
-      'w3: swarmd runs no overlay networks there',
       'w4: swarmd 0.7.0 or earlier',
       'w5: no answer in time',
+      'w6: stock Docker, or a swarmd that is old or not connected',
     ]);
   });
 
