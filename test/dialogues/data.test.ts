@@ -6,6 +6,7 @@ import {
   pinOf,
   taskState,
   TaskState,
+  type Node,
   unpinned,
   type Service,
   type Task,
@@ -119,4 +120,27 @@ it('reports what a stock leader has done, and restores the pin', async () => {
   });
   expect(findings()).toMatchObject([{ what: 'service db runs on w1, but its volume pg is on w2' }]);
   expect(await dialogue.answer('data move pg --to w1 --replace')).toContain('first say which one counts');
+});
+
+it('assigns a volume to a machine that has joined anew, once its earlier task has stopped', async () => {
+  await run(`${CREATE} ${STAY}`, 'advance 10s', 'nodes w2', 'lose w1', 'advance 1m');
+  const { store } = dialogue.world;
+  await store.update((tx) => {
+    const [old, anew] = ['w1', 'w2'].map((id) => tx.get('node', id)) as [Node, Node];
+    tx.update('node', { ...old, description: anew.description });
+  });
+  let isRunning = true;
+  const earlier = `db.1.${tasks().find(({ nodeId }) => nodeId === 'w1')?.id}`;
+  dialogue.world
+    .host('w2')
+    .executor.localVolumes.addUser(earlier, { volumes: ['pg'], isTask: true, isRunning: () => isRunning });
+  expect(await dialogue.answer('data assign pg --node w2 --yes')).toContain('still uses volume pg on w2');
+  isRunning = false;
+  await run('data assign pg --node w2 --yes', 'advance 10s');
+  expect(runningOn()).toContain('w2');
+});
+
+it('says where a constraint to one node may come from', async () => {
+  await run(`${CREATE} ${STAY} --constraint node.id==w1`, 'nodes w2', 'advance 10s');
+  expect(await dialogue.answer('data move pg --to w2')).toContain('a bind mount or a port with an address');
 });

@@ -359,6 +359,8 @@ export class LocalNode {
 
   /** The address of a joined node. It is not saved, because it can change with every start. */
   async #presentAddress(start: SavedStart): Promise<string> {
+    // A restored manager has joined nobody.
+    if (start.remoteAddr === '' && start.advertiseAddr !== '') return '';
     try {
       return await localAddressForJoin(hostOf(start.listenAddr), start.remoteAddr, this.#host);
     } catch (error) {

@@ -4,7 +4,7 @@ import { byLastUse, dataRecord, tasksOfVolume } from '../../store/index.js';
 import type { DataDeps } from './deps.js';
 import { assigned, writeRecords } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
-import { checkAssignment } from './rules.js';
+import { checkAssignment, checkNoStrayTask } from './rules.js';
 import { evict } from './users.js';
 
 /** Declares that volumes are on a node, and sends their tasks there. Returns the consequences. */
@@ -53,8 +53,9 @@ async function consequenceOf(target: RemoteVolume, { store }: DataDeps): Promise
     );
   const left = home === undefined || home === nodeName ? '' : ` Nothing is copied from ${home}.`;
   if (!canLook) return `Tasks will use the volume ${volume} of ${nodeName}, or an EMPTY one if it has none.${left}`;
-  if (!(await target.settle(record)).exists)
-    return `${nodeName} has no volume ${volume}: tasks will start on an EMPTY one.${left}`;
+  const state = await target.settle(record);
+  store.view((tx) => checkNoStrayTask(tx, target, state));
+  if (!state.exists) return `${nodeName} has no volume ${volume}: tasks will start on an EMPTY one.${left}`;
   const which = record?.earlierNodeIds.includes(nodeId) === true ? 'OLDER copy of' : 'volume';
   return `Tasks will use the ${which} ${volume} that ${nodeName} has.${left}`;
 }

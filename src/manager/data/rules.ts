@@ -27,6 +27,9 @@ import { isWanted, liveTasksOf, serviceName, servicesOf, withPresentPlacement } 
 /** Each volume of a move keeps a tunnel open until all are copied, and a node has 32. */
 const VOLUMES_MAX = 24;
 
+const TIED =
+  '. In a Compose project, a bind mount or a port with an address adds that constraint: remove it, and deploy again';
+
 interface Wish {
   readonly volumes: readonly string[];
   readonly nodeId: string;
@@ -52,7 +55,10 @@ export function planMove(tx: ReadTransaction, wish: Wish, obstacleOn: DataDeps['
     for (const task of liveTasksOf(tx, [record.volume]).filter(isWanted)) {
       checkUser(tx, task, record);
       const obstacle = obstacleOn(wish.nodeId, withPresentPlacement(tx, task));
-      if (obstacle !== undefined) throw refusal(`service ${nameOf(task)} could not run on ${to}: ${obstacle}`);
+      if (obstacle === undefined) continue;
+      throw refusal(
+        `service ${nameOf(task)} could not run on ${to}: ${obstacle}${obstacle.includes('node.id==') ? TIED : ''}`,
+      );
     }
   }
   return records;
@@ -72,6 +78,21 @@ export function checkAssignment(tx: ReadTransaction, wish: Wish): void {
     throw refusal(`tasks mount ${left.join(' and ')} too, so name them all: ${command}`);
   }
   for (const task of liveTasksOf(tx, wish.volumes)) if (task.nodeId !== wish.nodeId) checkNoJob(task);
+}
+
+/** After a restore or a rejoin, a machine may still run the tasks of the node that it was. Nothing would stop them. */
+export function checkNoStrayTask(
+  tx: ReadTransaction,
+  { volume, nodeId }: Pick<DataRecord, 'volume' | 'nodeId'>,
+  { users }: VolumeReport,
+): void {
+  const isOwn = (name: string): boolean => tx.get('task', name.slice(name.lastIndexOf('.') + 1))?.nodeId === nodeId;
+  const stray = users.find(({ name, isTask, isRunning }) => isTask && isRunning && !isOwn(name));
+  if (stray === undefined) return;
+  throw refusal(
+    `container ${stray.name} still uses volume ${volume} on ${nodeName(tx, nodeId)}, and is no task of that node: ` +
+      'stop it there with docker stop, or two tasks would share the files',
+  );
 }
 
 export function checkForgetting(tx: ReadTransaction, volume: string): void {

@@ -1,6 +1,6 @@
 import { Option } from 'commander';
 
-import { DataVolumeSchema, type MoveDataResponse } from '../../../api/index.js';
+import { DataVolumeSchema, NodeStatus_State, type Node, type MoveDataResponse } from '../../../api/index.js';
 import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
 import { confirm } from '../confirm.js';
 import { forEach } from '../each.js';
@@ -83,7 +83,7 @@ async function list(session: Session, _args: readonly string[], flags: { readonl
 async function move(session: Session, volumes: readonly string[], flags: MoveFlags): Promise<void> {
   if (flags.to === undefined) throw new UsageError('--to: name the new node, such as --to w2');
   const timeoutMs = timeoutOf(flags);
-  const node = await resolveNode(session, flags.to);
+  const node = await resolveTarget(session, flags.to);
   const request = { volumes: [...volumes], nodeId: node.id, replace: flags.replace === true };
   const moved = await showSteps(session, session.data.moveData(request, session.stream)).catch(
     async (error: unknown) => {
@@ -116,7 +116,7 @@ async function showSteps(session: Session, messages: AsyncIterable<MoveDataRespo
 
 async function assign(session: Session, volumes: readonly string[], flags: AssignFlags): Promise<void> {
   if (flags.node === undefined) throw new UsageError('--node: name the node that has the files, such as --node w2');
-  const node = await resolveNode(session, flags.node);
+  const node = await resolveTarget(session, flags.node);
   const send = (dryRun: boolean) =>
     session.data.assignData({ volumes: [...volumes], nodeId: node.id, dryRun }, session.stream).catch(explain);
   const { consequences } = await send(flags.yes !== true);
@@ -126,6 +126,13 @@ async function assign(session: Session, volumes: readonly string[], flags: Assig
     await send(false);
   }
   for (const volume of volumes) await session.print(`${volume} is on ${flags.node}`);
+}
+
+/** After a restore or a rejoin, the node that a machine was has the same name, and is down. */
+async function resolveTarget(session: Session, given: string): Promise<Node> {
+  const { nodes } = await session.control.listNodes({ filters: { names: [given] } }, session.call);
+  const [ready, ...others] = nodes.filter(({ status }) => status?.state === NodeStatus_State.READY);
+  return ready !== undefined && others.length === 0 ? ready : resolveNode(session, given);
 }
 
 function explain(error: unknown): never {
