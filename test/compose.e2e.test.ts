@@ -165,6 +165,7 @@ requires({ ...MACHINES, newestClients: true, postgres: true })('the Compose proj
     const counts = await countRequests(async () => {
       const printed = await deploy(1);
       expect(printed).toMatch(/last lines of shop_migrate:[^]*relation "odrers" does not exist/);
+      expect(printed).toContain('shop_web keeps its old version');
       expect(printed).toMatch(/swarmctl: shop_migrate: .*exit \(3\)/);
     });
     expect(Object.keys(counts)).toEqual([`shop 1\n${ROWS}`]);

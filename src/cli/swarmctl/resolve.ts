@@ -82,7 +82,18 @@ export async function resolveTask(session: Session, given: string): Promise<Task
   return resolve('task', given, {
     get: async (taskId) => (await control.getTask({ taskId }, call)).task,
     list: async (filters) => (await control.listTasks({ filters }, call)).tasks,
+  }).catch(async (error: unknown) => {
+    if (!isSwarmError(error, Code.NOT_FOUND)) throw error;
+    throw new SwarmError(Code.NOT_FOUND, error.message + (await taskHint(session, given)));
   });
+}
+
+/** Users often leave out the slot, or the name of the stack. */
+async function taskHint({ control, call }: Session, given: string): Promise<string> {
+  const { services } = await control.listServices({}, call);
+  const names = services.map(({ spec }) => spec?.annotations?.name ?? '').sort();
+  const meant = names.includes(given) ? given : names.find((name) => name.endsWith(`_${given.split('.')[0]}`));
+  return meant === undefined ? '' : `: write it like ${meant}.1; swarmctl service ps ${meant} lists the tasks`;
 }
 
 /** The newest task at a place of a service. The last dot separates service and place; ids have no dots. */

@@ -130,6 +130,7 @@ describe('task why', () => {
       const err = `swarmctl: task ${unknown} not found\n`;
       expect(await world.run(`task why ${unknown}`)).toMatchObject({ code: 1, err });
     }
+    expect((await world.run('task why web')).err).toContain('task web not found: write it like web.1');
   });
 });
 

@@ -1,4 +1,4 @@
-import { PortConfig_Protocol, type Service, type Task } from '../../../api/index.js';
+import { PortConfig_Protocol, updateWait, type Service, type Task } from '../../../api/index.js';
 import { Code, errorText, sleep, SwarmError } from '../../../base/index.js';
 import { oneLine } from '../render/text.js';
 import { detailsOf, patiently } from '../service/follow.js';
@@ -47,7 +47,7 @@ export async function followStack(session: Session, followed: FollowedStack): Pr
       const [state, nowMs] = [stateOfAll(members), clock.monotonicMs()];
       if (state !== since.state) since = { state, atMs: nowMs };
       const isStable = nowMs - since.atMs >= STABLE_MS;
-      if (state === 'failed' && isStable) throw await failureOf(session, members);
+      if (state === 'failed' && isStable) throw await failureOf(session, members, seen);
       if (state === 'settled' && isStable) {
         return await session.note(
           [`${stack} is deployed`, ...seen.flatMap(({ service }) => portLines(service))].join('\n'),
@@ -81,13 +81,22 @@ async function look({ control, call }: Session, names: readonly string[]): Promi
 }
 
 /** Names the cause rather than a service that only waited for it. */
-async function failureOf(session: Session, members: readonly MemberProgress[]): Promise<SwarmError> {
+async function failureOf(
+  session: Session,
+  members: readonly MemberProgress[],
+  seen: readonly ServiceView[],
+): Promise<SwarmError> {
   const failed = members.filter(({ state }) => state === 'failed');
   const causes = failed.filter(({ witness }) => witness !== undefined);
   for (const { name, witness } of causes) {
     const lines = await lastLines(session, witness?.id ?? '');
     if (lines.length > 0) await session.note([`last lines of ${name}:`, ...lines].join('\n  '));
   }
+  for (const { service } of seen) {
+    if (updateWait(service) !== undefined)
+      await session.note(`${service.spec?.annotations?.name} keeps its old version`);
+  }
+  for (const { witness } of causes) await session.note(`more: swarmctl task why ${witness?.id}`);
   const reasons = (causes.length > 0 ? causes : failed).map((member) => {
     const error = member.witness?.status?.err ?? '';
     return `${member.name}: ${member.failure}${error === '' ? detailsOf(member) : ` (${error})`}`;
