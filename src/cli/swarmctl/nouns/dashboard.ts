@@ -18,7 +18,8 @@ interface DashboardFlags {
 }
 
 interface LinkFlags {
-  readonly role?: 'view' | 'operate' | 'admin';
+  readonly role: 'view' | 'operate' | 'admin';
+  readonly isRoleGiven?: boolean;
   readonly for: string;
 }
 
@@ -40,14 +41,17 @@ export function addDashboardCommands(program: Program, web: World['web']): void 
       options: [
         new Option(
           '--role <role>',
-          'view: read-only; operate: also changes; admin: also terminals; a user keeps its own role (default view)',
-        ).choices(['view', 'operate', 'admin']),
+          'view: read-only; operate: also changes; admin: also terminals; a user keeps its own role',
+        )
+          .choices(['view', 'operate', 'admin'])
+          .default('view')
+          .implies({ isRoleGiven: true }),
         new Option('--for <duration>', 'how long they stay logged in').default('12h'),
       ],
     },
     async (session, [name = ''], flags) => {
       const forMs = parseMilliseconds('--for', flags.for);
-      const { role = '' } = flags;
+      const role = flags.isRoleGiven === true ? flags.role : '';
       const request = { name, role, operate: role === 'operate' || role === 'admin', session: durationFromMs(forMs) };
       const { url } = await session.operator.createDashboardLink(request, session.call).catch(withRemedy);
       await session.print(session.flags.json ? renderJson({ url }) : url);
