@@ -3,6 +3,8 @@ import { once, type EventEmitter } from 'node:events';
 
 import type { Header } from 'tar-stream';
 
+import { UsedBuffers } from '../../base/index.js';
+
 /** Extended headers that the plain ones repeat, that depend on the machine, or that reading a file changes. */
 const IGNORED = new Set(['path', 'linkpath', 'size', 'uname', 'gname', 'atime', 'ctime']);
 
@@ -22,7 +24,9 @@ export async function* withDigest(archive: AsyncIterable<Uint8Array>): AsyncGene
   });
   const finished = once(events, 'finish');
   finished.catch(() => undefined);
+  const used = new UsedBuffers();
   for await (const data of archive) {
+    used.add(data.length);
     if (entries.destroyed) break;
     if (!entries.write(data)) await once(events, 'drain');
     yield data;
