@@ -12,10 +12,6 @@ export class SlowestFirst extends BaseSequencer {
 const SLOWEST = [
   'test/traffic',
   'test/compose',
-  'test/data',
-  'test/ports',
-  'test/disks',
-  'test/start-order',
   'test/alerts',
   'test/container-view',
   'test/host-networks',

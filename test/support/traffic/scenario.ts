@@ -7,7 +7,7 @@ export interface Scenario {
   readonly name: string;
   /** What must hold. */
   readonly title: string;
-  /** Whether the manager is to find a node down. */
+  /** Shortens the heartbeat, so that a lost node is soon down. So is one whose swarmd restarts slowly. */
   readonly losesNode?: true;
   /** Whether it needs a cluster that was created with 0.5.0. */
   readonly startsEarlier?: true;

@@ -33,7 +33,6 @@ export const UPGRADE_SCENARIOS: readonly Scenario[] = [
     name: 'upgrade-0.5.0',
     title: 'containers of 0.5.0 stay reachable, an update then loses no request, and a plain one survives a reboot',
     startsEarlier: true,
-    losesNode: true,
     async run(traffic) {
       const [, , plainHost] = traffic.hosts;
       const seconds: Record<string, number> = {};
