@@ -2,27 +2,23 @@ import {
   create,
   Data,
   dataResourceName,
-  DataVolumeSchema,
-  homeName,
   isPaused,
   MoveDataResponseSchema,
   nodeTrouble,
-  type DataRecord,
-  type DataVolume,
   type MoveDataRequest,
   type MoveDataResponse,
 } from '../../api/index.js';
 import { canceled, Code, LinkedController, sleep, SwarmError, WakeUp, type Component } from '../../base/index.js';
 import { bindService, type BoundService } from '../../rpc/index.js';
-import { dataRecords, removeResource, type ReadTransaction } from '../../store/index.js';
+import { removeResource } from '../../store/index.js';
 import { assign } from './assign.js';
 import type { DataDeps } from './deps.js';
 import { DataKeeper } from './keeper.js';
+import { DataListing } from './listing.js';
 import { Move } from './move.js';
-import { nodesWithLeftovers } from './records.js';
 import type { Tell } from './remote-volume.js';
-import { checkForgetting, nodeName, planMove } from './rules.js';
-import { serviceName, servicesOf } from './users.js';
+import { checkForgetting, planMove } from './rules.js';
+import { servicesOf } from './users.js';
 
 /** Time between two messages about the same step. */
 const PROGRESS_PERIOD_MS = 500;
@@ -34,11 +30,13 @@ const CONNECT_MS = 15_000;
 export class DataServer implements Component {
   readonly #deps: DataDeps;
   readonly #keeper: DataKeeper;
+  readonly #listing: DataListing;
   readonly #moves = new Set<LinkedController>();
 
   constructor(deps: DataDeps) {
     this.#deps = { ...deps, log: deps.log.child({ module: 'data' }) };
     this.#keeper = new DataKeeper(this.#deps);
+    this.#listing = new DataListing(this.#deps);
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -54,7 +52,7 @@ export class DataServer implements Component {
   service(): BoundService {
     const { store } = this.#deps;
     return bindService(Data, {
-      listData: async () => ({ volumes: store.view((tx) => dataRecords(tx).map((record) => listed(tx, record))) }),
+      listData: async () => ({ volumes: this.#listing.list() }),
       moveData: (wish, { signal }) => this.#follow(wish, signal),
       assignData: async (wish, { signal }) => {
         using _ = this.#keeper.claim(wish.volumes);
@@ -128,24 +126,4 @@ export class DataServer implements Component {
       this.#moves.delete(life);
     }
   }
-}
-
-function listed(tx: ReadTransaction, record: DataRecord): DataVolume {
-  const { volume, nodeId, earlierNodeIds } = record;
-  return create(DataVolumeSchema, {
-    name: volume,
-    nodeId,
-    hostname: homeName(record, tx.get('node', nodeId)),
-    state: stateOf(tx, record),
-    services: servicesOf(tx, [volume]).map(serviceName).sort(),
-    earlierHostnames: earlierNodeIds.flatMap((id) => tx.get('node', id)?.description?.hostname ?? []),
-  });
-}
-
-function stateOf(tx: ReadTransaction, record: DataRecord): string {
-  if (record.movingTo !== '') return `moving to ${nodeName(tx, record.movingTo)}`;
-  const trouble = nodeTrouble(tx.get('node', record.nodeId));
-  const own = trouble === undefined ? (record.arriving ? 'arriving' : 'ready') : `node ${trouble}`;
-  const leftovers = nodesWithLeftovers(record).map((id) => `clean-up pending on ${nodeName(tx, id)}`);
-  return [own, ...leftovers].join(', ');
 }
