@@ -1,4 +1,4 @@
-import type { LocalVolume, LocalVolumes, OpenVolume } from '../agent/exec/index.js';
+import type { LocalVolume, LocalVolumes, OpenVolume, Stamp, VolumeStamps } from '../agent/exec/index.js';
 import { Code, sleep, SwarmError, type Clock } from '../base/index.js';
 
 /** Time of a call to the engine, and to read one file. */
@@ -10,6 +10,7 @@ interface SimVolume {
   readonly files: string[];
   /** The containers that have started with it, in order. */
   readonly mounts: string[];
+  stamp?: Stamp;
 }
 
 interface SimUser {
@@ -25,6 +26,18 @@ export class SimVolumes implements LocalVolumes {
   readonly users = new Map<string, SimUser>();
   /** `full`: unpacking fails after the first file. `faulty`: it silently loses that file. */
   disk: 'well' | 'full' | 'faulty' = 'well';
+
+  readonly stamps: VolumeStamps = {
+    read: async (name) => {
+      const volume = this.volumes.get(name);
+      return { exists: volume !== undefined, stamp: volume && (volume.stamp ?? { id: '', movedTo: '' }) };
+    },
+    write: async (name, stamp) => {
+      const volume = this.volumes.get(name);
+      if (volume !== undefined) volume.stamp = stamp;
+    },
+    usersOf: async (name) => this.#usersOf(name),
+  };
 
   constructor(private readonly clock: Clock) {}
 

@@ -12,3 +12,4 @@ export * from './usage.js';
 export * from './volume-paths.js';
 export type * from './probes.js';
 export type * from './storage.js';
+export type * from './volume-stamps.js';

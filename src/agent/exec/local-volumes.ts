@@ -1,5 +1,8 @@
+import type { VolumeStamps, VolumeUser } from './volume-stamps.js';
+
 /** The named volumes of this node's engine, as far as moves need them. One caller at a time works on a volume. */
 export interface LocalVolumes {
+  readonly stamps: VolumeStamps;
   /** Only while the volume is not open. Undefined if it does not exist. */
   inspect(name: string, signal: AbortSignal): Promise<LocalVolume | undefined>;
   /** Leaves an existing volume as it is. */
@@ -16,7 +19,7 @@ export interface LocalVolume {
   /** Whether it has the local driver, and no options. */
   readonly isPlain: boolean;
   /** The containers that mount it. */
-  readonly users: { readonly name: string; readonly isRunning: boolean; readonly isTask: boolean }[];
+  readonly users: VolumeUser[];
 }
 
 export interface OpenVolume extends AsyncDisposable {

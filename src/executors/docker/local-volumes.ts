@@ -8,6 +8,7 @@ import { canceled, Code, errorText, LinkedController, NEVER, SwarmError, within 
 import { jsonMessages, type EngineEvent } from '../../platform/docker-client/index.js';
 import { withDigest } from './archive-digest.js';
 import { containerPath, type Engine } from './engine.js';
+import { EngineStamps } from './volume-stamps.js';
 
 /** Engines reach the files of a volume only through a container. It never starts, so its image has no files. */
 const EMPTY_IMAGE = 'swarmkit-data:empty';
@@ -34,7 +35,13 @@ interface ListedContainer {
 
 /** The named volumes of a Docker Engine. */
 export class EngineVolumes implements LocalVolumes {
-  constructor(private readonly engine: Engine) {}
+  readonly stamps: EngineStamps;
+
+  constructor(private readonly engine: Engine) {
+    this.stamps = new EngineStamps(engine, async (name, signal) =>
+      (await this.#containersOf(name, signal)).map(userOf),
+    );
+  }
 
   async inspect(name: string, signal: AbortSignal): Promise<LocalVolume | undefined> {
     const volume = await this.engine.find<EngineVolume>(volumePath(name), signal);

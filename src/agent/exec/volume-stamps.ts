@@ -1,0 +1,28 @@
+/** Tells one volume from a later one of the same name. */
+export interface Stamp {
+  /** Empty while the volume has no stamp. */
+  readonly id: string;
+  /** The hostname of the node whose copy has taken the place of this one; empty if none has. */
+  readonly movedTo: string;
+}
+
+export interface StampedVolume {
+  readonly exists: boolean;
+  /** Undefined if the volume cannot have one, because its directory is out of reach. */
+  readonly stamp?: Stamp | undefined;
+}
+
+/** A stamp lasts exactly as long as its volume, and is none of its files. These calls disturb no move. */
+export interface VolumeStamps {
+  read(name: string, signal: AbortSignal): Promise<StampedVolume>;
+  /** Resolves when it is on the disk. Does nothing if the volume cannot have a stamp. */
+  write(name: string, stamp: Stamp, signal: AbortSignal): Promise<void>;
+  /** The containers that mount the volume. */
+  usersOf(name: string, signal: AbortSignal): Promise<readonly VolumeUser[]>;
+}
+
+export interface VolumeUser {
+  readonly name: string;
+  readonly isRunning: boolean;
+  readonly isTask: boolean;
+}

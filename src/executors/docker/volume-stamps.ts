@@ -1,0 +1,69 @@
+import { basename, dirname } from 'node:path';
+
+import type { Stamp, StampedVolume, VolumeStamps } from '../../agent/exec/index.js';
+import { Code, isSwarmError } from '../../base/index.js';
+import { NodeDisk } from '../../platform/disk.js';
+import type { Engine } from './engine.js';
+
+const FILE = 'swarmkit-stamp.json';
+
+/** Where the engine's files may be. In a container that shares the host's processes, they are below the second. */
+const ROOTS = ['', '/proc/1/root'];
+
+const NO_STAMP: Stamp = { id: '', movedTo: '' };
+
+/**
+ * Keeps a stamp as a file beside the `_data` directory of a volume, where the engine removes it with the volume and no
+ * container sees it. The engine's API offers nothing better: labels cannot be added later, and `CreatedAt` changes when
+ * the engine is upgraded or its directory is copied to another disk.
+ */
+export class EngineStamps implements VolumeStamps {
+  readonly #disk = new NodeDisk();
+
+  constructor(
+    private readonly engine: Engine,
+    readonly usersOf: VolumeStamps['usersOf'],
+  ) {}
+
+  async read(name: string, signal: AbortSignal): Promise<StampedVolume> {
+    const { exists, directory } = await this.#find(name, signal);
+    if (directory === undefined) return { exists };
+    try {
+      return { exists, stamp: stampIn(await this.#disk.readFile(`${directory}/${FILE}`)) };
+    } catch (error) {
+      if (isSwarmError(error, Code.NOT_FOUND)) return { exists, stamp: NO_STAMP };
+      if (isSwarmError(error, Code.PERMISSION_DENIED)) return { exists };
+      throw error;
+    }
+  }
+
+  async write(name: string, { id, movedTo }: Stamp, signal: AbortSignal): Promise<void> {
+    const { directory } = await this.#find(name, signal);
+    if (directory === undefined) return;
+    await this.#disk.writeFileAtomic(`${directory}/${FILE}`, Buffer.from(JSON.stringify({ id, movedTo })), 0o600);
+    // The engine does not sync a new volume, and one that a power cut takes back would count as removed.
+    await this.#disk.syncDirectory(dirname(directory));
+  }
+
+  async #find(name: string, signal: AbortSignal): Promise<{ readonly exists: boolean; readonly directory?: string }> {
+    const path = `/volumes/${encodeURIComponent(name)}`;
+    const volume = await this.engine.find<{ readonly Driver: string; readonly Mountpoint: string }>(path, signal);
+    if (volume === undefined) return { exists: false };
+    if (this.engine.sharedFiles && volume.Driver === 'local' && basename(volume.Mountpoint) === '_data') {
+      for (const root of ROOTS) {
+        const directory = root + dirname(volume.Mountpoint);
+        if (await this.#disk.exists(directory).catch(() => false)) return { exists: true, directory };
+      }
+    }
+    return { exists: true };
+  }
+}
+
+function stampIn(content: Uint8Array): Stamp {
+  try {
+    const { id, movedTo } = JSON.parse(Buffer.from(content).toString()) as Record<string, unknown>;
+    return typeof id === 'string' && typeof movedTo === 'string' ? { id, movedTo } : NO_STAMP;
+  } catch {
+    return NO_STAMP;
+  }
+}
