@@ -3,12 +3,14 @@ import type { MessageInitShape } from '@bufbuild/protobuf';
 import { isVolumeName, type VolumeAccess, type VolumeReportSchema } from '../api/index.js';
 import { canceled, Code, Handoff, SwarmError } from '../base/index.js';
 import { inputData, type SentPart, type TunnelPart } from '../rpc/index.js';
-import type { Executor, LocalVolumes } from './exec/index.js';
+import type { Executor, LocalVolumes, Measurement } from './exec/index.js';
 import type { TunnelHandler } from './tunnels.js';
 import { checkAlone, IncomingVolume, readVolume, type Progress } from './volume-copy.js';
 
 /** Progress between two reports. */
 const REPORT_BYTES = 8 * 2 ** 20;
+
+type Report = MessageInitShape<typeof VolumeReportSchema>;
 
 interface Work {
   readonly volumes: LocalVolumes;
@@ -26,6 +28,10 @@ export function volumeAccess({ localVolumes: volumes, images }: Executor): Tunne
     if (volumes === undefined) throw new SwarmError(Code.FAILED_PRECONDITION, 'it runs processes, and has no volumes');
     if (!isVolumeName(volume)) throw new SwarmError(Code.INVALID_ARGUMENT, 'volume: must be a name, not a path');
     yield { case: 'ready', value: {} };
+    if (start.action.case === 'measure') {
+      yield { case: 'volumeReport', value: reportOf(await volumes.measure(volume, signal)) };
+      return;
+    }
     const output = new Handoff<SentPart>();
     const send = async (part: SentPart): Promise<void> => {
       if (!(await output.put(part))) throw canceled('the tunnel');
@@ -66,6 +72,8 @@ async function serve({ volume, action }: VolumeAccess, work: Work): Promise<void
       return;
     case 'receiveImage':
       return work.images?.load(inputData(input), signal);
+    case 'measure':
+      return;
     case undefined:
       throw new SwarmError(Code.FAILED_PRECONDITION, 'its swarmd is too old for this: upgrade it');
   }
@@ -74,6 +82,11 @@ async function serve({ volume, action }: VolumeAccess, work: Work): Promise<void
 async function reportState(name: string, work: Work): Promise<void> {
   const volume = await work.volumes.inspect(name, work.signal);
   await report(work, { ...volume, exists: volume !== undefined });
+}
+
+function reportOf({ volume, sizes, unreadable = '', ...room }: Measurement): Report {
+  const numbers = Object.entries({ ...sizes, ...room }).map(([key, value]) => [key, BigInt(value)] as const);
+  return { ...volume, exists: volume !== undefined, unreadable, ...Object.fromEntries(numbers) };
 }
 
 async function sendVolume(name: string, work: Work): Promise<void> {
@@ -97,6 +110,6 @@ function progressOf(work: Work): Progress {
   };
 }
 
-function report({ send }: Work, value: MessageInitShape<typeof VolumeReportSchema>): Promise<void> {
+function report({ send }: Work, value: Report): Promise<void> {
   return send({ case: 'volumeReport', value });
 }

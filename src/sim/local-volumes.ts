@@ -1,9 +1,12 @@
-import type { LocalVolume, LocalVolumes, OpenVolume, Stamp, VolumeStamps } from '../agent/exec/index.js';
+import type { LocalVolume, LocalVolumes, Measurement, OpenVolume, Stamp, VolumeStamps } from '../agent/exec/index.js';
 import { Code, sleep, SwarmError, type Clock } from '../base/index.js';
 
 /** Time of a call to the engine, and to read one file. */
 const CALL_MS = 10;
 const FILE_MS = 100;
+
+/** Every file has this size. */
+const FILE_BYTES = 100_000_000;
 
 interface SimVolume {
   readonly labels: LocalVolume['labels'];
@@ -26,6 +29,8 @@ export class SimVolumes implements LocalVolumes {
   readonly users = new Map<string, SimUser>();
   /** `full`: unpacking fails after the first file. `faulty`: it silently loses that file. */
   disk: 'well' | 'full' | 'faulty' = 'well';
+  /** Size of the disk. */
+  capacityBytes = 10_000 * FILE_BYTES;
 
   readonly stamps: VolumeStamps = {
     read: async (name) => {
@@ -59,6 +64,16 @@ export class SimVolumes implements LocalVolumes {
     await sleep(this.clock, CALL_MS, signal);
     const volume = this.volumes.get(name);
     return volume && { labels: volume.labels, isPlain: true, users: this.#usersOf(name) };
+  }
+
+  async measure(name: string, signal: AbortSignal): Promise<Measurement> {
+    const volume = await this.inspect(name, signal);
+    const stored = [...this.volumes.values()].reduce((sum, { files }) => sum + files.length, 0);
+    const freeBytes = Math.max(0, this.capacityBytes - stored * FILE_BYTES);
+    if (volume === undefined) return { volume, freeBytes };
+    const inodes = this.volumes.get(name)?.files.length ?? 0;
+    const bytes = inodes * FILE_BYTES;
+    return { volume, freeBytes, sizes: { sizeBytes: bytes, usedBytes: bytes, copyBytes: bytes, inodes } };
   }
 
   async create(name: string, labels: LocalVolume['labels'], signal: AbortSignal): Promise<void> {

@@ -5,6 +5,8 @@ export interface LocalVolumes {
   readonly stamps: VolumeStamps;
   /** Only while the volume is not open. Undefined if it does not exist. */
   inspect(name: string, signal: AbortSignal): Promise<LocalVolume | undefined>;
+  /** Changes nothing, so anybody may call it at any time. It looks at every file. */
+  measure(name: string, signal: AbortSignal): Promise<Measurement>;
   /** Leaves an existing volume as it is. */
   create(name: string, labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void>;
   /** Fails while any container mounts it, also a stopped one. */
@@ -21,6 +23,18 @@ export interface LocalVolume {
   /** The containers that mount it. */
   readonly users: VolumeUser[];
 }
+
+/** What the node cannot tell is absent. `VolumeReport` in data.proto explains the numbers. */
+export interface Measurement {
+  readonly volume: LocalVolume | undefined;
+  readonly sizes?: VolumeSizes;
+  /** Why there are no sizes, if a file or directory is to blame. */
+  readonly unreadable?: string;
+  readonly freeBytes?: number;
+  readonly freeInodes?: number;
+}
+
+export type VolumeSizes = Readonly<Record<'sizeBytes' | 'usedBytes' | 'copyBytes' | 'inodes', number>>;
 
 export interface OpenVolume extends AsyncDisposable {
   /** Yields an archive, and returns a digest of its content that is the same with every engine. */

@@ -1,14 +1,17 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import { access } from 'node:fs/promises';
 import { promisify } from 'node:util';
 
-import type { LocalVolume, LocalVolumes, OpenVolume } from '../../agent/exec/index.js';
+import type { LocalVolume, LocalVolumes, Measurement, OpenVolume } from '../../agent/exec/index.js';
 import { DATA_MOVE_LABEL } from '../../api/index.js';
 import { canceled, Code, errorText, LinkedController, NEVER, SwarmError, within } from '../../base/index.js';
 import { jsonMessages, type EngineEvent } from '../../platform/docker-client/index.js';
+import { measureDisk } from '../../platform/machine-usage.js';
 import { withDigest } from './archive-digest.js';
 import { containerPath, type Engine } from './engine.js';
 import { EngineStamps } from './volume-stamps.js';
+import { measureFiles } from './volume-files.js';
 
 /** Engines reach the files of a volume only through a container. It never starts, so its image has no files. */
 const EMPTY_IMAGE = 'swarmkit-data:empty';
@@ -22,6 +25,7 @@ const CLOSE_MS = 10_000;
 
 interface EngineVolume {
   readonly Driver: string;
+  readonly Mountpoint: string;
   readonly Options: Readonly<Record<string, string>> | null;
   readonly Labels: Readonly<Record<string, string>> | null;
 }
@@ -48,11 +52,15 @@ export class EngineVolumes implements LocalVolumes {
     if (volume === undefined) return undefined;
     const containers = await this.#containersOf(name, signal);
     for (const { Id } of containers.filter(isOwn)) await this.removeContainer(Id, signal);
-    return {
-      labels: volume.Labels ?? {},
-      isPlain: volume.Driver === 'local' && Object.keys(volume.Options ?? {}).length === 0,
-      users: containers.filter((container) => !isOwn(container)).map(userOf),
-    };
+    return stateOf(volume, containers);
+  }
+
+  async measure(name: string, signal: AbortSignal): Promise<Measurement> {
+    const found = await this.engine.find<EngineVolume>(volumePath(name), signal);
+    const volume = found && stateOf(found, await this.#containersOf(name, signal));
+    const root = found && (await this.#rootOf(found));
+    const files = root === undefined ? {} : await measureFiles(root, signal);
+    return { volume, ...files, ...(await this.#room()) };
   }
 
   // These two run to their end: the engine would finish an aborted request behind the back of the clean-up.
@@ -98,6 +106,24 @@ export class EngineVolumes implements LocalVolumes {
       await close();
       throw error;
     }
+  }
+
+  /** The directory of a volume, if this process can read all of it. In a container, swarmd may have only the socket. */
+  async #rootOf(volume: EngineVolume): Promise<string | undefined> {
+    if (!this.engine.sharedFiles || !isPlain(volume) || process.getuid?.() !== 0) return undefined;
+    const isHidden = await access(volume.Mountpoint).then(
+      () => false,
+      ({ code }: NodeJS.ErrnoException) => code === 'ENOENT' || code === 'EACCES',
+    );
+    return isHidden ? undefined : volume.Mountpoint;
+  }
+
+  async #room(): Promise<Pick<Measurement, 'freeBytes' | 'freeInodes'>> {
+    if (!this.engine.sharedFiles) return {};
+    const disk = await measureDisk(`${this.engine.dataDir}/volumes`).catch(() => undefined);
+    if (disk === undefined) return {};
+    // File systems that make inodes as they need them report none.
+    return { freeBytes: disk.freeBytes, ...(disk.totalInodes > 0 && { freeInodes: disk.freeInodes }) };
   }
 
   async #createContainer(volume: string, signal: AbortSignal): Promise<string> {
@@ -149,6 +175,15 @@ export class EngineVolumes implements LocalVolumes {
     const query = { all: true, filters: JSON.stringify({ volume: [volume] }) };
     return this.engine.call({ method: 'GET', path: '/containers/json', query }, signal);
   }
+}
+
+function stateOf(volume: EngineVolume, containers: readonly ListedContainer[]): LocalVolume {
+  const users = containers.filter((container) => !isOwn(container)).map(userOf);
+  return { labels: volume.Labels ?? {}, isPlain: isPlain(volume), users };
+}
+
+function isPlain({ Driver, Options }: EngineVolume): boolean {
+  return Driver === 'local' && Object.keys(Options ?? {}).length === 0;
 }
 
 function isOwn({ Labels, State }: ListedContainer): boolean {
