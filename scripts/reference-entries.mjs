@@ -72,6 +72,8 @@ export const LABELS = {
   ],
   move: ['service', USER, '`start-first`, `stop-first` or `never`: overrides the update order when tasks are moved'],
   data: ['service', USER, '`stay`: its tasks [stay with their local volumes](data.md)'],
+  backup: ['volume', USER, 'the schedule of its backups, as for a cron job'],
+  'backup.of': ['service', '`swarmctl`, or you', 'the volume that this cron job mounts and backs up'],
   drain: [
     'node',
     'you, or `swarmctl node drain --wait`',

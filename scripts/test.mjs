@@ -4,8 +4,8 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 import { onInterrupt, runChild } from './children.mjs';
+import { installCondaPrograms } from './conda-programs.mjs';
 import { installEmulatorAndKernel, installSystemPackages } from './system-packages.mjs';
-import { installTraefik } from './traefik.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 /** The Node.js for the programs: the one from npm if it exists for this machine. */
@@ -23,7 +23,7 @@ const projects = Object.hasOwn(MINUTES, given[0]) ? [given.shift()] : DEFAULT_PR
 const minutes = projects.reduce((sum, project) => sum + MINUTES[project], 0);
 process.stdout.write(`${projects.join(' and ')} tests: up to ${minutes} minutes on two cores\n`);
 if (projects.some((project) => ['e2e', 'machine', 'soak'].includes(project))) await installSystemPackages();
-if (projects.includes('e2e')) await installTraefik();
+if (projects.includes('e2e')) await installCondaPrograms();
 if (projects.includes('kernel')) await installEmulatorAndKernel();
 process.exitCode = await runTests();
 

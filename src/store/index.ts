@@ -1,3 +1,4 @@
+export * from './backup-records.js';
 export * from './by.js';
 export * from './data-records.js';
 export { StoreDecoder } from './decoder.js';

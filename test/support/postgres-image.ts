@@ -18,13 +18,13 @@ server="$(ls -v /usr/lib/postgresql/*/bin/postgres | tail -n 1)"
 home="\${server%/bin/postgres}"
 mkdir -p root && cd root
 mkdir -p bin etc tmp usr/share/zoneinfo var/run/postgresql var/lib/postgresql/data
-for name in postgres initdb psql pg_isready; do
+for name in postgres initdb psql pg_isready pg_dump pg_restore; do
   cp --parents --dereference --update "$home/bin/$name" $(ldd "$home/bin/$name" | grep -o '/[^ ]*') .
   ln -s "$home/bin/$name" bin
 done
 cp --parents --recursive --dereference "$home/lib/plpgsql.so" "$home/lib/dict_snowball.so" "/usr/share/postgresql/\${home##*/}" .
 cp /bin/busybox ../start bin
-for name in sh cat chmod head sleep; do ln -s busybox "bin/$name"; done
+for name in sh cat chmod head mv sleep sync; do ln -s busybox "bin/$name"; done
 printf 'root:x:0:0::/:/bin/sh\\npostgres:x:999:999::/:/bin/sh\\n' >etc/passwd
 printf 'root:x:0:\\npostgres:x:999:\\n' >etc/group
 chmod -R a+rX .

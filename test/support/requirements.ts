@@ -35,6 +35,8 @@ export interface Requirements {
   readonly newestClients?: boolean;
   /** The server of PostgreSQL. */
   readonly postgres?: boolean;
+  /** The backup program restic. */
+  readonly restic?: boolean;
   /** The store etcd. */
   readonly etcd?: boolean;
   /** The store ZooKeeper. */
@@ -67,6 +69,7 @@ export const COMPOSE = '/usr/bin/docker-compose';
 export const ETCD = '/usr/bin/etcd';
 export const ZOOKEEPER_JAR = '/usr/share/java/zookeeper.jar';
 export const TRAEFIK = '/var/cache/swarmkit-ts/traefik/bin/traefik';
+export const RESTIC = '/var/cache/swarmkit-ts/restic/bin/restic';
 export const PEBBLE = '/usr/bin/pebble';
 export const BROWSER = '/usr/bin/chromium';
 const SYSTEMD = ['/lib/systemd/systemd', '/lib/systemd/system/docker.service'];
@@ -154,6 +157,8 @@ export function missing(requirements: Requirements): readonly string[] {
     reasons.push(`needs ${COMPOSE} (Debian: docker-compose)`);
   if (requirements.newestClients === true && !hasNewestClients()) reasons.push(`needs Compose 2 in ${NEWEST_CLIENTS}`);
   if (requirements.postgres === true && !existsSync(POSTGRES)) reasons.push('needs PostgreSQL (Debian: postgresql)');
+  if (requirements.restic === true && !isExecutable(RESTIC))
+    reasons.push(`needs ${RESTIC} (npm test installs it if micromamba exists)`);
   if (requirements.etcd === true && !isExecutable(ETCD)) reasons.push(`needs ${ETCD} (Debian: etcd-server)`);
   if (requirements.zookeeper === true && !existsSync(ZOOKEEPER_JAR))
     reasons.push(`needs ${ZOOKEEPER_JAR} (Debian: zookeeper)`);

@@ -1,6 +1,7 @@
 import {
   ALERTS_LABEL,
   AUTO_LABEL,
+  BACKUP_OF_LABEL,
   LABEL_RULES,
   PLAN_LABEL,
   REBALANCE_LABEL,
@@ -49,6 +50,7 @@ const SERVICE_LABELS: Readonly<Record<string, string>> = {
   [MOVE_ORDER_LABEL]: 'start-first',
   [ALERTS_LABEL]: 'off',
   [AUTO_LABEL]: '',
+  [BACKUP_OF_LABEL]: '',
   [FALLBACK_LABEL]: '',
 };
 

@@ -11,6 +11,8 @@ export const LABEL_DECISIONS: Readonly<Record<'free' | 'checked' | 'unchanged' |
   free: [
     api.AFTER_LABEL,
     api.ALERTS_LABEL,
+    api.BACKUP_LABEL,
+    api.BACKUP_OF_LABEL,
     api.CLIENT_IP_LABEL,
     api.CRON_LABEL,
     api.CRON_DEADLINE_LABEL,

@@ -1,6 +1,6 @@
 import { create, ResourceSchema, type Resource, type Service } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
-import { declareKind, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { declareKind, removeBackupRecord, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 
 /** Kind of the resources that hold skipped times. Each has the id of its cron job. */
 export const CRON_RECORD_KIND = 'com.swarmkit.cron.record';
@@ -68,6 +68,7 @@ export function writeRecord(tx: WriteTransaction, random: Random, jobId: string,
 
 export function removeRecord(tx: WriteTransaction, jobId: string): void {
   if (tx.get('resource', jobId)?.kind === CRON_RECORD_KIND) tx.remove('resource', jobId);
+  removeBackupRecord(tx, jobId);
 }
 
 /** Users may change any resource, so the payload may be something else. */

@@ -2,6 +2,7 @@ import { HOLD_LABEL, taskReason, TaskState, withLabels, CRON_STOPPED_LABEL, type
 import { errorText, isSwarmError, type Component } from '../../../base/index.js';
 import {
   by,
+  recordBackup,
   runReconciler,
   type Batch,
   type ObjectEvent,
@@ -131,6 +132,7 @@ class CronWork implements Reconciler {
       isNameTaken: (timeMs) => tx.find('service', by.name(timedName(name, timeMs))).length > 0,
       nowMs,
     });
+    recordBackup(tx, this.deps.random, service);
     for (const old of runs.filter((run) => plan.remove.includes(run.id))) {
       tx.remove('service', old.id);
       done.push({ kind: old.state === 'running' ? 'cron-replace' : 'cron-clean', service: old.name });

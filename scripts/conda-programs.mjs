@@ -1,0 +1,27 @@
+// Installs programs for the end-to-end tests from conda-forge, if possible. Debian lacks them, or has them too old.
+import { existsSync } from 'node:fs';
+
+import { runChild } from './children.mjs';
+
+/** The versions are those that examples/https and the backup jobs name. */
+const PROGRAMS = [
+  { name: 'traefik', version: '3.7', tests: 'the test of examples/https' },
+  { name: 'restic', version: '0.18', tests: 'the tests of backups' },
+];
+
+export async function installCondaPrograms() {
+  if (process.getuid?.() !== 0) return;
+  for (const program of PROGRAMS) await install(program);
+}
+
+async function install({ name, version, tests }) {
+  const prefix = `/var/cache/swarmkit-ts/${name}`;
+  if (existsSync(`${prefix}/bin/${name}`)) return;
+  const args = ['create', '--yes', '--quiet', '--prefix', prefix, '--override-channels', '--channel', 'conda-forge'];
+  const { status, error } = await runChild('micromamba', [...args, `${name}=${version}`], {
+    stdio: ['ignore', 'ignore', 'inherit'],
+  });
+  if (status === 0) return;
+  const reason = error?.code === 'ENOENT' ? 'is not installed' : 'has failed';
+  process.stdout.write(`cannot install ${name}, because micromamba ${reason}: ${tests} cannot run\n`);
+}

@@ -1,0 +1,67 @@
+import { once } from 'node:events';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { buffer } from 'node:stream/consumers';
+
+import { runCommand, type DockerCli } from './docker-cli.js';
+import { RESTIC } from './requirements.js';
+
+const COLLECT = `
+mkdir -p root && cd root
+mkdir -p bin etc usr/bin && mkdir -m 1777 tmp
+cp ${RESTIC} usr/bin && cp /bin/busybox bin
+for name in $(bin/busybox --list | grep -vx busybox); do ln -s busybox "bin/$name"; done
+echo 'root:x:0:0::/root:/bin/sh' >etc/passwd
+tar -cf ../image.tar .`;
+
+/** Gives engines an image like the official one, and with its name: restic and BusyBox. */
+export async function importRestic(directory: string, engines: readonly DockerCli[]): Promise<void> {
+  const { code, stderr } = await runCommand('sh', ['-ec', COLLECT], { cwd: directory });
+  if (code !== 0) throw new Error(`cannot make an image of restic: ${stderr}`);
+  const args = ['import', '--change=ENTRYPOINT ["/usr/bin/restic"]', `${directory}/image.tar`, 'restic/restic:0.18.1'];
+  await Promise.all(engines.map((engine) => engine.ok(args)));
+}
+
+/** Storage for one repository, in the memory of the test, so it outlives every node. */
+export interface ResticServer extends Disposable {
+  /** For RESTIC_REPOSITORY. */
+  readonly url: string;
+  /** By path, such as `/locks/ID`. A run that loses its power leaves a lock, and later ones wait 30 minutes for it. */
+  readonly files: Map<string, Buffer>;
+}
+
+/** Serves restic's REST protocol. Tasks reach it at the address of their `TestNetwork`. */
+export async function startResticServer(address: string): Promise<ResticServer> {
+  const files = new Map<string, Buffer>();
+  const server = createServer((request, response) => {
+    answer(files, request, response).catch(() => response.destroy());
+  });
+  await once(server.listen(0, address), 'listening');
+  return {
+    url: `rest:http://${address}:${(server.address() as AddressInfo).port}/`,
+    files,
+    [Symbol.dispose]: () => server.close().closeAllConnections(),
+  };
+}
+
+async function answer(
+  files: Map<string, Buffer>,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<unknown> {
+  const [path = ''] = (request.url ?? '').split('?');
+  const body = await buffer(request);
+  if (request.method === 'POST' && path !== '/') files.set(path, body);
+  if (request.method === 'DELETE') files.delete(path);
+  if (request.method === 'POST' || request.method === 'DELETE') return response.end();
+  if (path.endsWith('/')) {
+    const names = [...files.keys()].filter((name) => name.startsWith(path));
+    const listed = names.map((name) => ({ name: name.slice(path.length), size: files.get(name)?.length }));
+    return response.setHeader('Content-Type', 'application/vnd.x.restic.rest.v2').end(JSON.stringify(listed));
+  }
+  const file = files.get(path);
+  if (file === undefined) return response.writeHead(404).end();
+  const [range, first = 0, last = file.length] = /^bytes=(\d+)-(\d+)?$/.exec(request.headers.range ?? '') ?? [];
+  const part = file.subarray(Number(first), Number(last) + 1);
+  return response.writeHead(range === undefined ? 200 : 206, { 'Content-Length': part.length }).end(part);
+}
