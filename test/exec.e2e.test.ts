@@ -1,11 +1,12 @@
 import { hash, randomBytes } from 'node:crypto';
 import { existsSync, statSync, writeFileSync } from 'node:fs';
 
-import { beforeAll, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 
 import { terminalTests } from './support/dashboard-terminal.js';
 import { runCommand, words, type CommandResult, type DockerCli, type TerminalStep } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
+import { leavingTests } from './support/leaving-clients.js';
 import type { Program } from './support/program.js';
 import { installedClis, requires } from './support/requirements.js';
 import { converged } from './support/swarm.js';
@@ -33,6 +34,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('exec, attach an
   let nodes: Record<'m1' | 'm2' | 'm3' | 'w1', Swarmd>;
   let docker: DockerCli;
   let swarmctl: DockerCli;
+  let leaderMetricsUrl: string;
 
   /** Runs a script in which `docker` and `swarmctl` call `m2`. */
   function script(text: string): Promise<CommandResult> {
@@ -67,7 +69,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('exec, attach an
       return { swarmd, address, cli: lab.cli(paths.at(-1) ?? '', swarmd) };
     };
     const [m1, m2, m3, w1] = await Promise.all([
-      host('m1', undefined, ['--no-exec']),
+      host('m1', undefined, words('--no-exec --listen-metrics 0.0.0.0:9323')),
       host('m2', {}),
       host('m3'),
       host('w1', { engine: 'machine' }),
@@ -80,6 +82,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('exec, attach an
     }
     nodes = { m1: m1.swarmd, m2: m2.swarmd, m3: m3.swarmd, w1: w1.swarmd };
     docker = m2.cli;
+    leaderMetricsUrl = `http://${m1.address}:9323/metrics`;
     swarmctl = lab.cli(SWARMCTL, m2.swarmd, { SWARM_SOCKET: m2.swarmd.controlSocket });
     const loop = 'trap "exit 9" INT; while :; do echo tick; sleep 0.5; done';
     const services = { web: 'w1', own: 'm2', plain: 'm3', closed: 'm1', talker: 'w1', shell: 'w1' };
@@ -221,6 +224,10 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('exec, attach an
     expect(isAlive()).toBe(true);
     await client.kill();
     await waitFor('the command to end', () => !isAlive());
+  });
+
+  describe('a client that goes away', () => {
+    leavingTests(() => ({ leader: nodes.m1, follower: nodes.m2, docker, leaderMetricsUrl, directory }));
   });
 
   requires({ browser: true })("the dashboard's terminal", () => terminalTests(lab, () => nodes.m2));

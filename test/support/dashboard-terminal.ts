@@ -76,6 +76,16 @@ export function terminalTests(lab: Lab, manager: () => Swarmd): void {
     expect(await status.textContent()).toContain('swarmctl task exec -T');
   });
 
+  it('ends its command when the page is closed during heavy output', async () => {
+    const page = await open('web.1');
+    await shows(page, '#');
+    await paste(page, 'yes flood-$OWN\n');
+    await shows(page, 'flood-web');
+    await page.close();
+    const commands = () => swarmctl(manager(), ['task', 'exec', 'web.1', 'busybox', 'ps']);
+    await expect.poll(commands, { timeout: PATIENCE_MS }).not.toContain('yes flood');
+  });
+
   it('ends with a logout, and so does its command', async () => {
     const sleeps = async () =>
       (await swarmctl(manager(), ['task', 'exec', 'web.1', 'busybox', 'ps'])).includes('sleep 4321');

@@ -12,6 +12,7 @@ import {
   type ServedCall,
   type ServedMethod,
 } from '../../rpc/index.js';
+import { ClientWatch } from './client-watch.js';
 import { callerOf } from './peer.js';
 import { PeerLog } from './peer-log.js';
 import { beginServerCall, refuseStream } from './server-call.js';
@@ -43,6 +44,7 @@ export class Http2RpcServer implements RpcServer {
   readonly #gate: Gate;
   readonly #deps: ServerDeps;
   readonly #complaints: PeerLog;
+  readonly #watch: ClientWatch;
   readonly #sockets = new Set<Socket>();
   readonly #sessions = new Map<ServerHttp2Session, TransientSet<ServedCall>>();
   readonly #running = new TransientSet<Promise<void>>();
@@ -55,6 +57,9 @@ export class Http2RpcServer implements RpcServer {
     this.#gate = gate;
     this.#deps = deps;
     this.#complaints = new PeerLog(deps.log);
+    const clients = { sockets: () => this.#sockets, sessions: () => this.#sessions.keys() };
+    // Only the address of a unix socket is a string.
+    this.#watch = new ClientWatch(typeof server.address() === 'string' ? 'local' : 'remote', clients, deps.clock);
     server.on('connection', (socket: Socket) => this.#onSocket(socket));
     server.on('session', (session) => this.#onSession(session));
     server.on('sessionError', (error) => deps.log.debug({ error: error.message }, 'a connection failed'));
@@ -72,6 +77,7 @@ export class Http2RpcServer implements RpcServer {
   }
 
   async #close(): Promise<void> {
+    this.#watch.stop();
     const stopped = new Promise<void>((resolve) => {
       this.#server.close(() => resolve());
     });
