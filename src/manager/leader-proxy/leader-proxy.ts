@@ -117,9 +117,7 @@ class ProxiedMethod {
     try {
       return await leader.channel.unary(method, request, options);
     } catch (error) {
-      if (context.signal.aborted || !isConnectionError(error)) throw error;
-      // Unlike SwarmKit, do not repeat every call: if the first attempt made its change, the second would be refused.
-      if (!isNeverSent(error) && !isRepeatable(method)) throw error;
+      if (!this.#mayRepeat(error, context)) throw error;
     }
     const next = await this.#findServing(context.signal);
     if (next.kind === 'self') return await this.#handle(request, context);
@@ -138,7 +136,7 @@ class ProxiedMethod {
         yield* first.watch(leader.channel.serverStream(method, request, this.#optionsOf(context)));
         return;
       } catch (error) {
-        if (first.isThere || context.signal.aborted || !isConnectionError(error)) throw error;
+        if (first.isThere || !this.#mayRepeat(error, context)) throw error;
       }
       // The leader has died. Wait here for the next one, so that the caller need not reconnect again and again.
       leader = await this.#findServing(context.signal);
@@ -177,6 +175,11 @@ class ProxiedMethod {
         return channel.bidiStream(method, requests, this.#optionsOf(context));
       },
     });
+  }
+
+  /** Unlike SwarmKit, does not repeat every call: if the first attempt made its change, the second would be refused. */
+  #mayRepeat(error: unknown, { signal }: CallContext): boolean {
+    return !signal.aborted && isConnectionError(error) && (isNeverSent(error) || isRepeatable(this.#method));
   }
 
   /** Handles a call with a stream of replies here, while this manager leads. */

@@ -87,12 +87,29 @@ export const LINEARIZABLE_READS: ReadonlyMap<DescService, (method: string) => bo
 ]);
 
 /**
- * Whether to repeat a call that the leader may have carried out already. Changes by users are not repeated: the second
- * attempt would fail because of the first, or would redo what somebody has undone since.
+ * What does no harm if it happens twice, besides the linearizable reads: what nodes ask and report, and other reads.
+ * Source for SwarmKit's services: its followers repeat these too.
  */
-export function isRepeatable({ parent, localName }: DescMethod): boolean {
-  return (
-    (parent !== Control && parent !== Settings && parent !== Registries && parent !== Users) ||
-    LINEARIZABLE_READS.get(parent)?.(localName) === true
-  );
+const REPEATABLE = new Set<DescMethod>([
+  ...[AgentRequests, CA, Dispatcher, Heartbeats, LogBroker, Logs, NodeCA].flatMap(({ methods }) => methods),
+  ...[ProblemReports, RaftMembership, ResourceAllocator, TaskReports, Usage].flatMap(({ methods }) => methods),
+  ...Paths.methods,
+  Cleanup.method.reportPruned,
+  Explain.method.explainTask,
+  Explain.method.planService,
+  Explain.method.compareSecret,
+  Images.method.offerImage,
+  Images.method.fetchImage,
+  Images.method.listenOffers,
+  Images.method.reportImage,
+]);
+
+/**
+ * Whether to repeat a call that the leader may have carried out already. Only listed methods are: the second attempt of
+ * a change would fail because of the first, or would redo what somebody has undone since.
+ */
+export function isRepeatable(method: DescMethod): boolean {
+  const { parent, localName } = method;
+  // All of Explain waits for the latest state, but it also moves tasks.
+  return REPEATABLE.has(method) || (parent !== Explain && LINEARIZABLE_READS.get(parent)?.(localName) === true);
 }
