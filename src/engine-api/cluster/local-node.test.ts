@@ -8,7 +8,7 @@ import { MANAGER, testWorld } from '../../ca/world.test-helper.js';
 import { SimDisk } from '../../sim/index.js';
 import { ApiError } from '../http/index.js';
 import { LocalNodeWorld, STATE_DIR } from './local-node.test-helper.js';
-import { TEXTS } from './texts.js';
+import { setbackText, TEXTS } from './texts.js';
 
 const NEVER = new AbortController().signal;
 const LOCKED = tlsProblem('locked', 'the key is encrypted');
@@ -74,7 +74,7 @@ describe('the state of the node', () => {
   test.each([
     ['locked', LOCKED, TEXTS.locked, TEXTS.locked],
     ['error', EXPIRED, TEXTS.certificatesExpired, TEXTS.certificatesExpired],
-    ['error', new SwarmError(Code.INTERNAL, 'disk on fire'), 'disk on fire', TEXTS.noSwarm],
+    ['error', new SwarmError(Code.INTERNAL, 'disk on fire'), 'disk on fire', setbackText('disk on fire')],
   ] as const)('is %s after a node failed to start', async (state, failure, error, refused) => {
     const world = new LocalNodeWorld();
     world.scripts = [{ failure }];
@@ -82,6 +82,28 @@ describe('the state of the node', () => {
     await world.node.resume(NEVER);
     expect(world.node.status()).toMatchObject({ state, error, view: undefined });
     expect(notManager(world)).toBe(refused);
+  });
+
+  test('names the full disk that stopped a manager in every refusal, also during a restart', async () => {
+    const world = new LocalNodeWorld();
+    await world.init();
+    const full = new SwarmError(
+      Code.RESOURCE_EXHAUSTED,
+      'cannot write the log to /swarm/raft: no space left on device',
+    );
+    world.scripts = [{ hangs: true, control: false }];
+    world.last.fail(full);
+    for (const state of ['error', 'pending']) {
+      await world.clock.runUntil(() => world.node.status().state === state, 60_000);
+      const refused = await Promise.all([world.init(), world.join(), world.node.leave(false)].map(refusal));
+      for (const text of [notManager(world), ...refused.map(String)]) {
+        expect(text).toContain(full.message);
+        expect(text).not.toMatch(/swarm (init|join|leave)|force-new-cluster/);
+      }
+    }
+    world.last.becomeReady();
+    await world.clock.settle();
+    expect(await refusal(world.init())).toEqual([503, TEXTS.alreadyInSwarm]);
   });
 });
 

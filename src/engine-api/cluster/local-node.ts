@@ -32,7 +32,7 @@ import {
   type StartHost,
 } from './start-request.js';
 import { StateFile, type SavedStart } from './state-file.js';
-import { TEXTS } from './texts.js';
+import { setbackText, TEXTS } from './texts.js';
 
 /** How long a join or a restart waits until the node is ready. */
 const CONNECT_TIMEOUT_MS = 20_000;
@@ -168,7 +168,7 @@ export class LocalNode {
   /** Joins a swarm. Resolves once this node has registered. */
   join(request: JoinRequest, signal: AbortSignal): Promise<void> {
     return this.#serialised(async () => {
-      if (this.#runner !== undefined) throw new ApiError('unavailable', TEXTS.alreadyInSwarm);
+      if (this.#runner !== undefined) throw alreadyInSwarm(this.#runner);
       const start = await resolveJoin(request, this.#host);
       const availability = availabilityOf(request.availability);
       refuseJoinToken(request.joinToken);
@@ -326,9 +326,9 @@ export class LocalNode {
     const { error } = runner.status();
     if (error === TEXTS.locked || error === TEXTS.certificatesExpired) return new ApiError('unavailable', error);
     const node = runner.node();
-    if (node === undefined) return new ApiError('unavailable', TEXTS.noSwarm);
-    const { managerRefusal, hasManager } = node.view();
-    return new ApiError('unavailable', managerRefusal ?? (hasManager ? TEXTS.noControl : TEXTS.worker));
+    const { managerRefusal, hasManager } = node?.view() ?? {};
+    const usual = node === undefined ? TEXTS.noSwarm : hasManager ? TEXTS.noControl : TEXTS.worker;
+    return new ApiError('unavailable', managerRefusal ?? setbackOf(runner) ?? usual);
   }
 
   #run(start: SavedStart, extra: Partial<NodeOptions>, how: { readonly isResumed?: boolean } = {}): NodeRunner {
@@ -398,7 +398,7 @@ export class LocalNode {
   async #refuseInit(forceNewCluster: boolean): Promise<void> {
     const runner = this.#runner;
     if (runner === undefined) return;
-    if (!forceNewCluster) throw new ApiError('unavailable', TEXTS.alreadyInSwarm);
+    if (!forceNewCluster) throw alreadyInSwarm(runner);
     if (runner.status().state === 'locked') throw new ApiError('unavailable', TEXTS.locked);
     if (runner.view()?.managerRefusal !== undefined) throw this.#notManager();
     if (!(await this.#isManagerNode(runner))) throw new ApiError('unavailable', TEXTS.worker);
@@ -409,7 +409,9 @@ export class LocalNode {
     if (state === 'locked') throw new ApiError('unavailable', TEXTS.lockedLeave);
     if (!(await this.#isManagerNode(runner))) return;
     const manager = this.#activeNode()?.control() === undefined ? undefined : this.manager();
-    throw new ApiError('unavailable', await leaveRefusal(manager, this.#deps));
+    const setback = setbackOf(runner);
+    if (setback === undefined) throw new ApiError('unavailable', await leaveRefusal(manager, this.#deps));
+    throw new ApiError('unavailable', `${setback} Leaving would erase that state, so it needs \`--force\`.`);
   }
 
   /**
@@ -427,6 +429,14 @@ export class LocalNode {
     this.#control = result.catch(() => undefined);
     return result;
   }
+}
+
+function setbackOf({ setback }: NodeRunner): string | undefined {
+  return setback === undefined ? undefined : setbackText(setback);
+}
+
+function alreadyInSwarm(runner: NodeRunner): ApiError {
+  return new ApiError('unavailable', setbackOf(runner) ?? TEXTS.alreadyInSwarm);
 }
 
 function hostOf(address: string): string {

@@ -38,6 +38,7 @@ export class NodeRunner {
   #options: NodeOptions;
   #state: RunnerState = { kind: 'stopped' };
   #lastView: NodeView | undefined;
+  #setback: string | undefined;
   /** Resolves when the node is ready for the first time. Rejects if the first start fails. */
   readonly ready: Promise<void>;
 
@@ -71,6 +72,11 @@ export class NodeRunner {
       case 'stopped':
         return { state: 'inactive', error: '' };
     }
+  }
+
+  /** Why the node ended, until a restart has made it ready. Undefined if restarts cannot help. */
+  get setback(): string | undefined {
+    return this.#setback;
   }
 
   /** The running node, if there is one. */
@@ -117,6 +123,10 @@ export class NodeRunner {
 
   #become(state: RunnerState): void {
     this.#state = state;
+    if (state.kind !== 'starting') {
+      const mayPass = state.kind === 'waiting' && !['locked', 'expired'].includes(tlsProblemOf(state.error) ?? '');
+      this.#setback = mayPass ? errorText(state.error) : undefined;
+    }
     this.#deps.onChange();
   }
 

@@ -28,6 +28,11 @@ export const TEXTS = {
   remoteNeeded: 'at least 1 RemoteAddr is required to join',
 } as const;
 
+/** In place of Docker's texts, which advise init and then leave: that would erase the state that only waits. */
+export function setbackText(reason: string): string {
+  return `This node is part of a swarm, but has stopped: ${reason.replace(/\.$/, '')}. It keeps its state, and starts by itself once the cause is mended.`;
+}
+
 /** The part of a refusal that says how many managers remain. */
 export function quorumLossText(left: number, members: number): string {
   return `Removing this node leaves ${left} managers out of ${members}. Without a Raft quorum your swarm will be inaccessible. `;
