@@ -123,6 +123,8 @@ export class Agent implements Component {
   /** Failed attempts in a row to reach the executor. */
   #absences = 0;
   #session: LinkedController | undefined;
+  /** The tunnels of the present session. */
+  #open: AgentTunnels | undefined;
   #registered = false;
   #sessionId = '';
   #node: Node | undefined;
@@ -186,7 +188,7 @@ export class Agent implements Component {
     this.#leftovers = new Leftovers({ executor, worker: this.#worker, clock, log });
     const [storage, file] = [executor.storage, deps.imageFile];
     this.#cleaner = storage && file && new Cleaner({ executor, storage, file, worker: this.#worker, clock, log });
-    this.#disk = new DiskWatch(deps, () => this.#cleaner?.isPruning === true);
+    this.#disk = new DiskWatch(deps, () => (this.#cleaner?.isPruning ? Infinity : (this.#open?.patienceMs ?? 0)));
   }
 
   figures(): AgentFigures {
@@ -312,13 +314,14 @@ export class Agent implements Component {
   }
 
   #tunnels(connection: ManagerConnection): AgentTunnels {
-    const { log } = this.#deps;
+    const { clock, log } = this.#deps;
     const handlers = {
       image: (name: string, _input: unknown, signal: AbortSignal) => this.#swarmImages.send(name, signal),
       task: taskAccess(this.#options, { worker: this.#worker, log }),
       volume: this.#volumeAccess,
     };
-    return new AgentTunnels({ connection, handlers, log });
+    this.#open = new AgentTunnels({ connection, handlers, clock, log });
+    return this.#open;
   }
 
   #onRegistered(sessionId: string, connection: ManagerConnection): void {

@@ -8,6 +8,7 @@ import {
   orAborted,
   SwarmError,
   toSwarmError,
+  type Clock,
   type Logger,
 } from '../base/index.js';
 import { createClient, TunnelOutbox, type RpcChannel, type SentPart, type TunnelPart } from '../rpc/index.js';
@@ -15,6 +16,15 @@ import type { ManagerConnection } from './session.js';
 
 /** Callers take these for a leader without tunnels, and for a lost one. */
 const LEADER_CODES: readonly Code[] = [Code.UNIMPLEMENTED, Code.UNAVAILABLE];
+
+/** How long open tunnels may hold a new session back. A forgotten shell must not hide a full disk for long. */
+const PATIENCE_MS = 5 * 60_000;
+
+/** The same for tunnels to a volume. Its tasks are stopped while it moves, and a second copy would double that time. */
+const VOLUME_PATIENCE_MS = 6 * 3_600_000;
+
+/** A move or a copy opens several tunnels in a row, so the last one counts for this long after its end. */
+const GAP_MS = 10_000;
 
 /**
  * Serves one kind of tunnel. It yields `ready` first: only then does input come. What it throws, the caller gets. The
@@ -33,6 +43,7 @@ export type TunnelHandlers = { readonly [One in Kind as One['case']]?: TunnelHan
 export interface AgentTunnelsDeps {
   readonly connection: Pick<ManagerConnection, 'channel' | 'dialAgain'>;
   readonly handlers: TunnelHandlers;
+  readonly clock: Clock;
   readonly log: Logger;
 }
 
@@ -40,10 +51,19 @@ export interface AgentTunnelsDeps {
 export class AgentTunnels {
   readonly #deps: AgentTunnelsDeps;
   readonly #open = new Map<string, LinkedController>();
+  /** The ids of the open tunnels that lead to a volume. */
+  readonly #toVolumes = new Set<string>();
+  #lastEndMs = -Infinity;
   #own: RpcChannel | undefined;
 
   constructor(deps: AgentTunnelsDeps) {
     this.#deps = deps;
+  }
+
+  /** How long a change that needs a new session should wait for the tunnels, in all. */
+  get patienceMs(): number {
+    if (this.#toVolumes.size > 0) return VOLUME_PATIENCE_MS;
+    return this.#open.size > 0 || this.#deps.clock.monotonicMs() - this.#lastEndMs < GAP_MS ? PATIENCE_MS : 0;
   }
 
   /** Joins a tunnel and serves it to its end. Never throws. */
@@ -58,14 +78,18 @@ export class AgentTunnels {
       this.#own ??= dialAgain?.();
       void output.put({ case: 'join', value: tunnelId });
       for await (const { part } of createClient(Tunnels, this.#own ?? channel).join(output, { signal: life.signal })) {
-        if (part.case === 'start') serving ??= this.#serve(part.value, input, output, life.signal);
-        else await orAborted(input.put(part), life.signal);
+        if (part.case === 'start') {
+          if (part.value.kind.case === 'volume') this.#toVolumes.add(tunnelId);
+          serving ??= this.#serve(part.value, input, output, life.signal);
+        } else await orAborted(input.put(part), life.signal);
       }
     } catch (error) {
       this.#deps.log.debug({ error: errorText(error) }, 'a tunnel ended');
     }
     life.abort(canceled('the tunnel'));
     this.#open.delete(tunnelId);
+    this.#toVolumes.delete(tunnelId);
+    this.#lastEndMs = this.#deps.clock.monotonicMs();
     input.close();
     output.close();
     await serving;

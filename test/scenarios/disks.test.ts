@@ -1,9 +1,10 @@
 import { expect, it } from 'vitest';
 
 import type { EngineStorage, FetchWatcher } from '../../src/agent/exec/index.js';
-import { KEEP_IMAGES_LABEL, withLabels } from '../../src/api/index.js';
-import { NEVER } from '../../src/base/index.js';
-import { STATE_DIR } from '../../src/sim/machine.js';
+import { KEEP_IMAGES_LABEL, Tunnels, withLabels } from '../../src/api/index.js';
+import { errorText, NEVER } from '../../src/base/index.js';
+import { createClient, openTask, tunnelEnd } from '../../src/rpc/index.js';
+import { CONTROL_SOCKET, STATE_DIR } from '../../src/sim/machine.js';
 import { by } from '../../src/store/index.js';
 import { swarm } from './operated-swarm.js';
 
@@ -146,4 +147,34 @@ it('gives a full node only replacements that fit nowhere else, until twice the r
   expect(await running()).toBe(3);
   disk.freeInodes = 0;
   expect(await after(10)).toEqual([expect.stringContaining('disk full: 0 inodes free')]);
+});
+
+it('finishes a move although the disk of its source fills up meanwhile, and reports that afterwards', async () => {
+  const { cluster, run, service, after, worker, disk } = await withWorker();
+  await run(`node pause ${cluster.manager.name}`);
+  await service('create --name db --image sound --label com.swarmkit.data=stay --volume rows:/d');
+  await cluster.step(5_000);
+  await run(`node activate ${cluster.manager.name}`);
+  // The copy takes longer than a shell may hold the news back.
+  worker.executor.localVolumes.volumes
+    .get('rows')
+    ?.files.push(...Array.from({ length: 3_500 }, (_, at) => `file-${at}`));
+  cluster.clock.setTimer(10_000, () => (disk.otherGib = 98.8));
+  const { code, err } = await run(`data move rows --to ${cluster.manager.name} --detach`, cluster.manager, HOUR_MS);
+  expect(code, err).toBe(0);
+  expect(await after(20)).toEqual([expect.stringContaining('disk full: 1.2 GiB free')]);
+});
+
+it('lets a shell hold the news of a full disk back for five minutes', async () => {
+  const { cluster, service, after, worker, disk } = await withWorker();
+  await service('create --name web --image sound --constraint node.role==worker');
+  await cluster.step(5_000);
+  const tunnels = createClient(Tunnels, cluster.network.host(cluster.manager.host).dialSocket(CONTROL_SOCKET));
+  const shell = { case: 'exec', value: { command: ['sh'], takesInput: true } } as const;
+  const end = tunnelEnd(await cluster.wait(openTask(tunnels, worker.executor.running()[0] ?? '', shell, NEVER)));
+  const reason = end.catch(errorText);
+  disk.otherGib = 98.8;
+  expect(await after(290)).toEqual([]);
+  expect(await after(30)).toEqual([expect.stringContaining('disk full')]);
+  expect(await cluster.wait(reason)).toContain('was lost');
 });

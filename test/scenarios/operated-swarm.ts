@@ -33,10 +33,10 @@ export async function swarm(managers = 1, program = PRESENT) {
 }
 
 export function operated(cluster: SimCluster) {
-  const run = (command: string, at = cluster.manager) => {
+  const run = (command: string, at = cluster.manager, limitMs?: number) => {
     const shell = new TestWorld();
     shell.channel = cluster.network.host(at.host).dialSocket(CONTROL_SOCKET);
-    return cluster.wait(shell.run(command));
+    return cluster.wait(shell.run(command), limitMs);
   };
   const findings = async (at = cluster.manager): Promise<readonly Finding[]> => {
     const report = JSON.parse((await run('cluster doctor --json', at)).out) as { findings: Finding[] };

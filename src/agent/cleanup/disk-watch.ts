@@ -22,16 +22,18 @@ export interface DiskWatchDeps {
 export class DiskWatch {
   /** What the labels show; undefined while there is room. */
   #full: DiskSpace | undefined;
+  /** Since when the labels are outdated. */
+  #outdatedSinceMs: number | undefined;
 
-  /** @param mustWait whether this is a bad time for the new session that new labels need. */
+  /** @param patienceMs how long new labels may wait at present. They need a new session, which ends all tunnels. */
   constructor(
     private readonly deps: DiskWatchDeps,
-    private readonly mustWait: () => boolean,
+    private readonly patienceMs: () => number,
   ) {}
 
   async labels(signal: AbortSignal): Promise<Readonly<Record<string, string>>> {
-    const space = await measure(this.deps, signal);
-    if (!this.mustWait()) this.#full = whileFull(space, this.#full);
+    const due = await this.#due(signal);
+    if (due !== this.#full) [this.#full, this.#outdatedSinceMs] = [due, undefined];
     return this.#full === undefined ? {} : { [DISK_LABEL]: 'full', [DISK_FREE_LABEL]: freeWords(this.#full) };
   }
 
@@ -40,8 +42,16 @@ export class DiskWatch {
     if (this.deps.executor.space === undefined) return aborted(signal);
     for (;;) {
       await sleep(this.deps.clock, DISK_PERIOD_MS, signal);
-      if (whileFull(await measure(this.deps, signal), this.#full) !== this.#full) onChange();
+      if ((await this.#due(signal)) !== this.#full) onChange();
     }
+  }
+
+  /** What the labels must show now. */
+  async #due(signal: AbortSignal): Promise<DiskSpace | undefined> {
+    const latest = whileFull(await measure(this.deps, signal), this.#full);
+    const nowMs = this.deps.clock.monotonicMs();
+    this.#outdatedSinceMs = latest === this.#full ? undefined : (this.#outdatedSinceMs ?? nowMs);
+    return nowMs - (this.#outdatedSinceMs ?? nowMs) >= this.patienceMs() ? latest : this.#full;
   }
 }
 

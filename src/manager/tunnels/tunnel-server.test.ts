@@ -36,6 +36,7 @@ function setUp(agent: 'answers' | 'silent' | 'stock') {
     new LocalChannel([server.service()], () => ({ nodeId, role: 'swarm-worker', clusterId: 'c' }));
   const tunnels: AgentTunnels = new AgentTunnels({
     connection: { channel: channelOf('n1') },
+    clock,
     log: SILENT_LOGGER,
     handlers: {
       async *task(_start, _input, signal) {
