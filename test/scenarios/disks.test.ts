@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import type { EngineStorage, FetchWatcher } from '../../src/agent/exec/index.js';
 import { KEEP_IMAGES_LABEL, Tunnels, withLabels } from '../../src/api/index.js';
 import { errorText, NEVER } from '../../src/base/index.js';
-import { createClient, openTask, tunnelEnd } from '../../src/rpc/index.js';
+import { createClient, openTask, tunnelEnd, type TaskAction } from '../../src/rpc/index.js';
 import { CONTROL_SOCKET, STATE_DIR } from '../../src/sim/machine.js';
 import { by } from '../../src/store/index.js';
 import { swarm } from './operated-swarm.js';
@@ -170,7 +170,7 @@ it('lets a shell hold the news of a full disk back for five minutes', async () =
   await service('create --name web --image sound --constraint node.role==worker');
   await cluster.step(5_000);
   const tunnels = createClient(Tunnels, cluster.network.host(cluster.manager.host).dialSocket(CONTROL_SOCKET));
-  const shell = { case: 'exec', value: { command: ['sh'], takesInput: true } } as const;
+  const shell: TaskAction = { case: 'exec', value: { command: ['sh'], takesInput: true } };
   const end = tunnelEnd(await cluster.wait(openTask(tunnels, worker.executor.running()[0] ?? '', shell, NEVER)));
   const reason = end.catch(errorText);
   disk.otherGib = 98.8;

@@ -16,7 +16,7 @@ import { swarmctl, SWARMCTL } from './swarmctl.js';
 import type { Swarmd } from './swarmd.js';
 import { waitFor } from './wait.js';
 
-/** A swarm in which `web.1` is a quiet busybox container on the worker `w1`, and the follower has an engine. */
+/** A swarm in which `web.1` is a quiet busybox container on the worker `w1`, and the follower `m2` has an engine. */
 export interface LeavingSwarm {
   readonly leader: Swarmd;
   readonly follower: Swarmd;
@@ -157,7 +157,7 @@ export function leavingTests(swarm: () => LeavingSwarm): void {
     await docker.ok(words(`exec db.1 busybox truncate -s ${2 * LARGE_BYTES} /d/table`));
     await docker.ok(words('service update -d --constraint-rm node.hostname==w1 db'));
     for (const { controlSocket } of [leader, follower]) {
-      const client = start(SWARMCTL, `--socket ${controlSocket} data move rows --to ${follower.name}`);
+      const client = start(SWARMCTL, `--socket ${controlSocket} data move rows --to m2`);
       await waitFor('the copy', async () => (await docker.ok(words('volume ls -q'))).split('\n').includes('rows'));
       client.kill('SIGKILL');
       await waitFor('the half copy to go', async () => (await docker.ok(words('volume ls -q'))) === '');
