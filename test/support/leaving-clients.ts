@@ -39,19 +39,19 @@ const LARGE_BYTES = 200e6;
 
 /** The ways in which a client leaves a stream that has heavy output. */
 const ENDINGS = {
-  async killed(client: Client) {
+  killed: async (client: Client) => {
     await flowing(client);
     client.kill('SIGKILL');
   },
-  async interrupted(client: Client) {
+  interrupted: async (client: Client) => {
     await flowing(client);
     client.kill('SIGINT');
   },
-  async unread(client: Client) {
+  unread: async (client: Client) => {
     await flowing(client);
     client.stdout.destroy();
   },
-  async blocked(client: Client) {
+  blocked: async (client: Client) => {
     await flowing(client);
     client.stdout.pause();
     await stalled(client);

@@ -64,12 +64,12 @@ async function begin(way: (typeof WAYS)[number]) {
   return {
     calls,
     relay,
-    async open(kind: 'quiet' | 'heavy') {
+    open: async (kind: 'quiet' | 'heavy') => {
       for (let at = 0; at < CALLS; at++) call(kind).catch(() => undefined);
       await until(() => calls.open === CALLS && (kind === 'quiet' || calls.sent > 400));
     },
     /** Lets time pass on the server, and gives the sockets their turns in between. */
-    async pass(seconds: number) {
+    pass: async (seconds: number) => {
       for (let second = 0; second < seconds; second++) {
         for (let turn = 0; turn < 50; turn++) await setImmediate();
         await clock.advance(1_000);
