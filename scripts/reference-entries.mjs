@@ -74,6 +74,11 @@ export const LABELS = {
   data: ['service', USER, '`stay`: its tasks [stay with their local volumes](data.md)'],
   backup: ['volume', USER, 'the schedule of its backups, as for a cron job'],
   'backup.of': ['service', '`swarmctl`, or you', 'the volume that this cron job mounts and backs up'],
+  'data.shared': [
+    'service',
+    USER,
+    '`true`: other services may write to its volumes, even if it [looks renamed](data.md#rename-a-service-or-stack)',
+  ],
   drain: [
     'node',
     'you, or `swarmctl node drain --wait`',

@@ -49,6 +49,8 @@ import { sameNode } from './task-equality.js';
 import { statusOf } from './task-manager.js';
 import { AgentTunnels } from './tunnels.js';
 import { volumeAccess } from './volume-access.js';
+import { VolumeGate } from './volume-gate.js';
+import { VolumeSights } from './volume-sights.js';
 import { Worker } from './worker.js';
 
 /** Wait between sessions after failures: up to 100, 300, 700 ms and so on. Source: SwarmKit. */
@@ -140,6 +142,7 @@ export class Agent implements Component {
   readonly #deps: AgentDeps;
   readonly #worker: Worker;
   readonly #volumeAccess: ReturnType<typeof volumeAccess>;
+  readonly #volumeGate: VolumeGate;
   readonly #journal: Journal;
   readonly #reporter: Reporter;
   readonly #problems: ProblemReporter;
@@ -151,7 +154,6 @@ export class Agent implements Component {
 
   constructor(options: AgentOptions, deps: AgentDeps) {
     this.#options = options;
-    this.#volumeAccess = volumeAccess(deps.executor);
     this.#deps = { ...deps, log: deps.log.child({ module: 'agent' }) };
     this.ready = new Promise((resolve, reject) => {
       this.#resolveReady = resolve;
@@ -170,8 +172,12 @@ export class Agent implements Component {
       onTask: (taskId) => this.#worker.stored(taskId),
     });
     this.#swarmImages = new SwarmImages({ executor, clock });
+    const sights = executor.localVolumes && new VolumeSights(executor.localVolumes.stamps, this.#deps);
+    this.#volumeAccess = volumeAccess(executor, sights);
+    this.#volumeGate = new VolumeGate({ sights, clock });
     this.#worker = new Worker({
       swarmImages: this.#swarmImages,
+      volumeGate: this.#volumeGate,
       executor,
       journal: this.#journal,
       clock,
@@ -298,6 +304,7 @@ export class Agent implements Component {
         (via: RpcChannel, _sessionId: string, inner: AbortSignal) => this.#logs.run(via, inner),
         (via: RpcChannel, _sessionId: string, inner: AbortSignal) => this.attachments.run(via, inner),
         (via: RpcChannel, _sessionId: string, inner: AbortSignal) => this.#swarmImages.run(via, inner),
+        (via: RpcChannel, _sessionId: string, inner: AbortSignal) => this.#volumeGate.run(via, inner),
         (via: RpcChannel, _sessionId: string, inner: AbortSignal) =>
           answerRequests(via, { ...this.#deps, tunnels, cleaner: this.#cleaner }, inner),
         (via: RpcChannel, sessionId: string, inner: AbortSignal) => this.#problems.run(via, sessionId, inner),

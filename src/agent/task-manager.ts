@@ -33,7 +33,7 @@ export interface TaskManagerDeps {
    * Resolves once everything that the task was prepared with is available again. Otherwise a container could start with
    * empty directories instead of its volumes after a reboot.
    */
-  readonly beforeStart?: (signal: AbortSignal) => Promise<unknown>;
+  readonly beforeStart?: ((signal: AbortSignal) => Promise<unknown>) | undefined;
   readonly beforePrepare?: ((signal: AbortSignal) => Promise<unknown>) | undefined;
   /** For a task of an earlier run: resolves once its present desired state is known. */
   readonly beforeCompletion?: (signal: AbortSignal) => Promise<unknown>;

@@ -6,6 +6,7 @@ import { inputData, type SentPart, type TunnelPart } from '../rpc/index.js';
 import type { Executor, LocalVolumes, Measurement } from './exec/index.js';
 import type { TunnelHandler } from './tunnels.js';
 import { checkAlone, IncomingVolume, readVolume, type Progress } from './volume-copy.js';
+import type { VolumeSights } from './volume-sights.js';
 
 /** Progress between two reports. */
 const REPORT_BYTES = 8 * 2 ** 20;
@@ -15,17 +16,22 @@ type Report = MessageInitShape<typeof VolumeReportSchema>;
 interface Work {
   readonly volumes: LocalVolumes;
   readonly images: Executor['images'];
+  readonly sights: VolumeSights;
   readonly input: AsyncIterable<TunnelPart>;
   readonly send: (part: SentPart) => Promise<void>;
   readonly signal: AbortSignal;
 }
 
 /** Serves the tunnels of moves. Those of one volume take turns: the clean-up must not overtake an aborted copy. */
-export function volumeAccess({ localVolumes: volumes, images }: Executor): TunnelHandler<VolumeAccess> {
+export function volumeAccess(
+  { localVolumes: volumes, images }: Executor,
+  sights: VolumeSights | undefined,
+): TunnelHandler<VolumeAccess> {
   const turns = new Map<string, Promise<unknown>>();
   return async function* (start, input, signal) {
     const { volume } = start;
-    if (volumes === undefined) throw new SwarmError(Code.FAILED_PRECONDITION, 'it runs processes, and has no volumes');
+    if (volumes === undefined || sights === undefined)
+      throw new SwarmError(Code.FAILED_PRECONDITION, 'it runs processes, and has no volumes');
     if (!isVolumeName(volume)) throw new SwarmError(Code.INVALID_ARGUMENT, 'volume: must be a name, not a path');
     yield { case: 'ready', value: {} };
     if (start.action.case === 'measure') {
@@ -37,7 +43,7 @@ export function volumeAccess({ localVolumes: volumes, images }: Executor): Tunne
       if (!(await output.put(part))) throw canceled('the tunnel');
     };
     const working = Promise.resolve(turns.get(volume)).then(() =>
-      serve(start, { volumes, images, input, send, signal }),
+      serve(start, { volumes, images, sights, input, send, signal }),
     );
     const turn = Promise.allSettled([working]).then(() => output.close());
     turns.set(volume, turn);
@@ -61,6 +67,8 @@ async function serve({ volume, action }: VolumeAccess, work: Work): Promise<void
       return reportState(volume, work);
     case 'inspect':
       return reportState(volume, work);
+    case 'stamp':
+      return report(work, { sight: await work.sights.take(volume, signal, action.value.movedTo) });
     case 'send':
       return sendVolume(volume, work);
     case 'receive':

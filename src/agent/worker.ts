@@ -31,6 +31,7 @@ import type { SwarmImages } from './swarm-images.js';
 import { TaskManager, statusOf } from './task-manager.js';
 import { failureState } from './task-state-machine.js';
 import { expandTaskSpec } from './template/index.js';
+import type { VolumeGate } from './volume-gate.js';
 
 /** Wait before a failed controller operation is retried, in milliseconds. Source: SwarmKit. */
 const RETRY_MS = 1000;
@@ -47,6 +48,7 @@ export interface WorkerDeps {
   /** The last description of this node, for templates. */
   readonly describe: () => NodeDescription | undefined;
   readonly swarmImages?: Pick<SwarmImages, 'stepFor'>;
+  readonly volumeGate?: Pick<VolumeGate, 'stepFor'>;
   /** CSI plugins of this machine. Absent: none. */
   readonly csiPlugins?: CsiPlugins;
   /** Called when a volume is no longer published or used on this node. */
@@ -298,14 +300,16 @@ export class Worker {
       const dependencies = this.#dependencies.restrict(task, this.#deps.describe);
       const controller = this.#deps.executor.controller(expanded, dependencies);
       resolved = this.#withStatus(task, accepted(statusOf(task)));
+      const checkVolumes = this.#deps.volumeGate?.stepFor(task);
+      const mountVolumes: Step = (signal) => volumeMounts(expanded, dependencies, signal);
       manager = new TaskManager(resolved, controller, {
         clock: this.#deps.clock,
         log: this.#deps.log,
         runQueue: this.#runQueue,
         retries: this.#retries,
         onStatus: this.#onStatus,
-        beforePrepare: this.#deps.swarmImages?.stepFor(task),
-        ...(task.volumes.length === 0 ? {} : { beforeStart: (signal) => volumeMounts(expanded, dependencies, signal) }),
+        beforePrepare: inOrder(this.#deps.swarmImages?.stepFor(task), checkVolumes),
+        beforeStart: inOrder(task.volumes.length === 0 ? undefined : mountVolumes, checkVolumes),
         ...(isRestored ? { beforeCompletion: (signal) => orAborted(this.#assigned.promise, signal) } : {}),
       });
     } catch (error) {
@@ -444,6 +448,13 @@ export class Worker {
       this.#deps.log.warn({ 'task.id': taskId, error: errorText(error) }, 'cannot release the resources of a task');
     }
   }
+}
+
+type Step = (signal: AbortSignal) => Promise<unknown>;
+
+function inOrder(first: Step | undefined, second: Step | undefined): Step | undefined {
+  if (first === undefined || second === undefined) return first ?? second;
+  return (signal) => first(signal).then(() => second(signal));
 }
 
 function accepted(status: TaskStatus): TaskStatus {

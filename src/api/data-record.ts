@@ -10,6 +10,7 @@ import {
   type Node,
   type Resource,
   type Task,
+  type VolumeCheck,
 } from './messages.js';
 import { taskState } from './task.js';
 
@@ -40,6 +41,26 @@ export function dataRecordIn({ annotations, payload }: Resource): DataRecord {
 /** Whether no task may use the volume because of a move. */
 export function isMoving({ movingTo, arriving }: DataRecord): boolean {
   return movingTo !== '' || arriving;
+}
+
+/** What the record's present node has last seen; undefined if it has not looked since the volume came there. */
+export function checkOf({ check, nodeId, moveId }: DataRecord): VolumeCheck | undefined {
+  return check?.nodeId === nodeId && check.moveId === moveId ? check : undefined;
+}
+
+/** The name of the record's node, if that node is gone and a ready one has the same name. */
+export function rejoinedAs(
+  record: DataRecord,
+  home: Node | undefined,
+  nodes: () => Iterable<Node>,
+): string | undefined {
+  const trouble = nodeTrouble(home);
+  if (trouble !== 'down' && trouble !== 'removed') return undefined;
+  const name = homeName(record, home);
+  for (const { description, status } of nodes()) {
+    if (description?.hostname === name && status?.state === NodeStatus_State.READY) return name;
+  }
+  return undefined;
 }
 
 /** The name of the record's node, which may have been removed. */

@@ -54,5 +54,7 @@ export { taskReason } from './task-reason.js';
 export * from './task-transitions.js';
 export * from './task.js';
 export * from './time.js';
+export * from './volume-handover.js';
+export * from './volume-rivals.js';
 export * from './volume-state.js';
 export * from './user-grant.js';

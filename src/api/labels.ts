@@ -23,6 +23,7 @@ export const DEVICES_LABEL = 'com.swarmkit.devices';
 export const DISK_LABEL = 'com.swarmkit.disk';
 export const DATA_LABEL = 'com.swarmkit.data';
 export const DATA_MOVE_LABEL = 'com.swarmkit.data.move';
+export const DATA_SHARED_LABEL = 'com.swarmkit.data.shared';
 export const DISK_FREE_LABEL = 'com.swarmkit.disk.free';
 export const NAME_SERVERS_LABEL = 'com.swarmkit.dns';
 export const DRAIN_LABEL = 'com.swarmkit.drain';

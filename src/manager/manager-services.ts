@@ -152,6 +152,7 @@ export function createServices(deps: ServicesDeps): ManagerServices {
     new ImageServer({ clock, random, agents, store, tunnels: tunnels.opener }).service(),
     tunnels.service(),
     withReadBarrier(data.service(), group),
+    withReadBarrier(data.checks(), group),
     membership,
     ...raft,
   ];

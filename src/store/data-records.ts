@@ -52,7 +52,7 @@ export function putDataRecord(tx: WriteTransaction, random: Random, record: Data
 export function recordVolume(tx: WriteTransaction, random: Random, volume: string, firstNodeId?: string): void {
   if (dataRecord(tx, volume) !== undefined) return;
   const nodeId = byLastUse(tasksOfVolume(tx, volume))[0]?.nodeId ?? firstNodeId;
-  if (nodeId !== undefined) putDataRecord(tx, random, create(DataRecordSchema, { volume, nodeId }));
+  if (nodeId !== undefined) putDataRecord(tx, random, create(DataRecordSchema, { volume, nodeId, isNew: true }));
 }
 
 /** The tasks in any state that mount the volume, of the services that still do. */

@@ -29,6 +29,13 @@ export function volumeCommands(
     unpacking: ([node = '', state]) => {
       on(node).disk = state === 'full' || state === 'faulty' ? state : 'well';
     },
+    wipe: ([node = '', volume = '']) => {
+      const { executor } = world.host(node);
+      const users = [...executor.localVolumes.users].filter(([, { volumes }]) => volumes.includes(volume));
+      if (users.some(([, { isRunning }]) => isRunning())) return trace.say(`${volume} is in use`);
+      for (const [name] of users) executor.lose(name);
+      executor.localVolumes.volumes.delete(volume);
+    },
     plain: ([node = '', ...volumes]) => {
       on(node).users.delete('plain');
       on(node).addUser('plain', { volumes, isTask: false, isRunning: () => true });

@@ -119,6 +119,7 @@ export class ServiceWorld {
       agents.service(),
       tunnels.service(),
       data.service(),
+      data.checks(),
       planning.explain.service(),
       dispatcher.service(),
     ];

@@ -3,6 +3,7 @@ import {
   AFTER_LABEL,
   CLIENT_IP_LABEL,
   DATA_LABEL,
+  DATA_SHARED_LABEL,
   DEVICES_LABEL,
   GPUS_LABEL,
   PRIVILEGED_LABEL,
@@ -11,7 +12,7 @@ import {
 import type { ServiceSpec } from '../messages.js';
 import { parseAfter } from './after.js';
 import { checkDataLabel } from './data-label.js';
-import { containerLabelsOf } from './label-values.js';
+import { containerLabelsOf, parseSwitch } from './label-values.js';
 import { checkClientIp, checkPrivatePorts } from './port-rules.js';
 import { parseDevices, parseGpus, parsePrivileged } from './rights.js';
 
@@ -39,6 +40,7 @@ export const LABEL_RULES: readonly LabelRule[] = [
     check: checkDataLabel,
     loss: 'tasks may start without their data after a deployment, or if the replicas have volumes on several nodes',
   },
+  { label: DATA_SHARED_LABEL, place: 'service', check: (value) => parseSwitch(DATA_SHARED_LABEL, value) },
   {
     label: PUBLISH_LABEL,
     place: 'container',

@@ -13,6 +13,12 @@ export function wrongLabel(label: string, value: string, problem: string, exampl
   return new SwarmError(Code.INVALID_ARGUMENT, `label ${label}=${JSON.stringify(value)}: ${problem}${hint}`);
 }
 
+export function parseSwitch(label: string, value = 'false'): boolean {
+  if (/^(true|yes|on|1)$/i.test(value.trim())) return true;
+  if (/^(false|no|off|0)$/i.test(value.trim())) return false;
+  throw wrongLabel(label, value, 'must be true or false', 'true');
+}
+
 /** Undefined if the label is wrong. Managers that do not know a label store any value, which then has no effect. */
 export function unlessWrong<T>(parse: () => T): T | undefined {
   try {

@@ -1,6 +1,6 @@
 import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL } from '../labels.js';
 import type { TaskSpec } from '../messages.js';
-import { containerLabelsOf, unlessWrong, wrongLabel } from './label-values.js';
+import { containerLabelsOf, unlessWrong, parseSwitch, wrongLabel } from './label-values.js';
 
 /** The kind of generic resource under which nodes offer their cards. */
 export const GPU_RESOURCE = 'gpu';
@@ -79,7 +79,5 @@ export function parseGpus(value = ''): Rights['gpus'] {
 }
 
 export function parsePrivileged(value = 'false'): boolean {
-  if (/^(true|yes|on|1)$/i.test(value.trim())) return true;
-  if (/^(false|no|off|0)$/i.test(value.trim())) return false;
-  throw wrongLabel(PRIVILEGED_LABEL, value, 'must be true or false', 'true');
+  return parseSwitch(PRIVILEGED_LABEL, value);
 }

@@ -1,6 +1,7 @@
-import { create, DataRecordSchema, homeName, type AssignDataRequest } from '../../api/index.js';
+import { create, DataRecordSchema, homeName, type AssignDataRequest, type VolumeSight } from '../../api/index.js';
 import { Code, isSwarmError } from '../../base/index.js';
 import { byLastUse, dataRecord, tasksOfVolume } from '../../store/index.js';
+import { judged } from './checks.js';
 import type { DataDeps } from './deps.js';
 import { assigned, writeRecords } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
@@ -16,13 +17,20 @@ export async function assign(wish: AssignDataRequest, deps: DataDeps, signal: Ab
   for (const volume of volumes)
     consequences.push(await consequenceOf(new RemoteVolume(volume, nodeId, deps, signal), deps));
   if (wish.dryRun) return consequences;
+  const sights = new Map<string, VolumeSight | undefined>();
+  for (const volume of volumes) {
+    const target = new RemoteVolume(volume, nodeId, deps, signal);
+    sights.set(volume, await target.stampIfAble(wish.keepOutdated ? undefined : ''));
+  }
   signal.throwIfAborted();
   await deps.store.batch((batch) => {
     const records = batch.update((tx) => {
       checkAssignment(tx, wish);
       return volumes.map((volume) => {
         const used = byLastUse(tasksOfVolume(tx, volume)).map((task) => task.nodeId);
-        return assigned(dataRecord(tx, volume) ?? create(DataRecordSchema, { volume }), nodeId, used);
+        const record = assigned(dataRecord(tx, volume) ?? create(DataRecordSchema, { volume }), nodeId, used);
+        const [accepted, sight] = [{ ...record, isNew: true }, sights.get(volume)];
+        return sight === undefined ? accepted : judged(accepted, sight);
       });
     });
     // First, so that the successors get the new pin. No scheduler decides in between.
@@ -56,6 +64,7 @@ async function consequenceOf(target: RemoteVolume, { store }: DataDeps): Promise
   const state = await target.settle(record);
   store.view((tx) => checkNoStrayTask(tx, target, state));
   if (!state.exists) return `${nodeName} has no volume ${volume}: tasks will start on an EMPTY one.${left}`;
-  const which = record?.earlierNodeIds.includes(nodeId) === true ? 'OLDER copy of' : 'volume';
+  const isGivenUp = Boolean((await target.stampIfAble())?.stamp?.movedTo);
+  const which = isGivenUp || record?.earlierNodeIds.includes(nodeId) === true ? 'OLDER copy of' : 'volume';
   return `Tasks will use the ${which} ${volume} that ${nodeName} has.${left}`;
 }

@@ -8,16 +8,27 @@ import {
   type MoveDataRequest,
   type MoveDataResponse,
 } from '../../api/index.js';
-import { canceled, Code, LinkedController, sleep, SwarmError, WakeUp, type Component } from '../../base/index.js';
+import {
+  canceled,
+  Code,
+  LinkedController,
+  runTogether,
+  sleep,
+  SwarmError,
+  WakeUp,
+  type Component,
+} from '../../base/index.js';
 import { bindService, type BoundService } from '../../rpc/index.js';
 import { removeResource } from '../../store/index.js';
 import { assign } from './assign.js';
+import { volumeChecksService } from './checks.js';
 import type { DataDeps } from './deps.js';
 import { DataKeeper } from './keeper.js';
 import { DataListing } from './listing.js';
 import { Move } from './move.js';
 import type { Tell } from './remote-volume.js';
 import { checkForgetting, planMove } from './rules.js';
+import { Stamper } from './stamper.js';
 import { servicesOf } from './users.js';
 
 /** Time between two messages about the same step. */
@@ -41,12 +52,17 @@ export class DataServer implements Component {
 
   async run(signal: AbortSignal): Promise<void> {
     try {
-      await this.#keeper.run(signal);
+      await runTogether(signal, [(inner) => this.#keeper.run(inner), (inner) => new Stamper(this.#deps).run(inner)]);
     } catch (error) {
       if (!signal.aborted) throw error;
     } finally {
       for (const move of this.#moves) move.abort(new SwarmError(Code.ABORTED, 'the leader has changed'));
     }
+  }
+
+  /** For agents. */
+  checks(): BoundService {
+    return volumeChecksService(this.#deps);
   }
 
   service(): BoundService {

@@ -16,6 +16,8 @@ import {
 import { by, byLastUse, dataOfTask, dataRecord, dataRecords, pinFor, type ReadTransaction } from '../../store/index.js';
 import { nodesWithLeftovers } from './records.js';
 import { nodeName } from './rules.js';
+import { troubleFinding } from './troubles.js';
+import { twinFinding } from './twins.js';
 import { isWanted, serviceName } from './users.js';
 
 /** Our leader restores a pin at once. One that is missing for this long has another leader. */
@@ -31,7 +33,13 @@ export function dataFindings(tx: ReadTransaction, nowMs: number): readonly Findi
       const subject = serviceName(service);
       return found === undefined ? [] : { ...found, id: `data:${subject}`, subject, serviceId: service.id };
     }),
-    ...dataRecords(tx).flatMap((record) => unsettled(tx, record, nowMs) ?? []),
+    ...dataRecords(tx)
+      .flatMap((record) => [
+        troubleFinding(tx, record, nowMs),
+        twinFinding(record, services),
+        unsettled(tx, record, nowMs),
+      ])
+      .filter((finding) => finding !== undefined),
   ];
 }
 

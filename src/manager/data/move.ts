@@ -11,6 +11,7 @@ import {
 import { Code, newId, sleep, SwarmError, toSwarmError } from '../../base/index.js';
 import type { Tunnel } from '../../rpc/index.js';
 import { dataRecord, type ReadTransaction } from '../../store/index.js';
+import { checkSourceOfMove } from './checks.js';
 import type { DataDeps } from './deps.js';
 import { settled, switched, writeRecords } from './records.js';
 import { RemoteVolume, type Tell } from './remote-volume.js';
@@ -78,6 +79,7 @@ export class Move {
     const from = new RemoteVolume(volume, record.nodeId, this.deps, this.signal);
     const to = new RemoteVolume(volume, this.wish.nodeId, this.deps, this.signal);
     const [source, target] = [await from.settle(record), await to.settle(record)];
+    await checkSourceOfMove(record, this.deps, this.signal);
     checkEnds(volume, { name: from.nodeName, state: source }, { name: to.nodeName, state: target });
     return { from, to, labels: source.labels, replace: target.exists };
   }

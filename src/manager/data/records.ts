@@ -17,8 +17,10 @@ export function writeRecords(batch: Batch, records: readonly DataRecord[], { ran
 
 /** The volume stays. Both nodes may have something to clean up. */
 export function abandoned(record: DataRecord): DataRecord {
-  const { unsettledNodeIds, movingTo, nodeId } = record;
-  return { ...record, movingTo: '', unsettledNodeIds: [...new Set([...unsettledNodeIds, movingTo, nodeId])] };
+  const { movingTo, nodeId, earlierNodeIds } = record;
+  const unsettledNodeIds = [...new Set([...record.unsettledNodeIds, movingTo, nodeId])];
+  // An outdated copy that the target brings back has lost its stamp.
+  return { ...record, movingTo: '', unsettledNodeIds, untoldNodeIds: earlierNodeIds };
 }
 
 /** The copy is whole, and counts from now on. */
@@ -32,7 +34,8 @@ export function switched(record: DataRecord, moveId: string): DataRecord {
 export function assigned(record: DataRecord, nodeId: string, others: readonly string[] = []): DataRecord {
   const earlier = new Set([record.nodeId, ...others, ...record.earlierNodeIds]);
   const earlierNodeIds = [...earlier].filter((id) => id !== nodeId && id !== '').slice(0, EARLIER_MAX);
-  return settled({ ...record, nodeId, movingTo: '', earlierNodeIds }, nodeId);
+  const unchecked = { check: undefined, isNew: false, untoldNodeIds: earlierNodeIds };
+  return settled({ ...record, ...unchecked, nodeId, movingTo: '', earlierNodeIds }, nodeId);
 }
 
 export function settled(record: DataRecord, nodeId: string): DataRecord {

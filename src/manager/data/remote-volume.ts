@@ -7,8 +7,9 @@ import {
   type DataRecord,
   type VolumeAccessSchema,
   type VolumeReport,
+  type VolumeSight,
 } from '../../api/index.js';
-import { SwarmError, toSwarmError } from '../../base/index.js';
+import { Code, isSwarmError, SwarmError, toSwarmError } from '../../base/index.js';
 import { openTunnel, type Tunnel } from '../../rpc/index.js';
 import type { DataDeps } from './deps.js';
 import { nodeName, refusal } from './rules.js';
@@ -44,6 +45,24 @@ export class RemoteVolume {
     if (!record.arriving || record.nodeId !== this.nodeId || labels[DATA_MOVE_LABEL] === record.moveId) return;
     const remedy = `go back to the source with swarmctl data assign ${this.volume} --node NODE`;
     throw refusal(`the copy of ${this.volume} was removed from ${this.nodeName}: ${remedy}`);
+  }
+
+  /**
+   * What the node has, after it has given the volume a stamp.
+   * @param movedTo the name of the node whose copy counts; empty if this one does.
+   */
+  async stamp(movedTo?: string): Promise<VolumeSight> {
+    const { sight } = await this.ask({ case: 'stamp', value: movedTo === undefined ? {} : { movedTo } });
+    if (sight === undefined) throw refusal(`${this.nodeName} has not said what it has`);
+    return sight;
+  }
+
+  /** The same, but undefined for a node that runs stock Docker or an older swarmd. */
+  stampIfAble(movedTo?: string): Promise<VolumeSight | undefined> {
+    return this.stamp(movedTo).catch((error: unknown) => {
+      if (isSwarmError(error, Code.FAILED_PRECONDITION)) return undefined;
+      throw error;
+    });
   }
 
   async ask(action: Action): Promise<VolumeReport> {

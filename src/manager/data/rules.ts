@@ -182,7 +182,7 @@ function requiredRecord(tx: ReadTransaction, volume: string): DataRecord {
 }
 
 /** The volumes, and all that are mounted together with one of them, directly or by way of others. */
-function withCompanions(tx: ReadTransaction, volumes: readonly string[]): readonly string[] {
+export function withCompanions(tx: ReadTransaction, volumes: readonly string[]): readonly string[] {
   const group = new Set(volumes);
   const recorded = dataRecords(tx).map(({ volume }) => volume);
   for (const volume of group) {

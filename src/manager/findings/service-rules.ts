@@ -23,6 +23,7 @@ import {
 } from '../../api/index.js';
 import { by } from '../../store/index.js';
 import { nameOf } from '../automation/index.js';
+import { dataRemedy } from '../data/index.js';
 import { isPerNode } from '../orchestrator/index.js';
 import { waitingInOrder } from './order-rules.js';
 import { isReplica, shortageOf, type ServiceFacts, type Shortage } from './shortage.js';
@@ -85,7 +86,7 @@ function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceM
   const tells = (task: Task): boolean => (isWanted(task) || isPresent(task, facts)) && taskReason(task) !== '';
   const task = tasks.find(tells) ?? tasks.find(isWanted) ?? tasks[0];
   const name = nameOf(service);
-  const cause = { sinceMs, ...withWait(withUpdate(causeIn(task, name), service), facts) };
+  const cause = { sinceMs, ...withWait(withUpdate(causeIn(task, facts), service), facts) };
   return isDown
     ? { ...cause, severity: 'critical', code: 'service-down', what: `${name} does not run` }
     : { ...cause, code: 'service-lacks-tasks', what: `${name} runs ${working} of ${wanted} tasks` };
@@ -110,7 +111,7 @@ function failing(facts: ServiceFacts): Trouble | undefined {
   if (nowMs - lastMs >= Math.max(RECENT_MS, lastMs - statusMs(first))) return undefined;
   const name = nameOf(service);
   const what = `tasks of ${name} keep failing`;
-  return { code: 'service-failing', what, sinceMs: statusMs(first), ...withWait(causeIn(failures[0], name), facts) };
+  return { code: 'service-failing', what, sinceMs: statusMs(first), ...withWait(causeIn(failures[0], facts), facts) };
 }
 
 function pausedUpdate(facts: ServiceFacts): Trouble | undefined {
@@ -133,7 +134,7 @@ function waitingUpdate(facts: ServiceFacts): Trouble | undefined {
   if (task === undefined) return undefined;
   const name = nameOf(facts.service);
   const what = taskWait(task) === undefined ? `the update of ${name} finds no node` : `${name} finds no node`;
-  return { code: 'update-waits', what, sinceMs: createdMs(task), ...causeIn(task, name) };
+  return { code: 'update-waits', what, sinceMs: createdMs(task), ...causeIn(task, facts) };
 }
 
 function rolledBack(facts: ServiceFacts): Trouble | undefined {
@@ -183,13 +184,14 @@ function whyNoNode({ tx, service, check }: ServiceFacts): string {
   return spec?.placement?.constraints.length ? 'no active node meets its constraints' : 'no active node can take it';
 }
 
-function failedJob({ service, slots }: ServiceFacts): Trouble | undefined {
+function failedJob(facts: ServiceFacts): Trouble | undefined {
+  const { service, slots } = facts;
   const givenUp = [...slots.values()].filter((slot) => !slot.some((task) => isWanted(task) || isComplete(task)));
   const [last] = latestFirst(givenUp.flat().filter(hasFailed));
   if (last === undefined) return undefined;
   const name = nameOf(service);
   const event = `${service.id} ${service.jobStatus?.jobIteration?.index ?? 0n}`;
-  return { code: 'job-failed', what: `job ${name} failed`, sinceMs: statusMs(last), event, ...causeIn(last, name) };
+  return { code: 'job-failed', what: `job ${name} failed`, sinceMs: statusMs(last), event, ...causeIn(last, facts) };
 }
 
 function waitingJob(facts: ServiceFacts): Trouble | undefined {
@@ -199,7 +201,7 @@ function waitingJob(facts: ServiceFacts): Trouble | undefined {
     isWanted(other) && !hasEnded(other) && taskState(other) >= TaskState.ASSIGNED;
   if (task === undefined || facts.tasks.some(isBusy)) return undefined;
   const name = nameOf(facts.service);
-  return { code: 'job-waits', what: `job ${name} finds no node`, sinceMs: createdMs(task), ...causeIn(task, name) };
+  return { code: 'job-waits', what: `job ${name} finds no node`, sinceMs: createdMs(task), ...causeIn(task, facts) };
 }
 
 function unplaced({ tasks, nowMs }: ServiceFacts): Task | undefined {
@@ -228,12 +230,14 @@ function withWait(cause: Cause, { service, tasks }: ServiceFacts): Cause {
   return wait === undefined ? cause : { ...cause, why: `${cause.why}; it also ${wait.text}` };
 }
 
-function causeIn(task: Task | undefined, name: string): Cause {
+function causeIn(task: Task | undefined, { tx, service }: ServiceFacts): Cause {
+  const name = nameOf(service);
   if (task === undefined) return { why: 'it has no tasks', action: `swarmctl service update --force ${name}` };
   const hasRun = taskState(task) === TaskState.FAILED || isComplete(task);
   const look = hasRun ? `swarmctl service logs ${name}` : `swarmctl service ps ${name}`;
   const why = taskReason(task) || (hasEnded(task) ? 'its task ended' : 'its tasks are still starting');
-  return { why, action: `see ${look}, then correct the service`, taskId: task.id };
+  const remedy = hasEnded(task) ? undefined : dataRemedy(tx, task);
+  return { why, action: remedy ?? `see ${look}, then correct the service`, taskId: task.id };
 }
 
 /** What tasks of an earlier spec did says nothing about the corrected service, unless its update still waits. */

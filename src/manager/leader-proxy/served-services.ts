@@ -25,6 +25,7 @@ import {
   Tunnels,
   Usage,
   Users,
+  VolumeChecks,
 } from '../../api/index.js';
 
 /** Where a call comes from: another machine, or the control socket and this process. */
@@ -50,6 +51,7 @@ const FOR_THE_LEADER: readonly DescService[] = [
   Tunnels,
   Usage,
   Users,
+  VolumeChecks,
 ];
 
 /**
@@ -84,6 +86,7 @@ export const LINEARIZABLE_READS: ReadonlyMap<DescService, (method: string) => bo
   // Only the leader's components have the data for these.
   [Data, (method) => method === 'listData'],
   [Explain, () => true],
+  [VolumeChecks, () => true],
 ]);
 
 /**

@@ -21,7 +21,10 @@ export interface FailureNote {
  */
 export class ClusterState {
   readonly volumes = new VolumeSet();
-  readonly data = new DataPlaces((id) => this.node(id));
+  readonly data = new DataPlaces(
+    (id) => this.node(id),
+    () => this.nodes,
+  );
   readonly byLoad = new NodesByLoad();
   readonly homes = new SlotHomes();
   readonly #nodes = new Map<string, NodeInfo>();
@@ -95,6 +98,7 @@ export class ClusterState {
         this.#roomGrew = true;
         return undefined;
       case 'service':
+        if (this.data.updateService(event.object, event.kind === 'remove') && !this.data.isEmpty) this.#roomGrew = true;
         if (event.kind !== 'remove') return undefined;
         for (const info of this.nodes) info.forgetFailures(event.object.id);
         this.homes.forget(event.object.id);

@@ -1,7 +1,9 @@
 import {
   create,
   isMoving,
+  isOnNode,
   localVolumesOf,
+  mustHandOver,
   staysWithData,
   taskState,
   TaskState,
@@ -10,12 +12,13 @@ import {
   VolumePublishStatus_State,
   VolumePublishStatusSchema,
   VolumeSpec_VolumeAvailability,
+  type DataRecord,
   type Task,
   type TaskStatus,
   type Volume,
 } from '../../api/index.js';
 import type { Random } from '../../base/index.js';
-import { dataOfTask, recordVolume, type WriteTransaction } from '../../store/index.js';
+import { by, dataOfTask, recordVolume, type WriteTransaction } from '../../store/index.js';
 import type { Assignment, Decision } from './place-tasks.js';
 import { isReady } from './filters.js';
 
@@ -97,9 +100,18 @@ function claimData(tx: WriteTransaction, task: Task, nodeId: string, random: Ran
   const toRecord = staysWithData(tx.get('service', task.serviceId)?.spec) ? volumes : [];
   // Those with a history come first: a new volume must not get another node than they have.
   for (const volume of toRecord) recordVolume(tx, random, volume);
-  if (dataOfTask(tx, task).some((record) => record.nodeId !== nodeId || isMoving(record))) return false;
+  const records = dataOfTask(tx, task);
+  if (records.some((record) => record.nodeId !== nodeId || isMoving(record) || isHeld(tx, record, task))) return false;
   for (const volume of toRecord) recordVolume(tx, random, volume, nodeId);
   return true;
+}
+
+/** The task of a service that was just removed may not have been told to stop yet. */
+function isHeld(tx: WriteTransaction, { volume, nodeId }: DataRecord, next: Task): boolean {
+  return tx
+    .find('task', by.node(nodeId))
+    .filter((holder) => isOnNode(holder) && localVolumesOf(holder).includes(volume))
+    .some((holder) => mustHandOver(holder, tx.get('service', holder.serviceId), volume, next));
 }
 
 function isUsable(volume: Volume | undefined): volume is Volume {

@@ -4,10 +4,14 @@ import {
   homeName,
   isMoving,
   localVolumesOf,
+  localVolumeSources,
+  mustHandOver,
   nodeTrouble,
+  rejoinedAs,
   TaskState,
   type DataRecord,
   type Resource,
+  type Service,
   type Task,
 } from '../../api/index.js';
 import type { NodeInfo } from './node-info.js';
@@ -16,8 +20,13 @@ import type { DataPlace } from './requirements.js';
 /** The scheduler's view of the records of local volumes. */
 export class DataPlaces {
   readonly #records = new Map<string, DataRecord>();
+  /** Those with local volumes. */
+  readonly #services = new Map<string, Service>();
 
-  constructor(private readonly nodeOf: (id: string) => NodeInfo | undefined) {}
+  constructor(
+    private readonly nodeOf: (id: string) => NodeInfo | undefined,
+    private readonly nodes: () => readonly NodeInfo[],
+  ) {}
 
   get isEmpty(): boolean {
     return this.#records.size === 0;
@@ -28,6 +37,13 @@ export class DataPlaces {
     const record = dataRecordIn(resource);
     if (isGone) this.#records.delete(record.volume);
     else this.#records.set(record.volume, record);
+  }
+
+  /** Returns whether the service has or had local volumes. */
+  updateService(service: Service, isGone: boolean): boolean {
+    if (isGone || localVolumeSources(service.spec?.task).length === 0) return this.#services.delete(service.id);
+    this.#services.set(service.id, service);
+    return true;
   }
 
   /** Undefined if no record binds the task. */
@@ -43,6 +59,10 @@ export class DataPlaces {
   #obstacle(task: Task, first: DataRecord, records: readonly DataRecord[]): string | undefined {
     const { volume, nodeId } = first;
     const home = this.nodeOf(nodeId);
+    const anew = rejoinedAs(first, home?.node, () => this.nodes().map(({ node }) => node));
+    if (anew !== undefined) {
+      return `its volume ${volume} is on an earlier node named ${anew}: see swarmctl data assign ${volume} --node ${anew}`;
+    }
     if (home === undefined) {
       return `${this.#where(first)}, which has left the swarm: see swarmctl data assign ${volume} --node NODE`;
     }
@@ -54,23 +74,23 @@ export class DataPlaces {
       return `${this.#where(first)}, but ${this.#where(apart)}: bring them together with swarmctl data move`;
     }
     if (trouble !== undefined) return `${this.#where(first)}, which is ${trouble}`;
-    const busy = stillInUse(task, home, records);
+    const busy = this.#stillInUse(task, home, records);
     return busy && `${this.#where(busy)}, where an earlier task is still stopping`;
+  }
+
+  /**
+   * A volume that a stopping task still has open. Orchestrators wait neither for the tasks of other services nor for one
+   * whose node was down, and two databases must not share their files.
+   */
+  #stillInUse(task: Task, home: NodeInfo, records: readonly DataRecord[]): DataRecord | undefined {
+    const stopping = [...home.tasks()].filter(({ desiredState }) => desiredState > TaskState.COMPLETE);
+    const holdsUp = (holder: Task, volume: string): boolean =>
+      localVolumesOf(holder).includes(volume) &&
+      (holder.serviceId === task.serviceId || mustHandOver(holder, this.#services.get(holder.serviceId), volume, task));
+    return records.find(({ volume }) => stopping.some((holder) => holdsUp(holder, volume)));
   }
 
   #where(record: DataRecord): string {
     return `its volume ${record.volume} is on ${homeName(record, this.nodeOf(record.nodeId)?.node)}`;
   }
-}
-
-/**
- * A volume that a stopping task of the same service still has open. Orchestrators do not wait for a task whose node was
- * down or whose service was removed, and two databases must not share their files.
- */
-function stillInUse(task: Task, home: NodeInfo, records: readonly DataRecord[]): DataRecord | undefined {
-  const open = [...home.tasks()]
-    .filter(({ desiredState }) => desiredState > TaskState.COMPLETE)
-    .filter(({ serviceAnnotations }) => serviceAnnotations?.name === task.serviceAnnotations?.name)
-    .flatMap(localVolumesOf);
-  return records.find(({ volume }) => open.includes(volume));
 }

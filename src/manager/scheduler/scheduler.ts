@@ -8,7 +8,7 @@ import {
   type Logger,
   type Random,
 } from '../../base/index.js';
-import { DATA_KIND, type Task } from '../../api/index.js';
+import { DATA_KIND, localVolumeSources, type Service, type Task } from '../../api/index.js';
 import {
   by,
   isTooLarge,
@@ -109,10 +109,7 @@ export class Scheduler implements Component {
     let unread = objectsOf(tx);
     return {
       tables: ['task', 'node', 'volume', 'service', 'resource'],
-      filter: (event) =>
-        event.table === 'resource'
-          ? event.object.kind === DATA_KIND
-          : event.table !== 'service' || event.kind === 'remove',
+      filter: concerns,
       observe: (event) => this.#apply(state, event),
       act: async (pace) => {
         // The state read at the start lacks the assignments of rounds that are still being committed. Their events must
@@ -263,6 +260,16 @@ export class Scheduler implements Component {
   }
 }
 
+function concerns(event: ObjectEvent): boolean {
+  if (event.table === 'resource') return event.object.kind === DATA_KIND;
+  if (event.table !== 'service' || event.kind === 'remove') return true;
+  return hasLocalVolumes(event.object) || (event.kind === 'update' && hasLocalVolumes(event.oldObject));
+}
+
+function hasLocalVolumes({ spec }: Service): boolean {
+  return localVolumeSources(spec?.task).length > 0;
+}
+
 /** All existing objects, as if they had just been created. */
 function objectsOf(tx: ReadTransaction): readonly ObjectEvent[] {
   return [
@@ -271,6 +278,10 @@ function objectsOf(tx: ReadTransaction): readonly ObjectEvent[] {
     ...tx
       .find('resource', by.resourceKind(DATA_KIND))
       .map((object): ObjectEvent => ({ kind: 'create', table: 'resource', object })),
+    ...tx
+      .find('service', by.all())
+      .filter(hasLocalVolumes)
+      .map((object): ObjectEvent => ({ kind: 'create', table: 'service', object })),
     ...tx.find('task', by.all()).map((object): ObjectEvent => ({ kind: 'create', table: 'task', object })),
   ];
 }

@@ -96,7 +96,8 @@ async function plan(session: Session, deployment: Deployment, world: DeployWorld
 async function apply({ session, docker }: Tools, deployment: Deployment): Promise<void> {
   const { site, claims, directories, flags, text } = deployment;
   for (const path of directories) docker.makeDirectory(path);
-  if (claims.length > 0) await session.data.assignData({ volumes: [...claims], nodeId: site.nodeId }, session.call);
+  const claim = { volumes: [...claims], nodeId: site.nodeId, keepOutdated: true };
+  if (claims.length > 0) await session.data.assignData(claim, session.call);
   const args = [...(flags.withRegistryAuth === true ? ['--with-registry-auth'] : []), ...argumentsOf(deployment)];
   // As under Compose, and as in the plan, a tag that has moved in its registry replaces no task.
   const { code, err } = await runDetached('changed', args, (all) => docker.run(all, { input: text }, session.signal));

@@ -1,0 +1,182 @@
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+
+import { create, DataRecordSchema, taskState, TaskState, type Node, type Task } from '../../src/api/index.js';
+import { Code, SwarmError } from '../../src/base/index.js';
+import { dataFindings, dataRemedy } from '../../src/manager/data/index.js';
+import { SeededRandom } from '../../src/sim/index.js';
+import { by, dataRecords, putDataRecord } from '../../src/store/index.js';
+import { ServiceDialogue } from './dialogue.test-helper.js';
+
+const creation = (name: string, more = '', stack = 'shop'): string =>
+  `service create --name ${name} --image db:1 --volume pg:/pg ` +
+  `--label com.swarmkit.data=stay,com.docker.stack.namespace=${stack}${more}`;
+
+let dialogue: ServiceDialogue;
+
+beforeEach(async () => {
+  dialogue = new ServiceDialogue();
+  await dialogue.start();
+  await run('nodes w1', creation('db'), 'nodes w2');
+});
+
+afterEach(() => dialogue.stop());
+
+async function run(...commands: readonly string[]): Promise<void> {
+  for (const command of commands) expect(await dialogue.answer(command)).not.toContain('swarmctl:');
+}
+
+const tasks = (): readonly Task[] => dialogue.world.store.view((tx) => tx.find('task', by.all()));
+const runningOn = () => tasks().flatMap((task) => (taskState(task) === TaskState.RUNNING ? task.nodeId : []));
+const waiting = () => tasks().find((task) => taskState(task) < TaskState.RUNNING) as Task;
+const findings = () => dialogue.world.store.view((tx) => dataFindings(tx, dialogue.world.clock.nowMs()));
+const volumesOn = (node: string) => dialogue.world.host(node).executor.localVolumes;
+
+/** Runs the first command of the first finding. */
+async function followAdvice(): Promise<void> {
+  await run(`${/swarmctl ([^;]+)/.exec(findings()[0]?.action ?? '')?.[1]} --yes`, 'advance 10s');
+}
+
+/** Leaves what release 0.9.0 stores, and starts a new leader. */
+async function upgrade(nodeId = 'w1', earlierNodeIds: string[] = []): Promise<void> {
+  const { world } = dialogue;
+  await world.stepDown();
+  const record = create(DataRecordSchema, { volume: 'pg', nodeId, earlierNodeIds });
+  await world.store.update((tx) => putDataRecord(tx, new SeededRandom(1), record));
+  for (const node of ['w1', 'w2']) delete volumesOn(node).volumes.get('pg')?.stamp;
+  world.lead();
+  await run('advance 10s');
+}
+
+describe('a record of an earlier release', () => {
+  it('adopts the volume that is there, and restarts nothing', async () => {
+    await run('advance 5s');
+    await upgrade();
+    expect([tasks().length, runningOn(), findings()]).toEqual([1, ['w1'], []]);
+  });
+
+  it('guards that volume before any task has started again', async () => {
+    await run('service scale db=0', 'advance 5s');
+    await upgrade();
+    await run('wipe w1 pg', 'plain w1 pg', 'plain w1', 'service scale db=1', 'advance 10s');
+    expect([runningOn(), findings()]).toMatchObject([[], [{ code: 'data-made-anew', severity: 'critical' }]]);
+  });
+
+  it('makes no empty volume where there is none', async () => {
+    await run('service scale db=0', 'advance 5s', 'wipe w1 pg');
+    await upgrade();
+    await run('service scale db=1', 'advance 10s');
+    expect([volumesOn('w1').volumes.size, findings()]).toMatchObject([0, [{ code: 'data-missing' }]]);
+  });
+
+  it('marks the sources of its moves as outdated', async () => {
+    await run('data move pg --to w2');
+    await upgrade('w2', ['w1']);
+    expect(volumesOn('w1').volumes.get('pg')?.stamp?.movedTo).toBe('w2');
+  });
+});
+
+describe('a swarm that is restored from before a move', () => {
+  async function restoreAfter(...commands: readonly string[]): Promise<void> {
+    const { world } = dialogue;
+    await run('advance 5s');
+    const backup = world.store.view(dataRecords);
+    await run(...commands, 'service scale db=0', 'advance 10s');
+    await world.store.update((tx) => backup.forEach((record) => putDataRecord(tx, new SeededRandom(1), record)));
+    await run('service scale db=1', 'advance 10s');
+  }
+
+  it('starts nothing on the source, and names the node with the newer files', async () => {
+    await restoreAfter('data move pg --to w2');
+    expect([runningOn(), findings()]).toMatchObject([[], [{ code: 'data-outdated' }]]);
+    expect(await dialogue.answer('data move pg --to w2 --replace')).toContain('is outdated');
+    expect(await dialogue.answer('data assign pg --node w1')).toContain('OLDER copy');
+    await followAdvice();
+    expect([runningOn(), findings()]).toEqual([['w2'], []]);
+  });
+
+  it('does the same for a node that was down when its volume was given up', async () => {
+    await restoreAfter('lose w1', 'advance 1m', 'data assign pg --node w2 --yes', 'advance 1m', 'return w1');
+    expect([runningOn(), findings()]).toMatchObject([[], [{ code: 'data-outdated' }]]);
+  });
+});
+
+it('offers the older copy of a volume that was removed after a move', async () => {
+  await run(
+    'data move pg --to w2',
+    'service scale db=0',
+    'advance 5s',
+    'wipe w2 pg',
+    'service scale db=1',
+    'advance 5s',
+  );
+  expect(findings()[0]?.action).toBe(
+    'to go back to an older copy: swarmctl data assign pg --node w1; ' +
+      'to begin with an empty volume: swarmctl data assign pg --node w2',
+  );
+  await followAdvice();
+  expect([runningOn(), findings()]).toEqual([['w1'], []]);
+});
+
+it('notices a volume that is removed while the image of its task is pulled', async () => {
+  await run('advance 5s', 'service scale db=0', 'advance 5s');
+  dialogue.world.script = () => ({ prepareMs: 30_000 });
+  await run('service scale db=1', 'advance 10s', 'wipe w1 pg', 'advance 1m');
+  expect([runningOn(), findings()]).toMatchObject([[], [{ code: 'data-made-anew' }]]);
+});
+
+it('starts a task on a disk that has no room for a stamp', async () => {
+  volumesOn('w2').stamps.write = () => Promise.reject(new SwarmError(Code.RESOURCE_EXHAUSTED, 'no space left'));
+  await run('service rm db', 'advance 5s', 'data assign pg --node w2 --yes', creation('db'), 'advance 10s');
+  expect([runningOn(), findings()]).toEqual([['w2'], []]);
+});
+
+it('waits for the container of a task that the leader has forgotten', async () => {
+  let isRunning = true;
+  volumesOn('w1').addUser('old.1.forgotten', { volumes: ['pg'], isTask: true, isRunning: () => isRunning });
+  await run('advance 5s', 'service update db --force', 'advance 1m');
+  expect(waiting().status?.err).toContain('container old.1.forgotten, which is no task of this node, still uses');
+  isRunning = false;
+  await run('advance 10s');
+  expect(runningOn()).toEqual(['w1']);
+});
+
+it('names the command for a machine that has joined anew', async () => {
+  const { store } = dialogue.world;
+  await run('advance 5s', 'lose w1', 'advance 1m');
+  expect(store.view((tx) => dataRemedy(tx, waiting()))).toContain('bring w1 back');
+  await store.update((tx) => {
+    const [old, anew] = ['w1', 'w2'].map((id) => tx.get('node', id)) as [Node, Node];
+    tx.update('node', { ...old, description: anew.description });
+  });
+  await run('advance 5s');
+  expect(waiting().status?.err).toContain('on an earlier node named w2: see swarmctl data assign pg --node w2');
+  expect(findings()).toMatchObject([{ code: 'data-node-rejoined' }]);
+  await followAdvice();
+  expect(runningOn()).toContain('w2');
+});
+
+describe('a second service on the volume', () => {
+  it.each([
+    ['the same program under a new name', '1m', creation('postgres')],
+    ['a newer version with other variables', '2m', creation('postgres', ' --env A=1').replace('db:1', 'db:2')],
+    ['the same program in another stack', '0s', creation('store_db', '', 'store')],
+  ])('is a finding if it is %s', async (_, pause, command) => {
+    await run(`advance ${pause}`, command, 'advance 10s');
+    expect(findings()).toMatchObject([{ code: 'data-two-writers', severity: 'critical' }]);
+    await run(/swarmctl ([^;]+)/.exec(findings()[0]?.action ?? '')?.[1] ?? '');
+    expect(findings()).toEqual([]);
+  });
+
+  it.each([
+    ['comes with the same deployment', '0s', creation('worker')],
+    ['comes with a slow one, and has other variables', '20s', creation('worker', ' --env ROLE=worker')],
+    ['runs another command', '1m', creation('worker', ' --args work')],
+    ['runs another image', '1m', creation('worker').replace('db:1', 'worker:1')],
+    ['says that it shares', '1m', creation('worker', ',com.swarmkit.data.shared=true')],
+    ['shares among its own tasks', '1m', creation('worker', ' --replicas 2')],
+    ['is a job', '1m', creation('dump', ' --mode replicated-job')],
+  ])('is none if it %s', async (_, pause, command) => {
+    await run(`advance ${pause}`, command, 'advance 10s');
+    expect([findings(), runningOn().length > 1]).toEqual([[], true]);
+  });
+});
