@@ -31,8 +31,8 @@ export interface DataFacts extends Pick<Holdings, 'volumes'> {
 
 /** The volumes to assign to this node before their first task, which could otherwise start on any node. */
 export function volumesToClaim(project: Project, site: Site, facts: DataFacts, remarks: Remarks): readonly string[] {
-  const isNew = ({ name }: { readonly name: string }): boolean =>
-    !facts.recorded.includes(name) && !site.services.some((service) => mountsVolume(service, name));
+  const isUnused = (name: string): boolean => !site.services.some((service) => mountsVolume(service, name));
+  const isNew = ({ name }: { readonly name: string }): boolean => !facts.recorded.includes(name) && isUnused(name);
   const staying = membersOf(project).filter(staysWithData);
   return Object.entries(project.volumes ?? {}).flatMap(([key, { name, external }]) => {
     const users = staying.filter((member) => localVolumesOf(member).some((volume) => volume.key === key));
@@ -47,6 +47,10 @@ export function volumesToClaim(project: Project, site: Site, facts: DataFacts, r
     if (name === `${project.name}_${key}` && facts.volumes.some(({ Name }) => Name === usual)) {
       const remedy = `give it "name: ${usual}", or set COMPOSE_PROJECT_NAME=${project.name} to begin without them`;
       remarks.refuse(`volumes.${key}`, `docker compose keeps its data in ${usual}, and ${name} is empty: ${remedy}`);
+    }
+    const left = facts.recorded.find((one) => one.endsWith(`_${key}`) && isUnused(one));
+    if (name === `${project.name}_${key}` && left !== undefined) {
+      remarks.note(`volumes.${key}`, `${name} begins empty; if the stack was renamed, give it "name: ${left}"`);
     }
     if (external === true && !users.some(isConstrained)) {
       const remedy = `create it, or name its node with swarmctl data assign ${name} --node NODE`;

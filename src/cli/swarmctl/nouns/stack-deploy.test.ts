@@ -1,8 +1,10 @@
 import { create } from '@bufbuild/protobuf';
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 
-import { SecretSchema } from '../../../api/index.js';
+import { DataRecordSchema, Mount_Type, SecretSchema, ServiceSchema } from '../../../api/index.js';
 import { parseJson, printJson, type HttpRequest } from '../../../engine-api/index.js';
+import { SeededRandom } from '../../../sim/index.js';
+import { putDataRecord } from '../../../store/index.js';
 import type { World } from '../program.js';
 import { TestWorld, workerNode } from '../world.test-helper.js';
 
@@ -180,4 +182,54 @@ it('manages with docker commands that lack the flag --detach', async () => {
   });
   const command = 'stack deploy --resolve-image never --compose-file shop.yml --prune -- shop';
   expect(given.at(-1)).toEqual(command.split(' '));
+});
+
+describe('beside a database that writes to a recorded volume', () => {
+  const STAY = { 'com.swarmkit.data': 'stay' };
+
+  async function putDatabase(stack: string): Promise<void> {
+    const annotations = { name: `${stack}_db`, labels: { ...STAY, 'com.docker.stack.namespace': stack } };
+    const mounts = [{ type: Mount_Type.VOLUME, source: 'pg', target: '/pg' }];
+    const task = { runtime: { case: 'container', value: { image: 'db:1', mounts } } } as const;
+    const mode = { case: 'replicated', value: { replicas: 1n } } as const;
+    await world.put('service', create(ServiceSchema, { id: 'db', spec: { annotations, task, mode } }));
+    const record = create(DataRecordSchema, { volume: 'pg', nodeId: 'node1' });
+    await world.store.update((tx) => putDataRecord(tx, new SeededRandom(1), record));
+  }
+
+  const successor = (engine: Engine, { Image = 'db:2', ReadOnly = false, labels = {} } = {}) =>
+    ask(engine, 'POST', '/services/create', {
+      Name: 'shop_postgres',
+      Labels: { ...STACK, ...STAY, ...labels },
+      TaskTemplate: { ContainerSpec: { Image, Mounts: [{ Type: 'volume', Source: 'pg', Target: '/pg', ReadOnly }] } },
+      Mode: { Replicated: { Replicas: 1 } },
+    });
+
+  it.each([
+    ['shop', {}, 'shop_postgres would write to volume pg beside shop_db, which has left the file: add --prune'],
+    ['shop', { Image: 'other:1' }, 'which has left the file'],
+    ['old', {}, 'beside old_db, which runs the same program: first run docker service rm old_db'],
+  ])('refuses its successor (stack %s, %j)', async (stack, change, text) => {
+    await putDatabase(stack);
+    const { code, err } = await plan(async (engine) => void (await successor(engine, change)));
+    expect([code, err]).toEqual([1, expect.stringContaining(text)]);
+  });
+
+  it.each([
+    ['shop', { ReadOnly: true }],
+    ['shop', { labels: { 'com.swarmkit.data.shared': 'true' } }],
+    ['old', { Image: 'other:1' }],
+  ])('lets a service share the volume (stack %s, %j)', async (stack, change) => {
+    await putDatabase(stack);
+    expect(await plan(async (engine) => void (await successor(engine, change)))).toMatchObject({ code: 0 });
+  });
+
+  it('takes the rename with --prune', async () => {
+    await putDatabase('shop');
+    const outcome = await plan(async (engine) => {
+      await ask(engine, 'DELETE', '/services/db');
+      await successor(engine);
+    }, '--prune');
+    expect([outcome.code, outcome.out]).toEqual([0, expect.stringContaining('slot 1: start on alpha')]);
+  });
 });

@@ -19,4 +19,6 @@ export interface DeployPlan {
   readonly messages: string;
   /** Whether the docker command ended well. */
   readonly isComplete: boolean;
+  /** Where it would leave a service running beside its renamed successor, on the same files. */
+  readonly rivals?: readonly string[];
 }

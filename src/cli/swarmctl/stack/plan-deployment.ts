@@ -2,6 +2,7 @@ import { checkTaskTemplates } from '../../../agent/index.js';
 import {
   create,
   DATA_KIND,
+  dataRecordIn,
   namesMissedBy,
   PUBLISH_LABEL,
   stackOf,
@@ -17,6 +18,7 @@ import type { Session } from '../session.js';
 import type { DeployPlan, PlannedStep } from './deploy-plan.js';
 import { Recorder } from './recorder.js';
 import { rehearsalEngine } from './rehearsal-engine.js';
+import { rivalWriters } from './renames.js';
 
 /** Runs the docker command against an Engine API in this process. */
 export type RunDocker = (
@@ -58,7 +60,19 @@ export async function planDeployment(
   // The docker command repeats the warnings of updated services.
   const warnings = new Set(steps.flatMap(({ plan }) => plan?.warnings ?? []));
   const messages = run.err.split('\n').filter((line) => !warnings.has(line));
-  return { steps: withoutSettledWarnings(steps), messages: messages.map(withPortRemedy).join('\n'), isComplete };
+  const rivals = rivalWriters({
+    stack,
+    before: swarm.services,
+    after: (await recorder.control.listServices({}, { signal })).services,
+    written: new Set(recorder.steps.flatMap(({ kind, name }) => (kind === 'service' ? name : []))),
+    recordedVolumes: swarm.resources.map((resource) => dataRecordIn(resource).volume),
+  });
+  return {
+    steps: withoutSettledWarnings(steps),
+    messages: messages.map(withPortRemedy).join('\n'),
+    isComplete,
+    rivals,
+  };
 }
 
 /** A service may wait for one that the same deployment creates later. */

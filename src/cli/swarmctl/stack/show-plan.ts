@@ -13,6 +13,7 @@ export async function showPlan(session: Session, plan: DeployPlan): Promise<void
   const failure = plan.isComplete ? undefined : (lines.pop() ?? 'it failed without a reason');
   for (const line of lines) await session.note(line);
   if (failure !== undefined) throw new SwarmError(Code.FAILED_PRECONDITION, `docker stack deploy: ${failure}`);
+  if (plan.rivals?.length) throw new SwarmError(Code.FAILED_PRECONDITION, plan.rivals.join('. '));
   const refused = plan.steps.filter(({ action }) => action === 'refuse').map(({ kind, name }) => `${kind} ${name}`);
   if (refused.length > 0) {
     throw new SwarmError(Code.FAILED_PRECONDITION, `docker stack deploy would fail at ${refused.join(', ')}`);
