@@ -95,6 +95,7 @@ class BenchExecutor extends SimExecutor {
     has: () => Promise.resolve(true),
     save: () => ReadableStream.from([]),
     present: () => Promise.resolve('all'),
+    pull: async () => undefined,
     load: () => Promise.resolve(),
   };
 

@@ -1,11 +1,11 @@
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 
 import { words, type DockerCli } from './support/docker-cli.js';
-import { NO_FIREWALL, type Dockerd } from './support/dockerd.js';
+import { NO_FIREWALL, type Dockerd, type DockerdOptions } from './support/dockerd.js';
 import { useLab } from './support/lab.js';
 import type { TestNetwork } from './support/network.js';
 import type { Program } from './support/program.js';
@@ -18,10 +18,13 @@ import { waitFor } from './support/wait.js';
 
 const PATIENCE = { timeoutMs: 120_000 };
 
+/** Only w1 has it, and nothing listens at its registry. */
+const IMAGE = '127.0.0.1:1/shop/db:1';
+
 const STACK = `version: "3.8"
 services:
   db:
-    image: shop/db:1
+    image: ${IMAGE}
     command: sleep 3600
     stop_grace_period: 0s
     networks: [host]
@@ -89,7 +92,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
 
   async function startHost(
     name: string,
-    engine?: { readonly engine?: 'machine' },
+    engine?: Pick<DockerdOptions, 'engine' | 'remapsUsers'>,
   ): Promise<Host & { dockerd: Dockerd | undefined }> {
     const { name: netns, address } = await network.namespace();
     const dockerd = engine && (await lab.dockerd(name, { netns, ...engine }));
@@ -122,6 +125,15 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
     for (const worker of [w1, w2]) await nodeIs(docker, worker.name, 'Ready', PATIENCE);
   }
 
+  /** Returns why a move was refused, before it stopped a task. */
+  async function refusedAtOnce(to: string): Promise<string> {
+    const ids = async () => (await tasksOf(docker, 'shop_db')).map(({ ID }) => ID);
+    const before = await ids();
+    const text = await swarmctl.refused(words(`data move shop_pg --to ${to}`));
+    expect(await ids()).toEqual(before);
+    return text;
+  }
+
   /** Begins a move, and lets `disturb` act in the middle of the copy. Returns the output of the failed command. */
   async function disturbedMove(disturb: (command: Program) => Promise<unknown>): Promise<string> {
     gate = Promise.withResolvers();
@@ -151,7 +163,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
     await docker.ok(words('swarm update --dispatcher-heartbeat 30s'));
     for (const other of others) await join(other.docker, 'manager', 'drain');
     await join(w1.docker, 'worker', 'active');
-    await w1.docker.ok(words('tag busybox shop/db:1'));
+    await w1.docker.ok(words(`tag busybox ${IMAGE}`));
     await deploy();
     await converged(docker, 'shop_db', 1, PATIENCE);
     await join(w2.docker, 'worker', 'active');
@@ -229,10 +241,49 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
   it('stays when the target has no room', async () => {
     const volumes = `${w2.dockerd.directory}/data/volumes`;
     await shell('mount -t tmpfs -o size=5M none "$volumes"', { volumes });
-    expect(await swarmctl.refused(words('data move shop_pg --to w2'))).toMatch(/w2: .*no space left.*data stay on w1/s);
+    expect(await refusedAtOnce('w2')).toMatch(/w2 has 5 MiB free, and the copy of shop_pg needs 53\.\d+ MiB/);
+    expect(await swarmctl.refused(words('data move shop_pg --to w2 --ignore-room'))).toMatch(
+      /w2: .*no space left.*data stay on w1/s,
+    );
     await restsOn(w1);
     expect(await volumesOn(w2)).toEqual([]);
     await shell('umount --lazy "$volumes"', { volumes });
+  });
+
+  it('has given the target the image, which that node may remove again', () => {
+    expect(readFileSync(`${w2.swarmd.stateDir}/worker/images.json`, 'utf8')).toContain(IMAGE);
+  });
+
+  it('does not move to an engine that remaps users', async () => {
+    const w3 = await startHost('w3', { remapsUsers: true });
+    await join(w3.docker, 'worker', 'active');
+    await nodeIs(docker, 'w3', 'Ready', PATIENCE);
+    expect(await refusedAtOnce('w3')).toContain('the engine of w3 runs with userns-remap');
+    await w3.docker.ok(words('swarm leave'));
+  });
+
+  it('does not move while the engine would skip a file, whose path is too long', async () => {
+    const root = rootOn(w1);
+    await shell('cd "$root"; n=$(printf "d%.0s" {1..250}); for _ in {1..17}; do mkdir $n; cd $n; done; >lost', {
+      root,
+    });
+    expect(await refusedAtOnce('w2')).toMatch(/shop_pg on w1: cannot read "\/d+…d+": name too long/);
+    await shell('cd "$root"; rm -r ddd*; touch -d @1600000000 .', { root });
+  });
+
+  it('stays when the copy differs, and names the file', async () => {
+    const damage = () => shell('echo x >"$root/.wh.x"', { root: rootOn(w2) });
+    expect(await disturbedMove(damage)).toContain('differs from its source: "/.wh.x" has another content');
+  });
+
+  it('stays when the copy stalls', async () => {
+    gate = Promise.withResolvers();
+    const text = await swarmctl.refused(words('data move shop_pg --to w2 --stall-timeout 2s'));
+    gate.resolve();
+    gate = undefined;
+    expect(text).toMatch(/has made no progress for 2 seconds.*data stay on w1/);
+    await restsOn(w1);
+    expect(await volumesOn(w2)).toEqual([]);
   });
 
   it('stays when a container uses the source during the copy', async () => {
@@ -259,10 +310,14 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
   });
 
   it('moves back only with --replace, and keeps nothing of the old source', async () => {
-    await shell('cd "$root"; rm tool; echo new >new', { root: rootOn(w2) });
+    await shell('cd "$root"; rm tool; echo new >new; touch -d @-3600 early; touch -d 2300-01-01 late', {
+      root: rootOn(w2),
+    });
     expect(await swarmctl.refused(words('data move shop_pg --to w1'))).toContain('--replace');
     await swarmctl.ok(words('data move shop_pg --to w1 --replace'));
     await restsOn(w1);
+    // Engines unpack such times as 1970.
+    await shell('cd "$root"; touch -d @0 early late', { root: rootOn(w2) });
     expect(await filesOn(w1)).toBe(await filesOn(w2));
     expect([await volumesOn(w1), await volumesOn(w2)]).toEqual([['shop_pg'], ['shop_pg']]);
   });

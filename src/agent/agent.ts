@@ -173,7 +173,11 @@ export class Agent implements Component {
     });
     this.#swarmImages = new SwarmImages({ executor, clock });
     const sights = executor.localVolumes && new VolumeSights(executor.localVolumes.stamps, this.#deps);
-    this.#volumeAccess = volumeAccess(executor, sights);
+    this.#volumeAccess = volumeAccess(
+      executor,
+      sights,
+      (name, fetch, signal) => this.#cleaner?.fetching(name, fetch, signal) ?? fetch(),
+    );
     this.#volumeGate = new VolumeGate({ sights, clock });
     this.#worker = new Worker({
       swarmImages: this.#swarmImages,

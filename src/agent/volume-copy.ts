@@ -24,7 +24,7 @@ export class IncomingVolume {
     this.#spare = `${name}.swarmkit-replaced`;
   }
 
-  /** Returns the digest of the copy as it is read back. */
+  /** Returns the digest of the archive, once the copy has been read back and equals it. */
   async receive({ moveId, labels, replace }: VolumeCopy, archive: AsyncIterable<Uint8Array>): Promise<string> {
     const { name, volumes, signal } = this;
     const old = await volumes.inspect(name, signal);

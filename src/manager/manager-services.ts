@@ -120,7 +120,12 @@ export function createServices(deps: ServicesDeps): ManagerServices {
   const watch = new WatchServer({}, { store, log: group });
   const agents = new AgentRequests();
   const tunnels = createTunnels(deps, agents);
-  const data = new DataServer({ ...base, tunnels: tunnels.opener, obstacleOn: planning.obstacleOn });
+  const data = new DataServer({
+    ...base,
+    tunnels: tunnels.opener,
+    obstacleOn: planning.obstacleOn,
+    loginFor: logins.authFor.bind(logins),
+  });
   const usage = new UsageServer({ ...base, agents, leader: deps.leader });
   const paths = new PathChecks({ ...base, agents });
   const cleanup = new CleanupServer({ ...base, agents, remembered: rememberedServices });

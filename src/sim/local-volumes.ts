@@ -4,6 +4,9 @@ import { Code, sleep, SwarmError, type Clock } from '../base/index.js';
 /** Time of a call to the engine, and to read one file. */
 const CALL_MS = 10;
 const FILE_MS = 100;
+const SLOW_FILE_MS = 60_000;
+
+export const DISK_STATES = ['well', 'full', 'faulty', 'stuck', 'slow'] as const;
 
 /** Every file has this size. */
 const FILE_BYTES = 100_000_000;
@@ -27,8 +30,12 @@ export class SimVolumes implements LocalVolumes {
   readonly volumes = new Map<string, SimVolume>();
   /** By the name of the container. */
   readonly users = new Map<string, SimUser>();
-  /** `full`: unpacking fails after the first file. `faulty`: it silently loses that file. */
-  disk: 'well' | 'full' | 'faulty' = 'well';
+  /**
+   * `full`: unpacking fails after the first file. `faulty`: it silently loses that file. `stuck`: it hangs there.
+   * `slow`: reading takes a minute for each file.
+   */
+  disk: (typeof DISK_STATES)[number] = 'well';
+  remapsUsers = false;
   /** Size of the disk. */
   capacityBytes = 10_000 * FILE_BYTES;
 
@@ -70,10 +77,11 @@ export class SimVolumes implements LocalVolumes {
     const volume = await this.inspect(name, signal);
     const stored = [...this.volumes.values()].reduce((sum, { files }) => sum + files.length, 0);
     const freeBytes = Math.max(0, this.capacityBytes - stored * FILE_BYTES);
-    if (volume === undefined) return { volume, freeBytes };
+    const { remapsUsers } = this;
+    if (volume === undefined) return { volume, freeBytes, remapsUsers };
     const inodes = this.volumes.get(name)?.files.length ?? 0;
     const bytes = inodes * FILE_BYTES;
-    return { volume, freeBytes, sizes: { sizeBytes: bytes, usedBytes: bytes, copyBytes: bytes, inodes } };
+    return { volume, freeBytes, remapsUsers, sizes: { sizeBytes: bytes, usedBytes: bytes, copyBytes: bytes, inodes } };
   }
 
   async create(name: string, labels: LocalVolume['labels'], signal: AbortSignal): Promise<void> {
@@ -96,29 +104,41 @@ export class SimVolumes implements LocalVolumes {
     await sleep(this.clock, CALL_MS, signal);
     const { files, mounts } = this.#ensure(name);
     const [running, mountsBefore] = [this.#usersOf(name).find(({ isRunning }) => isRunning), mounts.length];
+    let written: readonly string[] = [];
     return {
-      read: () => this.#read([...files], signal),
-      write: (archive) => this.#write(files, archive),
+      read: () => this.#read(name, [...files], written, signal),
+      write: async (archive) => void (written = await this.#write(files, archive, signal)),
       otherUser: async () => running?.name ?? mounts[mountsBefore],
       [Symbol.asyncDispose]: async () => undefined,
     };
   }
 
-  async *#read(files: readonly string[], signal: AbortSignal): AsyncGenerator<Uint8Array, string, undefined> {
+  async *#read(
+    name: string,
+    files: readonly string[],
+    written: readonly string[],
+    signal: AbortSignal,
+  ): AsyncGenerator<Uint8Array, string, undefined> {
     for (const file of files) {
-      await sleep(this.clock, FILE_MS, signal);
+      await sleep(this.clock, this.disk === 'slow' ? SLOW_FILE_MS : FILE_MS, signal);
       yield new TextEncoder().encode(`${file}\n`);
     }
-    return JSON.stringify(files);
+    const missing = written.findIndex((file, at) => file !== files[at]);
+    if (missing < 0) return JSON.stringify(files);
+    throw new SwarmError(Code.DATA_LOSS, `the copy of ${name} differs from its source: file ${missing + 1} is missing`);
   }
 
-  async #write(files: string[], archive: AsyncIterable<Uint8Array>): Promise<void> {
+  /** Returns the files of the archive. */
+  async #write(files: string[], archive: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<readonly string[]> {
     for await (const data of archive) {
       // Tunnels join pieces that wait together.
       files.push(...new TextDecoder().decode(data).trimEnd().split('\n'));
       if (this.disk === 'full') throw new SwarmError(Code.INTERNAL, 'no space left on device');
+      while (this.disk === 'stuck') await sleep(this.clock, SLOW_FILE_MS, signal);
     }
+    const written = [...files];
     if (this.disk === 'faulty') files.shift();
+    return written;
   }
 
   #ensure(name: string, labels: LocalVolume['labels'] = {}): SimVolume {

@@ -1,4 +1,4 @@
-import type { SimVolumes } from '../../src/sim/local-volumes.js';
+import { DISK_STATES, type SimVolumes } from '../../src/sim/local-volumes.js';
 import { by } from '../../src/store/index.js';
 import type { ServiceWorld } from '../scenarios/service-world.js';
 import type { DialogueTrace } from './trace.test-helper.js';
@@ -27,7 +27,13 @@ export function volumeCommands(
       }
     },
     unpacking: ([node = '', state]) => {
-      on(node).disk = state === 'full' || state === 'faulty' ? state : 'well';
+      on(node).disk = DISK_STATES.find((known) => known === state) ?? 'well';
+    },
+    capacity: ([node = '', megabytes]) => {
+      on(node).capacityBytes = Number(megabytes) * 1_000_000;
+    },
+    userns: ([node = '', state]) => {
+      on(node).remapsUsers = state === 'on';
     },
     wipe: ([node = '', volume = '']) => {
       const { executor } = world.host(node);

@@ -113,7 +113,12 @@ export class ServiceWorld {
     });
     const agents = new AgentRequests();
     const tunnels = createTunnels(base, agents);
-    const data = new DataServer({ ...base, tunnels: tunnels.opener, obstacleOn: planning.obstacleOn });
+    const data = new DataServer({
+      ...base,
+      tunnels: tunnels.opener,
+      obstacleOn: planning.obstacleOn,
+      loginFor: async () => undefined,
+    });
     this.#services = [
       control,
       agents.service(),

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, mkdtempSync, readdirSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, writeFileSync } from 'node:fs';
 import { readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
@@ -28,6 +28,8 @@ export interface DockerdOptions {
   readonly engine?: EngineKind;
   /** Default: that of the storage drivers. Tests with containerd's require `newestEngine`, and name no driver. */
   readonly imageStore?: 'containerd';
+  /** Runs the engine with `--userns-remap`. */
+  readonly remapsUsers?: boolean;
 }
 
 export type EngineChoice = Pick<DockerdOptions, 'engine' | 'imageStore'>;
@@ -43,17 +45,21 @@ export class Dockerd {
   /** The files of the image `busybox:latest`, as engines of this kind keep them. Those of containerd are not copied. */
   readonly #busybox: string | undefined;
 
-  constructor({ name, directory, netns, args = [], env: more, engine = 'newest', imageStore }: DockerdOptions) {
+  constructor(options: DockerdOptions) {
+    const { name, directory, netns, args = [], env: more, engine = 'newest', imageStore, remapsUsers } = options;
     mkdirSync(directory, { recursive: true });
     this.directory = directory;
     this.socketPath = `${directory}/docker.sock`;
     this.engine = new EngineClient(this.socketPath);
     this.version = engineVersion(engine);
     const driver = args.includes('--storage-driver') ? args[args.indexOf('--storage-driver') + 1] : undefined;
-    this.#busybox = imageStore === undefined ? join(runDirectory(), 'images', engine, driver ?? 'default') : undefined;
+    this.#busybox =
+      imageStore === undefined && remapsUsers !== true
+        ? join(runDirectory(), 'images', engine, driver ?? 'default')
+        : undefined;
     const path = dockerdPath(engine);
     const daemon = [
-      path,
+      ...(remapsUsers === true ? remapped(path, directory) : [path]),
       '--data-root',
       `${directory}/data`,
       '--exec-root',
@@ -137,6 +143,15 @@ export class Dockerd {
   kill(): Promise<void> {
     return this.program.kill();
   }
+}
+
+/** The engine gets its range of ids in a mount namespace, so the machine's files stay as they are. */
+function remapped(path: string, directory: string): readonly string[] {
+  writeFileSync(`${directory}/subid`, 'daemon:200000:65536\n');
+  // The remapped root must be able to pass through to the engine's data.
+  for (const own of [dirname(directory), runDirectory()]) chmodSync(own, 0o711);
+  const script = 'mount --bind "$0" /etc/subuid && mount --bind "$0" /etc/subgid && exec "$@"';
+  return ['unshare', '--mount', 'sh', '-c', script, `${directory}/subid`, path, '--userns-remap=daemon'];
 }
 
 async function copy(from: string, names: readonly string[], to: string): Promise<void> {

@@ -18,4 +18,6 @@ export interface ImageStore {
   present(image: OfferedImage, signal: AbortSignal): Promise<number | 'all'>;
   /** Loads an archive in the format of `docker save`. It may omit layers that this node already has. */
   load(archive: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void>;
+  /** Pulls as for a task. `registryAuth` is the `X-Registry-Auth` header, or empty. */
+  pull(name: string, registryAuth: string, signal: AbortSignal): Promise<void>;
 }

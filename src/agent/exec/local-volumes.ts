@@ -13,6 +13,7 @@ export interface LocalVolumes {
   remove(name: string, signal: AbortSignal): Promise<void>;
   /** Fails if it runs. */
   removeContainer(name: string, signal: AbortSignal): Promise<void>;
+  /** Fails if the engine remaps users. */
   open(name: string, signal: AbortSignal): Promise<OpenVolume>;
 }
 
@@ -32,12 +33,17 @@ export interface Measurement {
   readonly unreadable?: string;
   readonly freeBytes?: number;
   readonly freeInodes?: number;
+  readonly remapsUsers: boolean;
 }
 
 export type VolumeSizes = Readonly<Record<'sizeBytes' | 'usedBytes' | 'copyBytes' | 'inodes', number>>;
 
 export interface OpenVolume extends AsyncDisposable {
-  /** Yields an archive, and returns a digest of its content that is the same with every engine. */
+  /**
+   * Yields an archive, and returns a digest of its content that is the same with every engine. Throws DataLoss, with the
+   * path, if the archive lacks a file. After `write`, it throws so at the first difference from what was written, and
+   * returns the digest of that.
+   */
   read(): AsyncGenerator<Uint8Array, string, undefined>;
   /** Resolves when the files are on the disk. */
   write(archive: AsyncIterable<Uint8Array>): Promise<void>;

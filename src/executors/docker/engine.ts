@@ -1,3 +1,5 @@
+import { access } from 'node:fs/promises';
+
 import { TemporaryError, type FetchWatcher } from '../../agent/exec/index.js';
 import type { Clock, Logger } from '../../base/index.js';
 import { Code, SwarmError, isSwarmError } from '../../base/index.js';
@@ -8,6 +10,9 @@ import {
   type EngineRequest,
 } from '../../platform/docker-client/index.js';
 import { ATTACHMENT_EVENTS, EventHub, NETWORK_EVENTS, PLUGIN_EVENTS, TASK_EVENTS } from './event-hub.js';
+
+/** Where the engine's files may be. In a container that shares the host's processes, they are below the second. */
+const ROOTS = ['', '/proc/1/root'];
 
 /** The engine, shared by the controllers of one executor. */
 export class Engine {
@@ -42,6 +47,15 @@ export class Engine {
   /** Whether the engine sees this machine's files under the same paths. */
   get sharedFiles(): boolean {
     return this.client.address.kind === 'unix';
+  }
+
+  /** Where this process finds a path of the engine. Undefined if it is absent or out of reach, but not if it is damaged. */
+  async localPath(path: string): Promise<string | undefined> {
+    for (const root of this.sharedFiles ? ROOTS : []) {
+      const code = await access(root + path).catch((error: NodeJS.ErrnoException) => error.code);
+      if (code !== 'ENOENT' && code !== 'EACCES' && code !== 'EPERM') return root + path;
+    }
+    return undefined;
   }
 
   /** Calls the engine. An unreachable engine is a temporary failure. */

@@ -74,7 +74,7 @@ export class DockerExecutor implements Executor {
     this.#engine = new Engine(client, runtimeDir, options.runtimeDir !== undefined, deps.clock, deps.log);
     this.#grants = new Grants(options.allowed, deps);
     this.images = new EngineImages(this.#engine);
-    this.localVolumes = new EngineVolumes(this.#engine);
+    this.localVolumes = new EngineVolumes(this.#engine, options.stateDir);
     this.storage = new DockerStorage(this.#engine);
     this.space = this.#engine.sharedFiles ? () => measureDisk(this.#engine.dataDir) : undefined;
     this.#networks = new NodeNetworks(this.#engine, options.stateDir, deps);

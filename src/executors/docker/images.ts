@@ -1,6 +1,8 @@
 import type { ImageStore, OfferedImage } from '../../agent/exec/index.js';
+import { ContainerSpecSchema, create } from '../../api/index.js';
 import { imageFingerprint, type EngineInfo, type ImageInspect } from '../../platform/docker-client/index.js';
 import type { Engine } from './engine.js';
+import { pullImage } from './image-puller.js';
 
 /** The images of a Docker Engine. */
 export class EngineImages implements ImageStore {
@@ -34,6 +36,10 @@ export class EngineImages implements ImageStore {
 
   async load(archive: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
     await this.engine.progress({ method: 'POST', path: '/images/load', query: { quiet: true }, body: archive }, signal);
+  }
+
+  pull(image: string, registryAuth: string, signal: AbortSignal): Promise<void> {
+    return pullImage(this.engine, create(ContainerSpecSchema, { image, pullOptions: { registryAuth } }), signal);
   }
 
   #inspect(image: string, signal: AbortSignal): Promise<ImageInspect | undefined> {

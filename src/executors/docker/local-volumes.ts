@@ -1,14 +1,13 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { access } from 'node:fs/promises';
 import { promisify } from 'node:util';
 
 import type { LocalVolume, LocalVolumes, Measurement, OpenVolume } from '../../agent/exec/index.js';
 import { DATA_MOVE_LABEL } from '../../api/index.js';
 import { canceled, Code, errorText, LinkedController, NEVER, SwarmError, within } from '../../base/index.js';
-import { jsonMessages, type EngineEvent } from '../../platform/docker-client/index.js';
+import { jsonMessages, type EngineEvent, type EngineInfo } from '../../platform/docker-client/index.js';
 import { measureDisk } from '../../platform/machine-usage.js';
-import { withDigest } from './archive-digest.js';
+import { CheckedArchives } from './checked-archives.js';
 import { containerPath, type Engine } from './engine.js';
 import { EngineStamps } from './volume-stamps.js';
 import { measureFiles } from './volume-files.js';
@@ -41,7 +40,11 @@ interface ListedContainer {
 export class EngineVolumes implements LocalVolumes {
   readonly stamps: EngineStamps;
 
-  constructor(private readonly engine: Engine) {
+  /** @param stateDir holds the list of a large volume's files while it is copied. */
+  constructor(
+    private readonly engine: Engine,
+    private readonly stateDir: string,
+  ) {
     this.stamps = new EngineStamps(engine, async (name, signal) =>
       (await this.#containersOf(name, signal)).map(userOf),
     );
@@ -60,7 +63,7 @@ export class EngineVolumes implements LocalVolumes {
     const volume = found && stateOf(found, await this.#containersOf(name, signal));
     const root = found && (await this.#rootOf(found));
     const files = root === undefined ? {} : await measureFiles(root, signal);
-    return { volume, ...files, ...(await this.#room()) };
+    return { volume, ...files, ...(await this.#room()), remapsUsers: await this.#remapsUsers(signal) };
   }
 
   // These two run to their end: the engine would finish an aborted request behind the back of the clean-up.
@@ -81,12 +84,21 @@ export class EngineVolumes implements LocalVolumes {
 
   async open(name: string, outer: AbortSignal): Promise<OpenVolume> {
     const { client, clock, log } = this.engine;
+    // Leaders of release 0.9.0 do not ask first.
+    if (await this.#remapsUsers(outer)) {
+      const text = 'the engine runs with userns-remap, and a copy would have the wrong owners: copy the files yourself';
+      throw new SwarmError(Code.FAILED_PRECONDITION, text);
+    }
+    const volume = await this.engine.find<EngineVolume>(volumePath(name), outer);
+    const root = volume && (await this.#rootOf(volume));
     const id = await this.#createContainer(name, outer);
+    const archives = new CheckedArchives({ name, root, listPath: `${this.stateDir}/move-${id}` });
     const life = new LinkedController(outer);
     const { signal } = life;
     const close = async (): Promise<void> => {
       life.abort(canceled('the volume'));
       life[Symbol.dispose]();
+      await archives.close();
       await within(clock, CLOSE_MS, NEVER, (limited) => this.removeContainer(id, limited)).catch((error: unknown) =>
         log.warn({ volume: name, error: errorText(error) }, 'cannot remove the container of a move'),
       );
@@ -95,9 +107,11 @@ export class EngineVolumes implements LocalVolumes {
     try {
       return {
         otherUser: await this.#watch(name, id, signal),
-        read: () => withDigest(client.stream({ method: 'GET', path, query: { path: MOUNT_POINT } }, signal)),
-        write: async (body) => {
-          await client.json({ method: 'PUT', path, query: { path: '/' }, body }, signal);
+        read: () => archives.read(client.stream({ method: 'GET', path, query: { path: MOUNT_POINT } }, signal), signal),
+        write: async (archive) => {
+          await archives.write(archive, (body) =>
+            client.json({ method: 'PUT', path, query: { path: '/' }, body }, signal),
+          );
           await this.#flush(signal);
         },
         [Symbol.asyncDispose]: close,
@@ -108,19 +122,20 @@ export class EngineVolumes implements LocalVolumes {
     }
   }
 
-  /** The directory of a volume, if this process can read all of it. In a container, swarmd may have only the socket. */
+  /** The directory of a volume, if this process can read all of it. */
   async #rootOf(volume: EngineVolume): Promise<string | undefined> {
-    if (!this.engine.sharedFiles || !isPlain(volume) || process.getuid?.() !== 0) return undefined;
-    const isHidden = await access(volume.Mountpoint).then(
-      () => false,
-      ({ code }: NodeJS.ErrnoException) => code === 'ENOENT' || code === 'EACCES',
-    );
-    return isHidden ? undefined : volume.Mountpoint;
+    return isPlain(volume) && process.getuid?.() === 0 ? this.engine.localPath(volume.Mountpoint) : undefined;
+  }
+
+  /** Such an engine reads archives with the ids of the host, and writes them with those of a container. */
+  async #remapsUsers(signal: AbortSignal): Promise<boolean> {
+    const { SecurityOptions } = await this.engine.call<EngineInfo>({ method: 'GET', path: '/info' }, signal);
+    return SecurityOptions?.some((option) => option.split(',').includes('name=userns')) === true;
   }
 
   async #room(): Promise<Pick<Measurement, 'freeBytes' | 'freeInodes'>> {
-    if (!this.engine.sharedFiles) return {};
-    const disk = await measureDisk(`${this.engine.dataDir}/volumes`).catch(() => undefined);
+    const directory = await this.engine.localPath(`${this.engine.dataDir}/volumes`);
+    const disk = directory === undefined ? undefined : await measureDisk(directory).catch(() => undefined);
     if (disk === undefined) return {};
     // File systems that make inodes as they need them report none.
     return { freeBytes: disk.freeBytes, ...(disk.totalInodes > 0 && { freeInodes: disk.freeInodes }) };

@@ -136,7 +136,7 @@ export class DataServer implements Component {
     using _ = this.#keeper.claim(volumes);
     this.#moves.add(life);
     try {
-      if (records.length > 0) await new Move(wish, records, { ...this.#deps, tell }, life.signal).run();
+      if (records.length > 0) await new Move(wish, records, { ...this.#deps, tell }, life).run();
       return volumes;
     } finally {
       this.#moves.delete(life);

@@ -1,33 +1,20 @@
 import { isDeepStrictEqual } from 'node:util';
 
-import {
-  imageOfSpec,
-  isOnNode,
-  nodeTrouble,
-  type DataRecord,
-  type MoveDataRequest,
-  type VolumeReport,
-} from '../../api/index.js';
-import { Code, newId, sleep, SwarmError, toSwarmError } from '../../base/index.js';
+import { isOnNode, nodeTrouble, type DataRecord, type MoveDataRequest } from '../../api/index.js';
+import { Code, newId, sleep, SwarmError, toSwarmError, type LinkedController } from '../../base/index.js';
 import type { Tunnel } from '../../rpc/index.js';
-import { dataRecord, type ReadTransaction } from '../../store/index.js';
+import { dataRecord } from '../../store/index.js';
 import { checkSourceOfMove } from './checks.js';
 import type { DataDeps } from './deps.js';
+import { checkReadiness, type Way } from './readiness.js';
 import { settled, switched, writeRecords } from './records.js';
 import { RemoteVolume, type Tell } from './remote-volume.js';
 import { checkEnds, checkReplacement, planMove, refusal } from './rules.js';
-import { evict, liveTasksOf, servicesOf } from './users.js';
+import { StallWatch } from './stall-watch.js';
+import { evict, liveTasksOf } from './users.js';
 
 /** Time between two looks at the tasks that stop. */
 const LOOK_PERIOD_MS = 100;
-
-/** The way of one volume. */
-interface Way {
-  readonly from: RemoteVolume;
-  readonly to: RemoteVolume;
-  readonly labels: VolumeReport['labels'];
-  readonly replace: boolean;
-}
 
 /**
  * One move, from the checks to the switch of all its records. It only ever reads the sources. If it fails, it leaves its
@@ -36,13 +23,15 @@ interface Way {
 export class Move {
   readonly #id: string;
   readonly #volumes: readonly string[];
+  private readonly signal: AbortSignal;
 
   constructor(
     private readonly wish: MoveDataRequest,
     private readonly records: readonly DataRecord[],
     private readonly deps: DataDeps & { readonly tell: Tell },
-    private readonly signal: AbortSignal,
+    private readonly life: LinkedController,
   ) {
+    this.signal = life.signal;
     this.#id = newId(deps.random);
     this.#volumes = records.map(({ volume }) => volume);
   }
@@ -50,9 +39,9 @@ export class Move {
   async run(): Promise<void> {
     const ways: Way[] = [];
     for (const record of this.records) ways.push(await this.#check(record));
-    const existing = ways.flatMap(({ to, replace }) => (replace ? to.volume : []));
+    const existing = ways.flatMap(({ to, target }) => (target.exists ? to.volume : []));
     checkReplacement(this.wish, existing, ways[0]?.to.nodeName ?? '');
-    for (const way of ways) await this.#bringImages(way);
+    await checkReadiness(ways, this.wish, this.deps, this.signal);
     await this.#mark();
     const sources = [...new Set(ways.map(({ from }) => from.nodeName))].join(' and ');
     await this.#untilStopped(ways)
@@ -81,18 +70,7 @@ export class Move {
     const [source, target] = [await from.settle(record), await to.settle(record)];
     await checkSourceOfMove(record, this.deps, this.signal);
     checkEnds(volume, { name: from.nodeName, state: source }, { name: to.nodeName, state: target });
-    return { from, to, labels: source.labels, replace: target.exists };
-  }
-
-  /** While the tasks still run. Without a registry, they could not start on the target otherwise. */
-  async #bringImages({ from, to }: Way): Promise<void> {
-    for (const image of this.deps.store.view((tx) => portableImages(tx, from, to))) {
-      const has = async (end: RemoteVolume) => (await end.ask({ case: 'findImage', value: image })).exists;
-      if ((await has(to)) || !(await has(from))) continue;
-      using source = await from.open({ case: 'sendImage', value: image });
-      const step = `copying image ${image} to ${to.nodeName}`;
-      await from.pour(source, { to, action: { case: 'receiveImage', value: true }, step }, this.deps.tell);
-    }
+    return { from, to, source, target };
   }
 
   /** From this commit on, the scheduler gives no task of the volumes a node. */
@@ -133,13 +111,15 @@ export class Move {
   /** Each source watches for other containers until the last volume is compared. */
   async #copy(ways: readonly Way[]): Promise<void> {
     const sources = new Map<RemoteVolume, Tunnel>();
+    using watch = new StallWatch(Number(this.wish.stallMs), this.deps, this.life);
     try {
-      for (const { from, to, labels, replace } of ways) {
+      for (const { from, to, ...found } of ways) {
+        const step = `copying ${from.volume} from ${from.nodeName} to ${to.nodeName}`;
+        watch.tell(step);
         const source = await from.open({ case: 'send', value: true });
         sources.set(from, source);
-        const action = { case: 'receive', value: { moveId: this.#id, labels, replace } } as const;
-        const step = `copying ${from.volume} from ${from.nodeName} to ${to.nodeName}`;
-        const [sent, readBack] = await from.pour(source, { to, action, step }, this.deps.tell);
+        const value = { moveId: this.#id, labels: found.source.labels, replace: found.target.exists };
+        const [sent, readBack] = await from.pour(source, { to, action: { case: 'receive', value }, step }, watch.tell);
         if (sent === '' || sent !== readBack) {
           throw new SwarmError(Code.DATA_LOSS, `the copy of ${from.volume} on ${to.nodeName} differs from the source`);
         }
@@ -166,19 +146,6 @@ export class Move {
     });
     return changed;
   }
-}
-
-/** Images with a digest come from a registry, and lose it in an archive. */
-function portableImages(tx: ReadTransaction, from: RemoteVolume, to: RemoteVolume): ReadonlySet<string> {
-  const [one, other] = [from, to].map(({ nodeId }) => tx.get('node', nodeId)?.description?.platform?.architecture);
-  const specs = [
-    ...liveTasksOf(tx, [from.volume]).map(({ spec }) => spec),
-    ...servicesOf(tx, [from.volume]).map(({ spec }) => spec?.task),
-  ];
-  const images = specs.flatMap((spec) => imageOfSpec(spec) || []);
-  // Without a tag, the engine would send every tag of the repository.
-  const tagged = images.map((image) => (/:[^/]*$/.test(image) ? image : `${image}:latest`));
-  return new Set(one === other ? tagged.filter((image) => !image.includes('@')) : []);
 }
 
 function rethrowWith(outcome: string): (cause: unknown) => never {

@@ -19,6 +19,15 @@ type Action = NonNullable<MessageInitShape<typeof VolumeAccessSchema>['action']>
 /** Tells what is being done, and how far it is. */
 export type Tell = (step: string, bytes?: bigint) => void;
 
+/** Where an archive goes. */
+interface Inlet {
+  readonly to: RemoteVolume;
+  readonly action: Action;
+  readonly image?: string;
+  readonly step: string;
+  readonly filter?: ((archive: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>) | undefined;
+}
+
 /** A volume on a node, as the leader reaches it. Errors name the node. */
 export class RemoteVolume {
   readonly nodeName: string;
@@ -65,13 +74,13 @@ export class RemoteVolume {
     });
   }
 
-  async ask(action: Action): Promise<VolumeReport> {
-    using tunnel = await this.open(action);
+  async ask(action: Action, image = ''): Promise<VolumeReport> {
+    using tunnel = await this.open(action, image);
     return await this.result(tunnel);
   }
 
-  open(action: Action): Promise<Tunnel> {
-    const kind = { case: 'volume', value: { volume: this.volume, action } } as const;
+  open(action: Action, image = ''): Promise<Tunnel> {
+    const kind = { case: 'volume', value: { volume: this.volume, action, image } } as const;
     return openTunnel(this.deps.tunnels, { nodeId: this.nodeId, kind }, this.signal).catch((error) => this.fail(error));
   }
 
@@ -91,12 +100,8 @@ export class RemoteVolume {
   }
 
   /** Sends the output of one tunnel into one to another node, up to its end or its report. Returns both digests. */
-  async pour(
-    source: Tunnel,
-    into: { readonly to: RemoteVolume; readonly action: Action; readonly step: string },
-    tell: Tell,
-  ): Promise<readonly [string, string]> {
-    using target = await into.to.open(into.action);
+  async pour(source: Tunnel, into: Inlet, tell: Tell): Promise<readonly [string, string]> {
+    using target = await into.to.open(into.action, into.image);
     // A loop over the output would close the tunnel.
     const parts = source.output[Symbol.asyncIterator]();
     const nextPart = () => parts.next().catch((error) => this.fail(error));
@@ -111,7 +116,7 @@ export class RemoteVolume {
         yield part.value;
       }
     }
-    target.feed(data());
+    target.feed(into.filter?.(data()) ?? data());
     const copy = await into.to.result(target, tell);
     return [digest, copy.digest];
   }

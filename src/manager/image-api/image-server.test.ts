@@ -35,6 +35,7 @@ function world() {
     const images: ImageStore = {
       has: async () => present === 'all',
       save: () => ReadableStream.from([]),
+      pull: async () => undefined,
       present: async () => present,
       load: async (archive) => {
         if (fault !== undefined) throw new SwarmError(Code.UNKNOWN, fault);

@@ -8,6 +8,8 @@ export interface EngineInfo {
   readonly MemTotal: number;
   readonly ServerVersion: string;
   readonly DockerRootDir?: string;
+  /** Such as `name=userns` and `name=seccomp,profile=builtin`. */
+  readonly SecurityOptions?: readonly string[] | null;
   /** `inactive` for an engine outside any swarm. */
   readonly Swarm?: { readonly LocalNodeState?: string };
   readonly Labels: readonly string[] | null;

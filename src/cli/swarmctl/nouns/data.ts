@@ -13,6 +13,7 @@ import { followService } from '../service/follow.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
+import { parseMilliseconds } from '../values/duration.js';
 
 /** Time between two lines about the same step, where they cannot be redrawn. */
 const LINE_PERIOD_MS = 5_000;
@@ -30,6 +31,8 @@ const COLUMNS: readonly Column[] = [
 interface MoveFlags extends WaitFlags {
   readonly to?: string;
   readonly replace?: boolean;
+  readonly ignoreRoom?: boolean;
+  readonly stallTimeout?: string;
 }
 
 interface AssignFlags {
@@ -48,7 +51,12 @@ export function addDataCommands(program: Program): void {
       options: [
         new Option('--to <node>', 'the new node'),
         new Option('--replace', 'replace volumes of these names that the new node has'),
-        new Option('-d, --detach', 'after the copy, do not wait until the tasks run'),
+        new Option('--ignore-room', 'try although the new node seems to lack room, as when its disk compresses'),
+        new Option('--stall-timeout <duration>', 'give up when the copy makes no progress for this time (default: 5m)'),
+        new Option(
+          '-d, --detach',
+          'do not wait until the tasks run; the copy still needs this command, and ends with it',
+        ),
         new Option('--timeout <duration>', 'after the copy, stop waiting for the tasks after this time'),
       ],
     },
@@ -83,8 +91,10 @@ async function list(session: Session, _args: readonly string[], flags: { readonl
 async function move(session: Session, volumes: readonly string[], flags: MoveFlags): Promise<void> {
   if (flags.to === undefined) throw new UsageError('--to: name the new node, such as --to w2');
   const timeoutMs = timeoutOf(flags);
+  const stallMs = stallMsOf(flags);
   const node = await resolveTarget(session, flags.to);
-  const request = { volumes: [...volumes], nodeId: node.id, replace: flags.replace === true };
+  const [replace, ignoreRoom] = [flags.replace === true, flags.ignoreRoom === true];
+  const request = { volumes: [...volumes], nodeId: node.id, replace, ignoreRoom, stallMs };
   const moved = await showSteps(session, session.data.moveData(request, session.stream)).catch(
     async (error: unknown) => {
       if (session.signal.aborted) await session.note(`swarmctl: interrupted; ${UNLESS_SWITCHED}`);
@@ -95,6 +105,13 @@ async function move(session: Session, volumes: readonly string[], flags: MoveFla
   for (const volume of moved.volumes) await session.print(`${volume} is on ${flags.to}`);
   if (flags.detach === true) return;
   for (const serviceId of moved.serviceIds) await followService(session, serviceId, { aim: 'rollback', timeoutMs });
+}
+
+function stallMsOf({ stallTimeout }: MoveFlags): bigint {
+  if (stallTimeout === undefined) return 0n;
+  const ms = parseMilliseconds('--stall-timeout', stallTimeout);
+  if (ms < 1_000) throw new UsageError('--stall-timeout: must be at least 1s, such as 30m');
+  return BigInt(Math.round(ms));
 }
 
 /** Returns the last message. */

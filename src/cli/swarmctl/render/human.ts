@@ -1,5 +1,7 @@
 import { msFromTimestamp, nsFromDuration } from '../../../api/index.js';
 
+export { humanSize } from '../../../base/index.js';
+
 type Timestamp = NonNullable<Parameters<typeof msFromTimestamp>[0]>;
 type Duration = Parameters<typeof nsFromDuration>[0];
 
@@ -18,8 +20,6 @@ const AGES: readonly (readonly [unit: string, seconds: number])[] = [
 
 /** Minimum count for a unit, so that ages stay precise: 45 days instead of 1 month. */
 const AGE_UNITS_MIN: Readonly<Record<string, number>> = { year: 2, month: 2, week: 2, day: 2 };
-
-const SIZE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
 
 /** The age of a timestamp, such as `3 minutes ago`. Empty if the time is unknown. */
 export function ago(timestamp: Timestamp | undefined, nowMs: number): string {
@@ -42,17 +42,6 @@ function inLargestUnit(seconds: number): string {
 /** `1 task`, `2 tasks`. */
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;
-}
-
-/** Formats bytes with a suitable unit: `512 MiB`. */
-export function humanSize(bytes: bigint): string {
-  let value = Number(bytes);
-  let unit = 0;
-  while (value >= 1024 && unit < SIZE_UNITS.length - 1) {
-    value /= 1024;
-    unit++;
-  }
-  return `${Number(value.toPrecision(4))} ${SIZE_UNITS[unit]}`;
 }
 
 /** Converts billionths of a CPU core to cores. */
