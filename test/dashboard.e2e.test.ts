@@ -45,7 +45,7 @@ const PAGES: Readonly<Record<View, Readonly<Record<string, string>>>> = {
   tasks: { [`/${LONG}.1`]: 'The task is' },
   nodes: { '': 'Rebalance', '/alpha': 'The last hour' },
   networks: { '': 'ingress' },
-  volumes: { '': 'cluster, creating' },
+  volumes: { '': 'creating' },
   secrets: { '': LONG },
   configs: { '': 'no service' },
   logs: { [`?service=${LONG}`]: MARKUP },

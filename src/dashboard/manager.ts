@@ -1,4 +1,4 @@
-import { Control, Explain, Logs, Operator, Paths, Tunnels, Usage, Watch } from '../api/index.js';
+import { Control, Data, Explain, Logs, Operator, Paths, Tunnels, Usage, Watch } from '../api/index.js';
 import { Code, isSwarmError } from '../base/index.js';
 import { isLeaderStock } from '../manager/automation/index.js';
 import { createClient, type CallOptions, type RpcChannel, type RpcClient, type TunnelOpener } from '../rpc/index.js';
@@ -21,6 +21,7 @@ export interface StoredObjects {
 /** The manager whose swarm the dashboard shows: ours or a stock one. */
 export interface Manager {
   readonly control: RpcClient<typeof Control>;
+  readonly data: Pick<RpcClient<typeof Data>, 'listData'>;
   readonly watch: RpcClient<typeof Watch>;
   readonly explain: RpcClient<typeof Explain>;
   readonly operator: RpcClient<typeof Operator>;
@@ -35,6 +36,7 @@ export interface Manager {
 export function managerAt(channel: RpcChannel, store?: Pick<Store, 'view' | 'watch'>): Manager {
   return {
     control: createClient(Control, channel),
+    data: { listData: createClient(Data, channel).listData },
     watch: createClient(Watch, channel),
     explain: createClient(Explain, channel),
     operator: createClient(Operator, channel),

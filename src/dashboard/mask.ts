@@ -65,9 +65,10 @@ export function maskedManagers(find: () => Manager | undefined): () => MaskedMan
 }
 
 function maskedManager(manager: Manager): MaskedManager {
-  const { control, watch, explain, operator, paths, logs, tunnels, usage, store } = manager;
+  const { control, data, watch, explain, operator, paths, logs, tunnels, usage, store } = manager;
   return {
     control: wrapped(control, (call, name) => (/^(get|list)/.test(name) ? maskedCall(call) : refusedCall(name))),
+    data: wrapped(data, maskedCall),
     watch: wrapped(watch, maskedCall),
     explain: wrapped({ ...explain, explainTask: (...given) => explained(manager, ...given) }, maskedCall),
     operator: wrapped(operator, maskedCall),
@@ -85,7 +86,7 @@ function maskedManager(manager: Manager): MaskedManager {
         read.push(answer);
         return answer;
       });
-      return maskedAnswer(work({ control: noting, watch, explain, operator, paths, logs, tunnels, usage }), read);
+      return maskedAnswer(work({ control: noting, data, watch, explain, operator, paths, logs, tunnels, usage }), read);
     },
   };
 }

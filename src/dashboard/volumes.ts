@@ -1,7 +1,9 @@
 import {
   Mount_Type,
+  msFromTimestamp,
   VolumeSpec_VolumeAvailability,
   volumeState,
+  type DataVolume,
   type Mount,
   type Service,
   type Volume,
@@ -11,27 +13,35 @@ import { callOf, unlessUnknown, type Manager } from './manager.js';
 import type { VolumeRow } from './model/inventory.js';
 import type { Swarm } from './model/swarm.js';
 
+/** Open pages ask every few seconds, and measuring a volume reads all its directories. */
+const SIZE_AGE_MS_MAX = 5 * 60_000;
+
 interface Use {
   readonly service: Service;
   readonly mount: Mount;
 }
 
-/** Cluster volumes, and the named volumes that services mount. Managers know no other volumes of the nodes. */
+/** Cluster volumes, recorded ones, and the named volumes that services mount. Managers know no others. */
 export async function volumeRows(
-  { control }: Manager,
+  { control, data }: Manager,
   swarm: Swarm,
   signal: AbortSignal,
 ): Promise<readonly VolumeRow[]> {
   const call = callOf({ signal });
-  const [{ services }, cluster] = await Promise.all([
+  const [{ services }, cluster, local] = await Promise.all([
     control.listServices({}, call),
     // Engines before Docker 23 have no cluster volumes.
     control.listVolumes({}, call).catch(unlessUnknown),
+    data.listData({ ageMsMax: SIZE_AGE_MS_MAX }, call).catch(unlessUnknown),
   ]);
   const clusterUses = usesBySource(services, Mount_Type.CLUSTER);
+  const namedUses = new Map(usesBySource(services, Mount_Type.VOLUME));
+  const recorded = local?.volumes ?? [];
+  for (const { name } of recorded) namedUses.delete(name);
   return [
     ...(cluster?.volumes ?? []).map((volume) => clusterRow(volume, clusterUses)),
-    ...[...usesBySource(services, Mount_Type.VOLUME)].map(([name, uses]) => namedRow(name, uses, swarm)),
+    ...recorded.map((volume) => recordedRow(volume, services)),
+    ...[...namedUses].map(([name, uses]) => namedRow(name, uses, swarm)),
   ];
 }
 
@@ -61,6 +71,28 @@ function clusterRow(volume: Volume, uses: ReadonlyMap<string, readonly Use[]>): 
   };
 }
 
+function recordedRow(volume: DataVolume, services: readonly Service[]): VolumeRow {
+  const { name, nodeId, hostname, state, isUnavailable, sizeBytes, sizeNote, backupJob: job } = volume;
+  const size = { bytes: Number(sizeBytes ?? 0n), atMs: msFromTimestamp(volume.measuredAt) };
+  const backup = { job: job ?? '', succeededMs: msFromTimestamp(volume.backedUpAt), hasFailed: volume.hasBackupFailed };
+  const users = services.filter((service) => volume.services.includes(nameOf(service)));
+  return {
+    id: `recorded ${name}`,
+    name,
+    driver: 'local',
+    data: {
+      state,
+      isUnavailable,
+      hostname,
+      sizeNote,
+      ...(sizeBytes !== undefined && { size }),
+      ...(job !== undefined && { backup }),
+    },
+    services: usersOf(users.map((service) => ({ service }))),
+    nodes: [nodeId],
+  };
+}
+
 function namedRow(name: string, uses: readonly Use[], swarm: Swarm): VolumeRow {
   const drivers = uses.map(({ mount }) => mount.volumeOptions?.driverConfig?.name || 'local');
   const slots = uses.flatMap(({ service }) => {
@@ -71,6 +103,6 @@ function namedRow(name: string, uses: readonly Use[], swarm: Swarm): VolumeRow {
   return { id: `named ${name}`, name, driver: [...new Set(drivers)].join(', '), services: usersOf(uses), nodes };
 }
 
-function usersOf(uses: readonly Use[]): readonly string[] {
+function usersOf(uses: readonly Pick<Use, 'service'>[]): readonly string[] {
   return [...new Set(uses.map(({ service }) => runOf(service) ?? nameOf(service)))];
 }

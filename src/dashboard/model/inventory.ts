@@ -67,12 +67,26 @@ export interface PayloadRow {
   readonly volumes: readonly string[];
 }
 
+export interface DataDetail {
+  readonly state: string;
+  readonly isUnavailable: boolean;
+  /** Of its node, which may have been removed. */
+  readonly hostname: string;
+  readonly size?: { readonly bytes: number; readonly atMs: number };
+  /** Why there is no size, or no newer one. */
+  readonly sizeNote: string;
+  /** Absent if the leader cannot tell. `job` is empty without one, and `succeededMs` is 0 until a run has succeeded. */
+  readonly backup?: { readonly job: string; readonly succeededMs: number; readonly hasFailed: boolean };
+}
+
 export interface VolumeRow {
   readonly id: string;
   readonly name: string;
   readonly driver: string;
   /** Absent for a named volume, which only its nodes know. */
   readonly cluster?: { readonly state: string; readonly availability: string; readonly bytes: number };
+  /** Only for a local volume that tasks stay with. */
+  readonly data?: DataDetail;
   /** Names of services, ids of nodes. */
   readonly services: readonly string[];
   readonly nodes: readonly string[];

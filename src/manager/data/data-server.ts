@@ -52,7 +52,11 @@ export class DataServer implements Component {
 
   async run(signal: AbortSignal): Promise<void> {
     try {
-      await runTogether(signal, [(inner) => this.#keeper.run(inner), (inner) => new Stamper(this.#deps).run(inner)]);
+      await runTogether(signal, [
+        (inner) => this.#keeper.run(inner),
+        (inner) => new Stamper(this.#deps).run(inner),
+        (inner) => this.#listing.run(inner),
+      ]);
     } catch (error) {
       if (!signal.aborted) throw error;
     } finally {
@@ -68,7 +72,7 @@ export class DataServer implements Component {
   service(): BoundService {
     const { store } = this.#deps;
     return bindService(Data, {
-      listData: async () => ({ volumes: this.#listing.list() }),
+      listData: async (request, { signal }) => ({ volumes: await this.#listing.list(request, signal) }),
       moveData: (wish, { signal }) => this.#follow(wish, signal),
       assignData: async (wish, { signal }) => {
         using _ = this.#keeper.claim(wish.volumes);

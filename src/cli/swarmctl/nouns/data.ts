@@ -1,11 +1,18 @@
 import { Option } from 'commander';
 
-import { DataVolumeSchema, NodeStatus_State, type Node, type MoveDataResponse } from '../../../api/index.js';
+import {
+  DataVolumeSchema,
+  msFromTimestamp,
+  NodeStatus_State,
+  type DataVolume,
+  type Node,
+  type MoveDataResponse,
+} from '../../../api/index.js';
 import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
 import { confirm } from '../confirm.js';
 import { forEach } from '../each.js';
 import type { Program } from '../program.js';
-import { humanSize } from '../render/human.js';
+import { ago, humanSize } from '../render/human.js';
 import type { Column } from '../render/table.js';
 import { fit, oneLine } from '../render/text.js';
 import { resolveNode } from '../resolve.js';
@@ -18,6 +25,9 @@ import { parseMilliseconds } from '../values/duration.js';
 /** Time between two lines about the same step, where they cannot be redrawn. */
 const LINE_PERIOD_MS = 5_000;
 
+/** An older size is shown with its age. */
+const FRESH_MS = 10_000;
+
 const UNLESS_SWITCHED = 'unless the copy was complete, the data stay where they were: see swarmctl data ls';
 
 const COLUMNS: readonly Column[] = [
@@ -26,6 +36,8 @@ const COLUMNS: readonly Column[] = [
   { title: 'State', weight: 7 },
   { title: 'Services', weight: 5 },
   { title: 'Earlier On', weight: 1 },
+  { title: 'Size', weight: 4, widthMin: 9 },
+  { title: 'Last Backup', weight: 3 },
 ];
 
 interface MoveFlags extends WaitFlags {
@@ -43,7 +55,15 @@ interface AssignFlags {
 export function addDataCommands(program: Program): void {
   const noun = program.noun('data', 'Find and move the local volumes that tasks stay with');
   const quiet = new Option('-q, --quiet', 'only print names');
-  noun.command({ usage: 'ls', aliases: ['list'], description: 'List volumes and their nodes', options: [quiet] }, list);
+  noun.command(
+    {
+      usage: 'ls',
+      aliases: ['list'],
+      description: 'List volumes with their nodes, sizes and last backups',
+      options: [quiet],
+    },
+    list,
+  );
   noun.command(
     {
       usage: 'move <volumes...>',
@@ -81,11 +101,40 @@ export function addDataCommands(program: Program): void {
 }
 
 async function list(session: Session, _args: readonly string[], flags: { readonly quiet?: boolean }): Promise<void> {
-  const { volumes } = await session.data.listData({}, session.call).catch(explain);
+  const request = flags.quiet === true ? {} : { ageMsMax: 0 };
+  const { volumes } = await session.data.listData(request, session.call).catch(explain);
+  const nowMs = session.clock.nowMs();
   const objects = volumes.map((volume) => ({ ...volume, id: volume.name }));
   const rows = async () =>
-    volumes.map((one) => [one.name, one.hostname, one.state, one.services.join(', '), one.earlierHostnames.join(', ')]);
+    volumes.map((one) => [
+      one.name,
+      one.hostname,
+      one.state,
+      one.services.join(', '),
+      one.earlierHostnames.join(', '),
+      sizeText(one, nowMs),
+      backupText(one, nowMs),
+    ]);
   await session.printList({ schema: DataVolumeSchema, objects, columns: COLUMNS, rows }, flags.quiet === true);
+  if (session.flags.json) return;
+  for (const { name, sizeBytes, sizeNote, isUnavailable } of volumes) {
+    if (sizeBytes === undefined && sizeNote !== '' && !isUnavailable)
+      await session.note(oneLine(`the size of ${name} is unknown: ${sizeNote}`));
+  }
+}
+
+function sizeText({ sizeBytes, measuredAt }: DataVolume, nowMs: number): string {
+  if (sizeBytes === undefined) return 'unknown';
+  const isFresh = nowMs - msFromTimestamp(measuredAt) < FRESH_MS;
+  return isFresh ? humanSize(sizeBytes) : `${humanSize(sizeBytes)} (${ago(measuredAt, nowMs)})`;
+}
+
+function backupText({ backupJob, backedUpAt, hasBackupFailed }: DataVolume, nowMs: number): string {
+  if (backupJob === undefined) return 'unknown';
+  if (backupJob === '') return 'none';
+  const good = ago(backedUpAt, nowMs);
+  if (!hasBackupFailed) return good || 'not yet';
+  return good === '' ? 'failed' : `failed; last good ${good}`;
 }
 
 async function move(session: Session, volumes: readonly string[], flags: MoveFlags): Promise<void> {
