@@ -1,10 +1,10 @@
-import type { Finding, ProblemReport } from '../api/index.js';
+import { Tunnels, type Finding, type ProblemReport } from '../api/index.js';
 import type { Clock, Disk, Logger } from '../base/index.js';
 import { rootIssuer, type KeyFiles, type SecurityConfig } from '../ca/index.js';
 import type { RaftGroup } from '../consensus/group/index.js';
-import type { BoundService, RpcNetwork } from '../rpc/index.js';
+import { createClient, LocalChannel, type BoundService, type RpcNetwork } from '../rpc/index.js';
 import type { ReplicatedStore } from '../store/index.js';
-import { diskDiagnoses, findingsResponse, FindingsWatch, type PathChecks } from './findings/index.js';
+import { diskDiagnoses, findingsResponse, FindingsWatch, ImageSupply, type PathChecks } from './findings/index.js';
 import {
   diagnose,
   examineAll,
@@ -32,6 +32,7 @@ export interface ManagerOperatorDeps {
   readonly networkProblems: () => ReadonlyMap<string, ProblemReport>;
   readonly disks: UsageServer['disks'];
   readonly paths: () => PathChecks;
+  readonly localServices: () => readonly BoundService[];
   readonly otherFindings: () => readonly Finding[];
   readonly loopDelay?: { read(): { readonly maxMs: number } };
   readonly productVersion?: string;
@@ -64,14 +65,23 @@ export function managerOperator(deps: ManagerOperatorDeps): {
     }),
     listFindings: async (fresh, signal) => findingsResponse(await findings.list(signal, fresh)),
   };
+  const tunnels = () =>
+    group.status().leaderId === 0n
+      ? undefined
+      : createClient(Tunnels, new LocalChannel(deps.localServices(), () => security.peer, { clock }));
+  const supply = new ImageSupply({ store, clock, tunnels });
   const findings = new FindingsWatch({
     store,
     clock,
     log: log.child({ module: 'findings' }),
     examine: async (signal) => {
-      const examined = await examineAll(operator, signal);
+      const [examined, ofImages] = await Promise.all([examineAll(operator, signal), supply.examine(signal)]);
       deps.paths().follow(examined);
-      return [...diagnose(examined, clock.nowMs()), ...store.view((tx) => diskDiagnoses(tx, deps.disks()))];
+      return [
+        ...diagnose(examined, clock.nowMs()),
+        ...store.view((tx) => diskDiagnoses(tx, deps.disks())),
+        ...ofImages,
+      ];
     },
     standing: () => standingOf(group),
     others: deps.otherFindings,

@@ -206,6 +206,7 @@ export class Manager implements Component {
       networkProblems,
       disks: () => services.usage.disks(),
       paths: () => services.paths,
+      localServices: () => services.local,
       otherFindings: () => [...services.alerts.findings(), ...services.users.findings(), ...services.paths.findings],
     });
     const services: ManagerServices = createServices({
