@@ -103,6 +103,7 @@ export const LABELS = {
   ignored: ['secret, config', MANAGERS, 'what had no effect in the last request'],
   waits: ['task', MANAGERS, 'what a first task waits for'],
   'move.from': ['task', MANAGERS, 'the id of the task that it replaces; stock managers keep and ignore it'],
+  prune: ['container', 'nodes', 'holds what a [prune](disks.md#docker-prune) spares, while it runs'],
   'move.reason': ['task', MANAGERS, '`drain`, `rebalance` or `data`'],
   'data.move': ['local volume, container', 'nodes', 'the move that made it'],
   'stack.number': ['revision', MANAGERS, 'its number'],

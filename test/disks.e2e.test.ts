@@ -1,6 +1,6 @@
 import { copyFileSync, writeFileSync } from 'node:fs';
 
-import { beforeAll, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 
 import { busyboxTar } from './support/busybox-image.js';
 import { StateDisk } from './support/chaos/state-disk.js';
@@ -161,5 +161,103 @@ requires({ root: true, dockerd: true, netns: true, cli: true, newestEngine: true
     await expect.poll(places, POLL).toEqual(['containerd', 'disk full', 'old']);
     disk.free();
     await converged(first.docker, 'new', 3, SLOW);
+  });
+
+  describe('in a prune', () => {
+    const BUILT = 'swarmkit.invalid/db';
+    const SPARED = `${BUILT}:1 ${BUILT}:2`;
+    const nameOf = ({ dockerd }: EngineNode): string => dockerd.program.name;
+    const at = ({ swarmd }: EngineNode): DockerCli => lab.cli(installedClis().at(-1)?.path ?? '', swarmd);
+    const volumesOf = ({ local }: EngineNode) => local.lines(words('volume ls --quiet'));
+    const builtOf = async ({ local }: EngineNode) =>
+      (await local.lines(words(`images --format {{.Repository}}:{{.Tag}} ${BUILT}`))).toSorted().join(' ');
+
+    /** A volume with 1,000 bytes, and an image that no service names. */
+    async function litter({ local, dockerd }: EngineNode, volume = 'junk'): Promise<void> {
+      await local.ok(words(`volume create ${volume}`));
+      writeFileSync(`${dockerd.directory}/data/volumes/${volume}/_data/file`, Buffer.alloc(1_000));
+      await local.ok(['import', '-c', 'LABEL name=junk', await busyboxTar(), `${BUILT}:junk`]);
+    }
+
+    // The node with the old engine is a worker. Each node has a recorded volume that no container holds.
+    beforeAll(async () => {
+      await first.ctl('cluster update --keep-images forever');
+      await first.docker.ok(words('node demote old'));
+      const tar = await busyboxTar();
+      const prepare = async (node: EngineNode): Promise<void> => {
+        const name = nameOf(node);
+        for (const tag of ['1', '2'])
+          await node.local.ok(['import', '-c', `LABEL name=${tag}`, tar, `${BUILT}:${tag}`]);
+        // The classic store keeps only the last name of an image that is in use.
+        await node.local.ok(words(`tag ${BUILT}:2 z.invalid/db:2`));
+        const place = `--constraint node.hostname==${name} -l com.swarmkit.data=stay --mount src=of-${name},dst=/d`;
+        const create = 'service create -d --no-resolve-image --stop-signal KILL';
+        await first.docker.ok(words(`${create} ${place} --name db-${name} ${BUILT}:1 sleep 3600`));
+        await converged(first.docker, `db-${name}`, 1, SLOW);
+        await first.docker.ok(words(`service update -d --no-resolve-image --replicas 0 --image ${BUILT}:2 db-${name}`));
+        const users = () => node.local.lines(words(`ps -aq -f volume=of-${name}`));
+        await waitFor('no container', async () => (await users()).length === 0, SLOW);
+      };
+      await Promise.all(nodes.map(prepare));
+    }, 200_000);
+
+    it.for([0, 1, 2])('spares what the swarm needs, and tells what the engine has removed (node %d)', async (index) => {
+      const node = nodes[index] as EngineNode;
+      const prune = `volume prune --force${node === nodes[2] ? '' : ' --all'}`;
+      await litter(node);
+      await node.local.ok(words('volume create --label keep kept'));
+      expect(await at(node).ok(words(`${prune} --filter label!=keep`))).toMatch(/^Deleted Volumes:\njunk\n\n.* 1kB/);
+      expect((await at(node).run(words(`${prune} --filter wrong=1`))).stderr).toMatch(/invalid filter 'wrong'/i);
+      await node.docker.engine.json('POST', '/v1.41/volumes/prune');
+      const pruned = await at(node).ok(words('system prune --all --volumes --force'));
+      expect(pruned.match(/untagged: swarmkit\S+:\w+\n/g)).toEqual([`untagged: ${BUILT}:junk\n`]);
+      expect([await volumesOf(node), await builtOf(node)]).toEqual([[`of-${nameOf(node)}`], SPARED]);
+      expect(await node.local.ok(words('ps --all'))).not.toContain('prune');
+    });
+
+    it('frees a disk that has no room for a container', async () => {
+      await litter(first);
+      const whenFull = async (command: string): Promise<string> => {
+        await disk.fill();
+        return at(first)
+          .ok(words(command))
+          .finally(() => disk.free());
+      };
+      expect(await whenFull('volume prune --all --force')).toMatch(/^Deleted Volumes:\njunk\n\n.* 1kB/);
+      await first.local.ok(['import', '-c', 'LABEL name=next', await busyboxTar(), `${BUILT}:junk`]);
+      expect(await whenFull('image prune --all --force --filter label=name=junk')).toMatch(/^Deleted Images:\ndeleted/);
+      expect([await volumesOf(first), await builtOf(first)]).toEqual([['of-classic'], `${SPARED} ${BUILT}:junk`]);
+      expect(first.swarmd.program.output.match(/removes the rest one by one/g)).toHaveLength(2);
+    });
+
+    it('lists sizes, and says when a volume or the image of a service is gone all the same', async () => {
+      writeFileSync(`${nodes[2].dockerd.directory}/data/volumes/of-old/_data/rows`, Buffer.alloc(2_048));
+      await first.docker.ok(words('volume rm of-classic'));
+      await expect
+        .poll(() => first.ctl('data ls'), POLL)
+        .toMatch(/classic +missing .* unknown .*old +ready +db-old +2 KiB +none/s);
+      await first.local.ok(words(`rmi ${BUILT}:2`));
+      expect(await first.ctl('cluster doctor')).not.toContain(BUILT);
+      await nodes[1].local.ok(words(`rmi ${BUILT}:2`));
+      await expect
+        .poll(() => nodes[1].ctl('cluster doctor'), POLL)
+        .toMatch(/db-old cannot start on another node.*db:2/s);
+    });
+
+    it('goes by what the node knows without a quorum, and after a crash', async () => {
+      const worker = nodes[2];
+      await litter(worker);
+      await worker.local.ok(
+        words(`create --name swarmkit-prune-1 -l com.swarmkit.prune=${BUILT}:lost ${BUILT}:1 true`),
+      );
+      await worker.swarmd.stop();
+      await worker.swarmd.start();
+      await expect.poll(() => worker.local.ok(words('ps --all')), POLL).not.toContain('prune');
+      await first.swarmd.stop();
+      const prune = (node: EngineNode) => at(node).ok(words('system prune --all --volumes --force'), SLOW);
+      await Promise.all([prune(worker), nodes[1].docker.engine.json('POST', '/v1.41/volumes/prune')]);
+      expect(await builtOf(worker)).toBe(`${SPARED} ${BUILT}:junk ${BUILT}:lost`);
+      expect(await volumesOf(nodes[1])).toEqual(['of-containerd']);
+    });
   });
 });

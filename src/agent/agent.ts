@@ -31,7 +31,7 @@ import {
 } from '../base/index.js';
 import type { CsiPlugins, RpcChannel } from '../rpc/index.js';
 import { NetworkAttachments } from './attachments.js';
-import { Cleaner, DiskWatch, type CleanerDeps } from './cleanup/index.js';
+import { Cleaner, DiskWatch, PruneQuestions, type CleanerDeps } from './cleanup/index.js';
 import type { AgentDatabase } from './database.js';
 import { RPC_TIMEOUT_MS, callWithin } from './deadline.js';
 import { TemporaryError, type Executor } from './exec/index.js';
@@ -118,6 +118,7 @@ export class Agent implements Component {
   readonly ready: Promise<void>;
   /** Attaches containers without a service to networks of the swarm. */
   readonly attachments: NetworkAttachments;
+  readonly prunes = new PruneQuestions();
   #resolveReady!: () => void;
   #rejectReady!: (reason: unknown) => void;
   #wasReady = false;
@@ -307,6 +308,7 @@ export class Agent implements Component {
           this.#reporter.run({ channel: via, sessionId }, inner),
         (via: RpcChannel, _sessionId: string, inner: AbortSignal) => this.#logs.run(via, inner),
         (via: RpcChannel, _sessionId: string, inner: AbortSignal) => this.attachments.run(via, inner),
+        (via: RpcChannel, _sessionId: string, inner: AbortSignal) => this.prunes.run(via, inner),
         (via: RpcChannel, _sessionId: string, inner: AbortSignal) => this.#swarmImages.run(via, inner),
         (via: RpcChannel, _sessionId: string, inner: AbortSignal) => this.#volumeGate.run(via, inner),
         (via: RpcChannel, _sessionId: string, inner: AbortSignal) =>

@@ -21,6 +21,7 @@ export const CRON_TIME_LABEL = 'com.swarmkit.cron.time';
 export const CRON_ZONE_LABEL = 'com.swarmkit.cron.zone';
 export const DEVICES_LABEL = 'com.swarmkit.devices';
 export const DISK_LABEL = 'com.swarmkit.disk';
+export const PRUNE_LABEL = 'com.swarmkit.prune';
 export const DATA_LABEL = 'com.swarmkit.data';
 export const DATA_MOVE_LABEL = 'com.swarmkit.data.move';
 export const DATA_SHARED_LABEL = 'com.swarmkit.data.shared';

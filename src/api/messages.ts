@@ -30,6 +30,7 @@ export * as netextra from './gen/docker/engine/netextra/extra_pb.js';
 export * as raftpb from './gen/raftpb/raft_pb.js';
 export * from './gen/swarmkit/v1/data_pb.js';
 export * from './gen/swarmkit/v1/cleanup_pb.js';
+export * from './gen/swarmkit/v1/prunes_pb.js';
 export * from './gen/swarmkit/v1/explain_pb.js';
 export * from './gen/swarmkit/v1/agent_requests_pb.js';
 export * from './gen/swarmkit/v1/heartbeats_pb.js';

@@ -153,7 +153,7 @@ export function createServices(deps: ServicesDeps): ManagerServices {
     agents.service(),
     usage.service(),
     paths.service(),
-    withReadBarrier(cleanup.service(), group),
+    ...cleanup.services().map((service) => withReadBarrier(service, group)),
     new ImageServer({ clock, random, agents, store, tunnels: tunnels.opener }).service(),
     tunnels.service(),
     withReadBarrier(data.service(), group),

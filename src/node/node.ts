@@ -16,6 +16,8 @@ import {
   type RootCA,
   type SecretDrivers,
   type SessionMessage,
+  type ListSparedRequest,
+  type ListSparedResponse,
 } from '../api/index.js';
 import {
   canceled,
@@ -184,6 +186,10 @@ export class Node implements SwarmNode {
 
   async registryAuth(image: string, signal: AbortSignal): Promise<string | undefined> {
     return await this.#life?.manager?.serving?.logins.authFor(image, signal);
+  }
+
+  async listSpared(request: ListSparedRequest, signal: AbortSignal): Promise<ListSparedResponse | undefined> {
+    return await this.#life?.agent.prunes.listSpared(request, signal);
   }
 
   users(): ManagerUsers | undefined {

@@ -1,5 +1,5 @@
 import type { ContainerAttachments } from '../agent/index.js';
-import type { Cluster, WeightedPeer } from '../api/index.js';
+import type { Cluster, WeightedPeer, ListSparedRequest, ListSparedResponse } from '../api/index.js';
 import type { Component } from '../base/index.js';
 import type { PeerRole, RpcChannel } from '../rpc/index.js';
 import type { Store } from '../store/index.js';
@@ -45,6 +45,8 @@ export interface SwarmNode extends Component {
   store(): Store | undefined;
   /** The swarm's login for an image, as `X-Registry-Auth`; undefined without one, and on workers. */
   registryAuth?(image: string, signal: AbortSignal): Promise<string | undefined>;
+  /** Asks the leader what a prune has to spare; undefined without a session. */
+  listSpared?(request: ListSparedRequest, signal: AbortSignal): Promise<ListSparedResponse | undefined>;
   /** The cluster object from the local manager, including its keys; undefined on workers. */
   cluster(): Cluster | undefined;
   /** Attaches standalone containers to swarm networks; undefined until the node has an agent. */

@@ -6,6 +6,7 @@ import {
   auditedApi,
   EventLog,
   engineRoutes,
+  GuardedPrunes,
   LocalNode,
   offeredVersion,
   Router,
@@ -87,6 +88,8 @@ export async function runEngine(
     labels: flags.label,
   };
   using machine = openMachine(flags, world.engineTls);
+  const stamps = deps.executor.localVolumes?.stamps;
+  const prunes = machine && stamps && new GuardedPrunes({ node, machine: machine.engine, stamps, clock, random, log });
   const context: RouteContext = {
     node,
     clock,
@@ -95,6 +98,7 @@ export async function runEngine(
     systemInfo: async () => systemInfo(own),
     rootIssuer: rootIssuerOf,
     ...(machine === undefined ? {} : { machine: machine.engine }),
+    prunes,
     claimAttachment: async (taskId, inner) => deps.executor.attachment?.(taskId, inner),
     joinedNetworks: () => deps.executor.joinedNetworks?.() ?? [],
   };
@@ -127,6 +131,7 @@ export async function runEngine(
     userServer = await serveUsers(flags, userApi, { ...deps, node: () => observation.node, gateway: machine?.gateway });
     await Promise.all([
       events.run(signal),
+      prunes?.run(signal),
       node.resume(signal, resumption).then(() => {
         isResumed = true;
         resumed.resolve();

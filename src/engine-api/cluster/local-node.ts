@@ -1,5 +1,5 @@
 import type { ContainerAttachments } from '../../agent/index.js';
-import { CA, Control, Logs, Tunnels } from '../../api/index.js';
+import { CA, Control, Logs, Tunnels, type ListSparedRequest, type ListSparedResponse } from '../../api/index.js';
 import {
   canceled,
   errorText,
@@ -299,6 +299,10 @@ export class LocalNode {
 
   async registryAuth(image: string, signal: AbortSignal): Promise<string | undefined> {
     return await this.#activeNode()?.registryAuth?.(image, signal);
+  }
+
+  async listSpared(request: ListSparedRequest, signal: AbortSignal): Promise<ListSparedResponse | undefined> {
+    return await this.#activeNode()?.listSpared?.(request, signal);
   }
 
   /** Attaches standalone containers to swarm networks; undefined unless this node is in a swarm. */

@@ -4,7 +4,7 @@ import type { Clock, Logger, Random } from '../../base/index.js';
 import type { CallOptions, RpcClient } from '../../rpc/index.js';
 import { REQUEST_TIMEOUT_MS, type LocalSwarm, type ManagerAccess } from '../cluster/index.js';
 import type { RootIssuer } from '../convert/index.js';
-import type { HttpRequest } from '../http/index.js';
+import type { HttpHandler, HttpRequest } from '../http/index.js';
 import type { MachineEngine } from './machine-engine.js';
 import type { SystemInfo } from './system-info.js';
 
@@ -22,6 +22,8 @@ export interface RouteContext {
    * routes refuse.
    */
   readonly machine?: MachineEngine;
+  /** Prunes that spare what the swarm needs. Without them, the requests go straight to the engine. */
+  readonly prunes?: Readonly<Record<'containers' | 'images' | 'volumes', HttpHandler>> | undefined;
   /** Resolves when a network attachment of this node is ready; with undefined if this node runs no containers. */
   readonly claimAttachment: (taskId: string, signal: AbortSignal) => Promise<PreparedAttachment | undefined>;
   /** Swarm networks that this node takes part in. */

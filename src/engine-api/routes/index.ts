@@ -17,7 +17,9 @@ import { volumeRoutes } from './volumes.js';
 export type { RouteContext } from './context.js';
 export { EventLog } from './event-log.js';
 export type { MachineCall, MachineEngine, MachineGreeting } from './machine-engine.js';
+export { hasPrunedLabels } from './network-filter.js';
 export { offeredVersion } from './offered-version.js';
+export { pruneUntilMs } from './prune-until.js';
 export type { SystemInfo } from './system-info.js';
 
 /** All routes of the Engine API that swarm mode needs. */

@@ -35,7 +35,7 @@ const ENGINE_ONLY: readonly (readonly [Method, string])[] = [
 
 /** Routes about this machine. Its engine answers them; without an engine, errors say where to ask instead. */
 export function machineRoutes(context: RouteContext): readonly Route[] {
-  const { machine } = context;
+  const { machine, prunes } = context;
   if (machine === undefined) {
     return [
       ...taskAccessRoutes(context, { inspect: refuse, other: refuse }),
@@ -47,6 +47,12 @@ export function machineRoutes(context: RouteContext): readonly Route[] {
   const handler: HttpHandler = async (request) => passOn(request);
   return [
     { method: 'GET', path: '/containers/json', handler: listContainers(machine) },
+    {
+      method: 'POST',
+      path: '/containers/prune',
+      handler: (request) => prunes?.containers(request) ?? handler(request),
+    },
+    { method: 'POST', path: '/images/prune', handler: (request) => prunes?.images(request) ?? handler(request) },
     ...taskAccessRoutes(context, { inspect: inspectContainer(machine), other: handler }),
     ...[...REQUESTS, ...ENGINE_ONLY].map(([method, path]) => ({ method, path, handler })),
     { method: 'POST', path: '/auth', handler },

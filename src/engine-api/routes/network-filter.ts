@@ -49,6 +49,11 @@ function found(given: string, text: string): boolean {
   }
 }
 
+/** Whether the filters `label` and `label!` of a prune take an object with these labels. */
+export function hasPrunedLabels(filters: Filters, labels: Readonly<Record<string, string>>): boolean {
+  return hasLabels(filters, 'label', labels) && !(filters.has('label!') && hasLabels(filters, 'label!', labels));
+}
+
 /** Whether all requested labels are there, with the requested values if any. */
 export function hasLabels(filters: Filters, key: string, labels: Readonly<Record<string, string>>): boolean {
   return Object.entries(filters.labels(key)).every(

@@ -2,7 +2,7 @@ import { isIngressNetwork, isPredefinedNetwork, msFromTimestamp, type Network } 
 import { Code, isSwarmError } from '../../base/index.js';
 import { ApiError, Filters, jsonResponse, type HttpRequest, type HttpResponse } from '../http/index.js';
 import { managerCall, type RouteContext } from './context.js';
-import { hasLabels, OWN_NAMES } from './network-filter.js';
+import { hasPrunedLabels, OWN_NAMES } from './network-filter.js';
 import { knownNetworks, type MachineNetwork } from './network-lookup.js';
 import { pruneUntilMs } from './prune-until.js';
 
@@ -22,7 +22,7 @@ export async function pruneNetworks(context: RouteContext, request: HttpRequest)
   ) => {
     for (const network of networks) {
       const { name, isKept, labels, createdMs } = prunable(network);
-      if (isKept || !isWanted(filters, labels) || (untilMs !== undefined && createdMs > untilMs)) continue;
+      if (isKept || !hasPrunedLabels(filters, labels) || (untilMs !== undefined && createdMs > untilMs)) continue;
       if (await isRemoved(remove(network))) removed.push(name);
     }
   };
@@ -52,10 +52,6 @@ function clusterPrunable(network: Network): Prunable {
 function machinePrunable({ Name: name, ConfigOnly, Labels, Created }: MachineNetwork): Prunable {
   const isKept = OWN_NAMES.has(name) || name === GATEWAY_BRIDGE || ConfigOnly === true;
   return { name, isKept, labels: Labels ?? {}, createdMs: Date.parse(Created) };
-}
-
-function isWanted(filters: Filters, labels: Readonly<Record<string, string>>): boolean {
-  return hasLabels(filters, 'label', labels) && !(filters.has('label!') && hasLabels(filters, 'label!', labels));
 }
 
 /** False if the network is in use, or is already gone. */

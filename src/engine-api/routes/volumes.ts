@@ -90,9 +90,9 @@ async function createVolume(context: RouteContext, request: HttpRequest): Promis
 }
 
 /** Prunes only volumes of this machine, never cluster volumes. */
-async function pruneVolumes({ machine }: RouteContext, request: HttpRequest): Promise<HttpAnswer> {
+async function pruneVolumes({ machine, prunes }: RouteContext, request: HttpRequest): Promise<HttpAnswer> {
   if (machine === undefined) throw noOwnVolumes();
-  return passOn(request);
+  return prunes?.volumes(request) ?? passOn(request);
 }
 
 /** Only the availability can change. */

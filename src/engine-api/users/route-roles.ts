@@ -72,6 +72,8 @@ export const ROUTE_ROLES: Readonly<Record<UserRole, readonly string[]>> = {
     'DELETE /volumes/:name',
     'GET /containers/json',
     'POST /containers/create',
+    'POST /containers/prune',
+    'POST /images/prune',
     'GET /containers/*',
     'HEAD /containers/*',
     'POST /containers/*',

@@ -12,6 +12,7 @@ import {
   ListKeptResponseSchema,
   NodeStatus_State,
   PruneResultSchema,
+  Prunes,
   taskState,
   type ListKeptRequest,
   type ListKeptResponse,
@@ -24,6 +25,7 @@ import { Code, newId, SwarmError, WakeUp, type Component, type Random } from '..
 import { bindService, callingNode, type BoundService } from '../../rpc/index.js';
 import { by, runReconciler, type ReadTransaction, type Reconciler, type ReconcilerDeps } from '../../store/index.js';
 import type { AgentRequests } from '../agent-requests/index.js';
+import { spared } from './spared.js';
 
 /** Time for an engine to remove many large images. */
 const PRUNE_MS = 30 * 60_000;
@@ -51,8 +53,14 @@ export class CleanupServer implements Component {
 
   constructor(private readonly deps: CleanupDeps) {}
 
-  service(): BoundService {
-    return bindService(Cleanup, {
+  services(): readonly BoundService[] {
+    const prunes = bindService(Prunes, {
+      listSpared: async (request, context) =>
+        this.deps.store.view((tx) =>
+          spared(tx, request, { nodeId: callingNode(context), needed: this.#neededNow(tx) }),
+        ),
+    });
+    const cleanup = bindService(Cleanup, {
       pruneNode: (request, { signal }) => this.#prune(request, signal),
       listKept: async (request) => this.deps.store.view((tx) => this.#kept(tx, request)),
       reportPruned: async ({ orderId, result }, context) => {
@@ -63,6 +71,7 @@ export class CleanupServer implements Component {
         return {};
       },
     });
+    return [cleanup, prunes];
   }
 
   /** Announces the setting whenever it changes. */
@@ -85,15 +94,19 @@ export class CleanupServer implements Component {
   }
 
   #kept(tx: ReadTransaction, { images }: ListKeptRequest): ListKeptResponse {
-    const { version } = this.deps.store;
-    if (this.#needed?.version !== version) this.#needed = { version, names: this.#neededIn(tx) };
-    const { names } = this.#needed;
+    const names = this.#neededNow(tx);
     const [cluster] = tx.find('cluster', by.all());
     return create(ListKeptResponseSchema, {
       imageIds: images.filter((image) => names.has(image)).map(({ id }) => id),
       keepMs: BigInt(keepImagesMs(cluster)),
       held: isHeld(cluster),
     });
+  }
+
+  #neededNow(tx: ReadTransaction): ImageNames {
+    const { version } = this.deps.store;
+    if (this.#needed?.version !== version) this.#needed = { version, names: this.#neededIn(tx) };
+    return this.#needed.names;
   }
 
   #neededIn(tx: ReadTransaction): ImageNames {

@@ -15,6 +15,7 @@ import {
   NodeCA,
   Paths,
   ProblemReports,
+  Prunes,
   Raft,
   RaftMembership,
   RaftStream,
@@ -44,6 +45,7 @@ const FOR_THE_LEADER: readonly DescService[] = [
   NodeCA,
   Paths,
   ProblemReports,
+  Prunes,
   Registries,
   ResourceAllocator,
   Settings,
@@ -81,6 +83,7 @@ export const LINEARIZABLE_READS: ReadonlyMap<DescService, (method: string) => bo
   [Control, (method) => /^(get|list)/.test(method)],
   [CA, (method) => method === 'getUnlockKey'],
   [Cleanup, (method) => method === 'listKept'],
+  [Prunes, () => true],
   [Registries, (method) => method.startsWith('list')],
   [Settings, (method) => method.startsWith('list')],
   // Only the leader's components have the data for these.

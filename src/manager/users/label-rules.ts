@@ -53,6 +53,7 @@ export const LABEL_DECISIONS: Readonly<Record<'free' | 'checked' | 'unchanged' |
     api.MOVE_LABEL,
     api.MOVE_REASON_LABEL,
     api.NAME_SERVERS_LABEL,
+    api.PRUNE_LABEL,
     api.STACK_FROM_LABEL,
     api.STACK_NUMBER_LABEL,
     api.STACK_STATE_LABEL,

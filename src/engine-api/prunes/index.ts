@@ -1,0 +1,1 @@
+export { GuardedPrunes } from './guarded-prunes.js';

@@ -1,0 +1,101 @@
+import { expect, it } from 'vitest';
+
+import type { Stamp } from '../../agent/index.js';
+import {
+  create,
+  DataRecordSchema,
+  ImageNames,
+  NodeSchema,
+  NodeStatus_State,
+  TaskSpecSchema,
+  VolumeTrouble,
+} from '../../api/index.js';
+import { Code, NEVER, SILENT_LOGGER, SwarmError } from '../../base/index.js';
+import { spared } from '../../manager/cleanup/spared.js';
+import { SeededRandom, SimClock } from '../../sim/index.js';
+import { MemoryStore, putDataRecord } from '../../store/index.js';
+import { sparedAmong, type SparedDeps } from './spared.js';
+
+const [NONE, USED, GIVEN_UP] = [
+  { id: '', movedTo: '' },
+  { id: 'a', movedTo: '' },
+  { id: 'a', movedTo: 'there' },
+];
+const ANONYMOUS = 'a'.repeat(64);
+const IMAGES = ['swarmkit.invalid/web:1', 'swarmkit.invalid/web:2'];
+
+/** The volumes of the node `here`, with their stamps and records. */
+const VOLUMES: Readonly<Record<string, readonly [Stamp | undefined, object?]>> = {
+  junk: [NONE],
+  forgotten: [USED],
+  hidden: [undefined],
+  [ANONYMOUS]: [undefined],
+  own: [USED, { nodeId: 'here' }],
+  unstamped: [NONE, { nodeId: 'here' }],
+  outdated: [GIVEN_UP, { nodeId: 'here' }],
+  rejoined: [USED, { nodeId: 'there' }],
+  left: [GIVEN_UP, { nodeId: 'there' }],
+  'left-for-down': [GIVEN_UP, { nodeId: 'down' }],
+  'left-for-lost': [GIVEN_UP, { nodeId: 'there', check: { trouble: VolumeTrouble.MISSING } }],
+  'left-just-now': [GIVEN_UP, { nodeId: 'there', arriving: true }],
+  coming: [NONE, { nodeId: 'there', movingTo: 'here' }],
+  'coming.swarmkit-incomplete': [NONE],
+  'coming.swarmkit-replaced': [NONE],
+};
+
+async function pruned(nodeWith: (store: MemoryStore) => SparedDeps['node']): Promise<readonly string[]> {
+  const [clock, random] = [new SimClock(), new SeededRandom(1)];
+  const store = new MemoryStore({}, { clock });
+  await store.update((tx) => {
+    tx.create('node', create(NodeSchema, { id: 'there', status: { state: NodeStatus_State.READY } }));
+    tx.create('node', create(NodeSchema, { id: 'down', status: { state: NodeStatus_State.DOWN } }));
+    for (const [volume, [, record]] of Object.entries(VOLUMES)) {
+      if (record !== undefined) putDataRecord(tx, random, create(DataRecordSchema, { volume, ...record }));
+    }
+  });
+  const stamps = { read: async (name: string) => ({ exists: true, stamp: VOLUMES[name]?.[0] }) };
+  const deps = { node: nodeWith(store), stamps, clock, log: SILENT_LOGGER };
+  const choosing = sparedAmong({ volumes: Object.keys(VOLUMES), images: IMAGES }, deps, NEVER);
+  await clock.advance(10_000);
+  const { volumes, images } = await choosing;
+  return [...Object.keys(VOLUMES), ...IMAGES].filter((name) => ![...volumes, ...images].includes(name));
+}
+
+it('leaves to a prune only what has no record, and the source of a move whose copy is safe', async () => {
+  const needed = new ImageNames([
+    create(TaskSpecSchema, { runtime: { case: 'container', value: { image: 'swarmkit.invalid/web:1' } } }),
+  ]);
+  const withLeader = (store: MemoryStore): SparedDeps['node'] => ({
+    store: () => undefined,
+    listSpared: async (request) => store.view((tx) => spared(tx, request, { nodeId: 'here', needed })),
+  });
+  expect(await pruned(withLeader)).toEqual([
+    'junk',
+    'forgotten',
+    'hidden',
+    ANONYMOUS,
+    'left',
+    'swarmkit.invalid/web:2',
+  ]);
+});
+
+it.each([
+  ['has no session', async () => undefined],
+  ['has a stock leader', () => Promise.reject(new SwarmError(Code.UNIMPLEMENTED, 'unknown service'))],
+  ['gets no answer', () => new Promise<never>(() => undefined)],
+])('goes by the stamps on a worker that %s', async (_, listSpared) => {
+  const givenUp = ['outdated', 'left', 'left-for-down', 'left-for-lost', 'left-just-now'];
+  expect(await pruned(() => ({ store: () => undefined, listSpared }))).toEqual([
+    'junk',
+    ANONYMOUS,
+    'unstamped',
+    ...givenUp,
+  ]);
+});
+
+it('also goes by its own copy of the records on a manager without a leader', async () => {
+  expect(await pruned((store) => ({ store: () => store, listSpared: async () => undefined }))).toEqual([
+    'junk',
+    ANONYMOUS,
+  ]);
+});

@@ -1,0 +1,66 @@
+import type { Stamp, VolumeStamps } from '../../agent/index.js';
+import { create, ListSparedRequestSchema, type ListSparedResponse } from '../../api/index.js';
+import { errorText, within, type Clock, type Logger } from '../../base/index.js';
+import { dataRecord } from '../../store/index.js';
+import type { LocalNode } from '../cluster/index.js';
+
+/** Time for the leader's answer. It covers an election. */
+const LEADER_MS = 5_000;
+
+/** The target of a move has these volumes beside the copy, until the copy is kept or undone. */
+const OF_A_MOVE = /\.swarmkit-(incomplete|replaced)$/;
+
+/** How engines name anonymous volumes. */
+const RANDOM_NAME = /^[0-9a-f]{64}$/;
+
+/** Names of volumes and images. */
+export interface Holdings {
+  readonly volumes: readonly string[];
+  readonly images: readonly string[];
+}
+
+export interface SparedDeps {
+  readonly node: Pick<LocalNode, 'listSpared' | 'store'>;
+  readonly stamps: Pick<VolumeStamps, 'read'>;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** Chooses what a prune must leave alone. If the leader does not answer, that includes all the given images. */
+export async function sparedAmong(present: Holdings, deps: SparedDeps, signal: AbortSignal): Promise<Holdings> {
+  const answer = await askLeader(present, deps, signal);
+  const moving = present.volumes.filter((name) => OF_A_MOVE.test(name));
+  const volumes = new Set(moving.flatMap((name) => [name, name.replace(OF_A_MOVE, '')]));
+  for (const name of answer?.volumes ?? present.volumes) {
+    const { stamp } = await deps.stamps.read(name, signal);
+    const isLeftOver = isGivenUp(stamp) && answer?.volumesElsewhere.includes(name) === true;
+    if (answer === undefined ? mayBeNeeded(name, stamp, deps) : !isLeftOver) volumes.add(name);
+  }
+  return { volumes: present.volumes.filter((name) => volumes.has(name)), images: answer?.images ?? present.images };
+}
+
+/** As far as this node can tell by itself. It may not be able to read stamps. */
+function mayBeNeeded(name: string, stamp: Stamp | undefined, { node }: SparedDeps): boolean {
+  if (node.store()?.view((tx) => dataRecord(tx, name)) !== undefined) return true;
+  return stamp === undefined ? !RANDOM_NAME.test(name) : stamp.id !== '' && !isGivenUp(stamp);
+}
+
+function isGivenUp(stamp: Stamp | undefined): boolean {
+  return stamp !== undefined && stamp.movedTo !== '';
+}
+
+async function askLeader(
+  { volumes, images }: Holdings,
+  { node, clock, log }: SparedDeps,
+  signal: AbortSignal,
+): Promise<ListSparedResponse | undefined> {
+  if (volumes.length + images.length === 0) return undefined;
+  const request = create(ListSparedRequestSchema, { volumes: [...volumes], images: [...images] });
+  try {
+    return await within(clock, LEADER_MS, signal, (limited) => node.listSpared(request, limited));
+  } catch (error) {
+    signal.throwIfAborted();
+    log.info({ error: errorText(error) }, 'cannot ask the leader, so the prune spares all that the swarm may need');
+    return undefined;
+  }
+}
