@@ -257,7 +257,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true, newestEngine: true
       const prune = (node: EngineNode) => at(node).ok(words('system prune --all --volumes --force'), SLOW);
       await Promise.all([prune(worker), nodes[1].docker.engine.json('POST', '/v1.41/volumes/prune')]);
       expect(await builtOf(worker)).toBe(`${SPARED} ${BUILT}:junk ${BUILT}:lost`);
-      expect(await volumesOf(nodes[1])).toEqual(['of-containerd']);
+      expect([await volumesOf(worker), await volumesOf(nodes[1])]).toEqual([['of-old'], ['of-containerd']]);
     });
   });
 });
