@@ -106,6 +106,11 @@ export const LABELS = {
   prune: ['container', 'nodes', 'holds what a [prune](disks.md#docker-prune) spares, while it runs'],
   'move.reason': ['task', MANAGERS, '`drain`, `rebalance` or `data`'],
   'data.move': ['local volume, container', 'nodes', 'the move that made it'],
+  'image-volume': [
+    'local volume',
+    '`swarmctl stack deploy`',
+    "it keeps an [image's `VOLUME`](compose.md#volumes-of-images)",
+  ],
   'stack.number': ['revision', MANAGERS, 'its number'],
   'stack.state': ['revision', MANAGERS, '`new`, `good` or `failed`'],
   'stack.from': ['revision', MANAGERS, 'the revision that it restored'],

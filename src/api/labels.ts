@@ -32,6 +32,7 @@ export const FALLBACK_LABEL = 'com.swarmkit.fallback';
 export const GPUS_LABEL = 'com.swarmkit.gpus';
 export const HOLD_LABEL = 'com.swarmkit.hold';
 export const IGNORED_LABEL = 'com.swarmkit.ignored';
+export const IMAGE_VOLUME_LABEL = 'com.swarmkit.image-volume';
 export const KEEP_IMAGES_LABEL = 'com.swarmkit.keep-images';
 export const MOVE_ORDER_LABEL = 'com.swarmkit.move';
 export const MOVE_LABEL = 'com.swarmkit.move.from';

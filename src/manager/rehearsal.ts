@@ -1,5 +1,5 @@
-import type { PlanServiceResponse, StoreSnapshot, TaskSpec } from '../api/index.js';
-import { Code, SILENT_LOGGER, SwarmError, type Clock, type Random } from '../base/index.js';
+import type { PlanServiceResponse, StoreSnapshot, Task, TaskSpec } from '../api/index.js';
+import { Code, Pace, SILENT_LOGGER, SwarmError, type Clock, type Random } from '../base/index.js';
 import type { BoundService } from '../rpc/index.js';
 import { by, MemoryStore } from '../store/index.js';
 import { Automation } from './automation/index.js';
@@ -13,7 +13,9 @@ export interface RehearsalDeps {
   readonly checkTemplate: (spec: TaskSpec) => string | undefined;
 }
 
-type ServiceWish = Parameters<ReturnType<typeof createPlanning>['explain']['plan']>[0];
+type Explainer = ReturnType<typeof createPlanning>['explain'];
+type ServiceWish = Parameters<Explainer['plan']>[0];
+type Trial = Awaited<ReturnType<Explainer['trial']>>;
 
 /** A copy of a swarm, in which several changes can be tried one after the other, by the rules of real ones. */
 export interface Rehearsal {
@@ -21,6 +23,8 @@ export interface Rehearsal {
   readonly control: BoundService;
   /** Plans a change. The tasks find the nodes as the changes planned before leave them. */
   plan(wish: ServiceWish, signal: AbortSignal): Promise<PlanServiceResponse>;
+  /** Places the planned tasks that found no node, now that later changes may have made room. Returns those that fit. */
+  placeWaiting(signal: AbortSignal): Promise<readonly Task[]>;
 }
 
 /** Begins a rehearsal. The swarm itself never learns of it. */
@@ -41,14 +45,36 @@ export async function rehearse(
   const secretDrivers = { exists: async () => true };
   const control = controlService({ ...base, automation, security, secretDrivers });
   const trial = await explain.trial(signal);
+  const waiting: Task[] = [];
+  const removeOrphans = (): void => {
+    const orphans = store.view((tx) =>
+      tx.find('task', by.all()).filter(({ serviceId }) => serviceId !== '' && !tx.get('service', serviceId)),
+    );
+    for (const { id } of orphans) trial.remove(id);
+  };
   return {
     control,
     plan: (wish, inner) => {
-      const orphans = store.view((tx) =>
-        tx.find('task', by.all()).filter(({ serviceId }) => serviceId !== '' && !tx.get('service', serviceId)),
-      );
-      for (const { id } of orphans) trial.remove(id);
-      return explain.plan(wish, inner, trial);
+      removeOrphans();
+      return explain.plan(wish, inner, noting(trial, waiting));
+    },
+    placeWaiting: async (inner) => {
+      removeOrphans();
+      const placed = await trial.place(waiting.splice(0), new Pace(clock, inner));
+      return placed.flatMap(({ task, nodeId }) => (nodeId === undefined ? [] : task));
+    },
+  };
+}
+
+/** The same trial, which adds the tasks that find no node to `waiting`. */
+function noting(trial: Trial, waiting: Task[]): Trial {
+  return {
+    remove: (taskId) => trial.remove(taskId),
+    verdicts: (task) => trial.verdicts(task),
+    place: async (tasks, pace) => {
+      const placed = await trial.place(tasks, pace);
+      for (const { task, nodeId } of placed) if (nodeId === undefined) waiting.push(task);
+      return placed;
     },
   };
 }

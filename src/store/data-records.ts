@@ -13,6 +13,9 @@ import {
   localVolumesOf,
   mountsVolume,
   slotOfVolume,
+  sourcesWith,
+  staysWithData,
+  storageIn,
   taskState,
   TaskState,
   volumePatterns,
@@ -50,9 +53,34 @@ export function putDataRecord(tx: WriteTransaction, random: Random, record: Data
 
 /** Gives a volume its first record: the node of its last task, else `firstNodeId`, if there is one. */
 export function recordVolume(tx: WriteTransaction, random: Random, volume: string, firstNodeId?: string): void {
-  if (dataRecord(tx, volume) !== undefined) return;
+  if (dataRecord(tx, volume) !== undefined || isOnEachNode(tx, volume)) return;
   const nodeId = byLastUse(tasksOfVolume(tx, volume))[0]?.nodeId ?? firstNodeId;
   if (nodeId !== undefined) putDataRecord(tx, random, create(DataRecordSchema, { volume, nodeId, isNew: true }));
+}
+
+/**
+ * Whether a volume with driver options is used as one per node, such as a cache in a tmpfs, or a directory on which each
+ * node mounts a NAS. It then gets no record, unless a service has nothing else to stay with.
+ */
+export function isOnEachNode(tx: ReadTransaction, volume: string): boolean {
+  const users = tx.find('service', by.all()).filter((service) => mountsVolume(service, volume));
+  const needsRecord = (service: Service): boolean =>
+    storageIn(service, volume) === 'plain' ||
+    (staysWithData(service.spec) && sourcesWith(service.spec?.task, 'plain').length === 0);
+  if (users.some(needsRecord)) return false;
+  if (users.some(isSpread)) return true;
+  if (dataRecord(tx, volume) !== undefined) return false;
+  const nodeIds = [
+    ...tasksOfVolume(tx, volume).filter((task) => isOnNode(task) && task.desiredState <= TaskState.COMPLETE),
+    ...users.flatMap(volumePatterns).flatMap((pattern) => dataRecord(tx, pattern) ?? []),
+  ].map(({ nodeId }) => nodeId);
+  return new Set(nodeIds).size > 1;
+}
+
+function isSpread({ spec }: Service): boolean {
+  const { maxReplicas = 0n, preferences = [] } = spec?.task?.placement ?? {};
+  const isGlobal = spec?.mode.case === 'global' || spec?.mode.case === 'globalJob';
+  return !staysWithData(spec) && (isGlobal || maxReplicas > 0n || preferences.length > 0);
 }
 
 /** The tasks in any state that mount the volume, of the services that still do. */

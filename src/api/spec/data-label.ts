@@ -1,7 +1,7 @@
 import { DATA_LABEL } from '../labels.js';
 import { UpdateConfig_UpdateOrder, type ServiceSpec } from '../messages.js';
 import { wrongLabel } from './label-values.js';
-import { isPerSlot, localVolumeSources, staysWithData, volumePattern } from './local-volumes.js';
+import { isPerSlot, localVolumeSources, sourcesWith, staysWithData, volumePattern } from './local-volumes.js';
 
 /** @throws InvalidArgument unless the tasks of this service can stay with their volumes. */
 export function checkDataLabel(value: string, spec: ServiceSpec): void {
@@ -20,9 +20,10 @@ function problemOf({ mode, task, annotations }: ServiceSpec): string | undefined
   if (mode.case === 'global' || mode.case === 'globalJob') {
     return 'the tasks of a global service never change their node: remove the label';
   }
-  const sources = localVolumeSources(task);
+  const plain = sourcesWith(task, 'plain');
+  const sources = plain.length > 0 ? plain : localVolumeSources(task);
   if (sources.length === 0) {
-    return 'the service mounts no named local volume without driver options: add one such as pg:/data, or remove the label';
+    return 'the service mounts no named volume that lies on its node: add one such as pg:/data, or remove the label';
   }
   const changing = sources.find((source) => volumePattern(source, 'id', annotations) === undefined);
   if (changing !== undefined) {

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 
 import { expandTaskSpec } from '../../agent/template/index.js';
 import { create, Mount_Type, TaskSchema, type Task } from '../index.js';
-import { localVolumesOf, localVolumeSources, slotOfVolume } from './local-volumes.js';
+import { localVolumesOf, localVolumeSources, slotOfVolume, volumeStorage } from './local-volumes.js';
 
 function taskWith(source: string, driverConfig = {}): Task {
   const mounts = [{ type: Mount_Type.VOLUME, source, volumeOptions: { driverConfig } }];
@@ -29,6 +29,19 @@ it('leaves out volumes that are anonymous, remote, or named after task or node',
   const remote = [{ name: 'rexray' }, { options: { type: 'nfs' } }].map((driver) => taskWith('pg', driver));
   const changing = ['', 'a{{.Task.ID}}', 'a{{.Node.Hostname}}'].map((source) => taskWith(source));
   expect([...remote, ...changing].flatMap(localVolumesOf)).toEqual([]);
+});
+
+it.each([
+  [{}, 'plain'],
+  [{ size: '10g' }, 'fixed'],
+  [{ type: 'ext4', device: '/dev/sdb' }, 'fixed'],
+  [{ type: 'none', o: 'bind', device: '/srv' }, 'fixed'],
+  [{ type: 'tmpfs', device: 'tmpfs', o: 'size=1m' }, 'memory'],
+  [{ type: 'nfs4', device: ':/export' }, 'shared'],
+  [{ type: 'cifs', device: '//nas/share' }, 'shared'],
+  [{ type: 'unknown', o: 'rw,addr=192.0.2.1' }, 'shared'],
+])('takes a local volume with the options %j for %s', (options, storage) => {
+  expect([volumeStorage('local', options), volumeStorage('rexray', options)]).toEqual([storage, 'shared']);
 });
 
 it('finds the slot in a name', () => {

@@ -7,6 +7,11 @@ const SLOT = '{{.Task.Slot}}';
 const ACTION = /\{\{-?\s*(.*?)\s*-?\}\}/g;
 const SERVICE_LABEL = /^(?:index\s+\.Service\.Labels\s+"([^"\\]*)"|\.Service\.Labels\.(\w+))$/;
 const NONE: readonly string[] = [];
+const ANY_SERVICE = { name: 'service', labels: {} };
+
+/** Types of file systems that several machines mount at once, as `mount -t` names them. */
+const NETWORK_TYPE =
+  /^(nfs4?|cifs|smb3|smbfs|ceph|glusterfs|lustre|beegfs|gpfs|gfs2|ocfs2|afs|9p|virtiofs|davfs|fuse\..+)$/;
 
 /** Whether the service asks that its tasks stay with their local volumes. */
 export function staysWithData(spec: ServiceSpec | undefined): boolean {
@@ -18,18 +23,60 @@ export function isVolumeName(name: string): boolean {
   return /^[a-zA-Z0-9][\w.-]*$/.test(name);
 }
 
-/** The names, as written, of the mounted volumes whose files lie on the node: local ones without driver options. */
+/**
+ * Where the files of a volume are.
+ * - `plain`: in the engine's directory, without driver options. Only these can be copied to another node.
+ * - `memory`: in a tmpfs of the node, for as long as a container mounts it.
+ * - `fixed`: on a device or in a directory of the node, or under a quota.
+ * - `shared`: on a network file system, or with a driver that decides for itself.
+ */
+export type VolumeStorage = 'plain' | 'memory' | 'fixed' | 'shared';
+
+export function volumeStorage(driver = '', options: Readonly<Record<string, string>> = {}): VolumeStorage {
+  if (driver !== '' && driver !== 'local') return 'shared';
+  if (Object.keys(options).length === 0) return 'plain';
+  const { type = '', o = '' } = options;
+  if (NETWORK_TYPE.test(type) || /(^|,)addr=/.test(o)) return 'shared';
+  return type === 'tmpfs' || type === 'ramfs' ? 'memory' : 'fixed';
+}
+
+/** The names, as written, of the mounted volumes whose files lie on the node. */
 export function localVolumeSources(spec: TaskSpec | undefined): readonly string[] {
   if (spec?.runtime.case !== 'container' || spec.runtime.value.mounts.length === 0) return NONE;
+  const plain = sourcesWith(spec, 'plain');
+  // Replicas with volumes of their own are meant for several nodes. What else they mount by one name, each node has.
+  const isSpread = plain.some(isPerSlot);
+  const others = [...sourcesWith(spec, 'memory'), ...sourcesWith(spec, 'fixed')].filter(
+    (source) => volumePattern(source, 'id', ANY_SERVICE) !== undefined && (isPerSlot(source) || !isSpread),
+  );
+  return [...plain, ...others];
+}
+
+/** The names, as written, of the mounted volumes of one kind. */
+export function sourcesWith(spec: TaskSpec | undefined, storage: VolumeStorage): readonly string[] {
+  if (spec?.runtime.case !== 'container') return NONE;
   return spec.runtime.value.mounts.flatMap(({ type, source, volumeOptions }) => {
-    const { name = '', options = {} } = volumeOptions?.driverConfig ?? {};
-    const isLocal = (name === '' || name === 'local') && Object.keys(options).length === 0;
-    return type === Mount_Type.VOLUME && source !== '' && isLocal ? [source] : [];
+    const { name, options } = volumeOptions?.driverConfig ?? {};
+    return type === Mount_Type.VOLUME && source !== '' && volumeStorage(name, options) === storage ? source : [];
   });
 }
 
+/** How a service declares a volume; undefined if it does not mount it, or as shared storage. */
+export function storageIn({ id, spec }: Pick<Service, 'id' | 'spec'>, volume: string): VolumeStorage | undefined {
+  return (['plain', 'fixed', 'memory'] as const).find((storage) =>
+    sourcesWith(spec?.task, storage).some((source) => {
+      const pattern = volumePattern(source, id, spec?.annotations);
+      return pattern !== undefined && slotOfVolume(pattern, volume) !== undefined;
+    }),
+  );
+}
+
 /** A source with every template expanded but the slot. Undefined if it depends on more than service and slot. */
-export function volumePattern(source: string, serviceId: string, service: Annotations | undefined): string | undefined {
+export function volumePattern(
+  source: string,
+  serviceId: string,
+  service: Pick<Annotations, 'name' | 'labels'> | undefined,
+): string | undefined {
   const pattern = source.replace(ACTION, (whole, action: string) => {
     if (action === '.Task.Slot') return SLOT;
     if (action === '.Service.ID') return serviceId;

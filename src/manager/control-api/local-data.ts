@@ -6,7 +6,9 @@ import {
   mountsVolume,
   pinned,
   pinnedTask,
+  sourcesWith,
   staysWithData,
+  storageIn,
   TaskState,
   volumePatterns,
   type Node,
@@ -33,6 +35,8 @@ export function checkOneNodePerVolume(tx: ReadTransaction, spec: ServiceSpec, ol
   const ofTasks = old === undefined ? [] : tx.find('task', by.service(old.id)).flatMap(localVolumesOf);
   for (const volume of new Set([...volumePatterns(service), ...ofTasks])) {
     if (!mountsVolume(service, volume) || dataRecord(tx, volume) !== undefined) continue;
+    // A service that stays with other volumes may also mount one with options that each node has.
+    if (storageIn(service, volume) !== 'plain' && sourcesWith(spec.task, 'plain').length > 0) continue;
     const nodeIds = new Set(tasksOfVolume(tx, volume).flatMap((task) => (isWantedOnNode(task) ? task.nodeId : [])));
     if (nodeIds.size < 2) continue;
     const names = [...nodeIds].map((id) => tx.get('node', id)?.description?.hostname ?? id).sort();

@@ -24,6 +24,7 @@ import {
   type Reconciler,
 } from '../../store/index.js';
 import type { DataDeps } from './deps.js';
+import { keepOptionVolumes } from './option-volumes.js';
 import { abandoned, settled } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
 import { beingMoved } from './rules.js';
@@ -102,6 +103,7 @@ export class DataKeeper implements Component {
     for (const id of serviceIds) {
       for (const volume of batch.update((tx) => stayingVolumes(tx, id)))
         batch.update((tx) => recordVolume(tx, random, volume));
+      keepOptionVolumes(batch, id, this.deps);
       repin(batch, id);
       if (pace.isDue()) await pace.rest();
     }

@@ -19,10 +19,10 @@ import {
   type VolumeReport,
 } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
-import { dataRecord, dataRecords, type ReadTransaction } from '../../store/index.js';
+import { dataRecord, dataRecords, isOnEachNode, type ReadTransaction } from '../../store/index.js';
 import type { DataDeps } from './deps.js';
 import { nodesWithLeftovers } from './records.js';
-import { isWanted, liveTasksOf, serviceName, servicesOf, withPresentPlacement } from './users.js';
+import { isInMemory, isWanted, liveTasksOf, serviceName, servicesOf, withPresentPlacement } from './users.js';
 
 /** Each volume of a move keeps a tunnel open until all are copied, and a node has 32. */
 const VOLUMES_MAX = 24;
@@ -44,7 +44,7 @@ interface End {
 /** The records of the volumes to copy: the named ones and their companions, unless they are on the node already. */
 export function planMove(tx: ReadTransaction, wish: Wish, obstacleOn: DataDeps['obstacleOn']): readonly DataRecord[] {
   const to = checkWish(tx, wish);
-  const group = withCompanions(tx, wish.volumes).map((volume) => requiredRecord(tx, volume));
+  const group = whatMovesWith(tx, wish.volumes).map((volume) => requiredRecord(tx, volume));
   const busy = group.find(isMoving);
   if (busy !== undefined) throw beingMoved(busy.volume);
   const records = group.filter(({ nodeId }) => nodeId !== wish.nodeId);
@@ -67,7 +67,7 @@ export function planMove(tx: ReadTransaction, wish: Wish, obstacleOn: DataDeps['
 /** Refuses to part volumes that a task mounts together: the user must name each one that is given up. */
 export function checkAssignment(tx: ReadTransaction, wish: Wish): void {
   const to = checkWish(tx, wish);
-  const records = withCompanions(tx, wish.volumes).flatMap((volume) => dataRecord(tx, volume) ?? []);
+  const records = whatMovesWith(tx, wish.volumes).flatMap((volume) => dataRecord(tx, volume) ?? []);
   const moving = records.find(({ movingTo }) => movingTo !== '');
   if (moving !== undefined) throw beingMoved(moving.volume);
   const left = records.flatMap(({ volume, nodeId }) =>
@@ -181,6 +181,11 @@ function requiredRecord(tx: ReadTransaction, volume: string): DataRecord {
   throw new SwarmError(Code.NOT_FOUND, `the swarm does not know the node of volume ${volume}: ${remedy}`);
 }
 
+/** A tmpfs that the user has not named follows by itself. */
+function whatMovesWith(tx: ReadTransaction, volumes: readonly string[]): readonly string[] {
+  return withCompanions(tx, volumes).filter((volume) => volumes.includes(volume) || !isInMemory(tx, volume));
+}
+
 /** The volumes, and all that are mounted together with one of them, directly or by way of others. */
 export function withCompanions(tx: ReadTransaction, volumes: readonly string[]): readonly string[] {
   const group = new Set(volumes);
@@ -189,7 +194,7 @@ export function withCompanions(tx: ReadTransaction, volumes: readonly string[]):
     // A task that has yet to get a node may mount volumes that do not exist.
     const ofTasks = liveTasksOf(tx, [volume]).filter(isWanted).filter(isOnNode).flatMap(localVolumesOf);
     const ofServices = servicesOf(tx, [volume]).flatMap((service) => companionsIn(service, volume, recorded));
-    for (const other of [...ofTasks, ...ofServices]) group.add(other);
+    for (const other of [...ofTasks, ...ofServices]) if (!isOnEachNode(tx, other)) group.add(other);
   }
   return [...group];
 }

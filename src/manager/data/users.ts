@@ -12,6 +12,7 @@ import {
   pinned,
   pinnedTask,
   pinOf,
+  storageIn,
   TaskSchema,
   taskState,
   TaskState,
@@ -26,6 +27,12 @@ import type { DataDeps } from './deps.js';
 
 export function servicesOf(tx: ReadTransaction, volumes: readonly string[]): readonly Service[] {
   return tx.find('service', by.all()).filter((service) => volumes.some((volume) => mountsVolume(service, volume)));
+}
+
+/** Whether services mount the volume, and all of them declare it as a tmpfs. */
+export function isInMemory(tx: ReadTransaction, volume: string): boolean {
+  const users = servicesOf(tx, [volume]);
+  return users.length > 0 && users.every((service) => storageIn(service, volume) === 'memory');
 }
 
 export function serviceName({ spec }: Service): string {

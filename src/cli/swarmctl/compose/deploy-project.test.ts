@@ -1,23 +1,38 @@
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 
-import { create, NodeSchema, TaskState } from '../../../api/index.js';
+import {
+  Control,
+  create,
+  Explain,
+  Mount_Type,
+  NodeSchema,
+  TaskSchema,
+  TaskState,
+  Tunnels,
+} from '../../../api/index.js';
+import { Code, NEVER, SwarmError } from '../../../base/index.js';
+import { bindService, createClient } from '../../../rpc/index.js';
 import { groupMember, TestWorld, workerNode } from '../world.test-helper.js';
 import type { DockerResult } from './docker-command.js';
+
+const WITH_VOLUME = { Id: 'i', Config: { Volumes: { '/data/': {} } } };
 
 let world: TestWorld;
 /** What the docker command answers, by a word of its arguments. */
 let answers: Record<string, Partial<DockerResult>>;
 let calls: { readonly line: string; readonly input: string | undefined }[];
 let clusterId: string;
+/** What the engine says about every image; undefined until one is pulled. */
+let image: object | undefined;
 
-const config = (services: object) => ({ out: JSON.stringify({ name: 'shop', services }) });
+const config = (services: object, volumes = {}) => ({ out: JSON.stringify({ name: 'shop', services, volumes }) });
 const changes = () => calls.flatMap(({ line }) => /\b(build|tag|push|deploy)\b/.exec(line)?.[0] ?? []);
 
 beforeEach(async () => {
   world = new TestWorld();
   await world.putCluster();
   await world.put('node', workerNode('node1', 'alpha'));
-  [calls, clusterId] = [[], 'cluster1'];
+  [calls, clusterId, image] = [[], 'cluster1', { Id: 'i' }];
   answers = {
     '--version': { out: 'Docker version 28.2.2' },
     version: { out: 'dev' },
@@ -28,6 +43,7 @@ beforeEach(async () => {
   world.openDocker = async () => ({
     run: async (args, { input }) => {
       calls.push({ line: args.join(' '), input });
+      if (args[0] === 'pull' && answers['pull'] === undefined) image ??= WITH_VOLUME;
       return { code: 0, out: '', err: '', ...answers[args.find((word) => word in answers) ?? ''] };
     },
     lend: () => '/lent',
@@ -36,8 +52,12 @@ beforeEach(async () => {
     [Symbol.dispose]: () => undefined,
   });
   world.openEngine = () => ({
-    json: async <T>({ path }: { readonly path: string }) =>
-      (/^\/(info|images)/.test(path) ? { Id: 'i', Swarm: { NodeID: 'node1', Cluster: { ID: clusterId } } } : []) as T,
+    json: async <T>({ path }: { readonly path: string }) => {
+      if (path === '/info') return { Swarm: { NodeID: 'node1', Cluster: { ID: clusterId } } } as T;
+      if (!path.startsWith('/images')) return [] as T;
+      if (image === undefined) throw new SwarmError(Code.NOT_FOUND, 'No such image');
+      return image as T;
+    },
     stream: () => ReadableStream.from([]),
     [Symbol.dispose]: () => undefined,
   });
@@ -117,4 +137,113 @@ it('gives up at the time-out, with what it waits for', async () => {
   const { code, err } = await world.runInTime('stack deploy shop --yes --timeout 5s');
   expect(err).toMatch(/swarmctl: gave up waiting.*shop_web: .*no suitable node/);
   expect(code).toBe(1);
+});
+
+interface Sent {
+  readonly services: Record<string, { readonly volumes?: object[]; readonly deploy?: { readonly labels?: object } }>;
+  readonly volumes?: object;
+}
+
+/** Deploys a project with the service `db`. Returns the notes, and what the docker command got. */
+async function deployDb(service: object, volumes = {}) {
+  answers['config'] = config({ db: { image: 'redis', ...service } }, volumes);
+  const { code, err } = await world.run('stack deploy shop --yes --detach');
+  expect(code, err).toBe(0);
+  const file = JSON.parse(calls.at(-1)?.input ?? '') as Sent;
+  return { err, file, mounts: file.services['db']?.volumes, labels: file.services['db']?.deploy?.labels };
+}
+
+/** As an earlier deployment has left it, with a running task on each of the nodes. */
+async function putDb(volume: object | undefined, ...nodeIds: readonly string[]): Promise<void> {
+  const mounts = volume === undefined ? [] : [{ type: Mount_Type.VOLUME, target: '/data', ...volume }];
+  const task = { runtime: { case: 'container' as const, value: { image: 'redis', mounts } } };
+  const spec = { annotations: { name: 'shop_db' }, task, mode: { case: 'replicated' as const, value: {} } };
+  await createClient(Control, world.connect()).createService({ spec }, { signal: NEVER });
+  const running = {
+    serviceId: world.service().id,
+    desiredState: TaskState.RUNNING,
+    status: { state: TaskState.RUNNING },
+  };
+  for (const id of nodeIds) await world.put('task', create(TaskSchema, { ...running, id, nodeId: id, spec: task }));
+}
+
+describe('the VOLUME of an image', () => {
+  const NAMED = [{ type: 'volume', source: 'db-data', target: '/data' }];
+  const labels = { 'com.swarmkit.image-volume': 'true' };
+  beforeEach(() => void (image = undefined));
+
+  it('gets a name in a new service, whose image is pulled for that', async () => {
+    const { err, file, ...db } = await deployDb({});
+    expect(db).toEqual({ mounts: NAMED, labels: { 'com.swarmkit.data': 'stay' } });
+    expect(file.volumes).toEqual({ 'db-data': { name: 'shop_db-data', labels } });
+    expect(err).toContain('its VOLUME /data is kept in shop_db-data');
+  });
+
+  it('keeps its name, also where the image is unknown', async () => {
+    await putDb({ source: 'shop_db-data', volumeOptions: { labels } });
+    expect(await deployDb({})).toMatchObject({ mounts: NAMED, err: '' });
+    expect(image).toBeUndefined();
+  });
+
+  it.each(['this machine', 'the task'])('only gets a note in a service that runs, if %s knows it', async (knower) => {
+    await putDb(undefined, 'node1');
+    if (knower === 'this machine') image = WITH_VOLUME;
+    else {
+      const open = async function* () {
+        yield { part: { case: 'ready' as const, value: { answer: JSON.stringify(WITH_VOLUME) } } };
+      };
+      world.extraServices = [bindService(Tunnels, { open })];
+    }
+    const { err, mounts, labels } = await deployDb({});
+    expect([mounts, labels]).toEqual([undefined, undefined]);
+    expect(err).toContain('each new task gets an empty /data');
+  });
+
+  it.each<[string, object, boolean]>([
+    ['a mount', { volumes: [{ type: 'tmpfs', target: '/data' }] }, false],
+    ['a tmpfs', { tmpfs: ['/data:rw'] }, false],
+    ['a job', { deploy: { mode: 'replicated-job' } }, false],
+    ['replicas', { scale: 2 }, true],
+  ])('gets no name with %s', async (_what, service, isNoted) => {
+    image = WITH_VOLUME;
+    const { err, file } = await deployDb(service);
+    expect([file.volumes, err.includes('gets an empty /data')]).toEqual([undefined, isNoted]);
+  });
+
+  it('is no obstacle if the image cannot be pulled', async () => {
+    answers['pull'] = { code: 1 };
+    expect((await deployDb({})).mounts).toBeUndefined();
+  });
+});
+
+describe('a volume with driver options', () => {
+  const DB = { scale: 2, volumes: [{ type: 'volume', source: 'v', target: '/data' }] };
+  const options = { type: 'tmpfs', device: 'tmpfs' };
+  const declared = (driver_opts: object = options) => ({ v: { name: 'shop_v', driver_opts } });
+
+  it.each([
+    [options, { 'com.swarmkit.data': 'stay' }],
+    [{ size: '1g' }, { 'com.swarmkit.data': 'stay' }],
+    [{ type: 'nfs', device: ':/export', o: 'addr=nas' }, undefined],
+  ])('%j gives the labels %j', async (given, labels) => {
+    expect(await deployDb(DB, declared(given))).toMatchObject({ labels, err: '' });
+  });
+
+  it('ties nothing if it is the tmpfs of a single task', async () => {
+    expect(await deployDb({ ...DB, scale: 1 }, declared())).toMatchObject({ labels: undefined, err: '' });
+  });
+
+  it('ties nothing while it is in use on several nodes', async () => {
+    await world.put('node', workerNode('node2', 'beta'));
+    await putDb({ source: 'shop_v', volumeOptions: { driverConfig: { options } } }, 'node1', 'node2');
+    const { err, labels } = await deployDb(DB, declared());
+    expect([labels, err]).toEqual([undefined, expect.stringContaining('it is in use on alpha and beta')]);
+  });
+
+  it('ties nothing under a leader that would refuse the label', async () => {
+    const planService = () => Promise.reject(new SwarmError(Code.INVALID_ARGUMENT, 'no volume without options'));
+    world.extraServices = [bindService(Explain, { planService })];
+    const { err, labels } = await deployDb(DB, declared());
+    expect([labels, err]).toEqual([undefined, expect.stringContaining('the leader is stock or older')]);
+  });
 });

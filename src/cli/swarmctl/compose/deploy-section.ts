@@ -1,5 +1,5 @@
 import { AFTER_LABEL, DATA_LABEL } from '../../../api/index.js';
-import { staysWithData } from './placement.js';
+import { staysWithData, type Site } from './placement.js';
 import { isGlobal, isJob, type Member, type Named, type ProjectService } from './project.js';
 import type { Labelled } from './stack-file.js';
 
@@ -7,7 +7,7 @@ import type { Labelled } from './stack-file.js';
 const JOB_RETRIES = 2;
 
 /** The key `deploy` of a service. What the user wrote there comes before what other keys imply. */
-export function deploySection(member: Member, constraints: readonly string[]): Labelled {
+export function deploySection(member: Member, site: Site, constraints: readonly string[]): Labelled {
   const { service } = member;
   const { deploy = {} } = service;
   const job = {
@@ -20,20 +20,20 @@ export function deploySection(member: Member, constraints: readonly string[]): L
     ...deploy,
     ...(isJob(member) ? job : {}),
     replicas: isGlobal(service) ? undefined : (deploy.replicas ?? service.scale),
-    labels: labelsOf(member),
+    labels: labelsOf(member, site),
     restart_policy: deploy.restart_policy ?? restartPolicyOf(member),
     resources: resourcesOf(service),
     placement: { ...deploy.placement, constraints },
   };
 }
 
-function labelsOf(member: Member): Named<string | undefined> {
+function labelsOf(member: Member, site: Site): Named<string | undefined> {
   const { depends_on = {}, deploy } = member.service;
   // Compose keeps optional dependencies on services whose profile is off.
   const needed = Object.keys(depends_on).filter((name) => name in member.project.services);
   const written = deploy?.labels?.[AFTER_LABEL]?.match(/[^\s,]+/g) ?? [];
   return {
-    [DATA_LABEL]: staysWithData(member) ? 'stay' : undefined,
+    [DATA_LABEL]: staysWithData(member, site) ? 'stay' : undefined,
     ...deploy?.labels,
     [AFTER_LABEL]: [...new Set([...needed, ...written])].join(',') || undefined,
   };

@@ -1,6 +1,5 @@
 import { isVolumeName, mountsVolume } from '../../../api/index.js';
-import { localVolumesOf } from './mounts.js';
-import { homeOf, isConstrained, staysWithData, type Site } from './placement.js';
+import { homeOf, isConstrained, staysWithData, tyingVolumesOf, type Site } from './placement.js';
 import { membersOf, type Member, type Named, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
@@ -33,9 +32,9 @@ export interface DataFacts extends Pick<Holdings, 'volumes'> {
 export function volumesToClaim(project: Project, site: Site, facts: DataFacts, remarks: Remarks): readonly string[] {
   const isUnused = (name: string): boolean => !site.services.some((service) => mountsVolume(service, name));
   const isNew = ({ name }: { readonly name: string }): boolean => !facts.recorded.includes(name) && isUnused(name);
-  const staying = membersOf(project).filter(staysWithData);
-  return Object.entries(project.volumes ?? {}).flatMap(([key, { name, external }]) => {
-    const users = staying.filter((member) => localVolumesOf(member).some((volume) => volume.key === key));
+  const staying = membersOf(project).filter((member) => staysWithData(member, site));
+  return Object.entries(project.volumes ?? {}).flatMap(([key, { name, external, driver_opts }]) => {
+    const users = staying.filter((member) => tyingVolumesOf(member, site).some((volume) => volume.key === key));
     if (users.length === 0 || !isVolumeName(name) || !isNew({ name })) return [];
     const here = facts.volumes.find(({ Name }) => Name === name);
     if (here !== undefined) {
@@ -43,13 +42,15 @@ export function volumesToClaim(project: Project, site: Site, facts: DataFacts, r
       remarks.note(`volumes.${key}`, `${name} is on this machine already, so its tasks run here`);
       return [name];
     }
+    // The files of a device are the same under every name.
+    const isByName = driver_opts?.['device'] === undefined;
     const usual = `${facts.usualName}_${key}`;
-    if (name === `${project.name}_${key}` && facts.volumes.some(({ Name }) => Name === usual)) {
+    if (isByName && name === `${project.name}_${key}` && facts.volumes.some(({ Name }) => Name === usual)) {
       const remedy = `give it "name: ${usual}", or set COMPOSE_PROJECT_NAME=${project.name} to begin without them`;
       remarks.refuse(`volumes.${key}`, `docker compose keeps its data in ${usual}, and ${name} is empty: ${remedy}`);
     }
     const left = facts.recorded.find((one) => one.endsWith(`_${key}`) && isUnused(one));
-    if (name === `${project.name}_${key}` && left !== undefined) {
+    if (isByName && name === `${project.name}_${key}` && left !== undefined) {
       remarks.note(`volumes.${key}`, `${name} begins empty; if the stack was renamed, give it "name: ${left}"`);
     }
     if (external === true && !users.some(isConstrained)) {
@@ -59,8 +60,10 @@ export function volumesToClaim(project: Project, site: Site, facts: DataFacts, r
     if (users.length === 1) return [];
     // If the other users chose the node, a service with a further tie could find none.
     const isTied = (member: Member): boolean => homeOf(member, site)?.nodeId === site.nodeId;
-    const isFree = users.every((member) => !isConstrained(member) && localVolumesOf(member).every(isNew));
-    return users.some(isTied) || (isFree && users.some((member) => localVolumesOf(member).length > 1)) ? [name] : [];
+    const isFree = users.every((member) => !isConstrained(member) && tyingVolumesOf(member, site).every(isNew));
+    return users.some(isTied) || (isFree && users.some((member) => tyingVolumesOf(member, site).length > 1))
+      ? [name]
+      : [];
   });
 }
 

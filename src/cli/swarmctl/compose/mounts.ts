@@ -1,3 +1,4 @@
+import { volumeStorage } from '../../../api/index.js';
 import {
   isGlobal,
   mapValues,
@@ -6,6 +7,7 @@ import {
   type Declared,
   type Member,
   type Mount,
+  type Named,
   type Project,
 } from './project.js';
 import type { Remarks } from './remarks.js';
@@ -30,8 +32,7 @@ export function withNamedVolumes(project: Project, remarks: Remarks): Project {
         remarks.note(`services.${name}.volumes.${at}`, `each new task gets an empty ${mount.target}`);
         return mount;
       }
-      let source = name + mount.target.replaceAll(/[^\w.]+/g, '-');
-      while (source in volumes) source += '_';
+      const source = volumeKeyFor(name, mount.target, volumes);
       volumes[source] = { name: `${project.name}_${source}` };
       return { ...mount, source };
     });
@@ -40,15 +41,22 @@ export function withNamedVolumes(project: Project, remarks: Remarks): Project {
   return { ...project, services, volumes };
 }
 
+/** A key for the volume of a service at this path, which none of the volumes has. */
+export function volumeKeyFor(service: string, target: string, volumes: Named<Declared>): string {
+  let key = service + target.replaceAll(/[^\w.]+/g, '-');
+  while (key in volumes) key += '_';
+  return key;
+}
+
 export function isWithin(path: string, directory: string): boolean {
   return `${path}/`.startsWith(directory.replace(/\/*$/, '/'));
 }
 
-/** The named volumes of a service whose files are in the engine of one node. */
+/** The named volumes of a service whose files are on one node. */
 export function localVolumesOf({ service, project }: Member): readonly (Declared & { readonly key: string })[] {
   return (service.volumes ?? []).flatMap(({ type, source: key = '' }) => {
     const volume = type === 'volume' ? project.volumes?.[key] : undefined;
-    const isLocal = (volume?.driver ?? 'local') === 'local' && volume?.driver_opts === undefined;
+    const isLocal = volumeStorage(volume?.driver, volume?.driver_opts) !== 'shared';
     return volume !== undefined && isLocal ? [{ ...volume, key }] : [];
   });
 }

@@ -1,4 +1,13 @@
-import { ABILITY_LABEL_PREFIX, CONTAINERS_ABILITY, isSwarmImage, type Service } from '../../../api/index.js';
+import {
+  ABILITY_LABEL_PREFIX,
+  CONTAINERS_ABILITY,
+  isSwarmImage,
+  slotOfVolume,
+  volumePattern,
+  type DataRecord,
+  type Node,
+  type Service,
+} from '../../../api/index.js';
 import { isBuiltForThisMachine, repositoryFor } from './builds.js';
 import { hostPathsOf, isWithin, localVolumesOf } from './mounts.js';
 import { hasAddress } from './ports.js';
@@ -17,6 +26,11 @@ export interface Site {
   readonly hostnames: ReadonlyMap<string, string>;
   /** All services of the swarm. */
   readonly services: readonly Service[];
+  readonly nodes: readonly Node[];
+  /** The volumes whose node the swarm knows. */
+  readonly records: readonly DataRecord[];
+  /** Names of the project's local volumes that tie no service to a node. */
+  readonly looseVolumes?: ReadonlySet<string>;
 }
 
 /** Every node has its own, and any will do. */
@@ -27,26 +41,37 @@ const TAKES_IMAGES = `engine.labels.${ABILITY_LABEL_PREFIX}${CONTAINERS_ABILITY}
 
 const PER_NODE_OR_TASK = /\{\{[^}]*\.(Node\.|Task\.(ID|Name))/;
 
+const LOOPBACK = /^(127\.|::1$)/;
+
 const ENGINE_ARCHITECTURES: Named<string> = { amd64: 'x86_64', arm64: 'aarch64', arm: 'armv7l', 386: 'i686' };
 
 /**
  * The node to which files or an address tie a service: this one, or the one of an earlier deployment. For what is
- * outside the project, the file's own placement comes first.
+ * outside the project, the file's own placement comes first. An address goes with the service's volumes if it can.
  */
 export function homeOf(member: Member, site: Site): { readonly nodeId: string; readonly cause: string } | undefined {
   const { service } = member;
   const own = projectPathOf(member, site);
   if (own !== undefined) return { nodeId: site.nodeId, cause: own };
   if (isSpread(member) || isConstrained(member)) return undefined;
-  const cause =
-    hostPathsOf(member).find((path) => !COMMON_PATHS.includes(path)) ?? service.ports?.find(hasAddress)?.host_ip;
-  return cause === undefined ? undefined : { nodeId: earlierHomeOf(member, site) ?? site.nodeId, cause };
+  const usual = earlierHomeOf(member, site) ?? site.nodeId;
+  const path = hostPathsOf(member).find((one) => !COMMON_PATHS.includes(one));
+  if (path !== undefined) return { nodeId: usual, cause: path };
+  const addresses = (service.ports ?? []).filter(hasAddress).map(({ host_ip = '' }) => host_ip);
+  if (addresses[0] === undefined) return undefined;
+  const holder = dataNodeOf(member, site);
+  const isThere = addresses.every((address) => LOOPBACK.test(address) || address === holder?.status?.addr);
+  return { nodeId: holder !== undefined && isThere ? holder.id : usual, cause: addresses[0] };
 }
 
 /** Under Compose all replicas share a volume. They still do, unless the file asks for several nodes. */
-export function staysWithData(member: Member): boolean {
-  const names = localVolumesOf(member).map(({ name }) => name);
+export function staysWithData(member: Member, site: Site): boolean {
+  const names = tyingVolumesOf(member, site).map(({ name }) => name);
   return names.length > 0 && !names.some((name) => PER_NODE_OR_TASK.test(name)) && !isSpread(member);
+}
+
+export function tyingVolumesOf(member: Member, { looseVolumes }: Site): ReturnType<typeof localVolumesOf> {
+  return localVolumesOf(member).filter(({ name }) => looseVolumes?.has(name) !== true);
 }
 
 export function isConstrained({ service }: Member): boolean {
@@ -65,7 +90,7 @@ export function constraintsOf(member: Member, site: Site, remarks: Remarks): rea
     constraints.push(`node.id==${home.nodeId}`);
     remarks.note(`services.${name}`, `runs only on ${site.hostnames.get(home.nodeId)}, because it uses ${home.cause}`);
     const earlier = earlierHomeOf(member, site) ?? home.nodeId;
-    if (earlier !== home.nodeId) {
+    if (earlier !== home.nodeId && projectPathOf(member, site) !== undefined) {
       const remedy = `deploy there, or move its files and run docker service rm ${member.project.name}_${name}`;
       remarks.refuse(`services.${name}.volumes`, `it uses files on ${site.hostnames.get(earlier)} now: ${remedy}`);
     }
@@ -83,12 +108,20 @@ function projectPathOf(member: Member, { directory }: Site): string | undefined 
   return hostPathsOf(member).find((path) => isWithin(path, directory));
 }
 
+/** The node that has the recorded volumes of a service, if that is one node. */
+function dataNodeOf(member: Member, { records, nodes }: Site): Node | undefined {
+  const service = { name: `${member.project.name}_${member.name}`, labels: member.service.deploy?.labels ?? {} };
+  const patterns = localVolumesOf(member).flatMap(({ name }) => volumePattern(name, '', service) ?? []);
+  const own = records.filter(({ volume }) => patterns.some((pattern) => slotOfVolume(pattern, volume) !== undefined));
+  return nodes.find(({ id }) => own.length > 0 && own.every(({ nodeId }) => nodeId === id));
+}
+
 function earlierHomeOf(member: Member, site: Site): string | undefined {
   const constraints = deployedAs(member, site)?.spec?.task?.placement?.constraints ?? [];
   return [...site.hostnames.keys()].find((id) => constraints.includes(`node.id==${id}`));
 }
 
-function isSpread({ service }: Member): boolean {
+export function isSpread({ service }: Member): boolean {
   const { preferences = [], max_replicas_per_node = 0 } = service.deploy?.placement ?? {};
   return isGlobal(service) || preferences.length > 0 || max_replicas_per_node > 0;
 }

@@ -1,11 +1,12 @@
-import { DATA_KIND, dataRecordIn } from '../../../api/index.js';
 import { Code, isSwarmError } from '../../../base/index.js';
 import { ReportedFailure, type ImageSource } from '../program.js';
 import type { Session } from '../session.js';
 import type { ComposeCli } from './compose-cli.js';
 import type { DockerCommand } from './docker-command.js';
+import { withImageVolumes } from './image-volumes.js';
 import { checkLeader } from './leader.js';
 import { rivalsOf, VOLUME_LABEL, volumesToClaim, type Holdings } from './local-data.js';
+import { looseVolumesOf } from './loose-volumes.js';
 import { isWithin, withNamedVolumes } from './mounts.js';
 import { homeOf, type Site } from './placement.js';
 import { membersOf, type Project } from './project.js';
@@ -25,6 +26,8 @@ export interface Tools {
 
 /** A project that can be deployed. */
 export interface Prepared {
+  /** Without the volumes of its images. */
+  readonly written: Project;
   readonly project: Project;
   readonly site: Site;
   readonly file: StackFile;
@@ -34,20 +37,25 @@ export interface Prepared {
   readonly directories: readonly string[];
   /** Set while `docker compose up` holds what the stack needs. */
   readonly conflict: string | undefined;
+  readonly notes: readonly string[];
 }
 
-/** Reads and translates the project, and changes nothing. Prints all obstacles in one message, or else the notes. */
-export async function prepare(tools: Tools): Promise<Prepared> {
+/**
+ * Reads and translates the project, and changes nothing. Prints all obstacles in one message, or else the notes.
+ * @param earlier the result from before the images were there. Its project is not read again, nor its notes printed.
+ */
+export async function prepare(tools: Tools, earlier?: Prepared): Promise<Prepared> {
   const { session, compose, engine, address } = tools;
-  const site = await readSite(session, engine, { address, directory: compose.invocation.directory });
+  const swarm = await readSite(session, engine, { address, directory: compose.invocation.directory });
   const remarks = new Remarks();
-  const project = withNamedVolumes(await compose.read(remarks), remarks);
+  const written = earlier?.written ?? withNamedVolumes(await compose.read(remarks), remarks);
+  const project = await withImageVolumes(tools, written, swarm, remarks);
+  const site = { ...swarm, looseVolumes: await looseVolumesOf(session, project, swarm, remarks) };
   const file = translate(project, site, remarks);
   checkLeader(project, file, site.nodes, remarks);
   const holdings = await holdingsOf(tools);
   const { volumes } = holdings;
-  const { resources } = await session.control.listResources({ filters: { kind: DATA_KIND } }, session.call);
-  const recorded = resources.map((resource) => dataRecordIn(resource).volume);
+  const recorded = site.records.map(({ volume }) => volume);
   const mayHaveRun = volumes.some(({ Name, Labels }) => {
     const declared = project.volumes?.[Labels?.[VOLUME_LABEL] ?? ''];
     return declared !== undefined && declared.name !== Name;
@@ -59,10 +67,20 @@ export async function prepare(tools: Tools): Promise<Prepared> {
     await session.note([`swarmctl: cannot deploy ${project.name}:`, ...remarks.obstacles.toSorted()].join('\n  '));
     throw new ReportedFailure();
   }
-  for (const note of remarks.notes) await session.note(`note: ${note}`);
+  const { notes } = remarks;
+  for (const note of notes) if (earlier?.notes.includes(note) !== true) await session.note(`note: ${note}`);
   const stops = rivalsOf(project, holdings).map((name) => `docker compose -p ${name} down`);
   const conflict = `Compose still runs this project here: run ${stops.join(' and ')} first; named volumes stay`;
-  return { project, site, file, claims, directories, conflict: stops.length === 0 ? undefined : conflict };
+  return {
+    written,
+    project,
+    site,
+    file,
+    claims,
+    directories,
+    notes,
+    conflict: stops.length === 0 ? undefined : conflict,
+  };
 }
 
 async function holdingsOf({ engine, session }: Tools): Promise<Holdings> {

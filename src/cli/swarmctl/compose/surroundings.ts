@@ -1,4 +1,4 @@
-import type { Node } from '../../../api/index.js';
+import { DATA_KIND, dataRecordIn } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import type { ImageSource } from '../program.js';
 import type { Session } from '../session.js';
@@ -37,12 +37,13 @@ export async function readSite(
   session: Session,
   engine: ImageSource,
   { address, directory }: { readonly address: string; readonly directory: string },
-): Promise<Site & { readonly nodes: readonly Node[] }> {
+): Promise<Site> {
   const { control, call, signal } = session;
-  const [{ clusters }, { nodes }, { services }] = await Promise.all([
+  const [{ clusters }, { nodes }, { services }, { resources }] = await Promise.all([
     control.listClusters({}, call),
     control.listNodes({}, call),
     control.listServices({}, call),
+    control.listResources({ filters: { kind: DATA_KIND } }, call),
   ]);
   const { Swarm, Architecture } = await engine.json<Info>({ method: 'GET', path: '/info' }, signal).catch(() => {
     throw wrongEngine(session, address, 'does not answer');
@@ -51,7 +52,8 @@ export async function readSite(
     throw wrongEngine(session, address, `is no manager of the swarm at ${session.flags.socket}`);
   }
   const hostnames = new Map(nodes.map(({ id, description }) => [id, description?.hostname ?? id]));
-  return { directory, nodeId: Swarm?.NodeID ?? '', architecture: Architecture, hostnames, nodes, services };
+  const records = resources.map(dataRecordIn);
+  return { directory, nodeId: Swarm?.NodeID ?? '', architecture: Architecture, hostnames, nodes, services, records };
 }
 
 /** An error about the docker command, whose cause may be sudo. */

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 
-import { create, ServiceSchema } from '../../../api/index.js';
+import { create, DataRecordSchema, NodeSchema, ServiceSchema } from '../../../api/index.js';
 import { localImagesOf } from './builds.js';
 import { rivalsOf, volumesToClaim } from './local-data.js';
 import { withNamedVolumes } from './mounts.js';
@@ -16,6 +16,8 @@ const SITE: Site = {
   architecture: 'x86_64',
   hostnames: new Map(Object.entries({ n1: 'm1', n2: 'm2' })),
   services: [],
+  nodes: [],
+  records: [],
 };
 
 const PG = { type: 'volume', source: 'pg', target: '/pg' };
@@ -108,6 +110,22 @@ it('does not take a service away from its files when another manager deploys', (
   const site = { ...SITE, services: [create(ServiceSchema, { spec })] };
   expect(translated({ db: { volumes: [bind('/data')] } }, site).services['db']?.['deploy']).toEqual(on('node.id==n2'));
   expect(translated({ db: { volumes: [bind('/srv/shop/a')] } }, site).obstacles.join()).toContain('files on m2 now');
+});
+
+it.each([
+  ['127.0.0.1', 'n2', []],
+  ['::1', 'n2', ['node.id==n1']],
+  ['192.0.2.2', 'n2', []],
+  ['192.0.2.1', 'n1', []],
+])('ties a service with the address %s and a volume on n2 to %s, after %j', (host_ip, nodeId, earlier) => {
+  const site = {
+    ...SITE,
+    nodes: [1, 2].map((at) => create(NodeSchema, { id: `n${at}`, status: { addr: `192.0.2.${at}` } })),
+    records: [create(DataRecordSchema, { volume: 'shop_pg', nodeId: 'n2' })],
+    services: [create(ServiceSchema, { spec: { annotations: { name: 'shop_db' }, task: on(...earlier) } })],
+  };
+  const { services, obstacles } = translated({ db: { volumes: [PG], ports: [{ target: 5432, host_ip }] } }, site);
+  expect([services['db']?.['deploy'], obstacles]).toMatchObject([on(`node.id==${nodeId}`), []]);
 });
 
 it('makes a job of what must complete, and waits for no service whose profile is off', () => {

@@ -64,7 +64,7 @@ function translateService(member: Member, site: Site, remarks: Remarks): StackSe
     ulimits: mapValues(service.ulimits, (limit) =>
       typeof limit === 'number' ? limit : { soft: 0, hard: 0, ...limit },
     ),
-    deploy: deploySection(member, constraintsOf(member, site, remarks)),
+    deploy: deploySection(member, site, constraintsOf(member, site, remarks)),
   };
 }
 

@@ -1,10 +1,17 @@
 import { create } from '@bufbuild/protobuf';
 import { beforeEach, describe, expect, it } from 'vitest';
 
-import { DataRecordSchema, Mount_Type, SecretSchema, ServiceSchema } from '../../../api/index.js';
+import {
+  DataRecordSchema,
+  Mount_Type,
+  SecretSchema,
+  ServiceSchema,
+  TaskSchema,
+  TaskState,
+} from '../../../api/index.js';
 import { parseJson, printJson, type HttpRequest } from '../../../engine-api/index.js';
 import { SeededRandom } from '../../../sim/index.js';
-import { putDataRecord } from '../../../store/index.js';
+import { by, putDataRecord } from '../../../store/index.js';
 import type { World } from '../program.js';
 import { TestWorld, workerNode } from '../world.test-helper.js';
 
@@ -231,5 +238,60 @@ describe('beside a database that writes to a recorded volume', () => {
       await successor(engine);
     }, '--prune');
     expect([outcome.code, outcome.out]).toEqual([0, expect.stringContaining('slot 1: start on alpha')]);
+  });
+});
+
+describe('a replacement that finds no node', () => {
+  /** Gives a service more or fewer of the node's two CPUs. */
+  const resize = async (engine: Engine, name: string, cpus: number, more = {}): Promise<void> => {
+    const { ID, Version } = await ask(engine, 'GET', `/services/${name}`);
+    await ask(engine, 'POST', `/services/${ID}/update?version=${Version.Index}`, {
+      ...serviceJson(name, 'b', cpus),
+      ...more,
+    });
+  };
+
+  /** A service whose tasks need one CPU each. */
+  async function put(name: string, ...states: readonly TaskState[]): Promise<void> {
+    await world.run(`service create --name ${name} --image a --cpu-reservation 1 --replicas ${states.length} --detach`);
+    const [service] = world.store.view((tx) => tx.find('service', by.name(name)));
+    for (const [at, state] of states.entries()) {
+      const own = { id: `${name}${at}`, slot: BigInt(at + 1), nodeId: state === TaskState.PENDING ? '' : 'node1' };
+      const common = { serviceId: service?.id ?? '', spec: service?.spec?.task, desiredState: TaskState.RUNNING };
+      await world.put('task', create(TaskSchema, { ...own, ...common, status: { state } }));
+    }
+  }
+
+  beforeEach(() => put('shop_db', TaskState.RUNNING));
+
+  it('is refused if its task runs', async () => {
+    const { code, out, err } = await plan((engine) => resize(engine, 'shop_db', 3));
+    expect(out).toContain('stop shop_db0 on alpha, then wait for a node');
+    expect([code, err]).toEqual([1, expect.stringContaining('running tasks of shop_db would stop, and no node')]);
+  });
+
+  it.each<[string, (engine: Engine) => Promise<unknown>, number]>([
+    ['shrinks', (engine) => resize(engine, 'shop_web', 0.5), 0],
+    ['removes', (engine) => ask(engine, 'DELETE', '/services/shop_web'), 0],
+    ['keeps the size of', (engine) => resize(engine, 'shop_web', 1), 1],
+  ])('counts the room that there is after the deployment %s another service', async (_what, later, wanted) => {
+    await put('shop_web', TaskState.RUNNING);
+    const { code, out } = await plan(async (engine) => {
+      await resize(engine, 'shop_db', 1.5);
+      await later(engine);
+    });
+    expect([code, out]).toEqual([wanted, expect.stringContaining('then wait for a node')]);
+  });
+
+  it('passes if the old task runs on until the new one does', async () => {
+    const UpdateConfig = { Order: 'start-first' };
+    expect(await plan((engine) => resize(engine, 'shop_db', 3, { UpdateConfig }))).toMatchObject({ code: 0 });
+  });
+
+  it('passes if as many tasks waited before', async () => {
+    await put('shop_web', TaskState.PENDING, TaskState.RUNNING);
+    const more = { Mode: { Replicated: { Replicas: 2 } }, UpdateConfig: { Parallelism: 0 } };
+    const { code, out } = await plan((engine) => resize(engine, 'shop_web', 1, more));
+    expect([code, out]).toEqual([0, expect.stringContaining('stop shop_web1 on alpha, then wait for a node')]);
   });
 });

@@ -10,6 +10,8 @@ export interface PlannedStep {
   readonly detail?: string;
   /** For services that are created or updated. */
   readonly plan?: PlanServiceResponse;
+  /** How many running tasks would stop although no node can take their replacements. Absent if none. */
+  readonly stranded?: number;
 }
 
 /** What a deployment of a stack would do. */

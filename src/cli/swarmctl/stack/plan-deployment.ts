@@ -19,6 +19,7 @@ import type { DeployPlan, PlannedStep } from './deploy-plan.js';
 import { Recorder } from './recorder.js';
 import { rehearsalEngine } from './rehearsal-engine.js';
 import { rivalWriters } from './renames.js';
+import { withStranded } from './stranded.js';
 
 /** Runs the docker command against an Engine API in this process. */
 export type RunDocker = (
@@ -56,7 +57,8 @@ export async function planDeployment(
   // Without the registry, unchanged images keep the digests that they have.
   const run = await runDetached('never', args, (all) => runDocker(engine, all, signal, input));
   const isComplete = run.code === 0;
-  const steps = isComplete ? [...recorder.steps, ...kept(stack, swarm.services, recorder.steps)] : recorder.steps;
+  const made = withStranded(recorder.steps, swarm, await rehearsal.placeWaiting(signal));
+  const steps = isComplete ? [...made, ...kept(stack, swarm.services, made)] : made;
   // The docker command repeats the warnings of updated services.
   const warnings = new Set(steps.flatMap(({ plan }) => plan?.warnings ?? []));
   const messages = run.err.split('\n').filter((line) => !warnings.has(line));

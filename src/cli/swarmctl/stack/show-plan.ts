@@ -5,7 +5,7 @@ import { messageJson, renderJson } from '../render/json.js';
 import type { Session } from '../session.js';
 import type { DeployPlan } from './deploy-plan.js';
 
-/** Prints the plan. Throws if the deployment would fail. */
+/** Prints the plan. Throws if the deployment would fail, or take a service down. */
 export async function showPlan(session: Session, plan: DeployPlan): Promise<void> {
   if (plan.steps.length > 0) await session.print(session.flags.json ? planJson(plan) : deployPlanText(plan));
   // The docker command gives its reason last.
@@ -17,6 +17,14 @@ export async function showPlan(session: Session, plan: DeployPlan): Promise<void
   const refused = plan.steps.filter(({ action }) => action === 'refuse').map(({ kind, name }) => `${kind} ${name}`);
   if (refused.length > 0) {
     throw new SwarmError(Code.FAILED_PRECONDITION, `docker stack deploy would fail at ${refused.join(', ')}`);
+  }
+  const stranded = plan.steps.flatMap(({ name, stranded }) => (stranded === undefined ? [] : name)).sort();
+  if (stranded.length > 0) {
+    const remedy = 'correct what the plan says about the nodes, or stop them yourself first';
+    throw new SwarmError(
+      Code.FAILED_PRECONDITION,
+      `running tasks of ${stranded.join(', ')} would stop, and no node can take their replacements: ${remedy}`,
+    );
   }
 }
 

@@ -1,0 +1,132 @@
+import { posix } from 'node:path';
+
+import { IMAGE_VOLUME_LABEL, isStockOrOlder, NodeSpec_Availability, taskState, TaskState } from '../../../api/index.js';
+import { isSwarmError, within } from '../../../base/index.js';
+import { openTask } from '../../../rpc/index.js';
+import type { Session } from '../session.js';
+import { localImagesOf } from './builds.js';
+import { isWithin, volumeKeyFor } from './mounts.js';
+import { deployedAs, isConstrained, type Site } from './placement.js';
+import type { Tools } from './prepare.js';
+import { isGlobal, isJob, membersOf, replicasOf, type Declared, type Member, type Project } from './project.js';
+import type { Remarks } from './remarks.js';
+
+/** Time for a node to describe a container. It only yields a note, so a deployment does not wait long. */
+const INSPECT_MS = 5_000;
+
+/** What the engine says about an image or a container. */
+interface Inspected {
+  readonly Config?: { readonly Volumes?: object | null } | null;
+}
+
+/**
+ * Compose hands the volumes that an image declares on to the next container, but each task would get empty ones. So
+ * those of a new service get names, which its spec then remembers. A service that exists only gets a note: a new mount
+ * would replace its task, and hide the files that it has.
+ */
+export async function withImageVolumes(tools: Tools, project: Project, site: Site, remarks: Remarks): Promise<Project> {
+  const volumes: Record<string, Declared> = { ...project.volumes };
+  const services = { ...project.services };
+  const members = membersOf(project).filter((member) => !isJob(member));
+  const declared = await Promise.all(members.map((member) => declaredFor(tools, member, site)));
+  for (const [at, member] of members.entries()) {
+    const { name, service } = member;
+    const earlier = namedEarlier(member, site);
+    const mounts = [...(service.volumes ?? [])];
+    for (const target of [...new Set([...(declared[at] ?? []), ...earlier.keys()])].sort()) {
+      if (isMounted(member, target)) continue;
+      const key = volumeKeyFor(name, target, volumes);
+      const isBelowBind = mounts.some((mount) => mount.type === 'bind' && isWithin(target, mount.target));
+      const volume = earlier.get(target) ?? (takesNames(member, site) && !isBelowBind ? `${project.name}_${key}` : '');
+      if (volume === '' || !isSingle(member)) {
+        const remedy =
+          'to keep files there, mount a named volume, and bring the present ones over with swarmctl task cp';
+        remarks.note(
+          `services.${name}.image`,
+          `each new task gets an empty ${target}, a VOLUME of the image: ${remedy}`,
+        );
+        continue;
+      }
+      if (!earlier.has(target)) remarks.note(`services.${name}.image`, `its VOLUME ${target} is kept in ${volume}`);
+      volumes[key] = { name: volume, labels: { [IMAGE_VOLUME_LABEL]: 'true' } };
+      mounts.push({ type: 'volume', source: key, target });
+    }
+    services[name] = { ...service, volumes: mounts };
+  }
+  return { ...project, services, volumes };
+}
+
+/**
+ * Pulls the images of new services that this machine lacks, to learn their volumes. It leaves out what could not run
+ * here, and ignores failures: the nodes may have the image, or a login.
+ * @returns whether the project has services whose images' volumes get names.
+ */
+export async function pullNewImages(tools: Tools, project: Project, site: Site): Promise<boolean> {
+  const takers = membersOf(project).filter((member) => !isJob(member) && takesNames(member, site));
+  const availability = site.nodes.find(({ id }) => id === site.nodeId)?.spec?.availability;
+  for (const member of availability === NodeSpec_Availability.DRAIN ? [] : takers) {
+    const { image } = member.service;
+    if (image === undefined || isConstrained(member) || (await localImageOf(tools, member)) !== undefined) continue;
+    await tools.session.note(`pulling ${image} to see its volumes`);
+    await tools.docker.run(['pull', '--quiet', '--', image], {}, tools.session.signal);
+  }
+  return takers.length > 0;
+}
+
+function takesNames(member: Member, site: Site): boolean {
+  const hasOlderLeader = site.nodes.some((node) => node.managerStatus?.leader === true && isStockOrOlder(node));
+  return deployedAs(member, site) === undefined && isSingle(member) && !hasOlderLeader;
+}
+
+function isSingle({ service }: Member): boolean {
+  return !isGlobal(service) && replicasOf(service) <= 1;
+}
+
+function isMounted({ service }: Member, target: string): boolean {
+  const tmpfs = (service.tmpfs ?? []).map((text) => text.split(':')[0] ?? '');
+  return [...(service.volumes ?? []).map((mount) => mount.target), ...tmpfs].some((path) => cleaned(path) === target);
+}
+
+/** The names that an earlier deployment gave, by path. */
+function namedEarlier(member: Member, site: Site): ReadonlyMap<string, string> {
+  const runtime = deployedAs(member, site)?.spec?.task?.runtime;
+  const mounts = runtime?.case === 'container' ? runtime.value.mounts : [];
+  const named = mounts.filter(({ volumeOptions }) => volumeOptions?.labels[IMAGE_VOLUME_LABEL] !== undefined);
+  return new Map(named.map(({ target, source }) => [target, source]));
+}
+
+/** The paths of the image's volumes. If this machine lacks the image, the container of a task knows them. */
+async function declaredFor(tools: Tools, member: Member, site: Site): Promise<readonly string[]> {
+  const id = deployedAs(member, site)?.id;
+  const found =
+    (await localImageOf(tools, member)) ?? (id === undefined ? undefined : await containerOf(tools.session, id));
+  return Object.keys(found?.Config?.Volumes ?? {}).map(cleaned);
+}
+
+function localImageOf({ engine, session }: Tools, { name, service, project }: Member): Promise<Inspected | undefined> {
+  const own = localImagesOf(project).find(({ users }) => users.some((user) => user.name === name));
+  const path = `/images/${encodeURIComponent(own?.name ?? service.image ?? '')}/json`;
+  return unlessRefused(session, engine.json<Inspected>({ method: 'GET', path }, session.signal));
+}
+
+async function containerOf(session: Session, serviceId: string): Promise<Inspected | undefined> {
+  const { tasks } = await session.control.listTasks({ filters: { serviceIds: [serviceId] } }, session.call);
+  const task = tasks.find((one) => taskState(one) === TaskState.RUNNING && one.desiredState === TaskState.RUNNING);
+  if (task === undefined) return undefined;
+  const inspected = within(session.clock, INSPECT_MS, session.signal, async (signal) => {
+    using tunnel = await openTask(session.tunnels, task.id, { case: 'inspect', value: '' }, signal);
+    return JSON.parse(tunnel.ready.answer) as Inspected;
+  });
+  return unlessRefused(session, inspected);
+}
+
+function unlessRefused<T>({ signal }: Session, answer: Promise<T>): Promise<T | undefined> {
+  return answer.catch((error: unknown) => {
+    if (!isSwarmError(error) || signal.aborted) throw error;
+    return undefined;
+  });
+}
+
+function cleaned(path: string): string {
+  return posix.resolve('/', path);
+}
