@@ -3,6 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { beforeAll, expect, it } from 'vitest';
 
+import { changeProjectWithVolumes } from './support/compose-volumes.js';
 import { runCommand, words, type CommandResult } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import { addSwarmd, MACHINES, startMachine, type OurMachine } from './support/machines.js';
@@ -122,6 +123,10 @@ requires({ ...MACHINES, newestClients: true, postgres: true })('the Compose proj
     await Promise.all([action().finally(() => done.abort()), ...asking]);
     return counts;
   }
+
+  it('comes after one that keeps its files through changes, and is refused one that would stop it', LONG, () =>
+    changeProjectWithVolumes({ hosts, folder: lab.makeDirectory(), run: (args) => inProject(SWARMCTL, args) }),
+  );
 
   it('is refused while docker compose has it', LONG, async () => {
     expect(await inProject('docker', 'compose create db')).toMatchObject({ code: 0 });
