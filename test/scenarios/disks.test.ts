@@ -136,7 +136,7 @@ it('gives a full node only replacements that fit nowhere else, until twice the r
   disk.otherGib = 98.8;
   expect(await running()).toBe(3);
   expect(await after(0)).toEqual([`warning: node ${worker.name} gets no new tasks: disk full: 1.2 GiB free`]);
-  expect((await run('service update db --image other --plan')).out).toContain(`then start on ${worker.name}`);
+  expect((await run('service plan db --image other')).out).toContain(`then start on ${worker.name}`);
   await reboot();
   expect(await running()).toBe(3);
   await service('update db --replicas 2');

@@ -3,16 +3,23 @@ import { posix } from 'node:path';
 import { IMAGE_VOLUME_LABEL, isStockOrOlder, NodeSpec_Availability, taskState, TaskState } from '../../../api/index.js';
 import { isSwarmError, within } from '../../../base/index.js';
 import { openTask } from '../../../rpc/index.js';
+import type { ImageSource } from '../program.js';
 import type { Session } from '../session.js';
 import { localImagesOf } from './builds.js';
+import type { DockerCommand } from './docker-command.js';
 import { isWithin, volumeKeyFor } from './mounts.js';
 import { deployedAs, isConstrained, type Site } from './placement.js';
-import type { Tools } from './prepare.js';
 import { isGlobal, isJob, membersOf, replicasOf, type Declared, type Member, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** Time for a node to describe a container. It only yields a note, so a deployment does not wait long. */
 const INSPECT_MS = 5_000;
+
+interface Tools {
+  readonly session: Session;
+  readonly docker: DockerCommand;
+  readonly engine: ImageSource;
+}
 
 /** What the engine says about an image or a container. */
 interface Inspected {

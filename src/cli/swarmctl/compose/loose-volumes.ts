@@ -45,11 +45,9 @@ export async function looseVolumesOf(
     const isByDesign = !hasOneName || isScratch || own.some(({ member }) => isSpread(member));
     if (isByDesign || isScattered || !isKnown) loose.add(name);
     if (isByDesign || !loose.has(name)) continue;
+    const hostnames = [...nodeIds].map((id) => site.hostnames.get(id) ?? id).sort();
     const why = isScattered
-      ? `it is in use on ${[...nodeIds]
-          .map((id) => site.hostnames.get(id))
-          .sort()
-          .join(' and ')}; to choose one, run swarmctl data assign ${name} --node NODE`
+      ? `it is in use on ${hostnames.join(' and ')}; to choose one, run swarmctl data assign ${name} --node NODE`
       : 'the leader is stock or older, and takes it for shared storage';
     remarks.note(`volumes.${own[0]?.key}`, `each node has its own ${name}, and tasks do not stay with it: ${why}`);
   }
