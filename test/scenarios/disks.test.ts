@@ -161,7 +161,11 @@ it('finishes a move although the disk of its source fills up meanwhile, and repo
     .get('rows')
     ?.files.push(...Array.from({ length: 3_500 }, (_, at) => `file-${at}`));
   cluster.clock.setTimer(10_000, () => (disk.otherGib = 98.8));
-  const { code, err } = await run(`data move rows --to ${cluster.manager.name} --detach`, cluster.manager, HOUR_MS);
+  const { code, err } = await run(
+    `data move rows --to ${cluster.manager.name} --detach --stall-timeout 1h`,
+    cluster.manager,
+    HOUR_MS,
+  );
   expect(code, err).toBe(0);
   expect(await after(20)).toEqual([expect.stringContaining('disk full: 1.2 GiB free')]);
 });
