@@ -201,6 +201,14 @@ requires({ root: true, dockerd: true, netns: true, cli: true, newestEngine: true
       await Promise.all(nodes.map(prepare));
     }, 200_000);
 
+    it('by swarmctl takes no volume, and no image that a service or its rollback needs', async () => {
+      await litter(first);
+      await first.ctl('cluster update --keep-images 1s');
+      await expect.poll(() => first.ctl('node prune classic --foreign').then(() => builtOf(first)), POLL).toBe(SPARED);
+      await first.ctl('cluster update --keep-images forever');
+      expect(await volumesOf(first)).toEqual(['junk', 'of-classic']);
+    });
+
     it.for([0, 1, 2])('spares what the swarm needs, and tells what the engine has removed (node %d)', async (index) => {
       const node = nodes[index] as EngineNode;
       const prune = `volume prune --force${node === nodes[2] ? '' : ' --all'}`;
@@ -230,6 +238,16 @@ requires({ root: true, dockerd: true, netns: true, cli: true, newestEngine: true
       expect(first.swarmd.program.output.match(/removes the rest one by one/g)).toHaveLength(2);
     });
 
+    it('lets a move finish, and then takes its source', async () => {
+      await first.docker.ok(words('service update -d --constraint-rm node.hostname==containerd db-containerd'));
+      const prune = ({ docker }: EngineNode) => docker.engine.json('POST', '/v1.41/volumes/prune');
+      const move = { isOver: false };
+      const moving = first.ctl('data move of-containerd --to classic').finally(() => (move.isOver = true));
+      while (!move.isOver) expect(await prune(first)).toMatchObject({ VolumesDeleted: [] });
+      expect(await moving).toContain('of-containerd is on classic');
+      await expect.poll(() => prune(nodes[1]), POLL).toMatchObject({ VolumesDeleted: ['of-containerd'] });
+    });
+
     it('lists sizes, and says when a volume or the image of a service is gone all the same', async () => {
       writeFileSync(`${nodes[2].dockerd.directory}/data/volumes/of-old/_data/rows`, Buffer.alloc(2_048));
       await first.docker.ok(words('volume rm of-classic'));
@@ -253,11 +271,11 @@ requires({ root: true, dockerd: true, netns: true, cli: true, newestEngine: true
       await worker.swarmd.stop();
       await worker.swarmd.start();
       await expect.poll(() => worker.local.ok(words('ps --all')), POLL).not.toContain('prune');
-      await first.swarmd.stop();
+      await nodes[1].swarmd.stop();
       const prune = (node: EngineNode) => at(node).ok(words('system prune --all --volumes --force'), SLOW);
-      await Promise.all([prune(worker), nodes[1].docker.engine.json('POST', '/v1.41/volumes/prune')]);
+      await Promise.all([prune(worker), first.docker.engine.json('POST', '/v1.41/volumes/prune')]);
       expect(await builtOf(worker)).toBe(`${SPARED} ${BUILT}:junk ${BUILT}:lost`);
-      expect([await volumesOf(worker), await volumesOf(nodes[1])]).toEqual([['of-old'], ['of-containerd']]);
+      expect([await volumesOf(worker), await volumesOf(first)]).toEqual([['of-old'], ['of-containerd']]);
     });
   });
 });

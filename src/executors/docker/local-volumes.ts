@@ -3,8 +3,19 @@ import { existsSync } from 'node:fs';
 import { promisify } from 'node:util';
 
 import type { LocalVolume, LocalVolumes, Measurement, OpenVolume } from '../../agent/exec/index.js';
-import { DATA_MOVE_LABEL } from '../../api/index.js';
-import { canceled, Code, errorText, LinkedController, NEVER, SwarmError, within } from '../../base/index.js';
+import { DATA_MOVE_LABEL, PRUNE_LABEL } from '../../api/index.js';
+import {
+  backOffMs,
+  canceled,
+  Code,
+  errorText,
+  isSwarmError,
+  LinkedController,
+  NEVER,
+  sleep,
+  SwarmError,
+  within,
+} from '../../base/index.js';
 import { jsonMessages, type EngineEvent, type EngineInfo } from '../../platform/docker-client/index.js';
 import { measureDisk } from '../../platform/machine-usage.js';
 import { CheckedArchives } from './checked-archives.js';
@@ -21,6 +32,10 @@ const MOUNT_POINT = '/data';
 
 /** Time to remove that container. Otherwise it goes when the volume is next inspected. */
 const CLOSE_MS = 10_000;
+
+/** A prune holds the volumes that it spares. Their removal waits for it, about a minute at most. */
+const HELD_BACK_OFF = { factorMs: 50, maxMs: 2_000 };
+const HELD_ATTEMPTS_MAX = 35;
 
 interface EngineVolume {
   readonly Driver: string;
@@ -74,8 +89,17 @@ export class EngineVolumes implements LocalVolumes {
   }
 
   async remove(name: string, signal: AbortSignal): Promise<void> {
-    signal.throwIfAborted();
-    await this.engine.callIfPresent({ method: 'DELETE', path: volumePath(name) }, NEVER);
+    for (let attempt = 1; ; attempt++) {
+      signal.throwIfAborted();
+      try {
+        await this.engine.callIfPresent({ method: 'DELETE', path: volumePath(name) }, NEVER);
+        return;
+      } catch (error) {
+        if (!isSwarmError(error, Code.ALREADY_EXISTS) || attempt === HELD_ATTEMPTS_MAX) throw error;
+        if ((await this.#containersOf(name, signal)).length > 0) throw error;
+      }
+      await sleep(this.engine.clock, backOffMs(attempt, HELD_BACK_OFF), signal);
+    }
   }
 
   async removeContainer(name: string, signal: AbortSignal): Promise<void> {
@@ -186,9 +210,14 @@ export class EngineVolumes implements LocalVolumes {
     await promisify(execFile)('sync', existsSync(directory) ? ['-f', directory] : [], { signal });
   }
 
-  #containersOf(volume: string, signal: AbortSignal): Promise<readonly ListedContainer[]> {
+  /** Without those of a prune, which never start and are soon gone. */
+  async #containersOf(volume: string, signal: AbortSignal): Promise<readonly ListedContainer[]> {
     const query = { all: true, filters: JSON.stringify({ volume: [volume] }) };
-    return this.engine.call({ method: 'GET', path: '/containers/json', query }, signal);
+    const listed = await this.engine.call<ListedContainer[]>(
+      { method: 'GET', path: '/containers/json', query },
+      signal,
+    );
+    return listed.filter(({ Labels, State }) => Labels[PRUNE_LABEL] === undefined || State !== 'created');
   }
 }
 
