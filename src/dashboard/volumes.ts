@@ -40,7 +40,7 @@ export async function volumeRows(
   for (const { name } of recorded) namedUses.delete(name);
   return [
     ...(cluster?.volumes ?? []).map((volume) => clusterRow(volume, clusterUses)),
-    ...recorded.map((volume) => recordedRow(volume, services)),
+    ...recorded.map(recordedRow),
     ...[...namedUses].map(([name, uses]) => namedRow(name, uses, swarm)),
   ];
 }
@@ -71,11 +71,10 @@ function clusterRow(volume: Volume, uses: ReadonlyMap<string, readonly Use[]>): 
   };
 }
 
-function recordedRow(volume: DataVolume, services: readonly Service[]): VolumeRow {
+function recordedRow(volume: DataVolume): VolumeRow {
   const { name, nodeId, hostname, state, isUnavailable, sizeBytes, sizeNote, backupJob: job } = volume;
   const size = { bytes: Number(sizeBytes ?? 0n), atMs: msFromTimestamp(volume.measuredAt) };
   const backup = { job: job ?? '', succeededMs: msFromTimestamp(volume.backedUpAt), hasFailed: volume.hasBackupFailed };
-  const users = services.filter((service) => volume.services.includes(nameOf(service)));
   return {
     id: `recorded ${name}`,
     name,
@@ -88,7 +87,7 @@ function recordedRow(volume: DataVolume, services: readonly Service[]): VolumeRo
       ...(sizeBytes !== undefined && { size }),
       ...(job !== undefined && { backup }),
     },
-    services: usersOf(users.map((service) => ({ service }))),
+    services: volume.services,
     nodes: [nodeId],
   };
 }
@@ -103,6 +102,6 @@ function namedRow(name: string, uses: readonly Use[], swarm: Swarm): VolumeRow {
   return { id: `named ${name}`, name, driver: [...new Set(drivers)].join(', '), services: usersOf(uses), nodes };
 }
 
-function usersOf(uses: readonly Pick<Use, 'service'>[]): readonly string[] {
+function usersOf(uses: readonly Use[]): readonly string[] {
   return [...new Set(uses.map(({ service }) => runOf(service) ?? nameOf(service)))];
 }

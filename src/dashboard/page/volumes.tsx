@@ -20,14 +20,13 @@ export function Volumes({ swarm, nowMs, filter }: ViewProps & { readonly filter:
   const nodesOf = ({ nodes, data }: VolumeRow): readonly { readonly name: string; readonly href: string }[] =>
     nodes.map((id) => ({ name: swarm.nodes.get(id)?.name ?? data?.hostname ?? id, href: nodeHref({ id }) }));
   const columns: readonly Column<VolumeRow>[] = [
-    { title: 'Volume', class: 'name', cell: ({ name }) => <span>{breakable(name)}</span> },
-    { title: 'Kind', class: 'text', cell: kindText },
-    { title: 'State', class: 'text', cell: (volume) => <State volume={volume} /> },
+    { title: 'Volume', class: 'name', cell: (volume) => <Name volume={volume} /> },
+    { title: 'Kind', class: 'wide', cell: kindText },
     { title: 'Driver', class: 'wide', cell: ({ driver }) => driver },
     { title: 'Used by', class: 'text', cell: ({ services }) => <ServiceLinks names={services} /> },
     { title: 'Nodes', class: 'text', cell: (volume) => <Links links={nodesOf(volume)} none="none" /> },
-    { title: 'Size', class: 'text', cell: (volume) => <Size volume={volume} nowMs={nowMs} /> },
-    { title: 'Last backup', class: 'text', cell: ({ data }) => data && <Backup data={data} nowMs={nowMs} /> },
+    { title: 'Size', cell: (volume) => <Size volume={volume} nowMs={nowMs} /> },
+    { title: 'Last backup', cell: ({ data }) => data && <Backup data={data} nowMs={nowMs} /> },
   ];
   const list = (volumes: readonly VolumeRow[]): JSX.Element => {
     const found = volumes.filter((volume) =>
@@ -64,41 +63,38 @@ function stateText({ cluster, data }: VolumeRow): string {
   return cluster.availability === 'active' ? cluster.state : `${cluster.state}, ${cluster.availability}`;
 }
 
-function State({ volume }: { readonly volume: VolumeRow }): JSX.Element {
+function Name({ volume }: { readonly volume: VolumeRow }): JSX.Element {
   return (
-    <span class="state">
-      {volume.data && <Mark tone={volume.data.isUnavailable ? 'warning' : 'ok'} />}
-      {stateText(volume)}
-    </span>
+    <>
+      {volume.data?.isUnavailable === true && <Mark tone="warning" />}
+      <span>{breakable(volume.name)}</span>
+      <Aside text={stateText(volume)} />
+    </>
   );
 }
 
-function Size({
-  volume: { cluster, data },
-  nowMs,
-}: {
-  readonly volume: VolumeRow;
-  readonly nowMs: number;
-}): JSX.Element {
+function Size({ volume, nowMs }: { readonly volume: VolumeRow; readonly nowMs: number }): JSX.Element {
+  const { cluster, data } = volume;
   if (data === undefined) return <>{cluster !== undefined && cluster.bytes > 0 && bytes(cluster.bytes)}</>;
   const { size, sizeNote } = data;
-  const age = size === undefined || nowMs - size.atMs < FRESH_MS ? '' : ago(size.atMs, nowMs);
-  const note = size === undefined ? sizeNote : age;
   return (
-    <span>
-      {size === undefined ? 'unknown' : bytes(size.bytes)} {note !== '' && <span class="quiet">({note})</span>}
-    </span>
+    <>
+      <span title={sizeNote}>{size === undefined ? 'unknown' : bytes(size.bytes)}</span>
+      <Aside text={size === undefined || nowMs - size.atMs < FRESH_MS ? '' : ago(size.atMs, nowMs)} />
+    </>
   );
 }
 
 function Backup({ data: { backup }, nowMs }: { readonly data: DataDetail; readonly nowMs: number }): JSX.Element {
   if (backup === undefined || backup.job === '') return <span class="quiet">{backup ? 'none' : 'unknown'}</span>;
-  const good = ago(backup.succeededMs, nowMs);
-  const failed = good === '' ? 'failed' : `failed; last good ${good}`;
   return (
-    <span class="state" title={`by ${backup.job}`}>
-      {backup.hasFailed && <Mark tone="warning" />}
-      {backup.hasFailed ? failed : good || 'not yet'}
-    </span>
+    <>
+      <span title={`by ${backup.job}`}>{ago(backup.succeededMs, nowMs) || 'not yet'}</span>
+      {backup.hasFailed && <div class="problem">last run failed</div>}
+    </>
   );
+}
+
+function Aside({ text }: { readonly text: string }): JSX.Element {
+  return <>{text !== '' && <div class="quiet">{text}</div>}</>;
 }

@@ -1,12 +1,16 @@
 import {
+  checkOf,
   create,
+  CRON_OF_LABEL,
   DataVolumeSchema,
   homeName,
   nodeTrouble,
   timestampFromMs,
+  VolumeTrouble,
   type DataRecord,
   type DataVolume,
   type ListDataRequest,
+  type Service,
 } from '../../api/index.js';
 import { dataRecords, lastBackupOf, type ReadTransaction } from '../../store/index.js';
 import type { DataDeps } from './deps.js';
@@ -14,6 +18,13 @@ import { nodesWithLeftovers } from './records.js';
 import { nodeName } from './rules.js';
 import { VolumeSurvey, type Sight } from './survey.js';
 import { serviceName, servicesOf } from './users.js';
+
+const TROUBLES: Readonly<Record<VolumeTrouble, string | undefined>> = {
+  [VolumeTrouble.NONE]: undefined,
+  [VolumeTrouble.MISSING]: 'missing',
+  [VolumeTrouble.MADE_ANEW]: 'made anew',
+  [VolumeTrouble.OUTDATED]: 'outdated',
+};
 
 /** The recorded volumes, as `swarmctl data ls` and the dashboard show them. */
 export class DataListing {
@@ -47,7 +58,7 @@ function listed(tx: ReadTransaction, record: DataRecord, sight: Sight): DataVolu
     hostname: homeName(record, tx.get('node', nodeId)),
     state: [...(obstacles.length === 0 ? ['ready'] : obstacles), ...pending].join(', '),
     isUnavailable: obstacles.length > 0,
-    services: servicesOf(tx, [volume]).map(serviceName).sort(),
+    services: [...new Set(servicesOf(tx, [volume]).map(userName))].sort(),
     earlierHostnames: earlierNodeIds.flatMap((id) => tx.get('node', id)?.description?.hostname ?? []),
     ...(sight.size && { sizeBytes: sight.size.bytes, measuredAt: timestampFromMs(sight.size.atMs) }),
     sizeNote: sight.note,
@@ -62,5 +73,12 @@ function obstaclesOf(tx: ReadTransaction, record: DataRecord, { exists }: Sight)
   if (record.movingTo !== '') return [`moving to ${nodeName(tx, record.movingTo)}`];
   const trouble = nodeTrouble(tx.get('node', record.nodeId));
   const ofNode = trouble === undefined ? (record.arriving ? ['arriving'] : []) : [`node ${trouble}`];
-  return [...(exists === false && !record.isNew ? ['missing'] : []), ...ofNode];
+  const isGone = exists === false && !record.isNew;
+  const own = TROUBLES[isGone ? VolumeTrouble.MISSING : (checkOf(record)?.trouble ?? VolumeTrouble.NONE)];
+  return own === undefined ? ofNode : [own, ...ofNode];
+}
+
+/** A cron job stands for its runs. */
+function userName(service: Service): string {
+  return service.spec?.annotations?.labels[CRON_OF_LABEL] ?? serviceName(service);
 }
