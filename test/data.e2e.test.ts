@@ -163,7 +163,8 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
     await docker.ok(words('swarm update --dispatcher-heartbeat 30s'));
     for (const other of others) await join(other.docker, 'manager', 'drain');
     await join(w1.docker, 'worker', 'active');
-    await w1.docker.ok(words(`tag busybox ${IMAGE}`));
+    await w1.docker.ok(words('create --name base --network none busybox true'));
+    await w1.docker.ok(words(`commit base ${IMAGE}`));
     await deploy();
     await converged(docker, 'shop_db', 1, PATIENCE);
     await join(w2.docker, 'worker', 'active');
