@@ -252,7 +252,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
   });
 
   it('has given the target the image, which that node may remove again', () => {
-    expect(readFileSync(`${w2.swarmd.stateDir}/worker/images.json`, 'utf8')).toContain(IMAGE);
+    expect(readFileSync(`${w2.swarmd.stateDir}/swarm/worker/images.json`, 'utf8')).toContain(IMAGE);
   });
 
   it('does not move to an engine that remaps users', async () => {
