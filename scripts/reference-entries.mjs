@@ -72,7 +72,9 @@ export const LABELS = {
   ],
   move: ['service', USER, '`start-first`, `stop-first` or `never`: overrides the update order when tasks are moved'],
   data: ['service', USER, '`stay`: its tasks [stay with their local volumes](data.md)'],
-  backup: ['volume', USER, 'the schedule of its backups, as for a cron job'],
+  backup: ['volume', USER, 'in a Compose project: the schedule of its [backups](backups.md), as for a cron job'],
+  'backup.keep': ['volume', USER, 'the snapshots that stay; default `last=10,daily=7,weekly=4,monthly=6`'],
+  'backup.changing': ['volume', USER, 'if files keep changing during a backup: `fail` (default) or `allow`'],
   'backup.of': ['service', '`swarmctl`, or you', 'the volume that this cron job mounts and backs up'],
   'data.shared': [
     'service',

@@ -1,8 +1,9 @@
 import { cp, readFile, symlink, writeFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 
-import { beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 
+import { RESTIC_IMAGE } from '../src/cli/swarmctl/backups/job.js';
 import { changeProjectWithVolumes } from './support/compose-volumes.js';
 import { runCommand, words, type CommandResult } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
@@ -11,11 +12,14 @@ import { importPostgres } from './support/postgres-image.js';
 import { eventually } from './support/probes.js';
 import { REPOSITORY } from './support/repository.js';
 import { NEWEST_CLI, NEWEST_PLUGINS, requires } from './support/requirements.js';
+import { importRestic, startResticServer, type ResticServer } from './support/restic-image.js';
 import { containersOf, converged, nodeIs, runningTasks } from './support/swarm.js';
 import { SWARMCTL, swarmctl } from './support/swarmctl.js';
 
 /** A deployment builds, copies and replaces tasks, beside other test files. */
 const LONG = { timeout: 420_000 };
+
+const LONG_CALL = { timeoutMs: LONG.timeout / 2 };
 
 const OVERRIDE = `
 services:
@@ -42,16 +46,27 @@ configs:
   motto: { content: '$$5 for \${TOKEN} ' }
 `;
 
+const FILES = `mkdir -p /d/sub && cd /d && echo a >'ä b' && echo c >sub/c && ln sub/c hard && ln -s sub/c link
+  chown 33:33 . 'ä b' && chown -R 1000:50 sub && chmod 2750 sub && chmod 4711 sub/c && chmod 751 .`;
+
+const LISTING = `cd /d && stat -c '%u:%g %a' . &&
+  find . -mindepth 1 -exec stat -c '%N %u:%g %a %h %Y' {} + -type f -exec md5sum {} + | sort`;
+
 const ROWS = "tea\nit's $5\nmüsli\n";
 
-requires({ ...MACHINES, newestClients: true, postgres: true })('the Compose project in examples/shop', () => {
+const NEEDED = { ...MACHINES, newestClients: true, postgres: true, restic: true };
+
+requires(NEEDED)('the Compose project in examples/shop', () => {
   const lab = useLab();
   const project = `${lab.makeDirectory('my projects')}/shop`;
   const home = lab.makeDirectory();
   let hosts: [OurMachine, OurMachine, OurMachine];
+  let repository: ResticServer;
+  afterAll(() => repository[Symbol.dispose]());
 
   beforeAll(async () => {
     const network = await lab.network();
+    repository = await startResticServer(network.address);
     const start = async (name: string): Promise<OurMachine> => addSwarmd(lab, await startMachine(lab, network, name));
     hosts = await Promise.all([start('m1'), start('m2'), start('m3')]);
     await importPostgres(
@@ -84,8 +99,11 @@ requires({ ...MACHINES, newestClients: true, postgres: true })('the Compose proj
   }
 
   /** Returns all that the command printed. */
-  async function deploy(wanted = 0): Promise<string> {
-    const { code, stdout, stderr } = await inProject(SWARMCTL, 'stack deploy shop --yes --profile tools');
+  async function deploy(wanted = 0, flags = ''): Promise<string> {
+    const { code, stdout, stderr } = await inProject(
+      SWARMCTL,
+      `stack deploy shop --yes --profile tools ${flags}`.trim(),
+    );
     expect(code, stdout + stderr).toBe(wanted);
     expect(stdout + stderr).not.toContain('pa$$');
     return stdout + stderr;
@@ -202,6 +220,77 @@ requires({ ...MACHINES, newestClients: true, postgres: true })('the Compose proj
     const { stdout } = await inProject(SWARMCTL, 'stack deploy shop --plan --profile tools');
     expect(stdout).toContain('service shop_db: stays as it is');
     expect(stdout).toContain('service shop_tools: stays as it is');
+  });
+
+  /** Runs a shell script with the volume at /d. */
+  function inVolume({ engine }: OurMachine, volume: string, script: string): Promise<string> {
+    const run = `run --rm --network none --volume ${volume}:/d --entrypoint sh ${RESTIC_IMAGE} -ec`;
+    return engine.ok([...words(run), script]);
+  }
+
+  function writeRepository(password: string): Promise<void> {
+    const text = `# Backups\nexport RESTIC_REPOSITORY=${repository.url}\nRESTIC_PASSWORD='${password}'\n`;
+    return writeFile(`${project}/restic.env`, asOnWindows(text));
+  }
+
+  const control = (args: string): Promise<string> => swarmctl(hosts[0].swarmd, words(args), LONG_CALL);
+  const doctor = async (): Promise<string> => (await inProject(SWARMCTL, 'cluster doctor')).stdout;
+
+  it('backs up its dump, and reports a wrong password until it is corrected', LONG, async () => {
+    await importRestic(
+      lab.makeDirectory(),
+      hosts.map(({ engine }) => engine),
+    );
+    expect(await deploy(1, '--profile backup')).toContain('volumes.dumps.labels: its backups need a repository');
+    await writeRepository('pa$$ #1');
+    await inVolume(hosts[2], 'shop_dumps', FILES);
+    await control('data assign shop_dumps --node m3 --yes');
+    await deploy(0, '--profile backup');
+    await control('service run shop_dump');
+    expect(await control('data backup shop_dumps')).toBe('shop_dumps is backed up\n');
+
+    await writeRepository('wrong');
+    await deploy(0, '--profile backup --detach');
+    await expect(control('data backup shop_dumps')).rejects.toThrow('correct RESTIC_PASSWORD');
+    await eventually(async () => expect(await doctor()).toMatch(/backup of volume shop_dumps failed[^]*password/));
+    await writeRepository('pa$$ #1');
+    await deploy(0, '--profile backup --detach');
+    await control('data backup shop_dumps');
+    await eventually(async () => expect(await doctor()).not.toContain('shop_dumps'));
+  });
+
+  it('has its files and rows again on another node, after theirs was destroyed', LONG, async () => {
+    const files = await inVolume(hosts[2], 'shop_dumps', LISTING);
+    await runCommand('ip', words(`-n ${hosts[2].name} link set eth0 down`));
+    await Promise.all([hosts[2].swarmd.kill(), hosts[2].dockerd.kill()]);
+    await hosts[0].docker.ok(words('node demote m3'));
+    await eventually(async () => void (await hosts[0].docker.ok(words('node rm --force m3'))));
+
+    await inVolume(hosts[1], 'taken', 'echo mine >/d/.file');
+    for (const name of ['shop_pg', 'taken']) {
+      await expect(control(`data restore shop_dumps --as ${name} --node m2`)).rejects.toThrow('never overwrites');
+    }
+    expect(await inVolume(hosts[1], 'taken', 'ls -A /d')).toBe('.file');
+    await control('data restore shop_dumps --as shop_dumps2 --node m2');
+    expect(await inVolume(hosts[1], 'shop_dumps2', LISTING)).toBe(files);
+
+    const file = await readFile(`${project}/compose.yaml`, 'utf8');
+    await writeFile(`${project}/compose.yaml`, file.replaceAll(/^ {2}(pg|dumps):$/gm, '$&\n    name: shop_$012'));
+    await deploy(0, '--profile backup --file compose.yaml --file compose.override.yaml --file load.yaml');
+    await answers(hosts[0], `shop 2\n${ROWS}`);
+  });
+
+  it('restores a chosen backup without the job, and schedules backups by command', LONG, async () => {
+    await hosts[0].docker.ok(words('service rm shop_dumps-backup'));
+    await expect(control('data snapshots shop_dumps')).rejects.toThrow('add --secret NAME');
+    expect(await inProject('docker', 'secret create keys restic.env')).toMatchObject({ code: 0 });
+    await control('data backup shop_tools-kept --schedule @daily --secret keys');
+    await inVolume(hosts[0], 'shop_tools-kept', 'echo new >/d/file');
+    await control('data backup shop_tools-kept');
+    const all = JSON.parse(await control('data snapshots --secret keys --json')) as { id: string; volume: string }[];
+    expect(all.map(({ volume }) => volume)).toEqual(['shop_dumps', 'shop_dumps', 'shop_tools-kept', 'shop_tools-kept']);
+    await control(`data restore shop_tools-kept --as old --node m2 --secret keys --snapshot ${all[2]?.id.slice(0, 8)}`);
+    expect(await inVolume(hosts[1], 'old', 'cat /d/file')).toBe('old');
   });
 });
 

@@ -1,5 +1,6 @@
 # In this folder, on a manager:   sudo swarmctl stack deploy shop
 # Add an order and list all:      curl --data tea http://127.0.0.1:8080/
+# With nightly backups:           write restic.env as in docs/backups.md, and add --profile backup
 x-app: &app
   build: app
   environment:
@@ -39,5 +40,19 @@ services:
       replicas: 2
       update_config: { order: start-first }
 
+  # The files of a running database are no backup, so a dump is written first.
+  dump:
+    <<: *app
+    profiles: [backup]
+    command: /app/dump
+    user: root
+    volumes:
+      - dumps:/dumps
+    deploy:
+      replicas: 0
+      labels: { com.swarmkit.cron: 30 2 * * * }
+
 volumes:
   pg:
+  dumps:
+    labels: { com.swarmkit.backup: 0 3 * * * }

@@ -5,7 +5,7 @@ import { Mount_Type, type Mount, type Service, type TaskSpec } from './messages.
  * The volume that a cron job backs up; undefined for other services. The job has to mount it, so that no user can speak
  * for a volume of another stack.
  */
-export function backedUpBy({ spec }: Service): string | undefined {
+export function backedUpBy({ spec }: Pick<Service, 'spec'>): string | undefined {
   const { [BACKUP_OF_LABEL]: volume, [CRON_LABEL]: schedule } = spec?.annotations?.labels ?? {};
   if (volume === undefined || schedule === undefined) return undefined;
   return volumeMountsOf(spec?.task).some(({ source }) => source === volume) ? volume : undefined;

@@ -3,6 +3,7 @@ export * from './address-usage.js';
 export * from './alerts-label.js';
 export * from './attachment-labels.js';
 export * from './automatic.js';
+export * from './backup-failures.js';
 export * from './backup-job.js';
 export * from './codec/index.js';
 export * from './csi.js';

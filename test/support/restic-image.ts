@@ -3,13 +3,16 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 
+import { RESTIC_IMAGE } from '../../src/cli/swarmctl/backups/job.js';
 import { runCommand, type DockerCli } from './docker-cli.js';
 import { RESTIC } from './requirements.js';
 
+/** The program needs no library, but it names the loader. */
 const COLLECT = `
 mkdir -p root && cd root
 mkdir -p bin etc usr/bin && mkdir -m 1777 tmp
 cp ${RESTIC} usr/bin && cp /bin/busybox bin
+cp --parents --dereference $(ldd /bin/ls | grep -o '/[^ ]*/ld-linux[^ ]*') .
 for name in $(bin/busybox --list | grep -vx busybox); do ln -s busybox "bin/$name"; done
 echo 'root:x:0:0::/root:/bin/sh' >etc/passwd
 tar -cf ../image.tar .`;
@@ -18,7 +21,7 @@ tar -cf ../image.tar .`;
 export async function importRestic(directory: string, engines: readonly DockerCli[]): Promise<void> {
   const { code, stderr } = await runCommand('sh', ['-ec', COLLECT], { cwd: directory });
   if (code !== 0) throw new Error(`cannot make an image of restic: ${stderr}`);
-  const args = ['import', '--change=ENTRYPOINT ["/usr/bin/restic"]', `${directory}/image.tar`, 'restic/restic:0.18.1'];
+  const args = ['import', '--change=ENTRYPOINT ["/usr/bin/restic"]', `${directory}/image.tar`, RESTIC_IMAGE];
   await Promise.all(engines.map((engine) => engine.ok(args)));
 }
 

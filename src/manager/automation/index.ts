@@ -1,6 +1,7 @@
 export type { ActKind } from './acts.js';
 export { askByLabel, isLeaderStock } from './ask-by-label.js';
 export { Automation } from './automation.js';
+export { backupFindings } from './cron/backup-findings.js';
 export { cronFindings } from './cron/cron-findings.js';
 export { nextRun, type CronSurroundings } from './cron/cron-next.js';
 export { CRON_RECORD_KIND, skippedTimes, type SkippedTimes } from './cron/cron-record.js';
@@ -8,7 +9,7 @@ export { cronRun, type CronRun } from './cron/cron-state.js';
 export { labelFindings, labelMistakes, labelWarnings } from './label-warnings.js';
 export { orderWarnings } from './order-warnings.js';
 export { runOf, runsOf } from './cron/cron-run.js';
-export { cronSettings, isCronJob } from './cron/cron-settings.js';
+export { cronSettings, isCronJob, NAME_LENGTH_MAX, scheduleProblem } from './cron/cron-settings.js';
 export { nextTime } from './cron/schedule-times.js';
 export { serviceProblem } from './problems.js';
 export { readRuns, surroundingsOf, tasksWithRuns } from './cron/read-cron.js';

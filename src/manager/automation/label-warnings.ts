@@ -1,5 +1,8 @@
 import {
   ALERTS_LABEL,
+  backedUpBy,
+  BACKUP_LABEL,
+  BACKUP_OF_LABEL,
   containerLabelsOf,
   dataWarning,
   LABEL_PLACES,
@@ -63,6 +66,9 @@ export function labelMistakes(spec: ServiceSpec | undefined): readonly string[] 
       .map((label) => misplaced(label, labels)),
     ...ruleProblems(spec).map((problem) => `without effect: ${problem}`),
     idleDeadline(labels),
+    labels[BACKUP_OF_LABEL] !== undefined && backedUpBy({ spec }) === undefined
+      ? `label ${BACKUP_OF_LABEL} has no effect: the service must be a cron job that mounts that volume`
+      : undefined,
     dataWarning(spec),
     wantsAlerts(labels[ALERTS_LABEL]) === undefined
       ? `label ${ALERTS_LABEL} has no effect: write off or on`
@@ -107,6 +113,7 @@ function unknown(label: string): string | undefined {
   if (label === VERSIONS_LABEL || label === VERSION_LABEL) {
     return `label ${label} has no effect on a service: put ${VERSIONS_LABEL} on the secret or config`;
   }
+  if (label.startsWith(BACKUP_LABEL)) return onVolume(label);
   const meant = meantBy(label);
   if (meant !== undefined) return `label ${label} has no effect: did you mean ${meant}?`;
   return isOwnLabel(label) ? `label ${label} has no effect: the swarm knows ${USER_LABELS.join(', ')}` : undefined;
@@ -114,11 +121,16 @@ function unknown(label: string): string | undefined {
 
 function misplaced(label: string, ofService: Readonly<Record<string, string>>): string | undefined {
   if (ruleOf(label) !== undefined) return undefined;
+  if (label === BACKUP_LABEL) return onVolume(label);
   const meant = meantBy(label);
   if (ruleOf(meant)?.place === 'container') return `label ${label} has no effect: did you mean ${meant}?`;
   if (meant === undefined || ofService[meant] !== undefined) return undefined;
   const remedy = `put ${meant === label ? 'it' : meant} ${LABEL_PLACES.service}`;
   return `label ${label} has no effect on a container: ${remedy}`;
+}
+
+function onVolume(label: string): string {
+  return `label ${label} has no effect here: put it on a volume, under volumes at the top of the Compose file`;
 }
 
 function ruleOf(label: string | undefined): LabelRule | undefined {

@@ -1,7 +1,7 @@
 import type { Finding } from '../../api/index.js';
 import { errorText, Pace, runTogether, sleep, type Component } from '../../base/index.js';
 import { by, type ReconcilerDeps } from '../../store/index.js';
-import { payloadFindings, stackFindings } from '../automation/index.js';
+import { backupFindings, payloadFindings, stackFindings } from '../automation/index.js';
 import { dataFindings } from '../data/index.js';
 import type { Diagnosis } from '../operator-api/index.js';
 import { loginFindings } from '../registries/index.js';
@@ -101,6 +101,7 @@ export class FindingsWatch implements Component {
       ...holdFindings(tx),
       ...olderManagerFindings(tx, nowMs),
       ...loginFindings(tx),
+      ...backupFindings(tx, nowMs),
       ...dataFindings(tx, nowMs),
       ...clientIpFindings(tx, nowMs),
       ...stackFindings(tx, nowMs),

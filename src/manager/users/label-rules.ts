@@ -12,6 +12,8 @@ export const LABEL_DECISIONS: Readonly<Record<'free' | 'checked' | 'unchanged' |
     api.AFTER_LABEL,
     api.ALERTS_LABEL,
     api.BACKUP_LABEL,
+    api.BACKUP_CHANGING_LABEL,
+    api.BACKUP_KEEP_LABEL,
     api.BACKUP_OF_LABEL,
     api.CLIENT_IP_LABEL,
     api.CRON_LABEL,

@@ -1,4 +1,5 @@
 import { Code, isSwarmError } from '../../../base/index.js';
+import { withBackups } from '../backups/compose-jobs.js';
 import { ReportedFailure, type ImageSource } from '../program.js';
 import type { Session } from '../session.js';
 import type { ComposeCli } from './compose-cli.js';
@@ -48,7 +49,8 @@ export async function prepare(tools: Tools, earlier?: Prepared): Promise<Prepare
   const { session, compose, engine, address } = tools;
   const swarm = await readSite(session, engine, { address, directory: compose.invocation.directory });
   const remarks = new Remarks();
-  const written = earlier?.written ?? withNamedVolumes(await compose.read(remarks), remarks);
+  const written =
+    earlier?.written ?? (await withBackups(tools, withNamedVolumes(await compose.read(remarks), remarks), remarks));
   const project = await withImageVolumes(tools, written, swarm, remarks);
   const site = { ...swarm, looseVolumes: await looseVolumesOf(session, project, swarm, remarks) };
   const file = translate(project, site, remarks);

@@ -18,6 +18,7 @@ export interface ProjectService {
   readonly build?: object;
   readonly pull_policy?: string;
   readonly platform?: string;
+  readonly command?: readonly string[] | null;
   readonly entrypoint?: readonly string[] | null;
   readonly environment?: Named<string | null>;
   readonly labels?: Named<string>;
@@ -95,6 +96,7 @@ export interface Mount {
 
 export interface PayloadUse {
   readonly source: string;
+  readonly target?: string;
   /** Octal if it is text. */
   readonly mode?: Amount;
 }

@@ -23,6 +23,14 @@ export function addRunCommand(noun: Noun): void {
 
 async function runNow(session: Session, given: string, flags: WaitFlags): Promise<void> {
   const timeoutMs = timeoutOf(flags);
+  const run = await startRun(session, given);
+  const name = run.spec?.annotations?.name ?? run.id;
+  await session.print(session.flags.json ? renderJson(messageJson(ServiceSchema, run)) : name);
+  if (flags.detach !== true) await followService(session, run.id, { aim: 'end', timeoutMs });
+}
+
+/** Starts a run of a cron job, and returns it. */
+export async function startRun(session: Session, given: string): Promise<Service> {
   const changed = await askByLabel(
     session,
     () => resolveService(session, given),
@@ -37,9 +45,7 @@ async function runNow(session: Session, given: string, flags: WaitFlags): Promis
   const runs = await readRuns(session, [changed]);
   const run = runs.find(({ meta }) => meta?.createdAt !== undefined && isSameMoment(meta.createdAt, changed.meta));
   if (run === undefined) throw new SwarmError(Code.ABORTED, `service ${given}: the run is already gone`);
-  const name = run.spec?.annotations?.name ?? run.id;
-  await session.print(session.flags.json ? renderJson(messageJson(ServiceSchema, run)) : name);
-  if (flags.detach !== true) await followService(session, run.id, { aim: 'end', timeoutMs });
+  return run;
 }
 
 function isSameMoment(at: { readonly seconds: bigint; readonly nanos: number }, changed: Service['meta']): boolean {

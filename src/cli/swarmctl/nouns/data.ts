@@ -9,6 +9,7 @@ import {
   type MoveDataResponse,
 } from '../../../api/index.js';
 import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
+import { addBackupCommands } from '../backups/commands.js';
 import { confirm } from '../confirm.js';
 import { forEach } from '../each.js';
 import type { Program } from '../program.js';
@@ -53,7 +54,7 @@ interface AssignFlags {
 }
 
 export function addDataCommands(program: Program): void {
-  const noun = program.noun('data', 'Find and move the local volumes that tasks stay with');
+  const noun = program.noun('data', 'Find, move and back up the local volumes that tasks stay with');
   const quiet = new Option('-q, --quiet', 'only print names');
   noun.command(
     {
@@ -98,6 +99,7 @@ export function addDataCommands(program: Program): void {
         await session.print(volume);
       }),
   );
+  addBackupCommands(noun, resolveTarget);
 }
 
 async function list(session: Session, _args: readonly string[], flags: { readonly quiet?: boolean }): Promise<void> {

@@ -1,4 +1,11 @@
-import { msFromTimestamp, taskReason, CRON_DEADLINE_LABEL, type Finding, type Service } from '../../../api/index.js';
+import {
+  backedUpBy,
+  msFromTimestamp,
+  taskReason,
+  CRON_DEADLINE_LABEL,
+  type Finding,
+  type Service,
+} from '../../../api/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { recordOf, type CronRecord, type SkippedTimes } from './cron-record.js';
 import { runsOf } from './cron-run.js';
@@ -15,8 +22,9 @@ const UNFINISHED_TIMES = 3;
 
 type Problem = Omit<Finding, 'id' | 'subject' | 'serviceId'>;
 
-/** What is wrong with a cron job: at most one finding. */
+/** What is wrong with a cron job: at most one finding. Backup jobs have findings of their own. */
 export function cronFindings(tx: ReadTransaction, job: Service, nowMs: number): readonly Finding[] {
+  if (backedUpBy(job) !== undefined) return [];
   const name = job.spec?.annotations?.name ?? '';
   const runs = runsOf(tx, name)
     .map((run) => comparedRun(job, run, tx.find('task', by.service(run.id))))

@@ -33,7 +33,7 @@ export interface CronSettings {
 const SUFFIX_LENGTH = 15;
 
 /** Names of services are DNS labels, which have 63 characters at most. */
-const NAME_LENGTH_MAX = 63 - SUFFIX_LENGTH;
+export const NAME_LENGTH_MAX = 63 - SUFFIX_LENGTH;
 
 const TASKS_MAX = 1000;
 
@@ -72,6 +72,16 @@ export function cronSettings(spec: ServiceSpec | undefined): CronSettings | unde
 export function parseDeadline(text: string): number | undefined {
   const [, hours = 0, minutes = 0, seconds = 0] = /^(?:(\d{1,6})h)?(?:(\d{1,6})m)?(?:(\d{1,8})s)?$/.exec(text) ?? [];
   return (Number(hours) * 3600 + Number(minutes) * 60 + Number(seconds)) * 1000 || undefined;
+}
+
+/** Why a text is no schedule; undefined if it is one. */
+export function scheduleProblem(expression: string): string | undefined {
+  try {
+    parseSchedule(expression);
+    return undefined;
+  } catch (error) {
+    return errorText(error);
+  }
 }
 
 function scheduleOf(expression: string): Schedule {

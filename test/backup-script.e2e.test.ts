@@ -1,0 +1,159 @@
+import { chmod, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
+
+import { beforeAll, beforeEach, expect, it } from 'vitest';
+
+import { BACKUP_FAILURES } from '../src/api/index.js';
+import { ENTRYPOINT } from '../src/cli/swarmctl/backups/script.js';
+import { parseSnapshots } from '../src/cli/swarmctl/backups/snapshots.js';
+import { runCommand, type CommandResult } from './support/docker-cli.js';
+import { useLab } from './support/lab.js';
+import { requires, RESTIC } from './support/requirements.js';
+
+const LONG = { timeout: 240_000 };
+
+/** Runs the test's own lines around each call of restic. */
+const WRAPPER = `#!/bin/sh
+case " $* " in *" backup "*) . "$BACKUP_ROOT/hook" ;; esac
+exec ${RESTIC} "$@"
+`;
+
+requires({ dockerd: true, restic: true })('the script of backup jobs, under BusyBox', () => {
+  const lab = useLab();
+  const root = lab.makeDirectory();
+  const path = `${root}/data`;
+  const SECRET = `RESTIC_REPOSITORY=${root}/mounted/repository\nRESTIC_PASSWORD=right\n`;
+
+  async function put(file: string, content: string | Buffer): Promise<void> {
+    await mkdir(dirname(`${root}/${file}`), { recursive: true });
+    await writeFile(`${root}/${file}`, content);
+  }
+
+  function script(args: readonly string[], more: Record<string, string> = {}): Promise<CommandResult> {
+    const job = { BACKUP_HOST: 'shop', BACKUP_PATH: path, BACKUP_VOLUME: 'shop_files', BACKUP_KEEP: '--keep-last=2' };
+    const env = { PATH: `${root}/bin`, BACKUP_ROOT: root, BACKUP_TURN: '0', ...job, ...more };
+    return runCommand('/bin/busybox', [...ENTRYPOINT, ...args], { env, timeoutMs: LONG.timeout });
+  }
+
+  const snapshots = async () => parseSnapshots((await script(['snapshots'])).stdout);
+
+  async function failsWith(kind: keyof typeof BACKUP_FAILURES, args = ['backup']): Promise<string> {
+    const { code, stderr } = await script(args);
+    expect(code, stderr).toBe(BACKUP_FAILURES[kind].exitCode);
+    return stderr;
+  }
+
+  beforeAll(async () => {
+    await put('bin/restic', WRAPPER);
+    await chmod(`${root}/bin/restic`, 0o755);
+    await runCommand('/bin/busybox', ['--install', '-s', `${root}/bin`]);
+    await put(
+      'proc/mounts',
+      `overlay / overlay rw 0 0\ntmpfs /dev tmpfs rw 0 0\n/dev/sda1 ${root}/mounted ext4 rw 0 0\n`,
+    );
+  });
+
+  beforeEach(async () => {
+    await rm(path, { recursive: true, force: true });
+    await Promise.all([put('run/secrets/restic.env', SECRET), put('hook', ''), put('data/file', 'one')]);
+  });
+
+  it.each<[string, string | Buffer, string]>([
+    ['a mark and CRLF', '\ufeffRESTIC_PASSWORD=pä ss\r\n\r\nRESTIC_REPOSITORY=r\r\n', 'pä ss'],
+    ['CR, and no last line end', 'RESTIC_REPOSITORY=r\rRESTIC_PASSWORD=a=b#c', 'a=b#c'],
+    ['UTF-16', Buffer.from('\ufeffRESTIC_REPOSITORY=r\r\nRESTIC_PASSWORD=p\r\n', 'utf16le'), 'p'],
+    ['export and comments', "# it's mine\n  export RESTIC_REPOSITORY = r\nexport\tRESTIC_PASSWORD=p  # new\n", 'p'],
+    ['single quotes', `RESTIC_REPOSITORY=r\nRESTIC_PASSWORD=' $a\\" #b ' # it's new`, ' $a\\" #b '],
+    ['double quotes', `RESTIC_REPOSITORY=r\nRESTIC_PASSWORD="\\"it's\\" \\\\ \\$a \\n" # "new"`, `"it's" \\ $a \\n`],
+    [
+      'shell code',
+      'RESTIC_REPOSITORY=r\nEND=1\nRESTIC_PASSWORD=$(exit 1);`exit 1` $HOME * \\',
+      '$(exit 1);`exit 1` $HOME * \\',
+    ],
+  ])('reads a secret with %s', async (_what, content, password) => {
+    await put('run/secrets/restic.env', content);
+    const { stdout, stderr } = await script(['sh', '-c', 'printf %s "$RESTIC_REPOSITORY|$RESTIC_PASSWORD"']);
+    expect(stdout + stderr).toBe(`r|${password}`);
+  });
+
+  it.each<[string | Buffer, string]>([
+    ['hunter2', 'line 1 is not NAME=value'],
+    ['RESTIC_REPOSITORY=r\r\n\r\nRESTIC_PASSWORD: hunter2=', 'line 3 is not NAME=value'],
+    ['RESTIC_REPOSITORY=r\nRESTIC_PASSWORD="hunter2', 'the quotes in line 2'],
+    ["RESTIC_REPOSITORY=r\nRESTIC_PASSWORD='hunter2'3", 'the quotes in line 2'],
+    ['RESTIC_PASSWORD=hunter2', 'no RESTIC_REPOSITORY'],
+    ['RESTIC_REPOSITORY=r\nRESTIC_PASSWORD= # to do', 'no RESTIC_PASSWORD'],
+    [Buffer.from('\ufeffRESTIC_REPOSITORY=r\nRESTIC_PASSWORD=hunter2中', 'utf16le'), 'not UTF-8'],
+  ])('refuses the secret %j without quoting it', async (content, words) => {
+    await put('run/secrets/restic.env', content);
+    const printed = await failsWith('secret');
+    expect(printed).toContain(words);
+    expect(printed).not.toContain('hunter2');
+  });
+
+  it.each(['/backups', 'backups', 'local:/dev/backups', '/s3:bucket'])(
+    'refuses %s inside the container',
+    async (place) => {
+      await put('run/secrets/restic.env', `${SECRET}RESTIC_REPOSITORY=${place}`);
+      await failsWith('unmounted', ['check_mounted']);
+    },
+  );
+
+  it('says that an image lacks restic', async () => {
+    expect(await script(['backup'], { PATH: '/none' })).toMatchObject({ code: BACKUP_FAILURES.image.exitCode });
+  });
+
+  it('stores nothing of a volume that is empty, half restored, or in use by a database', async () => {
+    await Promise.all([put('data/file', ''), put('data/sub/dump.swarmkit-partial', 'half')]);
+    await failsWith('empty');
+    await put('data/pgdata/postmaster.pid', '1');
+    expect(await failsWith('database')).toContain('pgdata/postmaster.pid');
+    await put('data/.swarmkit-restoring', '');
+    await failsWith('halfRestored');
+    await failsWith('noRepository', ['snapshots']);
+  });
+
+  it('creates the repository, and takes another pass if a file changes meanwhile', LONG, async () => {
+    await put('data/dump.swarmkit-partial', 'half');
+    await put('hook', `printf two >${path}/file; : >${root}/hook`);
+    expect(await script(['backup'])).toMatchObject({ code: 0, stdout: expect.stringContaining('changed meanwhile') });
+    expect(await snapshots()).toMatchObject([{ state: 'complete', volume: 'shop_files', files: 1, bytes: 3 }]);
+  });
+
+  it('leaves snapshots unfinished if files are unreadable or keep changing', LONG, async () => {
+    // Without these capabilities, root is bound by modes like any user.
+    await put(
+      'hook',
+      `[ "$(id -u)" != 0 ] || exec /usr/bin/setpriv --bounding-set=-dac_override,-dac_read_search ${RESTIC} "$@"`,
+    );
+    await put('data/closed', 'x');
+    await chmod(`${path}/closed`, 0);
+    await failsWith('unreadable');
+    await rm(`${path}/closed`);
+    await put('hook', `echo more >>${path}/file`);
+    await failsWith('changing');
+    expect((await snapshots()).map(({ state }) => state)).toEqual(['complete', ...Array(3).fill('unfinished')]);
+  });
+
+  it('accepts changing files on request, and expires old snapshots', LONG, async () => {
+    await put('hook', `echo more >>${path}/file`);
+    expect(await script(['backup'], { BACKUP_CHANGING: 'allow', BACKUP_KEEP: '--keep-last=1' })).toMatchObject({
+      code: 0,
+    });
+    expect(await snapshots()).toMatchObject([{ state: 'changing' }]);
+  });
+
+  it('restores only into an empty volume, and leaves a mark if the repository is damaged', LONG, async () => {
+    const id = (await snapshots())[0]?.id ?? '';
+    await put(`restore${path}/.mine`, 'mine');
+    await failsWith('occupied', ['restore', id, path]);
+    await rm(`${root}/restore${path}/.mine`);
+    expect(await script(['restore', id, path])).toMatchObject({ code: 0 });
+    expect(await readFile(`${root}/restore${path}/file`, 'utf8')).toBe('onemore\nmore\nmore\n');
+    await rm(`${root}/restore${path}/file`);
+    await rm(`${root}/mounted/repository/data`, { recursive: true });
+    await failsWith('notRestored', ['restore', id, path]);
+    expect(existsSync(`${root}/restore${path}/.swarmkit-restoring`)).toBe(true);
+  });
+});
