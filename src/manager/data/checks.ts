@@ -74,9 +74,8 @@ export async function checkHome(record: DataRecord, deps: DataDeps, signal: Abor
 
 /** Refuses to copy a volume that is not the recorded one. Elsewhere it would pass for that, and may even replace it. */
 export async function checkSourceOfMove(record: DataRecord, deps: DataDeps, signal: AbortSignal): Promise<void> {
-  const sight = await new RemoteVolume(record.volume, record.nodeId, deps, signal).stampIfAble();
-  const present = sight && (await noteSight(record, sight, deps));
-  const text = present && deps.store.view((tx) => troubleText(tx, present));
+  const present = await checkHome(record, deps, signal);
+  const text = deps.store.view((tx) => troubleText(tx, present));
   if (text !== undefined) throw refusal(text);
 }
 

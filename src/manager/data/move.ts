@@ -68,7 +68,7 @@ export class Move {
     const from = new RemoteVolume(volume, record.nodeId, this.deps, this.signal);
     const to = new RemoteVolume(volume, this.wish.nodeId, this.deps, this.signal);
     const [source, target] = [await from.settle(record), await to.settle(record)];
-    await checkSourceOfMove(record, this.deps, this.signal);
+    if (source.canCheck) await checkSourceOfMove(record, this.deps, this.signal);
     checkEnds(volume, { name: from.nodeName, state: source }, { name: to.nodeName, state: target });
     return { from, to, source, target };
   }
