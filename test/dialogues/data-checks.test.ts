@@ -117,6 +117,12 @@ it('offers the older copy of a volume that was removed after a move', async () =
   expect([runningOn(), findings()]).toEqual([['w1'], []]);
 });
 
+it('lists a volume that was made anew as such, while no task needs it', async () => {
+  await run('advance 5s', 'service scale db=0', 'advance 5s', 'wipe w1 pg', 'plain w1 pg', 'plain w1');
+  expect(await dialogue.answer('data ls')).toMatch(/pg +w1 +made anew/);
+  expect(findings()).toMatchObject([{ code: 'data-made-anew' }]);
+});
+
 it('notices a volume that is removed while the image of its task is pulled', async () => {
   await run('advance 5s', 'service scale db=0', 'advance 5s');
   dialogue.world.script = () => ({ prepareMs: 30_000 });

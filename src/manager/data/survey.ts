@@ -1,5 +1,6 @@
 import { isMoving, NodeStatus_State, type DataRecord, type VolumeReport } from '../../api/index.js';
 import { aborted, Code, errorText, isSwarmError, within } from '../../base/index.js';
+import { checkHome } from './checks.js';
 import type { DataDeps } from './deps.js';
 import { RemoteVolume } from './remote-volume.js';
 
@@ -42,7 +43,7 @@ export class VolumeSurvey {
   /** Set while this manager leads. Measurements outlast the call that has asked for them. */
   #life: AbortSignal | undefined;
 
-  constructor(private readonly deps: Pick<DataDeps, 'store' | 'clock' | 'tunnels'>) {}
+  constructor(private readonly deps: DataDeps) {}
 
   async run(signal: AbortSignal): Promise<void> {
     this.#life = signal;
@@ -111,12 +112,17 @@ export class VolumeSurvey {
   }
 
   async #ask(
-    { volume, nodeId }: DataRecord,
+    record: DataRecord,
     question: keyof typeof ANSWER_MS,
     life: AbortSignal,
   ): Promise<{ readonly report?: VolumeReport; readonly error: string }> {
-    const ask = (signal: AbortSignal) =>
-      new RemoteVolume(volume, nodeId, this.deps, signal).ask({ case: question, value: true });
+    const ask = async (signal: AbortSignal): Promise<VolumeReport> => {
+      const home = new RemoteVolume(record.volume, record.nodeId, this.deps, signal);
+      const report = await home.ask({ case: question, value: true });
+      // Without a task that starts, nothing else would notice that this is not the recorded volume.
+      if (question === 'inspect' && report.canCheck) await checkHome(record, this.deps, signal);
+      return report;
+    };
     try {
       return { report: await within(this.deps.clock, ANSWER_MS[question], life, ask), error: '' };
     } catch (error) {
