@@ -25,54 +25,57 @@ const SHORT_RUN: readonly StepName[] = [
   'loses the power of its node',
 ];
 
-requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })('PostgreSQL that takes rows all the time', () => {
-  describe.each(SEEDS ?? [1])('keeps every acknowledged row (seed %i)', (seed) => {
-    const lab = useLab();
-    const random = new SeededRandom(seed);
-    let site: Site;
-    let writer: RowWriter;
+requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })(
+  'PostgreSQL that takes rows all the time',
+  () => {
+    describe.each(SEEDS ?? [1])('keeps every acknowledged row (seed %i)', (seed) => {
+      const lab = useLab();
+      const random = new SeededRandom(seed);
+      let site: Site;
+      let writer: RowWriter;
 
-    beforeAll(async () => {
-      site = await Site.start(lab);
-      await site.command(await site.deployment());
-      writer = new RowWriter(() => ({ address: site.manager.namespace.address, port: site.project.port }));
-      await writer.writesAgain();
-    }, LONG.timeout);
+      beforeAll(async () => {
+        site = await Site.start(lab);
+        await site.command(await site.deployment());
+        writer = new RowWriter(() => ({ address: site.manager.namespace.address, port: site.project.port }));
+        await writer.writesAgain();
+      }, LONG.timeout);
 
-    afterAll(() => writer?.[Symbol.asyncDispose]());
+      afterAll(() => writer?.[Symbol.asyncDispose]());
 
-    it.each(SEEDS === undefined ? SHORT_RUN : shuffledSteps(random))('when the user %s', LONG, async (name) => {
-      await STEPS[name]({ site, writer, random });
-      await writer.writesAgain();
-      expect(await writer.missing()).toEqual([]);
-      expect(overlapsIn(await writer.query("SELECT pg_read_file('/var/lib/postgresql/data/journal')"))).toEqual([]);
+      it.each(SEEDS === undefined ? SHORT_RUN : shuffledSteps(random))('when the user %s', LONG, async (name) => {
+        await STEPS[name]({ site, writer, random });
+        await writer.writesAgain();
+        expect(await writer.missing()).toEqual([]);
+        expect(overlapsIn(await writer.query("SELECT pg_read_file('/var/lib/postgresql/data/journal')"))).toEqual([]);
+      });
+
+      it('of its last backup when its node is destroyed', LONG, async () => {
+        using repository = await startResticServer(site.network.address);
+        await writeFile(`${site.directory}/restic.env`, `RESTIC_REPOSITORY=${repository.url}\nRESTIC_PASSWORD=p\n`);
+        const { project } = site;
+        const [home, other] = await site.homeAndOther();
+        await site.command(`data assign dumps --node ${home.name} --yes`);
+        project.job = 'dump';
+        await site.command(await site.deployment());
+        const rows = [...writer.acknowledged];
+        await site.command(`service run ${project.stack}_dump`);
+        await site.command('data backup dumps');
+        expect(await writer.missing()).toEqual([]);
+        await writer[Symbol.asyncDispose]();
+
+        await home.cutPower();
+        await site.command(`node rm --force ${home.name}`);
+        await site.command(`data restore dumps --as dumps2 --node ${other.name}`);
+        Object.assign(project, { job: 'load', volumes: { pg: 'pg2', dumps: 'dumps2' } });
+        await site.command(await site.deployment('--prune'));
+        expect(rows.length).toBeGreaterThan(0);
+        expect(await writer.missing(rows)).toEqual([]);
+        process.stdout.write(`seed ${seed}: ${writer.acknowledged.length} rows kept, ${rows.length} restored\n`);
+      });
     });
-
-    it('of its last backup when its node is destroyed', LONG, async () => {
-      using repository = await startResticServer(site.network.address);
-      await writeFile(`${site.directory}/restic.env`, `RESTIC_REPOSITORY=${repository.url}\nRESTIC_PASSWORD=p\n`);
-      const { project } = site;
-      const [home, other] = await site.homeAndOther();
-      await site.command(`data assign dumps --node ${home.name} --yes`);
-      project.job = 'dump';
-      await site.command(await site.deployment());
-      const rows = [...writer.acknowledged];
-      await site.command(`service run ${project.stack}_dump`);
-      await site.command('data backup dumps');
-      expect(await writer.missing()).toEqual([]);
-      await writer[Symbol.asyncDispose]();
-
-      await home.cutPower();
-      await site.command(`node rm --force ${home.name}`);
-      await site.command(`data restore dumps --as dumps2 --node ${other.name}`);
-      Object.assign(project, { job: 'load', volumes: { pg: 'pg2', dumps: 'dumps2' } });
-      await site.command(await site.deployment('--prune'));
-      expect(rows.length).toBeGreaterThan(0);
-      expect(await writer.missing(rows)).toEqual([]);
-      process.stdout.write(`seed ${seed}: ${writer.acknowledged.length} rows kept, ${rows.length} restored\n`);
-    });
-  });
-});
+  },
+);
 
 function shuffledSteps(random: SeededRandom): readonly StepName[] {
   const left = Object.keys(STEPS) as StepName[];

@@ -9,6 +9,7 @@ import { ServiceDialogue } from './dialogue.test-helper.js';
 const OPTIONS: Readonly<Record<string, Record<string, string>>> = {
   quota: { size: '1g' },
   disk: { type: 'ext4', device: '/dev/sdb' },
+  directory: { type: 'none', o: 'bind', device: '/srv' },
   sockets: { type: 'tmpfs', device: 'tmpfs' },
   nas: { type: 'nfs', device: ':/export' },
 };
@@ -50,7 +51,7 @@ const running = () =>
     .flatMap((task) => (taskState(task) === TaskState.RUNNING ? `${taskName(task).split('.')[0]} ${task.nodeId}` : []))
     .sort();
 
-it.each(['quota', 'disk', 'sockets'])('keeps tasks with the volume "%s"', async (volume) => {
+it.each(['quota', 'disk', 'directory', 'sockets'])('keeps tasks with the volume "%s"', async (volume) => {
   await create('db', [volume, 'nas'], 'stay');
   await run('nodes w2');
   await create('web', [volume], 1);
@@ -72,6 +73,13 @@ it('takes a tmpfs and its other users along when the data move', async () => {
     ['pg w2', 'sockets w2'],
     ['db w2', 'web w2'],
   ]);
+});
+
+it('moves a service that also binds a directory, which every node may have, and says that it is not copied', async () => {
+  await create('db', ['pg', 'directory'], 'stay');
+  await run('nodes w2');
+  expect(await dialogue.answer('data move pg --to w2')).toContain('warning: volume directory is a directory');
+  expect([records(), running()]).toEqual([['directory w2', 'pg w2'], ['db w2']]);
 });
 
 it.each([

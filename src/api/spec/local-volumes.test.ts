@@ -35,7 +35,7 @@ it.each([
   [{}, 'plain'],
   [{ size: '10g' }, 'fixed'],
   [{ type: 'ext4', device: '/dev/sdb' }, 'fixed'],
-  [{ type: 'none', o: 'bind', device: '/srv' }, 'fixed'],
+  [{ type: 'none', o: 'bind', device: '/srv' }, 'bound'],
   [{ type: 'tmpfs', device: 'tmpfs', o: 'size=1m' }, 'memory'],
   [{ type: 'nfs4', device: ':/export' }, 'shared'],
   [{ type: 'cifs', device: '//nas/share' }, 'shared'],

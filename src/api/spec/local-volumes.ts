@@ -27,16 +27,18 @@ export function isVolumeName(name: string): boolean {
  * Where the files of a volume are.
  * - `plain`: in the engine's directory, without driver options. Only these can be copied to another node.
  * - `memory`: in a tmpfs of the node, for as long as a container mounts it.
- * - `fixed`: on a device or in a directory of the node, or under a quota.
+ * - `fixed`: on a device of the node, or under a quota.
+ * - `bound`: in a directory of the node, where every node may have mounted the same network file system.
  * - `shared`: on a network file system, or with a driver that decides for itself.
  */
-export type VolumeStorage = 'plain' | 'memory' | 'fixed' | 'shared';
+export type VolumeStorage = 'plain' | 'memory' | 'fixed' | 'bound' | 'shared';
 
 export function volumeStorage(driver = '', options: Readonly<Record<string, string>> = {}): VolumeStorage {
   if (driver !== '' && driver !== 'local') return 'shared';
   if (Object.keys(options).length === 0) return 'plain';
   const { type = '', o = '' } = options;
   if (NETWORK_TYPE.test(type) || /(^|,)addr=/.test(o)) return 'shared';
+  if (/(^|,)r?bind(,|$)/.test(o)) return 'bound';
   return type === 'tmpfs' || type === 'ramfs' ? 'memory' : 'fixed';
 }
 
@@ -46,10 +48,15 @@ export function localVolumeSources(spec: TaskSpec | undefined): readonly string[
   const plain = sourcesWith(spec, 'plain');
   // Replicas with volumes of their own are meant for several nodes. What else they mount by one name, each node has.
   const isSpread = plain.some(isPerSlot);
-  const others = [...sourcesWith(spec, 'memory'), ...sourcesWith(spec, 'fixed')].filter(
+  const others = sourcesWithOptions(spec).filter(
     (source) => volumePattern(source, 'id', ANY_SERVICE) !== undefined && (isPerSlot(source) || !isSpread),
   );
   return [...plain, ...others];
+}
+
+/** The same for those with driver options. */
+export function sourcesWithOptions(spec: TaskSpec | undefined): readonly string[] {
+  return (['memory', 'fixed', 'bound'] as const).flatMap((storage) => sourcesWith(spec, storage));
 }
 
 /** The names, as written, of the mounted volumes of one kind. */
@@ -63,7 +70,7 @@ export function sourcesWith(spec: TaskSpec | undefined, storage: VolumeStorage):
 
 /** How a service declares a volume; undefined if it does not mount it, or as shared storage. */
 export function storageIn({ id, spec }: Pick<Service, 'id' | 'spec'>, volume: string): VolumeStorage | undefined {
-  return (['plain', 'fixed', 'memory'] as const).find((storage) =>
+  return (['plain', 'fixed', 'bound', 'memory'] as const).find((storage) =>
     sourcesWith(spec?.task, storage).some((source) => {
       const pattern = volumePattern(source, id, spec?.annotations);
       return pattern !== undefined && slotOfVolume(pattern, volume) !== undefined;

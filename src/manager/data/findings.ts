@@ -18,7 +18,7 @@ import { nodesWithLeftovers } from './records.js';
 import { nodeName } from './rules.js';
 import { troubleFinding } from './troubles.js';
 import { twinFinding } from './twins.js';
-import { isInMemory, isWanted, serviceName } from './users.js';
+import { isDeclaredAs, isWanted, serviceName } from './users.js';
 
 /** Our leader restores a pin at once. One that is missing for this long has another leader. */
 const UNPINNED_MS = 10_000;
@@ -86,7 +86,7 @@ function leftBehind(tx: ReadTransaction, service: Service, tasks: readonly Task[
   const volumes = localVolumesOf(earlier).filter((volume) => {
     const record = dataRecord(tx, volume);
     const isDecided = record !== undefined && [record.nodeId, ...record.earlierNodeIds].includes(earlier.nodeId);
-    return mountsVolume(service, volume) && !isDecided && !isInMemory(tx, volume);
+    return mountsVolume(service, volume) && !isDecided && !isDeclaredAs(tx, volume, 'memory');
   });
   if (volumes.length === 0) return undefined;
   const [from, to] = [nodeName(tx, earlier.nodeId), nodeName(tx, last.nodeId)];

@@ -9,9 +9,9 @@ import type { DataDeps } from './deps.js';
 import { checkReadiness, type Way } from './readiness.js';
 import { settled, switched, writeRecords } from './records.js';
 import { RemoteVolume, type Tell } from './remote-volume.js';
-import { checkEnds, checkReplacement, planMove, refusal } from './rules.js';
+import { checkEnds, checkReplacement, planMove, refusal, withCompanions } from './rules.js';
 import { StallWatch } from './stall-watch.js';
-import { evict, liveTasksOf } from './users.js';
+import { evict, isDeclaredAs, liveTasksOf } from './users.js';
 
 /** Time between two looks at the tasks that stop. */
 const LOOK_PERIOD_MS = 100;
@@ -42,6 +42,7 @@ export class Move {
     const existing = ways.flatMap(({ to, target }) => (target.exists ? to.volume : []));
     checkReplacement(this.wish, existing, ways[0]?.to.nodeName ?? '');
     await checkReadiness(ways, this.wish, this.deps, this.signal);
+    this.#warnOfDirectories(ways[0]?.to.nodeName ?? '');
     await this.#mark();
     const sources = [...new Set(ways.map(({ from }) => from.nodeName))].join(' and ');
     await this.#untilStopped(ways)
@@ -71,6 +72,17 @@ export class Move {
     if (source.canCheck) await checkSourceOfMove(record, this.deps, this.signal);
     checkEnds(volume, { name: from.nodeName, state: source }, { name: to.nodeName, state: target });
     return { from, to, source, target };
+  }
+
+  #warnOfDirectories(to: string): void {
+    const bound = this.deps.store.view((tx) =>
+      withCompanions(tx, this.#volumes).filter((volume) => isDeclaredAs(tx, volume, 'bound')),
+    );
+    for (const volume of bound) {
+      this.deps.tell(
+        `warning: volume ${volume} is a directory of the machine, and is not copied: ${to} must have its files`,
+      );
+    }
   }
 
   /** From this commit on, the scheduler gives no task of the volumes a node. */

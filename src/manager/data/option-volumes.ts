@@ -1,4 +1,11 @@
-import { create, DataRecordSchema, dataResourceName, isMoving, mountsVolume, sourcesWith } from '../../api/index.js';
+import {
+  create,
+  DataRecordSchema,
+  dataResourceName,
+  isMoving,
+  mountsVolume,
+  sourcesWithOptions,
+} from '../../api/index.js';
 import {
   dataRecord,
   dataRecords,
@@ -10,11 +17,11 @@ import {
 } from '../../store/index.js';
 import type { DataDeps } from './deps.js';
 import { withCompanions } from './rules.js';
-import { evict, isInMemory } from './users.js';
+import { evict, isFollower } from './users.js';
 
 /**
  * Keeps the records of a service's volumes with driver options. One that turns out to be meant for each node loses its
- * record. A tmpfs has nothing to copy, so it follows the volumes that are mounted with it, and so do its other users.
+ * record. A tmpfs or a bound directory follows the volumes that are mounted with it, and so do its other users.
  */
 export function keepOptionVolumes(batch: Batch, serviceId: string, deps: DataDeps): void {
   for (const volume of batch.update((tx) => recordedWithOptions(tx, serviceId))) {
@@ -32,16 +39,16 @@ export function keepOptionVolumes(batch: Batch, serviceId: string, deps: DataDep
 function recordedWithOptions(tx: ReadTransaction, serviceId: string): readonly string[] {
   const service = tx.get('service', serviceId);
   const task = service?.spec?.task;
-  if (service === undefined || sourcesWith(task, 'memory').length + sourcesWith(task, 'fixed').length === 0) return [];
+  if (service === undefined || sourcesWithOptions(task).length === 0) return [];
   return dataRecords(tx).flatMap((record) =>
     mountsVolume(service, record.volume) && !isMoving(record) ? record.volume : [],
   );
 }
 
-/** Undefined unless the volume is a tmpfs, and all lasting volumes around it are on one other node. */
+/** Undefined unless the volume is a follower, and all lasting volumes around it are on one other node. */
 function nodeToFollow(tx: ReadTransaction, volume: string): string | undefined {
-  if (!isInMemory(tx, volume)) return undefined;
-  const lasting = withCompanions(tx, [volume]).filter((other) => !isInMemory(tx, other));
+  if (!isFollower(tx, volume)) return undefined;
+  const lasting = withCompanions(tx, [volume]).filter((other) => !isFollower(tx, other));
   const [nodeId, ...others] = new Set(lasting.flatMap((other) => dataRecord(tx, other)?.nodeId ?? []));
   return others.length === 0 && nodeId !== dataRecord(tx, volume)?.nodeId ? nodeId : undefined;
 }

@@ -22,7 +22,7 @@ import { Code, SwarmError } from '../../base/index.js';
 import { dataRecord, dataRecords, isOnEachNode, type ReadTransaction } from '../../store/index.js';
 import type { DataDeps } from './deps.js';
 import { nodesWithLeftovers } from './records.js';
-import { isInMemory, isWanted, liveTasksOf, serviceName, servicesOf, withPresentPlacement } from './users.js';
+import { isFollower, isWanted, liveTasksOf, serviceName, servicesOf, withPresentPlacement } from './users.js';
 
 /** Each volume of a move keeps a tunnel open until all are copied, and a node has 32. */
 const VOLUMES_MAX = 24;
@@ -181,9 +181,9 @@ function requiredRecord(tx: ReadTransaction, volume: string): DataRecord {
   throw new SwarmError(Code.NOT_FOUND, `the swarm does not know the node of volume ${volume}: ${remedy}`);
 }
 
-/** A tmpfs that the user has not named follows by itself. */
+/** A follower that the user has not named follows by itself. */
 function whatMovesWith(tx: ReadTransaction, volumes: readonly string[]): readonly string[] {
-  return withCompanions(tx, volumes).filter((volume) => volumes.includes(volume) || !isInMemory(tx, volume));
+  return withCompanions(tx, volumes).filter((volume) => volumes.includes(volume) || !isFollower(tx, volume));
 }
 
 /** The volumes, and all that are mounted together with one of them, directly or by way of others. */

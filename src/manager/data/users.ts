@@ -20,6 +20,7 @@ import {
   timestampFromMs,
   type Service,
   type Task,
+  type VolumeStorage,
 } from '../../api/index.js';
 import { newId } from '../../base/index.js';
 import { by, pinFor, type Batch, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
@@ -29,10 +30,15 @@ export function servicesOf(tx: ReadTransaction, volumes: readonly string[]): rea
   return tx.find('service', by.all()).filter((service) => volumes.some((volume) => mountsVolume(service, volume)));
 }
 
-/** Whether services mount the volume, and all of them declare it as a tmpfs. */
-export function isInMemory(tx: ReadTransaction, volume: string): boolean {
+/** Whether services mount the volume, and all of them declare it so. */
+export function isDeclaredAs(tx: ReadTransaction, volume: string, storage: VolumeStorage): boolean {
   const users = servicesOf(tx, [volume]);
-  return users.length > 0 && users.every((service) => storageIn(service, volume) === 'memory');
+  return users.length > 0 && users.every((service) => storageIn(service, volume) === storage);
+}
+
+/** Whether the volume changes its node together with those that are mounted with it, and nothing is copied. */
+export function isFollower(tx: ReadTransaction, volume: string): boolean {
+  return isDeclaredAs(tx, volume, 'memory') || isDeclaredAs(tx, volume, 'bound');
 }
 
 export function serviceName({ spec }: Service): string {

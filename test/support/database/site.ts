@@ -38,7 +38,13 @@ export interface Project {
 
 /** A manager and two workers with real engines, and a Compose project with PostgreSQL. */
 export class Site {
-  readonly project: Project = { stack: 's0', service: 'db', port: 5432, version: 1, volumes: { pg: 'pg', dumps: 'dumps' } };
+  readonly project: Project = {
+    stack: 's0',
+    service: 'db',
+    port: 5432,
+    version: 1,
+    volumes: { pg: 'pg', dumps: 'dumps' },
+  };
 
   private constructor(
     readonly lab: Lab,
