@@ -7,9 +7,6 @@ import type { Engine } from './engine.js';
 
 const FILE = 'swarmkit-stamp.json';
 
-/** Where the engine's files may be. In a container that shares the host's processes, they are below the second. */
-const ROOTS = ['', '/proc/1/root'];
-
 const NO_STAMP: Stamp = { id: '', movedTo: '' };
 
 /**
@@ -49,13 +46,9 @@ export class EngineStamps implements VolumeStamps {
     const path = `/volumes/${encodeURIComponent(name)}`;
     const volume = await this.engine.find<{ readonly Driver: string; readonly Mountpoint: string }>(path, signal);
     if (volume === undefined) return { exists: false };
-    if (this.engine.sharedFiles && volume.Driver === 'local' && basename(volume.Mountpoint) === '_data') {
-      for (const root of ROOTS) {
-        const directory = root + dirname(volume.Mountpoint);
-        if (await this.#disk.exists(directory).catch(() => false)) return { exists: true, directory };
-      }
-    }
-    return { exists: true };
+    const isLocal = volume.Driver === 'local' && basename(volume.Mountpoint) === '_data';
+    const directory = isLocal ? await this.engine.localPath(dirname(volume.Mountpoint)) : undefined;
+    return directory === undefined ? { exists: true } : { exists: true, directory };
   }
 }
 
