@@ -322,6 +322,18 @@ describe('a task in a container', () => {
     expect(engine.containers.size).toBe(0);
   });
 
+  it('tries again while the engine still creates the container for an earlier request', async () => {
+    engine.mishap = ({ url }, response) => {
+      if (url?.includes('/containers/create') !== true) return false;
+      engine.mishap = () => false;
+      response.writeHead(409).end('{"message":"Conflict. The container name is already in use"}');
+      return true;
+    };
+    await expect(controller.prepare(NEVER)).rejects.toBeInstanceOf(TemporaryError);
+    await controller.prepare(NEVER);
+    expect(engine.made).toBe(1);
+  });
+
   it('leaves no network behind if it is removed during network creation', async () => {
     const [asked, making] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const [present, deleted] = [new Set<string>(), [] as string[]];

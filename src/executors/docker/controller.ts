@@ -218,6 +218,7 @@ export class DockerController implements Controller {
 
   async #prepare(signal: AbortSignal): Promise<void> {
     await this.#checkRights(signal);
+    await orAborted(this.#making, signal);
     const present = await this.#find(signal);
     if (present === undefined) await this.#make(signal);
     else if (present.State.Status === 'created') await this.#networks.make(signal);
@@ -351,7 +352,9 @@ export class DockerController implements Controller {
     try {
       await orAborted(making, signal);
     } catch (error) {
-      if (!isSwarmError(error, Code.ALREADY_EXISTS) || (await this.#find(signal)) === undefined) throw error;
+      if (!isSwarmError(error, Code.ALREADY_EXISTS)) throw error;
+      // The engine reserves the name before the container exists, also for the request of an earlier process.
+      if ((await this.#find(signal)) === undefined) throw new TemporaryError(error.message, error);
     }
   }
 
