@@ -24,6 +24,7 @@ export const LABEL_DECISIONS: Readonly<Record<'free' | 'checked' | 'unchanged' |
     api.CRON_ZONE_LABEL,
     api.DATA_LABEL,
     api.DATA_SHARED_LABEL,
+    api.IMAGE_VOLUME_LABEL,
     api.MOVE_ORDER_LABEL,
     api.PLAN_LABEL,
     api.REBALANCE_LABEL,
