@@ -12,6 +12,7 @@ export class SlowestFirst extends BaseSequencer {
 const SLOWEST = [
   'test/traffic',
   'test/compose',
+  'test/database',
   'test/alerts',
   'test/container-view',
   'test/host-networks',
