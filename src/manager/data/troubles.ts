@@ -8,7 +8,7 @@ import {
   type Finding,
   type Task,
 } from '../../api/index.js';
-import { by, dataOfTask, type ReadTransaction } from '../../store/index.js';
+import { by, dataOfTask, lastBackupOf, type ReadTransaction } from '../../store/index.js';
 import { nodeName, withCompanions } from './rules.js';
 import { servicesOf } from './users.js';
 
@@ -59,8 +59,13 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord): Trouble | undef
     code: isMissing ? 'data-missing' : 'data-made-anew',
     what: `volume ${volume} was removed from ${home}${isMissing ? '' : ' and made anew'}`,
     why: 'its files are not there any more, and no task starts without them unless you say so',
-    action: [...otherCopies(tx, record, home), own].join('; '),
+    action: [...backups(tx, volume, home), ...otherCopies(tx, record, home), own].join('; '),
   };
+}
+
+function backups(tx: ReadTransaction, volume: string, home: string): readonly string[] {
+  if (lastBackupOf(tx, volume)?.succeededMs === undefined) return [];
+  return [`to restore its backup: swarmctl data restore ${volume} --as ${volume}2 --node ${home}`];
 }
 
 function otherCopies(tx: ReadTransaction, { volume, earlierNodeIds }: DataRecord, home: string): readonly string[] {
