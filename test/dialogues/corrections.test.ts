@@ -257,3 +257,12 @@ it('removes old data in a stack that is deployed all the time', async () => {
     .map(({ spec }) => spec?.annotations?.name);
   expect(new Set(names)).toEqual(new Set(['key', 'key.v11', 'key.v12']));
 });
+
+it('leaves old data to a docker stack rm that has listed them', async () => {
+  const count = (): number => dialogue.world.store.view((tx) => tx.find('secret', by.all())).length;
+  await run(`secret create key --file v0 ${IN_STACK},com.swarmkit.versions=3; secret update key --file v1; 5m`);
+  await run('secret rm key; 5s');
+  expect(count()).toBe(1);
+  await run('1m');
+  expect(count()).toBe(0);
+});

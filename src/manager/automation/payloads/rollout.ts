@@ -32,6 +32,8 @@ import { oldVersions, versionOf, versionsKept, type Payload, type PayloadTable }
 const SETTLE_MS = 30_000;
 /** In a stack that is never left unchanged, spare data go this long after they were replaced. */
 const SPARE_MS_MAX = 60_000;
+/** `docker stack rm` lists the secrets, removes the services, and fails if a secret has gone before its turn. */
+const REMOVAL_MS = 10_000;
 
 /** Updates services to the new data of secrets and configs, and removes old data that is no longer needed. */
 export class PayloadRollout implements Component {
@@ -51,6 +53,7 @@ class RolloutWork implements Reconciler {
   readonly #old = new Map<string, PayloadTable>();
   readonly #quiet: Quiet;
   readonly #aged: Quiet;
+  readonly #removals: Quiet;
 
   constructor(
     private readonly deps: AutomationDeps,
@@ -59,6 +62,7 @@ class RolloutWork implements Reconciler {
   ) {
     this.#quiet = new Quiet(deps.clock.monotonicMs(), SETTLE_MS);
     this.#aged = new Quiet(deps.clock.monotonicMs(), SPARE_MS_MAX);
+    this.#removals = new Quiet(deps.clock.monotonicMs(), REMOVAL_MS);
     for (const table of ['secret', 'config'] as const) {
       for (const payload of tx.find(table, by.all())) this.#note(table, payload);
     }
@@ -78,6 +82,7 @@ class RolloutWork implements Reconciler {
 
   observe(event: ObjectEvent): void {
     this.#quiet.observe(event, this.deps.clock.monotonicMs());
+    if (event.kind === 'remove') this.#removals.observe(event, this.deps.clock.monotonicMs());
     if (event.table !== 'secret' && event.table !== 'config') return;
     this.#aged.observe(event, this.deps.clock.monotonicMs());
     if (event.kind === 'remove') this.#old.delete(event.object.id);
@@ -131,7 +136,8 @@ class RolloutWork implements Reconciler {
     const spare = store.view((tx) => spareVersions(tx, table, name));
     let wakeAtMs = Infinity;
     for (const old of spare) {
-      const atMs = Math.min(this.#quiet.untilMs(old.id, old.spec?.annotations), this.#aged.untilMs(old.id, undefined));
+      const dueMs = Math.min(this.#quiet.untilMs(old.id, old.spec?.annotations), this.#aged.untilMs(old.id, undefined));
+      const atMs = Math.max(dueMs, this.#removals.untilMs(old.id, old.spec?.annotations));
       if (atMs > clock.monotonicMs()) {
         wakeAtMs = Math.min(wakeAtMs, atMs);
         continue;
