@@ -36,7 +36,7 @@ export function dataFindings(tx: ReadTransaction, nowMs: number): readonly Findi
     ...dataRecords(tx)
       .flatMap((record) => [
         troubleFinding(tx, record, nowMs),
-        twinFinding(record, services),
+        twinFinding(tx, record, services),
         unsettled(tx, record, nowMs),
       ])
       .filter((finding) => finding !== undefined),

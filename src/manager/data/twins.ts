@@ -9,21 +9,23 @@ import {
   type Finding,
   type Service,
 } from '../../api/index.js';
+import { by, type ReadTransaction } from '../../store/index.js';
 import { serviceName } from './users.js';
 
-/**
- * `docker stack deploy` writes every service of its file, also an unchanged one, so two services that were written
- * within this time stand in one file. Services that differ in nothing get the least benefit of the doubt.
- */
-const DEPLOYMENT_MS = { alike: 2_000, withOtherVariables: 60_000 };
+/** `docker stack deploy` writes every service of its file, also an unchanged one, with shorter pauses than this. */
+const PAUSE_MS_MAX = 3_000;
 
 /** A service that was renamed in its file, or whose stack was, and that still runs under its old name. */
-export function twinFinding({ volume }: DataRecord, services: readonly Service[]): Finding | undefined {
+export function twinFinding(
+  tx: ReadTransaction,
+  { volume }: DataRecord,
+  services: readonly Service[],
+): Finding | undefined {
   const users = services.filter((service) => mountsVolume(service, volume)).sort((a, b) => createdMs(a) - createdMs(b));
   for (const [at, successor] of users.entries()) {
     const old = users
       .slice(0, at)
-      .find((one) => !wereDeployedTogether(one, successor) && areTwins(one, successor, volume));
+      .find((one) => areTwins(one, successor, volume) && !wereDeployedTogether(tx, one, successor));
     if (old === undefined) continue;
     const [oldName, newName] = [serviceName(old), serviceName(successor)];
     return {
@@ -34,8 +36,8 @@ export function twinFinding({ volume }: DataRecord, services: readonly Service[]
       what: `services ${oldName} and ${newName} both write to volume ${volume}`,
       why: 'they run the same program, as after a rename; two database servers on the same files destroy them',
       action:
-        `remove one at once: swarmctl service rm ${oldName}; if they are meant to share the volume: ` +
-        `docker service update --label-add ${DATA_SHARED_LABEL}=true ${newName}`,
+        `remove one at once: swarmctl service rm ${oldName}; if they are meant to share the volume, ` +
+        `give ${newName} the label ${DATA_SHARED_LABEL}=true, under deploy.labels in its file`,
       sinceMs: createdMs(successor),
       serviceId: successor.id,
     };
@@ -43,12 +45,21 @@ export function twinFinding({ volume }: DataRecord, services: readonly Service[]
   return undefined;
 }
 
-function wereDeployedTogether(old: Service, successor: Service): boolean {
-  const withinMs = DEPLOYMENT_MS[variablesOf(old) === variablesOf(successor) ? 'alike' : 'withOtherVariables'];
-  const pauseMs = createdMs(successor) - msFromTimestamp(old.meta?.updatedAt);
-  return stackOf(old.spec) === stackOf(successor.spec) && pauseMs < withinMs;
+/** Whether the deployment that created the successor, or a later one, has written the old service too. */
+function wereDeployedTogether(tx: ReadTransaction, old: Service, successor: Service): boolean {
+  const stack = stackOf(successor.spec);
+  if (stackOf(old.spec) !== stack) return false;
+  const writes = tx
+    .find('service', by.all())
+    .filter((service) => stackOf(service.spec) === stack)
+    .flatMap((service) => [createdMs(service), updatedMs(service)]);
+  let reachedMs = updatedMs(old);
+  for (const atMs of writes.sort((a, b) => a - b)) {
+    if (atMs > reachedMs && atMs - reachedMs < PAUSE_MS_MAX) reachedMs = atMs;
+  }
+  return reachedMs >= createdMs(successor);
 }
 
-function variablesOf({ spec }: Service): string {
-  return spec?.task?.runtime.case === 'container' ? spec.task.runtime.value.env.toSorted().join('\n') : '';
+function updatedMs({ meta }: Service): number {
+  return msFromTimestamp(meta?.updatedAt);
 }
