@@ -253,7 +253,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true, newestEngine: true
       await first.docker.ok(words('volume rm of-classic'));
       await expect
         .poll(() => first.ctl('data ls'), POLL)
-        .toMatch(/classic +missing .* unknown .*old +ready +db-old +2 KiB +none/s);
+        .toMatch(/classic +missing .* unknown .*old +ready +db-old +2 KiB +no job/s);
       await first.local.ok(words(`rmi ${BUILT}:2`));
       expect(await first.ctl('cluster doctor')).not.toContain(BUILT);
       await nodes[1].local.ok(words(`rmi ${BUILT}:2`));

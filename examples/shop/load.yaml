@@ -1,4 +1,5 @@
-# Loads the restored dump into a new database, before the migration. It changes nothing if the tables exist.
+# Loads the restored dump into a new database, before the migration. If the tables exist, it fails and changes
+# nothing: give the volume pg a name that was never used.
 #   sudo swarmctl stack deploy shop --profile backup --file compose.yaml --file load.yaml
 services:
   load:

@@ -110,7 +110,7 @@ it('offers the older copy of a volume that was removed after a move', async () =
     'advance 5s',
   );
   expect(findings()[0]?.action).toBe(
-    'to go back to an older copy: swarmctl data assign pg --node w1; ' +
+    'if w1 still has its older copy, to go back to that: swarmctl data assign pg --node w1; ' +
       'to begin with an empty volume: swarmctl data assign pg --node w2',
   );
   await followAdvice();
@@ -164,7 +164,7 @@ it('names the command for a machine that has joined anew', async () => {
 describe('a second service on the volume', () => {
   it.each([
     ['the same program under a new name', '1m', creation('postgres')],
-    ['a newer version with other variables', '2m', creation('postgres', ' --env A=1').replace('db:1', 'db:2')],
+    ['a newer version with other variables', '5s', creation('postgres', ' --env A=1').replace('db:1', 'db:2')],
     ['the same program in another stack', '0s', creation('store_db', '', 'store')],
   ])('is a finding if it is %s', async (_, pause, command) => {
     await run(`advance ${pause}`, command, 'advance 10s');
@@ -173,9 +173,16 @@ describe('a second service on the volume', () => {
     expect(findings()).toEqual([]);
   });
 
+  it('is none if a slow deployment writes other services between the two', async () => {
+    for (const name of ['a', 'b', 'c']) {
+      await run(`service create --name ${name} --image app:1 --label com.docker.stack.namespace=shop`, 'advance 2s');
+    }
+    await run(creation('worker', ' --env ROLE=worker'), 'advance 10s');
+    expect(findings()).toEqual([]);
+  });
+
   it.each([
     ['comes with the same deployment', '0s', creation('worker')],
-    ['comes with a slow one, and has other variables', '20s', creation('worker', ' --env ROLE=worker')],
     ['runs another command', '1m', creation('worker', ' --args work')],
     ['runs another image', '1m', creation('worker').replace('db:1', 'worker:1')],
     ['says that it shares', '1m', creation('worker', ',com.swarmkit.data.shared=true')],

@@ -86,7 +86,7 @@ function Size({ volume, nowMs }: { readonly volume: VolumeRow; readonly nowMs: n
 }
 
 function Backup({ data: { backup }, nowMs }: { readonly data: DataDetail; readonly nowMs: number }): JSX.Element {
-  if (backup === undefined || backup.job === '') return <span class="quiet">{backup ? 'none' : 'unknown'}</span>;
+  if (backup === undefined || backup.job === '') return <span class="quiet">{backup ? 'no job' : 'unknown'}</span>;
   return (
     <>
       <span title={`by ${backup.job}`}>{ago(backup.succeededMs, nowMs) || 'not yet'}</span>

@@ -58,7 +58,7 @@ function listed(tx: ReadTransaction, record: DataRecord, sight: Sight): DataVolu
     hostname: homeName(record, tx.get('node', nodeId)),
     state: [...(obstacles.length === 0 ? ['ready'] : obstacles), ...pending].join(', '),
     isUnavailable: obstacles.length > 0,
-    services: [...new Set(servicesOf(tx, [volume]).map(userName))].sort(),
+    services: servicesOf(tx, [volume]).filter(isDeclared).map(serviceName).sort(),
     earlierHostnames: earlierNodeIds.flatMap((id) => tx.get('node', id)?.description?.hostname ?? []),
     ...(sight.size && { sizeBytes: sight.size.bytes, measuredAt: timestampFromMs(sight.size.atMs) }),
     sizeNote: sight.note,
@@ -78,7 +78,7 @@ function obstaclesOf(tx: ReadTransaction, record: DataRecord, { exists }: Sight)
   return own === undefined ? ofNode : [own, ...ofNode];
 }
 
-/** A cron job stands for its runs. */
-function userName(service: Service): string {
-  return service.spec?.annotations?.labels[CRON_OF_LABEL] ?? serviceName(service);
+/** A cron job stands for its runs, which may be of an earlier spec. */
+function isDeclared({ spec }: Service): boolean {
+  return spec?.annotations?.labels[CRON_OF_LABEL] === undefined;
 }

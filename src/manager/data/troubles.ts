@@ -71,7 +71,8 @@ function backups(tx: ReadTransaction, volume: string, home: string): readonly st
 function otherCopies(tx: ReadTransaction, { volume, earlierNodeIds }: DataRecord, home: string): readonly string[] {
   const earlier = earlierNodeIds.find((id) => nodeTrouble(tx.get('node', id)) === undefined);
   if (earlier === undefined || nodeName(tx, earlier) === home) return [];
-  return [`to go back to an older copy: ${assignment(tx, volume, nodeName(tx, earlier))}`];
+  const name = nodeName(tx, earlier);
+  return [`if ${name} still has its older copy, to go back to that: ${assignment(tx, volume, name)}`];
 }
 
 function rejoined(tx: ReadTransaction, record: DataRecord): Trouble | undefined {

@@ -133,7 +133,7 @@ function sizeText({ sizeBytes, measuredAt }: DataVolume, nowMs: number): string 
 
 function backupText({ backupJob, backedUpAt, hasBackupFailed }: DataVolume, nowMs: number): string {
   if (backupJob === undefined) return 'unknown';
-  if (backupJob === '') return 'none';
+  if (backupJob === '') return 'no job';
   const good = ago(backedUpAt, nowMs);
   if (!hasBackupFailed) return good || 'not yet';
   return good === '' ? 'failed' : `failed; last good ${good}`;
