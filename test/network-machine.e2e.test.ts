@@ -40,6 +40,7 @@ function realFixture(): MachineFixture {
         `ip -n ${name} link set ${cable} up`,
       );
     },
+    setLinkMtu: (mtu) => run(`ip link set ${bridge} mtu ${mtu}`),
     flushRules,
     lookUp: async ({ sandbox }, name) => {
       const { stdout } = await promisify(execFile)('nsenter', [

@@ -1,12 +1,14 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
-import { beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 
 import { answerDatagrams, answerNames, askByDatagrams } from './support/datagrams.js';
 import { runCommand, words, type DockerCli } from './support/docker-cli.js';
+import { lostEchoes, startEcho } from './support/echoes.js';
 import { olderFor, startEngines, type PlacedEngine } from './support/engines.js';
 import { useLab } from './support/lab.js';
 import type { TestNetwork } from './support/network.js';
+import { eventually, OUTSIDE, Viewpoint } from './support/probes.js';
 import { hasEsp, installedClis, requires } from './support/requirements.js';
 import { remainsOf, spacesOf } from './support/scratch.js';
 import { BRISK, containersOf, converged, nodeIs, runInside, tasksOf } from './support/swarm.js';
@@ -76,6 +78,26 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('networks betwee
   /** Fetches a web page from a network namespace. */
   const getFrom = async (namespace: string, host: string, port: number): Promise<string> =>
     (await runCommand('nsenter', [`--net=/run/netns/${namespace}`, 'sh', '-c', fetching(host, port)])).stdout;
+
+  /** Gives the links of the workers these MTUs, in their order, and the switch between them the first. */
+  const setLinks = async (...mtus: readonly number[]): Promise<void> => {
+    // Otherwise many segments would pass as one packet.
+    const setting = (at: number): string => `mtu ${mtus[at] ?? mtus[0]} gso_max_segs 1`;
+    await OUTSIDE.run(`for link in $(grep -o 'swk[^:]*' /proc/net/dev); do ip link set $link ${setting(0)}; done`);
+    for (const [at, name] of [...OURS, STOCK].entries()) await viewOf(name).run(`ip link set eth0 ${setting(at)}`);
+  };
+  const viewOf = (worker: string): Viewpoint => new Viewpoint(`/run/netns/${workers.get(worker)?.namespace.name}`);
+  /** A new network process takes over the running networks. It reads the link at once, and not within a minute. */
+  const replaceNetworkProcess = async (worker: string, clamp: string): Promise<void> => {
+    const { agent, namespace } = workers.get(worker) as Worker;
+    for (const { pid, command } of remainsOf(lab.directory).processes) {
+      if (command === `swarmd-network ${agent?.stateDir}`) process.kill(pid, 'SIGTERM');
+    }
+    for (const name of spacesOf(namespace.name)) {
+      const rules = (): Promise<string> => new Viewpoint(`/run/netns/${name}`).run('nft list ruleset');
+      await eventually(async () => expect(/(?<=maxseg size set )\d+/.exec(await rules())?.[0] ?? 'none').toBe(clamp));
+    }
+  };
 
   beforeAll(async () => {
     network = await lab.network();
@@ -216,6 +238,62 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('networks betwee
       for (const client of clients) await client.waitForOutput(new RegExp(task));
     }
     await docker.ok(['service', 'rm', 'echo']);
+  });
+
+  it('passes requests of any size on narrow, wide and different links', async () => {
+    onTestFinished(() => setLinks(1_500));
+    const services = [
+      ['plain', 'ours-2', 8091, ''],
+      ['kept', 'ours-2', 8092, '--container-label com.swarmkit.client-ip=keep'],
+      ['afar', STOCK, 8093, ''],
+    ] as const;
+    for (const [name, node, port, more] of services) {
+      await site(name, node, ...words(`--network blue -p ${port}:9000 -p ${port}:9000/udp ${more}`.trim()));
+    }
+    for (const [name, node] of services) {
+      await converged(docker, name, 1);
+      await startEcho(await netnsOf(node, name), 9000);
+    }
+    const entry = workers.get('ours-1')?.namespace.address;
+    const [ours, stock] = [await netnsOf('ours-1', 'at-ours-1'), await netnsOf(STOCK, `at-${STOCK}`)];
+    const ownWays = [
+      [ours, [`${await virtualAddressOf('plain')} 9000`, `${await addressOf('kept')} 9000`]],
+      [OUTSIDE.netns, [`${entry} 8091`, `${entry} 8092`]],
+    ] as const;
+    const ways = [
+      ...ownWays,
+      [ours, [`${await virtualAddressOf('afar')} 9000`]],
+      [OUTSIDE.netns, [`${entry} 8093`]],
+      [stock, [`${await addressOf('plain')} 9000`]],
+    ] as const;
+    const lost = async (protocol: 'tcp' | 'udp', sizes: readonly number[]): Promise<readonly string[]> => {
+      const asked = (protocol === 'tcp' ? ways : ownWays).map(([from, targets]) =>
+        lostEchoes(
+          from,
+          targets.map((target) => `${protocol} ${target}`),
+          sizes,
+        ),
+      );
+      return (await Promise.all(asked)).flat();
+    };
+    const sizes = [1_000, 1_240, 1_300, 1_400, 2_000, 20_000];
+    await eventually(async () => expect([await lost('tcp', [1]), await lost('udp', [1])]).toEqual([[], []]));
+
+    await setLinks(1_420);
+    expect.soft(await lost('tcp', [...sizes, 1_000_000]), 'before the nodes have noticed').toEqual([]);
+
+    // Nothing tells a sender on the same switch that its packets are too large for the receiver.
+    await setLinks(9_000, 1_340, 9_000);
+    await replaceNetworkProcess('ours-2', '1250');
+    expect.soft(await lost('tcp', [...sizes, 1_000_000]), 'different links').toEqual([]);
+
+    await setLinks(1_280);
+    await Promise.all(OURS.map((worker) => replaceNetworkProcess(worker, '1190')));
+    expect.soft([await lost('udp', sizes), await lost('tcp', [...sizes, 1_000_000])], 'narrow links').toEqual([[], []]);
+
+    await setLinks(1_500);
+    await Promise.all(OURS.map((worker) => replaceNetworkProcess(worker, 'none')));
+    await docker.ok(words('service rm plain kept afar'));
   });
 
   it('restores networks after a restart of the engine', async () => {

@@ -48,6 +48,7 @@ export function testFacts(
     endpoints: [],
     views: new Map(plans.map((plan) => [plan.id, viewOf(plan, OWN_HOST, heard)])),
     source: OWN_HOST,
+    linkMtu: 1_500,
     found: (place) => found[placeKey(place)] ?? [],
   };
 }

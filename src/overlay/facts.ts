@@ -11,6 +11,8 @@ export interface Facts {
   readonly views: ReadonlyMap<string, NetworkView>;
   /** The machine's own address behind the node's `dataHost`; undefined until it is known. */
   readonly source: string | undefined;
+  /** The MTU of the device with that address; undefined if it is not known. */
+  readonly linkMtu: number | undefined;
   /** What a place held when it was last read or changed; undefined before that. See {@link isFact}. */
   readonly found: (place: Place) => readonly FoundItem[] | undefined;
 }

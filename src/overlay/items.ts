@@ -25,6 +25,8 @@ type NetworkItem =
   | Named<'address'>
   /** A VXLAN device. `source`: the address that it sends from; empty if the machine's routes decide. */
   | Named<'tunnel', { vni: number; port: number; source: string; mtu: number; isEncrypted: boolean }>
+  /** Fits TCP through the tunnels to a link that is narrower than the network. `mtu`: what the link has room for. */
+  | Named<'clamp', { mtu: number }>
   /** A tunnel answers ARP requests for an endpoint on another node. Named `ADDRESS dev TUNNEL`. */
   | Named<'neighbour', { tunnel: string; mac: string }>
   /** A tunnel sends frames to another node. Named `MAC dev TUNNEL`. */

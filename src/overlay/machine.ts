@@ -49,6 +49,8 @@ export interface NetworkMachine {
   hasContainer(container: Container): boolean;
   /** The address from which packets leave: the advertised one if the machine has it, which it has not behind NAT. */
   sourceAddress(advertised: string, peers: readonly string[]): Promise<string>;
+  /** The MTU of the device with this address; undefined if none has it. */
+  linkMtu(address: string): Promise<number | undefined>;
   /** Asks the engine's resolver in the container that sent the question. `away`: the engine does not run. */
   askEngine(container: Container, question: Question): Promise<Buffer | 'away' | undefined>;
   /** Asks a name server from the machine itself. Undefined if it does not answer. */

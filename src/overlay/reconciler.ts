@@ -31,6 +31,7 @@ export class Reconciler {
   wanted: Wanted | undefined;
   #spec: NodeSpec;
   #source: string | undefined;
+  #linkMtu: number | undefined;
   #endpoints: readonly LocalEndpoint[] = [];
   /** Containers that existed at the last look. Looking at all of them for each decision would take too long. */
   readonly #present = new Set<string>();
@@ -96,7 +97,7 @@ export class Reconciler {
     const [spec, { wakeAtMs }] = [this.#spec, gossip];
     this.#endpoints = endpoints.list(spec, (container) => this.#has(container), clock.monotonicMs());
     const found = (place: Place) => this.places.get(place)?.found;
-    const facts = { spec, endpoints: this.#endpoints, source: this.#source, found };
+    const facts = { spec, endpoints: this.#endpoints, source: this.#source, linkMtu: this.#linkMtu, found };
     gossip.follow(spec);
     this.wanted = wantedState({ ...facts, views: gossip.views });
     // This node's own entries are part of what it hears.
@@ -147,7 +148,8 @@ export class Reconciler {
     for (;;) {
       const { node, managers } = this.#spec;
       const source = node && (await machine.sourceAddress(node.dataHost, managers));
-      if (node?.dataHost === this.#spec.node?.dataHost) this.#source = source;
+      const linkMtu = source === undefined ? undefined : await machine.linkMtu(source).catch(() => this.#linkMtu);
+      if (node?.dataHost === this.#spec.node?.dataHost) [this.#source, this.#linkMtu] = [source, linkMtu];
       this.look();
       await this.#moved.waitUntil(clock, clock.monotonicMs() + CHECK_PERIOD_MS, signal);
     }

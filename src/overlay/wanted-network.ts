@@ -37,6 +37,7 @@ export function wantedNetwork(
     { kind: 'tuning', name: '' },
     ...[...addresses].map((name): Item => ({ kind: 'address', name })),
     ...[...cables].map((name): Item => ({ kind: 'cable', name, mtu })),
+    ...clampOf(plan, source, facts.linkMtu),
     ...(maySend(facts, plan)
       ? [...tunnelsOf(plan, spec.node, source, mtu), ...view.routes]
       : found.filter((item) => item.kind === 'tunnel' || 'tunnel' in item)),
@@ -62,6 +63,11 @@ export function bridgeMac({ balancer }: LocalNetwork, found: readonly FoundItem[
 /** An encrypted network gets no tunnel before clear text is blocked. */
 function maySend({ found }: Facts, { isEncrypted }: OverlayPlan): boolean {
   return !isEncrypted || itemsOf(found(ENCRYPTION) ?? [], 'policy').some(({ index }) => index === BLOCK);
+}
+
+function clampOf(plan: OverlayPlan, source: string, linkMtu = Infinity): readonly Item[] {
+  if (linkMtu >= plan.outerMtu) return [];
+  return [{ kind: 'clamp', name: '', mtu: innerMtu({ ...plan, outerMtu: linkMtu }, versionOf(source)) }];
 }
 
 function tunnelsOf({ subnets, isEncrypted }: OverlayPlan, node: OwnNode, own: string, mtu: number): readonly Item[] {

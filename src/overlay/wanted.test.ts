@@ -82,6 +82,21 @@ describe('the wanted state', () => {
   });
 
   it.each([
+    ['as wide', BLUE, OWN_HOST, 1_500, []],
+    ['wider', BLUE, OWN_HOST, 9_000, []],
+    ['unknown', BLUE, OWN_HOST, undefined, []],
+    ['narrower', BLUE, OWN_HOST, 1_420, [1_370]],
+    ['narrower than its option', { ...BLUE, outerMtu: 9_000 }, OWN_HOST, 1_500, [1_450]],
+    ['narrower, with encryption', SECRET, OWN_HOST, 1_421, [1_344]],
+    ['narrower, with IPv6', BLUE, 'fd00::1', 1_280, [1_210]],
+  ])('clamps a network as needed, and leaves its devices, if the link is %s', (_, plan, source, linkMtu, clamps) => {
+    const facts = { ...testFacts([plan], BLOCKING), source };
+    const items = itemsAt({ ...facts, linkMtu });
+    expect(itemsOf(items, 'clamp').map(({ mtu }) => mtu)).toEqual(clamps);
+    expect(items.filter(({ kind }) => kind !== 'clamp')).toEqual(itemsAt({ ...facts, linkMtu: 9_000 }));
+  });
+
+  it.each([
     ['the advertised address', BLUE, OWN_HOST, OWN_HOST],
     ['any address behind NAT', BLUE, '192.168.0.1', ''],
     ['the private address behind NAT if it is encrypted', SECRET, '192.168.0.1', '192.168.0.1'],

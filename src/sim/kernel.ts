@@ -6,6 +6,7 @@ export const SOCKETS: ReadonlySet<Item['kind']> = new Set(['name-server', 'reser
 /** Kinds that are tables of rules. Only the process that wrote one knows what it holds. */
 export const RULES: ReadonlySet<Item['kind']> = new Set([
   'balancer',
+  'clamp',
   'entrance',
   'fence',
   'guard',
@@ -47,6 +48,8 @@ export interface Device {
 export class SimKernel {
   readonly sandboxes = new Map<string, Sandbox>();
   readonly processes = new Set<KernelProcess>();
+  /** Of the device with the machine's address. */
+  linkMtu = 1_500;
   commandMsMax = 15;
   /** Probabilities that a step of a command fails, and that a command hangs for some seconds. */
   failureRate = 0;

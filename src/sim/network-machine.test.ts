@@ -19,6 +19,7 @@ describe('the simulated machine', () => {
       removeContainer: ({ sandbox }) => kernel.removeSandbox(sandbox),
       plug: ({ sandbox }, network, cable, address) =>
         kernel.plug({ sandbox: kernel.addSandbox(sandbox), network, cable, address, mac: macOf(address) }),
+      setLinkMtu: (mtu) => void (kernel.linkMtu = mtu),
       flushRules: (place) => kernel.flush(place),
       lookUp: ({ sandbox }, name) => new SimPackets(() => undefined).lookUp(kernel.addSandbox(sandbox), name),
     };

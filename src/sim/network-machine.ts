@@ -8,7 +8,7 @@ const HANG_MS_MAX = 10_000;
 
 /** The commands that put items, in their order. Items are removed afterwards, in the opposite order. */
 const COMMANDS: readonly (readonly Item['kind'][])[] = [
-  ['bridge', 'tuning', 'guard', 'pass'],
+  ['bridge', 'tuning', 'clamp', 'guard', 'pass'],
   ['address', 'cable', 'tunnel', 'uplink', 'association', 'policy'],
   ['neighbour', 'forward'],
   ['balancer', 'entrance', 'fence', 'shield', 'names'],
@@ -80,6 +80,10 @@ export class SimNetworkMachine implements NetworkMachine, KernelProcess {
   async sourceAddress(): Promise<string> {
     await sleep(this.deps.clock, 1, NEVER);
     return this.kernel.address;
+  }
+
+  async linkMtu(address: string): Promise<number | undefined> {
+    return address === this.kernel.address ? this.kernel.linkMtu : undefined;
   }
 
   async askEngine(_container: Container, question: Question): Promise<Buffer | 'away'> {

@@ -29,6 +29,8 @@ export interface MachineFixture {
   removeContainer(container: Container): void;
   /** Moves a cable into a container, and gives it an address in a subnet of 24 bits. */
   plug(container: Container, network: Place, cable: string, address: string): void;
+  /** Changes the device with the machine's address. */
+  setLinkMtu(mtu: number): void;
   flushRules(place: Place): void;
   /** Resolves a name from inside a container. */
   lookUp(container: Container, name: string): Promise<readonly string[]>;
@@ -85,6 +87,7 @@ const SAMPLES: Readonly<Record<Place['kind'], { readonly items: readonly Item[];
         { kind: 'address', name: `${GATEWAY}/24` },
         { kind: 'address', name: '10.0.1.2/32' },
         { kind: 'tuning', name: '' },
+        { kind: 'clamp', name: '', mtu: 1_370 },
         BALANCER,
         NEIGHBOUR,
         FORWARD,
@@ -96,6 +99,7 @@ const SAMPLES: Readonly<Record<Place['kind'], { readonly items: readonly Item[];
       changed: [
         { ...BRIDGE, mac: '02:42:0a:00:01:09' },
         { ...CABLE, mtu: 1_400 },
+        { kind: 'clamp', name: '', mtu: 1_230 },
         { ...NEIGHBOUR, mac: '02:42:0a:00:01:07' },
         { ...FORWARD, host: '192.0.2.3' },
         { ...UPLINK, address: '192.0.2.253/24' },
@@ -124,7 +128,7 @@ const SAMPLES: Readonly<Record<Place['kind'], { readonly items: readonly Item[];
     encryption: { items: encryptedItems(1), changed: encryptedItems(2) },
   };
 
-const RULES = new Set(['balancer', 'entrance', 'fence', 'guard', 'shield', 'names']);
+const RULES = new Set(['balancer', 'clamp', 'entrance', 'fence', 'guard', 'shield', 'names']);
 const SOCKETS = new Set(['name-server', 'reservation']);
 
 /** The tests that every {@link NetworkMachine} must pass. Call it in a `describe`. */
@@ -268,6 +272,14 @@ export function testNetworkMachine(make: () => MachineFixture, hasEsp = true): v
     await answering('10.0.1.4').apply(BLUE, { put: [{ kind: 'name-server', name: GATEWAY }], remove: [] });
     machine.close();
     expect(await fixture.lookUp(container, 'web')).toEqual(['10.0.1.4']);
+  });
+
+  it('tells the present MTU of the device with an address', async () => {
+    for (const mtu of [1_280, 9_000]) {
+      fixture.setLinkMtu(mtu);
+      expect(await machine.linkMtu(GATEWAY_BRIDGE.gateway)).toBe(mtu);
+    }
+    expect(await machine.linkMtu('203.0.113.1')).toBeUndefined();
   });
 
   it.each([GATEWAY_BRIDGE.gateway, '203.0.113.1'])(

@@ -14,6 +14,7 @@ import { ContainerRules } from './container-rules.js';
 import { Encryption } from './encryption.js';
 import { Fence } from './fence.js';
 import { IngressLink } from './ingress-link.js';
+import { linkMtu } from './links.js';
 import { askByDatagram, askOnConnection, DNS_PORT, serversOfMachine } from './name-clients.js';
 import { namespaceKeys } from './namespaces.js';
 import { watchRules } from './rule-watch.js';
@@ -24,6 +25,7 @@ import { runBatch } from './tools.js';
 /** This machine, read and changed with `ip`, `bridge`, `nft` and `iptables`. */
 export class LinuxMachine implements NetworkMachine {
   readonly sourceAddress = ownSource;
+  readonly linkMtu = linkMtu;
   readonly nameServers = serversOfMachine;
   readonly #fixed: { readonly host: IngressLink; readonly fence: Fence; readonly encryption: Encryption };
   readonly #namespaces = new Map<string, NetworkNamespace>();
@@ -36,7 +38,7 @@ export class LinuxMachine implements NetworkMachine {
   #forgetting = Promise.resolve();
   #listener: MachineListener | undefined;
 
-  constructor(log: Logger) {
+  constructor(private readonly log: Logger) {
     this.#fixed = { host: new IngressLink(log), fence: new Fence(), encryption: new Encryption() };
   }
 
@@ -98,6 +100,7 @@ export class LinuxMachine implements NetworkMachine {
         key,
         (question) => this.#listener?.onQuestion(question),
         (moved) => this.#forget(moved),
+        this.log,
       );
     this.#namespaces.set(key, namespace);
     return namespace;

@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 
+import type { Logger } from '../../base/index.js';
 import {
   itemsOf,
   namesOf,
@@ -8,6 +9,7 @@ import {
   type Item,
   type MachineListener,
 } from '../../overlay/index.js';
+import { Clamp } from './clamp.js';
 import { neighbourRemoval, putTunnel, putUplink } from './devices.js';
 import { BRIDGE, listLinks, OUT } from './links.js';
 import { DNS_PORT } from './name-clients.js';
@@ -26,6 +28,7 @@ export class NetworkNamespace {
   readonly nameServers = new Map<string, NameListener>();
   readonly #namespace: string;
   readonly #balancer = new Table('balancer', TABLE, balancerRules);
+  readonly #clamp: Clamp;
   /** The last MAC address of each remote address, also of those that are gone. */
   readonly #macs = new Map<string, string>();
 
@@ -34,7 +37,9 @@ export class NetworkNamespace {
     private readonly onQuestion: MachineListener['onQuestion'],
     /** Called for remote addresses that have got another MAC address. */
     private readonly onMoved: (addresses: readonly string[]) => void,
+    log: Logger,
   ) {
+    this.#clamp = new Clamp(log);
     this.#namespace = namespacePath(key);
   }
 
@@ -44,14 +49,15 @@ export class NetworkNamespace {
       await this.#remove();
       return [];
     }
-    const [devices, balancer, tuned] = await Promise.all([
+    const [devices, balancer, clamp, tuned] = await Promise.all([
       readDevices(namespace, this.key),
       this.#balancer.read(namespace),
+      this.#clamp.read(namespace),
       isTuned(namespace),
     ]);
     this.#noteMacs(devices);
     const servers = [...this.nameServers.keys()].map((name): Item => ({ kind: 'name-server', name }));
-    return [...devices, ...balancer, ...(tuned ? [{ kind: 'tuning', name: '' } as const] : []), ...servers];
+    return [...devices, ...balancer, ...clamp, ...(tuned ? [{ kind: 'tuning', name: '' } as const] : []), ...servers];
   }
 
   /** New tasks are reachable before the rules send to them, and old ones until the rules have stopped. */
@@ -60,6 +66,7 @@ export class NetworkNamespace {
     if (namesOf(remove, 'bridge').length > 0) return this.#remove();
     for (const { mac } of itemsOf(put, 'bridge')) await this.#putBridge(mac);
     await runAll([
+      () => this.#clamp.apply(namespace, changes),
       ...itemsOf(put, 'tunnel').map((tunnel) => () => putTunnel(this.key, tunnel)),
       () => runBatch(namespace, 'bridge', forwardAdditions(changes)),
       () => runBatch(namespace, 'ip', additions(changes)),

@@ -8,6 +8,9 @@ type Settings = Readonly<Record<string, number>>;
 /** The kernel's settings in a network's namespace. Some exist only once a module is loaded. */
 const SETTINGS: Settings = {
   'ipv4/ip_forward': 1,
+  // A tunnel's own "fragmentation needed" keeps the connection of the packet that caused it, so NAT garbles it. But the
+  // tunnel also notes the size in the route. With this, the balancer then answers the repeated packet itself.
+  'ipv4/ip_forward_use_pmtu': 1,
   // Containers must reach other subnets through their gateway.
   'ipv4/conf/all/send_redirects': 0,
   [`ipv4/conf/${BRIDGE}/send_redirects`]: 0,

@@ -13,7 +13,7 @@ type Events = Readonly<Record<string, (host: Host) => Promise<void> | void>>;
 
 /** What happens to the cluster. Events overlap. */
 export class Faults {
-  /** The last time that something was removed of which no process is told. */
+  /** The last time that something was removed or changed of which no process is told. */
   damagedMs = -Infinity;
   readonly #pending = new Set<Promise<void>>();
 
@@ -70,6 +70,10 @@ export class Faults {
       ),
     'the firewall is flushed': ({ kernel }) => kernel.flush(HOST, FENCE, ENCRYPTION),
     'devices or rules are removed': (host) => this.#damage(host),
+    'the MTU of the link changes': ({ kernel }) => {
+      this.damagedMs = this.world.nowMs;
+      kernel.linkMtu = this.world.pick([1_280, 1_420, 1_500, 9_000]) ?? kernel.linkMtu;
+    },
     'the keys rotate': () => this.#operate('rotateKeys'),
     'a service is redefined': () => this.#operate('redefine'),
     'a service comes or goes': () => this.#operate('addOrRemoveService'),

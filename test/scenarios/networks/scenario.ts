@@ -154,6 +154,7 @@ class Scenario {
     await world.meet('nothing is left over', this.#endMs(TIDY_MS_MAX), () =>
       world.hosts.flatMap((host) => leftovers(world, host)),
     );
+    await world.meet('networks fit their links', this.#endMs(REACHED_MS_MAX), () => world.hosts.flatMap(misfits));
     await this.#settle();
   }
 
@@ -216,4 +217,15 @@ class Scenario {
         .map((name) => `${name} has not converged`),
     ];
   }
+}
+
+/** All networks here have the default MTU. */
+function misfits({ kernel }: Host): readonly string[] {
+  const excess = Math.max(1_500 - kernel.linkMtu, 0);
+  return kernel.places.flatMap((place) =>
+    kernel
+      .entries(place, 'tunnel')
+      .filter(({ item: { mtu } }) => (kernel.entry(place, 'clamp')?.item.mtu ?? mtu) !== mtu - excess)
+      .map(({ item }) => `${item.name} on ${kernel.host} does not fit ${kernel.linkMtu} bytes`),
+  );
 }

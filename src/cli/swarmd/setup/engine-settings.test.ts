@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 
-import { engineObstacle, socketObstacle } from './engine-settings.js';
+import { engineObstacle, engineStart, mtuWarning, socketObstacle } from './engine-settings.js';
 import { parseProperties } from './systemd.js';
 
 const CONFIG = '/etc/docker/daemon.json';
@@ -21,6 +21,17 @@ ${more}`;
 }
 
 describe('an engine', () => {
+  it.each<[string, string, string | undefined]>([
+    ['', '', undefined],
+    ['', '{"mtu": 1400, "default-network-opts": {"bridge": {"com.docker.network.driver.mtu": "1400"}}}', undefined],
+    ['', '{"default-network-opts": {"overlay": {"com.docker.network.driver.mtu": "1400"}}}', '1400'],
+    ['--default-network-opt overlay=com.docker.network.driver.mtu=1300', 'null', '1300'],
+    ['--default-network-opt=overlay=com.docker.network.driver.mtu=1280', '{}', '1280'],
+  ])('with "%s" and %j is warned of its default MTU for overlay networks: %s', (flags, config, mtu) => {
+    const start = engineStart(parseProperties(`ExecStart=${shown(`/usr/bin/dockerd ${flags}`)}`), () => config);
+    expect(mtuWarning(start, () => config)?.split('=')[1]).toBe(mtu);
+  });
+
   it.each<[string, Files]>([
     ['-H fd:// --containerd=/run/containerd/containerd.sock $OPTS', {}],
     ['--host=fd:// -H tcp://127.0.0.1:2375 -H unix:///srv/docker.sock --host-gateway-ip 10.0.0.1', { [CONFIG]: '' }],

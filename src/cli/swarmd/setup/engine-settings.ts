@@ -1,5 +1,6 @@
 import { basename, posix } from 'node:path';
 
+import { MTU_OPTION } from '../../../api/index.js';
 import { errorText } from '../../../base/index.js';
 import { parseProperties, wordsOf, type Properties } from './systemd.js';
 import { API_SOCKET, ENGINE_SOCKET, UNIT_FILES } from './units.js';
@@ -15,6 +16,8 @@ export interface EngineStart {
   readonly configFile: string;
   /** The values of -H. */
   readonly hosts: readonly string[];
+  /** The values of --default-network-opt. */
+  readonly networkOptions: readonly string[];
   /** The files that the command line comes from. */
   readonly sources: readonly string[];
 }
@@ -31,6 +34,7 @@ export function engineStart(service: Properties, read: Read): EngineStart {
     program: words[0] ?? '',
     configFile: flagValues(words, /^--config-file(?:=(.*))?$/).at(-1) ?? CONFIG_FILE,
     hosts: flagValues(words, /^(?:-H=?|--host=|--host$)(.+)?$/),
+    networkOptions: flagValues(words, /^--default-network-opt(?:=(.*))?$/),
     sources: [...unitFilesOf(service), ...files.filter((path) => read(path) !== undefined)],
   };
 }
@@ -50,6 +54,19 @@ export function engineObstacle(service: Properties, read: Read): string | undefi
   } catch (error) {
     return `the engine would not start again with ${start.configFile} (${errorText(error)}): correct that file`;
   }
+}
+
+/** Tells of a default MTU for overlay networks. It does not reach ours, and the engine's API does not show it. */
+export function mtuWarning({ configFile, networkOptions }: EngineStart, read: Read): string | undefined {
+  type Config = { readonly 'default-network-opts'?: { readonly overlay?: Readonly<Record<string, string>> } } | null;
+  const configured = (JSON.parse(read(configFile)?.trim() || '{}') as Config)?.['default-network-opts'];
+  const flagged = networkOptions.findLast((option) => option.startsWith(`overlay=${MTU_OPTION}=`));
+  const mtu = flagged?.split('=')[2] ?? configured?.overlay?.[MTU_OPTION];
+  if (mtu === undefined) return undefined;
+  return (
+    `swarmd ignores the engine's default MTU for overlay networks, and follows the MTU of the node's interface: ` +
+    `if that is above ${mtu}, lower it, or create the networks with --opt ${MTU_OPTION}=${mtu}`
+  );
 }
 
 /** Why our drop-in would not move the socket, or would close another one. Drop-ins apply in the order of their names. */

@@ -3,7 +3,7 @@ import { basename } from 'node:path';
 import { errorText, NEVER, within } from '../../../base/index.js';
 import type { EngineInfo } from '../../../platform/index.js';
 import { runningContainers, type RunningContainer } from './containers.js';
-import { engineObstacle, engineStart, socketObstacle } from './engine-settings.js';
+import { engineObstacle, engineStart, mtuWarning, socketObstacle } from './engine-settings.js';
 import { refused, type Host } from './host.js';
 import type { Present } from './plan.js';
 import { dependentsOfDocker, propertiesOf } from './systemd.js';
@@ -66,7 +66,11 @@ export async function checkEngine(host: Host): Promise<SocketAccess> {
   if (filled !== undefined)
     throw refused(`${filled} is a directory with files, and must become a socket: move it away`);
 
-  const { program, configFile } = engineStart(service, read);
+  const start = engineStart(service, read);
+  const { program, configFile } = start;
+  const warning = mtuWarning(start, read);
+  // As a comment, because the output of --dry-run is a script.
+  if (warning !== undefined) host.say(`# warning: ${warning}`);
   if (basename(program) === 'dockerd' && read(configFile) !== undefined) {
     await host.run([program, '--validate', '--config-file', configFile], NEVER).catch((error: unknown) => {
       // Engines before 23 lack the flag.
