@@ -5,6 +5,7 @@ import { words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import {
   addSwarmd,
+  inside,
   joinWorker,
   MACHINES,
   startMachine,
@@ -103,6 +104,28 @@ requires(MACHINES)('the addresses that overlay networks use between machines', (
   it("sends both to a worker's advertised address, although it reaches the manager from another", async () => {
     await expectTasksToMeet(`--advertise-addr ${manager.address}`, `--advertise-addr ${DIRECT[1]} ${manager.address}`);
     await expectLinks(worker, 'direct', 'direct');
+  });
+
+  it('follows a worker to its new address', async () => {
+    const move = (from: string, to: string) =>
+      worker.view.run(`ip address delete ${from}/24 dev direct; ip address add ${to}/24 dev direct`);
+    await expectTasksToMeet(`--advertise-addr ${DIRECT[0]}`, DIRECT[0]);
+    await move(DIRECT[1], '10.214.0.3');
+    onTestFinished(async () => void (await move('10.214.0.3', DIRECT[1])));
+    await manager.view.sees({ [`page ${DIRECT[0]} 8080`]: 'right' });
+    await (await inside(manager, 'left')).sees({ 'page right': 'right' });
+    await (await inside(worker, 'right')).sees({ 'page left': 'left' });
+  });
+
+  it('joins and promotes a node by IPv6, with the default listen address', async () => {
+    for (const [at, { view }] of [manager, worker].entries()) {
+      await view.run(`ip address add fd00:8::${at + 1}/64 dev direct nodad`);
+    }
+    await manager.docker.ok(words('swarm init --advertise-addr fd00:8::1'));
+    await joinWorker(manager, worker, '[fd00:8::1]');
+    await manager.docker.ok(words('node promote worker'));
+    const status = words('node inspect --format {{.ManagerStatus.Addr}},{{.ManagerStatus.Reachability}} worker');
+    await eventually(async () => expect(await worker.docker.ok(status)).toBe('[fd00:8::2]:2377,reachable'));
   });
 
   it('takes the address of an interface without a carrier', async () => {

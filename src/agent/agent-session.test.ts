@@ -292,15 +292,17 @@ describe('a session', () => {
       dispatcher.sessionMessages.push(create(SessionMessageSchema, { node, networkBootstrapKeys: keys, ...fields }));
       await clock.settle();
     };
-    await push({ node: { ...node, meta: { version: { index: 7n } }, status: { addr: 'other' } } });
+    await push({ node: { ...node, meta: { version: { index: 7n } }, status: { message: 'other' } } });
     expect([configured, keysSet]).toEqual([['1'], [3]]);
+    await push({ node: { ...node, status: { addr: '192.0.2.7' } } });
+    expect(configured).toEqual(['1', '1']);
     await push({ node: create(NodeSchema, { id: 'node-1', spec: { annotations: { labels: { a: '2' } } } }) });
     await push({ networkBootstrapKeys: [...keys.slice(1), { ...keys[0], lamportTime: 4n }] });
     await push({ networkBootstrapKeys: [] });
     expect([configured, keysSet]).toEqual([
-      ['1', '2', '1'],
+      ['1', '1', '2', '1'],
       [3, 3],
     ]);
-    expect(messages).toHaveLength(5);
+    expect(messages).toHaveLength(6);
   });
 });

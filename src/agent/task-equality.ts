@@ -29,8 +29,9 @@ function withoutTimestamp(status: TaskStatus): TaskStatus {
   return { ...status, timestamp: undefined };
 }
 
-/** Whether two versions of a node are equal for an executor. Ignores status and meta. */
+/** Whether two versions of a node are equal for an executor. Ignores meta, and all of the status but the address. */
 export function sameNode(a: Node, b: Node): boolean {
+  if ((a.status?.addr ?? '') !== (b.status?.addr ?? '')) return false;
   return a === b || equals(NodeSchema, withoutProgress(a), withoutProgress(b));
 }
 

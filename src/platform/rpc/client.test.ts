@@ -397,18 +397,22 @@ describe('listening', () => {
       heartbeat: (_, context) => Promise.resolve(void seen.push(context.remoteAddr)).then(() => ({})),
     });
     const tls = { identity, authorization };
-    for (const listenAddr of ['[::1]:0', ':0']) {
+    const ways = [
+      ['[::1]:0', '[::1]'],
+      [':0', '127.0.0.1'],
+      ['0.0.0.0:0', '[::1]'],
+      ['0.0.0.0:0', '127.0.0.1'],
+      ['[::]:0', '127.0.0.1'],
+    ] as const;
+    for (const [listenAddr, host] of ways) {
       const server = await network.listen(listenAddr, { services: [watcher], tls });
       const { port } = new URL(`https://${server.addr}`);
-      const channel = network.dial(listenAddr === ':0' ? `127.0.0.1:${port}` : server.addr, {
-        kind: 'mutual',
-        identity,
-      });
+      const channel = network.dial(`${host}:${port}`, { kind: 'mutual', identity });
+      if (listenAddr !== ':0') expect(server.addr).toBe(listenAddr.replace(/0$/, port));
       await heartbeat(channel);
       channel.close();
       await server.close();
     }
-    expect(seen[0]).toMatch(/^\[::1\]:\d+$/);
-    expect(seen[1]).toMatch(/^127\.0\.0\.1:\d+$/);
+    expect(seen.map((addr) => addr.replace(/:\d+$/, ''))).toEqual(ways.map(([, host]) => host));
   });
 });

@@ -5,7 +5,7 @@ import { constants as cryptoConstants } from 'node:crypto';
 import { dirname } from 'node:path';
 import type { TLSSocket } from 'node:tls';
 
-import { Code, joinHostPort, splitHostPort, SwarmError } from '../../base/index.js';
+import { Code, isUnspecifiedHost, joinHostPort, splitHostPort, SwarmError } from '../../base/index.js';
 import {
   admit,
   type BoundService,
@@ -48,12 +48,14 @@ export async function listenTls(addr: string, options: ListenOptions, deps: Serv
     assumeHttp2(socket);
     if (!socket.authorized && isVouchedFor(socket, identity.current().rootPem, 'client')) socket.authorized = true;
   });
-  await listening(server, host === '' ? { port } : { host, port }, { kind: 'tcp', address: addr });
+  // As in Go, 0.0.0.0 and :: mean both IP versions. Without a host, Node.js takes both, or IPv4 if there is no other.
+  const isEverywhere = isUnspecifiedHost(host);
+  await listening(server, isEverywhere ? { port } : { host, port }, { kind: 'tcp', address: addr });
   const subscription = identity.subscribe(() => server.setSecureContext(serverTlsOptions(identity.current())));
   server.once('close', () => subscription[Symbol.dispose]());
   const bound = server.address() as AddressInfo;
   return new Http2RpcServer(
-    joinHostPort(bound.address, bound.port),
+    joinHostPort(isEverywhere && host !== '' ? host : bound.address, bound.port),
     server,
     options.services,
     (method, caller, metadata) => admit(method, caller, metadata, authorization),
