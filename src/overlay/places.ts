@@ -1,4 +1,4 @@
-import { canceled, LinkedController } from '../base/index.js';
+import { canceled, LinkedController, WakeUp } from '../base/index.js';
 import type { WantedPlace } from './facts.js';
 import { placeKey, type Place } from './machine.js';
 import { Upkeep, type UpkeepDeps } from './upkeep.js';
@@ -14,6 +14,8 @@ export class Places {
   revision = 0;
   readonly #kept = new Map<string, Kept>();
   #wanted: ReadonlyMap<string, WantedPlace> = new Map();
+  #crash: unknown;
+  readonly #crashed = new WakeUp();
 
   constructor(
     private readonly deps: UpkeepDeps,
@@ -43,6 +45,12 @@ export class Places {
     return places.every((place) => (this.get(place)?.applied ?? revision) >= revision);
   }
 
+  /** Rejects when a loop has ended with a bug, because nobody would keep its place any more, or when the signal aborts. */
+  async watch(signal: AbortSignal): Promise<never> {
+    await this.#crashed.wait(signal);
+    throw this.#crash;
+  }
+
   /** Resolves when the signal has ended all loops. */
   async ended(): Promise<void> {
     await Promise.all([...this.#kept.values()].map(({ ended }) => ended));
@@ -60,7 +68,12 @@ export class Places {
       this.deps.onAttempt(attempted, isNews);
     };
     const upkeep = new Upkeep(place, { ...this.deps, onAttempt });
-    const ended = upkeep.run(life.signal).catch(() => life[Symbol.dispose]());
+    const ended = upkeep.run(life.signal).catch((error: unknown) => {
+      life[Symbol.dispose]();
+      if (life.signal.aborted && error === life.signal.reason) return;
+      this.#crash ??= error;
+      this.#crashed.notify();
+    });
     this.#kept.set(key, { upkeep, ended });
   }
 }

@@ -115,6 +115,7 @@ export class Reconciler {
         (inner) => this.#followChanges(inner),
         (inner) => this.#followContainers(inner),
         (inner) => this.#followAddress(inner),
+        (inner) => this.places.watch(inner),
       ]);
     } finally {
       if (this.signal.aborted) await this.places.ended();

@@ -1,6 +1,7 @@
-import { existsSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 
 import { rulesObstacle } from './obstacle.js';
 
@@ -8,4 +9,11 @@ it.runIf(existsSync('/usr/sbin/nft'))('an nft that does not know the rules is re
   expect(rulesObstacle('table ip swarmkit-ts-check {\n  chain new {\n    a rule of tomorrow\n  }\n}\n')).toMatch(
     /^networks between nodes need rules that nft refuses here \(version \d\S+ is new enough\): .*:3:\d+.* [Ee]rror/,
   );
+});
+
+it('an nft that dies of the rules refuses them', () => {
+  const directory = mkdtempSync(`${tmpdir()}/nft-`);
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  writeFileSync(`${directory}/nft`, '#!/bin/sh\nkill -KILL $$\n', { mode: 0o755 });
+  expect(rulesObstacle('', `${directory}/nft`)).toMatch(/is new enough\): it ended with SIGKILL$/);
 });

@@ -19,13 +19,13 @@ export function overlayObstacle(): string | undefined {
 }
 
 /** Why nftables or the kernel refuses these rules. Only checks them. */
-export function rulesObstacle(rules: string): string | undefined {
-  const nft = pathOf('nft');
+export function rulesObstacle(rules: string, nft = pathOf('nft')): string | undefined {
   if (nft === undefined) return undefined;
   const options = { input: rules, env: { LC_ALL: 'C' }, encoding: 'utf8' } as const;
-  const { status, stderr } = spawnSync(nft, ['--check', '--file', '-'], options);
-  if (status === 0 || status === null) return undefined;
-  const [why = ''] = stderr.trim().split('\n');
+  const { status, signal, stderr } = spawnSync(nft, ['--check', '--file', '-'], options);
+  // With neither, it has not started, which says nothing about the rules.
+  if (status === 0 || (status ?? signal) === null) return undefined;
+  const why = signal === null ? stderr.trim().split('\n')[0] : `it ended with ${signal}`;
   return `networks between nodes need rules that nft refuses here (version ${NFTABLES} is new enough): ${why}`;
 }
 
