@@ -36,9 +36,9 @@ requires(MACHINES)('the addresses that overlay networks use between machines', (
   let worker: Machine;
 
   /** Each machine has a LAN of its own. The test's namespace routes between them. */
-  const start = async (name: string): Promise<OurMachine> => {
+  const start = async (name: string, legacyFor: 'engine' | 'swarmd'): Promise<OurMachine> => {
     const lan = await lab.network();
-    const machine = await startMachine(lab, lan, name);
+    const machine = await startMachine(lab, lan, name, { legacyFor });
     await machine.view.run(`for to in 10.213.0.0/16 198.51.100.0/24; do ip route add $to via ${lan.address}; done`);
     return addSwarmd(lab, machine);
   };
@@ -81,8 +81,8 @@ requires(MACHINES)('the addresses that overlay networks use between machines', (
   };
 
   beforeAll(async () => {
-    manager = await start('manager');
-    worker = await start('worker');
+    manager = await start('manager', 'engine');
+    worker = await start('worker', 'swarmd');
     await manager.view.run(`ip link add direct type veth peer name direct netns ${worker.name}`);
     for (const [at, { view }] of [manager, worker].entries()) {
       await view.run(`ip address add ${DIRECT[at]}/24 dev direct; ip link set direct up`);
@@ -104,6 +104,24 @@ requires(MACHINES)('the addresses that overlay networks use between machines', (
   it("sends both to a worker's advertised address, although it reaches the manager from another", async () => {
     await expectTasksToMeet(`--advertise-addr ${manager.address}`, `--advertise-addr ${DIRECT[1]} ${manager.address}`);
     await expectLinks(worker, 'direct', 'direct');
+  });
+
+  it('opens published ports although the engine uses the other iptables, and restores its rule there', async () => {
+    const sets = [
+      [manager, 'iptables-legacy --wait'],
+      [worker, 'iptables-nft'],
+    ] as const;
+    for (const [{ view }, iptables] of sets) await view.run(`${iptables} --policy FORWARD DROP`);
+    await expectTasksToMeet(`--advertise-addr ${manager.address}`, manager.address);
+    for (const [{ view, address, docker }, iptables] of sets.toReversed()) {
+      const ours = `${iptables} --list-rules FORWARD | sed -n 's/^-A \\(.*connmark\\)/\\1/p'`;
+      await OUTSIDE.sees({ [`page ${address} 8080`]: 'right' });
+      await view.run(`${iptables} --delete $(${ours})`);
+      await eventually(async () => expect(await view.run(ours)).toContain('ACCEPT'));
+      if (address !== manager.address) continue;
+      await docker.ok(words('swarm leave --force'));
+      expect(await view.run(ours)).toBe('');
+    }
   });
 
   it('follows a worker to its new address', async () => {

@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path';
 
 import { words, type DockerCli } from './docker-cli.js';
 import type { Dockerd, EngineChoice } from './dockerd.js';
+import { dockerdPath } from './engine-programs.js';
 import type { Lab } from './lab.js';
 import type { NetworkNamespace, TestNetwork } from './network.js';
 import { site, Viewpoint } from './probes.js';
@@ -17,7 +18,7 @@ export const MACHINES = { root: true, dockerd: true, netns: true, cli: true, new
 export const NFT_ERROR = 'Error: Could not process rule: Cannot allocate memory';
 
 /** A network namespace with a Docker engine. */
-export interface Machine extends NetworkNamespace {
+export interface Machine extends NetworkNamespace, Pick<MachineOptions, 'legacyFor'> {
   readonly hostname: string;
   readonly view: Viewpoint;
   readonly dockerd: Dockerd;
@@ -38,22 +39,29 @@ export interface OurMachine extends Machine {
 
 interface MachineOptions extends EngineChoice {
   readonly nameServers?: readonly string[];
+  /** Which program takes iptables-legacy for `iptables`. */
+  readonly legacyFor?: 'engine' | 'swarmd' | undefined;
 }
 
 export async function startMachine(
   lab: Lab,
   network: TestNetwork,
   hostname: string,
-  { nameServers = [network.address], ...choice }: MachineOptions = {},
+  { nameServers = [network.address], legacyFor, ...choice }: MachineOptions = {},
 ): Promise<Machine> {
   const namespace = await network.namespace();
+  const legacy = legacyFor === 'engine' ? await linkLegacy(lab.makeDirectory()) : undefined;
   const dockerd = await lab.dockerd(hostname, {
+    env:
+      legacy === undefined
+        ? {}
+        : { PATH: `${legacy}:${dirname(dockerdPath(choice.engine ?? 'newest'))}:${process.env['PATH']}` },
     netns: namespace.name,
     args: nameServers.flatMap((server) => ['--dns', server]),
     ...choice,
   });
   const docker = newestCli(lab, dockerd);
-  return { ...namespace, hostname, view: viewFrom(namespace.name), dockerd, engine: docker, docker };
+  return { ...namespace, hostname, legacyFor, view: viewFrom(namespace.name), dockerd, engine: docker, docker };
 }
 
 /** Starts a swarmd with its own Node.js, /usr/local/sbin and resolv.conf. The last names no working server. */
@@ -65,6 +73,7 @@ export async function addSwarmd(lab: Lab, machine: Machine, flags: readonly stri
   await cp(dirname(SWARMD), `${home}/bin`, { recursive: true });
   await symlink(join(SWARMD, '../../dist'), `${home}/dist`);
   await mkdir(`${home}/sbin`);
+  if (machine.legacyFor === 'swarmd') await linkLegacy(`${home}/sbin`);
   await writeFile(`${home}/resolv.conf`, 'nameserver 127.0.0.1\n');
   // Other mounts stay shared, so that the test sees the network namespaces that swarmd makes.
   await writeScript(
@@ -138,6 +147,13 @@ let cliPath: string | undefined;
 
 function newestCli(lab: Lab, target: { readonly socketPath: string }): DockerCli {
   return lab.cli((cliPath ??= installedClis().at(-1)?.path ?? ''), target);
+}
+
+async function linkLegacy(directory: string): Promise<string> {
+  for (const name of ['iptables', 'iptables-restore']) {
+    await symlink('/usr/sbin/xtables-legacy-multi', `${directory}/${name}`);
+  }
+  return directory;
 }
 
 async function writeScript(path: string, text: string): Promise<void> {

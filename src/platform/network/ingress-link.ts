@@ -2,7 +2,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 
 import type { Logger } from '../../base/index.js';
 import { itemsOf, namesOf, type Changes, type FoundItem, type ItemOf } from '../../overlay/index.js';
-import { passRemoval, passSteps } from './pass.js';
+import { PassRules } from './pass-rules.js';
 import { ReservedPorts } from './reserved-ports.js';
 import { entranceRules, PATIENCE, TABLE } from './rules.js';
 import { Table } from './tables.js';
@@ -10,6 +10,7 @@ import { runAll, runTool } from './tools.js';
 
 /** Forwards the published ports of this machine to the ingress network. */
 export class IngressLink {
+  readonly pass = new PassRules();
   readonly #table = new Table('entrance', TABLE, (item) => entranceRules(item, this.#hasPatience));
   readonly #ports: ReservedPorts;
   #reservation: ItemOf<'reservation'> | undefined;
@@ -23,22 +24,17 @@ export class IngressLink {
   }
 
   async read(): Promise<readonly FoundItem[]> {
-    const [listed, table] = await Promise.all([listRules(), this.#readTable()]);
-    const pass: FoundItem = { kind: 'pass', name: '', ...(passSteps(listed).length > 0 ? { isUnknown: true } : {}) };
-    return [
-      ...(passRemoval(listed).length > 0 ? [pass] : []),
-      ...table,
-      ...(this.#reservation ? [this.#reservation] : []),
-    ];
+    const [pass, table] = await Promise.all([this.pass.read(), this.#readTable()]);
+    return [...pass, ...table, ...(this.#reservation ? [this.#reservation] : [])];
   }
 
   async apply(changes: Changes): Promise<void> {
     const { put, remove } = changes;
     if (namesOf(put, 'entrance').length > 0) this.#hasPatience ||= await acceptsPatience();
     await runAll([
-      ...namesOf(put, 'pass').map(() => () => changeRules(passSteps)),
+      ...namesOf(put, 'pass').map(() => () => this.pass.put()),
       () => this.#applyTable(changes),
-      ...namesOf(remove, 'pass').map(() => () => changeRules(passRemoval)),
+      ...namesOf(remove, 'pass').map(() => () => this.pass.remove()),
       ...itemsOf(put, 'reservation').map((item) => async () => this.#reserve(item)),
       ...namesOf(remove, 'reservation').map(() => async () => this.close()),
     ]);
@@ -90,16 +86,6 @@ function loopbackRouting({ bridge }: ItemOf<'entrance'>): string {
 
 async function isOn(setting: string): Promise<boolean> {
   return (await readFile(setting, 'utf8').catch(() => '')) === '1\n';
-}
-
-function listRules(): Promise<string> {
-  return runTool(undefined, ['iptables', '--wait', '--list-rules']);
-}
-
-/** Applies all steps at once. */
-async function changeRules(stepsFor: (listed: string) => readonly string[]): Promise<void> {
-  const input = ['*filter', ...stepsFor(await listRules()), 'COMMIT\n'].join('\n');
-  await runTool(undefined, ['iptables-restore', '--wait', '--noflush'], input);
 }
 
 function acceptsPatience(): Promise<boolean> {

@@ -44,7 +44,11 @@ export class LinuxMachine implements NetworkMachine {
 
   listen(listener: MachineListener): void {
     this.#listener = listener;
-    void watchRules(() => listener.onFirewallChanged(), this.#watching.signal);
+    void watchRules(
+      () => listener.onFirewallChanged(),
+      () => this.#fixed.host.pass.areAlsoLegacy,
+      this.#watching.signal,
+    );
   }
 
   networks(): readonly string[] {

@@ -11,18 +11,22 @@ const OURS = `-m connmark --mark ${MARK} -j `;
  * @param listed the output of `iptables --list-rules`.
  */
 export function passSteps(listed: string): readonly string[] {
-  const lines = listed.split('\n');
-  const forward = lines.flatMap((line) => /^-A FORWARD (.*)/.exec(line)?.[1] ?? []);
+  const forward = listed.split('\n').flatMap((line) => /^-A FORWARD (.*)/.exec(line)?.[1] ?? []);
   const others = forward.filter((rule) => !rule.startsWith(OURS));
   const [user, engine] = [others.indexOf(`-j ${USER_CHAIN}`), others.indexOf('-j DOCKER-FORWARD')];
   // A starting engine moves its own chain to the top, and the operator's only later.
   const isInOrder = user >= 0 && (engine < 0 || user < engine);
   const at = isInOrder ? user + 1 : Math.max(engine, 0);
-  const targets = isInOrder || !lines.includes(`-N ${USER_CHAIN}`) ? ['ACCEPT'] : [USER_CHAIN, 'ACCEPT'];
+  const targets = isInOrder || !hasEngineChain(listed) ? ['ACCEPT'] : [USER_CHAIN, 'ACCEPT'];
   const wanted = targets.map((target) => `${OURS}${target}`);
   const removal = passRemoval(listed);
   if (removal.length === wanted.length && wanted.every((rule, offset) => forward[at + offset] === rule)) return [];
   return [...removal, ...wanted.map((rule, offset) => `-I FORWARD ${at + offset + 1} ${rule}`)];
+}
+
+/** Whether an engine keeps its rules in the listed set. */
+export function hasEngineChain(listed: string): boolean {
+  return listed.split('\n').includes(`-N ${USER_CHAIN}`);
 }
 
 /** The commands that remove these rules. Releases up to 0.5.0 put one into the operator's chain. */

@@ -2,7 +2,8 @@ import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { setTimeout as delay } from 'node:timers/promises';
 
-import { runTool, TOOL_ENVIRONMENT } from './tools.js';
+import { isPlainNft } from './pass-rules.js';
+import { TOOL_ENVIRONMENT } from './tools.js';
 
 /** How often to look where changes cannot be noticed. */
 const POLL_PERIOD_MS = 2_000;
@@ -13,16 +14,30 @@ const MONITOR = 'exec 3<&0; (read -r _ <&3; kill 0) >/dev/null & exec nft monito
 const RELEVANT =
   /^\w+ rule ip filter (FORWARD|DOCKER-USER) |^delete \w+ (ip6?|inet) swarmkit-ts|^delete table|^# ERROR/;
 
-/** Tells when this machine's firewall may have changed, as it does when it or the engine restarts. Never rejects. */
-export async function watchRules(onChanged: () => void, signal: AbortSignal): Promise<void> {
-  // Older versions of iptables have rules of their own, which nft does not see.
-  const usesNftables = (await runTool(undefined, ['iptables', '--version']).catch(() => '')).includes('nf_tables');
-  while (!signal.aborted) {
-    if (usesNftables) await monitor(onChanged, signal).catch(() => undefined);
-    onChanged();
-    await delay(POLL_PERIOD_MS, undefined, { signal }).catch(() => undefined);
-    if (usesNftables) onChanged();
-  }
+/**
+ * Tells when this machine's firewall may have changed, as it does when it or the engine restarts. Never rejects.
+ * @param areAlsoLegacy whether we have rules in iptables-legacy, although plain `iptables` is nft.
+ */
+export async function watchRules(
+  onChanged: () => void,
+  areAlsoLegacy: () => boolean,
+  signal: AbortSignal,
+): Promise<void> {
+  const usesNftables = await isPlainNft().catch(() => false);
+  const pause = (): Promise<void> => delay(POLL_PERIOD_MS, undefined, { signal }).catch(() => undefined);
+  // nft does not see legacy rules.
+  const poll = async (): Promise<void> => {
+    for (; !signal.aborted; await pause()) if (!usesNftables || areAlsoLegacy()) onChanged();
+  };
+  const follow = async (): Promise<void> => {
+    while (!signal.aborted) {
+      await monitor(onChanged, signal).catch(() => undefined);
+      onChanged();
+      await pause();
+      onChanged();
+    }
+  };
+  await Promise.all([poll(), ...(usesNftables ? [follow()] : [])]);
 }
 
 async function monitor(onChanged: () => void, signal: AbortSignal): Promise<void> {

@@ -1,0 +1,77 @@
+import { readFile } from 'node:fs/promises';
+
+import type { FoundItem } from '../../overlay/index.js';
+import { hasEngineChain, passRemoval, passSteps } from './pass.js';
+import { runAll, runTool } from './tools.js';
+
+const [PLAIN, LEGACY, NFT] = ['iptables', 'iptables-legacy', 'iptables-nft'];
+
+interface RuleSet {
+  readonly tool: string;
+  readonly listed: string;
+}
+
+/**
+ * Our rules in `FORWARD`. The kernel has two sets of iptables rules, legacy and nft, and a packet must pass both. So
+ * ours go into the set of plain `iptables`, and into the other one too if the engine uses that.
+ */
+export class PassRules {
+  /** Whether some of them are in the legacy set, although plain `iptables` is nft. */
+  areAlsoLegacy = false;
+  #otherTool: string | undefined;
+
+  async read(): Promise<readonly FoundItem[]> {
+    const sets = await this.#list();
+    if (sets.every(({ listed }) => passRemoval(listed).length === 0)) return [];
+    return [{ kind: 'pass', name: '', ...(sets.some((set) => stepsIn(set).length > 0) ? { isUnknown: true } : {}) }];
+  }
+
+  put(): Promise<void> {
+    return this.#change(stepsIn);
+  }
+
+  remove(): Promise<void> {
+    return this.#change(({ listed }) => passRemoval(listed));
+  }
+
+  /** Applies all steps of a set at once. */
+  async #change(stepsFor: (set: RuleSet) => readonly string[]): Promise<void> {
+    const restore = async (set: RuleSet): Promise<void> => {
+      const steps = stepsFor(set);
+      if (steps.length === 0) return;
+      const input = ['*filter', ...steps, 'COMMIT\n'].join('\n');
+      await runTool(undefined, [`${set.tool}-restore`, '--wait', '--noflush'], input);
+    };
+    await runAll((await this.#list()).map((set) => () => restore(set)));
+  }
+
+  async #list(): Promise<readonly RuleSet[]> {
+    this.#otherTool ??= (await isPlainNft()) ? LEGACY : NFT;
+    const tool = this.#otherTool;
+    // Listing the legacy set would load its modules and create it. A machine may also lack the other tool.
+    const mayExist = tool === NFT || (await hasLegacySet());
+    const [plain, other] = await Promise.all([listRules(PLAIN), mayExist ? listRules(tool).catch(() => '') : '']);
+    this.areAlsoLegacy = tool === LEGACY && hasEngineChain(other);
+    return [
+      { tool: PLAIN, listed: plain },
+      { tool, listed: other },
+    ];
+  }
+}
+
+/** Whether plain `iptables` keeps its rules in nftables. */
+export async function isPlainNft(): Promise<boolean> {
+  return (await runTool(undefined, [PLAIN, '--version'])).includes('nf_tables');
+}
+
+function stepsIn({ tool, listed }: RuleSet): readonly string[] {
+  return tool === PLAIN || hasEngineChain(listed) ? passSteps(listed) : passRemoval(listed);
+}
+
+function listRules(tool: string): Promise<string> {
+  return runTool(undefined, [tool, '--wait', '--list-rules']);
+}
+
+async function hasLegacySet(): Promise<boolean> {
+  return /^filter$/m.test(await readFile('/proc/self/net/ip_tables_names', 'utf8').catch(() => ''));
+}
