@@ -22,6 +22,7 @@ import { bindService, type BoundService } from '../../rpc/index.js';
 import { removeResource } from '../../store/index.js';
 import { assign } from './assign.js';
 import { volumeChecksService } from './checks.js';
+import { VolumeClaims } from './claims.js';
 import type { DataDeps } from './deps.js';
 import { DataKeeper } from './keeper.js';
 import { DataListing } from './listing.js';
@@ -40,21 +41,20 @@ const CONNECT_MS = 15_000;
 /** The Data service, and the keeper of its records. */
 export class DataServer implements Component {
   readonly #deps: DataDeps;
-  readonly #keeper: DataKeeper;
+  readonly #claims = new VolumeClaims();
   readonly #listing: DataListing;
   readonly #moves = new Set<LinkedController>();
 
   constructor(deps: DataDeps) {
     this.#deps = { ...deps, log: deps.log.child({ module: 'data' }) };
-    this.#keeper = new DataKeeper(this.#deps);
     this.#listing = new DataListing(this.#deps);
   }
 
   async run(signal: AbortSignal): Promise<void> {
     try {
       await runTogether(signal, [
-        (inner) => this.#keeper.run(inner),
-        (inner) => new Stamper(this.#deps).run(inner),
+        (inner) => new DataKeeper(this.#deps, this.#claims).run(inner),
+        (inner) => new Stamper(this.#deps, this.#claims).run(inner),
         (inner) => this.#listing.run(inner),
       ]);
     } catch (error) {
@@ -75,11 +75,11 @@ export class DataServer implements Component {
       listData: async (request, { signal }) => ({ volumes: await this.#listing.list(request, signal) }),
       moveData: (wish, { signal }) => this.#follow(wish, signal),
       assignData: async (wish, { signal }) => {
-        using _ = this.#keeper.claim(wish.volumes);
+        using _ = this.#claims.claim(wish.volumes);
         return { consequences: await assign(wish, this.#deps, signal) };
       },
       forgetData: async ({ volume }) => {
-        using _ = this.#keeper.claim([volume]);
+        using _ = this.#claims.claim([volume]);
         await store.update((tx) => {
           checkForgetting(tx, volume);
           removeResource(tx, dataResourceName(volume));
@@ -137,7 +137,7 @@ export class DataServer implements Component {
     await this.#untilConnected(wish.nodeId, life.signal);
     const records = this.#deps.store.view((tx) => planMove(tx, wish, this.#deps.obstacleOn));
     const volumes = records.map(({ volume }) => volume);
-    using _ = this.#keeper.claim(volumes);
+    using _ = this.#claims.claim(volumes);
     this.#moves.add(life);
     try {
       if (records.length > 0) await new Move(wish, records, { ...this.#deps, tell }, life).run();

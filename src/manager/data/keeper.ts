@@ -10,7 +10,7 @@ import {
   TaskState,
   volumePatterns,
 } from '../../api/index.js';
-import { errorText, RetryByKey, runTogether, WakeUp, type Component, type Pace } from '../../base/index.js';
+import { errorText, RetryByKey, runTogether, type Component, type Pace } from '../../base/index.js';
 import {
   by,
   dataRecord,
@@ -23,11 +23,11 @@ import {
   type ReadTransaction,
   type Reconciler,
 } from '../../store/index.js';
+import type { VolumeClaims } from './claims.js';
 import type { DataDeps } from './deps.js';
 import { keepOptionVolumes } from './option-volumes.js';
 import { abandoned, settled } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
-import { beingMoved } from './rules.js';
 import { hasLocalVolumes, repin } from './users.js';
 
 /** For a node that cannot clean up, such as while a container mounts the half copy. */
@@ -35,23 +35,10 @@ const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 30_000, perLaneMax: 4 };
 
 /** Records the volumes of labelled services, keeps the pins, and cleans up after moves that no command drives any more. */
 export class DataKeeper implements Component {
-  readonly #claimed = new Set<string>();
-  readonly #wakeUp = new WakeUp();
-
-  constructor(private readonly deps: DataDeps) {}
-
-  /** Reserves volumes for one command. */
-  claim(volumes: readonly string[]): Disposable {
-    const taken = volumes.find((volume) => this.#claimed.has(volume));
-    if (taken !== undefined) throw beingMoved(taken);
-    for (const volume of volumes) this.#claimed.add(volume);
-    return {
-      [Symbol.dispose]: () => {
-        for (const volume of volumes) this.#claimed.delete(volume);
-        this.#wakeUp.notify();
-      },
-    };
-  }
+  constructor(
+    private readonly deps: DataDeps,
+    private readonly claims: VolumeClaims,
+  ) {}
 
   run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.deps;
@@ -59,11 +46,15 @@ export class DataKeeper implements Component {
     const settling = new RetryByKey(RETRIES, {
       clock,
       laneOf: (key) => key.split(' ')[0] ?? '',
-      work: (key, inner) => this.#settle(key.split(' '), inner),
+      work: (key, outer) => {
+        const [nodeId = '', volume = ''] = key.split(' ');
+        return this.claims.whileFree(volume, outer, (inner) => this.#settle(nodeId, volume, inner));
+      },
       onFailure: (key, _attempts, error) => log.debug({ key, error: errorText(error) }, 'cannot clean up, will retry'),
     });
     return runTogether(signal, [
-      (inner) => runReconciler((tx) => this.#begin(tx, settling), { ...this.deps, wakeUp: this.#wakeUp }, inner),
+      (inner) =>
+        runReconciler((tx) => this.#begin(tx, settling), { ...this.deps, wakeUp: this.claims.released }, inner),
       (inner) => settling.run(inner),
     ]);
   }
@@ -96,7 +87,7 @@ export class DataKeeper implements Component {
   async #keep(batch: Batch, serviceIds: ReadonlySet<string>, pace: Pace): Promise<void> {
     const { random, log } = this.deps;
     for (const record of batch.update(dataRecords)) {
-      if (record.movingTo === '' || this.#claimed.has(record.volume)) continue;
+      if (record.movingTo === '' || this.claims.has(record.volume)) continue;
       batch.update((tx) => putDataRecord(tx, random, abandoned(record)));
       log.warn({ volume: record.volume, 'node.id': record.nodeId }, 'abandoned a move: the volume stays on its node');
     }
@@ -109,10 +100,10 @@ export class DataKeeper implements Component {
     }
   }
 
-  async #settle([nodeId = '', volume = '']: readonly string[], signal: AbortSignal): Promise<void> {
+  async #settle(nodeId: string, volume: string, signal: AbortSignal): Promise<void> {
     const { store, random } = this.deps;
     const [record, node] = store.view((tx) => [dataRecord(tx, volume), tx.get('node', nodeId)] as const);
-    if (record?.unsettledNodeIds.includes(nodeId) !== true || this.#claimed.has(volume)) return;
+    if (record?.unsettledNodeIds.includes(nodeId) !== true) return;
     if (node !== undefined && node.status?.state !== NodeStatus_State.READY) return;
     // Another change of the record leads to another attempt.
     const write = (next: typeof record): Promise<void> =>

@@ -18,6 +18,7 @@ import {
   type Reconciler,
 } from '../../store/index.js';
 import { checkHome } from './checks.js';
+import type { VolumeClaims } from './claims.js';
 import type { DataDeps } from './deps.js';
 import { RemoteVolume } from './remote-volume.js';
 
@@ -29,7 +30,10 @@ const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 600_000, perLaneMax: 4 };
  * earlier nodes of a volume that their copy is outdated: they remember that when a restored swarm does not.
  */
 export class Stamper implements Component {
-  constructor(private readonly deps: DataDeps) {}
+  constructor(
+    private readonly deps: DataDeps,
+    private readonly claims: VolumeClaims,
+  ) {}
 
   run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.deps;
@@ -37,7 +41,10 @@ export class Stamper implements Component {
     const visits = new RetryByKey(RETRIES, {
       clock,
       laneOf: (key) => key.split(' ')[0] ?? '',
-      work: (key, inner) => this.#visit(key.split(' '), inner),
+      work: (key, outer) => {
+        const [nodeId = '', volume = ''] = key.split(' ');
+        return this.claims.whileFree(volume, outer, (inner) => this.#visit(nodeId, volume, inner));
+      },
       onFailure: (key, _attempts, error) => log.debug({ key, error: errorText(error) }, 'cannot stamp, will retry'),
     });
     return runTogether(signal, [
@@ -72,7 +79,7 @@ export class Stamper implements Component {
     };
   }
 
-  async #visit([nodeId = '', volume = '']: readonly string[], signal: AbortSignal): Promise<void> {
+  async #visit(nodeId: string, volume: string, signal: AbortSignal): Promise<void> {
     const { store, random } = this.deps;
     const [record, node] = store.view((tx) => [dataRecord(tx, volume), tx.get('node', nodeId)] as const);
     if (record === undefined || !nodesToVisit(record).includes(nodeId)) return;
