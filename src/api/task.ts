@@ -1,4 +1,4 @@
-import { TaskState, type Task, type TaskSpec } from './messages.js';
+import { TaskState, type ContainerSpec, type Task, type TaskSpec } from './messages.js';
 import { msFromTimestamp } from './time.js';
 
 /** The name of a task as users see it: `service.slot.id`, or `service.node.id` without a slot. */
@@ -6,6 +6,15 @@ export function taskName(task: Task): string {
   if (task.annotations !== undefined && task.annotations.name !== '') return task.annotations.name;
   const slot = task.slot === 0n ? task.nodeId : task.slot.toString();
   return `${task.serviceAnnotations?.name ?? ''}.${slot}.${task.id}`;
+}
+
+/** The last part of such a name. */
+export function taskIdIn(name: string): string {
+  return name.slice(name.lastIndexOf('.') + 1);
+}
+
+export function containerOfSpec(spec: TaskSpec | undefined): ContainerSpec | undefined {
+  return spec?.runtime.case === 'container' ? spec.runtime.value : undefined;
 }
 
 /** Name of a task's runtime as filters spell it; empty if none is set. */

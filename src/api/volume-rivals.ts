@@ -1,8 +1,9 @@
 import { DATA_SHARED_LABEL } from './labels.js';
-import { Mount_Type, type ContainerSpec, type Service } from './messages.js';
+import { Mount_Type, type Service } from './messages.js';
 import { isSwarmImage } from './spec/image-reference.js';
 import { parseSwitch, unlessWrong } from './spec/label-values.js';
 import { slotOfVolume, staysWithData, volumePattern } from './spec/local-volumes.js';
+import { containerOfSpec } from './task.js';
 import { sharesAmongTasks } from './volume-handover.js';
 
 type Declared = Pick<Service, 'id' | 'spec'>;
@@ -30,20 +31,18 @@ function sharesData({ spec }: Declared): boolean {
 }
 
 function writtenPaths(service: Declared, volume: string): readonly string[] {
-  return (containerOf(service)?.mounts ?? []).flatMap(({ type, source, target, readonly, volumeOptions }) => {
-    const pattern = type === Mount_Type.VOLUME && volumePattern(source, service.id, service.spec?.annotations);
-    const isWritten = !readonly && pattern && slotOfVolume(pattern, volume) !== undefined;
-    return isWritten ? `${volumeOptions?.subpath ?? ''}:${target}` : [];
-  });
+  return (containerOfSpec(service.spec?.task)?.mounts ?? []).flatMap(
+    ({ type, source, target, readonly, volumeOptions }) => {
+      const pattern = type === Mount_Type.VOLUME && volumePattern(source, service.id, service.spec?.annotations);
+      const isWritten = !readonly && pattern && slotOfVolume(pattern, volume) !== undefined;
+      return isWritten ? `${volumeOptions?.subpath ?? ''}:${target}` : [];
+    },
+  );
 }
 
 /** The image's tag often changes together with the name, and built images are named after their service. */
 function programOf(service: Declared): string {
-  const { image = '', command = [], args = [] } = containerOf(service) ?? {};
+  const { image = '', command = [], args = [] } = containerOfSpec(service.spec?.task) ?? {};
   const repository = isSwarmImage(image) ? '' : image.replace(/@.*/, '').replace(/:[^/]*$/, '');
   return JSON.stringify([repository, command, args]);
-}
-
-function containerOf({ spec }: Declared): ContainerSpec | undefined {
-  return spec?.task?.runtime.case === 'container' ? spec.task.runtime.value : undefined;
 }

@@ -94,6 +94,10 @@ export function volumePattern(
   return isVolumeName(volumeInSlot(pattern, 1n)) ? pattern : undefined;
 }
 
+export function mountsLocalVolumes({ spec }: Pick<Service, 'spec'>): boolean {
+  return localVolumeSources(spec?.task).length > 0;
+}
+
 export function volumePatterns({ id, spec }: Pick<Service, 'id' | 'spec'>): readonly string[] {
   return localVolumeSources(spec?.task).flatMap((source) => volumePattern(source, id, spec?.annotations) ?? []);
 }

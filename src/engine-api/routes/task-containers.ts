@@ -1,4 +1,4 @@
-import { createdMs, isTerminal, taskName, taskState, TaskState, type Task } from '../../api/index.js';
+import { createdMs, isTerminal, taskIdIn, taskName, taskState, TaskState, type Task } from '../../api/index.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import { ApiError, type HttpRequest } from '../http/index.js';
 import type { RouteContext } from './context.js';
@@ -53,7 +53,7 @@ function taskCalled(tx: ReadTransaction, name: string): Task | undefined {
 
 function candidates(tx: ReadTransaction, name: string): readonly Task[] {
   if (name.includes('.')) {
-    const named = tx.get('task', name.slice(name.lastIndexOf('.') + 1));
+    const named = tx.get('task', taskIdIn(name));
     return named !== undefined && taskName(named) === name ? [named] : inPlace(tx, name).slice(0, 1);
   }
   const begun = name.length < TASK_PREFIX_MIN ? [] : tx.find('task', by.idPrefix(name));

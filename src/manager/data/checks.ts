@@ -6,8 +6,9 @@ import {
   isMoving,
   isOnNode,
   mustHandOver,
-  VolumeCheckSchema,
+  taskIdIn,
   VolumeChecks,
+  VolumeCheckSchema,
   VolumeTrouble,
   type CheckVolumesRequest,
   type DataRecord,
@@ -126,8 +127,4 @@ function holderText(tx: ReadTransaction, next: Task, { volume, runningTasks }: V
 
 function sightIn({ sights }: CheckVolumesRequest, volume: string): VolumeSight | undefined {
   return sights.find((sight) => sight.volume === volume);
-}
-
-function taskIdIn(containerName: string): string {
-  return containerName.slice(containerName.lastIndexOf('.') + 1);
 }

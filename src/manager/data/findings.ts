@@ -4,7 +4,7 @@ import {
   homeName,
   isOnNode,
   localVolumesOf,
-  localVolumeSources,
+  mountsLocalVolumes,
   mountsVolume,
   msFromTimestamp,
   pinOf,
@@ -25,7 +25,7 @@ const UNPINNED_MS = 10_000;
 
 /** What is wrong with local volumes. A service that waits for the node of its volume has its usual finding. */
 export function dataFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
-  const services = tx.find('service', by.all()).filter(({ spec }) => localVolumeSources(spec?.task).length > 0);
+  const services = tx.find('service', by.all()).filter(mountsLocalVolumes);
   return [
     ...services.flatMap((service) => {
       const tasks = tx.find('task', by.service(service.id));

@@ -10,7 +10,7 @@ import {
   TaskState,
   volumePatterns,
 } from '../../api/index.js';
-import { errorText, RetryByKey, runTogether, type Component, type Pace } from '../../base/index.js';
+import { errorText, runTogether, type Component, type Pace } from '../../base/index.js';
 import {
   by,
   dataRecord,
@@ -29,6 +29,7 @@ import { keepOptionVolumes } from './option-volumes.js';
 import { abandoned, settled } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
 import { hasLocalVolumes, repin } from './users.js';
+import { Visits } from './visits.js';
 
 /** For a node that cannot clean up, such as while a container mounts the half copy. */
 const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 30_000, perLaneMax: 4 };
@@ -41,16 +42,11 @@ export class DataKeeper implements Component {
   ) {}
 
   run(signal: AbortSignal): Promise<void> {
-    const { clock, log } = this.deps;
-    // A key is a node's id and a volume.
-    const settling = new RetryByKey(RETRIES, {
-      clock,
-      laneOf: (key) => key.split(' ')[0] ?? '',
-      work: (key, outer) => {
-        const [nodeId = '', volume = ''] = key.split(' ');
-        return this.claims.whileFree(volume, outer, (inner) => this.#settle(nodeId, volume, inner));
-      },
-      onFailure: (key, _attempts, error) => log.debug({ key, error: errorText(error) }, 'cannot clean up, will retry'),
+    const settling = new Visits(RETRIES, {
+      ...this.deps,
+      claims: this.claims,
+      visit: (nodeId, volume, inner) => this.#settle(nodeId, volume, inner),
+      complaint: 'cannot clean up, will retry',
     });
     return runTogether(signal, [
       (inner) =>
@@ -59,7 +55,7 @@ export class DataKeeper implements Component {
     ]);
   }
 
-  #begin(tx: ReadTransaction, settling: RetryByKey): Reconciler {
+  #begin(tx: ReadTransaction, settling: Visits): Reconciler {
     const all = new Set(
       tx.find('service', by.all()).flatMap((service) => (hasLocalVolumes(service) ? service.id : [])),
     );
@@ -77,7 +73,7 @@ export class DataKeeper implements Component {
         dirty = new Set();
         await this.deps.store.batch((batch) => this.#keep(batch, serviceIds, pace));
         for (const { volume, unsettledNodeIds } of this.deps.store.view(dataRecords)) {
-          for (const nodeId of unsettledNodeIds) settling.push(`${nodeId} ${volume}`);
+          for (const nodeId of unsettledNodeIds) settling.plan(nodeId, volume);
         }
         return undefined;
       },

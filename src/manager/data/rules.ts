@@ -9,6 +9,7 @@ import {
   nodeTrouble,
   slotOfVolume,
   staysWithData,
+  taskIdIn,
   TaskState,
   volumeInSlot,
   volumePatterns,
@@ -86,7 +87,7 @@ export function checkNoStrayTask(
   { volume, nodeId }: Pick<DataRecord, 'volume' | 'nodeId'>,
   { users }: VolumeReport,
 ): void {
-  const isOwn = (name: string): boolean => tx.get('task', name.slice(name.lastIndexOf('.') + 1))?.nodeId === nodeId;
+  const isOwn = (name: string): boolean => tx.get('task', taskIdIn(name))?.nodeId === nodeId;
   const stray = users.find(({ name, isTask, isRunning }) => isTask && isRunning && !isOwn(name));
   if (stray === undefined) return;
   throw refusal(

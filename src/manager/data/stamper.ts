@@ -7,7 +7,7 @@ import {
   NodeStatus_State,
   type DataRecord,
 } from '../../api/index.js';
-import { errorText, RetryByKey, runTogether, type Component } from '../../base/index.js';
+import { runTogether, type Component } from '../../base/index.js';
 import {
   dataRecord,
   dataRecords,
@@ -21,6 +21,7 @@ import { checkHome } from './checks.js';
 import type { VolumeClaims } from './claims.js';
 import type { DataDeps } from './deps.js';
 import { RemoteVolume } from './remote-volume.js';
+import { Visits } from './visits.js';
 
 /** Stock and older nodes refuse until they are upgraded, and then they connect anew. */
 const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 600_000, perLaneMax: 4 };
@@ -36,16 +37,11 @@ export class Stamper implements Component {
   ) {}
 
   run(signal: AbortSignal): Promise<void> {
-    const { clock, log } = this.deps;
-    // A key is a node's id and a volume.
-    const visits = new RetryByKey(RETRIES, {
-      clock,
-      laneOf: (key) => key.split(' ')[0] ?? '',
-      work: (key, outer) => {
-        const [nodeId = '', volume = ''] = key.split(' ');
-        return this.claims.whileFree(volume, outer, (inner) => this.#visit(nodeId, volume, inner));
-      },
-      onFailure: (key, _attempts, error) => log.debug({ key, error: errorText(error) }, 'cannot stamp, will retry'),
+    const visits = new Visits(RETRIES, {
+      ...this.deps,
+      claims: this.claims,
+      visit: (nodeId, volume, inner) => this.#visit(nodeId, volume, inner),
+      complaint: 'cannot stamp, will retry',
     });
     return runTogether(signal, [
       (inner) => runReconciler((tx) => this.#begin(tx, visits), this.deps, inner),
@@ -53,9 +49,9 @@ export class Stamper implements Component {
     ]);
   }
 
-  #begin(tx: ReadTransaction, visits: RetryByKey): Reconciler {
+  #begin(tx: ReadTransaction, visits: Visits): Reconciler {
     const plan = (record: DataRecord, nodeIds = nodesToVisit(record)): void => {
-      for (const id of nodeIds) visits.push(`${id} ${record.volume}`);
+      for (const id of nodeIds) visits.plan(id, record.volume);
     };
     for (const record of dataRecords(tx)) plan(record);
     const changedIds = new Set<string>();

@@ -4,7 +4,7 @@ import {
   homeName,
   isMoving,
   localVolumesOf,
-  localVolumeSources,
+  mountsLocalVolumes,
   mustHandOver,
   nodeTrouble,
   rejoinedAs,
@@ -41,7 +41,7 @@ export class DataPlaces {
 
   /** Returns whether the service has or had local volumes. */
   updateService(service: Service, isGone: boolean): boolean {
-    if (isGone || localVolumeSources(service.spec?.task).length === 0) return this.#services.delete(service.id);
+    if (isGone || !mountsLocalVolumes(service)) return this.#services.delete(service.id);
     this.#services.set(service.id, service);
     return true;
   }

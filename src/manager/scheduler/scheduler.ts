@@ -8,7 +8,7 @@ import {
   type Logger,
   type Random,
 } from '../../base/index.js';
-import { DATA_KIND, localVolumeSources, type Service, type Task } from '../../api/index.js';
+import { DATA_KIND, mountsLocalVolumes, type Task } from '../../api/index.js';
 import {
   by,
   isTooLarge,
@@ -263,11 +263,7 @@ export class Scheduler implements Component {
 function concerns(event: ObjectEvent): boolean {
   if (event.table === 'resource') return event.object.kind === DATA_KIND;
   if (event.table !== 'service' || event.kind === 'remove') return true;
-  return hasLocalVolumes(event.object) || (event.kind === 'update' && hasLocalVolumes(event.oldObject));
-}
-
-function hasLocalVolumes({ spec }: Service): boolean {
-  return localVolumeSources(spec?.task).length > 0;
+  return mountsLocalVolumes(event.object) || (event.kind === 'update' && mountsLocalVolumes(event.oldObject));
 }
 
 /** All existing objects, as if they had just been created. */
@@ -280,7 +276,7 @@ function objectsOf(tx: ReadTransaction): readonly ObjectEvent[] {
       .map((object): ObjectEvent => ({ kind: 'create', table: 'resource', object })),
     ...tx
       .find('service', by.all())
-      .filter(hasLocalVolumes)
+      .filter(mountsLocalVolumes)
       .map((object): ObjectEvent => ({ kind: 'create', table: 'service', object })),
     ...tx.find('task', by.all()).map((object): ObjectEvent => ({ kind: 'create', table: 'task', object })),
   ];

@@ -1,6 +1,7 @@
 import {
   backedUpBy,
   BACKUP_OF_LABEL,
+  containerOfSpec,
   create,
   Mount_Type,
   TaskSpecSchema,
@@ -40,7 +41,7 @@ export async function repositoryOf(
   const jobs = await backupJobs(session);
   const job = volume === undefined ? undefined : jobFor(jobs, volume);
   const task = job?.spec?.task;
-  const series = seriesIn(containerOf(task)?.env ?? []);
+  const series = seriesIn(containerOfSpec(task)?.env ?? []);
   if (flags.secret !== undefined) return { task: await taskFrom(session, flags), series };
   const lonely = (['image', 'network', 'bind'] as const).find((flag) => flags[flag] !== undefined);
   if (lonely !== undefined)
@@ -50,7 +51,7 @@ export async function repositoryOf(
     const remedy = `if its stack is gone, run docker secret create NAME ${SECRET_FILE}, and add --secret NAME`;
     throw noJob(volume, job === undefined ? jobs : [], remedy);
   }
-  const mounts = containerOf(task)?.mounts.filter(({ target }) => target !== series.path) ?? [];
+  const mounts = containerOfSpec(task)?.mounts.filter(({ target }) => target !== series.path) ?? [];
   // Only a mounted repository ties the task to a node. The volume's own node may be gone.
   const placement = mounts.some(({ type }) => type === Mount_Type.BIND) ? task.placement : undefined;
   return { task: withContainer({ ...task, placement }, { mounts }), series };
@@ -91,12 +92,8 @@ export async function taskFrom(session: Session, flags: RepositoryFlags): Promis
   });
 }
 
-export function containerOf(task: TaskSpec | undefined): ContainerSpec | undefined {
-  return task?.runtime.case === 'container' ? task.runtime.value : undefined;
-}
-
 export function withContainer(task: TaskSpec, change: Partial<ContainerSpec>): TaskSpec {
-  const container = containerOf(task);
+  const container = containerOfSpec(task);
   return container === undefined
     ? task
     : { ...task, runtime: { case: 'container', value: { ...container, ...change } } };
@@ -105,7 +102,7 @@ export function withContainer(task: TaskSpec, change: Partial<ContainerSpec>): T
 /** After a restore the job backs up a volume of another name, and people still ask by the first. */
 function jobFor(jobs: readonly Service[], volume: string): Service | undefined {
   const hadName = ({ spec }: Service): boolean => {
-    const series = seriesIn(containerOf(spec?.task)?.env ?? []);
+    const series = seriesIn(containerOfSpec(spec?.task)?.env ?? []);
     return series !== undefined && usualName(series) === volume;
   };
   return jobOfVolume(jobs, volume) ?? jobs.find(hadName);

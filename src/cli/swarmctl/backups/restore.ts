@@ -1,6 +1,7 @@
 import {
   BACKUP_FAILURES,
   backupFailureOf,
+  containerOfSpec,
   create,
   DATA_KIND,
   dataRecordIn,
@@ -23,7 +24,7 @@ import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { serviceNameFor } from './job.js';
 import { explainFailure, runOnce } from './one-off.js';
-import { containerOf, repositoryOf, withContainer, type Repository, type RepositoryFlags } from './repository.js';
+import { repositoryOf, withContainer, type Repository, type RepositoryFlags } from './repository.js';
 import { RESTORE_ROOT } from './script.js';
 import { chooseSnapshot, noSnapshots, readSnapshots, shortId, snapshotsOf, type Snapshot } from './snapshots.js';
 
@@ -98,7 +99,7 @@ async function checkTarget({ control, call }: Session, { target, node }: Wish): 
 async function fill(session: Session, wish: Wish, repository: Repository, { id, path }: Snapshot): Promise<void> {
   const { target, node } = wish;
   const mount = create(MountSchema, { type: Mount_Type.VOLUME, source: target, target: RESTORE_ROOT + path });
-  const task = withContainer(repository.task, { mounts: [...(containerOf(repository.task)?.mounts ?? []), mount] });
+  const task = withContainer(repository.task, { mounts: [...(containerOfSpec(repository.task)?.mounts ?? []), mount] });
   const name = serviceNameFor(target.slice(0, NAME_PART_MAX), 'restore');
   const halfFilled = `volume ${target} on ${hostnameOf(node)} may be half filled: do not use it, and remove it there with docker volume rm ${target}`;
   let isFilled = false;

@@ -1,4 +1,5 @@
 import {
+  containerOfSpec,
   create,
   DATA_KIND,
   DATA_LABEL,
@@ -34,7 +35,7 @@ import {
   serviceNameFor,
   type Series,
 } from './job.js';
-import { containerOf, taskFrom, withContainer, type RepositoryFlags } from './repository.js';
+import { taskFrom, withContainer, type RepositoryFlags } from './repository.js';
 import { ENTRYPOINT } from './script.js';
 
 /** Stands for the stack in the snapshots of a volume that has none. */
@@ -103,7 +104,10 @@ async function specOf(
     command: ENTRYPOINT,
     args: ['backup'],
     env: Object.entries(jobEnvironment(settings)).map((entry) => entry.join('=')),
-    mounts: [...(containerOf(base)?.mounts ?? []), { ...mount, source: volume, target: series.path, readonly: true }],
+    mounts: [
+      ...(containerOfSpec(base)?.mounts ?? []),
+      { ...mount, source: volume, target: series.path, readonly: true },
+    ],
   });
   const restart = create(RestartPolicySchema, {
     condition: RestartPolicy_RestartCondition.ON_FAILURE,
