@@ -8,6 +8,7 @@ export * from './backup-job.js';
 export * from './codec/index.js';
 export * from './csi.js';
 export * from './data-record.js';
+export * from './deployment.js';
 export * from './disks.js';
 export * from './find-objects.js';
 export { SEVERITY_ORDER, type Finding, type Severity } from './finding.js';

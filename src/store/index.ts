@@ -2,6 +2,7 @@ export * from './backup-records.js';
 export * from './by.js';
 export * from './data-records.js';
 export { StoreDecoder } from './decoder.js';
+export * from './deployments.js';
 export { encodeStoreParts } from './encode.js';
 export { deepFreeze } from './freeze.js';
 export * from './memory-store.js';
