@@ -35,6 +35,8 @@ export type ControlClient = RpcClient<typeof Control>;
 /** Flags common to all commands. */
 export interface GlobalFlags {
   readonly socket: string;
+  /** The docker context through which the manager is reached, instead of the socket. */
+  readonly context?: string | undefined;
   /** Show names instead of ids. */
   readonly resolve: boolean;
   readonly json: boolean;
@@ -96,6 +98,12 @@ export class Session {
     this.alertSender = createClient(AlertSender, channel);
     this.call = { signal, timeoutMs: CALL_TIMEOUT_MS };
     this.stream = { signal };
+  }
+
+  /** How a hint begins, so that the user can paste it: `swarmctl`, or `swarmctl --context NAME`. */
+  get command(): string {
+    const { context } = this.flags;
+    return context === undefined ? 'swarmctl' : `swarmctl --context ${context}`;
   }
 
   /** Prints one or more lines on standard output. */
