@@ -19,7 +19,11 @@ function rolledBack(version: bigint): Service {
 it('lets a user who saw the result of a rollback overrule an automatic change', () => {
   const spec = Object.freeze(create(ServiceSpecSchema));
   noteRead({ ...rolledBack(5n), spec });
-  const changed = changedByItself({ ...rolledBack(9n), spec }, create(ServiceSpecSchema), 'new data');
+  const changed = changedByItself({ ...rolledBack(9n), spec }, create(ServiceSpecSchema), {
+    kind: 'data',
+    isExempt: false,
+    reason: 'new data',
+  });
   expect(mayOverrule(changed, create(VersionSchema, { index: 6n }))).toBe(true);
   expect(mayOverrule(changed, create(VersionSchema, { index: 4n }))).toBe(false);
 });

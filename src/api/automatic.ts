@@ -1,26 +1,50 @@
 import { create } from './codec/index.js';
 import { AUTO_LABEL, HOLD_LABEL } from './labels.js';
-import { AnnotationsSchema, ServiceSpecSchema, UpdateStatus_UpdateState, VersionSchema } from './messages.js';
+import {
+  AnnotationsSchema,
+  ChangeNote_Kind,
+  ChangeNoteSchema,
+  ServiceSpecSchema,
+  UpdateStatus_UpdateState,
+  VersionSchema,
+} from './messages.js';
+import { causeInOldReason } from './old-sentences.js';
 import { readSince } from './read-specs.js';
-import type { Cluster, Service, ServiceSpec, Version } from './messages.js';
+import type { ChangeNote, Cluster, Service, ServiceSpec, Version } from './messages.js';
+
+/** Why a manager changes a service. */
+export interface AutomaticCause {
+  /** `data`: new versions of secrets or configs. `rollback`: its stack goes back to a revision. */
+  readonly kind: keyof typeof KINDS;
+  /** For a rollback: whether the start order does not apply. */
+  readonly isExempt: boolean;
+  /** For people. */
+  readonly reason: string;
+}
 
 /** An automatic change of a service by a manager. */
-export interface AutomaticChange {
+export interface AutomaticChange extends AutomaticCause {
   /** Whoever read the service at this version or later has seen the last change by a user. */
   readonly knownFrom: bigint;
   /** The service's `specVersion` after the change. If it has another one, the service was changed again since. */
   readonly specVersion: bigint;
-  readonly reason: string;
 }
+
+const KINDS = { other: ChangeNote_Kind.OTHER, data: ChangeNote_Kind.DATA, rollback: ChangeNote_Kind.ROLLBACK } as const;
+const KIND_NAMES = Object.keys(KINDS) as readonly AutomaticCause['kind'][];
 
 const VALUE = /^(\d{1,20})-(\d{1,20}) (.*)$/s;
 
 /** The automatic change that produced the service's current spec; undefined if a user set it. */
-export function automaticChange({ spec, specVersion }: Service): AutomaticChange | undefined {
-  const match = VALUE.exec(spec?.annotations?.labels[AUTO_LABEL] ?? '');
+export function automaticChange({ spec, specVersion, changes }: Service): AutomaticChange | undefined {
+  const match = VALUE.exec(labelOf(spec));
   if (match === null) return undefined;
-  const change = { knownFrom: BigInt(match[1] ?? 0), specVersion: BigInt(match[2] ?? 0), reason: match[3] ?? '' };
-  return change.specVersion === (specVersion?.index ?? 0n) ? change : undefined;
+  const [sentence, knownFrom = 0, version = 0, reason = ''] = match;
+  if (BigInt(version) !== (specVersion?.index ?? 0n)) return undefined;
+  const note = changes.find((each) => each.sentence === sentence);
+  const kind = KIND_NAMES.find((name) => KINDS[name] === note?.kind) ?? 'other';
+  const cause = note === undefined ? causeInOldReason(reason) : { kind, isExempt: note.isExempt, reason };
+  return { ...cause, knownFrom: BigInt(knownFrom), specVersion: BigInt(version) };
 }
 
 /**
@@ -31,25 +55,29 @@ export function automaticChange({ spec, specVersion }: Service): AutomaticChange
 export function changedByItself(
   old: Service,
   spec: ServiceSpec,
-  reason: string,
+  cause: AutomaticCause,
   previous: ServiceSpec | 'kept' | undefined = old.spec,
 ): Service {
   const { updateStatus: _, ...kept } = old;
   const knownFrom = automaticChange(old)?.knownFrom ?? lastChangeByPerson(old);
   const before = old.specVersion ?? create(VersionSchema);
   const specVersion = create(VersionSchema, { index: old.meta?.version?.index ?? 0n });
-  const changed = { ...kept, spec: labelled(spec, { knownFrom, specVersion: specVersion.index, reason }), specVersion };
+  const present = labelled(spec, { ...cause, knownFrom, specVersion: specVersion.index });
+  // The caller may keep the previous spec all the same.
+  const changes = [
+    noteOn(present, cause),
+    ...old.changes.filter(({ sentence }) => sentence === labelOf(old.previousSpec)),
+  ];
+  const changed = { ...kept, spec: present, specVersion, changes };
   if (previous === 'kept') return changed;
-  return {
-    ...changed,
-    // A failed update may restore this spec automatically, so its label must be correct too.
-    previousSpec: labelled(previous ?? create(ServiceSpecSchema), {
-      knownFrom,
-      specVersion: before.index,
-      reason: `taken back: ${reason}`,
-    }),
-    previousSpecVersion: before,
-  };
+  // A failed update may restore this spec automatically, so its label must be correct too.
+  const previousSpec = labelled(previous ?? create(ServiceSpecSchema), {
+    ...cause,
+    knownFrom,
+    specVersion: before.index,
+    reason: `taken back: ${cause.reason}`,
+  });
+  return { ...changed, previousSpec, previousSpecVersion: before, changes: [...changes, noteOn(previousSpec, cause)] };
 }
 
 /** Whether a user who read the service at `version` may update it, although a manager has changed it since. */
@@ -78,9 +106,10 @@ export function withLabels<T extends Pick<ServiceSpec, 'annotations'>>(
   return { ...spec, annotations: { ...(spec.annotations ?? create(AnnotationsSchema)), labels } };
 }
 
-/** The value of {@link AUTO_LABEL} for a service that a manager creates automatically. */
-export function madeByItself(reason: string): string {
-  return `0-0 ${reason}`;
+/** The new service, as one that a manager creates automatically. */
+export function madeByItself(service: Service, cause: AutomaticCause): Service {
+  const spec = labelled(service.spec ?? create(ServiceSpecSchema), { ...cause, knownFrom: 0n, specVersion: 0n });
+  return { ...service, spec, changes: [noteOn(spec, cause)] };
 }
 
 /** Whether automatic changes are on hold. */
@@ -90,6 +119,14 @@ export function isHeld(cluster: Cluster | undefined): boolean {
 
 function labelled(spec: ServiceSpec, { knownFrom, specVersion, reason }: AutomaticChange): ServiceSpec {
   return withLabels(spec, { [AUTO_LABEL]: `${knownFrom}-${specVersion} ${reason}` });
+}
+
+function labelOf(spec: ServiceSpec | undefined): string {
+  return spec?.annotations?.labels[AUTO_LABEL] ?? '';
+}
+
+function noteOn(spec: ServiceSpec, { kind, isExempt }: AutomaticCause): ChangeNote {
+  return create(ChangeNoteSchema, { sentence: labelOf(spec), kind: KINDS[kind], isExempt });
 }
 
 /** The version from which on readers have seen the current spec. */

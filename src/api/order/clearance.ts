@@ -8,11 +8,8 @@ import { isOfPresentVersion, sameProgram } from '../spec/task-dirty.js';
 import { createdMs } from '../task.js';
 import { updateWait } from './wait.js';
 
-/** Part of the reason that every rollback of a stack gives. */
+/** Part of the reason that every rollback of a stack gives. A leader of 0.9.0 goes by these words. */
 export const STACK_ROLLBACK_REASON = 'back to revision';
-
-/** Ends that reason if the service has to wait all the same. */
-export const NOT_EXEMPT = '; the start order applies';
 
 /** Whether tasks of the service's present spec may start without a wait: it has none, or has been through it. */
 export function isCleared(service: Service, tasksOf: () => readonly Task[]): boolean {
@@ -66,7 +63,8 @@ function wasCleared({ annotations, desiredState }: Task): boolean {
 /** A rollback of the stack, or new data for the previous spec with no change by a user in between. */
 function bringsNoNewCode(service: Service): boolean {
   const change = automaticChange(service);
-  if (change === undefined || change.reason.endsWith(NOT_EXEMPT)) return false;
+  if (change === undefined) return false;
+  if (change.kind === 'rollback') return change.isExempt;
   const before = automaticChange({ ...service, spec: service.previousSpec, specVersion: service.previousSpecVersion });
-  return change.reason.includes(STACK_ROLLBACK_REASON) || change.knownFrom === before?.knownFrom;
+  return change.knownFrom === before?.knownFrom;
 }

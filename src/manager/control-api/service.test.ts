@@ -293,7 +293,12 @@ describe('updateService', () => {
     const first = await created(f);
     const second = (await update(f, first, replicas(3n))).service!;
     const automatic = (spec: ServiceSpec) =>
-      f.store.update((tx) => tx.update('service', changedByItself(tx.get('service', first.id)!, spec, 'why')));
+      f.store.update((tx) =>
+        tx.update(
+          'service',
+          changedByItself(tx.get('service', first.id)!, spec, { kind: 'other', isExempt: false, reason: 'why' }),
+        ),
+      );
     await automatic(serviceSpec(image('nginx:2')));
     await automatic(serviceSpec(image('nginx:3')));
     expect((await failure(update(f, first, replicas(4n))))?.message).toContain('out of sequence');

@@ -1,11 +1,14 @@
 import {
   create,
-  failedWait,
   timestampFromMs,
   UpdateStatus_UpdateState,
   UpdateStatusSchema,
+  waitedWords,
+  waitInVain,
+  withMessage,
   type Service,
   type UpdateStatus,
+  type Wait,
 } from '../../api/index.js';
 
 /** How an update ended, or why it stopped. */
@@ -38,7 +41,7 @@ export function withVerdict(service: Service, verdict: UpdateVerdict, nowMs: num
     case 'completed':
       return {
         ...service,
-        updateStatus: { ...completed(status, rollingBack, failedWait(service)), completedAt: timestampFromMs(nowMs) },
+        updateStatus: { ...completed(status, rollingBack, waitInVain(service)), completedAt: timestampFromMs(nowMs) },
       };
     case 'paused':
       return { ...service, updateStatus: paused(status, 'update', verdict.failedTaskId) };
@@ -53,32 +56,29 @@ export function withVerdict(service: Service, verdict: UpdateVerdict, nowMs: num
 }
 
 // After a failed wait no task tells the cause, so the message keeps it.
-function completed(status: UpdateStatus, rollingBack: boolean, cause: string | undefined): UpdateStatus {
-  const message = cause === undefined ? 'rollback completed' : `rollback completed: ${cause}`;
+function completed(status: UpdateStatus, rollingBack: boolean, cause: Wait | undefined): UpdateStatus {
+  const message = cause === undefined ? 'rollback completed' : `rollback completed: ${waitedWords(cause)}`;
   return rollingBack
-    ? { ...status, state: UpdateStatus_UpdateState.ROLLBACK_COMPLETED, message }
-    : { ...status, state: UpdateStatus_UpdateState.COMPLETED, message: 'update completed' };
+    ? withMessage({ ...status, state: UpdateStatus_UpdateState.ROLLBACK_COMPLETED }, message, cause)
+    : withMessage({ ...status, state: UpdateStatus_UpdateState.COMPLETED }, 'update completed');
 }
 
 // SwarmKit says "update" even when the failure action of a rollback is to pause.
 function paused(status: UpdateStatus, what: 'update' | 'rollback', taskId: string): UpdateStatus {
   const { ROLLBACK_STARTED, ROLLBACK_PAUSED, PAUSED } = UpdateStatus_UpdateState;
   const message = `${what} paused due to failure or early termination of task ${taskId}`;
-  return { ...status, state: status.state === ROLLBACK_STARTED ? ROLLBACK_PAUSED : PAUSED, message };
+  return withMessage({ ...status, state: status.state === ROLLBACK_STARTED ? ROLLBACK_PAUSED : PAUSED }, message);
 }
 
 /** @param cause the end of the message. */
-export function rolledBack(service: Service, status: UpdateStatus, cause: string): Service {
+export function rolledBack(service: Service, status: UpdateStatus, cause: string, wait?: Wait): Service {
+  const state = UpdateStatus_UpdateState.ROLLBACK_STARTED;
   return {
     ...service,
     spec: service.previousSpec && { ...service.previousSpec },
     specVersion: service.previousSpecVersion,
     previousSpec: undefined,
     previousSpecVersion: undefined,
-    updateStatus: {
-      ...status,
-      state: UpdateStatus_UpdateState.ROLLBACK_STARTED,
-      message: `update rolled back${cause}`,
-    },
+    updateStatus: withMessage({ ...status, state }, `update rolled back${cause}`, wait),
   };
 }

@@ -6,6 +6,7 @@ import {
   taskState,
   timestampFromMs,
   UpdateStatus_UpdateState as UpdateState,
+  withMessage,
   type Service,
 } from '../../api/index.js';
 import { by, loginForImage, type ReadTransaction } from '../../store/index.js';
@@ -20,7 +21,10 @@ export function resumedUpdates(tx: ReadTransaction, nowMs: number): readonly Ser
     if (login === undefined || login.updatedAtMs <= msFromTimestamp(status.startedAt)) return [];
     if (!hasRecovered(tx, service)) return [];
     const message = `update resumed with the login for ${login.prefix}`;
-    const updateStatus = { ...status, state: UpdateState.UPDATING, startedAt: timestampFromMs(nowMs), message };
+    const updateStatus = withMessage(
+      { ...status, state: UpdateState.UPDATING, startedAt: timestampFromMs(nowMs) },
+      message,
+    );
     // Orchestrators look at a service again when its spec is another object.
     return [{ ...service, spec: service.spec && { ...service.spec }, updateStatus }];
   });

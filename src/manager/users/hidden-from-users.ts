@@ -36,10 +36,11 @@ export function hiddenNode(node: Node): Node {
 
 export function hiddenService(service: Service): Service {
   const { updateStatus: status, spec } = service;
-  return {
-    ...masked(service, RULES),
-    updateStatus: status && { ...status, message: textMask(service, spec?.task)(status.message) },
-  };
+  if (status === undefined) return masked(service, RULES);
+  const mask = textMask(service, spec?.task);
+  const { message, wait } = status;
+  const note = wait && { ...wait, sentence: mask(wait.sentence), service: mask(wait.service), text: mask(wait.text) };
+  return { ...masked(service, RULES), updateStatus: { ...status, message: mask(message), wait: note } };
 }
 
 export function hiddenTask(task: Task): Task {

@@ -82,7 +82,8 @@ export function removeRuns(tx: WriteTransaction, service: Service): void {
   const since = Date.parse(parent.spec.annotations?.labels[CRON_SINCE_LABEL] ?? '');
   if (since >= timeMs) return;
   const spec = withLabels(parent.spec, { [CRON_SINCE_LABEL]: new Date(timeMs).toISOString() });
-  tx.update('service', { ...parent, ...changedByItself(parent, spec, `run ${name} was removed`, 'kept') });
+  const cause = { kind: 'other', isExempt: false, reason: `run ${name} was removed` } as const;
+  tx.update('service', { ...parent, ...changedByItself(parent, spec, cause, 'kept') });
 }
 
 /** Whether the service is a run that has ended. */

@@ -1,6 +1,5 @@
 import {
   create,
-  AUTO_LABEL,
   DATA_LABEL,
   EndpointSpecSchema,
   JobStatusSchema,
@@ -64,7 +63,7 @@ export function newRun(tx: ReadTransaction, random: Random, wanted: NewRun): Ser
     const text = `service ${name}: ${LETTERS.length} runs were started in this minute: try again in the next one`;
     throw new SwarmError(Code.RESOURCE_EXHAUSTED, text);
   }
-  return create(ServiceSchema, {
+  const run = create(ServiceSchema, {
     id: newId(random),
     spec: runSpec(runName, wanted),
     specVersion: {},
@@ -73,6 +72,11 @@ export function newRun(tx: ReadTransaction, random: Random, wanted: NewRun): Ser
       lastExecution: timestampFromMs(nowMs),
     }),
   });
+  const reason =
+    timeMs === undefined
+      ? `somebody started a run of ${name}`
+      : `it was time for ${name}: ${new Date(timeMs).toISOString()}`;
+  return madeByItself(run, { kind: 'other', isExempt: false, reason });
 }
 
 /** `backup-20261220-0300`, in UTC, so that no two times have the same name. */
@@ -95,9 +99,6 @@ function runSpec(runName: string, { service, tasks, timeMs }: NewRun): ServiceSp
     [NAMESPACE_LABEL]: undefined,
     [CRON_OF_LABEL]: name,
     [CRON_TIME_LABEL]: time,
-    [AUTO_LABEL]: madeByItself(
-      timeMs === undefined ? `somebody started a run of ${name}` : `it was time for ${name}: ${time}`,
-    ),
   });
   return {
     ...labelled,

@@ -11,9 +11,6 @@ import { referencesOf, withPresentData, withPresentNames, withReferences, type T
 import { recoveryMs, taskDigest } from '../stacks/stack-health.js';
 import { versionOf, type Payload } from './payload-versions.js';
 
-/** Begins the reason of an automatic change that hands out data. Every release writes it. */
-export const NEW_DATA_REASON = 'new data of';
-
 /** Why a service names old data, such as `db.v1`, although its user asked for `db`. */
 interface Fallback {
   /** The data with which its update failed. Any others are due. */

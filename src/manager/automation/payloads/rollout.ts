@@ -23,7 +23,7 @@ import { isEndedRun } from '../cron/cron-requests.js';
 import { Quiet } from '../quiet.js';
 import { referencedIds } from '../references.js';
 import { REVISION_KIND, servicesIn } from '../stacks/stack-revision.js';
-import { asFallback, NEW_DATA_REASON, withDueData } from './payload-fallback.js';
+import { asFallback, withDueData } from './payload-fallback.js';
 import { oldVersions, versionOf, versionsKept, type Payload, type PayloadTable } from './payload-versions.js';
 
 /**
@@ -178,14 +178,15 @@ function isBusy(service: Service, due: ServiceSpec): boolean {
 function renewed(tx: ReadTransaction, service: Service, spec: ServiceSpec): Service {
   const { UPDATING, PAUSED } = UpdateStatus_UpdateState;
   const { updateStatus, previousSpec } = service;
-  const reason = reasonOf(service, spec);
+  const cause = { kind: 'data', isExempt: false, reason: reasonOf(service, spec) } as const;
   if (previousSpec !== undefined && (updateStatus?.state === UPDATING || updateStatus?.state === PAUSED)) {
-    return { ...changedByItself(service, spec, reason, 'kept'), previousSpec: asFallback(tx, previousSpec, spec) };
+    return { ...changedByItself(service, spec, cause, 'kept'), previousSpec: asFallback(tx, previousSpec, spec) };
   }
-  const changed = changedByItself(service, spec, reason, service.spec && asFallback(tx, service.spec, spec));
+  const changed = changedByItself(service, spec, cause, service.spec && asFallback(tx, service.spec, spec));
   return keepingWayBack(service, changed, () => tx.find('task', by.service(service.id)));
 }
 
+/** A leader of 0.9.0 goes by the first words. */
 function reasonOf(service: Service, spec: ServiceSpec): string {
   const before = new Set(referencedIds(service.spec));
   if (spec.task?.runtime.case !== 'container') return '';
@@ -194,7 +195,7 @@ function reasonOf(service: Service, spec: ServiceSpec): string {
     ...secrets.filter(({ secretId }) => !before.has(secretId)).map(({ secretName }) => `secret ${secretName}`),
     ...configs.filter(({ configId }) => !before.has(configId)).map(({ configName }) => `config ${configName}`),
   ];
-  return `${NEW_DATA_REASON} ${changed.join(', ')}`;
+  return `new data of ${changed.join(', ')}`;
 }
 
 /** Old versions above the limit that no service, task or remembered spec uses. */

@@ -6,7 +6,6 @@ import {
   type ServiceSpec,
 } from '../../../api/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { NEW_DATA_REASON } from '../payloads/payload-fallback.js';
 import { failedUpdateMs, recoveryMs, runningMs, specDigest, taskDigest } from './stack-health.js';
 import { isWaiting } from './stack-order.js';
 import type { Deployment, Failure, Member, StackRecord } from './stack-record.js';
@@ -90,9 +89,9 @@ function removal(name: string, nowMs: number): Update {
 }
 
 function authorOf(service: Service): Deployment['by'] {
-  const reason = automaticChange(service)?.reason;
-  if (reason === undefined) return 'person';
-  return reason.includes(NEW_DATA_REASON) ? 'data' : 'rollback';
+  const kind = automaticChange(service)?.kind;
+  if (kind === undefined) return 'person';
+  return kind === 'data' ? 'data' : 'rollback';
 }
 
 function withHealth(tx: ReadTransaction, member: Member, service: Service | undefined, nowMs: number): Member {

@@ -17,7 +17,7 @@ import { asFallback } from '../payloads/payload-fallback.js';
 import { servicesOfStack } from '../quiet.js';
 import { referencedIds, withPresentNames, type Names } from '../references.js';
 import { failedUpdateMs } from './stack-health.js';
-import { reasonFor, withReason } from './stack-order.js';
+import { causeFor, withCause } from './stack-order.js';
 import {
   isPresent,
   isSameService,
@@ -132,7 +132,7 @@ export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: Restor
     const next = changedByItself(
       old,
       spec,
-      reasonFor(tx, old, spec, wanted),
+      causeFor(tx, old, spec, wanted),
       old.spec && asFallback(tx, old.spec, spec),
     );
     const restored = keepingWayBack(old, next, () => tx.find('task', by.service(old.id)));
@@ -142,9 +142,9 @@ export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: Restor
     if (tx.find('service', by.name(nameOf(earlier))).length > 0) {
       throw impossible(stack, target, `service ${nameOf(earlier)} belongs to something else now`);
     }
-    const spec = withReason(deps.prepare(specOf(earlier), undefined), wanted);
+    const spec = deps.prepare(specOf(earlier), undefined);
     const service = create(ServiceSchema, { id: newId(deps.random), spec, specVersion: create(VersionSchema) });
-    tx.create('service', service);
+    tx.create('service', withCause(service, wanted));
     return service;
   });
   // Services may have exchanged their ports, so all of them must exist before any is checked.

@@ -7,9 +7,9 @@ import {
   isUpdating,
   updateWait,
   upstreamOf,
-  upstreamWords,
-  waitFrom,
+  waitFor,
   type DirtyCheck,
+  type Obstacle,
   type Service,
   type Task,
   type Upstream,
@@ -30,25 +30,12 @@ export interface Waiter {
   readonly leftImages: readonly string[];
 }
 
-/** How each obstacle ends the text of a wait. */
-const ENDINGS = {
-  busy: '',
-  missing: ', which does not exist',
-  cycle: ', which waits for itself',
-  cron: ', which is a cron job',
-  outdated: ', which still has the old image',
-  failed: ', which failed',
-  updateFailed: ', whose update failed',
-} as const;
-
-type Obstacle = keyof typeof ENDINGS;
-
 /** What the service has to wait for: the root of a failure, else the nearest that is not ready. */
 export function nextWait(waiter: Waiter): Wait | undefined {
   const upstreams = upstreamOf(waiter.service, (name) => waiter.tx.find('service', by.name(name))[0]);
   const waits = upstreams.flatMap((upstream) => {
     const obstacle = obstacleIn(upstream, waiter);
-    return obstacle === undefined ? [] : [waitFrom(`waits for ${upstreamWords(upstream)}${ENDINGS[obstacle]}`)];
+    return obstacle === undefined ? [] : [waitFor(upstream, obstacle)];
   });
   return (
     waits.findLast(({ state }) => state === 'failed') ?? waits.findLast(({ state }) => state === 'blocked') ?? waits[0]

@@ -1,16 +1,17 @@
 import {
   afterNames,
   asCopyOf,
+  DEPLOYMENT_WAIT,
   isCleared,
   isJob,
   isOfPresentVersion,
+  isSameWait,
   sameEndpointSpec,
   sameTaskSpec,
   stackOf,
   TaskState,
   taskWait,
   updateWait,
-  waitFrom,
   waitOf,
   type DirtyCheck,
   type Service,
@@ -32,8 +33,6 @@ const QUIET_MS = 5_000;
 
 /** Time between two looks at a waiting service. Following events would cost a look for each task of a large job. */
 const LOOK_MS = 1_000;
-
-const SETTLING = waitFrom('waits for the rest of the deployment');
 
 /** A service whose present spec may not run yet. */
 interface Gate {
@@ -104,7 +103,7 @@ export class StartOrder {
     const old = replaced === undefined || hasWaitLabel(replaced) ? this.#models.get(service.spec) : replaced;
     if (old !== undefined) return asCopyOf(old, made, service);
     this.#due.add(service.id);
-    return asWaiting(made, this.#gates.get(service.id)?.wait ?? SETTLING);
+    return asWaiting(made, this.#gates.get(service.id)?.wait ?? DEPLOYMENT_WAIT);
   }
 
   /** Begins, describes and ends waits. Call it in each pass before any task is made. */
@@ -142,8 +141,8 @@ export class StartOrder {
     const tasks = tx.find('task', by.service(id));
     const found = nextWait({ tx, check: this.deps.check, service, leftImages: leftImages(tx, service, tasks) });
     // In the middle of a deployment, success and failure may be those of the last one.
-    const isCertain = found !== undefined && (found.state === 'waiting' || found.text === waitOf(service, tasks)?.text);
-    const wait = isCertain || monotonicMs >= quietAtMs ? found : SETTLING;
+    const isCertain = found !== undefined && (found.state === 'waiting' || isSameWait(found, waitOf(service, tasks)));
+    const wait = isCertain || monotonicMs >= quietAtMs ? found : DEPLOYMENT_WAIT;
     if (wait === undefined) return this.#clear(tx, service);
     this.#gates.set(id, { spec, quietAtMs, lookAtMs: monotonicMs + LOOK_MS, wait });
     noteImage(tx, this.deps.random, service);
@@ -178,7 +177,7 @@ export class StartOrder {
     } else if (said === undefined || wait === undefined) {
       const desiredState = this.deps.delays.has(task.id) ? task.desiredState : startedState(task);
       tx.update('task', { ...withoutWaitLabel(task), desiredState });
-    } else if (said.text !== wait.text) tx.update('task', asWaiting(task, wait));
+    } else if (!isSameWait(said, wait)) tx.update('task', asWaiting(task, wait));
   }
 }
 

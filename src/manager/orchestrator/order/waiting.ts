@@ -4,14 +4,16 @@ import {
   effectiveUpdate,
   incumbents,
   isJob,
+  isSameWait,
   sameProgram,
   TaskState,
   UpdateConfig_FailureAction,
   UpdateStatus_UpdateState,
   updateWait,
-  WAITED_IN_VAIN,
-  waitMessage,
+  waitedWords,
+  waitNote,
   WAITS_LABEL,
+  withMessage,
   type Service,
   type Task,
   type Wait,
@@ -26,16 +28,17 @@ export function withWait(service: Service, wait: Wait, nowMs: number): Service {
   const status = service.updateStatus ?? startedStatus(nowMs);
   const goesBack = effectiveUpdate(service.spec?.update).failureAction === UpdateConfig_FailureAction.ROLLBACK;
   if (wait.state === 'failed' && goesBack && service.previousSpec !== undefined) {
-    return rolledBack(service, status, wait.text.replace('waits for ', WAITED_IN_VAIN));
+    return rolledBack(service, status, `: ${waitedWords(wait)}`, wait);
   }
-  const message = waitMessage(wait);
-  if (message === status.message) return service;
-  return { ...service, updateStatus: { ...status, state: wait.state === 'failed' ? PAUSED : UPDATING, message } };
+  if (isSameWait(wait, updateWait(service))) return service;
+  const [state, message] =
+    wait.state === 'failed' ? [PAUSED, `update paused: it ${wait.text}`] : [UPDATING, `update ${wait.text}`];
+  return { ...service, updateStatus: withMessage({ ...status, state }, message, wait) };
 }
 
 export function withoutWait(service: Service): Service {
   if (service.updateStatus === undefined || updateWait(service) === undefined) return service;
-  return { ...service, updateStatus: { ...service.updateStatus, state: UPDATING, message: IN_PROGRESS } };
+  return { ...service, updateStatus: withMessage({ ...service.updateStatus, state: UPDATING }, IN_PROGRESS) };
 }
 
 /** The task that added replicas copy during the wait; undefined if nothing has run yet, and for jobs. */
@@ -46,14 +49,16 @@ export function modelTask(service: Service, tasks: readonly Task[]): Task | unde
   return candidates.find((task) => isUp(task) && isOld(task)) ?? candidates.find(isOld);
 }
 
-export function asWaiting(task: Task, { text }: Wait): Task {
+export function asWaiting(task: Task, wait: Wait): Task {
+  const { text } = wait;
   const annotations = create(AnnotationsSchema, { labels: { ...task.annotations?.labels, [WAITS_LABEL]: text } });
-  return { ...task, annotations, desiredState: TaskState.READY };
+  return { ...task, annotations, wait: waitNote(wait, text), desiredState: TaskState.READY };
 }
 
 export function withoutWaitLabel(task: Task): Task {
   const { [WAITS_LABEL]: _, ...labels } = task.annotations?.labels ?? {};
-  return { ...task, annotations: Object.keys(labels).length === 0 ? undefined : create(AnnotationsSchema, { labels }) };
+  const annotations = Object.keys(labels).length === 0 ? undefined : create(AnnotationsSchema, { labels });
+  return { ...task, annotations, wait: undefined };
 }
 
 export function hasWaitLabel({ annotations }: Task): boolean {
