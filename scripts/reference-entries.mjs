@@ -123,6 +123,7 @@ export const LABELS = {
 
 /** Variables that the programs read: which programs, and what for. */
 export const VARIABLES = {
+  SWARM_CONTEXT: ['`swarmctl`', 'default for `--context`'],
   SWARM_SOCKET: ['`swarmctl`', 'default for `--socket`'],
   COMPOSE_FILE: ['`swarmctl stack deploy`', 'default for `--file`; Compose and docker read their other variables too'],
   SUDO_USER: ['`swarmctl stack deploy`', 'if set, a project with unset variables is refused'],

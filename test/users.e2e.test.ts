@@ -8,7 +8,7 @@ import { MACHINES, startMachine } from './support/machines.js';
 import { Program } from './support/program.js';
 import { installedClis, requires } from './support/requirements.js';
 import { nodes } from './support/swarm.js';
-import { swarmctl } from './support/swarmctl.js';
+import { SWARMCTL, swarmctl } from './support/swarmctl.js';
 import type { Swarmd } from './support/swarmd.js';
 import { SLOW } from './support/test-swarm.js';
 import { waitFor } from './support/wait.js';
@@ -44,10 +44,13 @@ requires(MACHINES)('users', () => {
   let m2: Swarmd;
   let m3: Swarmd;
   let socket: DockerCli;
+  /** The engine below m3, which is stock and in no swarm. */
+  let stock: string;
 
   beforeAll(async () => {
     const network = await lab.network();
     const machine = await startMachine(lab, network, 'm3');
+    stock = `unix://${machine.dockerd.socketPath}`;
     m1 = lab.swarmd('m1', { args: words('--listen-users :2381') });
     m2 = lab.swarmd('m2', { args: words('--listen-users :2382 --listen-dashboard 127.0.0.1:9325') });
     const args = words(`--listen-users :2376 --engine-addr unix://${machine.dockerd.socketPath}`);
@@ -82,6 +85,13 @@ requires(MACHINES)('users', () => {
     socket.ok(words(command), { ...SLOW, env: envOf(user, manager) });
   const refused = (user: string, command: string, manager = m3) =>
     socket.refused(words(command), { ...SLOW, env: envOf(user, manager) });
+
+  /** Returns the exit code and all that swarmctl has printed. */
+  async function through(env: Readonly<Record<string, string>>, command: string, stdin = ''): Promise<string> {
+    const all = { DOCKER_CONFIG: directory, SWARM_CONTEXT: 'default', ...env };
+    const { code, stdout, stderr } = await runCommand(SWARMCTL, words(command), { ...SLOW, env: all, stdin });
+    return `${code}: ${stdout}${stderr}`;
+  }
 
   function deploy(name: string, file = stack()): string {
     writeFileSync(`${directory}/stack.yml`, file);
@@ -130,6 +140,28 @@ requires(MACHINES)('users', () => {
     expect(await socket.refused(bare)).toContain('needs the certificate of a user');
   });
 
+  it('use swarmctl through a docker context, by their role', async () => {
+    const as = (user: string, command: string, stdin?: string) => through(envOf(user, m2), command, stdin);
+    const large = 'tea\n'.repeat(2 ** 20);
+    expect((await as('ci', 'task exec -i shop_web.1 cat', large)) === `0: ${large}`).toBe(true);
+    expect(await as('ci', 'service inspect shop_web')).toMatch(/^0: .*sesame/s);
+    expect(await as('eye', 'service inspect shop_web')).toMatch(/^0: .*MODE=\(hidden\)/s);
+    expect(await as('eye', 'task why shop_web.1')).toMatch(/^0: /);
+    expect(await as('eye', 'task exec shop_web.1 true')).toContain('needs the role deploy');
+    expect(await as('ci', 'node drain m3')).toMatch(/^1: .*can run: swarmctl user update ci --role admin/);
+    expect(await as('boss', 'cluster hold')).toMatch(/^0: .*swarmctl --context default cluster release/);
+    expect(await through({ DOCKER_HOST: `unix://${m1.socketPath}` }, 'cluster release')).toMatch(/^0: /);
+  });
+
+  it('learn why a context leads to no manager', async () => {
+    const lone = lab.swarmd('lone');
+    await lone.start();
+    expect(await through({ DOCKER_HOST: `unix://${lone.socketPath}` }, 'node ls')).toMatch(/^1: .*not a swarm manager/);
+    expect(await through({ DOCKER_HOST: stock }, 'node ls')).toMatch(/^1: .*stock Docker or an older swarmd/);
+    expect(await through({}, 'node ls --context none')).toMatch(/^1: swarmctl: context none: .*context not found/);
+    await lone.stop();
+  });
+
   it('lose shells, streams and logins when they are removed under another leader', async () => {
     await m1.stop();
     await waitFor('another leader', async () =>
@@ -141,6 +173,9 @@ requires(MACHINES)('users', () => {
       words('service logs -f shop_web'),
       [...words('exec shop_web.1 sh -c'), 'echo started; sleep 3000'],
     ].map((args) => lab.keepKilled(new Program({ name: args.join(' '), command: newest, args, env: envOf('ci', m3) })));
+    const args = words('--context default service logs -f shop_web');
+    const ours = lab.keepKilled(new Program({ name: 'swarmctl', command: SWARMCTL, args, env: envOf('ci', m3) }));
+    streams.push(ours);
     for (const stream of streams) stream.start();
     for (const stream of streams) await stream.waitForOutput(/started/);
     await expect(swarmctl(m2, words('dashboard link ci --role admin'))).rejects.toThrow('has the role deploy');
@@ -154,6 +189,7 @@ requires(MACHINES)('users', () => {
     expect(await (await viewer()).json()).toMatchObject({ name: 'ci', role: 'deploy' });
     await swarmctl(m2, words('user rm ci'));
     await waitFor('the end of the streams', () => streams.every(({ isRunning }) => !isRunning));
+    expect(ours.output).toContain('swarmctl: context default: user ci was removed');
     await waitFor('the end of the login', async () => (await viewer()).status === 401);
     for (const manager of hosts.keys()) {
       await waitFor('the refusal', async () =>
@@ -169,11 +205,15 @@ requires(MACHINES)('users', () => {
       /m3 +socket +network create +proxy +ok/,
       /m3 +ci +[\d.]+ +network create +blog_default +refused/,
       /ci .* service create +shop_web +refused.*bind mount/,
-      /ci .* swarm read +refused/,
+      /ci .* join-token read +refused/,
       /ci .* service update +shop_web +ok/,
       /ci .* container exec +shop_web.1 +ok/,
       /m2 +ci .* container read archive +shop_web.1 +ok/,
       /socket +task exec +shop_web.1\S+ +ok/,
+      /m1 +socket +join-token read +ok/,
+      /m2 +ci +[\d.]+ +task exec +shop_web.1\S+ +ok/,
+      /m2 +eye .* task exec +shop_web.1\S+ +refused/,
+      /m2 +boss +[\d.]+ +cluster update +default +ok/,
       /socket +user remove +ci +ok/,
       /m1 +ci .* service read +refused: user ci was removed/,
     ]) {

@@ -6,6 +6,7 @@ export * from './automatic.js';
 export * from './backup-failures.js';
 export * from './backup-job.js';
 export * from './codec/index.js';
+export * from './control-route.js';
 export * from './csi.js';
 export * from './data-record.js';
 export * from './deployment.js';

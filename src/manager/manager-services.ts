@@ -133,6 +133,7 @@ export function createServices(deps: ServicesDeps): ManagerServices {
   const users: ManagerUsers = new ManagerUsers({
     ...deps,
     connect: () => new LocalChannel(local, () => security.peer, { clock }),
+    offered: () => local,
   });
   const services = [
     ...[createControl(deps, { planning, allocator, automation }), planning.explain.service(), ...ca.services()].map(

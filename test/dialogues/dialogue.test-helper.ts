@@ -165,6 +165,7 @@ export class ServiceDialogue {
       },
       docker: () => Promise.reject(new Error('there is no docker command here')),
       dial: () => this.#cluster.channel(),
+      dialContext: () => Promise.reject(new Error('there is no docker command here')),
       socketProblem: async () => undefined,
     }).finally(() => (isOver = true));
     if (text.endsWith(' &')) return;

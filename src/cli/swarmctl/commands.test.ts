@@ -31,6 +31,26 @@ describe('the manager socket', () => {
     ]);
   });
 
+  test("gives way only to --context and SWARM_CONTEXT, never to docker's variables", async () => {
+    Object.assign(world.environment, { DOCKER_HOST: 'ssh://m1', DOCKER_CONTEXT: 'prod', SWARM_SOCKET: '/env.sock' });
+    await world.run('node ls');
+    await world.run('--context prod node ls');
+    world.environment['SWARM_CONTEXT'] = 'test';
+    await world.run('node ls');
+    await world.run('node ls -s /flag.sock');
+    expect(world.dialled).toEqual(['/env.sock', 'context prod', 'context test', '/flag.sock']);
+    expect(await world.run('node ls --context a -s /b')).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('give one'),
+    });
+    expect((await world.run('node ls --context ssh://m1')).err).toContain('docker context create');
+  });
+
+  test('gives way to the context in hints too', async () => {
+    await world.run('service create --name web --image a --detach');
+    expect((await world.run('--context prod task why web')).err).toContain('swarmctl --context prod service ps web');
+  });
+
   test('is named with a remedy if no manager listens there', async () => {
     const refused = async (): Promise<never> => {
       throw new SwarmError(Code.UNAVAILABLE, 'connection error');

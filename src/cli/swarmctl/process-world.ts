@@ -45,6 +45,7 @@ export function processWorld(signal: AbortSignal): World {
     },
     openDocker: async () => (await import('./compose/process-docker.js')).processDocker(),
     dial: (path) => dialControlSocket(path, { clock }),
+    dialContext: async (name) => (await import('./dial-context.js')).dialContext(name, process.env, clock),
     socketProblem,
   };
 }

@@ -1,9 +1,17 @@
 import { Command, CommanderError, Option } from 'commander';
 
-import { Code, errorText, isSwarmError, type Clock, type Disk, type Random } from '../../base/index.js';
+import {
+  Code,
+  errorText,
+  isSwarmError,
+  type Clock,
+  type Disk,
+  type Random,
+  type SwarmError,
+} from '../../base/index.js';
 import type { Grant, Manager } from '../../dashboard/index.js';
 import type { BackupCrypto, ScryptCost } from '../../manager/operator-api/index.js';
-import type { RpcChannel } from '../../rpc/index.js';
+import { isConnectionError, type RpcChannel } from '../../rpc/index.js';
 import { commandTree, type CommandEntry } from '../command-tree.js';
 import { normalizeSwitches } from './arguments.js';
 import type { DockerCommand } from './compose/docker-command.js';
@@ -17,6 +25,9 @@ import { splitList } from './values/csv.js';
 
 /** Default control socket of swarmd. */
 export const DEFAULT_SOCKET = '/var/run/swarmd.sock';
+
+/** Source: Docker's CLI. */
+const CONTEXT_NAME = /^[a-zA-Z0-9][\w.+-]*$/;
 
 /** Descriptions in the help are wrapped if they have at least this many columns. */
 const WRAPPED_COLUMNS_MIN = 30;
@@ -47,6 +58,8 @@ export interface World {
   readonly docker: RunDocker;
   openDocker(): Promise<DockerCommand>;
   dial(path: string): RpcChannel;
+  /** Connects to the manager behind a docker context. */
+  dialContext(name: string): Promise<RpcChannel>;
   /** Why a connection to a socket fails; undefined if it succeeds. */
   socketProblem(path: string): Promise<SocketProblem | undefined>;
 }
@@ -110,11 +123,12 @@ export class Program {
   readonly #printed: { out: string; err: string } = { out: '', err: '' };
   /** Exit code if the current command fails. */
   #failureCode: number = EXIT.failed;
+  #session: Session | undefined;
 
   constructor(world: World) {
     this.#world = world;
     this.#root = new Tool('swarmctl')
-      .description('Controls a swarm through the control socket of one of its managers.')
+      .description('Controls a swarm through one of its managers: by its control socket, or by a docker context.')
       .version(world.version, '-v, --version')
       .exitOverride()
       .enablePositionalOptions()
@@ -174,12 +188,15 @@ export class Program {
   async #perform<O>(command: Command, body: Body<O>): Promise<void> {
     const { terminal, clock, signal, environment } = this.#world;
     const flags = globalFlags(command, environment);
-    const channel = this.#world.dial(flags.socket);
+    const { context, socket } = flags;
+    const channel = context === undefined ? this.#world.dial(socket) : await this.#world.dialContext(context);
+    const session = new Session(flags, channel, terminal, clock, signal, environment);
+    this.#session = session;
     try {
-      const session = new Session(flags, channel, terminal, clock, signal, environment);
       await body(session, command.args, command.opts<O & object>());
     } catch (error) {
-      throw isSwarmError(error, Code.UNAVAILABLE) ? await this.#reachable(error, flags.socket) : error;
+      if (!isSwarmError(error, Code.UNAVAILABLE)) throw error;
+      throw await (context === undefined ? this.#reachable(error, socket) : stillAdmitted(error, session));
     } finally {
       channel.close();
     }
@@ -211,9 +228,19 @@ export class Program {
     const isUsage = error instanceof CommanderError || error instanceof UsageError;
     const hint = error instanceof CommanderError ? dockerHint(error, args) : undefined;
     const shown = error instanceof CommanderError && hint !== undefined ? `${error.message} (${hint})` : error;
-    if (!isHelp) await this.#world.terminal.writeError(errorLine(shown));
+    const line = errorLine(shown);
+    if (!isHelp) await this.#world.terminal.writeError(this.#session?.hinted(line) ?? line);
     return isUsage ? EXIT.usage : this.#failureCode;
   }
+}
+
+/** A manager cuts the connection of a user whom it has removed. It tells why at the next attempt. */
+async function stillAdmitted(error: SwarmError, { health, call }: Session): Promise<unknown> {
+  if (!isConnectionError(error) || error.details['connection'] === 'not made') return error;
+  return health.check({}, call).then(
+    () => error,
+    (refusal: unknown) => (isSwarmError(refusal, Code.PERMISSION_DENIED) ? refusal : error),
+  );
 }
 
 export class Noun {
@@ -278,6 +305,7 @@ function addGlobalFlags(command: Command, environment: World['environment']): vo
   const socket = environment['SWARM_SOCKET'] ?? DEFAULT_SOCKET;
   const globals = [
     new Option('-s, --socket <path>', `control socket of the manager (env SWARM_SOCKET; default ${socket})`),
+    new Option('--context <name>', 'docker context of the manager, in place of the socket (env SWARM_CONTEXT)'),
     new Option('-n, --no-resolve', 'show ids instead of names'),
     new Option('--format <format>', 'how to print results (default table)').choices(['table', 'json']),
     new Option('--json', 'short for --format json'),
@@ -287,9 +315,9 @@ function addGlobalFlags(command: Command, environment: World['environment']): vo
 }
 
 function globalFlags(command: Command, environment: World['environment']): GlobalFlags {
-  const given: { socket?: string; resolve?: boolean; format?: string; json?: boolean } = {};
+  const given: { socket?: string; context?: string; resolve?: boolean; format?: string; json?: boolean } = {};
   for (let at: Command | null = command; at !== null; at = at.parent) {
-    for (const key of ['socket', 'resolve', 'format', 'json']) {
+    for (const key of ['socket', 'context', 'resolve', 'format', 'json']) {
       if (at.getOptionValueSource(key) === 'cli' && !Object.hasOwn(given, key)) {
         Object.assign(given, { [key]: at.getOptionValue(key) as unknown });
       }
@@ -299,7 +327,23 @@ function globalFlags(command: Command, environment: World['environment']): Globa
   const socket = given.socket ?? (environmentSocket === '' ? DEFAULT_SOCKET : environmentSocket);
   return {
     socket: socket.replace(/^unix:\/\//, ''),
+    context: contextOf(given, environment),
     resolve: given.resolve ?? true,
     json: given.format === undefined ? given.json === true : given.format === 'json',
   };
+}
+
+/** A flag comes before a variable. DOCKER_HOST and DOCKER_CONTEXT select nothing: they are set for other reasons. */
+function contextOf(
+  given: { readonly socket?: string; readonly context?: string },
+  environment: World['environment'],
+): string | undefined {
+  if (given.socket !== undefined) {
+    if (given.context !== undefined) throw new UsageError('--socket and --context both name the manager: give one');
+    return undefined;
+  }
+  const context = given.context ?? (environment['SWARM_CONTEXT'] || undefined);
+  if (context === undefined || CONTEXT_NAME.test(context)) return context;
+  const remedy = 'docker context ls lists them, and docker context create NAME --docker host=ssh://USER@HOST makes one';
+  throw new UsageError(`context ${JSON.stringify(context)}: is not the name of a docker context: ${remedy}`);
 }

@@ -30,6 +30,10 @@ import type { Terminal } from './terminal.js';
 /** Time-out of a call. It must be longer than an election. */
 const CALL_TIMEOUT_MS = 30_000;
 
+/** The beginning of a command in a message. */
+const HINT =
+  /(?<![\w/-]|admin can run:? )swarmctl(?= (alert|audit|cluster|config|dashboard|data|image|network|node|registry|secret|service|stack|task|user|volume|watch)\b)/g;
+
 export type ControlClient = RpcClient<typeof Control>;
 
 /** Flags common to all commands. */
@@ -106,6 +110,11 @@ export class Session {
     return context === undefined ? 'swarmctl' : `swarmctl --context ${context}`;
   }
 
+  /** Gives the commands in a text the context. Those for an admin stay, who has another one. */
+  hinted(text: string): string {
+    return this.flags.context === undefined ? text : text.replaceAll(HINT, this.command);
+  }
+
   /** Prints one or more lines on standard output. */
   async print(text: string): Promise<void> {
     await this.terminal.write(text.endsWith('\n') ? text : `${text}\n`);
@@ -113,7 +122,7 @@ export class Session {
 
   /** Prints a note on standard error, so that it does not mix with the result. */
   async note(text: string): Promise<void> {
-    await this.terminal.writeError(`${text}\n`);
+    await this.terminal.writeError(`${this.hinted(text)}\n`);
   }
 
   /** Prints an object as JSON if requested, else as the page from `render`. */

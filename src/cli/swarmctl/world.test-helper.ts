@@ -143,6 +143,10 @@ export class TestWorld {
         this.dialled.push(path);
         return this.connect();
       },
+      dialContext: async (name) => {
+        this.dialled.push(`context ${name}`);
+        return this.connect();
+      },
       socketProblem: async () => this.socketProblem,
     });
     return { code, out: this.terminal.out, err: this.terminal.err };

@@ -14,7 +14,14 @@ import {
   type Resumption,
   type RouteContext,
 } from '../../engine-api/index.js';
-import { hostInterfaces, HttpServer, parseHttpAddress, sourceAddress, systemInfo } from '../../platform/index.js';
+import {
+  hostInterfaces,
+  HttpServer,
+  parseHttpAddress,
+  serveUpgraded,
+  sourceAddress,
+  systemInfo,
+} from '../../platform/index.js';
 import { API_VERSION, BUILD, MIN_API_VERSION, PRODUCT_VERSION } from '../product.js';
 import { createNode } from './create-node.js';
 import { engineAccess } from './engine-access.js';
@@ -90,6 +97,7 @@ export async function runEngine(
   using machine = openMachine(flags, world.engineTls);
   const stamps = deps.executor.localVolumes?.stamps;
   const prunes = machine && stamps && new GuardedPrunes({ node, machine: machine.engine, stamps, clock, random, log });
+  const users = () => observation.node?.users();
   const context: RouteContext = {
     node,
     clock,
@@ -101,6 +109,10 @@ export async function runEngine(
     prunes,
     claimAttachment: async (taskId, inner) => deps.executor.attachment?.(taskId, inner),
     joinedNetworks: () => deps.executor.joinedNetworks?.() ?? [],
+    serveControl: (input, client) => {
+      const offer = users()?.controlFor(client);
+      return offer && serveUpgraded(input, offer, { clock, log });
+    },
   };
   const events = new EventLog({ node, clock, log });
   const versions = {
@@ -110,7 +122,6 @@ export async function runEngine(
     productVersion: PRODUCT_VERSION,
   };
   const router = new Router(versions, { log, routes: engineRoutes(context, events) });
-  const users = () => observation.node?.users();
   const audited = auditedApi(router, node, () => users()?.audit);
   const resumed = Promise.withResolvers<void>();
   let isResumed = false;

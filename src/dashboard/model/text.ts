@@ -62,10 +62,14 @@ export function shellWord(word: string): string {
   return /^[\w/.:@%+=,-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
+/** Begins what stands for the control socket if swarmctl uses a docker context. The context's name follows. */
+export const CONTEXT_MARK = '--context ';
+
 /** Adds the control socket to the commands of swarmctl in a text. Undefined stands for the default one. */
 export function withSocket(text: string, socket: string | undefined): string {
   if (socket === undefined) return text;
-  return text.replace(/(?<!\S)swarmctl(?= [a-z]|$)/g, () => `swarmctl -s ${shellWord(socket)}`);
+  const flag = socket.startsWith(CONTEXT_MARK) ? socket : `-s ${shellWord(socket)}`;
+  return text.replace(/(?<!\S)swarmctl(?= [a-z]|$)/g, () => `swarmctl ${flag}`);
 }
 
 /** Sorts by rank, then by name with numbers in order: `w2` before `w10`. */

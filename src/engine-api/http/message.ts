@@ -1,3 +1,5 @@
+import type { Pass } from '../../manager/users/index.js';
+
 /** A request as handlers see it, independent of the HTTP server. */
 export interface HttpRequest {
   readonly method: string;
@@ -19,6 +21,8 @@ export interface HttpRequest {
   /** Aborts when the client goes away or the server stops. */
   readonly signal: AbortSignal;
   readonly peer?: HttpPeer;
+  /** The user who has sent it. Undefined for clients of `--engine-api`. */
+  readonly pass?: Pass | undefined;
 }
 
 /** The client at the other end of a connection. */

@@ -1,6 +1,7 @@
 import type { JoinedNetwork, PreparedAttachment } from '../../agent/index.js';
 import type { Control } from '../../api/index.js';
 import type { Clock, Logger, Random } from '../../base/index.js';
+import type { ControlClient } from '../../manager/users/index.js';
 import type { CallOptions, RpcClient } from '../../rpc/index.js';
 import { REQUEST_TIMEOUT_MS, type LocalSwarm, type ManagerAccess } from '../cluster/index.js';
 import type { RootIssuer } from '../convert/index.js';
@@ -28,6 +29,11 @@ export interface RouteContext {
   readonly claimAttachment: (taskId: string, signal: AbortSignal) => Promise<PreparedAttachment | undefined>;
   /** Swarm networks that this node takes part in. */
   readonly joinedNetworks: () => readonly JoinedNetwork[];
+  /** Serves the manager's gRPC services on a connection, and returns its output. Undefined if no manager runs. */
+  readonly serveControl?: (
+    input: AsyncIterable<Uint8Array>,
+    client: ControlClient,
+  ) => AsyncIterable<Uint8Array> | undefined;
 }
 
 /** The manager, and the signal and deadline for calls on behalf of a request. */

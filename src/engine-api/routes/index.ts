@@ -2,6 +2,7 @@ import type { Route } from '../http/index.js';
 import type { RouteContext } from './context.js';
 import type { EventLog } from './event-log.js';
 import { containerNetworkRoutes } from './container-networks.js';
+import { controlRoutes } from './control.js';
 import { eventRoutes } from './events.js';
 import { logRoutes } from './logs.js';
 import { machineRoutes } from './machine.js';
@@ -27,6 +28,7 @@ export function engineRoutes(context: RouteContext, events: EventLog): readonly 
   return [
     ...systemRoutes(context),
     ...swarmRoutes(context),
+    ...controlRoutes(context),
     ...nodeRoutes(context),
     ...serviceRoutes(context),
     ...taskRoutes(context),

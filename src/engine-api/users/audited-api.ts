@@ -1,14 +1,15 @@
 import { SOCKET_USER, type AuditLog } from '../../manager/audit/index.js';
 import type { LocalSwarm } from '../cluster/index.js';
 import type { HttpAnswer, IncomingRequest, Router } from '../http/index.js';
-import { deedOf, isAudited, resultIn } from './deed.js';
+import { deedOf, isAudited, isRecurring, resultIn } from './deed.js';
 
 type Api = Pick<Router, 'handle'>;
 
 /** Logs the changes and execs that come through `--engine-api`. */
 export function auditedApi(api: Api, node: Pick<LocalSwarm, 'store'>, auditLog: () => AuditLog | undefined): Api {
   const logged = async (request: IncomingRequest, audit: AuditLog): Promise<HttpAnswer> => {
-    const end = audit.begin(await deedOf(request, SOCKET_USER, node.store()));
+    const deed = await deedOf(request, SOCKET_USER, node.store());
+    const end = isAudited(request) ? audit.begin(deed) : (result: string) => audit.once(deed, result);
     const answer = await api.handle(request);
     end(resultIn(answer));
     return answer;
@@ -16,7 +17,8 @@ export function auditedApi(api: Api, node: Pick<LocalSwarm, 'store'>, auditLog: 
   return {
     handle: (request) => {
       const audit = auditLog();
-      return audit?.isOn === true && isAudited(request) ? logged(request, audit) : api.handle(request);
+      const isLogged = audit?.isOn === true && (isAudited(request) || isRecurring(request));
+      return isLogged ? logged(request, audit) : api.handle(request);
     },
   };
 }

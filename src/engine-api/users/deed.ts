@@ -1,6 +1,7 @@
 import { unescape } from 'node:querystring';
 
-import { objectName, type Deed } from '../../manager/audit/index.js';
+import { CONTROL_PATH } from '../../api/index.js';
+import { objectName, TOKENS_READ, type Deed } from '../../manager/audit/index.js';
 import type { Store } from '../../store/index.js';
 import { isPassOn, readJsonBody, type HttpAnswer, type IncomingRequest } from '../http/index.js';
 
@@ -10,17 +11,31 @@ const TELLING_READS = /^\/(containers\/.+\/(archive|export|attach\/ws)|swarm\/un
 /** Later steps of an exec or attach, whose first step is logged. */
 const STEPS = /^\/(containers\/.+\/(resize|wait)|exec\/[^/]+\/(start|resize))$/;
 
+/** Requests that clients repeat for one deed, with the action. A build with BuildKit takes several connections. */
+const RECURRING = new Map([
+  ['GET /swarm', TOKENS_READ],
+  ['POST /build', 'image build'],
+  ['POST /grpc', 'image build'],
+  ['POST /session', 'image build'],
+]);
+
 const NAMED_IN_BODY = /^\/(services|secrets|configs|networks|volumes)\/create$/;
 
 const VERBS: Readonly<Record<string, string>> = { GET: 'read', HEAD: 'read', PUT: 'write', DELETE: 'remove' };
 
-/** Whether a request is logged even if it is allowed. */
+/** Whether a request is logged even if it is allowed. On a connection for swarmctl, each call is logged instead. */
 export function isAudited(request: IncomingRequest): boolean {
   const { method } = request;
   if (method === 'HEAD' || method === 'OPTIONS') return false;
+  if (isRecurring(request) || plainPath(request) === CONTROL_PATH) return false;
   return method === 'GET'
     ? TELLING_READS.test(plainPath(request))
     : method !== 'POST' || !STEPS.test(plainPath(request));
+}
+
+/** Whether a request that is allowed shares one entry with its repetitions. */
+export function isRecurring(request: IncomingRequest): boolean {
+  return RECURRING.has(`${request.method} ${plainPath(request)}`);
 }
 
 export function plainPath({ path }: IncomingRequest): string {
@@ -35,6 +50,9 @@ export async function deedOf(
 ): Promise<Deed> {
   const { method, query, peer } = request;
   const path = plainPath(request);
+  const address = peer?.address ?? '';
+  const known = path === CONTROL_PATH ? 'swarmctl connect' : RECURRING.get(`${method} ${path}`);
+  if (known !== undefined) return { user, address, action: known, object: '' };
   const [noun = '', ...rest] = path.slice(1).split('/');
   const last =
     method === 'POST' || (method !== 'DELETE' && rest.length > 1) || rest[0] === 'json' ? rest.pop() : undefined;
@@ -42,7 +60,7 @@ export async function deedOf(
   const given = NAMED_IN_BODY.test(path)
     ? await nameIn(request)
     : rest.join('/') || (query.get('name') ?? query.get('fromImage') ?? '');
-  return { user, address: peer?.address ?? '', action, object: store?.view((tx) => objectName(tx, given)) ?? given };
+  return { user, address, action, object: store?.view((tx) => objectName(tx, given)) ?? given };
 }
 
 async function nameIn(request: IncomingRequest): Promise<string> {

@@ -54,7 +54,7 @@ describe('every route of the Engine API', () => {
     expect(Object.values(ROUTE_ROLES).flat().sort()).toEqual(
       world.routes.map(({ method, path }) => `${method} ${path}`).sort(),
     );
-    expect(ROUTE_ROLES.view.filter((name) => !/^(GET|HEAD) /.test(name))).toEqual([]);
+    expect(ROUTE_ROLES.view.filter((name) => !/^(GET|HEAD) /.test(name))).toEqual(['POST /swarmkit/control']);
     expect(roleOfRoute('GET /new')).toBe('admin');
   });
 
@@ -65,6 +65,8 @@ describe('every route of the Engine API', () => {
     const answers = await walk(world, role);
     const statusOf = (route: string): number => {
       if (route === 'GET /distribution/*') return role === 'deploy' ? 200 : 403;
+      // It is asked without an upgrade. control.test.ts has its calls.
+      if (route === 'POST /swarmkit/control') return 400;
       if (route === 'GET /exec/:id/json' && role === 'deploy') return 404;
       return roleOfRoute(route) === 'view' && !route.includes('/containers/') ? 200 : 403;
     };

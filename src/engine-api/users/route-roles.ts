@@ -8,6 +8,9 @@ export const ROUTE_ROLES: Readonly<Record<UserRole, readonly string[]>> = {
     'GET /version',
     'GET /info',
     'GET /events',
+    'GET /swarmkit/user',
+    // Each call on that connection has a rule of its own.
+    'POST /swarmkit/control',
     'GET /nodes',
     'GET /nodes/:id',
     'GET /services',

@@ -11,7 +11,7 @@ import {
   type RouterOptions,
 } from '../http/index.js';
 import type { EventLog, RouteContext } from '../routes/index.js';
-import { deedOf, isAudited, plainPath, refusalIn, resultIn } from './deed.js';
+import { deedOf, isAudited, isRecurring, plainPath, refusalIn, resultIn } from './deed.js';
 import { limitedRoutes } from './limited-routes.js';
 
 interface Deps {
@@ -64,12 +64,13 @@ export class UserApi {
     }
     peer.closeWith(pass.signal);
     const router = this.#routerOf(pass);
-    const end =
-      pass.user.role !== 'view' && isAudited(request) ? await users.audit.beginOrRefuse(await deed()) : undefined;
-    const answer = await router.handle(request);
+    const isLogged = pass.user.role !== 'view' && isAudited(request);
+    const end = isLogged ? await users.audit.beginOrRefuse(await deed()) : undefined;
+    const answer = await router.handle({ ...request, pass });
     const refusal = refusalIn(answer);
     if (end !== undefined) end(resultIn(answer));
     else if (refusal !== undefined) users.audit.refused(await deed(), refusal);
+    else if (isRecurring(request)) users.audit.once(await deed(), resultIn(answer));
     return answer;
   }
 

@@ -6,7 +6,7 @@ import { readLog } from '../../manager/audit/index.js';
 import { ManagerUsers } from '../../manager/users/index.js';
 import { ensureUserCa, putUser } from '../../manager/users/records.js';
 import { WEB_CRYPTO } from '../../platform/crypto.js';
-import { bindService, createClient, LocalChannel } from '../../rpc/index.js';
+import { bindService, createClient, LocalChannel, type BoundService } from '../../rpc/index.js';
 import { SeededRandom, SimDisk } from '../../sim/index.js';
 import { by } from '../../store/index.js';
 import { isPassOn, Router, type Route } from '../http/index.js';
@@ -24,6 +24,8 @@ export class UserWorld extends ServedSwarm {
   readonly routes: readonly Route[];
   /** Requests that reached the engine of the machine, or an agent. */
   readonly reached: string[] = [];
+  /** The services of the control socket. */
+  offered: readonly BoundService[] = [];
   readonly #random = new SeededRandom(3);
   readonly #api: UserApi;
   override readonly users = new ManagerUsers({
@@ -36,8 +38,9 @@ export class UserWorld extends ServedSwarm {
     crypto: WEB_CRYPTO,
     group: { status: () => LONE_LEADER_STATUS, subscribe: () => ({ [Symbol.dispose]: () => undefined }) },
     network: undefined as never,
-    security: undefined as never,
-    connect: () => this.swarm.channel,
+    security: { current: () => ({ peer: undefined }) } as never,
+    connect: () => (this.offered.length === 0 ? this.swarm.channel : new LocalChannel(this.offered, () => undefined)),
+    offered: () => this.offered,
   });
 
   private constructor() {

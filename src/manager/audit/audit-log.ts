@@ -14,6 +14,9 @@ import { LogFiles } from './log-files.js';
 /** Stands for whoever may open a socket of swarmd. */
 export const SOCKET_USER = 'socket';
 
+/** The action of every read whose answer holds the join tokens. */
+export const TOKENS_READ = 'join-token read';
+
 /** The result in the line that is written before a change. */
 export const BEGUN = 'begun';
 
@@ -28,6 +31,9 @@ const TEXT_LENGTH_MAX = 200;
 
 /** For each user and minute, so that a revoked key cannot soon push its own deeds out of the log. */
 const REFUSALS_MAX = 100;
+
+/** For so long, the entry of a recurring deed also stands for its repetitions. */
+const RECURRING_MS = 60_000;
 
 export interface Deed {
   readonly user: string;
@@ -64,6 +70,8 @@ export class AuditLog {
   readonly #files: LogFiles;
   readonly #waiting: string[] = [];
   #refusals = { minute: 0, counts: new Map<string, number>() };
+  /** When each recurring deed was last logged. */
+  readonly #recurring = new Map<string, number>();
   #work = Promise.resolve();
   #sync: Timer | undefined;
   #failure: string | undefined;
@@ -89,13 +97,31 @@ export class AuditLog {
   /** For users. @throws SwarmError Unavailable unless the beginning is in the file. */
   async beginOrRefuse(deed: Deed): Promise<End> {
     const end = this.begin(deed);
+    await this.requireWritten().catch((error: unknown) => {
+      end('refused: the audit log could not be written');
+      throw error;
+    });
+    return end;
+  }
+
+  /** @throws SwarmError Unavailable unless the lines so far are in the file. */
+  async requireWritten(): Promise<void> {
     const failure = await this.flush();
-    if (failure === undefined) return end;
-    end('refused: the audit log could not be written');
+    if (failure === undefined) return;
     throw new SwarmError(
       Code.UNAVAILABLE,
       `this manager cannot write its audit log, and takes no changes from users: ${failure}; use another manager, or free its disk`,
     );
+  }
+
+  /** Logs a deed, unless the same was logged within the last minute. */
+  once(deed: Deed, result: string): void {
+    if (!this.isOn) return;
+    const [key, nowMs] = [JSON.stringify([deed, result]), this.#deps.clock.monotonicMs()];
+    for (const [other, atMs] of this.#recurring) if (nowMs - atMs >= RECURRING_MS) this.#recurring.delete(other);
+    if (this.#recurring.has(key)) return;
+    this.#recurring.set(key, nowMs);
+    this.#entry(deed)(result);
   }
 
   refused(deed: Deed, reason: string): void {

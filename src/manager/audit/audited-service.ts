@@ -1,97 +1,133 @@
 import type { DescMethod } from '@bufbuild/protobuf';
 
-import { masked, Tunnels, Users, type Annotations, type TunnelMessage } from '../../api/index.js';
-import { relay } from '../../base/index.js';
+import { Control, Images, masked, Users, type Acceptance } from '../../api/index.js';
+import { Code, isSwarmError, relay } from '../../base/index.js';
 import { mapHandlers, type AnyHandler, type BoundService } from '../../rpc/index.js';
 import type { Store } from '../../store/index.js';
-import { resultOf, SOCKET_USER, type AuditLog } from './audit-log.js';
+import { resultOf, SOCKET_USER, TOKENS_READ, type AuditLog, type Deed } from './audit-log.js';
 import { objectName } from './object-name.js';
+import { subjectOf } from './subject.js';
 
 /** Every other method is logged, so a new one is too. */
 const ONLY_READS = /^(Get(?!UnlockKey)|List|Read|Check|Examine|Explain|Plan|Compare|Watch|Subscribe)/;
 
-/** Fields of requests that name their object, and hold nothing secret. */
-const NAMING =
-  /^(name|prefix|volumes?|image|reference|(service|node|task|network|secret|config|volume|cluster|resource|extension)Ids?)$/;
-
-interface Subject {
-  readonly action: string;
-  /** Names or ids. */
-  readonly objects: readonly string[];
+/** Whose calls are logged. */
+export interface Auditee extends Pick<Deed, 'user' | 'address'> {
+  /** Undefined for clients of a socket. */
+  readonly role?: string | undefined;
 }
 
-/** Logs the changes and execs of the control socket's clients. */
-export function auditedService(bound: BoundService, audit: AuditLog, store: Pick<Store, 'view'>): BoundService {
+type Outcome = { readonly reply?: unknown } | { readonly error: unknown };
+
+const SOCKET: Auditee = { user: SOCKET_USER, address: '' };
+
+/** Logs the changes, execs and refusals of a client of the control socket's services. */
+export function auditedService(
+  bound: BoundService,
+  audit: AuditLog,
+  store: Pick<Store, 'view'>,
+  { user, address, role }: Auditee = SOCKET,
+): BoundService {
   return mapHandlers(bound, (handler, method) => {
-    if (ONLY_READS.test(method.name)) return handler;
-    const logged = withEntry(handler, method, (request) => {
+    const deedOf = (request: unknown): Deed => {
       const { action, objects } = subjectOf(method, request as object);
       const object = store.view((tx) => objects.map((id) => objectName(tx, id)).join(' '));
-      return audit.begin({ user: SOCKET_USER, address: '', action, object: masked(object) });
+      return { user, address, action, object: masked(object) };
+    };
+    if ((role ?? 'admin') === 'admin' && readsTokens(method)) {
+      return (request, context) => {
+        audit.once({ user, address, action: TOKENS_READ, object: '' }, 'ok');
+        return handler(request, context);
+      };
+    }
+    // The archive of an image follows its offer, which is logged.
+    if (role === 'view' || ONLY_READS.test(method.name) || method === Images.method.pushImage) {
+      if (role === undefined) return handler;
+      return withEntry(checked(handler, method), method, (request) => (outcome) => {
+        if (!('error' in outcome) || !isSwarmError(outcome.error, Code.PERMISSION_DENIED)) return;
+        audit.refused(deedOf(request), outcome.error.message);
+      });
+    }
+    const inner = role === undefined ? handler : checked(handler, method, () => audit.requireWritten());
+    const logged = withEntry(inner, method, (request) => {
+      const end = audit.begin(deedOf(request));
+      return (outcome) => end(resultIn(outcome));
     });
     // Adding the first user switches the log on.
     return (request, context) => (audit.isOn || bound.service === Users ? logged : handler)(request, context);
   });
 }
 
+function readsTokens(method: DescMethod): boolean {
+  return method === Control.method.listClusters || method === Control.method.getCluster;
+}
+
+function resultIn(outcome: Outcome): string {
+  if ('error' in outcome) return resultOf(outcome.error);
+  const isBusy = (outcome.reply as Partial<Acceptance> | undefined)?.outcome?.case === 'busy';
+  return isBusy ? 'failed: another deployment runs' : 'ok';
+}
+
+function takesStream({ methodKind }: DescMethod): boolean {
+  return methodKind === 'client_streaming' || methodKind === 'bidi_streaming';
+}
+
+function givesStream({ methodKind }: DescMethod): boolean {
+  return methodKind === 'server_streaming' || methodKind === 'bidi_streaming';
+}
+
+/** Runs the handler only when the first request has come, and `check` has passed after that. */
+function checked(handler: AnyHandler, method: DescMethod, check?: () => Promise<void>): AnyHandler {
+  return (input, context) => {
+    const call = async (): Promise<unknown> => {
+      const requests = takesStream(method) ? await begun(input as AsyncIterable<unknown>) : input;
+      await check?.();
+      return handler(requests, context);
+    };
+    if (!givesStream(method)) return call();
+    return relay({ open: () => call() as Promise<AsyncIterable<unknown>>, pass: (reply) => reply });
+  };
+}
+
+/** The same items, once the first is there. */
+async function begun<T>(items: AsyncIterable<T>): Promise<AsyncIterable<T>> {
+  const rest = items[Symbol.asyncIterator]();
+  const first = await rest.next();
+  return (async function* () {
+    if (first.done === true) return;
+    yield first.value;
+    yield* { [Symbol.asyncIterator]: () => rest };
+  })();
+}
+
 function withEntry(
   handler: AnyHandler,
-  { methodKind }: DescMethod,
-  begin: (request: unknown) => (result: string) => void,
+  method: DescMethod,
+  begin: (request: unknown) => (outcome: Outcome) => void,
 ): AnyHandler {
-  const takesStream = methodKind === 'client_streaming' || methodKind === 'bidi_streaming';
-  const givesStream = methodKind === 'server_streaming' || methodKind === 'bidi_streaming';
   return (input, context) => {
-    let end: ((result: string) => void) | undefined;
+    let end: ((outcome: Outcome) => void) | undefined;
     const noted = (request: unknown): unknown => {
       end ??= begin(request);
       return request;
     };
     const call = (): unknown =>
       handler(
-        takesStream ? relay({ open: () => input as AsyncIterable<unknown>, pass: noted }) : noted(input),
+        takesStream(method) ? relay({ open: () => input as AsyncIterable<unknown>, pass: noted }) : noted(input),
         context,
       );
-    if (givesStream) {
+    if (givesStream(method)) {
       return relay({
         open: () => call() as AsyncIterable<unknown>,
         pass: (reply) => reply,
-        ended: (how) => end?.(typeof how === 'string' ? 'ok' : resultOf(how.error)),
+        ended: (how) => end?.(typeof how === 'string' ? {} : how),
       });
     }
-    const reply = Promise.resolve(call());
-    reply.then(
-      () => end?.('ok'),
-      (error: unknown) => end?.(resultOf(error)),
+    const answer = Promise.resolve(call());
+    answer.then(
+      (reply) => end?.({ reply }),
+      (error: unknown) => end?.({ error }),
     );
-    return reply;
+    return answer;
   };
-}
-
-function subjectOf(method: DescMethod, request: object): Subject {
-  if (method.parent === Tunnels) return tunnelSubject(request as TunnelMessage);
-  const [verb, ...noun] = wordsOf(method.name);
-  const action = [...(noun.length > 0 ? noun : wordsOf(method.parent.name)), verb].join(' ');
-  const { spec = request } = request as { readonly spec?: object };
-  const { annotations } = spec as { readonly annotations?: Annotations };
-  const names = Object.entries(request).flatMap(([field, value]: [string, unknown]) =>
-    NAMING.test(field) ? value : [],
-  );
-  const objects = names.filter((name): name is string => typeof name === 'string' && name !== '');
-  const isDryRun = 'dryRun' in request && request.dryRun === true;
-  return {
-    action: isDryRun ? `${action} (dry run)` : action,
-    objects: objects.length > 0 ? objects : [annotations?.name ?? ''],
-  };
-}
-
-function tunnelSubject({ part }: TunnelMessage): Subject {
-  const start = part.case === 'start' ? part.value : undefined;
-  if (start?.kind.case !== 'task') return { action: 'tunnel open', objects: [start?.nodeId ?? ''] };
-  const { action, taskId } = start.kind.value;
-  return { action: ['task', ...wordsOf(action.case ?? '')].join(' '), objects: [taskId] };
-}
-
-function wordsOf(name: string): readonly string[] {
-  return name.split(/(?=[A-Z])/).map((word) => word.toLowerCase());
 }

@@ -60,6 +60,10 @@ export class Guard {
     );
   }
 
+  ownsStack(name = ''): boolean {
+    return this.user.role === 'deploy' && granted(this.user, 'stacks').includes(name);
+  }
+
   ownsService(id: string): boolean {
     return this.owns(this.swarm.store.view((tx) => tx.get('service', id))?.spec?.annotations);
   }

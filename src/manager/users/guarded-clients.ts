@@ -4,8 +4,13 @@ import {
   Control,
   create,
   masked,
+  ServiceSpecSchema,
+  textMask,
   Tunnels,
+  UpdateServiceRequest_Rollback,
+  UpdateServiceRequestSchema,
   type Annotations,
+  type Explain,
   type Logs,
   type Service,
   type Task,
@@ -14,9 +19,11 @@ import { relay } from '../../base/index.js';
 import type { CallOptions, RpcClient } from '../../rpc/index.js';
 import type { Guard } from './guard.js';
 import { hiddenCluster, hiddenNode, hiddenOnce, hiddenService, hiddenTask } from './hidden-from-users.js';
+import { withStoredLogin } from './hidden-logins.js';
 import { judgeNew, judgePayloadUpdate, judgeServiceUpdate, judgeStored } from './judge.js';
 import type { Asker } from './ownership.js';
 import { needsRole } from './refusal.js';
+import { shownResource } from './shown-resources.js';
 
 type ControlClient = RpcClient<typeof Control>;
 type Methods = (typeof Control)['method'];
@@ -76,6 +83,7 @@ function reads(guard: Guard): Partial<ControlClient> {
     listServices: changing(control.listServices, ({ services }) => ({ services: services.map(service) })),
     getTask: changing(control.getTask, (reply) => ({ task: reply.task && task(reply.task) })),
     listTasks: changing(control.listTasks, ({ tasks }) => ({ tasks: tasks.map(task) })),
+    getNetwork: changing(control.getNetwork, ({ network }) => ({ network: network && shown(network) })),
     listNetworks: changing(control.listNetworks, ({ networks }) => ({ networks: networks.map(shown) })),
     getSecret: changing(control.getSecret, ({ secret }) => ({ secret: secret && shown(secret) })),
     listSecrets: changing(control.listSecrets, ({ secrets }) => ({ secrets: secrets.map(shown) })),
@@ -83,6 +91,14 @@ function reads(guard: Guard): Partial<ControlClient> {
     listConfigs: changing(control.listConfigs, ({ configs }) => ({ configs: configs.map(shown) })),
     getVolume: changing(control.getVolume, masked),
     listVolumes: changing(control.listVolumes, masked),
+    getResource: changing(control.getResource, (reply) => {
+      const resource = reply.resource && shownResource(guard, reply.resource);
+      if (resource === undefined) throw needsRole(guard.user, 'reading this resource', 'admin');
+      return { resource };
+    }),
+    listResources: changing(control.listResources, ({ resources }) => ({
+      resources: resources.flatMap((resource) => shownResource(guard, resource) ?? []),
+    })),
   };
 }
 
@@ -93,6 +109,34 @@ function changing<I, O>(
   return async (request, options) => {
     const reply = await call(request, options);
     return { ...reply, ...change(reply) };
+  };
+}
+
+/** A plan shows what a spec changes, so it needs the right to make that change. */
+export function guardedExplain(explain: RpcClient<typeof Explain>, guard: Guard): Partial<RpcClient<typeof Explain>> {
+  return {
+    explainTask: async (request, options) => {
+      const answer = await explain.explainTask(request, options);
+      const { task } = await guard.swarm.control.getTask({ taskId: answer.taskId }, options);
+      if (guard.ownsService(task?.serviceId ?? '')) return answer;
+      const mask = textMask(task, task?.spec);
+      return {
+        ...answer,
+        summary: mask(answer.summary),
+        reasons: answer.reasons.map((reason) => ({ ...reason, text: mask(reason.text) })),
+        nodes: answer.nodes.map((node) => ({ ...node, reason: mask(node.reason) })),
+      };
+    },
+    planService: async ({ serviceId = '', spec: given, rollback = false }, options) => {
+      const spec = withStoredLogin(guard, create(ServiceSpecSchema, given), serviceId);
+      const { PREVIOUS, NONE } = UpdateServiceRequest_Rollback;
+      const update = create(UpdateServiceRequestSchema, { serviceId, spec, rollback: rollback ? PREVIOUS : NONE });
+      await guard.allow(
+        (asker) => (serviceId === '' ? judgeNew(asker, 'service', spec) : judgeServiceUpdate(asker, update)),
+        options,
+      );
+      return explain.planService({ serviceId, spec, rollback }, options);
+    },
   };
 }
 

@@ -30,6 +30,7 @@ export function hiddenNode(node: Node): Node {
   return {
     ...node,
     spec: masked(spec),
+    attachments: masked(node.attachments),
     description: description && { ...description, engine: masked(description.engine) },
   };
 }

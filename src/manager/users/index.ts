@@ -1,5 +1,5 @@
 export { Guard } from './guard.js';
 export { guardedControl, guardedLogs, guardedTunnels, refusingClient } from './guarded-clients.js';
-export { ManagerUsers, type ManagerUsersDeps } from './manager-users.js';
+export { ManagerUsers, type ControlClient, type ManagerUsersDeps } from './manager-users.js';
 export type { Pass } from './passes.js';
 export { needsRole } from './refusal.js';

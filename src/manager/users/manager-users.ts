@@ -12,6 +12,7 @@ import {
 } from '../../api/index.js';
 import {
   aborted,
+  canceled,
   isUnspecifiedHost,
   joinHostPort,
   splitHostPort,
@@ -20,10 +21,12 @@ import {
   type Logger,
 } from '../../base/index.js';
 import type { CertifiedKey } from '../../ca/index.js';
-import { bindService, createClient, type BoundService, type RpcClient } from '../../rpc/index.js';
-import { AuditLog, newest, objectName, readLog } from '../audit/index.js';
+import { bindService, createClient, type BoundService, type PeerIdentity, type RpcClient } from '../../rpc/index.js';
+import { auditedService, AuditLog, newest, objectName, readLog, SOCKET_USER } from '../audit/index.js';
 import { askManagers, type AskDeps } from './ask-managers.js';
 import { Guard } from './guard.js';
+import { inNameOf } from './guarded-deployments.js';
+import { guardedServices } from './guarded-services.js';
 import { Passes, type Pass } from './passes.js';
 import { hasUserCa, recordName, USER_KIND, userCa, usersIn } from './records.js';
 import { addUser, noSuchUser, renewUser, updateUser, type ChangeDeps } from './user-changes.js';
@@ -41,6 +44,23 @@ export interface ManagerUsersDeps extends AskDeps, ChangeDeps {
   readonly log: Logger;
   /** `host:port` on which this program serves users. */
   readonly usersAddr?: string | undefined;
+  /** What this manager offers to its own machine, without the audit log. */
+  readonly offered: () => readonly BoundService[];
+}
+
+/** A client that asks the Engine API for the control socket's services. */
+export interface ControlClient {
+  /** Undefined for clients of `--engine-api`. */
+  readonly pass: Pass | undefined;
+  readonly address: string;
+}
+
+interface ControlOffer {
+  readonly services: readonly BoundService[];
+  /** As whom the calls act. */
+  readonly peer: PeerIdentity;
+  /** Aborts when the connection has to end. */
+  readonly signal: AbortSignal;
 }
 
 type Change = Pick<CheckUserRequest, 'version' | 'removedId'>;
@@ -50,6 +70,7 @@ export class ManagerUsers implements Component {
   readonly passes: Passes;
   readonly audit: AuditLog;
   readonly #deps: ManagerUsersDeps;
+  readonly #life = new AbortController();
 
   constructor(deps: ManagerUsersDeps) {
     this.#deps = deps;
@@ -66,6 +87,17 @@ export class ManagerUsers implements Component {
     return new Guard(pass, { control: this.#control(), store: this.#deps.store });
   }
 
+  /** The services that this client may use. */
+  controlFor({ pass, address }: ControlClient): ControlOffer {
+    const { store, security } = this.#deps;
+    const auditee = { user: pass?.user.name ?? SOCKET_USER, address, role: pass?.user.role };
+    return {
+      services: this.#servicesFor(pass, address).map((bound) => auditedService(bound, this.audit, store, auditee)),
+      peer: security.current().peer,
+      signal: (pass ?? this.#life).signal,
+    };
+  }
+
   nameOf(id: string): string {
     return this.#deps.store.view((tx) => objectName(tx, id));
   }
@@ -76,6 +108,7 @@ export class ManagerUsers implements Component {
 
   async run(signal: AbortSignal): Promise<void> {
     await aborted(signal);
+    this.#life.abort(canceled('the manager'));
     this.passes[Symbol.dispose]();
     await this.audit.close();
   }
@@ -107,6 +140,17 @@ export class ManagerUsers implements Component {
           request.askMembers ? this.#readAll(request, signal) : this.#read(request, signal),
       }),
     ];
+  }
+
+  #servicesFor(pass: Pass | undefined, address: string): readonly BoundService[] {
+    const offered = this.#deps.offered();
+    if (pass === undefined) return offered;
+    const { name: user, role } = pass.user;
+    if (role === 'admin') return offered.map((bound) => inNameOf(user, bound));
+    return guardedServices(offered, this.guard(pass), {
+      channel: this.#deps.connect(),
+      planRefused: (object, reason) => this.audit.refused({ user, address, action: 'stack plan', object }, reason),
+    });
   }
 
   /** Reaches a leader of any program. */

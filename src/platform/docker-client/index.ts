@@ -1,6 +1,6 @@
 export type { EngineTls } from './address.js';
 export * from './client.js';
-export { unreachable } from './engine-error.js';
+export { engineError, unreachable } from './engine-error.js';
 export * from './image-fingerprint.js';
 export * from './json-stream.js';
 export * from './log-frames.js';

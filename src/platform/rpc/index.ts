@@ -1,1 +1,2 @@
 export * from './network.js';
+export { serveUpgraded } from './serve-upgraded.js';

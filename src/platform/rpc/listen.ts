@@ -20,7 +20,7 @@ import { makeDirectories } from '../make-directory.js';
 import { removeStaleSocket } from '../stale-socket.js';
 import { isVouchedFor } from './cross-signed.js';
 import { Http2RpcServer, type ServerDeps } from './server.js';
-import { SESSION_MEMORY_MB_MAX, STREAM_RESETS, STREAM_WINDOW_BYTES } from './settings.js';
+import { SERVER_OPTIONS } from './settings.js';
 import { systemCause } from './system-error.js';
 
 /** Only the owner may use the local socket, because its clients act as this node. */
@@ -31,19 +31,13 @@ const TLS_HANDSHAKE = 22;
 
 const LOCAL_TLS = { minVersion: 'TLSv1.2', ALPNProtocols: ['h2'] } as const;
 
-const HTTP2_OPTIONS = {
-  ...STREAM_RESETS,
-  maxSessionMemory: SESSION_MEMORY_MB_MAX,
-  settings: { initialWindowSize: STREAM_WINDOW_BYTES },
-};
-
 /**
  * Serves over TCP. Requests a client certificate but accepts clients without one, and checks the role for every call.
  */
 export async function listenTls(addr: string, options: ListenOptions, deps: ServerDeps): Promise<RpcServer> {
   const { host, port } = splitHostPort(addr);
   const { identity, authorization } = options.tls;
-  const server = createSecureServer({ ...HTTP2_OPTIONS, ...serverTlsOptions(identity.current()) });
+  const server = createSecureServer({ ...SERVER_OPTIONS, ...serverTlsOptions(identity.current()) });
   server.prependListener('secureConnection', (socket: TLSSocket) => {
     assumeHttp2(socket);
     if (!socket.authorized && isVouchedFor(socket, identity.current().rootPem, 'client')) socket.authorized = true;
@@ -91,7 +85,7 @@ export async function listenUnix(
   if ((await removeStaleSocket(path)) === 'in use') {
     throw cannotBind({ kind: 'unix', address: path }, 'address already in use');
   }
-  const server = createServer(HTTP2_OPTIONS);
+  const server = createServer(SERVER_OPTIONS);
   if (identity !== undefined) acceptTls(server, identity);
   const bound = listening(server, { path }, { kind: 'unix', address: path });
   // The socket exists as soon as listen was called. No connection is accepted before its mode is set.
@@ -107,7 +101,7 @@ export async function listenUnix(
 /** Accepts TLS connections on a plain server, recognized by their first byte. */
 function acceptTls(plain: Http2Server, identity: TlsIdentitySource): void {
   const { certificatePem, privateKeyPem } = identity.current();
-  const secure = createSecureServer({ ...HTTP2_OPTIONS, ...LOCAL_TLS, cert: certificatePem, key: privateKeyPem });
+  const secure = createSecureServer({ ...SERVER_OPTIONS, ...LOCAL_TLS, cert: certificatePem, key: privateKeyPem });
   secure.on('session', (session) => plain.emit('session', session));
   secure.on('tlsClientError', (error) => plain.emit('tlsClientError', error));
   const accept = plain.listeners('connection');

@@ -1,6 +1,6 @@
 import type { Clock, Logger } from '../../base/index.js';
 import { WireChannel, type RpcChannel, type RpcNetwork } from '../../rpc/index.js';
-import { tlsTarget, unixTarget, unixTlsTarget } from './connect.js';
+import { tlsTarget, unixTarget, unixTlsTarget, type Target } from './connect.js';
 import { Http2Opener } from './http2-opener.js';
 import { listenTls, listenUnix } from './listen.js';
 
@@ -16,5 +16,9 @@ export function createRpcNetwork(deps: { readonly clock: Clock; readonly log: Lo
 
 /** A channel to the control socket of any manager, including stock ones. Uses TLS, but does not verify the server. */
 export function dialControlSocket(path: string, deps: { readonly clock: Clock }): RpcChannel {
-  return new WireChannel(new Http2Opener(unixTlsTarget(path), deps), deps);
+  return dialTarget(unixTlsTarget(path), deps);
+}
+
+export function dialTarget(target: Target, deps: { readonly clock: Clock }): RpcChannel {
+  return new WireChannel(new Http2Opener(target, deps), deps);
 }

@@ -15,4 +15,10 @@ export const SESSION_MEMORY_MB_MAX = 1024;
  * follower that loses 334 agents reaches the defaults of 1,000 and 33, because it cancels three calls for each of them.
  * gRPC has no such limit.
  */
-export const STREAM_RESETS = { streamResetBurst: 100_000, streamResetRate: 10_000 } as const;
+const STREAM_RESETS = { streamResetBurst: 100_000, streamResetRate: 10_000 } as const;
+
+export const SERVER_OPTIONS = {
+  ...STREAM_RESETS,
+  maxSessionMemory: SESSION_MEMORY_MB_MAX,
+  settings: { initialWindowSize: STREAM_WINDOW_BYTES },
+};

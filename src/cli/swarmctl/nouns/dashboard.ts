@@ -2,6 +2,7 @@ import { Option } from 'commander';
 
 import { durationFromMs } from '../../../api/index.js';
 import { Code, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
+import { CONTEXT_MARK } from '../../../dashboard/model/text.js';
 import { DEFAULT_SOCKET, type Program, type World } from '../program.js';
 import { renderJson } from '../render/json.js';
 import type { Session } from '../session.js';
@@ -68,8 +69,9 @@ function withRemedy(error: unknown): never {
 async function serve(session: Session, web: World['web'], { port: given }: DashboardFlags): Promise<void> {
   const port = given === undefined ? 0 : parseInteger('--port', given, 1, PORT_MAX);
   await checkManager(session);
-  const { socket } = session.flags;
-  await using dashboard = await web.openDashboard(port, session, socket === DEFAULT_SOCKET ? undefined : socket);
+  const { socket, context } = session.flags;
+  const place = context === undefined ? socket : `${CONTEXT_MARK}${context}`;
+  await using dashboard = await web.openDashboard(port, session, place === DEFAULT_SOCKET ? undefined : place);
   const link = (): string => `http://127.0.0.1:${dashboard.port}${dashboard.newLink(OWNER)}`;
   const { isInputTyped } = session.terminal;
   const hint = isInputTyped ? 'Enter prints another link, Ctrl-C ends the dashboard.' : 'Ctrl-C ends the dashboard.';
@@ -84,10 +86,14 @@ async function serve(session: Session, web: World['web'], { port: given }: Dashb
   }
 }
 
-/** Ends the command with the usual error if nobody listens on the socket. A stock manager does not know this call. */
+/** Ends the command with the usual error if there is no manager, or none for an admin. A stock one lacks this call. */
 async function checkManager({ operator, call }: Session): Promise<void> {
   await operator.examine({}, call).catch((error: unknown) => {
-    if (isSwarmError(error, Code.UNAVAILABLE)) throw error;
+    if (isSwarmError(error, Code.PERMISSION_DENIED)) {
+      const remedy = 'for other roles, an admin can run: swarmctl dashboard link USER';
+      throw new SwarmError(error.code, `this command needs a user with the role admin; ${remedy}`, { cause: error });
+    }
+    if (isSwarmError(error, Code.UNAVAILABLE) || isSwarmError(error, Code.FAILED_PRECONDITION)) throw error;
   });
 }
 

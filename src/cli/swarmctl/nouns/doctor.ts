@@ -82,7 +82,7 @@ export function addDoctor(noun: Noun): void {
       await session.print(
         session.flags.json
           ? renderJson({ healthy: isWell, findings, paths, examination: messageJson(ExamineResponseSchema, response) })
-          : renderDiagnosis(session, response, findings, paths),
+          : session.hinted(renderDiagnosis(session, response, findings, paths)),
       );
       if (!isWell) throw new ReportedFailure();
     },

@@ -17,7 +17,9 @@ export function addImageCommands(program: Program, openEngine: World['openEngine
       ],
     },
     async (session, [name = ''], { node = [], engine }) => {
-      using source = openEngine(engine ?? (session.environment['DOCKER_HOST'] || DEFAULT_ENGINE));
+      // In the context default, the variable names the manager.
+      const variable = session.flags.context === 'default' ? undefined : session.environment['DOCKER_HOST'];
+      using source = openEngine(engine ?? (variable || DEFAULT_ENGINE));
       await pushImage(session, name, node, source);
     },
   );

@@ -85,7 +85,7 @@ async function rebalance(session: Session, given: readonly string[], flags: Reba
   const dryRun = flags.dryRun === true;
   const request = { serviceIds, all: flags.all === true, budget, dryRun };
   const answer = await session.explain.rebalance(request, session.call);
-  await session.printObject(RebalanceResponseSchema, answer, async () => rebalanceText(answer, dryRun));
+  await session.printObject(RebalanceResponseSchema, answer, async () => session.hinted(rebalanceText(answer, dryRun)));
 }
 
 function rebalanceText({ moves, more, notes }: RebalanceResponse, dryRun: boolean): string {

@@ -1,0 +1,48 @@
+import {
+  DATA_KIND,
+  deploymentIn,
+  deploymentResource,
+  HIDDEN,
+  NAMESPACE_LABEL,
+  textMask,
+  type DeployedService,
+  type Deployment,
+  type Resource,
+} from '../../api/index.js';
+import { by, type ReadTransaction } from '../../store/index.js';
+import { CRON_RECORD_KIND, REVISION_KIND } from '../automation/index.js';
+import type { Guard } from './guard.js';
+
+/** A resource as a user with the role view or deploy may see it. Undefined for all kinds that are not named here. */
+export function shownResource(guard: Guard, resource: Resource): Resource | undefined {
+  const { kind, annotations } = resource;
+  if (kind === DATA_KIND || kind === CRON_RECORD_KIND) return resource;
+  // A revision holds specs, with the values of their variables.
+  if (kind === REVISION_KIND) return guard.ownsStack(annotations?.labels[NAMESPACE_LABEL]) ? resource : undefined;
+  const deployment = deploymentIn(resource);
+  if (deployment === undefined) return undefined;
+  if (guard.ownsStack(deployment.stack)) return resource;
+  const { payload } = deploymentResource(guard.swarm.store.view((tx) => hiddenDeployment(tx, deployment)));
+  return { ...resource, payload };
+}
+
+/** Reasons quote the errors of tasks, and those may quote their specs. */
+function hiddenDeployment(tx: ReadTransaction, deployment: Deployment): Deployment {
+  const masks = new Map(deployment.services.map((one) => [one, maskOf(tx, one)]));
+  return {
+    ...deployment,
+    reason: [...masks.values()].reduce((text, mask) => mask(text), deployment.reason),
+    services: [...masks].map(([one, mask]) => ({ ...one, reason: mask(one.reason) })),
+  };
+}
+
+/** Once the task that a reason may quote is gone, nobody knows what to hide, and so all of it is hidden. */
+function maskOf(tx: ReadTransaction, { serviceId, reason, endedTaskIds }: DeployedService): (text: string) => string {
+  if (reason === '') return (text) => text;
+  const [service, quoted] = [tx.get('service', serviceId), endedTaskIds.at(-1)];
+  if (service === undefined || (quoted !== undefined && tx.get('task', quoted) === undefined)) {
+    return (text) => text && HIDDEN;
+  }
+  const specs = new Set(tx.find('task', by.service(serviceId)).map(({ spec }) => spec));
+  return textMask([service, ...specs], service.spec?.task);
+}
