@@ -33,6 +33,7 @@ export * from './service-networks.js';
 export * from './service-state.js';
 export * from './spec/abilities.js';
 export * from './spec/after.js';
+export * from './spec/architecture.js';
 export * from './spec/client-ip.js';
 export * from './spec/constraint.js';
 export * from './spec/data-label.js';

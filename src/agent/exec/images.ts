@@ -7,6 +7,8 @@ export interface OfferedImage {
   readonly fingerprint: string;
   /** Digests of the uncompressed layers, lowest first. */
   readonly layers: readonly string[];
+  /** If the image has several architectures: the only one that a classic image store reads. */
+  readonly classicArchitecture?: string;
 }
 
 /** The images on this node. */

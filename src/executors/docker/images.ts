@@ -1,8 +1,16 @@
 import type { ImageStore, OfferedImage } from '../../agent/exec/index.js';
-import { ContainerSpecSchema, create } from '../../api/index.js';
-import { imageFingerprint, type EngineInfo, type ImageInspect } from '../../platform/docker-client/index.js';
+import { ContainerSpecSchema, create, runsArchitecture } from '../../api/index.js';
+import { Code, isSwarmError, SwarmError } from '../../base/index.js';
+import {
+  imageFingerprint,
+  imageInspection,
+  type EngineInfo,
+  type ImageInspect,
+} from '../../platform/docker-client/index.js';
 import type { Engine } from './engine.js';
 import { pullImage } from './image-puller.js';
+
+type StoreInfo = EngineInfo & { readonly DriverStatus?: readonly string[][] | null };
 
 /** The images of a Docker Engine. */
 export class EngineImages implements ImageStore {
@@ -16,11 +24,17 @@ export class EngineImages implements ImageStore {
     return this.engine.client.stream({ method: 'GET', path: `/images/${encodeURIComponent(name)}/get` }, signal);
   }
 
-  async present({ name, imageId, fingerprint, layers }: OfferedImage, signal: AbortSignal): Promise<number | 'all'> {
+  async present(offered: OfferedImage, signal: AbortSignal): Promise<number | 'all'> {
+    const { name, imageId, fingerprint, layers, classicArchitecture = '' } = offered;
     const known = await this.#inspect(name, signal);
     if (known !== undefined && (known.Id === imageId || imageFingerprint(known) === fingerprint)) return 'all';
+    const { Architecture, DriverStatus } = await this.engine.call<StoreInfo>({ method: 'GET', path: '/info' }, signal);
     // The containerd image store accepts only complete archives.
-    if (await this.#isContainerdStore(signal)) return 0;
+    if (DriverStatus?.some(([, value]) => value?.startsWith('io.containerd.snapshotter')) === true) return 0;
+    if (!runsArchitecture(Architecture, classicArchitecture)) {
+      const text = `its classic image store would take only the part for ${classicArchitecture}, and it is ${Architecture}`;
+      throw new SwarmError(Code.FAILED_PRECONDITION, `${text}: use a registry, or the containerd image store`);
+    }
     const images = await this.engine.call<readonly { readonly Id: string }[]>(
       { method: 'GET', path: '/images/json', query: { all: true } },
       signal,
@@ -43,13 +57,9 @@ export class EngineImages implements ImageStore {
   }
 
   #inspect(image: string, signal: AbortSignal): Promise<ImageInspect | undefined> {
-    return this.engine.find(`/images/${encodeURIComponent(image)}/json`, signal);
-  }
-
-  async #isContainerdStore(signal: AbortSignal): Promise<boolean> {
-    const { DriverStatus } = await this.engine.call<
-      EngineInfo & { readonly DriverStatus?: readonly string[][] | null }
-    >({ method: 'GET', path: '/info' }, signal);
-    return DriverStatus?.some(([, value]) => value?.startsWith('io.containerd.snapshotter') === true) === true;
+    return this.engine.call<ImageInspect>(imageInspection(image), signal).catch((error: unknown) => {
+      if (isSwarmError(error, Code.NOT_FOUND)) return undefined;
+      throw error;
+    });
   }
 }

@@ -63,13 +63,13 @@ export class ImageServer {
   }
 
   async #offer(request: OfferImageRequest, signal: AbortSignal): Promise<OfferImageResponse> {
-    const { name, imageId, fingerprint, layers, nodeIds } = request;
+    const { name, imageId, fingerprint, layers, classicArchitecture, nodeIds } = request;
     if (name === '' || imageId === '') {
       throw new SwarmError(Code.INVALID_ARGUMENT, 'name and image_id: both must say which image this is');
     }
     const { clock, random, agents } = this.#deps;
     const offerId = newId(random);
-    const message = create(ImageOfferSchema, { offerId, name, imageId, fingerprint, layers });
+    const message = create(ImageOfferSchema, { offerId, name, imageId, fingerprint, layers, classicArchitecture });
     const offer = new Offer(
       message,
       nodeIds.length > 0 ? nodeIds : agents.listeners('takesImages').map(({ nodeId }) => nodeId),

@@ -22,3 +22,11 @@ it.each<Partial<ImageInspect>>([
 ])('changes with %j', (change) => {
   expect(imageFingerprint({ ...IMAGE, ...change })).not.toBe(imageFingerprint(IMAGE));
 });
+
+it('covers every platform that the engine has, and no attestation', () => {
+  const part = (ID: string, Available = true) => ({ ID, Available, ImageData: { Platform: {} } });
+  const of = (...Manifests: NonNullable<ImageInspect['Manifests']>) => imageFingerprint({ ...IMAGE, Manifests });
+  expect(of(part('amd'), part('arm', false), { ID: 'attestation', Available: true })).toBe(imageFingerprint(IMAGE));
+  expect(of(part('amd'), part('arm'))).toBe(of(part('arm'), part('amd')));
+  expect(of(part('amd'), part('arm'))).not.toBe(of(part('amd'), part('arm2')));
+});

@@ -12,6 +12,33 @@ export interface ImageInspect {
   readonly Variant?: string;
   readonly Config?: Readonly<Record<string, unknown>> | null;
   readonly RootFS?: { readonly Layers?: readonly string[] | null };
+  /** Only from the containerd store, and if the call is {@link imageInspection}. */
+  readonly Manifests?: readonly Manifest[] | null;
+}
+
+interface Manifest {
+  readonly ID: string;
+  readonly Available?: boolean;
+  /** Attestations have none. */
+  readonly ImageData?: { readonly Platform?: { readonly architecture?: string } } | null;
+}
+
+/** The call that inspects an image with all its platforms. Engines before 28 show only one. */
+export function imageInspection(name: string) {
+  const path = `/images/${encodeURIComponent(name)}/json`;
+  return { method: 'GET', path, query: { manifests: true }, version: '1.48' } as const;
+}
+
+/** The architectures that the engine has of an image. The first is the only one that a classic store reads. */
+export function imageArchitectures(image: ImageInspect): readonly string[] {
+  const all = platformsOf(image).map(({ ImageData }) => ImageData?.Platform?.architecture ?? '');
+  return [...new Set([image.Architecture ?? '', ...all])];
+}
+
+function platformsOf({ Manifests }: ImageInspect): readonly Manifest[] {
+  return (Manifests ?? []).filter(
+    ({ Available, ImageData }) => Available === true && ImageData?.Platform !== undefined,
+  );
 }
 
 /** Left by the container that built an image. New containers do not inherit them, and only older engines show them. */
@@ -37,7 +64,9 @@ const EMPTY: ReadonlySet<string> = new Set(['null', 'false', '""', '[]', '{}', '
  * A digest of an image's layers and configuration that is the same on every engine. The id is not: the classic image
  * store takes it from the configuration, the containerd store from the manifest. Nodes of different releases compare it.
  */
-export function imageFingerprint({ RootFS, Config, Created, Author, Os, Architecture, Variant }: ImageInspect): string {
+export function imageFingerprint(image: ImageInspect): string {
+  const { RootFS, Config, Created, Author, Os, Architecture, Variant } = image;
+  const platforms = platformsOf(image).map(({ ID }) => ID);
   const fields = Object.entries({
     ...Config,
     Layers: RootFS?.Layers,
@@ -46,6 +75,7 @@ export function imageFingerprint({ RootFS, Config, Created, Author, Os, Architec
     Os,
     Architecture,
     Variant,
+    Platforms: platforms.length > 1 ? platforms.sort() : undefined,
   }).filter(([name, value]) => !BUILD_FIELDS.has(name) && !EMPTY.has(JSON.stringify(value ?? null)));
   return createHash('sha256')
     .update(JSON.stringify(Object.fromEntries(fields), withSortedKeys))

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 
-import { parseImageReference, SWARM_IMAGE_DOMAIN } from '../../../api/index.js';
+import { isSwarmImage, parseImageReference, SWARM_IMAGE_DOMAIN } from '../../../api/index.js';
 import { isJob, membersOf, type Member, type Project } from './project.js';
 
 /** An image that comes from this machine. */
@@ -33,6 +33,35 @@ export function repositoryFor(member: Member): string | undefined {
 export function isBuiltForThisMachine(member: Member): boolean {
   const { build, platform } = sourceOf(member)?.service ?? {};
   return build !== undefined && platform === undefined && !('platforms' in build);
+}
+
+/**
+ * The architectures of an image that is copied to the nodes, where `platform` and this machine do not tell them. Empty
+ * if they are not known, and undefined for other images.
+ * @param present those of the images on this machine, by name.
+ */
+export function copiedArchitecturesOf(
+  member: Member,
+  present: ReadonlyMap<string, string> | undefined,
+): readonly string[] | undefined {
+  const source = sourceOf(member);
+  if (source === undefined || !isSwarmImage(repositoryOf(source))) return undefined;
+  const { build, platform } = source.service;
+  const platforms = platform === undefined ? build?.platforms : [platform];
+  const found = present?.get(localNameOf(source));
+  return platforms?.flatMap((one) => one.split('/')[1] ?? []) ?? (found === undefined ? [] : [found]);
+}
+
+/**
+ * Of services with the same build, the first gives the image its name and labels. This puts those first that did so in
+ * an earlier deployment, so that a service which is added replaces no task of the others.
+ * @param deployed the image that a service has in the swarm.
+ */
+export function withBuildersFirst(project: Project, deployed: (member: Member) => string): Project {
+  const hasBuilt = (one: Member): boolean =>
+    one.service.build !== undefined && deployed(one).startsWith(`${repositoryOf(one)}:`);
+  const members = membersOf(project).toSorted((a, b) => Number(hasBuilt(b)) - Number(hasBuilt(a)));
+  return { ...project, services: Object.fromEntries(members.map(({ name, service }) => [name, service])) };
 }
 
 /** Services with the same build share one image, so that a migration runs the very code that follows it. */

@@ -2,8 +2,9 @@ import { dirname, join } from 'node:path';
 
 import { Code, decodeText, encodingOf, SwarmError } from '../../../base/index.js';
 import type { Session } from '../session.js';
-import type { DockerCommand } from './docker-command.js';
-import { mapValues, type Named, type Payload, type Project } from './project.js';
+import type { DockerCommand, DockerResult } from './docker-command.js';
+import { mountedPayloads, noteStoredPayloads } from './payloads.js';
+import { mapValues, type Mount, type Named, type Payload, type Project, type ProjectService } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** Which project to read: the flags that Compose has too. */
@@ -67,8 +68,30 @@ export class ComposeCli {
     if (Object.keys({ ...printed.services }).length === 0) {
       throw new SwarmError(Code.INVALID_ARGUMENT, 'the project has no active service: add one, or use --profile');
     }
-    const secrets = await this.#withFiles('secrets', printed.secrets, remarks);
-    return { ...printed, secrets, configs: await this.#withFiles('configs', printed.configs, remarks) };
+    await noteStoredPayloads(this.session, printed, remarks);
+    return {
+      ...printed,
+      services: await this.#withHostPathRules(printed.services),
+      secrets: await this.#withFiles('secrets', mountedPayloads(printed, 'secrets'), remarks),
+      configs: await this.#withFiles('configs', mountedPayloads(printed, 'configs'), remarks),
+    };
+  }
+
+  /** The variables that are not set, where the files say what holds then. None if Compose is too old to list them. */
+  async defaulted(): Promise<readonly string[]> {
+    const { code, out } = await this.#run(['config', '--variables', '--format=json']);
+    // Some versions print a table, whatever the format.
+    const isJson = code === 0 && out.startsWith('{');
+    const names = isJson ? Object.keys(JSON.parse(out) as object) : code === 0 ? (out.match(/(?<=\n)\w+/g) ?? []) : [];
+    const values = await this.#values(names);
+    return names.filter((name) => values[name] === null).sort();
+  }
+
+  /** The names of all services, also of those whose profile is off. */
+  async allServices(): Promise<readonly string[]> {
+    const { code, out, err } = await this.#run(['--profile=*', 'config', '--services']);
+    if (code !== 0) throw new SwarmError(Code.INVALID_ARGUMENT, `with all profiles: ${failureText(messageOf(err))}`);
+    return out.split('\n').filter(Boolean);
   }
 
   /** The name that `docker compose up` gives the project. */
@@ -78,9 +101,31 @@ export class ComposeCli {
 
   /** Shows the progress. Returns whether it succeeded. */
   async build(services: readonly string[]): Promise<boolean> {
+    return (await this.#run(['build', '--', ...services], true)).code === 0;
+  }
+
+  #run(words: readonly string[], isShown = false): Promise<DockerResult> {
     const { stack, selection, variables, input } = this.invocation;
-    const args = ['compose', `--project-name=${stack}`, ...selection, ...variables, 'build', '--', ...services];
-    return (await this.docker.run(args, { input, isShown: true }, this.session.signal)).code === 0;
+    const args = ['compose', `--project-name=${stack}`, ...selection, ...variables, ...words];
+    return this.docker.run(args, { input, isShown }, this.session.signal);
+  }
+
+  /**
+   * Compose 2 leaves out `create_host_path` if it is false, and Compose 5 if it is true. Some builds have no version
+   * number, so a sample tells which one this is.
+   */
+  async #withHostPathRules(services: Named<ProjectService>): Promise<Named<ProjectService>> {
+    const isUnclear = ({ type, source = '', bind }: Mount): boolean =>
+      type === 'bind' && bind !== undefined && bind.create_host_path === undefined && !this.docker.exists(source);
+    if (!Object.values(services).some(({ volumes }) => volumes?.some(isUnclear))) return services;
+    const sample = await this.#sample({ volumes: ['/a:/b'] });
+    const create_host_path = sample.volumes?.[0]?.bind?.create_host_path === undefined;
+    return mapValues(services, (service) => ({
+      ...service,
+      volumes: (service.volumes ?? []).map((one) =>
+        isUnclear(one) ? { ...one, bind: { ...one.bind, create_host_path } } : one,
+      ),
+    }));
   }
 
   #judge(warning: string, remarks: Remarks): void {
@@ -111,13 +156,16 @@ export class ComposeCli {
   }
 
   /** Compose prints only the name of a secret's variable. It fills in the value for a project that holds nothing else. */
-  async #values(names: readonly string[]): Promise<Named<string>> {
-    if (names.length === 0) return {};
+  async #values(names: readonly string[]): Promise<Named<string | null>> {
+    return names.length === 0 ? {} : ((await this.#sample({ environment: [...new Set(names)] })).environment ?? {});
+  }
+
+  /** What Compose makes of a service with these keys, in the project's folder and with its variables. */
+  async #sample(keys: object): Promise<ProjectService> {
     const { stack, directory } = this.invocation;
-    const labels = Object.fromEntries(names.map((name) => [name, `\${${name}:-}`]));
     const args = [`--project-name=${stack}`, `--project-directory=${directory}`, '--file=-'];
-    const { printed } = await this.#config(args, JSON.stringify({ services: { s: { image: 'i', labels } } }));
-    return printed.services['s']?.labels ?? {};
+    const { printed } = await this.#config(args, JSON.stringify({ services: { s: { image: 'i', ...keys } } }));
+    return printed.services['s'] ?? {};
   }
 
   async #config(

@@ -1,6 +1,6 @@
 import { AFTER_LABEL, DATA_LABEL } from '../../../api/index.js';
 import { staysWithData, type Site } from './placement.js';
-import { isGlobal, isJob, type Member, type Named, type ProjectService } from './project.js';
+import { awaitedBy, isGlobal, isJob, type Member, type Named, type ProjectService } from './project.js';
 import type { Labelled } from './stack-file.js';
 
 /** Retries of a job whose `restart` has no limit. Without one, a failing migration would never count as failed. */
@@ -28,9 +28,8 @@ export function deploySection(member: Member, site: Site, constraints: readonly 
 }
 
 function labelsOf(member: Member, site: Site): Named<string | undefined> {
-  const { depends_on = {}, deploy } = member.service;
-  // Compose keeps optional dependencies on services whose profile is off.
-  const needed = Object.keys(depends_on).filter((name) => name in member.project.services);
+  const { deploy } = member.service;
+  const needed = awaitedBy(member);
   const written = deploy?.labels?.[AFTER_LABEL]?.match(/[^\s,]+/g) ?? [];
   return {
     [DATA_LABEL]: staysWithData(member, site) ? 'stay' : undefined,

@@ -8,7 +8,7 @@ import type { Session } from '../session.js';
 import { localImagesOf } from './builds.js';
 import type { DockerCommand } from './docker-command.js';
 import { isWithin, volumeKeyFor } from './mounts.js';
-import { deployedAs, isConstrained, type Site } from './placement.js';
+import { deployedAs, deployedContainer, isConstrained, type Site } from './placement.js';
 import { isGlobal, isJob, membersOf, replicasOf, type Declared, type Member, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
@@ -96,8 +96,7 @@ function isMounted({ service }: Member, target: string): boolean {
 
 /** The names that an earlier deployment gave, by path. */
 function namedEarlier(member: Member, site: Site): ReadonlyMap<string, string> {
-  const runtime = deployedAs(member, site)?.spec?.task?.runtime;
-  const mounts = runtime?.case === 'container' ? runtime.value.mounts : [];
+  const mounts = deployedContainer(member, site)?.mounts ?? [];
   const named = mounts.filter(({ volumeOptions }) => volumeOptions?.labels[IMAGE_VOLUME_LABEL] !== undefined);
   return new Map(named.map(({ target, source }) => [target, source]));
 }

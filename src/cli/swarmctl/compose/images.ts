@@ -1,12 +1,12 @@
 import { isSwarmImage, parseImageReference } from '../../../api/index.js';
 import { errorText, isSwarmError } from '../../../base/index.js';
-import { imageFingerprint } from '../../../platform/docker-client/index.js';
-import { localImage, sendImage } from '../image/push.js';
+import { imageFingerprint, type ImageInspect } from '../../../platform/docker-client/index.js';
+import { findImage, localImage, sendImage } from '../image/push.js';
 import { oneLine } from '../render/text.js';
 import { localImagesOf } from './builds.js';
-import { deployedAs, type Site } from './placement.js';
+import { deployedImage } from './placement.js';
 import type { Prepared, Tools } from './prepare.js';
-import { membersOf, type Member, type Project } from './project.js';
+import { membersOf, type Project } from './project.js';
 import { refusal } from './surroundings.js';
 
 /** As many as docker shows of an id. */
@@ -16,7 +16,8 @@ const TAG_DIGITS = 12;
 export type Images = ReadonlyMap<string, string>;
 
 /** Builds, and tags each image by its content: an unchanged one replaces no task. */
-export async function buildImages({ session, docker, compose, engine }: Tools, project: Project): Promise<Images> {
+export async function buildImages(tools: Tools, project: Project): Promise<Images> {
+  const { session, docker, compose, engine } = tools;
   const local = localImagesOf(project);
   const builders = local.flatMap(({ builder }) => builder ?? []);
   if (builders.length > 0 && !(await compose.build(builders))) {
@@ -25,12 +26,20 @@ export async function buildImages({ session, docker, compose, engine }: Tools, p
   const images = new Map<string, string>();
   for (const { name, repository, users } of local) {
     const image = await localImage(engine, name, session.signal);
-    const tagged = `${repository}:${imageFingerprint(image).slice(0, TAG_DIGITS)}`;
+    const tagged = await contentName(tools, repository, image);
     const { code, err } = await docker.run(['tag', image.Id, tagged], {}, session.signal);
     if (code !== 0) throw refusal(session, `docker tag ${name}: ${err}`);
     for (const user of users) images.set(user.name, tagged);
   }
   return images;
+}
+
+/** Up to release 0.9.0 the tag stood for one platform. An image that has such a tag already keeps it. */
+async function contentName({ session, engine }: Tools, repository: string, image: ImageInspect): Promise<string> {
+  const named = (one: ImageInspect): string => `${repository}:${imageFingerprint(one).slice(0, TAG_DIGITS)}`;
+  const [name, earlier] = [named(image), named({ ...image, Manifests: [] })];
+  const tagged = name === earlier ? undefined : await findImage(engine, earlier, session.signal);
+  return tagged !== undefined && named(tagged) === name ? earlier : name;
 }
 
 /** In place of a build: the images that the services have now. */
@@ -87,10 +96,6 @@ export async function deliverImages({ session, docker, engine }: Tools, built: I
       return say(`${errorText(error)}; nodes get it when they need it`);
     });
   }
-}
-
-function deployedImage(member: Member, site: Site): string {
-  return deployedAs(member, site)?.spec?.annotations?.labels['com.docker.stack.image'] ?? '';
 }
 
 function repositoryOf(image: string): string {

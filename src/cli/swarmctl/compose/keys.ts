@@ -2,11 +2,11 @@ import type { Named, Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** Keys of a service that mean the same to `docker stack`. */
-export const UNCHANGED_KEYS = words(`cap_add cap_drop command credential_spec dns dns_search healthcheck hostname init
+export const UNCHANGED_KEYS = words(`cap_add cap_drop command credential_spec dns dns_search healthcheck init
   isolation logging oom_score_adj read_only stdin_open stop_grace_period stop_signal sysctls tty user working_dir`);
 
 const TRANSLATED_KEYS = words(`build configs container_name cpus depends_on deploy devices entrypoint environment
-  extra_hosts gpus image labels links mem_limit mem_reservation network_mode networks pids_limit platform ports
+  extra_hosts gpus hostname image labels links mem_limit mem_reservation network_mode networks pids_limit platform ports
   privileged pull_policy restart scale secrets shm_size tmpfs ulimits volumes`);
 
 /** Compose has applied them already, or they change nothing in a running application. */
@@ -17,6 +17,7 @@ const KNOWN_KEYS: Named<readonly string[]> = {
   '': words('name version services networks volumes secrets configs'),
   'services.*': [...UNCHANGED_KEYS, ...TRANSLATED_KEYS, ...SPENT_KEYS],
   'services.*.deploy.resources.reservations.devices.*': words('capabilities count driver'),
+  'services.*.depends_on.*': words('condition required restart'),
   'services.*.gpus.*': words('capabilities count driver'),
   'services.*.networks.*': words('aliases driver_opts'),
   'services.*.ports.*': words('app_protocol host_ip mode name protocol published target'),

@@ -1,17 +1,20 @@
 import {
   ABILITY_LABEL_PREFIX,
   CONTAINERS_ABILITY,
+  engineArchitecture,
   isSwarmImage,
+  runsArchitecture,
   slotOfVolume,
   volumePattern,
+  type ContainerSpec,
   type DataRecord,
   type Node,
   type Service,
 } from '../../../api/index.js';
-import { isBuiltForThisMachine, repositoryFor } from './builds.js';
+import { copiedArchitecturesOf, isBuiltForThisMachine, repositoryFor } from './builds.js';
 import { hostPathsOf, isWithin, localVolumesOf } from './mounts.js';
 import { hasAddress } from './ports.js';
-import { isGlobal, type Member, type Named } from './project.js';
+import { isGlobal, type Member } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** Where a project is deployed. */
@@ -31,6 +34,8 @@ export interface Site {
   readonly records: readonly DataRecord[];
   /** Names of the project's local volumes that tie no service to a node. */
   readonly looseVolumes?: ReadonlySet<string>;
+  /** The architectures of images that are on this machine and are not built, by their names there. */
+  readonly imageArchitectures?: ReadonlyMap<string, string>;
 }
 
 /** Every node has its own, and any will do. */
@@ -42,8 +47,6 @@ const TAKES_IMAGES = `engine.labels.${ABILITY_LABEL_PREFIX}${CONTAINERS_ABILITY}
 const PER_NODE_OR_TASK = /\{\{[^}]*\.(Node\.|Task\.(ID|Name))/;
 
 const LOOPBACK = /^(127\.|::1$)/;
-
-const ENGINE_ARCHITECTURES: Named<string> = { amd64: 'x86_64', arm64: 'aarch64', arm: 'armv7l', 386: 'i686' };
 
 /**
  * The node to which files or an address tie a service: this one, or the one of an earlier deployment. For what is
@@ -78,8 +81,18 @@ export function isConstrained({ service }: Member): boolean {
   return (service.deploy?.placement?.constraints ?? []).length > 0;
 }
 
-export function deployedAs({ name, project }: Member, { services }: Site): Service | undefined {
+export function deployedAs({ name, project }: Member, { services }: Pick<Site, 'services'>): Service | undefined {
   return services.find(({ spec }) => spec?.annotations?.name === `${project.name}_${name}`);
+}
+
+export function deployedContainer(member: Member, site: Pick<Site, 'services'>): ContainerSpec | undefined {
+  const runtime = deployedAs(member, site)?.spec?.task?.runtime;
+  return runtime?.case === 'container' ? runtime.value : undefined;
+}
+
+/** As the stack file named it. */
+export function deployedImage(member: Member, site: Site): string {
+  return deployedAs(member, site)?.spec?.annotations?.labels['com.docker.stack.image'] ?? '';
 }
 
 export function constraintsOf(member: Member, site: Site, remarks: Remarks): readonly string[] {
@@ -99,9 +112,37 @@ export function constraintsOf(member: Member, site: Site, remarks: Remarks): rea
   if (os === 'windows') constraints.push('node.platform.os==windows');
   else if (os !== 'linux') remarks.refuse(`services.${name}.platform`, `no node runs ${os}: use an image for linux`);
   const needed = architecture ?? (isBuiltForThisMachine(member) ? site.architecture : undefined);
-  if (needed !== undefined) constraints.push(`node.platform.arch==${ENGINE_ARCHITECTURES[needed] ?? needed}`);
+  constraints.push(...(needed === undefined ? copiedArchitecture(member, site, remarks) : [onArchitecture(needed)]));
   if (isSwarmImage(repositoryFor(member) ?? '')) constraints.push(TAKES_IMAGES);
   return constraints;
+}
+
+/**
+ * An image that comes without a registry reaches most nodes with one architecture only. A service that was deployed
+ * without the constraint stays so: its tasks may run elsewhere, where the engine emulates or keeps all platforms.
+ */
+function copiedArchitecture(member: Member, site: Site, remarks: Remarks): readonly string[] {
+  const all = copiedArchitecturesOf(member, site.imageArchitectures)?.map(engineArchitecture);
+  const written = member.service.deploy?.placement?.constraints ?? [];
+  if (all === undefined || written.some((one) => one.includes('node.platform.arch'))) return [];
+  const deployed = deployedAs(member, site);
+  const earlier = deployed?.spec?.task?.placement?.constraints.join().match(/node\.platform\.arch==(\w+)/)?.[1];
+  // Without the image, as in a plan on a machine that lacks it, the earlier deployment knows best.
+  const [first = earlier ?? site.architecture] = all;
+  const architecture = all.some((one) => runsArchitecture(site.architecture, one)) ? site.architecture : first;
+  const isTied = deployed === undefined || earlier !== undefined;
+  const platforms = site.nodes.flatMap(({ description }) => description?.platform ?? []);
+  if (platforms.some((platform) => engineArchitecture(platform.architecture) !== architecture)) {
+    const text = isTied
+      ? `runs only on ${architecture}: for other nodes, push the image to a registry and name it there`
+      : `other nodes may be unable to run its image: add the constraint ${onArchitecture(architecture)}`;
+    remarks.note(`services.${member.name}`, text);
+  }
+  return isTied ? [onArchitecture(architecture)] : [];
+}
+
+function onArchitecture(architecture: string): string {
+  return `node.platform.arch==${engineArchitecture(architecture)}`;
 }
 
 function projectPathOf(member: Member, { directory }: Site): string | undefined {

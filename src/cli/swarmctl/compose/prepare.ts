@@ -8,9 +8,10 @@ import { withImageVolumes } from './image-volumes.js';
 import { checkLeader } from './leader.js';
 import { rivalsOf, VOLUME_LABEL, volumesToClaim, type Holdings } from './local-data.js';
 import { looseVolumesOf } from './loose-volumes.js';
-import { isWithin, withNamedVolumes } from './mounts.js';
+import { isWithin } from './mounts.js';
 import { homeOf, type Site } from './placement.js';
 import { membersOf, type Project } from './project.js';
+import { imageArchitecturesOf, readProject } from './read-project.js';
 import { Remarks } from './remarks.js';
 import type { StackFile } from './stack-file.js';
 import { readSite } from './surroundings.js';
@@ -49,10 +50,13 @@ export async function prepare(tools: Tools, earlier?: Prepared): Promise<Prepare
   const { session, compose, engine, address } = tools;
   const swarm = await readSite(session, engine, { address, directory: compose.invocation.directory });
   const remarks = new Remarks();
-  const written =
-    earlier?.written ?? (await withBackups(tools, withNamedVolumes(await compose.read(remarks), remarks), remarks));
+  const written = earlier?.written ?? (await withBackups(tools, await readProject(tools, swarm, remarks), remarks));
   const project = await withImageVolumes(tools, written, swarm, remarks);
-  const site = { ...swarm, looseVolumes: await looseVolumesOf(session, project, swarm, remarks) };
+  const site = {
+    ...swarm,
+    imageArchitectures: await imageArchitecturesOf(tools, project),
+    looseVolumes: await looseVolumesOf(session, project, swarm, remarks),
+  };
   const file = translate(project, site, remarks);
   checkLeader(project, file, site.nodes, remarks);
   const holdings = await holdingsOf(tools);

@@ -15,15 +15,15 @@ export type Amount = string | number;
 
 export interface ProjectService {
   readonly image?: string;
-  readonly build?: object;
+  readonly build?: { readonly platforms?: readonly string[] };
   readonly pull_policy?: string;
   readonly platform?: string;
   readonly command?: readonly string[] | null;
   readonly entrypoint?: readonly string[] | null;
   readonly environment?: Named<string | null>;
   readonly labels?: Named<string>;
-  readonly healthcheck?: { readonly disable?: boolean };
-  readonly depends_on?: Named<{ readonly condition: string }>;
+  readonly healthcheck?: { readonly disable?: boolean; readonly test?: readonly string[] };
+  readonly depends_on?: Named<{ readonly condition: string; readonly required?: boolean; readonly restart?: boolean }>;
   readonly container_name?: string;
   readonly hostname?: string;
   readonly links?: readonly string[];
@@ -112,6 +112,7 @@ export interface Declared {
 
 export interface Network extends Declared {
   readonly ipam?: object;
+  readonly internal?: boolean;
 }
 
 export interface Payload extends Declared {
@@ -139,6 +140,16 @@ export function isJob({ name, service, project }: Member): boolean {
   const awaitsEnd = ({ depends_on }: ProjectService): boolean =>
     depends_on?.[name]?.condition === 'service_completed_successfully';
   return service.deploy?.mode?.endsWith('-job') === true || Object.values(project.services).some(awaitsEnd);
+}
+
+/**
+ * The services that must be ready before this one starts. Compose keeps optional dependencies on services whose profile
+ * is off. Of an optional one that only has to start, nothing is expected that would be worth a blocked deployment.
+ */
+export function awaitedBy({ service, project }: Member): readonly string[] {
+  return Object.entries(service.depends_on ?? {}).flatMap(([name, { condition, required }]) =>
+    name in project.services && (required !== false || condition !== 'service_started') ? name : [],
+  );
 }
 
 export function replicasOf({ deploy, scale }: ProjectService): number {

@@ -54,7 +54,11 @@ it.each<[string, object, object]>([
   ],
   ['octal modes', { secrets: [{ source: 's', mode: '0400' }] }, { secrets: [{ source: 's', mode: 256 }] }],
   ['hosts', { extra_hosts: ['a=::1'] }, { extra_hosts: ['a:::1'] }],
-  ['the host network', { network_mode: 'host', ports: [{ target: 1 }] }, { networks: { 'swarmkit-host': {} } }],
+  [
+    'the host network',
+    { network_mode: 'host', ports: [{ target: 1 }] },
+    { hostname: undefined, networks: { 'swarmkit-host': {} } },
+  ],
   ['names', { container_name: 'c', networks: { back: null } }, { networks: { back: { aliases: ['c'] } } }],
   ['a network named image', { networks: { image: null } }, { networks: { image: {} } }],
   ['tmpfs', { tmpfs: ['/run:size=2k,rw'] }, { volumes: [{ type: 'tmpfs', target: '/run', tmpfs: { size: 2048 } }] }],
@@ -85,7 +89,7 @@ it.each<[string, object, object]>([
     },
   ],
 ])('translates %s', (_what, service, wanted) => {
-  expect(translated({ web: service }).services['web']).toEqual(wanted);
+  expect(translated({ web: service }).services['web']).toEqual({ hostname: 'web', ...wanted });
 });
 
 it.each<[string, object, object | undefined]>([
@@ -136,7 +140,7 @@ it('makes a job of what must complete, and waits for no service whose profile is
   const migrate = { restart: 'always', deploy: { update_config: { order: 'start-first' } } };
   expect(translated({ migrate, web: { depends_on } }).services).toEqual({
     migrate: { deploy: { mode: 'replicated-job', restart_policy: { condition: 'on-failure', max_attempts: 2 } } },
-    web: { deploy: { labels: { 'com.swarmkit.after': 'migrate' } } },
+    web: { hostname: 'web', deploy: { labels: { 'com.swarmkit.after': 'migrate' } } },
   });
 });
 

@@ -1,9 +1,12 @@
 import { PUBLISH_LABEL, VERSIONS_LABEL } from '../../../api/index.js';
+import { checkClosedPorts } from './closed-ports.js';
 import { deploySection } from './deploy-section.js';
+import { noteDifferences } from './differences.js';
 import { hardwareLabels } from './hardware.js';
 import { checkKeys, UNCHANGED_KEYS } from './keys.js';
 import { translateMounts } from './mounts.js';
 import { attachmentsOf, translateNetworks } from './networks.js';
+import { hostnameOf } from './own-name.js';
 import { constraintsOf, type Site } from './placement.js';
 import { translatePorts } from './ports.js';
 import {
@@ -41,13 +44,15 @@ export function translate(project: Project, site: Site, remarks: Remarks): Stack
 
 function translateService(member: Member, site: Site, remarks: Remarks): StackService {
   const { service } = member;
+  checkClosedPorts(member, site, remarks);
+  noteDifferences(member, site, remarks);
   const { open, onAddress } = translatePorts(member, remarks);
   return {
     image: service.image,
     ...picked(service, UNCHANGED_KEYS),
     ...(service.healthcheck?.disable === true ? { healthcheck: { disable: true } } : {}),
-    // In a spec an empty list means the image's entrypoint. Engines take one empty word for none.
-    entrypoint: service.entrypoint?.length === 0 ? [''] : service.entrypoint,
+    hostname: hostnameOf(member, site, remarks),
+    entrypoint: entrypointOf(member, remarks),
     environment: mapValues(service.environment, (value) => value?.replaceAll(LITERAL_BRACES, '{{"{{"}}')),
     labels: {
       ...hardwareLabels(member, remarks),
@@ -66,6 +71,15 @@ function translateService(member: Member, site: Site, remarks: Remarks): StackSe
     ),
     deploy: deploySection(member, site, constraintsOf(member, site, remarks)),
   };
+}
+
+/** In a spec an empty list means the image's entrypoint. Engines take one empty word for none. */
+function entrypointOf({ name, service }: Member, remarks: Remarks): ProjectService['entrypoint'] {
+  if (service.entrypoint?.length !== 0) return service.entrypoint;
+  if ((service.command ?? []).length === 0) {
+    remarks.refuse(`services.${name}.entrypoint`, "a task without it loses the image's CMD too: write that as command");
+  }
+  return [''];
 }
 
 function extraHostsOf({ extra_hosts: hosts }: ProjectService): readonly string[] | Named<string> | undefined {

@@ -8,13 +8,18 @@ import {
   type PushImageRequest,
 } from '../../../api/index.js';
 import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
-import { imageFingerprint, type ImageInspect } from '../../../platform/docker-client/index.js';
+import {
+  imageArchitectures,
+  imageFingerprint,
+  imageInspection,
+  type ImageInspect,
+} from '../../../platform/docker-client/index.js';
 import { withProgress } from '../byte-progress.js';
 import { nodeNames, type Names } from '../names.js';
 import { ReportedFailure, type ImageSource } from '../program.js';
 import { oneLine } from '../render/text.js';
-import { resolveNode } from '../resolve.js';
 import type { Session } from '../session.js';
+import { receiversOf } from './receivers.js';
 
 /** Chunk size of the upload. */
 const PART_BYTES = 256 * 1024;
@@ -40,13 +45,16 @@ export async function sendImage(
   session: Session,
   { name, nodes, say }: { readonly name: string; readonly nodes: readonly string[]; readonly say: Session['print'] },
   source: ImageSource,
-): Promise<{ readonly exact: string; readonly asked: readonly OfferedNode[]; readonly hasFailed: boolean }> {
+): Promise<{ readonly exact: string; readonly asked: readonly string[]; readonly hasFailed: boolean }> {
   const image = await localImage(source, name, session.signal);
   const layers = [...(image.RootFS?.Layers ?? [])];
-  const nodeIds = (await Promise.all(nodes.map((given) => resolveNode(session, given)))).map(({ id }) => id);
+  const architectures = imageArchitectures(image);
+  const { nodeIds, skipped } = await receiversOf(session, nodes, architectures, say);
   const exact = exactName(name, image);
-  const fingerprint = imageFingerprint(image);
-  const offer = await offered(session, { name: exact, imageId: image.Id, fingerprint, layers, nodeIds });
+  if (skipped.length > 0 && nodeIds.length === 0) return { exact, asked: skipped, hasFailed: true };
+  const identity = { name: exact, imageId: image.Id, fingerprint: imageFingerprint(image), layers };
+  const classicArchitecture = architectures.length > 1 ? (architectures[0] ?? '') : '';
+  const offer = await offered(session, { ...identity, classicArchitecture, nodeIds: [...nodeIds] });
   const names = await nodeNames(
     session,
     offer.nodes.map(({ nodeId }) => nodeId),
@@ -68,11 +76,11 @@ export async function sendImage(
       hasFailed ||= error !== '';
     }
   }
-  return { exact, asked: offer.nodes, hasFailed };
+  return { exact, asked: [...offer.nodes.map(({ nodeId }) => nodeId), ...skipped], hasFailed };
 }
 
-async function noteLeftOut(session: Session, image: string, asked: readonly OfferedNode[]): Promise<void> {
-  const ids = new Set(asked.map(({ nodeId }) => nodeId));
+async function noteLeftOut(session: Session, image: string, asked: readonly string[]): Promise<void> {
+  const ids = new Set(asked);
   const { nodes } = await session.control.listNodes({}, session.call);
   const names = nodes.filter(({ id }) => !ids.has(id)).map(({ id, description }) => description?.hostname || id);
   if (names.length === 0) return;
@@ -81,13 +89,17 @@ async function noteLeftOut(session: Session, image: string, asked: readonly Offe
 }
 
 export async function localImage(source: ImageSource, name: string, signal: AbortSignal): Promise<ImageInspect> {
-  try {
-    return await source.json<ImageInspect>({ method: 'GET', path: `/images/${encodeURIComponent(name)}/json` }, signal);
-  } catch (error) {
-    if (!isSwarmError(error, Code.NOT_FOUND)) throw error;
-    const text = `image ${name} is not on this machine's engine: docker images lists what is there`;
-    throw new SwarmError(Code.NOT_FOUND, text, { cause: error });
-  }
+  const image = await findImage(source, name, signal);
+  if (image !== undefined) return image;
+  const text = `image ${name} is not on this machine's engine: docker images lists what is there`;
+  throw new SwarmError(Code.NOT_FOUND, text);
+}
+
+export function findImage(source: ImageSource, name: string, signal: AbortSignal): Promise<ImageInspect | undefined> {
+  return source.json<ImageInspect>(imageInspection(name), signal).catch((error: unknown) => {
+    if (isSwarmError(error, Code.NOT_FOUND)) return undefined;
+    throw error;
+  });
 }
 
 async function offered(

@@ -1,0 +1,68 @@
+import { PortConfig_Protocol } from '../../../api/index.js';
+import type { Session } from '../session.js';
+import { deployedAs, type Site } from './placement.js';
+import { hasAddress } from './ports.js';
+import { mapValues, type Member, type Port, type Project } from './project.js';
+import type { Remarks } from './remarks.js';
+
+/** Says of the project's external networks too whether they are internal. */
+export async function withExternalNetworks(session: Session, project: Project): Promise<Project> {
+  const names = Object.values(project.networks ?? {}).flatMap(({ name, external }) => (external === true ? name : []));
+  if (names.length === 0) return project;
+  const found = (await session.control.listNetworks({ filters: { names } }, session.call)).networks;
+  const internal = found.flatMap(({ spec }) => (spec?.internal === true ? spec.annotations?.name : []));
+  const networks = mapValues(project.networks, (one) =>
+    one.external === true ? { ...one, internal: internal.includes(one.name) } : one,
+  );
+  return { ...project, networks };
+}
+
+/**
+ * Refuses ports that the routing mesh would open to clients which Compose keeps out. One that is open already stays so,
+ * with a note: clients may rely on it by now.
+ */
+export function checkClosedPorts(member: Member, site: Site, remarks: Remarks): void {
+  const { name, service, project } = member;
+  const ports = service.network_mode === 'host' ? [] : (service.ports ?? []);
+  const networks = Object.keys(service.networks ?? {});
+  const isShut = networks.length > 0 && networks.every((key) => project.networks?.[key]?.internal === true);
+  for (const [at, port] of ports.entries()) {
+    const key = `services.${name}.ports.${at}`;
+    const isOpen = isPublished(port, member, site);
+    if (isShut) {
+      const cause = 'the service has only internal networks, so Compose keeps this port closed';
+      const remedy = 'remove it, or add a network that is not internal';
+      if (isOpen) remarks.note(key, `${cause}, but the swarm has it OPEN since an earlier deployment: ${remedy}`);
+      else remarks.refuse(key, `${cause}, and a swarm would open it: ${remedy}`);
+    } else if (port.host_ip === '::') {
+      const hasIpv4 = ports.some((other) => other.host_ip !== '::' && !hasAddress(other) && isSame(other, port));
+      checkIpv6(port, { key, isOpen, hasIpv4 }, remarks);
+    }
+  }
+}
+
+function checkIpv6(
+  { mode }: Port,
+  { key, isOpen, hasIpv4 }: { readonly key: string; readonly isOpen: boolean; readonly hasIpv4: boolean },
+  remarks: Remarks,
+): void {
+  const remedy = "name an IPv6 address of the node, or use mode: host, which opens both on the task's node";
+  if (mode === 'host') {
+    if (!hasIpv4) remarks.note(key, 'with mode: host the port is open for IPv4 too');
+  } else if (hasIpv4 || isOpen) remarks.note(key, `the routing mesh opens it only for IPv4: ${remedy}`);
+  else remarks.refuse(key, `the routing mesh would open it for IPv4, and not for IPv6: ${remedy}`);
+}
+
+function isSame(a: Port, b: Port): boolean {
+  return a.target === b.target && a.published === b.published && a.protocol === b.protocol;
+}
+
+function isPublished(port: Port, member: Member, site: Site): boolean {
+  const { target, published = 0, protocol = 'tcp' } = port;
+  return (hasAddress(port) ? [] : (deployedAs(member, site)?.spec?.endpoint?.ports ?? [])).some(
+    (one) =>
+      one.targetPort === target &&
+      one.publishedPort === Number(published) &&
+      PortConfig_Protocol[one.protocol] === protocol.toUpperCase(),
+  );
+}

@@ -1,0 +1,35 @@
+import { deployedAs, type Site } from './placement.js';
+import { awaitedBy, type Member } from './project.js';
+import type { Remarks } from './remarks.js';
+
+/** Notes the keys that a swarm takes, but follows in another way than Compose. */
+export function noteDifferences(member: Member, site: Site, remarks: Remarks): void {
+  const { name, service, project } = member;
+  const key = `services.${name}`;
+  const linked = (service.links ?? []).map((link) => link.split(':')[0]);
+  for (const [other, { required, restart }] of Object.entries(service.depends_on ?? {})) {
+    if (!(other in project.services)) continue;
+    if (required === false) {
+      const text = awaitedBy(member).includes(other)
+        ? `${name} waits for ${other} also if that fails: to go on without it, use condition: service_started`
+        : `${name} does not wait for ${other} to start`;
+      remarks.note(`${key}.depends_on.${other}.required`, text);
+    }
+    // Compose sets it by itself for links, whose names need no restart in a swarm.
+    if (restart === true && !linked.includes(other)) {
+      const remedy = `run swarmctl service update --force ${project.name}_${name}`;
+      remarks.note(`${key}.depends_on.${other}.restart`, `an update of ${other} does not restart ${name}: ${remedy}`);
+    }
+  }
+  if (service.mem_reservation !== undefined && service.deploy?.resources?.reservations?.memory === undefined) {
+    remarks.note(
+      `${key}.mem_reservation`,
+      'it is no soft limit here: a task waits for a node with that much unreserved',
+    );
+  }
+  const { healthcheck } = service;
+  const isChecked = healthcheck !== undefined && healthcheck.disable !== true && healthcheck.test?.[0] !== 'NONE';
+  if (isChecked && deployedAs(member, site) === undefined) {
+    remarks.note(`${key}.healthcheck`, 'others reach a task only once it is healthy, and an unhealthy one is stopped');
+  }
+}

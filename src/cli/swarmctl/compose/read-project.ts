@@ -1,0 +1,40 @@
+import { findImage } from '../image/push.js';
+import type { ImageSource } from '../program.js';
+import type { Session } from '../session.js';
+import { localImagesOf, withBuildersFirst } from './builds.js';
+import { withExternalNetworks } from './closed-ports.js';
+import type { ComposeCli } from './compose-cli.js';
+import { checkHiddenVariables } from './hidden-variables.js';
+import { withNamedVolumes } from './mounts.js';
+import { deployedImage, type Site } from './placement.js';
+import type { Project } from './project.js';
+import type { Remarks } from './remarks.js';
+
+interface Tools {
+  readonly session: Session;
+  readonly compose: ComposeCli;
+  readonly engine: ImageSource;
+}
+
+/** The project as Compose reads it, with what the swarm knows about it. */
+export async function readProject({ session, compose }: Tools, site: Site, remarks: Remarks): Promise<Project> {
+  const read = await withExternalNetworks(session, await compose.read(remarks));
+  if (session.environment['SUDO_USER'] !== undefined) await checkHiddenVariables(compose, read, site, remarks);
+  return withNamedVolumes(
+    withBuildersFirst(read, (member) => deployedImage(member, site)),
+    remarks,
+  );
+}
+
+/** The architectures of the images that this machine gives to the nodes without building them, by name. */
+export async function imageArchitecturesOf(
+  { session, engine }: Tools,
+  project: Project,
+): Promise<ReadonlyMap<string, string>> {
+  const found = new Map<string, string>();
+  for (const { name, builder } of localImagesOf(project)) {
+    const image = builder === undefined ? await findImage(engine, name, session.signal) : undefined;
+    if (image?.Architecture !== undefined) found.set(name, image.Architecture);
+  }
+  return found;
+}
