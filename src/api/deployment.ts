@@ -1,5 +1,7 @@
+import { counted } from '../base/index.js';
 import { create, fromBinary, toBinary } from './codec/index.js';
 import {
+  DeployedService_Change,
   DeployedService_State,
   Deployment_Origin,
   Deployment_State,
@@ -13,6 +15,9 @@ import { NAMESPACE_LABEL } from './service-state.js';
 
 /** Kind of the resources that hold the records of deployments. */
 export const DEPLOYMENT_KIND = 'com.swarmkit.deployment';
+
+const { WORKING, WAITING, STALLED, DONE, HELD_BACK } = DeployedService_State;
+const { UNCHANGED, CREATED } = DeployedService_Change;
 
 const DECODED = new WeakMap<Resource, Deployment | undefined>();
 
@@ -66,13 +71,13 @@ export function cameWhole({ origin }: Deployment): boolean {
 export function isInTheWay(deployment: Deployment): boolean {
   if (deployment.state === Deployment_State.WRITING) return true;
   const has = (wanted: DeployedService_State): boolean => deployment.services.some(({ state }) => state === wanted);
-  const isStalled = has(DeployedService_State.STALLED) && !has(DeployedService_State.WORKING);
+  const isStalled = has(STALLED) && !has(WORKING);
   return cameWhole(deployment) && !isFinished(deployment) && !isStalled;
 }
 
 /** Whether the service should have running tasks, and has none of any version. */
 export function runsNothing({ isJob, state, wanted, running, runningOld }: DeployedService): boolean {
-  return !isJob && state !== DeployedService_State.DONE && wanted > 0 && running + runningOld === 0;
+  return !isJob && state !== DONE && wanted > 0 && running + runningOld === 0;
 }
 
 /** Who made the deployment, such as `ci` or `ann@laptop`. Empty if that is unknown. */
@@ -82,6 +87,19 @@ export function deployedBy({ origin, user, order }: Deployment): string {
 }
 
 /** The command that undoes the deployment; undefined if nothing ran before it. */
-export function wayBackCommand({ stack, wayBack }: Deployment): string | undefined {
-  return wayBack === 0 ? undefined : `swarmctl stack rollback ${stack} --to ${wayBack}`;
+export function wayBackCommand({ stack, wayBack }: Deployment, program = 'swarmctl'): string | undefined {
+  return wayBack === 0 ? undefined : `${program} stack rollback ${stack} --to ${wayBack}`;
+}
+
+/** What runs of a service, as the end of a sentence that begins with its name. Undefined if it needs no tasks. */
+export function standingOf(member: DeployedService): string | undefined {
+  const { isJob, change, state, wanted, running, runningOld } = member;
+  if (isJob || wanted === 0 || (state === DONE && running === 0)) return undefined;
+  if (state === DONE) return change === UNCHANGED ? 'runs unchanged' : 'runs the new version';
+  const future = { [WORKING]: '; its tasks go on starting', [WAITING]: '; it goes on when what it waits for is ready' };
+  const next = state === WORKING || state === WAITING ? future[state] : '';
+  if (runsNothing(member)) return `${change === CREATED ? 'has not started' : 'is DOWN: no task runs'}${next}`;
+  if (running === 0 && state === HELD_BACK) return 'keeps its old version';
+  if (running === 0 && runningOld >= wanted) return `runs its old version${next}`;
+  return `has ${counted(running, 'task')} of the new version and ${runningOld} of the old one, and needs ${wanted}${next}`;
 }

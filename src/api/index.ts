@@ -30,6 +30,7 @@ export * from './problem-report.js';
 export * from './read-specs.js';
 export * from './secret-drivers.js';
 export * from './service-networks.js';
+export * from './service-progress.js';
 export * from './service-state.js';
 export * from './spec/abilities.js';
 export * from './spec/after.js';

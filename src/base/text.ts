@@ -84,3 +84,8 @@ function unreadable(where: string, line: number | undefined, why: string): Swarm
   const place = line === undefined ? where : `${where}, line ${line}`;
   return new SwarmError(Code.INVALID_ARGUMENT, `${place}: ${why}: save the file as UTF-8`);
 }
+
+/** `1 task`, `2 tasks`. */
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`;
+}

@@ -23,6 +23,7 @@ import { Automation, rememberedServices, runOf, runsOf, type ActKind } from './a
 import { CleanupServer } from './cleanup/index.js';
 import { checkStored, controlService } from './control-api/index.js';
 import { DataServer } from './data/index.js';
+import { DeploymentServer, type DeploymentDeps } from './deployments/index.js';
 import { Dispatcher } from './dispatcher/index.js';
 import { PathChecks } from './findings/index.js';
 import type { HealthServer } from './health/index.js';
@@ -34,10 +35,11 @@ import { managersOf } from './managers-source.js';
 import type { ManagerMetrics } from './metrics/index.js';
 import { createPlanning, type Planning } from './planning.js';
 import { LoginKeeper, registryServices } from './registries/index.js';
+import { rehearse } from './rehearsal.js';
 import { resourceAllocatorService } from './resource-api/index.js';
 import { TunnelServer } from './tunnels/index.js';
 import { UsageServer } from './usage-api/index.js';
-import { ManagerUsers, type ManagerUsersDeps } from './users/index.js';
+import { ManagerUsers, permitsOf, type ManagerUsersDeps } from './users/index.js';
 import { WatchServer, type WatchServerDeps } from './watch-api/index.js';
 
 export interface ServicesDeps
@@ -116,6 +118,13 @@ export function createServices(deps: ServicesDeps): ManagerServices {
   const automation = new Automation({ ...base, check: checkStored });
   const networkProblemsOf = dispatcher.networkProblemsOf.bind(dispatcher);
   const planning = createPlanning({ ...base, checkTemplate: deps.checkTemplate, automation, networkProblemsOf });
+  const deployments = createDeployments({
+    ...base,
+    ...secretDriversOf(deps),
+    checkTemplate: deps.checkTemplate,
+    automation,
+    readBarrier: (signal) => group.readBarrier(signal),
+  });
   const allocator = new Allocator({ store, clock, log });
   const watch = new WatchServer({}, { store, log: group });
   const agents = new AgentRequests();
@@ -141,6 +150,7 @@ export function createServices(deps: ServicesDeps): ManagerServices {
     ),
     ...alerts.services().map((service) => withReadBarrier(service, group)),
     ...registryServices(deps).map((service) => withReadBarrier(service, group)),
+    deployments.service(),
     ...users.services(),
     ...logBroker.services(),
     dispatcher.service(),
@@ -177,6 +187,7 @@ export function createServices(deps: ServicesDeps): ManagerServices {
       allocator,
       ...planning.components,
       ...automation.components,
+      deployments,
       ca,
       data,
       dispatcher,
@@ -193,6 +204,14 @@ export function createServices(deps: ServicesDeps): ManagerServices {
     networkProblems: () => dispatcher.networkProblems(),
     figures: () => ({ sessions: dispatcher.sessionCount, watchers: watch.watchers, acts: automation.counts() }),
   };
+}
+
+export function createDeployments(deps: Omit<DeploymentDeps, 'rehearse' | 'permitsOf'>): DeploymentServer {
+  return new DeploymentServer({
+    ...deps,
+    permitsOf,
+    rehearse: (swarm, successorOf, signal) => rehearse(swarm, { ...deps, successorOf }, signal),
+  });
 }
 
 export function createTunnels(

@@ -2,13 +2,13 @@ import { olderManagerWarnings, type TaskSpec } from '../api/index.js';
 import type { Clock, Component, Logger, Random } from '../base/index.js';
 import { by, loginLosses, type Store } from '../store/index.js';
 import { labelWarnings } from './automation/index.js';
-import { reviewService, type Automation } from './control-api/index.js';
+import { reviewService, type Automation, type ChangeContext } from './control-api/index.js';
 import { ExplainServer, type ExplainDeps } from './explain-api/index.js';
 import { inOrderOfKeeping } from './orchestrator/index.js';
 import { Rebalancer } from './rebalancer/index.js';
 import { Scheduler } from './scheduler/index.js';
 
-export interface PlanningDeps {
+export interface PlanningDeps extends Pick<ChangeContext, 'successorOf'> {
   readonly store: Store;
   readonly clock: Clock;
   readonly random: Random;

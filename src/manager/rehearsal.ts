@@ -1,66 +1,52 @@
-import type { PlanServiceResponse, StoreSnapshot, Task, TaskSpec } from '../api/index.js';
-import { Code, Pace, SILENT_LOGGER, SwarmError, type Clock, type Random } from '../base/index.js';
-import type { BoundService } from '../rpc/index.js';
+import type { StoreSnapshot, Task, TaskSpec } from '../api/index.js';
+import { LONG_STEP, Pace, SILENT_LOGGER, type Clock, type Random } from '../base/index.js';
 import { by, MemoryStore } from '../store/index.js';
 import { Automation } from './automation/index.js';
-import { checkStored, controlService } from './control-api/index.js';
+import { checkStored, type ChangeContext } from './control-api/index.js';
+import type { Rehearsal } from './deployments/index.js';
 import { createPlanning } from './planning.js';
 
-export interface RehearsalDeps {
+export interface RehearsalDeps extends Pick<ChangeContext, 'successorOf'> {
   readonly clock: Clock;
   readonly random: Random;
   /** Returns what is wrong with the templates of a task, or undefined. */
-  readonly checkTemplate: (spec: TaskSpec) => string | undefined;
+  readonly checkTemplate?: (spec: TaskSpec) => string | undefined;
 }
 
-type Explainer = ReturnType<typeof createPlanning>['explain'];
-type ServiceWish = Parameters<Explainer['plan']>[0];
-type Trial = Awaited<ReturnType<Explainer['trial']>>;
+type Trial = Awaited<ReturnType<ReturnType<typeof createPlanning>['explain']['trial']>>;
 
-/** A copy of a swarm, in which several changes can be tried one after the other, by the rules of real ones. */
-export interface Rehearsal {
-  /** The Control service of the copy. */
-  readonly control: BoundService;
-  /** Plans a change. The tasks find the nodes as the changes planned before leave them. */
-  plan(wish: ServiceWish, signal: AbortSignal): Promise<PlanServiceResponse>;
-  /** Places the planned tasks that found no node, now that later changes may have made room. Returns those that fit. */
-  placeWaiting(signal: AbortSignal): Promise<readonly Task[]>;
-}
-
-/** Begins a rehearsal. The swarm itself never learns of it. */
-export async function rehearse(
-  swarm: StoreSnapshot,
-  { clock, random, checkTemplate }: RehearsalDeps,
-  signal: AbortSignal,
-): Promise<Rehearsal> {
-  const store = new MemoryStore({}, { clock });
-  store.restore(swarm, newestVersion(swarm));
-  const base = { store, clock, random, log: SILENT_LOGGER, checkTemplate };
-  const automation = new Automation({ ...base, check: checkStored });
-  const { explain } = createPlanning({ ...base, automation });
-  const refuse = (): never => {
-    throw new SwarmError(Code.UNIMPLEMENTED, 'a rehearsal has no certificates');
-  };
-  const security = { newJoinToken: refuse, newUnlockKey: refuse, desiredRootCa: refuse };
-  const secretDrivers = { exists: async () => true };
-  const control = controlService({ ...base, automation, security, secretDrivers });
+/** Begins a rehearsal, in which changes follow the rules of real ones. The swarm itself never learns of it. */
+export async function rehearse(swarm: StoreSnapshot, deps: RehearsalDeps, signal: AbortSignal): Promise<Rehearsal> {
+  const pace = new Pace(deps.clock, signal);
+  const store = new MemoryStore({}, { clock: deps.clock });
+  const restoring = store.restoring(swarm, newestVersion(swarm));
+  let step = restoring.next();
+  for (; step.done !== true; step = restoring.next()) if (pace.isDue(LONG_STEP)) await pace.rest();
+  step.value();
+  const base = { ...deps, store, log: SILENT_LOGGER };
+  const context = { ...base, automation: new Automation({ ...base, check: checkStored }) };
+  const { explain } = createPlanning(context);
   const trial = await explain.trial(signal);
   const waiting: Task[] = [];
-  const removeOrphans = (): void => {
-    const orphans = store.view((tx) =>
-      tx.find('task', by.all()).filter(({ serviceId }) => serviceId !== '' && !tx.get('service', serviceId)),
-    );
-    for (const { id } of orphans) trial.remove(id);
-  };
+  const withTasks = new Set(swarm.tasks.flatMap(({ serviceId }) => (serviceId === '' ? [] : serviceId)));
+  const removeOrphans = (): void =>
+    store.view((tx) => {
+      for (const serviceId of withTasks) {
+        if (tx.get('service', serviceId) !== undefined) continue;
+        withTasks.delete(serviceId);
+        for (const { id } of tx.find('task', by.service(serviceId))) trial.remove(id);
+      }
+    });
   return {
-    control,
-    plan: (wish, inner) => {
+    store,
+    context,
+    plan: (serviceId, spec) => {
       removeOrphans();
-      return explain.plan(wish, inner, noting(trial, waiting));
+      return explain.plan({ serviceId, spec, rollback: false }, signal, noting(trial, waiting));
     },
-    placeWaiting: async (inner) => {
+    placeWaiting: async () => {
       removeOrphans();
-      const placed = await trial.place(waiting.splice(0), new Pace(clock, inner));
+      const placed = await trial.place(waiting.splice(0), pace);
       return placed.flatMap(({ task, nodeId }) => (nodeId === undefined ? [] : task));
     },
   };
@@ -80,9 +66,9 @@ function noting(trial: Trial, waiting: Task[]): Trial {
 }
 
 /** New versions follow the copied ones. */
-function newestVersion({ services, tasks, nodes, networks, secrets, configs }: StoreSnapshot): bigint {
+function newestVersion({ services, tasks, nodes, networks, secrets, configs, resources }: StoreSnapshot): bigint {
   let newest = 0n;
-  for (const { meta } of [services, tasks, nodes, networks, secrets, configs].flat()) {
+  for (const { meta } of [services, tasks, nodes, networks, secrets, configs, resources].flat()) {
     const index = meta?.version?.index ?? 0n;
     if (index > newest) newest = index;
   }

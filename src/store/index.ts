@@ -9,6 +9,7 @@ export * from './memory-store.js';
 export { MergedRequests } from './merged-requests.js';
 export * from './proposer.js';
 export type { GiveWay } from './publisher.js';
+export * from './quiet.js';
 export * from './reconciler.js';
 export * from './registry-logins.js';
 export { declareKind } from './resource-kind.js';

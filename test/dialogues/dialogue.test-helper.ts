@@ -32,6 +32,7 @@ export class ServiceDialogue {
   readonly #cluster: ServiceWorld = new ServiceWorld([{ event: (event) => this.#trace.event(event) }]);
   readonly #trace = new DialogueTrace(this.#cluster.clock);
   readonly #images = new Map<string, SimScript>();
+  readonly #random = new SeededRandom(1);
   #interruption = new AbortController();
 
   /** @param jumps offset of the wall clock, applied at every command and halfway through every `advance`. */
@@ -153,7 +154,7 @@ export class ServiceDialogue {
       signal: this.#interruption.signal,
       files: {
         disk: new SimDisk(),
-        random: new SeededRandom(1),
+        random: this.#random,
         crypto: SIM_BACKUP_CRYPTO,
         cost: { log2N: 1, r: 1, p: 1 },
         absolute: (path) => path,

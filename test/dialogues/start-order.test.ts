@@ -1,8 +1,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 
-import { namesMissedBy, TaskState, WAITS_LABEL, type Service, type Task } from '../../src/api/index.js';
+import { judgeProgress, TaskState, WAITS_LABEL, type Service, type Task } from '../../src/api/index.js';
 import { NEVER, SILENT_LOGGER } from '../../src/base/index.js';
-import { judgeProgress } from '../../src/cli/swarmctl/service/progress.js';
 import { serviceRow, taskRow } from '../../src/dashboard/rows-of.js';
 import { FindingsWatch } from '../../src/manager/findings/index.js';
 import { by } from '../../src/store/index.js';
@@ -98,11 +97,11 @@ it('keeps waiting while first tasks are rejected and replaced', async () => {
   expect(await dialogue.answer('images')).toContain('web:1');
 });
 
-it('warns of an unknown name in a plan, so that the plan of a stack can tell what is missing', async () => {
+it('warns of an unknown name in a plan', async () => {
   const plan = await dialogue.answer(
     'service plan --name shop_web --image web:1 --label com.swarmkit.after=db,com.docker.stack.namespace=shop',
   );
-  expect(namesMissedBy(plan)).toEqual(['shop_db', 'db']);
+  expect(plan).toContain('there is no service shop_db or db yet');
 });
 
 it('takes the whole deployment back if data arrive during its wait, and lets no rollback start its code', async () => {

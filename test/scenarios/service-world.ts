@@ -21,7 +21,7 @@ import { newCluster } from '../../src/manager/cluster-objects.js';
 import { checkStored, controlService } from '../../src/manager/control-api/index.js';
 import { DataServer } from '../../src/manager/data/index.js';
 import { Dispatcher } from '../../src/manager/dispatcher/index.js';
-import { createTunnels } from '../../src/manager/manager-services.js';
+import { createDeployments, createTunnels } from '../../src/manager/manager-services.js';
 import { createOrchestrators } from '../../src/manager/orchestrator/index.js';
 import { createPlanning } from '../../src/manager/planning.js';
 import { LocalChannel, type BoundService, type PeerIdentity } from '../../src/rpc/index.js';
@@ -119,8 +119,10 @@ export class ServiceWorld {
       obstacleOn: planning.obstacleOn,
       loginFor: async () => undefined,
     });
+    const deployments = createDeployments({ ...base, automation, readBarrier: async () => undefined });
     this.#services = [
       control,
+      deployments.service(),
       agents.service(),
       tunnels.service(),
       data.service(),
@@ -133,6 +135,7 @@ export class ServiceWorld {
       new Allocator(base),
       ...planning.components,
       ...automation.components,
+      deployments,
       dispatcher,
       data,
       ...others,

@@ -50,8 +50,3 @@ export function unknownNameWarnings(spec: ServiceSpec | undefined, find: Service
     .filter((meant) => meant.every((name) => find(name) === undefined))
     .map((meant) => `label ${AFTER_LABEL}: there is no service ${meant.join(' or ')} yet; new tasks wait for it`);
 }
-
-/** The services whose absence a warning is about. Any of them settles it. */
-export function namesMissedBy(warning: string): readonly string[] {
-  return /there is no service (.+) yet; new tasks wait/.exec(warning)?.[1]?.split(' or ') ?? [];
-}

@@ -44,6 +44,8 @@ export function processWorld(signal: AbortSignal): World {
       return runDocker(engine, args, inner, input);
     },
     openDocker: async () => (await import('./compose/process-docker.js')).processDocker(),
+    describeClient: async (directory, inner) =>
+      (await import('./stack/describe-client.js')).describeClient(directory, inner),
     dial: (path) => dialControlSocket(path, { clock }),
     dialContext: async (name) => (await import('./dial-context.js')).dialContext(name, process.env, clock),
     socketProblem,

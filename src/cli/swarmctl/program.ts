@@ -1,5 +1,6 @@
 import { Command, CommanderError, Option } from 'commander';
 
+import type { DeploymentOrder } from '../../api/index.js';
 import {
   Code,
   errorText,
@@ -14,11 +15,10 @@ import type { BackupCrypto, ScryptCost } from '../../manager/operator-api/index.
 import { isConnectionError, type RpcChannel } from '../../rpc/index.js';
 import { commandTree, type CommandEntry } from '../command-tree.js';
 import { normalizeSwitches } from './arguments.js';
-import type { DockerCommand } from './compose/docker-command.js';
+import type { DockerCommand, RunDocker } from './compose/docker-command.js';
 import { dockerHint } from './docker-hint.js';
 import { oneLine } from './render/text.js';
 import { Session, type GlobalFlags } from './session.js';
-import type { RunDocker } from './stack/plan-deployment.js';
 import type { SocketProblem, Terminal } from './terminal.js';
 import { UsageError } from './usage-error.js';
 import { splitList } from './values/csv.js';
@@ -57,12 +57,16 @@ export interface World {
   openEngine(address: string): ImageSource;
   readonly docker: RunDocker;
   openDocker(): Promise<DockerCommand>;
+  /** Who runs this program, and the git commit of a directory. Absent where there is no machine. */
+  readonly describeClient?: (directory: string | undefined, signal: AbortSignal) => Promise<ClientFacts>;
   dial(path: string): RpcChannel;
   /** Connects to the manager behind a docker context. */
   dialContext(name: string): Promise<RpcChannel>;
   /** Why a connection to a socket fails; undefined if it succeeds. */
   socketProblem(path: string): Promise<SocketProblem | undefined>;
 }
+
+export type ClientFacts = Pick<DeploymentOrder, 'account' | 'commit'>;
 
 /** A dashboard that is being served. */
 export interface OpenDashboard extends AsyncDisposable {
@@ -91,7 +95,10 @@ export interface CommandShape {
 
 /** The engine that has the image. */
 export interface ImageSource extends Disposable {
-  json<T>(request: { readonly method: 'GET'; readonly path: string }, signal: AbortSignal): Promise<T>;
+  json<T>(
+    request: { readonly method: 'GET'; readonly path: string; readonly headers?: Readonly<Record<string, string>> },
+    signal: AbortSignal,
+  ): Promise<T>;
   stream(request: { readonly method: 'GET'; readonly path: string }, signal: AbortSignal): AsyncIterable<Uint8Array>;
 }
 

@@ -7,6 +7,7 @@ import {
   Cleanup,
   Control,
   Data,
+  Deployments,
   Explain,
   Health,
   Images,
@@ -53,6 +54,7 @@ export class Session {
   readonly health: RpcClient<typeof Health>;
   readonly ca: RpcClient<typeof CA>;
   readonly data: RpcClient<typeof Data>;
+  readonly deployments: RpcClient<typeof Deployments>;
   readonly explain: RpcClient<typeof Explain>;
   readonly operator: RpcClient<typeof Operator>;
   readonly paths: RpcClient<typeof Paths>;
@@ -86,6 +88,7 @@ export class Session {
     this.health = createClient(Health, channel);
     this.ca = createClient(CA, channel);
     this.data = createClient(Data, channel);
+    this.deployments = createClient(Deployments, channel);
     this.explain = createClient(Explain, channel);
     this.operator = createClient(Operator, channel);
     this.paths = createClient(Paths, channel);

@@ -18,8 +18,10 @@ import {
 } from '../../api/index.js';
 import { SILENT_LOGGER, type Clock } from '../../base/index.js';
 import { LONE_LEADER_STATUS, type GroupMember } from '../../consensus/group/index.js';
-import { controlService } from '../../manager/control-api/index.js';
+import { Automation } from '../../manager/automation/index.js';
+import { checkStored, controlService } from '../../manager/control-api/index.js';
 import { HealthServer } from '../../manager/health/index.js';
+import { createDeployments } from '../../manager/manager-services.js';
 import { createPlanning, type Planning } from '../../manager/planning.js';
 import { bindService, LocalChannel, type BoundService, type RpcChannel } from '../../rpc/index.js';
 import { SIM_BACKUP_CRYPTO } from '../../sim/backup-crypto.js';
@@ -74,6 +76,10 @@ export class TestWorld {
   readonly planning: Planning;
   /** Additional services of the manager. */
   extraServices: readonly BoundService[] = [];
+  /** Whether the leader is one that knows no deployments. */
+  isOlder = false;
+  readonly #random = new SeededRandom(4);
+  readonly #deployments: BoundService;
   readonly #services: readonly BoundService[];
 
   constructor() {
@@ -106,6 +112,9 @@ export class TestWorld {
       random: new SeededRandom(2),
       log: SILENT_LOGGER,
     });
+    const base = { store: this.store, clock: planningClock, random: new SeededRandom(3), log: SILENT_LOGGER };
+    const automation = new Automation({ ...base, check: checkStored });
+    this.#deployments = createDeployments({ ...base, automation, readBarrier: async () => undefined }).service();
     const health = new HealthServer();
     health.set('ControlAPI', 'serving');
     this.#services = [
@@ -130,7 +139,7 @@ export class TestWorld {
       signal: this.interrupt.signal,
       files: {
         disk: this.disk,
-        random: new SeededRandom(4),
+        random: this.#random,
         crypto: SIM_BACKUP_CRYPTO,
         cost: { log2N: 1, r: 1, p: 1 },
         absolute: (path) => (path.startsWith('/') ? path : `/home/${path}`),
@@ -153,7 +162,13 @@ export class TestWorld {
   }
 
   connect(): RpcChannel {
-    return this.channel ?? new LocalChannel([...this.#services, ...this.extraServices], () => undefined);
+    return (
+      this.channel ??
+      new LocalChannel(
+        [...this.#services, ...(this.isOlder ? [] : [this.#deployments]), ...this.extraServices],
+        () => undefined,
+      )
+    );
   }
 
   /** Runs a command and advances the time until it ends. */

@@ -17,8 +17,9 @@ import { PayloadRollout } from './payloads/rollout.js';
 import { checkLabelRules, checkPayload, checkService } from './problems.js';
 import { withPresentData } from './references.js';
 import { keptByRequest } from './request-labels.js';
-import { goBackIfWanted, withoutRollback } from './stacks/stack-requests.js';
+import { goBack, goBackIfWanted, withoutRollback } from './stacks/stack-requests.js';
 import type { RestoreDeps } from './stacks/stack-restore.js';
+import type { StackRevision } from './stacks/stack-revision.js';
 import { StackRevisions } from './stacks/stacks.js';
 
 /**
@@ -96,6 +97,11 @@ export class Automation {
     beginRecord(tx, change.after, this.#deps.random, this.#deps.clock.nowMs());
     startWanted(tx, requested, change, this.#deps);
     goBackIfWanted(tx, requested, change.before, this.#restoring);
+  }
+
+  /** Rolls the stack back, and returns the revision that it has gone back to. */
+  goBack(tx: WriteTransaction, stack: string, revision: number): StackRevision {
+    return goBack(tx, { stack, wish: String(revision) }, this.#restoring);
   }
 
   beforeRemoval(tx: WriteTransaction, service: Service): void {

@@ -8,6 +8,7 @@ export { CRON_RECORD_KIND, skippedTimes, type SkippedTimes } from './cron/cron-r
 export { cronRun, type CronRun } from './cron/cron-state.js';
 export { labelFindings, labelMistakes, labelWarnings } from './label-warnings.js';
 export { orderWarnings } from './order-warnings.js';
+export { REQUEST_LABELS } from './labels.js';
 export { runOf, runsOf } from './cron/cron-run.js';
 export { cronSettings, isCronJob, NAME_LENGTH_MAX, scheduleProblem } from './cron/cron-settings.js';
 export { nextTime } from './cron/schedule-times.js';
@@ -21,18 +22,23 @@ export {
   rollbackTarget,
   type Stack,
 } from './stacks/read-stacks.js';
-export { referencedIds, referencesOf, type Names } from './references.js';
+export { referencedIds, referencesOf, withReferences, type Names } from './references.js';
 export { runResult } from './cron/run-result.js';
 export { defaultTarget, planRestore, type RestorePlan } from './stacks/stack-restore.js';
 export {
   asRemembered,
+  markRevision,
   nameOf,
   rememberedServices,
   REVISION_KIND,
+  revisionsOf,
   servicesIn,
   sortedRevisions,
   type StackRevision,
 } from './stacks/stack-revision.js';
+export { deployedService } from './stacks/deployment-records.js';
+export { finishWriting, startWriting } from './stacks/whole-deployments.js';
+export { digestOf } from './stacks/stack-deployments.js';
 export { stackSettings } from './stacks/stack-settings.js';
 export { stackFindings } from './stacks/stack-findings.js';
 export { EMPTY_DATA_WARNING, payloadFindings, payloadLabelWarning } from './payloads/payload-findings.js';

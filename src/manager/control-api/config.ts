@@ -1,10 +1,9 @@
-import { create, ConfigSchema, type Config } from '../../api/index.js';
-import { newId } from '../../base/index.js';
+import type { Config } from '../../api/index.js';
 import { by, type ReadTransaction } from '../../store/index.js';
-import { commit, written, type ControlContext, type Handlers } from './deps.js';
-import { alreadyExists, invalidArgument, missing, notFound } from './errors.js';
+import { commit, type ControlContext, type Handlers } from './deps.js';
+import { invalidArgument, missing, notFound } from './errors.js';
 import { anyChoice, commonChoices, hasLabels, passing } from './filters.js';
-import { checkUnused, relabelled } from './payload.js';
+import { checkUnused, createPayload, updatePayload } from './payload.js';
 import { validateConfigSpec } from './validate-payload.js';
 import { usersOf } from './service-order.js';
 
@@ -31,27 +30,13 @@ function changingHandlers(control: ControlContext): Handlers<'updateConfig' | 'c
       if (configId === '' || version === undefined || given === undefined) {
         throw missing('config_id', 'config_version', 'spec');
       }
-      return await commit(control, call, (tx) => {
-        const old = requiredConfig(tx, configId);
-        const spec = control.automation?.preparedPayload(given, old) ?? given;
-        const validate = (): void => validateConfigSpec(given);
-        const newId = control.automation?.storeNewVersion(tx, 'config', { old, spec, version, validate });
-        if (newId === undefined) tx.update('config', relabelled(old, spec, version));
-        return { config: written(tx, 'config', newId ?? configId) };
-      });
+      return await commit(control, call, (tx) => ({
+        config: updatePayload(tx, control, 'config', { old: requiredConfig(tx, configId), given, version }),
+      }));
     },
     createConfig: async ({ spec }, call) => {
       validateConfigSpec(spec);
-      const config = create(ConfigSchema, {
-        id: newId(control.random),
-        spec: control.automation?.preparedPayload(spec, undefined) ?? spec,
-      });
-      const name = spec.annotations?.name ?? '';
-      return await commit(control, call, (tx) => {
-        if (tx.find('config', by.name(name)).length > 0) throw alreadyExists(`config ${name} already exists`);
-        tx.create('config', config);
-        return { config: written(tx, 'config', config.id) };
-      });
+      return await commit(control, call, (tx) => ({ config: createPayload(tx, control, 'config', spec) }));
     },
     removeConfig: async ({ configId }, call) => {
       if (configId === '') throw invalidArgument('config ID must be provided');

@@ -52,6 +52,12 @@ export interface ControlContext {
   readonly secretDrivers?: Pick<SecretDrivers, 'exists'>;
 }
 
+/** What a change needs besides its transaction. */
+export interface ChangeContext extends Pick<ControlContext, 'checkTemplate' | 'clock' | 'random' | 'automation'> {
+  /** The spec that the same deployment gives another service. Then the ports that it has now are not in the way. */
+  readonly successorOf?: (service: Service) => ServiceSpec | undefined;
+}
+
 /** A requested change of a service. */
 export interface ServiceChange {
   /** Empty for a new service. */

@@ -12,10 +12,11 @@ import {
   taskState,
   refersToNetwork,
   type Network,
+  type NetworkSpec,
 } from '../../api/index.js';
 import { Code, newId, SwarmError } from '../../base/index.js';
-import { by, type ReadTransaction } from '../../store/index.js';
-import { commit, written, type ControlContext, type Handlers } from './deps.js';
+import { by, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
+import { commit, written, type ChangeContext, type ControlContext, type Handlers } from './deps.js';
 import { alreadyExists, failedPrecondition, missing, notFound } from './errors.js';
 import { commonChecks, commonChoices, firstChoice, passing } from './filters.js';
 import { validateNetworkSpec } from './validate-network.js';
@@ -55,15 +56,7 @@ function answering(control: ControlContext, appdata: Any | undefined): (network:
 function changingHandlers(control: ControlContext): Handlers<'createNetwork' | 'removeNetwork'> {
   return {
     createNetwork: async ({ spec }, call) => {
-      validateNetworkSpec(spec);
-      const network = create(NetworkSchema, { id: newId(control.random), spec });
-      return await commit(control, call, (tx) => {
-        const present = spec.ingress ? tx.find('network', by.all()).find(isIngressNetwork) : undefined;
-        if (present !== undefined) throw alreadyExists(`ingress network (${present.id}) is already present`);
-        checkName(tx, spec.annotations?.name ?? '');
-        tx.create('network', network);
-        return { network: written(tx, 'network', network.id) };
-      });
+      return await commit(control, call, (tx) => ({ network: createNetwork(tx, control, spec) }));
     },
     // The name in the request is ignored, as in SwarmKit.
     removeNetwork: async ({ networkId }, call) => {
@@ -83,6 +76,16 @@ function changingHandlers(control: ControlContext): Handlers<'createNetwork' | '
       return {};
     },
   };
+}
+
+export function createNetwork(tx: WriteTransaction, { random }: ChangeContext, spec: NetworkSpec | undefined): Network {
+  validateNetworkSpec(spec);
+  const network = create(NetworkSchema, { id: newId(random), spec });
+  const present = spec.ingress ? tx.find('network', by.all()).find(isIngressNetwork) : undefined;
+  if (present !== undefined) throw alreadyExists(`ingress network (${present.id}) is already present`);
+  checkName(tx, spec.annotations?.name ?? '');
+  tx.create('network', network);
+  return written(tx, 'network', network.id);
 }
 
 function requiredNetwork(tx: ReadTransaction, networkId: string): Network {

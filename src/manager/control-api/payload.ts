@@ -1,6 +1,9 @@
 import {
   create,
   AnnotationsSchema,
+  ConfigSchema,
+  SecretSchema,
+  SecretSpecSchema,
   type Config,
   type ConfigSpec,
   type Secret,
@@ -9,13 +12,57 @@ import {
   type Version,
   seenAt,
 } from '../../api/index.js';
-import { counted, invalidArgument } from './errors.js';
+import { newId } from '../../base/index.js';
+import { by, type Objects, type WriteTransaction } from '../../store/index.js';
+import { written, type ChangeContext } from './deps.js';
+import { alreadyExists, counted, invalidArgument } from './errors.js';
+import { validateConfigSpec, validateSecretSpec } from './validate-payload.js';
+
+type Table = 'secret' | 'config';
+type Spec = SecretSpec | ConfigSpec;
+
+export function createPayload<T extends Table>(
+  tx: WriteTransaction,
+  { automation, random }: ChangeContext,
+  table: T,
+  given: Spec,
+): Objects[T] {
+  validate(given);
+  const [id, name] = [newId(random), given.annotations?.name ?? ''];
+  const spec = automation?.preparedPayload(given, undefined) ?? given;
+  if (tx.find(table, by.name(name)).length > 0) throw alreadyExists(`${table} ${name} already exists`);
+  if (isSecretSpec(spec)) tx.create('secret', create(SecretSchema, { id, spec }));
+  else tx.create('config', create(ConfigSchema, { id, spec }));
+  return written(tx, table, id);
+}
+
+/** Returns the object that has the name now. It is a new one if the labels let the data change. */
+export function updatePayload<T extends Table>(
+  tx: WriteTransaction,
+  { automation }: ChangeContext,
+  table: T,
+  { old, given, version }: { readonly old: Objects[T]; readonly given: Spec; readonly version: Version },
+): Objects[T] {
+  const spec = automation?.preparedPayload(given, old) ?? given;
+  const newId = automation?.storeNewVersion(tx, table, { old, spec, version, validate: () => validate(given) });
+  if (newId === undefined) tx.update(table, relabelled(old, spec, version));
+  return written(tx, table, newId ?? old.id);
+}
+
+function validate(spec: Spec): void {
+  if (isSecretSpec(spec)) validateSecretSpec(spec);
+  else validateConfigSpec(spec);
+}
+
+function isSecretSpec(spec: Spec): spec is SecretSpec {
+  return spec.$typeName === SecretSpecSchema.typeName;
+}
 
 /**
  * A secret or config with the labels of the new spec: an update may change nothing else. The spec may repeat the same
  * data, as stack deployments do.
  */
-export function relabelled<T extends Secret | Config>(old: T, spec: SecretSpec | ConfigSpec, version: Version): T {
+function relabelled<T extends Secret | Config>(old: T, spec: SecretSpec | ConfigSpec, version: Version): T {
   const present = old.spec;
   const annotations = present?.annotations ?? create(AnnotationsSchema);
   const sameData = spec.data.length === 0 || sameBytes(spec.data, present?.data ?? new Uint8Array());

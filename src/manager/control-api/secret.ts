@@ -1,10 +1,9 @@
-import { create, SecretSchema, unlessInternal, type Secret } from '../../api/index.js';
-import { newId } from '../../base/index.js';
+import { unlessInternal, type Secret, type SecretSpec } from '../../api/index.js';
 import { by, type ReadTransaction } from '../../store/index.js';
-import { commit, written, type ControlContext, type Handlers } from './deps.js';
-import { alreadyExists, invalidArgument, missing, notFound } from './errors.js';
+import { commit, type ControlContext, type Handlers } from './deps.js';
+import { invalidArgument, missing, notFound } from './errors.js';
 import { anyChoice, commonChoices, hasLabels, passing } from './filters.js';
-import { checkUnused, relabelled } from './payload.js';
+import { checkUnused, createPayload, updatePayload } from './payload.js';
 import { validateSecretSpec } from './validate-payload.js';
 import { usersOf } from './service-order.js';
 
@@ -39,31 +38,18 @@ function changingHandlers(control: ControlContext): Handlers<'updateSecret' | 'c
       if (secretId === '' || version === undefined || given === undefined) {
         throw missing('secret_id', 'secret_version', 'spec');
       }
-      return await commit(control, call, (tx) => {
-        const old = requiredSecret(tx, secretId);
-        const spec = control.automation?.preparedPayload(given, old) ?? given;
-        const validate = (): void => validateSecretSpec(given);
-        const newId = control.automation?.storeNewVersion(tx, 'secret', { old, spec, version, validate });
-        if (newId === undefined) tx.update('secret', relabelled(old, spec, version));
-        return { secret: redactedSecret(written(tx, 'secret', newId ?? secretId)) };
-      });
+      return await commit(control, call, (tx) => ({
+        secret: redactedSecret(
+          updatePayload(tx, control, 'secret', { old: requiredSecret(tx, secretId), given, version }),
+        ),
+      }));
     },
     createSecret: async ({ spec }, call) => {
       validateSecretSpec(spec);
-      const { driver } = spec;
-      if (driver !== undefined && (await control.secretDrivers?.exists(driver, call.signal)) !== true) {
-        throw invalidArgument(`secret driver ${driver.name} is not available`);
-      }
-      const secret = create(SecretSchema, {
-        id: newId(control.random),
-        spec: control.automation?.preparedPayload(spec, undefined) ?? spec,
-      });
-      const name = spec.annotations?.name ?? '';
-      return await commit(control, call, (tx) => {
-        if (tx.find('secret', by.name(name)).length > 0) throw alreadyExists(`secret ${name} already exists`);
-        tx.create('secret', secret);
-        return { secret: redactedSecret(written(tx, 'secret', secret.id)) };
-      });
+      await checkSecretDriver(control, spec, call.signal);
+      return await commit(control, call, (tx) => ({
+        secret: redactedSecret(createPayload(tx, control, 'secret', spec)),
+      }));
     },
     removeSecret: async ({ secretId }, call) => {
       if (secretId === '') throw invalidArgument('secret ID must be provided');
@@ -78,6 +64,16 @@ function changingHandlers(control: ControlContext): Handlers<'updateSecret' | 'c
       return {};
     },
   };
+}
+
+export async function checkSecretDriver(
+  { secretDrivers }: Pick<ControlContext, 'secretDrivers'>,
+  { driver }: SecretSpec,
+  signal: AbortSignal,
+): Promise<void> {
+  if (driver !== undefined && (await secretDrivers?.exists(driver, signal)) !== true) {
+    throw invalidArgument(`secret driver ${driver.name} is not available`);
+  }
 }
 
 function requiredSecret(tx: ReadTransaction, secretId: string): Secret {

@@ -14,6 +14,7 @@ import {
   type ServiceSpec,
 } from '../../api/index.js';
 import { by, type ReadTransaction } from '../../store/index.js';
+import type { ChangeContext } from './deps.js';
 import { counted, failedPrecondition, invalidArgument } from './errors.js';
 
 /** Refuses a stored service that refers to objects that are gone, or publishes a port of another service. */
@@ -91,15 +92,26 @@ function refuseMissing(kind: string, names: readonly string[]): void {
  * Refuses a port that another service has published, by its spec or by its allocated endpoint. Several services may
  * publish the same port in host mode: the scheduler keeps them apart.
  */
-export function checkPorts(tx: ReadTransaction, spec: ServiceSpec, ownId: string | undefined): void {
+export function checkPorts(
+  tx: ReadTransaction,
+  spec: ServiceSpec,
+  ownId: string | undefined,
+  successorOf?: ChangeContext['successorOf'],
+): void {
   const ingress = publishedPorts(spec, PortConfig_PublishMode.INGRESS);
   const host = new Set([...publishedPorts(spec, PortConfig_PublishMode.HOST), ...fixedKeys(privatePortsOf(spec.task))]);
   if (ingress.size === 0 && host.size === 0) return;
   for (const service of tx.find('service', by.all())) {
     if (service.id === ownId) continue;
-    const held = privatePortsOf(service.spec?.task).find((port) => ingress.has(portKey(port)));
+    const successor = successorOf?.(service);
+    const { task, endpoint } = successor ?? service.spec ?? {};
+    const allocated = (service.endpoint?.ports ?? []).filter(
+      (port) =>
+        successor === undefined || !service.endpoint?.spec?.ports.some((asked) => portKey(asked) === portKey(port)),
+    );
+    const held = privatePortsOf(task).find((port) => ingress.has(portKey(port)));
     if (held !== undefined) throw portInUse(held, service, `a private port (label ${PUBLISH_LABEL})`);
-    for (const port of [...(service.spec?.endpoint?.ports ?? []), ...(service.endpoint?.ports ?? [])]) {
+    for (const port of [...(endpoint?.ports ?? []), ...allocated]) {
       const taken = ingress.has(portKey(port));
       if (port.publishMode === PortConfig_PublishMode.HOST) {
         if (taken) throw portInUse(port, service, 'a host-published port');

@@ -20,8 +20,22 @@ import {
   noteRead,
 } from '../../api/index.js';
 import { newId } from '../../base/index.js';
-import { by, deepFreeze, TRANSACTION_BYTES_MAX, type ReadTransaction } from '../../store/index.js';
-import { commit, written, type ControlContext, type Handlers, type ServiceChange, type ServiceReview } from './deps.js';
+import {
+  by,
+  deepFreeze,
+  TRANSACTION_BYTES_MAX,
+  type ReadTransaction,
+  type WriteTransaction,
+} from '../../store/index.js';
+import {
+  commit,
+  written,
+  type ChangeContext,
+  type ControlContext,
+  type Handlers,
+  type ServiceChange,
+  type ServiceReview,
+} from './deps.js';
 import { alreadyExists, failedPrecondition, invalidArgument, missing, notFound } from './errors.js';
 import { choice, commonChecks, commonChoices, firstChoice, oneOf, passing, type Check } from './filters.js';
 import { checkOneNodePerVolume, withDataPin } from './local-data.js';
@@ -65,12 +79,9 @@ function changingHandlers(control: ControlContext): Handlers<'createService' | '
     createService: async (request, call) => {
       const { spec } = request;
       if (asksForPlan(spec)) await refusePlan(control, { serviceId: '', spec, rollback: false }, call.signal);
-      return await commit(control, call, (tx) => {
-        const service = checkedNew(tx, control, spec);
-        tx.create('service', service);
-        control.automation?.fulfil(tx, spec, { before: undefined, after: service });
-        return { service: written(tx, 'service', service.id) };
-      });
+      return await commit(control, call, (tx) => ({
+        service: storeService(tx, control, spec, { before: undefined, after: checkedNew(tx, control, spec) }),
+      }));
     },
     updateService: async (request, call) => {
       const { serviceId, serviceVersion, spec } = request;
@@ -80,18 +91,12 @@ function changingHandlers(control: ControlContext): Handlers<'createService' | '
       return await commit(control, call, (tx) => {
         const before = requiredService(tx, serviceId);
         const after = checkedUpdate(tx, control, { serviceId, serviceVersion, spec, rollback });
-        tx.update('service', after);
-        control.automation?.fulfil(tx, spec, { before, after });
-        return { service: written(tx, 'service', serviceId) };
+        return { service: storeService(tx, control, spec, { before, after }) };
       });
     },
     removeService: async ({ serviceId }, call) => {
       if (serviceId === '') throw missing('service_id');
-      await commit(control, call, (tx) => {
-        const service = requiredService(tx, serviceId);
-        control.automation?.beforeRemoval(tx, service);
-        tx.remove('service', serviceId);
-      });
+      await commit(control, call, (tx) => removeService(tx, control, requiredService(tx, serviceId)));
       return {};
     },
   };
@@ -100,7 +105,7 @@ function changingHandlers(control: ControlContext): Handlers<'createService' | '
 /** Checks a change of a service as the Control service does, without making it. An empty id means a new service. */
 export function reviewService(
   tx: ReadTransaction,
-  control: Pick<ControlContext, 'checkTemplate' | 'clock' | 'random' | 'automation'>,
+  control: ChangeContext,
   { serviceId, spec, rollback }: ServiceChange,
 ): ServiceReview {
   if (serviceId === '') return { before: undefined, after: checkedNew(tx, control, spec) };
@@ -109,8 +114,26 @@ export function reviewService(
   return { before, after: checkedUpdate(tx, control, { serviceId, serviceVersion, spec, rollback }) };
 }
 
+/** Makes a change that has passed its checks, and does what the labels of the request ask for. */
+export function storeService(
+  tx: WriteTransaction,
+  { automation }: ChangeContext,
+  requested: ServiceSpec | undefined,
+  review: ServiceReview,
+): Service {
+  if (review.before === undefined) tx.create('service', review.after);
+  else tx.update('service', review.after);
+  automation?.fulfil(tx, requested, review);
+  return written(tx, 'service', review.after.id);
+}
+
+export function removeService(tx: WriteTransaction, { automation }: ChangeContext, service: Service): void {
+  automation?.beforeRemoval(tx, service);
+  tx.remove('service', service.id);
+}
+
 /** Docker has no such label. */
-function asksForPlan(spec: ServiceSpec | undefined): boolean {
+export function asksForPlan(spec: ServiceSpec | undefined): boolean {
   return (spec?.annotations?.labels[PLAN_LABEL] ?? 'false') !== 'false';
 }
 
@@ -124,15 +147,11 @@ async function refusePlan(control: ControlContext, change: ServiceChange, signal
   throw failedPrecondition(`only planned, because of the label ${PLAN_LABEL}; nothing was changed\n${text}`);
 }
 
-function checkedNew(
-  tx: ReadTransaction,
-  control: Pick<ControlContext, 'checkTemplate' | 'clock' | 'random' | 'automation'>,
-  requested: ServiceSpec | undefined,
-): Service {
+function checkedNew(tx: ReadTransaction, control: ChangeContext, requested: ServiceSpec | undefined): Service {
   validateServiceSpec(requested, control.checkTemplate);
   const spec = prepared(tx, control, requested, undefined);
   checkNetworks(tx, spec);
-  checkPorts(tx, spec, undefined);
+  checkPorts(tx, spec, undefined, control.successorOf);
   checkIngress(tx, spec);
   checkReferences(tx, spec);
   checkName(tx, spec.annotations?.name ?? '');
@@ -144,7 +163,7 @@ function checkedNew(
 
 function checkedUpdate(
   tx: ReadTransaction,
-  control: Pick<ControlContext, 'checkTemplate' | 'clock' | 'automation'>,
+  control: ChangeContext,
   change: ServiceChange & { readonly serviceVersion: Version },
 ): Service {
   const { serviceId, serviceVersion, rollback } = change;
@@ -153,7 +172,7 @@ function checkedUpdate(
   const old = requiredService(tx, serviceId);
   const spec = prepared(tx, control, change.spec, old);
   if (!sameEndpointSpec(spec.endpoint, old.spec?.endpoint) || holdsPrivatePort(spec.task)) {
-    checkPorts(tx, spec, serviceId);
+    checkPorts(tx, spec, serviceId, control.successorOf);
   }
   checkReferences(tx, spec);
   checkUnchangeable(old, spec);

@@ -2,14 +2,16 @@ import {
   areTwins,
   createdMs,
   DATA_SHARED_LABEL,
+  Deployment_Origin,
   msFromTimestamp,
   mountsVolume,
   stackOf,
   type DataRecord,
+  type Deployment,
   type Finding,
   type Service,
 } from '../../api/index.js';
-import { by, type ReadTransaction } from '../../store/index.js';
+import { by, deploymentsOf, type ReadTransaction } from '../../store/index.js';
 import { serviceName } from './users.js';
 
 /** `docker stack deploy` writes every service of its file, also an unchanged one, with shorter pauses than this. */
@@ -45,10 +47,13 @@ export function twinFinding(
   return undefined;
 }
 
-/** Whether the deployment that created the successor, or a later one, has written the old service too. */
+/** Whether the deployment that created the successor, or a later one, has declared the old service too. */
 function wereDeployedTogether(tx: ReadTransaction, old: Service, successor: Service): boolean {
   const stack = stackOf(successor.spec);
   if (stackOf(old.spec) !== stack) return false;
+  const isListed = ({ services }: Deployment, { id }: Service): boolean => services.some((one) => one.serviceId === id);
+  const declaring = deploymentsOf(tx, stack ?? '').findLast((one) => one.origin === Deployment_Origin.DEPLOY);
+  if (declaring !== undefined && isListed(declaring, successor)) return isListed(declaring, old);
   const writes = tx
     .find('service', by.all())
     .filter((service) => stackOf(service.spec) === stack)

@@ -10,6 +10,8 @@ import {
 import { groupedBy, instantOf, type Pace } from '../../base/index.js';
 import {
   by,
+  Quiet,
+  QUIET_MS,
   type Batch,
   type ObjectEvent,
   type ReadTransaction,
@@ -78,6 +80,7 @@ export class ServiceWork implements Reconciler {
     this.restarts = new RestartSupervisor(deps.random, this.check, (...task) => this.order.admitted(...task));
     this.order = new StartOrder({
       random: deps.random,
+      quiet: new Quiet(deps.clock.monotonicMs(), QUIET_MS.startOrder),
       check: this.check,
       delays: this.restarts.delays,
       concerns: (service) => this.#rules.concerns(service),

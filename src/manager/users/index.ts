@@ -3,3 +3,4 @@ export { guardedControl, guardedLogs, guardedTunnels, refusingClient } from './g
 export { ManagerUsers, type ControlClient, type ManagerUsersDeps } from './manager-users.js';
 export type { Pass } from './passes.js';
 export { needsRole } from './refusal.js';
+export { permitsOf } from './permits.js';

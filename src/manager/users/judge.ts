@@ -92,7 +92,11 @@ export function judgeTask(asker: Asker, taskId: string): void {
 
 function judgeStackRollback(asker: Asker, spec: ServiceSpec | undefined): void {
   const [wish, stack = ''] = [spec?.annotations?.labels[STACK_ROLLBACK_LABEL], stackOf(spec)];
-  if (wish === undefined) return;
+  if (wish !== undefined) judgeRollbackTo(asker, stack, wish);
+}
+
+/** @param wish the number of a revision, or `previous`. */
+export function judgeRollbackTo(asker: Asker, stack: string, wish: string): void {
   const { facts } = asker;
   const services = facts.all('service').filter((service) => stackOf(service.spec) === stack);
   const revisions = sortedRevisions(

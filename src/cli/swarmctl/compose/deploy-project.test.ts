@@ -12,6 +12,7 @@ import {
 } from '../../../api/index.js';
 import { Code, NEVER, SwarmError } from '../../../base/index.js';
 import { bindService, createClient } from '../../../rpc/index.js';
+import { allDeployments } from '../../../store/index.js';
 import { groupMember, TestWorld, workerNode } from '../world.test-helper.js';
 import type { DockerResult } from './docker-command.js';
 
@@ -26,7 +27,10 @@ let clusterId: string;
 let image: object | undefined;
 
 const config = (services: object, volumes = {}) => ({ out: JSON.stringify({ name: 'shop', services, volumes }) });
-const changes = () => calls.flatMap(({ line }) => /\b(build|tag|push|deploy)\b/.exec(line)?.[0] ?? []);
+const changes = () => [
+  ...calls.flatMap(({ line }) => /\b(build|tag|push)\b/.exec(line)?.[0] ?? []),
+  ...world.store.view(allDeployments).map(() => 'deploy'),
+];
 
 beforeEach(async () => {
   world = new TestWorld();
@@ -39,7 +43,10 @@ beforeEach(async () => {
     context: { out: 'unix:///run/docker.sock\n' },
     config: config({ web: { build: {}, image: 'hub.example/web', environment: { KEY: 'se$$ame' } } }),
   };
-  world.docker = async () => ({ code: 0, err: '' });
+  world.docker = async (_engine, args, _signal, input) => {
+    calls.push({ line: args.join(' '), input });
+    return { code: 0, err: '' };
+  };
   world.openDocker = async () => ({
     run: async (args, { input }) => {
       calls.push({ line: args.join(' '), input });
@@ -67,6 +74,10 @@ it('pushes before it deploys, and passes values only by standard input', async (
   expect(await world.run('stack deploy shop --yes --detach')).toMatchObject({ code: 0 });
   expect(changes()).toEqual(['build', 'tag', 'push', 'deploy']);
   expect(calls.at(-1)?.input).toMatch(/"hub.example\/web:\w{12}"[^]*"KEY": "se\$\$ame"/);
+  expect(calls.slice(-2).map(({ line }) => line)).toEqual([
+    expect.stringMatching(/^push/),
+    expect.stringContaining('--resolve-image changed'),
+  ]);
   expect(calls.map(({ line }) => line).join()).not.toContain('se$');
 });
 
@@ -128,14 +139,6 @@ it('names every key in the way in one message, also what a stock leader would ig
     'web.ports.0',
     'web',
   ]);
-  expect(code).toBe(1);
-});
-
-it('gives up at the time-out, with what it waits for', async () => {
-  await world.run('service create --name shop_web --image web --detach');
-  await world.putTasks(TaskState.PENDING, { err: 'no suitable node' });
-  const { code, err } = await world.runInTime('stack deploy shop --yes --timeout 5s');
-  expect(err).toMatch(/swarmctl: gave up waiting.*shop_web: .*no suitable node/);
   expect(code).toBe(1);
 });
 

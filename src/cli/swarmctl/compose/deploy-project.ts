@@ -1,13 +1,16 @@
-import { create, DataRecordSchema, dataResource, isSwarmImage } from '../../../api/index.js';
+import { create, DeclaredStackSchema, isSwarmImage, type DeclaredStack, type StackItem } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import { confirm } from '../confirm.js';
-import type { World } from '../program.js';
+import type { ImageSource, World } from '../program.js';
 import { oneLine } from '../render/text.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
-import { endedTasks, followStack } from '../stack/follow-stack.js';
-import { planDeployment, runDetached } from '../stack/plan-deployment.js';
+import { planStack, type Deployer } from '../stack/deployer.js';
+import { followStack } from '../stack/follow-stack.js';
+import { deadlineOf, newOrder } from '../stack/order.js';
+import { readStackFile } from '../stack/read-stack-file.js';
 import { showPlan } from '../stack/show-plan.js';
+import { submit } from '../stack/submit.js';
 import { UsageError } from '../usage-error.js';
 import { ComposeCli, type ProjectFlags } from './compose-cli.js';
 import { pullNewImages } from './image-volumes.js';
@@ -22,18 +25,22 @@ export interface DeployFlags extends ProjectFlags, WaitFlags {
   readonly print?: boolean;
   readonly yes?: boolean;
   readonly prune?: boolean;
+  readonly takeOver?: boolean;
   readonly withRegistryAuth?: boolean;
 }
 
-export type DeployWorld = Pick<World, 'docker' | 'openDocker' | 'openEngine' | 'files' | 'version'>;
-
-/** The docker command's warning about an image that it found in no registry. */
-const NO_DIGEST = /image (\S+) could not be accessed on a registry[^]*?versions of the image\./g;
+export type DeployWorld = Pick<World, 'docker' | 'openDocker' | 'openEngine' | 'describeClient' | 'files' | 'version'>;
 
 interface Deployment extends Prepared {
   readonly flags: DeployFlags;
   /** The stack file. It holds values from .env, so it travels only by standard input. */
   readonly text: string;
+}
+
+interface Planned {
+  readonly deployer: Deployer;
+  /** What the docker command has warned of. */
+  readonly messages: readonly string[];
 }
 
 /** Builds a Compose project, shows the plan, asks, deploys and waits. */
@@ -43,7 +50,8 @@ export async function deployProject(
   flags: DeployFlags,
   world: DeployWorld,
 ): Promise<void> {
-  const timeoutMs = timeoutOf(flags);
+  // A wrong time-out must not be found only after the build.
+  timeoutOf(flags);
   const isPreview = flags.plan === true || flags.print === true;
   if (!isPreview && flags.yes !== true && !session.terminal.isInputTyped) {
     throw new UsageError('stack deploy: there is no terminal to ask at: add --yes, or --plan to see what would change');
@@ -61,14 +69,21 @@ export async function deployProject(
   const prepared = (await pullNewImages(tools, first.project, first.site)) ? await prepare(tools, first) : first;
   const { project, file } = prepared;
   const text = stackText(file, new Map([...built, ...(await newestImages(tools, project, built))]));
+  const ordering = newOrder(session, world, compose.invocation.directory);
   const deployment = { ...prepared, flags, text };
-  await plan(session, deployment, world);
+  // A registry knows the digest of a built image only after the push, so such a project is planned again then.
+  const isPushed = [...built.values()].some((image) => !isSwarmImage(image));
+  const shown = await plan(session, deployment, isPushed ? undefined : engine, world);
+  await show(session, shown, deployment);
   if (flags.yes !== true) await confirm(session, `Deploy ${stack}?`);
   await deliverImages(tools, built);
-  const names = Object.keys(project.services).map((name) => `${stack}_${name}`);
-  const earlier = await endedTasks(session, names);
-  await apply(tools, deployment);
-  if (flags.detach !== true) await followStack(session, { stack, names, earlier, timeoutMs });
+  const { deployer, messages } = isPushed ? await plan(session, deployment, engine, world) : shown;
+  for (const line of messages) if (!shown.messages.includes(line)) await session.note(line);
+  await prepareMachine(tools, prepared);
+  const deadlineMs = deadlineOf(session, flags);
+  const submission = { stack, order: await ordering, takeOver: flags.takeOver === true, deadlineMs };
+  const accepted = await submit(session, deployer, submission);
+  if (flags.detach !== true) await followStack(session, accepted, { look: deployer.look, deadlineMs });
 }
 
 async function preview(session: Session, prepared: Prepared, flags: DeployFlags, world: DeployWorld): Promise<void> {
@@ -78,41 +93,37 @@ async function preview(session: Session, prepared: Prepared, flags: DeployFlags,
   }
   if (prepared.conflict !== undefined) await session.note(`note: ${oneLine(prepared.conflict)}`);
   const text = stackText(prepared.file, new Map([...unpulledImages(prepared), ...images]));
-  await (flags.print === true ? session.print(text) : plan(session, { ...prepared, flags, text }, world));
+  if (flags.print === true) return session.print(text);
+  await show(session, await plan(session, { ...prepared, flags, text }, undefined, world), prepared);
 }
 
-async function plan(session: Session, deployment: Deployment, world: DeployWorld): Promise<void> {
-  const { project, site, claims, text } = deployment;
-  const records = claims.map((volume) => ({
-    ...dataResource(create(DataRecordSchema, { volume, nodeId: site.nodeId })),
-    id: volume,
-  }));
-  const planned = await planDeployment(
-    session,
-    { stack: project.name, args: argumentsOf(deployment), input: text, records },
-    { runDocker: world.docker, random: world.files.random, version: world.version },
-  );
-  await showPlan(session, projectPlan(planned, project));
+/** @param engine looks up the digests of new images. */
+async function plan(
+  session: Session,
+  deployment: Deployment,
+  engine: ImageSource | undefined,
+  world: DeployWorld,
+): Promise<Planned> {
+  const { project, site, claims, flags, text } = deployment;
+  const stack = project.name;
+  const dockerFlags = [...(flags.withRegistryAuth === true ? ['--with-registry-auth'] : []), '--compose-file', '-'];
+  const { items, messages } = await readStackFile(session, { stack, flags: dockerFlags, input: text, engine }, world);
+  const claimed = Object.fromEntries(claims.map((volume) => [volume, site.nodeId]));
+  const wish = { stack, declared: declare(deployment, items), claims: claimed };
+  return { deployer: await planStack(session, wish, world.files.random), messages };
 }
 
-async function apply({ session, docker }: Tools, deployment: Deployment): Promise<void> {
-  const { site, claims, directories, flags, text } = deployment;
+function show(session: Session, { deployer, messages }: Planned, { project }: Prepared): Promise<void> {
+  return showPlan(session, projectPlan(deployer.plan, project), messages);
+}
+
+function declare({ flags }: Deployment, items: readonly StackItem[]): DeclaredStack {
+  return create(DeclaredStackSchema, { items: [...items], prune: flags.prune === true });
+}
+
+/** Creates the sources of bind mounts, and tells the swarm which volumes are here. */
+async function prepareMachine({ session, docker }: Tools, { site, claims, directories }: Prepared): Promise<void> {
   for (const path of directories) docker.makeDirectory(path);
   const claim = { volumes: [...claims], nodeId: site.nodeId, keepOutdated: true };
   if (claims.length > 0) await session.data.assignData(claim, session.call);
-  const args = [...(flags.withRegistryAuth === true ? ['--with-registry-auth'] : []), ...argumentsOf(deployment)];
-  // As under Compose, and as in the plan, a tag that has moved in its registry replaces no task.
-  const { code, err } = await runDetached('changed', args, (all) => docker.run(all, { input: text }, session.signal));
-  const messages = err.replaceAll(NO_DIGEST, (_warning, image: string) =>
-    isSwarmImage(image) ? '' : `warning: no registry gave the digest of ${image}: nodes may run different versions`,
-  );
-  const lines = [...new Set(messages.split('\n').map(oneLine))].filter((line) => line !== '');
-  const failure = code === 0 ? undefined : (lines.pop() ?? 'it failed without a reason');
-  for (const line of lines) await session.note(line);
-  if (failure === undefined) return;
-  throw new SwarmError(Code.ABORTED, `docker stack deploy: ${failure}; the same command completes the deployment`);
-}
-
-function argumentsOf({ project, flags }: Deployment): readonly string[] {
-  return ['--compose-file', '-', ...(flags.prune === true ? ['--prune'] : []), '--', project.name];
 }

@@ -1,3 +1,5 @@
+import type { Router } from '../../../engine-api/index.js';
+
 /** The docker command of this machine, and the files that it reads. `process-docker.ts` has the real one. */
 export interface DockerCommand extends Disposable {
   run(args: readonly string[], options: RunOptions, signal: AbortSignal): Promise<DockerResult>;
@@ -18,3 +20,11 @@ export interface DockerResult {
   readonly out: string;
   readonly err: string;
 }
+
+/** Runs the docker command against an Engine API in this process. */
+export type RunDocker = (
+  engine: Pick<Router, 'handle'>,
+  args: readonly string[],
+  signal: AbortSignal,
+  input?: string,
+) => Promise<{ readonly code: number; readonly err: string }>;

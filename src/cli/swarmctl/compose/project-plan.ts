@@ -1,17 +1,15 @@
-import type { FieldChange } from '../../../api/index.js';
-import type { DeployPlan, PlannedStep } from '../stack/deploy-plan.js';
+import type { FieldChange, PlannedStep, StackPlan } from '../../../api/index.js';
 import { isJob, membersOf, type Project } from './project.js';
 
 const ENVIRONMENT = 'task.container.env';
 
 /** The plan as the user sees it. It often ends up in the log of a CI system, so it has no values of variables. */
-export function projectPlan(plan: DeployPlan, project: Project): DeployPlan {
+export function projectPlan(plan: StackPlan, project: Project): StackPlan {
   const jobs = membersOf(project)
     .filter(isJob)
     .map(({ name }) => `${project.name}_${name}`);
   const shown = (step: PlannedStep): PlannedStep => {
     if (step.plan === undefined) return step;
-    if (step.action === 'none' && jobs.includes(step.name)) return { ...step, detail: 'the job runs again' };
     // The earlier runs of a job are of no interest.
     const slots = step.plan.slots.filter(({ start }) => start !== undefined || !jobs.includes(step.name));
     return { ...step, plan: { ...step.plan, slots, changes: step.plan.changes.flatMap(withoutValues) } };

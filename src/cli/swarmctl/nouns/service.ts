@@ -12,6 +12,7 @@ import {
   UpdateServiceRequest_Rollback,
   type Service,
   type ServiceSpec,
+  type Aim,
 } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import {
@@ -34,7 +35,6 @@ import { renderPage } from '../render/page.js';
 import type { Column } from '../render/table.js';
 import { resolveService } from '../resolve.js';
 import { followService } from '../service/follow.js';
-import type { Aim } from '../service/progress.js';
 import type { ServiceFlags } from '../service/flags.js';
 import { createOptions, serviceOptions, updateOptions, WAIT_OPTIONS } from '../service/options.js';
 import { lookUpReferences, withEnvironmentFiles } from '../service/references.js';

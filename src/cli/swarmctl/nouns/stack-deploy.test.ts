@@ -89,69 +89,75 @@ async function plan(docker: (engine: Engine) => Promise<void>, flags = '') {
   return { ...outcome, given };
 }
 
-it('shows what is new, and where tasks of all services go together', async () => {
-  const { code, out, given } = await plan(async (engine) => {
-    await ask(engine, 'POST', '/networks/create', { Name: 'shop_default', Driver: 'overlay', Labels: STACK });
-    const { ID } = await ask(engine, 'POST', '/secrets/create', secretJson('shop_db', 'one'));
-    const secret = { SecretID: ID, SecretName: 'shop_db', File: { Name: 'db', UID: '0', GID: '0', Mode: 0o444 } };
-    await ask(engine, 'POST', '/services/create', serviceJson('shop_web', 'web:1', 1.5, [secret]));
-    await ask(engine, 'POST', '/services/create', serviceJson('shop_api', 'api:1', 1.5));
-  });
-  expect(out).toBe(`network shop_default: new
+it.each([false, true])(
+  'shows what is new, and where tasks of all services go together (older leader: %s)',
+  async (isOlder) => {
+    world.isOlder = isOlder;
+    const { code, out, given } = await plan(async (engine) => {
+      await ask(engine, 'POST', '/networks/create', { Name: 'shop_default', Driver: 'overlay', Labels: STACK });
+      const { ID } = await ask(engine, 'POST', '/secrets/create', secretJson('shop_db', 'one'));
+      const secret = { SecretID: ID, SecretName: 'shop_db', File: { Name: 'db', UID: '0', GID: '0', Mode: 0o444 } };
+      await ask(engine, 'POST', '/services/create', serviceJson('shop_web', 'web:1', 1.5, [secret]));
+      await ask(engine, 'POST', '/services/create', serviceJson('shop_api', 'api:1', 1.5));
+    });
+    expect(out).toBe(`network shop_default: new
 secret shop_db: new
 service shop_api: new
+  slot 1: start on alpha
+service shop_web: new
   slot 1: wait for a node: no suitable node (insufficient resources on 1 node)
   1 task finds no node
     alpha: needs 1.5 CPUs, has 0.5 free
-service shop_web: new
-  slot 1: start on alpha
 `);
-  expect(code).toBe(0);
-  expect(given).toEqual([
-    ['stack', 'deploy', '--resolve-image', 'never', '--detach', '--compose-file', 'shop.yml', '--', 'shop'],
-  ]);
-});
+    expect(code).toBe(0);
+    expect(given).toEqual([
+      ['stack', 'deploy', '--resolve-image', 'never', '--detach', '--compose-file', 'shop.yml', '--', 'shop'],
+    ]);
+  },
+);
 
-it('tells new data of a secret from the same, and names what stays, goes or is refused', async () => {
-  const versions = { 'com.swarmkit.versions': '3' };
-  for (const [name, labels] of Object.entries({ shop_db: { ...STACK, ...versions }, shop_key: STACK })) {
-    const data = new TextEncoder().encode('one');
-    await world.put('secret', create(SecretSchema, { id: name, spec: { annotations: { name, labels }, data } }));
-  }
-  for (const name of ['shop_api', 'shop_web', 'shop_old', 'shop_left']) {
-    const labels = 'com.docker.stack.namespace=shop,com.docker.stack.image=web:1';
-    await world.run(`service create --name ${name} --image web:1 --label ${labels} --detach`);
-  }
-  const update = async (engine: Engine, path: string, change: (spec: object) => object): Promise<void> => {
-    const { ID, Version, Spec } = await ask(engine, 'GET', path);
-    const target = `${path.replace(/[^/]+$/, ID)}/update?version=${Version.Index}`;
-    await ask(engine, 'POST', target, change(Spec));
-  };
-  const { code, out, err } = await plan(async (engine) => {
-    await ask(engine, 'DELETE', '/services/shop_old');
-    await update(engine, '/secrets/shop_db', () => secretJson('shop_db', 'two', versions));
-    await update(engine, '/secrets/shop_key', () => secretJson('shop_key', 'one'));
-    await update(engine, '/services/shop_web', (spec) => spec);
-    await update(
-      engine,
-      '/services/shop_api',
-      (spec) => parseJson(printJson(spec).replaceAll('web:1', 'web:2')) as object,
-    );
-    await ask(engine, 'POST', '/services/create', serviceJson('shop web', 'web:1', 1));
-  });
-  expect(out).toBe(`secret shop_db: changes: new data
+it.each([false, true])(
+  'tells new data of a secret from the same, and names what stays or is refused (older leader: %s)',
+  async (isOlder) => {
+    world.isOlder = isOlder;
+    const versions = { 'com.swarmkit.versions': '3' };
+    for (const [name, labels] of Object.entries({ shop_db: { ...STACK, ...versions }, shop_key: STACK })) {
+      const data = new TextEncoder().encode('one');
+      await world.put('secret', create(SecretSchema, { id: name, spec: { annotations: { name, labels }, data } }));
+    }
+    for (const name of ['shop_api', 'shop_web', 'shop_left']) {
+      const labels = 'com.docker.stack.namespace=shop,com.docker.stack.image=web:1';
+      await world.run(`service create --name ${name} --image web:1 --label ${labels} --detach`);
+    }
+    const update = async (engine: Engine, path: string, change: (spec: object) => object): Promise<void> => {
+      const { ID, Version, Spec } = await ask(engine, 'GET', path);
+      const target = `${path.replace(/[^/]+$/, ID)}/update?version=${Version.Index}`;
+      await ask(engine, 'POST', target, change(Spec));
+    };
+    const { code, out, err } = await plan(async (engine) => {
+      await update(engine, '/secrets/shop_db', () => secretJson('shop_db', 'two', versions));
+      await update(engine, '/secrets/shop_key', () => secretJson('shop_key', 'one'));
+      await update(engine, '/services/shop_web', (spec) => spec);
+      await update(
+        engine,
+        '/services/shop_api',
+        (spec) => parseJson(printJson(spec).replaceAll('web:1', 'web:2')) as object,
+      );
+      await ask(engine, 'POST', '/services/create', serviceJson('shop web', 'web:1', 1));
+    });
+    expect(out).toBe(`secret shop_db: changes: new data
 secret shop_key: stays as it is
 service shop web: is refused: name must be valid as a DNS name component
 service shop_api: changes
   ~ task.container.image: "web:1" -> "web:2"
   slot 1: start on alpha
 service shop_left: is not in the file, and stays without --prune
-service shop_old: is removed
 service shop_web: stays as it is
 `);
-  expect(err).toBe('swarmctl: docker stack deploy would fail at service shop web\n');
-  expect(code).toBe(1);
-});
+    expect(err).toBe('swarmctl: nothing was changed: service shop web: name must be valid as a DNS name component\n');
+    expect(code).toBe(1);
+  },
+);
 
 it('shows a refusal that ends the deployment, with what comes before it', async () => {
   const data = new TextEncoder().encode('one');
@@ -187,7 +193,7 @@ it('manages with docker commands that lack the flag --detach', async () => {
     out: '',
     err: 'a warning\n',
   });
-  const command = 'stack deploy --resolve-image never --compose-file shop.yml --prune -- shop';
+  const command = 'stack deploy --resolve-image never --compose-file shop.yml -- shop';
   expect(given.at(-1)).toEqual(command.split(' '));
 });
 
@@ -233,10 +239,8 @@ describe('beside a database that writes to a recorded volume', () => {
 
   it('takes the rename with --prune', async () => {
     await putDatabase('shop');
-    const outcome = await plan(async (engine) => {
-      await ask(engine, 'DELETE', '/services/db');
-      await successor(engine);
-    }, '--prune');
+    const outcome = await plan(async (engine) => void (await successor(engine)), '--prune');
+    expect(outcome.out).toContain('service shop_db: is removed');
     expect([outcome.code, outcome.out]).toEqual([0, expect.stringContaining('slot 1: start on alpha')]);
   });
 });
@@ -253,7 +257,9 @@ describe('a replacement that finds no node', () => {
 
   /** A service whose tasks need one CPU each. */
   async function put(name: string, ...states: readonly TaskState[]): Promise<void> {
-    await world.run(`service create --name ${name} --image a --cpu-reservation 1 --replicas ${states.length} --detach`);
+    await world.run(
+      `service create --name ${name} --image a --cpu-reservation 1 --replicas ${states.length} --label com.docker.stack.namespace=shop --detach`,
+    );
     const [service] = world.store.view((tx) => tx.find('service', by.name(name)));
     for (const [at, state] of states.entries()) {
       const own = { id: `${name}${at}`, slot: BigInt(at + 1), nodeId: state === TaskState.PENDING ? '' : 'node1' };
@@ -272,15 +278,15 @@ describe('a replacement that finds no node', () => {
 
   it.each<[string, (engine: Engine) => Promise<unknown>, number]>([
     ['shrinks', (engine) => resize(engine, 'shop_web', 0.5), 0],
-    ['removes', (engine) => ask(engine, 'DELETE', '/services/shop_web'), 0],
+    ['removes', async () => undefined, 0],
     ['keeps the size of', (engine) => resize(engine, 'shop_web', 1), 1],
-  ])('counts the room that there is after the deployment %s another service', async (_what, later, wanted) => {
+  ])('counts the room that there is after the deployment %s another service', async (what, later, wanted) => {
     await put('shop_web', TaskState.RUNNING);
     const { code, out } = await plan(async (engine) => {
       await resize(engine, 'shop_db', 1.5);
       await later(engine);
-    });
-    expect([code, out]).toEqual([wanted, expect.stringContaining('then wait for a node')]);
+    }, '--prune');
+    expect([code, out.includes('then wait for a node')]).toEqual([wanted, what !== 'removes']);
   });
 
   it('passes if the old task runs on until the new one does', async () => {

@@ -4,7 +4,6 @@ import type { DeployFlags, DeployWorld } from '../compose/deploy-project.js';
 import { repeatedOption, type Noun } from '../program.js';
 import { WAIT_OPTIONS } from '../service/options.js';
 import type { Session } from '../session.js';
-import { showPlan } from '../stack/show-plan.js';
 import { UsageError } from '../usage-error.js';
 
 interface Flags extends DeployFlags {
@@ -23,6 +22,7 @@ export function addDeployCommand(noun: Noun, world: DeployWorld): void {
         new Option('--prune', 'remove services that the project lacks'),
         new Option('--with-registry-auth', "give the services this machine's registry logins"),
         new Option('-y, --yes', 'do not ask; required without a terminal'),
+        new Option('--take-over', 'replace a deployment of the stack that still runs, instead of waiting for it'),
         ...WAIT_OPTIONS(),
         new Option('--plan', 'only show what would change, and where tasks would go; builds nothing'),
         new Option('--print', 'only show the stack file that the project becomes').conflicts('plan'),
@@ -47,10 +47,7 @@ async function planStackFiles(session: Session, stack: string, flags: Flags, wor
       'stack deploy: add --plan to see what would change; docker stack deploy makes the change, or use --file for a Compose project',
     );
   }
-  const args = [...files.flatMap((file) => ['--compose-file', file]), ...(prune ? ['--prune'] : []), '--', stack];
   // Other commands start faster without the code of a manager.
-  const { planDeployment } = await import('../stack/plan-deployment.js');
-  const deps = { runDocker: world.docker, random: world.files.random, version: world.version };
-  const plan = await planDeployment(session, { stack, args }, deps);
-  await showPlan(session, plan);
+  const { planFiles } = await import('../stack/plan-files.js');
+  await planFiles(session, { stack, files, prune }, world);
 }

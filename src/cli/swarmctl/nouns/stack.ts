@@ -1,7 +1,16 @@
 import { Option } from 'commander';
 
-import { msFromTimestamp, timestampFromMs, STACK_ROLLBACK_LABEL, type Service } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import {
+  deployedBy,
+  Deployment_Origin,
+  Deployment_State,
+  msFromTimestamp,
+  timestampFromMs,
+  STACK_ROLLBACK_LABEL,
+  type Deployment,
+  type Service,
+} from '../../../api/index.js';
+import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
 import {
   askByLabel,
   nameOf,
@@ -11,6 +20,7 @@ import {
   readStack,
   readStacks,
   rollbackTarget,
+  type RestorePlan,
   type StackRevision,
 } from '../../../manager/automation/index.js';
 import type { DeployWorld } from '../compose/deploy-project.js';
@@ -19,12 +29,18 @@ import type { Program } from '../program.js';
 import { ago } from '../render/human.js';
 import { renderJson } from '../render/json.js';
 import { resolveService } from '../resolve.js';
-import { followService } from '../service/follow.js';
+import { followService, patiently } from '../service/follow.js';
 import { WAIT_OPTIONS } from '../service/options.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
+import { lookAtRecord, readDeployments } from '../stack/deployer.js';
+import { followStack } from '../stack/follow-stack.js';
+import { deadlineOf, newOrder } from '../stack/order.js';
 import { parseCount } from '../values/amounts.js';
 import { addDeployCommand } from './stack-deploy.js';
+
+/** A rollback takes one transaction. With more services, that has no room for the record of a deployment. */
+const RECORDED_SERVICES_MAX = 180;
 
 interface RollbackFlags extends WaitFlags {
   readonly to?: string;
@@ -33,13 +49,21 @@ interface RollbackFlags extends WaitFlags {
 }
 
 export function addStackCommands(program: Program, world: DeployWorld): void {
-  const noun = program.noun('stack', 'Stacks, as docker stack deploy makes them');
+  const noun = program.noun('stack', 'Stacks: deploy a Compose project, follow it, roll it back');
   noun.command({ usage: 'ls', aliases: ['list'], description: 'List stacks' }, list);
   noun.command(
     { usage: 'history <stack>', description: 'Show the revisions of a stack, and what changed in each' },
     (session, [name = '']) => history(session, name),
   );
   addDeployCommand(noun, world);
+  noun.command<WaitFlags>(
+    {
+      usage: 'follow <stack>',
+      description: 'Follow the last deployment of a stack to its end; exit with 1 unless it has succeeded',
+      options: WAIT_OPTIONS().filter(({ long }) => long === '--timeout'),
+    },
+    (session, [name = ''], flags) => follow(session, name, flags),
+  );
   noun.command<RollbackFlags>(
     {
       usage: 'rollback <stack>',
@@ -54,17 +78,17 @@ export function addStackCommands(program: Program, world: DeployWorld): void {
         ...WAIT_OPTIONS(),
       ],
     },
-    (session, [name = ''], flags) => rollback(session, name, flags),
+    (session, [name = ''], flags) => rollback(session, name, flags, world),
   );
 }
 
 async function list(session: Session): Promise<void> {
   const stacks = await readStacks(session);
-  const facts = stacks.map(({ name, services, revisions, names }) => ({
-    name,
-    services: services.length,
-    revisions: revisions.length,
-    present: presentRevision({ name, services, revisions, names }),
+  const facts = stacks.map((stack) => ({
+    name: stack.name,
+    services: stack.services.length,
+    revisions: stack.revisions.length,
+    present: presentRevision(stack),
   }));
   if (session.flags.json) {
     const rows = facts.map(({ present, ...rest }) => ({ ...rest, revision: present?.number, state: present?.state }));
@@ -86,55 +110,98 @@ async function list(session: Session): Promise<void> {
 }
 
 async function history(session: Session, name: string): Promise<void> {
-  const { revisions, services, names } = await readStack(session, name);
+  const stack = await readStack(session, name);
+  const { revisions, deployments } = stack;
   if (revisions.length === 0) throw noRevisions(name);
-  const present = presentRevision({ name, services, revisions, names });
+  const present = presentRevision(stack);
   const rows = revisions.map((revision, at) => ({
     revision: revision.number,
     created: new Date(msFromTimestamp(revision.resource.meta?.createdAt)).toISOString(),
     state: revision.state,
     present: revision === present,
     changes: historyText(revisions[at - 1], revision),
+    ...deploymentFacts(deployments.findLast((deployment) => deployment.revision === revision.number)),
   }));
   if (session.flags.json) return session.print(renderJson(rows));
+  const isDeployed = deployments.some(({ origin }) => origin === Deployment_Origin.DEPLOY);
   const columns = [
     { title: 'Revision', weight: 5 },
     { title: 'Created', weight: 3 },
     { title: 'State', weight: 4 },
+    ...(isDeployed ? ['Deployment', 'By', 'Commit'].map((title) => ({ title, weight: 2 })) : []),
     { title: 'Changes', weight: 1, widthMin: 16 },
   ];
   const table = rows
     .toReversed()
-    .map(({ revision, created, state, present: isNow, changes }) => [
+    .map(({ revision, created, state, present: isNow, deployment = '', by = '', commit = '', changes }) => [
       `${revision}${isNow ? ' *' : ''}`,
       ago(timestampFromMs(Date.parse(created)), session.clock.nowMs()),
       state,
+      ...(isDeployed ? [deployment, by, commit] : []),
       changes,
     ]);
   await session.print(session.table(columns, table));
 }
 
-async function rollback(session: Session, name: string, flags: RollbackFlags): Promise<void> {
-  const timeoutMs = timeoutOf(flags);
+/** Of the last deployment that led to a revision. */
+function deploymentFacts(deployment: Deployment | undefined): { deployment?: string; by?: string; commit?: string } {
+  if (deployment === undefined) return {};
+  const { state, order } = deployment;
+  return { deployment: Deployment_State[state].toLowerCase(), by: deployedBy(deployment), commit: order?.commit ?? '' };
+}
+
+async function follow(session: Session, name: string, flags: WaitFlags): Promise<void> {
+  const deadlineMs = deadlineOf(session, flags);
+  const last = (await readDeployments(session, name)).at(-1);
+  if (last === undefined) {
+    await readStack(session, name);
+    const text = `stack ${name} has no recorded deployment: swarmctl stack deploy makes one; see its tasks with stack ps`;
+    throw new SwarmError(Code.NOT_FOUND, text);
+  }
+  await followStack(session, last, { look: lookAtRecord(session), deadlineMs, printsRecord: session.flags.json });
+}
+
+async function rollback(session: Session, name: string, flags: RollbackFlags, world: DeployWorld): Promise<void> {
+  const deadlineMs = deadlineOf(session, flags);
   const number = flags.to === undefined ? undefined : Number(parseCount('--to', flags.to));
   const stack = await readStack(session, name);
   const { services, names } = stack;
   const target = rollbackTarget(stack, number);
   const plan = planRestore(names, target, services);
-  await session.print(restoreText(names, target, plan, flags.prune === true));
+  const prune = flags.prune === true;
+  await session.print(restoreText(names, target, plan, prune));
   if (flags.dryRun === true) return;
-  await send(session, services, target);
+  const request = { stack: name, revision: target.number, prune, order: await newOrder(session, world) };
+  const isLarge = plan.changed.length + plan.created.length + plan.kept.length > RECORDED_SERVICES_MAX;
+  const ask = () => patiently(session, () => session.deployments.rollbackStack(request, session.call));
+  const accepted = isLarge
+    ? undefined
+    : await ask().then(
+        ({ outcome }) => outcome.value,
+        (error: unknown) => {
+          if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
+        },
+      );
+  if (accepted === undefined) {
+    await send(session, services, target);
+    return finishByHand(session, plan, flags);
+  }
+  if (flags.detach !== true) await followStack(session, accepted, { look: lookAtRecord(session), deadlineMs });
+}
+
+/** What the leader leaves to the client after a rollback that was requested by a label. */
+async function finishByHand(session: Session, plan: RestorePlan, flags: RollbackFlags): Promise<void> {
   if (flags.prune === true) {
     for (const { id } of plan.kept) await session.control.removeService({ serviceId: id }, session.call);
   }
   if (flags.detach === true) return;
   for (const service of [...plan.changed.map(({ now }) => now), ...plan.created]) {
     const { id } = await resolveService(session, nameOf(service));
-    await followService(session, id, { aim: 'forward', timeoutMs });
+    await followService(session, id, { aim: 'forward', timeoutMs: timeoutOf(flags) });
   }
 }
 
-/** Requests the rollback through a label on one service. The leader then changes all services of the stack at once. */
+/** Requests the rollback through a label on one service, which older leaders know too. */
 async function send(session: Session, services: readonly Service[], target: StackRevision): Promise<void> {
   const [first] = services;
   if (first === undefined) throw new SwarmError(Code.FAILED_PRECONDITION, 'the stack has no service any more');

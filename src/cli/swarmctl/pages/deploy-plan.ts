@@ -1,29 +1,31 @@
+import { PlannedStep_Action, PlannedStep_Kind, type PlannedStep, type StackPlan } from '../../../api/index.js';
 import { planText } from '../../../manager/explain-api/index.js';
-import type { DeployPlan, PlannedStep } from '../stack/deploy-plan.js';
 import { compareTexts } from './task-order.js';
 
-const KINDS = ['network', 'secret', 'config', 'service'] as const;
+const { NETWORK, SECRET, CONFIG, SERVICE } = PlannedStep_Kind;
+const { CREATE, UPDATE, REMOVE, KEEP, NONE, REFUSE } = PlannedStep_Action;
+
+const KINDS = [NETWORK, SECRET, CONFIG, SERVICE];
 
 /** Written by the docker command. It repeats the image. */
 const IMAGE_LABEL = 'annotations.labels["com.docker.stack.image"]';
 
 const ACTIONS: Readonly<Record<PlannedStep['action'], string>> = {
-  create: 'new',
-  update: 'changes',
-  remove: 'is removed',
-  keep: 'is not in the file, and stays without --prune',
-  none: 'stays as it is',
-  refuse: 'is refused',
+  [CREATE]: 'new',
+  [UPDATE]: 'changes',
+  [REMOVE]: 'is removed',
+  [KEEP]: 'is not in the file, and stays without --prune',
+  [NONE]: 'stays as it is',
+  [REFUSE]: 'is refused',
 };
 
 /** What a deployment would do, object by object. */
-export function deployPlanText({ steps }: Pick<DeployPlan, 'steps'>): string {
+export function deployPlanText({ steps }: StackPlan): string {
   return inOrder(steps)
     .flatMap((step) => [...linesOf(step), ...warningLines(step)])
     .join('\n');
 }
 
-/** The docker command has no fixed order. */
 export function inOrder(steps: readonly PlannedStep[]): readonly PlannedStep[] {
   return steps.toSorted((a, b) => KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind) || compareTexts(a.name, b.name));
 }
@@ -33,10 +35,10 @@ function warningLines({ plan }: PlannedStep): readonly string[] {
 }
 
 function linesOf({ kind, name, action, detail, plan }: PlannedStep): readonly string[] {
-  const head = `${kind} ${name}: ${ACTIONS[action]}${detail === undefined ? '' : `: ${detail}`}`;
-  if (plan === undefined || action === 'none') return [head];
+  const head = `${PlannedStep_Kind[kind].toLowerCase()} ${name}: ${ACTIONS[action]}${detail === '' ? '' : `: ${detail}`}`;
+  if (plan === undefined || action === NONE) return [head];
   // A new service needs no list of its fields.
-  const changes = action === 'create' ? [] : plan.changes.filter(({ field }) => field !== IMAGE_LABEL);
+  const changes = action === CREATE ? [] : plan.changes.filter(({ field }) => field !== IMAGE_LABEL);
   const shown = { ...plan, changes, warnings: [] };
   if (shown.changes.length === 0 && shown.slots.length === 0) return [head];
   return [

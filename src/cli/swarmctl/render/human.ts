@@ -1,6 +1,7 @@
 import { msFromTimestamp, nsFromDuration } from '../../../api/index.js';
+import { counted } from '../../../base/index.js';
 
-export { humanSize } from '../../../base/index.js';
+export { counted, humanSize } from '../../../base/index.js';
 
 type Timestamp = NonNullable<Parameters<typeof msFromTimestamp>[0]>;
 type Duration = Parameters<typeof nsFromDuration>[0];
@@ -37,11 +38,6 @@ export function until(atMs: number, nowMs: number): string {
 function inLargestUnit(seconds: number): string {
   const [unit, size] = AGES.find(([name, length]) => seconds >= length * (AGE_UNITS_MIN[name] ?? 1)) ?? ['second', 1];
   return counted(Math.floor(seconds / size), unit);
-}
-
-/** `1 task`, `2 tasks`. */
-export function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }
 
 /** Converts billionths of a CPU core to cores. */

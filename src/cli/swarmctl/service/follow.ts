@@ -1,7 +1,13 @@
-import { UpdateStatus_UpdateState, type Service } from '../../../api/index.js';
+import {
+  judgeProgress,
+  UpdateStatus_UpdateState,
+  type Aim,
+  type Progress,
+  type Service,
+  type ServiceView,
+} from '../../../api/index.js';
 import { Code, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
 import type { Session } from '../session.js';
-import { judgeProgress, type Aim, type Progress, type ServiceView } from './progress.js';
 import { ProgressView } from './progress-view.js';
 
 /** Minimum poll interval. */

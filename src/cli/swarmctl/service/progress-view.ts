@@ -1,6 +1,8 @@
+import type { Progress } from '../../../api/index.js';
 import { fit, oneLine } from '../render/text.js';
 import type { Terminal } from '../terminal.js';
-import type { Progress } from './progress.js';
+
+type Shown = Pick<Progress, 'name' | 'headline' | 'reasons'>;
 
 /** A block that is higher than the terminal cannot be redrawn. Few have less than 24 rows. */
 const ROWS_MAX = 23;
@@ -16,7 +18,7 @@ export class ProgressView {
   }
 
   /** Shows the states of services if they differ from the last ones. */
-  async show(...services: readonly Progress[]): Promise<void> {
+  async show(...services: readonly Shown[]): Promise<void> {
     const blocks = services.map(linesOf);
     const texts = blocks.map((lines) => `${lines.join('; ')}\n`);
     const changed = texts.filter((text, at) => text !== this.#shown[at]);
@@ -38,6 +40,6 @@ export class ProgressView {
   }
 }
 
-function linesOf({ name, headline, reasons }: Progress): readonly string[] {
+function linesOf({ name, headline, reasons }: Shown): readonly string[] {
   return [`${name}: ${headline}`, ...reasons].map(oneLine);
 }

@@ -1,107 +1,121 @@
-import { PortConfig_Protocol, updateWait, type Service, type Task } from '../../../api/index.js';
+import {
+  DeployedService_State,
+  Deployment_Origin,
+  Deployment_State,
+  DeploymentSchema,
+  isFinished,
+  NAMESPACE_LABEL,
+  PortConfig_Protocol,
+  standingOf,
+  wayBackCommand,
+  type DeployedService,
+  type Deployment,
+  type Service,
+} from '../../../api/index.js';
 import { Code, errorText, sleep, SwarmError } from '../../../base/index.js';
+import { messageJson, renderJson } from '../render/json.js';
 import { oneLine } from '../render/text.js';
-import { detailsOf, patiently } from '../service/follow.js';
+import { patiently } from '../service/follow.js';
 import { ProgressView } from '../service/progress-view.js';
-import type { ServiceView } from '../service/progress.js';
 import type { Session } from '../session.js';
-import { hasEndedItself, judgeMember, stateOfAll, type MemberProgress } from './stack-progress.js';
+import { readDeployments, type Look } from './deployer.js';
 
-const LOOK_PERIOD_MS = 500;
-
-/** How long a stack must keep its state to count as settled or failed. Programs often crash just after their start. */
-const STABLE_MS = 3_000;
+/** Time between two looks. It grows with the time that the deployment has taken. */
+const LOOK_MS_MIN = 100;
+const LOOK_MS_MAX = 1_000;
+const LOOK_MS_PER_MS = 0.02;
 
 const LOG_LINES = 20n;
 
 /** The node of a failed task may be away. */
 const LOG_TIMEOUT_MS = 20_000;
 
-export interface FollowedStack {
-  readonly stack: string;
-  /** Of the deployed services. */
-  readonly names: readonly string[];
-  /** From {@link endedTasks}, before the deployment. */
-  readonly earlier: ReadonlySet<string>;
-  readonly timeoutMs: number | undefined;
+export interface Following {
+  readonly look: Look;
+  /** On the monotonic clock. */
+  readonly deadlineMs: number;
+  readonly printsRecord?: boolean;
 }
 
-/** Shows the progress of all services until they are as declared. If one fails, shows its log and throws the reason. */
-export async function followStack(session: Session, followed: FollowedStack): Promise<void> {
-  const { stack, names, earlier, timeoutMs = Infinity } = followed;
+/** Shows the progress of a deployment until it has ended. Unless it has succeeded, tells what runs now, and throws. */
+export async function followStack(session: Session, accepted: Deployment, following: Following): Promise<void> {
   const { clock, signal } = session;
   const view = new ProgressView(session.terminal);
-  const ended = new Map<string, Task>();
   const startMs = clock.monotonicMs();
-  let since = { state: 'working', atMs: startMs };
+  let deployment = accepted;
   try {
     for (;;) {
-      const seen = await patiently(session, () => look(session, names));
-      if (seen.length < names.length)
-        throw new SwarmError(Code.NOT_FOUND, `a service of ${stack} was removed meanwhile`);
-      for (const task of seen.flatMap(({ tasks }) => tasks)) {
-        if (hasEndedItself(task) && !earlier.has(task.id)) ended.set(task.id, task);
-      }
-      const members = seen.map((one) => judgeMember(one, [...ended.values()]));
-      await view.show(...members);
-      const [state, nowMs] = [stateOfAll(members), clock.monotonicMs()];
-      if (state !== since.state) since = { state, atMs: nowMs };
-      const isStable = nowMs - since.atMs >= STABLE_MS;
-      if (state === 'failed' && isStable) throw await failureOf(session, members, seen);
-      if (state === 'settled' && isStable) {
-        return await session.note(
-          [`${stack} is deployed`, ...seen.flatMap(({ service }) => portLines(service))].join('\n'),
-        );
-      }
-      if (state === 'working' && nowMs - startMs >= timeoutMs) throw timedOut(members);
-      await sleep(clock, LOOK_PERIOD_MS, signal);
+      await view.show(...deployment.services.filter(({ summary }) => summary !== '').map(progressOf));
+      if (isFinished(deployment)) break;
+      if (clock.monotonicMs() >= following.deadlineMs) throw timedOut(deployment);
+      await sleep(clock, Math.min(LOOK_MS_MAX, LOOK_MS_MIN + (clock.monotonicMs() - startMs) * LOOK_MS_PER_MS), signal);
+      deployment = await following.look(deployment);
     }
-  } finally {
-    if (signal.aborted)
-      await session.note(`swarmctl: stopped waiting; the swarm continues: see docker stack ps ${stack}`);
+  } catch (error) {
+    await session.note(
+      [
+        ...(signal.aborted ? ['swarmctl: stopped waiting; the swarm goes on with the deployment'] : []),
+        ...waysOn(session, deployment),
+      ].join('\n'),
+    );
+    throw error;
   }
+  if (following.printsRecord === true) await session.print(renderJson(messageJson(DeploymentSchema, deployment)));
+  await conclude(session, deployment);
 }
 
-/** Ids of the tasks of these services that have ended. */
-export async function endedTasks(session: Session, names: readonly string[]): Promise<ReadonlySet<string>> {
-  const seen = await patiently(session, () => look(session, names));
-  return new Set(seen.flatMap(({ tasks }) => tasks.filter(hasEndedItself).map(({ id }) => id)));
+/** What the user can do about a deployment that goes on. One under a stock or older leader has no record. */
+function waysOn(session: Session, deployment: Deployment): readonly string[] {
+  const { stack, number } = deployment;
+  const back = wayBackCommand(deployment, session.command);
+  return [
+    `to follow it: ${session.command} stack ${number === 0 ? 'ps' : 'follow'} ${stack}`,
+    ...(back === undefined ? [] : [`to undo it: ${back}`]),
+  ];
 }
 
-async function look({ control, call }: Session, names: readonly string[]): Promise<readonly ServiceView[]> {
-  const { services } = await control.listServices({ filters: { names: [...names] } }, call);
-  if (services.length === 0) return [];
-  const [{ tasks }, { nodes }] = await Promise.all([
-    control.listTasks({ filters: { serviceIds: services.map(({ id }) => id) } }, call),
-    control.listNodes({}, call),
-  ]);
-  return names
-    .flatMap((name) => services.filter(({ spec }) => spec?.annotations?.name === name))
-    .map((service) => ({ service, nodes, tasks: tasks.filter(({ serviceId }) => serviceId === service.id) }));
+function progressOf({ name, summary, reason }: DeployedService) {
+  return { name, headline: summary, reasons: reason === '' ? [] : [reason] };
 }
 
-/** Names the cause rather than a service that only waited for it. */
-async function failureOf(
-  session: Session,
-  members: readonly MemberProgress[],
-  seen: readonly ServiceView[],
-): Promise<SwarmError> {
-  const failed = members.filter(({ state }) => state === 'failed');
-  const causes = failed.filter(({ witness }) => witness !== undefined);
-  for (const { name, witness } of causes) {
-    const lines = await lastLines(session, witness?.id ?? '');
+async function conclude(session: Session, deployment: Deployment): Promise<void> {
+  const { stack, state, reason, origin, revision } = deployment;
+  if (state === Deployment_State.OVERTAKEN) {
+    throw new SwarmError(
+      Code.ABORTED,
+      `the deployment was overtaken: ${reason}; see ${session.command} stack follow ${stack}`,
+    );
+  }
+  if (state === Deployment_State.FAILED) {
+    await tellFailure(session, deployment);
+    throw new SwarmError(Code.ABORTED, `${reason}; correct it and deploy again`);
+  }
+  const request = { filters: { labels: { [NAMESPACE_LABEL]: stack } } };
+  const { services } = await patiently(session, () => session.control.listServices(request, session.call));
+  const isBack = origin === Deployment_Origin.ROLLBACK || origin === Deployment_Origin.AUTOMATIC_ROLLBACK;
+  const result = `${stack} is ${isBack ? 'rolled back' : 'deployed'}${revision === 0 ? '' : `, as revision ${revision}`}`;
+  await session.note([result, ...services.flatMap(portLines).sort()].join('\n'));
+}
+
+async function tellFailure(session: Session, deployment: Deployment): Promise<void> {
+  const { stack, services, number } = deployment;
+  const witnesses = services.flatMap(({ name, state, endedTaskIds }) =>
+    state === DeployedService_State.FAILED ? endedTaskIds.slice(-1).map((taskId) => ({ name, taskId })) : [],
+  );
+  for (const { name, taskId } of witnesses) {
+    const lines = await lastLines(session, taskId);
     if (lines.length > 0) await session.note([`last lines of ${name}:`, ...lines].join('\n  '));
   }
-  for (const { service } of seen) {
-    if (updateWait(service) !== undefined)
-      await session.note(`${service.spec?.annotations?.name} keeps its old version`);
+  for (const member of services) {
+    const standing = standingOf(member);
+    if (standing !== undefined) await session.note(`${member.name} ${standing}`);
   }
-  for (const { witness } of causes) await session.note(`more: swarmctl task why ${witness?.id}`);
-  const reasons = (causes.length > 0 ? causes : failed).map((member) => {
-    const error = member.witness?.status?.err ?? '';
-    return `${member.name}: ${member.failure}${error === '' ? detailsOf(member) : ` (${error})`}`;
-  });
-  return new SwarmError(Code.ABORTED, `${reasons.join('; ')}; correct it and deploy again`);
+  for (const { taskId } of witnesses) await session.note(`more: ${session.command} task why ${taskId}`);
+  const next = (await readDeployments(session, stack)).find((one) => one.number > number && number > 0);
+  const back = wayBackCommand(deployment, session.command);
+  if (next?.origin === Deployment_Origin.AUTOMATIC_ROLLBACK) {
+    await session.note(`the swarm is rolling it back: see ${session.command} stack follow ${stack}`);
+  } else if (back !== undefined) await session.note(`to go back: ${back}`);
 }
 
 async function lastLines({ logs, signal }: Session, taskId: string): Promise<readonly string[]> {
@@ -117,9 +131,10 @@ async function lastLines({ logs, signal }: Session, taskId: string): Promise<rea
   return lines.map(oneLine);
 }
 
-function timedOut(members: readonly MemberProgress[]): SwarmError {
-  const open = members.filter(({ state }) => state !== 'settled');
-  const texts = open.map((member) => `${member.name}: ${member.headline}${detailsOf(member)}`);
+function timedOut({ services }: Deployment): SwarmError {
+  const texts = services
+    .filter(({ state }) => state !== DeployedService_State.DONE)
+    .map(({ name, summary, reason }) => `${name}: ${summary || 'starting'}${reason === '' ? '' : ` (${reason})`}`);
   return new SwarmError(Code.DEADLINE_EXCEEDED, `gave up waiting, and the swarm continues: ${texts.join('; ')}`);
 }
 

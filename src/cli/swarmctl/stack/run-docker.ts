@@ -5,8 +5,7 @@ import { join } from 'node:path';
 
 import { Code, SwarmError } from '../../../base/index.js';
 import { HttpServer } from '../../../platform/http-server.js';
-import type { DockerResult, RunOptions } from '../compose/docker-command.js';
-import type { RunDocker } from './plan-deployment.js';
+import type { DockerResult, RunDocker, RunOptions } from '../compose/docker-command.js';
 
 /** Settings that would lead the docker command to another engine. */
 const OTHER_ENGINE = /^DOCKER_(HOST|CONTEXT|TLS|TLS_VERIFY|CERT_PATH|API_VERSION)$/;

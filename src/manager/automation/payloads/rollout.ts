@@ -12,6 +12,8 @@ import {
 import { isSwarmError, type Component, type Pace } from '../../../base/index.js';
 import {
   by,
+  Quiet,
+  QUIET_MS,
   runReconciler,
   type ObjectEvent,
   type ReadTransaction,
@@ -20,16 +22,11 @@ import {
 } from '../../../store/index.js';
 import type { Acts, AutomationDeps } from '../acts.js';
 import { isEndedRun } from '../cron/cron-requests.js';
-import { Quiet } from '../quiet.js';
 import { referencedIds } from '../references.js';
 import { REVISION_KIND, servicesIn } from '../stacks/stack-revision.js';
 import { asFallback, withDueData } from './payload-fallback.js';
 import { oldVersions, versionOf, versionsKept, type Payload, type PayloadTable } from './payload-versions.js';
 
-/**
- * How long users must have left a service and its stack unchanged. `docker stack deploy` updates services one by one.
- */
-const SETTLE_MS = 30_000;
 /** In a stack that is never left unchanged, spare data go this long after they were replaced. */
 const SPARE_MS_MAX = 60_000;
 /** `docker stack rm` lists the secrets, removes the services, and fails if a secret has gone before its turn. */
@@ -60,7 +57,7 @@ class RolloutWork implements Reconciler {
     private readonly acts: Acts,
     tx: ReadTransaction,
   ) {
-    this.#quiet = new Quiet(deps.clock.monotonicMs(), SETTLE_MS);
+    this.#quiet = new Quiet(deps.clock.monotonicMs(), QUIET_MS.newData);
     this.#aged = new Quiet(deps.clock.monotonicMs(), SPARE_MS_MAX);
     this.#removals = new Quiet(deps.clock.monotonicMs(), REMOVAL_MS);
     for (const table of ['secret', 'config'] as const) {

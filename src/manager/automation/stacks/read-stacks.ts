@@ -1,4 +1,11 @@
-import { stackOf, type Control, type Resource, type Service } from '../../../api/index.js';
+import {
+  DEPLOYMENT_KIND,
+  deploymentsIn,
+  stackOf,
+  type Control,
+  type Deployment,
+  type Service,
+} from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import type { CallOptions, RpcClient } from '../../../rpc/index.js';
 import type { Names } from '../references.js';
@@ -16,6 +23,8 @@ export interface Stack {
   readonly name: string;
   readonly services: readonly Service[];
   readonly revisions: readonly StackRevision[];
+  /** Oldest first. */
+  readonly deployments: readonly Deployment[];
   readonly names: Names;
 }
 
@@ -26,11 +35,10 @@ export async function readStack(access: ControlAccess, name: string): Promise<St
 }
 
 export async function readStacks({ control, call }: ControlAccess): Promise<readonly Stack[]> {
-  const [{ services }, resources, { secrets }, { configs }] = await Promise.all([
+  const [{ services }, { resources }, recorded, { secrets }, { configs }] = await Promise.all([
     control.listServices({}, call),
-    control
-      .listResources({ filters: { kind: REVISION_KIND } }, call)
-      .then((reply): readonly Resource[] => reply.resources),
+    control.listResources({ filters: { kind: REVISION_KIND } }, call),
+    control.listResources({ filters: { kind: DEPLOYMENT_KIND } }, call),
     control.listSecrets({}, call),
     control.listConfigs({}, call),
   ]);
@@ -38,14 +46,21 @@ export async function readStacks({ control, call }: ControlAccess): Promise<read
   const names = { get: (_table: string, id: string) => objects.get(id) } as Names;
   const byStack = Map.groupBy(services, ({ spec }) => stackOf(spec) ?? '');
   byStack.delete('');
+  const deployments = Map.groupBy(deploymentsIn(recorded.resources), ({ stack }) => stack);
   return [...byStack]
-    .map(([name, members]) => ({ name, services: members, revisions: sortedRevisions(resources, name), names }))
+    .map(([name, members]) => ({
+      name,
+      services: members,
+      revisions: sortedRevisions(resources, name),
+      deployments: deployments.get(name) ?? [],
+      names,
+    }))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 export function noRevisions(name: string): SwarmError {
   const label = 'com.swarmkit.stack.revisions="10"';
-  const text = `stack ${name} has no revisions: give one of its services the label ${label}, and deploy it`;
+  const text = `stack ${name} has no revisions: deploy it with swarmctl stack deploy, or give one of its services the label ${label}`;
   return new SwarmError(Code.NOT_FOUND, text);
 }
 

@@ -1,18 +1,19 @@
 import {
   automaticChange,
+  DeployedService_State,
+  Deployment_Origin,
+  Deployment_State,
   hasRolledItselfBack,
   msFromTimestamp,
+  type Deployment,
   type Service,
   type ServiceSpec,
 } from '../../../api/index.js';
-import type { ReadTransaction } from '../../../store/index.js';
+import { deploymentsOf, QUIET_MS, type ReadTransaction } from '../../../store/index.js';
 import { failedUpdateMs, recoveryMs, runningMs, specDigest, taskDigest } from './stack-health.js';
 import { isWaiting } from './stack-order.js';
-import type { Deployment, Failure, Member, StackRecord } from './stack-record.js';
+import type { Failure, Member, Series, StackRecord } from './stack-record.js';
 import { asRemembered, nameOf } from './stack-revision.js';
-
-/** A pause of this length ends a deployment. `docker stack deploy` updates services one by one. */
-export const DEPLOYMENT_PAUSE_MS = 15_000;
 
 /** Crashing specs to remember for each service: as many as a stack keeps revisions by default. */
 const CRASHES_MAX = 10;
@@ -22,21 +23,29 @@ const OLD_FAILURE_MS = 120_000;
 
 /** An update, creation or removal of a service that the record lacks. */
 interface Update extends Pick<Member, 'name' | 'version' | 'digest' | 'updatedMs'> {
-  readonly by: Deployment['by'];
+  readonly by: Series['by'];
   readonly isChange: boolean;
+}
+
+interface Sight {
+  readonly stack: string;
+  readonly services: readonly Service[];
+  readonly nowMs: number;
+  /** The deployment that has made all the updates. Without it, they are grouped by their times. */
+  readonly whole?: Series;
 }
 
 /** The record with all that has happened to the services since it was written. */
 export function followed(
   tx: ReadTransaction,
   record: StackRecord,
-  services: readonly Service[],
-  nowMs: number,
+  { stack, services, nowMs, whole }: Sight,
 ): StackRecord {
+  const deployments = deploymentsOf(tx, stack);
   const present = new Map(services.map((service) => [nameOf(service), service]));
   const members = new Map(record.members.map((member) => [member.name, member]));
   const updates = [
-    ...services.flatMap((service) => updateOf(tx, service, members.get(nameOf(service))) ?? []),
+    ...services.flatMap((service) => updateOf(service, members.get(nameOf(service))) ?? []),
     ...record.members
       .filter(({ name, version }) => version !== '' && !present.has(name))
       .map(({ name }) => removal(name, nowMs)),
@@ -44,8 +53,10 @@ export function followed(
   let { last, lastMs, wentBack } = record;
   for (const { by, isChange, ...seen } of updates.sort((a, b) => a.updatedMs - b.updatedMs)) {
     const old = members.get(seen.name);
-    const goesOn = by === last.by && isSoon(lastMs, seen.updatedMs) && old?.updatedIn !== last.number;
-    if (!goesOn) last = { number: last.number + 1, by };
+    const goesOn =
+      whole === undefined && by === last.by && isSoon(lastMs, seen.updatedMs) && old?.updatedIn !== last.number;
+    // An earlier release may have removed this record, and has left those of the deployments.
+    if (!goesOn) last = whole ?? { number: Math.max(last.number, deployments.at(-1)?.number ?? 0) + 1, by };
     lastMs = seen.updatedMs;
     if (by === 'person' || (by === 'data' && wentBack?.isData === true)) wentBack = undefined;
     // Corrected data give a failed deployment another try. Data that arrive during a wait join its deployment.
@@ -56,6 +67,8 @@ export function followed(
     const failure = old === undefined ? oldFailure(service, nowMs) : undefined;
     members.set(seen.name, { ...seen, failure, updatedIn: last.number, changedIn, crashes: old?.crashes ?? [] });
   }
+  // No later update joins a whole deployment.
+  if (whole !== undefined) [last, lastMs, wentBack] = [whole, 0, undefined];
   const inUse = new Set([last.number, ...services.map((service) => members.get(nameOf(service))?.changedIn.number)]);
   const kept = [...members.values()].filter(({ changedIn }) => inUse.has(changedIn.number));
   return {
@@ -63,11 +76,11 @@ export function followed(
     last,
     lastMs,
     wentBack,
-    members: kept.map((member) => withHealth(tx, member, present.get(member.name), nowMs)),
+    members: kept.map((member) => withHealth(tx, member, present.get(member.name), { deployments, nowMs })),
   };
 }
 
-function updateOf(tx: ReadTransaction, service: Service, old: Member | undefined): Update | undefined {
+function updateOf(service: Service, old: Member | undefined): Update | undefined {
   const version = versionOf(service);
   const updatedMs = msFromTimestamp(service.updateStatus?.startedAt ?? service.meta?.updatedAt);
   const isBack = hasRolledItselfBack(service);
@@ -78,7 +91,7 @@ function updateOf(tx: ReadTransaction, service: Service, old: Member | undefined
       : old.version === version;
     if (isNoted) return undefined;
   }
-  const digest = digestOf(tx, service);
+  const digest = digestOf(service);
   const isChange = isBack || digest !== old?.digest;
   const by = authorOf(service);
   return isChange || by === 'person' ? { name: nameOf(service), version, digest, updatedMs, by, isChange } : undefined;
@@ -88,20 +101,25 @@ function removal(name: string, nowMs: number): Update {
   return { name, version: '', digest: '', updatedMs: nowMs, by: 'person', isChange: true };
 }
 
-function authorOf(service: Service): Deployment['by'] {
+function authorOf(service: Service): Series['by'] {
   const kind = automaticChange(service)?.kind;
   if (kind === undefined) return 'person';
   return kind === 'data' ? 'data' : 'rollback';
 }
 
-function withHealth(tx: ReadTransaction, member: Member, service: Service | undefined, nowMs: number): Member {
+function withHealth(
+  tx: ReadTransaction,
+  member: Member,
+  service: Service | undefined,
+  { deployments, nowMs }: { readonly deployments: readonly Deployment[]; readonly nowMs: number },
+): Member {
   if (service === undefined) return member;
   const version = versionOf(service);
   return {
     ...member,
     version,
-    digest: version === member.version ? member.digest : digestOf(tx, service),
-    failure: failureOf(service, member.failure),
+    digest: version === member.version ? member.digest : digestOf(service),
+    failure: failureOf(failedUpdateMs(service) ?? failedDeploymentMs(member, deployments), member.failure),
     crashes: crashesOf(tx, service, member.crashes, nowMs),
   };
 }
@@ -111,8 +129,15 @@ function oldFailure(service: Service | undefined, nowMs: number): Failure | unde
   return startedMs === undefined || nowMs - startedMs < OLD_FAILURE_MS ? undefined : { startedMs, isHandled: true };
 }
 
-function failureOf(service: Service, known: Failure | undefined): Failure | undefined {
-  const startedMs = failedUpdateMs(service);
+/** The start of the whole deployment that changed the service last, if the service failed in it. */
+function failedDeploymentMs({ name, changedIn }: Member, deployments: readonly Deployment[]): number | undefined {
+  const deployment = deployments.find(({ number }) => number === changedIn.number);
+  if (deployment?.origin !== Deployment_Origin.DEPLOY || deployment.state !== Deployment_State.FAILED) return undefined;
+  const isCause = deployment.services.some((one) => one.name === name && one.state === DeployedService_State.FAILED);
+  return isCause && deployment === deployments.at(-1) ? msFromTimestamp(deployment.startedAt) : undefined;
+}
+
+function failureOf(startedMs: number | undefined, known: Failure | undefined): Failure | undefined {
   if (startedMs === undefined) return undefined;
   return known?.startedMs === startedMs ? known : { startedMs, isHandled: false };
 }
@@ -135,13 +160,21 @@ export function isCrashing({ members }: StackRecord, service: Service): boolean 
 }
 
 function isSoon(earlierMs: number, laterMs: number): boolean {
-  return Math.abs(laterMs - earlierMs) < DEPLOYMENT_PAUSE_MS;
+  return Math.abs(laterMs - earlierMs) < QUIET_MS.deployment;
 }
 
 function versionOf({ id, specVersion }: Service): string {
   return `${id} ${specVersion?.index ?? 0n}`;
 }
 
-function digestOf(tx: ReadTransaction, service: Service): string {
-  return specDigest(asRemembered(tx, service).spec as ServiceSpec);
+const DIGESTS = new WeakMap<ServiceSpec, string>();
+
+/** Identifies what users have asked of a service. What the swarm adds to its spec does not count. */
+export function digestOf(service: Service): string {
+  if (service.spec === undefined) return '';
+  // Digests leave out the names of secrets and configs.
+  const digest =
+    DIGESTS.get(service.spec) ?? specDigest(asRemembered({ get: () => undefined }, service).spec as ServiceSpec);
+  DIGESTS.set(service.spec, digest);
+  return digest;
 }

@@ -5,7 +5,7 @@ import { create, NAMESPACE_LABEL, ResourceSchema, type Resource } from '../../..
 import { newId, type Random } from '../../../base/index.js';
 import { by, declareKind, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 
-/** Kind of the resources in which leaders note the deployments of a stack: one for each stack with revisions. */
+/** Kind of the resources that say which deployment changed each service last: one for each stack with revisions. */
 export const STACK_RECORD_KIND = 'com.swarmkit.stack.record';
 
 const TYPE_URL = 'com.swarmkit.stack.record.v1+json+deflate';
@@ -13,8 +13,8 @@ const TYPE_URL = 'com.swarmkit.stack.record.v1+json+deflate';
 /** A larger record is damaged: it would describe some 50,000 services. */
 const UNPACKED_BYTES_MAX = 16 * 2 ** 20;
 
-/** A series of changes that is taken back as one. */
-export interface Deployment {
+/** A series of changes that is taken back as one. Its number is that of its deployment. */
+export interface Series {
   readonly number: number;
   readonly by: 'person' | 'data' | 'rollback';
 }
@@ -36,7 +36,7 @@ export interface Member {
   /** The last deployment that updated it, even to the same spec. */
   readonly updatedIn: number;
   readonly updatedMs: number;
-  readonly changedIn: Deployment;
+  readonly changedIn: Series;
   readonly failure?: Failure | undefined;
   /** Task specs that were last seen crashing. The task history forgets them too soon. */
   readonly crashes: readonly { readonly digest: string; readonly recoveryMs: number }[];
@@ -45,6 +45,8 @@ export interface Member {
 /** The last automatic rollback, until the next deployment. */
 interface WentBack {
   readonly revision: number;
+  /** The number of the rollback itself. Earlier releases did not note it. */
+  readonly deployment?: number;
   readonly why: string;
   readonly atMs: number;
   /** Whether only data went back. Then new data count as the next deployment. */
@@ -52,7 +54,7 @@ interface WentBack {
 }
 
 export interface StackRecord {
-  readonly last: Deployment;
+  readonly last: Series;
   readonly lastMs: number;
   readonly members: readonly Member[];
   readonly wentBack?: WentBack | undefined;

@@ -7,9 +7,8 @@ import {
   type ServiceSpec,
 } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
-import type { WriteTransaction } from '../../../store/index.js';
+import { servicesOfStack, type WriteTransaction } from '../../../store/index.js';
 import { wrongLabel } from '../labels.js';
-import { servicesOfStack } from '../quiet.js';
 import { defaultTarget, restoreStack, type RestoreDeps } from './stack-restore.js';
 import { revisionsOf, type StackRevision } from './stack-revision.js';
 
@@ -36,6 +35,15 @@ export function goBackIfWanted(
   if (wish !== PREVIOUS && !/^[1-9]\d{0,8}$/.test(wish)) {
     throw wrongLabel(STACK_ROLLBACK_LABEL, wish, `must be the number of a revision, or ${PREVIOUS}`);
   }
+  goBack(tx, { stack, wish, before }, deps);
+}
+
+/** @param wish the number of a revision, or `previous`. */
+export function goBack(
+  tx: WriteTransaction,
+  { stack, wish, before }: { readonly stack: string; readonly wish: string; readonly before?: Service | undefined },
+  deps: RestoreDeps,
+): StackRevision {
   const revisions = revisionsOf(tx, stack);
   const target =
     wish === PREVIOUS
@@ -50,6 +58,7 @@ export function goBackIfWanted(
   }
   const reason = `somebody took stack ${stack} ${STACK_ROLLBACK_REASON} ${target.number}`;
   restoreStack(tx, { stack, target, reason, before }, deps);
+  return target;
 }
 
 function listed(stack: string, revisions: readonly StackRevision[]): string {

@@ -11,10 +11,15 @@ import {
   type ServiceSpec,
 } from '../../../api/index.js';
 import { Code, newId, SwarmError, type Random } from '../../../base/index.js';
-import { by, TRANSACTION_CHANGES_MAX, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import {
+  by,
+  servicesOfStack,
+  TRANSACTION_CHANGES_MAX,
+  type ReadTransaction,
+  type WriteTransaction,
+} from '../../../store/index.js';
 import { REQUEST_LABELS } from '../labels.js';
 import { asFallback } from '../payloads/payload-fallback.js';
-import { servicesOfStack } from '../quiet.js';
 import { referencedIds, withPresentNames, type Names } from '../references.js';
 import { failedUpdateMs } from './stack-health.js';
 import { causeFor, withCause } from './stack-order.js';

@@ -11,7 +11,7 @@ import { countOf, wrongLabel } from '../labels.js';
 
 const REVISIONS_MAX = 100;
 
-/** Number of revisions to keep if only `on-failure` is given. */
+/** Number of revisions to keep if no label gives one. */
 const REVISIONS_DEFAULT = 10;
 
 const LABELS = [STACK_REVISIONS_LABEL, STACK_ON_FAILURE_LABEL, STACK_ROLLBACK_LABEL];
@@ -22,6 +22,9 @@ export interface StackSettings {
   /** Whether a failed update rolls the whole stack back. */
   readonly goesBack: boolean;
 }
+
+/** Of a stack that swarmctl has deployed, and whose services ask for nothing else. */
+export const DEPLOYED_SETTINGS: StackSettings = { kept: REVISIONS_DEFAULT, goesBack: false };
 
 /** What one service requests for its stack. @throws SwarmError that names the label. */
 export function stackWishes(spec: ServiceSpec | undefined): StackSettings | undefined {

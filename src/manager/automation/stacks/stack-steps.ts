@@ -1,6 +1,6 @@
 import { failedWait, hasFailed, STACK_ROLLBACK_REASON, taskReason } from '../../../api/index.js';
-import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import { servicesOfStack } from '../quiet.js';
+import { by, servicesOfStack, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { recordSeries, trimDeployments, noteRevision } from './deployment-records.js';
 import { followed } from './stack-deployments.js';
 import { isOnlyData, isOpen, markFor, remedyFor, type StackView } from './stack-plan.js';
 import { handled, recordIn, recordResource, storeRecord } from './stack-record.js';
@@ -16,12 +16,12 @@ export interface Look {
   readonly deps: RestoreDeps;
 }
 
-function viewOf(tx: ReadTransaction, { stack, nowMs }: Look): StackView {
+export function viewOf(tx: ReadTransaction, { stack, nowMs }: Pick<Look, 'stack' | 'nowMs'>): StackView {
   const services = servicesOfStack(tx, stack);
   const revisions = revisionsOf(tx, stack);
   const newest = revisions.at(-1);
   const present = newest !== undefined && isPresent(tx, newest, services) ? newest : undefined;
-  const record = followed(tx, recordIn(recordResource(tx, stack)), services, nowMs);
+  const record = followed(tx, recordIn(recordResource(tx, stack)), { stack, services, nowMs });
   return { tx, services, revisions, present, record, nowMs };
 }
 
@@ -33,6 +33,7 @@ export function note(
   const view = viewOf(tx, look);
   const isUpdated = hasNews(view, look);
   const record = look.settings.goesBack ? view.record : handled(view.record, () => true);
+  recordSeries(tx, look.deps.random, look.stack, view);
   storeRecord(tx, look.deps.random, look.stack, record);
   if (view.present !== undefined && markFor(view) === 'failed') markRevision(tx, view.present, 'failed');
   return { failed: record.members.filter(isOpen).map(({ name }) => name), isUpdated };
@@ -49,7 +50,9 @@ export function remember(tx: WriteTransaction, look: Look): 'known' | 'new' | 't
   const made = present ?? recordRevision(tx, deps.random, { stack, services });
   const tooLargeSinceMs = made.bytes > REVISIONS_BYTES_MAX ? (record.tooLargeSinceMs ?? nowMs) : undefined;
   storeRecord(tx, deps.random, stack, { ...record, tooLargeSinceMs });
+  trimDeployments(tx, stack);
   if (tooLargeSinceMs !== undefined) return 'too large';
+  noteRevision(tx, deps.random, stack, made.number);
   const revisions = revisionsOf(tx, stack);
   const lastGood = revisions.findLast(({ state }) => state === 'good');
   let bytes = revisions.reduce((sum, revision) => sum + revision.bytes, 0);
@@ -101,9 +104,10 @@ export function takeBack(tx: WriteTransaction, look: Look, name: string): number
   const reason = `stack ${stack} went ${STACK_ROLLBACK_REASON} ${target.number}, as the update of ${name} failed`;
   restoreStack(tx, { stack, target, reason, failure: plan }, deps);
   // Services that are made again must not count as the next deployment.
-  const after = followed(tx, record, servicesOfStack(tx, stack), nowMs);
+  const after = followed(tx, record, { stack, services: servicesOfStack(tx, stack), nowMs });
   const wentBack = {
     revision: target.number,
+    deployment: after.last.number,
     why: whyFailed(view, name),
     atMs: nowMs,
     isData: isOnlyData(tx, plan),

@@ -1,9 +1,25 @@
-import { isHeld, stackOf, TaskState, taskState } from '../../../api/index.js';
+import {
+  cameWhole,
+  Deployment_Origin,
+  Deployment_State,
+  DEPLOYMENT_KIND,
+  deploymentIn,
+  isFinished,
+  isHeld,
+  stackOf,
+  TaskState,
+  taskState,
+} from '../../../api/index.js';
 import { errorText, type Component, type Pace } from '../../../base/index.js';
 import {
   by,
+  deploymentsOf,
   isTooLarge,
+  Quiet,
+  QUIET_MS,
+  removeDeployment,
   runReconciler,
+  servicesOfStack,
   type ObjectEvent,
   type ReadTransaction,
   type Reconciler,
@@ -11,12 +27,10 @@ import {
 } from '../../../store/index.js';
 import type { Acts, AutomationDeps } from '../acts.js';
 import { hasOwnLabels } from '../labels.js';
-import { Quiet, servicesOfStack } from '../quiet.js';
-import { DEPLOYMENT_PAUSE_MS } from './stack-deployments.js';
 import { recordResource, STACK_RECORD_KIND } from './stack-record.js';
 import { CannotGoBack, type RestoreDeps } from './stack-restore.js';
 import { REVISION_KIND, revisionsOf } from './stack-revision.js';
-import { stackSettings } from './stack-settings.js';
+import { DEPLOYED_SETTINGS, stackSettings } from './stack-settings.js';
 import { giveUp, judge, note, remember, takeBack, type Look } from './stack-steps.js';
 
 /** How often to look at the tasks of a stack that is not good. Less often in a large swarm, where looks cost more. */
@@ -40,7 +54,7 @@ export class StackRevisions implements Component {
 }
 
 class StackWork implements Reconciler {
-  readonly tables: readonly TableName[] = ['service', 'task', 'secret', 'config', 'cluster'];
+  readonly tables: readonly TableName[] = ['service', 'task', 'secret', 'config', 'cluster', 'resource'];
   /** When to look at each stack that has or wants revisions. Infinity: when something happens to it. */
   readonly #dueMs = new Map<string, number>();
   readonly #quiet: Quiet;
@@ -50,10 +64,10 @@ class StackWork implements Reconciler {
     private readonly acts: Acts,
     tx: ReadTransaction,
   ) {
-    this.#quiet = new Quiet(deps.clock.monotonicMs(), DEPLOYMENT_PAUSE_MS);
+    this.#quiet = new Quiet(deps.clock.monotonicMs(), QUIET_MS.deployment);
     for (const { spec } of tx.find('service', by.all()))
       this.#lookAt(stackOf(spec), 0, hasOwnLabels(spec?.annotations));
-    for (const kind of [REVISION_KIND, STACK_RECORD_KIND]) {
+    for (const kind of [REVISION_KIND, STACK_RECORD_KIND, DEPLOYMENT_KIND]) {
       for (const resource of tx.find('resource', by.resourceKind(kind))) this.#lookAt(stackOf(resource), 0, true);
     }
   }
@@ -65,6 +79,7 @@ class StackWork implements Reconciler {
 
   readonly filter = (event: ObjectEvent): boolean => {
     if (event.table === 'task') return this.#dueMs.size > 0 && taskState(event.object) === TaskState.FAILED;
+    if (event.table === 'resource') return event.kind !== 'remove' && hasNewState(event);
     // The swarm removes old data by itself, which is no deployment.
     if (event.table !== 'service') return event.kind !== 'remove';
     if (event.kind !== 'update') return stackOf(event.object.spec) !== undefined;
@@ -78,6 +93,8 @@ class StackWork implements Reconciler {
     this.#quiet.observe(event, monotonicMs);
     if (event.table === 'cluster') {
       for (const stack of this.#dueMs.keys()) this.#lookAt(stack, 0);
+    } else if (event.table === 'resource') {
+      this.#lookAt(stackOf(event.object), 0, true);
     } else if (event.table === 'task') {
       this.#lookAt(stackOf({ annotations: event.object.serviceAnnotations }), monotonicMs + CRASH_LOOK_MS);
     } else if (event.table === 'service') {
@@ -102,13 +119,20 @@ class StackWork implements Reconciler {
   async #follow(stack: string): Promise<number | undefined> {
     const { store, clock, log } = this.deps;
     const services = store.view((tx) => servicesOfStack(tx, stack));
-    const settings = stackSettings(services);
+    const deployments = store.view((tx) => deploymentsOf(tx, stack));
+    if (deployments.at(-1)?.state === Deployment_State.WRITING) return Infinity;
+    const isDeployed = services.length > 0 && deployments.some(({ origin }) => origin === Deployment_Origin.DEPLOY);
+    const settings = stackSettings(services) ?? (isDeployed ? DEPLOYED_SETTINGS : undefined);
     const look = settings && { stack, settings, nowMs: clock.nowMs(), deps: this.deps };
     const noted = look && (await store.update((tx) => note(tx, look)));
     const tasks = store.view((tx) => tx.count('task'));
     const soonMs = clock.monotonicMs() + Math.min(LOOK_MS_MAX, Math.max(LOOK_MS, tasks * LOOK_MS_PER_TASK));
     if (store.view((tx) => isHeld(tx.find('cluster', by.all())[0]))) return soonMs;
-    const quietAtMs = this.#quiet.untilStackMs(stack);
+    const newest = store.view((tx) => deploymentsOf(tx, stack).at(-1));
+    const whole = look !== undefined && newest !== undefined && cameWhole(newest) ? newest : undefined;
+    // Its verdict comes first, and names the cause.
+    if (whole?.origin === Deployment_Origin.DEPLOY && !isFinished(whole)) return soonMs;
+    const quietAtMs = whole === undefined ? this.#quiet.untilStackMs(stack) : 0;
     if (quietAtMs > clock.monotonicMs()) return Math.min(quietAtMs, soonMs);
     if (look === undefined || noted === undefined) return this.#forget(stack, services.length === 0);
     // The event of this update is still on its way, and will end the quiet time.
@@ -130,6 +154,9 @@ class StackWork implements Reconciler {
     const { store } = this.deps;
     const [record, revisions] = store.view((tx) => [recordResource(tx, stack), revisionsOf(tx, stack)] as const);
     await store.batch((batch) => {
+      for (const deployment of batch.update((tx) => deploymentsOf(tx, stack))) {
+        batch.update((tx) => removeDeployment(tx, deployment));
+      }
       for (const resource of [record, ...(isGone ? revisions.map((revision) => revision.resource) : [])]) {
         if (resource !== undefined) batch.update((tx) => tx.remove('resource', resource.id));
       }
@@ -151,4 +178,10 @@ class StackWork implements Reconciler {
       return false;
     }
   }
+}
+
+/** Whether a deployment has begun, has been written, or has ended. */
+function hasNewState(event: ObjectEvent & { readonly table: 'resource' }): boolean {
+  const before = event.kind === 'update' ? deploymentIn(event.oldObject)?.state : undefined;
+  return deploymentIn(event.object)?.state !== before;
 }

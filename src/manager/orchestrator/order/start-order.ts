@@ -20,7 +20,14 @@ import {
   type Wait,
 } from '../../../api/index.js';
 import type { Instant, Pace, Random } from '../../../base/index.js';
-import { by, type Batch, type ObjectEvent, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import {
+  by,
+  type Batch,
+  type ObjectEvent,
+  type Quiet,
+  type ReadTransaction,
+  type WriteTransaction,
+} from '../../../store/index.js';
 import type { DelayedStarts } from '../delayed-starts.js';
 import { jobIteration } from '../mode.js';
 import { isRunnable, startedState } from '../task.js';
@@ -28,22 +35,24 @@ import { forgetImages, leftImages, noteImage, servicesWithImages } from './left-
 import { nextWait } from './readiness.js';
 import { asWaiting, hasWaitLabel, modelTask, withoutWait, withoutWaitLabel, withWait } from './waiting.js';
 
-/** How long a service and its stack must be unchanged: `docker stack deploy` updates services in random order. */
-const QUIET_MS = 5_000;
-
 /** Time between two looks at a waiting service. Following events would cost a look for each task of a large job. */
 const LOOK_MS = 1_000;
+
+/** The same at the start of a whole deployment, whose client waits. It grows with the wait. */
+const FIRST_LOOK_MS = 100;
+const LOOK_MS_PER_MS = 0.05;
 
 /** A service whose present spec may not run yet. */
 interface Gate {
   readonly spec: ServiceSpec | undefined;
-  quietAtMs: number;
+  readonly sinceMs: number;
   lookAtMs: number;
   wait: Wait;
 }
 
 export interface StartOrderDeps {
   readonly random: Random;
+  readonly quiet: Quiet;
   readonly check: DirtyCheck;
   readonly delays: DelayedStarts;
   readonly concerns: (service: Service) => boolean;
@@ -76,14 +85,11 @@ export class StartOrder {
     const { id, spec } = event.object;
     const before = event.kind === 'update' ? event.oldObject.spec : undefined;
     if (spec === before) return;
+    this.deps.quiet.observe(event, monotonicMs);
     if (afterNames(spec).length + afterNames(before).length > 0) this.#due.add(id);
     const stack = stackOf(spec);
     if (stack === undefined) return;
-    for (const gate of this.#gates.values()) {
-      if (stackOf(gate.spec) !== stack) continue;
-      gate.quietAtMs = monotonicMs + QUIET_MS;
-      gate.lookAtMs = monotonicMs;
-    }
+    for (const gate of this.#gates.values()) if (stackOf(gate.spec) === stack) gate.lookAtMs = monotonicMs;
   }
 
   /** Whether tasks of the service's spec may not start yet. */
@@ -137,14 +143,17 @@ export class StartOrder {
   #judge(tx: WriteTransaction, service: Service, { nowMs, monotonicMs }: Instant): void {
     const { id, spec } = service;
     const known = this.#gates.get(id);
-    const quietAtMs = known !== undefined && known.spec === spec ? known.quietAtMs : monotonicMs + QUIET_MS;
+    const sinceMs = known !== undefined && known.spec === spec ? known.sinceMs : monotonicMs;
+    const quietAtMs = this.deps.quiet.untilDeployedMs(tx, service);
     const tasks = tx.find('task', by.service(id));
     const found = nextWait({ tx, check: this.deps.check, service, leftImages: leftImages(tx, service, tasks) });
     // In the middle of a deployment, success and failure may be those of the last one.
     const isCertain = found !== undefined && (found.state === 'waiting' || isSameWait(found, waitOf(service, tasks)));
     const wait = isCertain || monotonicMs >= quietAtMs ? found : DEPLOYMENT_WAIT;
     if (wait === undefined) return this.#clear(tx, service);
-    this.#gates.set(id, { spec, quietAtMs, lookAtMs: monotonicMs + LOOK_MS, wait });
+    const pauseMs =
+      quietAtMs === 0 ? Math.min(LOOK_MS, FIRST_LOOK_MS + (monotonicMs - sinceMs) * LOOK_MS_PER_MS) : LOOK_MS;
+    this.#gates.set(id, { spec, sinceMs, lookAtMs: monotonicMs + pauseMs, wait });
     noteImage(tx, this.deps.random, service);
     if (this.#models.get(spec) === undefined && updateWait(service) === undefined) return;
     const told = withWait(service, wait, nowMs);

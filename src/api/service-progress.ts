@@ -1,26 +1,19 @@
+import { counted } from '../base/index.js';
 import {
-  DirtyCheck,
-  failedWait,
-  isComplete,
-  isTerminal,
-  isUpdating,
-  meetsNeeds,
-  needsOf,
-  nodeMatches,
   NodeSpec_Availability,
   NodeStatus_State,
-  parseConstraints,
-  taskState,
   TaskState,
-  taskWait,
   UpdateStatus_UpdateState,
-  waitOf,
   type Node,
   type Service,
   type Task,
-} from '../../../api/index.js';
-import { counted } from '../render/human.js';
-import { compareTasks } from '../pages/task-order.js';
+} from './messages.js';
+import { failedWait, taskWait, waitOf } from './order/wait.js';
+import { isUpdating } from './service-state.js';
+import { meetsNeeds, needsOf } from './spec/abilities.js';
+import { nodeMatches, parseConstraints } from './spec/constraint.js';
+import { DirtyCheck } from './spec/task-dirty.js';
+import { createdMs, hasFailed, isComplete, isTerminal, taskState } from './task.js';
 
 /** The objects that determine the progress of a service. */
 export interface ServiceView {
@@ -88,7 +81,7 @@ export function judgeProgress(view: ServiceView, aim: Aim): Progress {
 }
 
 /** Number of tasks that should run, or complete. */
-function desiredTasks({ service, nodes }: ServiceView): number {
+export function desiredTasks({ service, nodes }: ServiceView): number {
   const mode = service.spec?.mode;
   switch (mode?.case) {
     case 'replicated':
@@ -110,17 +103,23 @@ function desiredTasks({ service, nodes }: ServiceView): number {
 }
 
 function slotsOf(tasks: readonly Task[], dirty: (task: Task) => boolean): readonly Slot[] {
-  const bySlot = Map.groupBy(tasks.toSorted(compareTasks), (task) =>
-    task.slot === 0n ? task.nodeId : task.slot.toString(),
-  );
-  return [...bySlot.values()].map((inSlot) => {
-    const clean = inSlot.filter((task) => !dirty(task));
+  return [...tasksByReplica(tasks).values()].map((inSlot) => {
+    // The same spec may have run before. What came of it then does not count once another one has had its turn.
+    const at = inSlot.findIndex(dirty);
+    const latest = at < 0 ? inSlot : inSlot.slice(0, at);
+    const isTaken = inSlot.some((task) => isWanted(task) && dirty(task));
     return {
-      current: clean.filter(isWanted),
-      ended: clean.find((task) => hasEndedItself(task)),
-      failed: clean.find((task) => isFailed(task)),
+      current: inSlot.filter((task) => isWanted(task) && !dirty(task)),
+      ended: isTaken ? undefined : latest.find(hasEndedItself),
+      failed: latest.find(hasFailed),
     };
   });
+}
+
+/** The tasks of one service by their slot, or by their node if they have none. Newest first. */
+export function tasksByReplica(tasks: readonly Task[]): ReadonlyMap<string, readonly Task[]> {
+  const sorted = tasks.toSorted((a, b) => Number(a.slot - b.slot) || createdMs(b) - createdMs(a));
+  return Map.groupBy(sorted, (task) => (task.slot === 0n ? task.nodeId : task.slot.toString()));
 }
 
 function headlineOf(
@@ -198,18 +197,13 @@ function isRunning(task: Task): boolean {
   return taskState(task) === TaskState.RUNNING && task.desiredState <= TaskState.COMPLETE;
 }
 
-function isFailed(task: Task): boolean {
-  const state = taskState(task);
-  return state === TaskState.FAILED || state === TaskState.REJECTED;
-}
-
 /** Ended without being stopped or removed. */
-function hasEndedItself(task: Task): boolean {
-  return (isComplete(task) || isFailed(task)) && task.desiredState <= TaskState.SHUTDOWN;
+export function hasEndedItself(task: Task): boolean {
+  return (isComplete(task) || hasFailed(task)) && task.desiredState <= TaskState.SHUTDOWN;
 }
 
 /** Should stop but still runs, on a node that can report it. */
-function isStopping(task: Task, node: Node | undefined): boolean {
+export function isStopping(task: Task, node: Node | undefined): boolean {
   const state = taskState(task);
   const isOnNode = state >= TaskState.ASSIGNED && !isTerminal(state);
   return isOnNode && task.desiredState > TaskState.COMPLETE && node?.status?.state === NodeStatus_State.READY;

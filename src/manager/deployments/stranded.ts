@@ -1,5 +1,11 @@
-import { NodeStatus_State, taskState, TaskState, type StoreSnapshot, type Task } from '../../../api/index.js';
-import type { PlannedStep } from './deploy-plan.js';
+import {
+  NodeStatus_State,
+  taskState,
+  TaskState,
+  type PlannedStep,
+  type StoreSnapshot,
+  type Task,
+} from '../../api/index.js';
 
 /**
  * Marks the services that would lose running tasks, because their replacements find no node. Tasks that wait already

@@ -13,9 +13,9 @@ import {
   type Node,
   type Service,
   type Task,
-} from '../../../api/index.js';
-import { judgeProgress, type Progress } from './progress.js';
-import { newServiceSpec } from './spec.js';
+} from './index.js';
+import { judgeProgress, type Progress } from './service-progress.js';
+import { newServiceSpec } from '../cli/swarmctl/service/spec.js';
 
 const SPEC = newServiceSpec({ name: 'web', image: 'nginx', replicas: '2' });
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 
-import { ConfigSchema, create } from '../../api/index.js';
+import { ConfigSchema, create } from '../api/index.js';
 import { Quiet } from './quiet.js';
 
 const SETTLE_MS = 100;

@@ -1,12 +1,5 @@
-import {
-  areTwins,
-  DATA_SHARED_LABEL,
-  isLastingWriter,
-  mountsVolume,
-  stackOf,
-  type Service,
-} from '../../../api/index.js';
-import { nameOf } from '../../../manager/automation/index.js';
+import { areTwins, DATA_SHARED_LABEL, isLastingWriter, mountsVolume, stackOf, type Service } from '../../api/index.js';
+import { nameOf } from '../automation/index.js';
 
 export interface DeployedSwarm {
   readonly stack: string;

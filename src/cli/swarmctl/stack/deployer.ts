@@ -1,0 +1,104 @@
+import {
+  create,
+  DeclaredStackSchema,
+  DEPLOYMENT_KIND,
+  deploymentResourceName,
+  deploymentsIn,
+  encodedLength,
+  StackItemSchema,
+  type Acceptance,
+  type DeclaredStack,
+  type Deployment,
+  type DeploymentOrder,
+  type StackItem,
+  type StackPlan,
+} from '../../../api/index.js';
+import { Code, isSwarmError, SwarmError, type Random } from '../../../base/index.js';
+import { patiently } from '../service/follow.js';
+import type { Session } from '../session.js';
+
+/** Items of one message. A manager takes messages of 4 MiB, and an item may have 1.5. */
+const MESSAGE_BYTES_MAX = 2 ** 20;
+
+/** The leader plans every task of the stack before it answers. */
+const CALL_TIMEOUT_MS = 120_000;
+
+/** A stack that is planned, and the way to deploy it. */
+export interface Deployer {
+  readonly plan: StackPlan;
+  /** Repeating it with the same order does no harm. */
+  deploy(order: DeploymentOrder, takeOver: boolean): Promise<Acceptance['outcome']>;
+  /** The record of a deployment as it is now. */
+  readonly look: Look;
+}
+
+export type Look = (deployment: Deployment) => Promise<Deployment>;
+
+export interface DeclaredWish {
+  readonly stack: string;
+  readonly declared: DeclaredStack;
+  /** Volumes that will be assigned first, with the id of their node. */
+  readonly claims: Readonly<Record<string, string>>;
+}
+
+/** Has the leader plan the stack. In the place of a stock or older one, this program does its work. */
+export async function planStack(session: Session, wish: DeclaredWish, random: Random): Promise<Deployer> {
+  const { stack, declared, claims } = wish;
+  const call = { signal: session.signal, timeoutMs: CALL_TIMEOUT_MS };
+  try {
+    return {
+      plan: await patiently(session, () =>
+        session.deployments.planStack(inMessages({ stack, claims }, declared), call),
+      ),
+      deploy: async (order, takeOver) => {
+        const send = () => session.deployments.deployStack(inMessages({ stack, order, takeOver }, declared), call);
+        return (await patiently(session, send)).outcome;
+      },
+      look: lookAtRecord(session),
+    };
+  } catch (error) {
+    if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
+    const { planForOlderLeader } = await import('./older-leader.js');
+    return planForOlderLeader(session, wish, random);
+  }
+}
+
+export function lookAtRecord(session: Session): Look {
+  return async ({ stack, number }) => {
+    const [found] = await readRecords(session, { names: [deploymentResourceName(stack, number)] });
+    if (found === undefined) throw new SwarmError(Code.NOT_FOUND, `stack ${stack} was removed meanwhile`);
+    return found;
+  };
+}
+
+/** Oldest first. */
+export async function readDeployments(session: Session, stack: string): Promise<readonly Deployment[]> {
+  const found = await readRecords(session, { namePrefixes: [deploymentResourceName(stack, '')] });
+  return found.filter((deployment) => deployment.stack === stack);
+}
+
+async function readRecords(session: Session, filters: object): Promise<readonly Deployment[]> {
+  const request = { filters: { ...filters, kind: DEPLOYMENT_KIND } };
+  return deploymentsIn(
+    (await patiently(session, () => session.control.listResources(request, session.call))).resources,
+  );
+}
+
+async function* inMessages<T extends object>(
+  head: T,
+  declared: DeclaredStack,
+): AsyncGenerator<Partial<T> & { readonly declared: DeclaredStack }> {
+  const groups: StackItem[][] = [[]];
+  let bytes = 0;
+  for (const item of declared.items) {
+    if (bytes > MESSAGE_BYTES_MAX) {
+      groups.push([]);
+      bytes = 0;
+    }
+    groups.at(-1)?.push(item);
+    bytes += encodedLength(StackItemSchema, item);
+  }
+  const [first = [], ...rest] = groups;
+  yield { ...head, declared: { ...declared, items: first } };
+  for (const items of rest) yield { ...({} as Partial<T>), declared: create(DeclaredStackSchema, { items }) };
+}

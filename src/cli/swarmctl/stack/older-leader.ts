@@ -1,0 +1,133 @@
+import { checkTaskTemplates } from '../../../agent/index.js';
+import {
+  create,
+  DeployedService_Change,
+  Deployment_Origin,
+  DeploymentSchema,
+  onLatest,
+  timestampFromMs,
+  type DeployedService,
+  type Deployment,
+  type Secret,
+  type Service,
+  type StackItem,
+} from '../../../api/index.js';
+import { Code, errorText, isSwarmError, Pace, SwarmError, type Random } from '../../../base/index.js';
+import { deployedService } from '../../../manager/automation/index.js';
+import { itemName, itemsToWrite, judgeDeployment, planStack, wishFor } from '../../../manager/deployments/index.js';
+import { rehearse } from '../../../manager/rehearsal.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { resolveService } from '../resolve.js';
+import { patiently } from '../service/follow.js';
+import type { Session } from '../session.js';
+import type { DeclaredWish, Deployer } from './deployer.js';
+import { stackSurroundings, storeOf, wholeSwarm } from './swarm-copy.js';
+
+const { CREATED, UPDATED, REMOVED } = DeployedService_Change;
+
+/**
+ * A stock or older leader knows no deployments. So the leader's planner and judge run here, the changes are made one
+ * by one, and the record exists only in this process.
+ */
+export async function planForOlderLeader(session: Session, wish: DeclaredWish, random: Random): Promise<Deployer> {
+  const { clock, signal } = session;
+  const { stack, declared } = wish;
+  const swarm = await wholeSwarm(session, stack);
+  const secrets = await Promise.all(swarm.secrets.map((secret) => withKnownData(session, secret, declared.items)));
+  const plan = await planStack(
+    { ...swarm, secrets },
+    { ...wish, user: '' },
+    {
+      rehearse: (copy) => rehearse(copy, { clock, random, checkTemplate: checkTaskTemplates }, signal),
+      permitsOf: () => undefined,
+      pace: new Pace(clock, signal),
+    },
+  );
+  return {
+    plan,
+    deploy: async (order) => {
+      const begun = { stack, order, origin: Deployment_Origin.DEPLOY, startedAt: timestampFromMs(clock.nowMs()) };
+      const services = await writeOneByOne(session, wish).catch((error: unknown) => {
+        throw new SwarmError(Code.ABORTED, `${errorText(error)}; the same command completes the deployment`);
+      });
+      return { case: 'accepted', value: create(DeploymentSchema, { ...begun, services }) };
+    },
+    look: (deployment) => patiently(session, () => judged(session, deployment)),
+  };
+}
+
+/** Clients never get the data of a secret. A stock leader does not even compare them, and refuses others later. */
+async function withKnownData({ explain, call }: Session, secret: Secret, items: readonly StackItem[]): Promise<Secret> {
+  const { id, spec } = secret;
+  const object = items.find(
+    (item) => item.object.case === 'secret' && itemName(item) === spec?.annotations?.name,
+  )?.object;
+  if (spec === undefined || object?.case !== 'secret') return secret;
+  const { data } = object.value;
+  const { same } = await explain.compareSecret({ secretId: id, data }, call).catch((error: unknown) => {
+    if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
+    return { same: true };
+  });
+  return same ? { ...secret, spec: { ...spec, data } } : secret;
+}
+
+async function writeOneByOne(session: Session, { stack, declared }: DeclaredWish): Promise<DeployedService[]> {
+  const before = storeOf(session, await stackSurroundings(session, stack));
+  const items = before.view((tx) => itemsToWrite(tx, stack, declared));
+  const members: DeployedService[] = [];
+  for (const item of items) members.push(...(await before.view((tx) => writeOther(session, tx, item))));
+  // Now the services can find the ids of what they refer to.
+  const after = storeOf(session, await stackSurroundings(session, stack));
+  const { control, call } = session;
+  for (const { object } of items) {
+    if (object.case !== 'service') continue;
+    const { serviceId, spec } = after.view((tx) => wishFor(tx, object.value, { stack, permits: undefined }));
+    const update = ({ meta }: Service) =>
+      control.updateService({ serviceId, serviceVersion: meta?.version, spec }, call);
+    const { service } = await (serviceId === ''
+      ? control.createService({ spec }, call)
+      : onLatest(() => resolveService(session, serviceId), update));
+    if (service !== undefined) members.push(deployedService(service, serviceId === '' ? CREATED : UPDATED));
+  }
+  return members.sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/** Writes anything but a declared service. It reads the transaction only before its first call. */
+async function writeOther(
+  { control, call }: Session,
+  tx: ReadTransaction,
+  item: StackItem,
+): Promise<DeployedService[]> {
+  const [{ object }, name] = [item, by.name(itemName(item))];
+  if (object.case === 'network') await control.createNetwork({ spec: object.value }, call);
+  else if (object.case === 'secret') {
+    const [[old], spec] = [tx.find('secret', name), object.value];
+    if (old === undefined) await control.createSecret({ spec }, call);
+    else await control.updateSecret({ secretId: old.id, secretVersion: old.meta?.version, spec }, call);
+  } else if (object.case === 'config') {
+    const [[old], spec] = [tx.find('config', name), object.value];
+    if (old === undefined) await control.createConfig({ spec }, call);
+    else await control.updateConfig({ configId: old.id, configVersion: old.meta?.version, spec }, call);
+  } else if (object.case === 'removal') {
+    const removed = tx.find('service', name);
+    for (const { id } of removed) await control.removeService({ serviceId: id }, call);
+    return removed.map((service) => deployedService(service, REMOVED));
+  }
+  return [];
+}
+
+async function judged({ control, call, clock }: Session, deployment: Deployment): Promise<Deployment> {
+  const serviceIds = deployment.services.map(({ serviceId }) => serviceId);
+  const [{ services }, { tasks }, { nodes }] = await Promise.all([
+    control.listServices({ filters: { idPrefixes: serviceIds } }, call),
+    control.listTasks({ filters: { serviceIds } }, call),
+    control.listNodes({}, call),
+  ]);
+  const byService = Map.groupBy(tasks, ({ serviceId }) => serviceId);
+  return judgeDeployment(deployment, {
+    serviceOf: (id) => services.find((service) => service.id === id),
+    tasksOf: (id) => byService.get(id) ?? [],
+    nodes: new Map(nodes.map((node) => [node.id, node])),
+    nowMs: clock.nowMs(),
+  });
+}

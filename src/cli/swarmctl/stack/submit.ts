@@ -1,0 +1,57 @@
+import { deployedBy, isInTheWay, type Deployment, type DeploymentOrder } from '../../../api/index.js';
+import { Code, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
+import { ago } from '../render/human.js';
+import { oneLine } from '../render/text.js';
+import type { Session } from '../session.js';
+import { readDeployments, type Deployer } from './deployer.js';
+
+const LOOK_PERIOD_MS = 500;
+
+export interface Submission {
+  readonly stack: string;
+  readonly order: DeploymentOrder;
+  readonly takeOver: boolean;
+  /** On the monotonic clock. */
+  readonly deadlineMs: number;
+}
+
+/** Waits for the stack's turn, and has the leader accept the deployment. */
+export async function submit(session: Session, deployer: Deployer, submission: Submission): Promise<Deployment> {
+  const { stack, order, takeOver } = submission;
+  for (;;) {
+    if (!takeOver) await awaitTurn(session, submission);
+    try {
+      const outcome = await deployer.deploy(order, takeOver);
+      if (outcome.case === 'accepted') return outcome.value;
+    } catch (error) {
+      const unsure = `the swarm may have got the deployment, and then goes on: see ${session.command} stack follow ${stack}`;
+      const isLost = isSwarmError(error, Code.UNAVAILABLE) || isSwarmError(error, Code.DEADLINE_EXCEEDED);
+      if (session.signal.aborted || isLost) await session.note(`swarmctl: ${unsure}`);
+      throw error;
+    }
+    await sleep(session.clock, LOOK_PERIOD_MS, session.signal);
+  }
+}
+
+async function awaitTurn(session: Session, { stack, deadlineMs }: Submission): Promise<void> {
+  const { clock, signal } = session;
+  let told: number | undefined;
+  try {
+    for (;;) {
+      const other = (await readDeployments(session, stack)).findLast(isInTheWay);
+      if (other === undefined) return;
+      const which = `the deployment that ${deployedBy(other) || 'somebody'} began ${ago(other.startedAt, clock.nowMs())}`;
+      if (clock.monotonicMs() >= deadlineMs) {
+        throw new SwarmError(
+          Code.DEADLINE_EXCEEDED,
+          `gave up waiting for ${which}, and changed nothing: add --take-over to replace it`,
+        );
+      }
+      if (told !== other.number) await session.note(oneLine(`waiting for ${which}; --take-over would replace it`));
+      told = other.number;
+      await sleep(clock, LOOK_PERIOD_MS, signal);
+    }
+  } finally {
+    if (signal.aborted) await session.note('swarmctl: stopped waiting; nothing was changed');
+  }
+}

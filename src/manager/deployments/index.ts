@@ -1,0 +1,7 @@
+/** Deployments of whole stacks: the leader plans them, writes them, and follows them to their end. */
+export { DeploymentServer, type DeploymentDeps } from './deployment-server.js';
+export type { Rehearsal } from './deps.js';
+export { itemName, itemsToWrite } from './items.js';
+export { judgeDeployment } from './judge.js';
+export { planStack, refusalOf } from './plan-stack.js';
+export { wishFor } from './write-service.js';
