@@ -10,6 +10,7 @@ import { stopOnSignals } from './child.js';
 import * as classic from './classic.bench.js';
 import { CASES, isPart, type Part, type Rounds } from './comparison/cases.js';
 import { renderComparison } from './comparison/table.js';
+import * as compose from './compose.bench.js';
 import * as converge from './converge.bench.js';
 import * as daily from './daily.bench.js';
 import * as dashboard from './dashboard.bench.js';
@@ -38,6 +39,7 @@ import * as users from './users.bench.js';
 const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   start,
   daily,
+  compose,
   converge,
   update,
   reads,

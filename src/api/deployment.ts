@@ -98,7 +98,7 @@ export function standingOf(member: DeployedService): string | undefined {
   if (state === DONE) return change === UNCHANGED ? 'runs unchanged' : 'runs the new version';
   const future = { [WORKING]: '; its tasks go on starting', [WAITING]: '; it goes on when what it waits for is ready' };
   const next = state === WORKING || state === WAITING ? future[state] : '';
-  if (runsNothing(member)) return `${change === CREATED ? 'has not started' : 'is DOWN: no task runs'}${next}`;
+  if (runsNothing(member)) return `${change === CREATED ? 'does not run' : 'is DOWN: no task runs'}${next}`;
   if (running === 0 && state === HELD_BACK) return 'keeps its old version';
   if (running === 0 && runningOld >= wanted) return `runs its old version${next}`;
   return `has ${counted(running, 'task')} of the new version and ${runningOld} of the old one, and needs ${wanted}${next}`;

@@ -12,9 +12,9 @@ import { SIM_BACKUP_CRYPTO } from '../../src/sim/backup-crypto.js';
 import { SeededRandom, SimDisk, type SimScript } from '../../src/sim/index.js';
 import { ServiceWorld } from '../scenarios/service-world.js';
 import { by } from '../../src/store/index.js';
-import { runSwarmctl } from '../../src/cli/swarmctl/commands.js';
 import type { Terminal } from '../../src/cli/swarmctl/terminal.js';
 import { parseMilliseconds } from '../../src/cli/swarmctl/values/duration.js';
+import { DialogueStack } from './deploy-commands.test-helper.js';
 import { DialogueTrace, taskText } from './trace.test-helper.js';
 import { volumeCommands } from './volume-commands.test-helper.js';
 
@@ -33,6 +33,7 @@ export class ServiceDialogue {
   readonly #trace = new DialogueTrace(this.#cluster.clock);
   readonly #images = new Map<string, SimScript>();
   readonly #random = new SeededRandom(1);
+  readonly #stack = new DialogueStack();
   #interruption = new AbortController();
 
   /** @param jumps offset of the wall clock, applied at every command and halfway through every `advance`. */
@@ -85,6 +86,7 @@ export class ServiceDialogue {
       }
     },
     ...volumeCommands(this.#cluster, this.#trace),
+    declare: (words) => this.#stack.declare(words),
     interrupt: () => {
       this.#interruption.abort(new Error('interrupted'));
       this.#interruption = new AbortController();
@@ -146,7 +148,7 @@ export class ServiceDialogue {
     const given = WAITING.test(text) ? `${text} --detach` : text.replace(/ &$/, '');
     const args = wordsOf(given).map((word) => this.#trace.tasks.get(word.includes('#') ? word : '')?.id ?? word);
     let isOver = false;
-    const running = runSwarmctl(args, {
+    const running = this.#stack.program({
       version: '',
       environment: {},
       terminal: this.#terminal,
@@ -167,8 +169,9 @@ export class ServiceDialogue {
       docker: () => Promise.reject(new Error('there is no docker command here')),
       dial: () => this.#cluster.channel(),
       dialContext: () => Promise.reject(new Error('there is no docker command here')),
+      describeClient: async () => ({ account: 'ann@laptop', commit: '' }),
       socketProblem: async () => undefined,
-    }).finally(() => (isOver = true));
+    }).run(args).finally(() => (isOver = true));
     if (text.endsWith(' &')) return;
     await clock.runUntil(() => isOver, COMMAND_MS_MAX);
     await running;

@@ -75,7 +75,7 @@ export function judgeService(member: DeployedService, sight: Sight, course: Cour
   const counted = {
     ...member,
     ...mostEnds(member, tasks.ended),
-    summary: summaryOf(progress, member),
+    summary: isOwn ? summaryOf(progress, member) : `old version ${progress.headline}`,
     wanted: desiredTasks(view),
     running,
     runningOld: steady.length - running,

@@ -1,0 +1,92 @@
+import { Option } from 'commander';
+
+import {
+  AFTER_LABEL,
+  create,
+  DeclaredStackSchema,
+  NAMESPACE_LABEL,
+  RestartPolicy_RestartCondition,
+  ServiceSpecSchema,
+  StackItemSchema,
+  UpdateConfig_FailureAction,
+  UpdateConfig_UpdateOrder,
+  VERSIONS_LABEL,
+  type StackItem,
+} from '../../src/api/index.js';
+import { swarmctlProgram } from '../../src/cli/swarmctl/commands.js';
+import type { DeployFlags } from '../../src/cli/swarmctl/compose/deploy-project.js';
+import type { Program, World } from '../../src/cli/swarmctl/program.js';
+import { WAIT_OPTIONS } from '../../src/cli/swarmctl/service/options.js';
+import { planStack } from '../../src/cli/swarmctl/stack/deployer.js';
+import { followStack } from '../../src/cli/swarmctl/stack/follow-stack.js';
+import { deadlineOf, newOrder } from '../../src/cli/swarmctl/stack/order.js';
+import { showPlan } from '../../src/cli/swarmctl/stack/show-plan.js';
+import { submit } from '../../src/cli/swarmctl/stack/submit.js';
+
+const STACK = 'shop';
+
+/** The file of the stack `shop`. A dialogue has no docker command, so it writes the specs itself. */
+export class DialogueStack {
+  readonly #items = new Map<string, StackItem>();
+
+  /** `web web:2 replicas=2 after=migrate healthy`. A name alone takes the service out of the file. */
+  declare([name = '', image, ...words]: readonly string[]): void {
+    if (image === undefined) return void this.#items.delete(name);
+    const given = new Map(words.map((word) => word.split(/=(.*)/).slice(0, 2) as [string, string?]));
+    this.#items.set(name, serviceItem(name, image, given));
+    const data = given.get('key');
+    if (data === undefined) return;
+    const annotations = { name: `${STACK}_key`, labels: { [NAMESPACE_LABEL]: STACK, [VERSIONS_LABEL]: '3' } };
+    const value = { annotations, data: new TextEncoder().encode(data) };
+    this.#items.set('secret', create(StackItemSchema, { object: { case: 'secret', value } }));
+  }
+
+  /** swarmctl with the command `deploy`, which goes on where `stack deploy` has read its project. */
+  program(world: World): Program {
+    const program = swarmctlProgram(world);
+    const options = [...WAIT_OPTIONS(), new Option('--prune'), new Option('--take-over'), new Option('--plan')];
+    program.command<DeployFlags>({ usage: 'deploy', description: '', options }, async (session, _args, flags) => {
+      const declared = create(DeclaredStackSchema, { items: [...this.#items.values()], prune: flags.prune === true });
+      const deployer = await planStack(session, { stack: STACK, declared, claims: {} }, world.files.random);
+      if (flags.plan === true) return showPlan(session, deployer.plan, []);
+      const [order, deadlineMs] = [await newOrder(session, world), deadlineOf(session, flags)];
+      const submission = { stack: STACK, order, takeOver: flags.takeOver === true, deadlineMs };
+      const accepted = await submit(session, deployer, submission);
+      if (flags.detach !== true) await followStack(session, accepted, { look: deployer.look, deadlineMs });
+    });
+    return program;
+  }
+}
+
+function serviceItem(name: string, image: string, given: ReadonlyMap<string, string | undefined>): StackItem {
+  const labels = Object.entries({
+    [NAMESPACE_LABEL]: STACK,
+    [AFTER_LABEL]: given.get('after'),
+    ...Object.fromEntries([...given].filter(([key]) => key.includes('.'))),
+  }).flatMap(([key, value]) => (value === undefined ? [] : [[key, value] as const]));
+  const secret = { secretName: `${STACK}_key`, target: { case: 'file', value: { name: 'key' } } } as const;
+  const container = {
+    image,
+    secrets: given.has('key') ? [secret] : [],
+    ...(given.has('healthy') ? { healthcheck: { test: ['CMD', 'true'] } } : {}),
+  };
+  const isOnce = given.has('job') || given.has('once');
+  const update = {
+    parallelism: 1n,
+    order: given.has('start-first') ? UpdateConfig_UpdateOrder.START_FIRST : UpdateConfig_UpdateOrder.STOP_FIRST,
+    failureAction: given.has('goes-back') ? UpdateConfig_FailureAction.ROLLBACK : UpdateConfig_FailureAction.PAUSE,
+  };
+  const value = create(ServiceSpecSchema, {
+    annotations: { name: `${STACK}_${name}`, labels: Object.fromEntries(labels) },
+    task: {
+      runtime: { case: 'container', value: container },
+      placement: { constraints: given.has('on') ? [`node.hostname==${given.get('on')}`] : [] },
+      ...(isOnce ? { restart: { condition: RestartPolicy_RestartCondition.NONE } } : {}),
+    },
+    ...(given.has('port') ? { endpoint: { ports: [{ targetPort: 80, publishedPort: Number(given.get('port')) }] } } : {}),
+    ...(given.has('job')
+      ? { mode: { case: 'replicatedJob', value: { maxConcurrent: 1n, totalCompletions: 1n } } as const }
+      : { mode: { case: 'replicated', value: { replicas: BigInt(given.get('replicas') ?? 1) } } as const, update }),
+  });
+  return create(StackItemSchema, { object: { case: 'service', value } });
+}
