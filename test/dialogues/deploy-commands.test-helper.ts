@@ -83,7 +83,9 @@ function serviceItem(name: string, image: string, given: ReadonlyMap<string, str
       placement: { constraints: given.has('on') ? [`node.hostname==${given.get('on')}`] : [] },
       ...(isOnce ? { restart: { condition: RestartPolicy_RestartCondition.NONE } } : {}),
     },
-    ...(given.has('port') ? { endpoint: { ports: [{ targetPort: 80, publishedPort: Number(given.get('port')) }] } } : {}),
+    ...(given.has('port')
+      ? { endpoint: { ports: [{ targetPort: 80, publishedPort: Number(given.get('port')) }] } }
+      : {}),
     ...(given.has('job')
       ? { mode: { case: 'replicatedJob', value: { maxConcurrent: 1n, totalCompletions: 1n } } as const }
       : { mode: { case: 'replicated', value: { replicas: BigInt(given.get('replicas') ?? 1) } } as const, update }),

@@ -148,30 +148,33 @@ export class ServiceDialogue {
     const given = WAITING.test(text) ? `${text} --detach` : text.replace(/ &$/, '');
     const args = wordsOf(given).map((word) => this.#trace.tasks.get(word.includes('#') ? word : '')?.id ?? word);
     let isOver = false;
-    const running = this.#stack.program({
-      version: '',
-      environment: {},
-      terminal: this.#terminal,
-      clock,
-      signal: this.#interruption.signal,
-      files: {
-        disk: new SimDisk(),
-        random: this.#random,
-        crypto: SIM_BACKUP_CRYPTO,
-        cost: { log2N: 1, r: 1, p: 1 },
-        absolute: (path) => path,
-      },
-      web: { openDashboard: () => Promise.reject(new Error('there is no browser here')) },
-      openDocker: () => Promise.reject(new Error('there is no docker command here')),
-      openEngine: () => {
-        throw new Error('there is no engine here');
-      },
-      docker: () => Promise.reject(new Error('there is no docker command here')),
-      dial: () => this.#cluster.channel(),
-      dialContext: () => Promise.reject(new Error('there is no docker command here')),
-      describeClient: async () => ({ account: 'ann@laptop', commit: '' }),
-      socketProblem: async () => undefined,
-    }).run(args).finally(() => (isOver = true));
+    const running = this.#stack
+      .program({
+        version: '',
+        environment: {},
+        terminal: this.#terminal,
+        clock,
+        signal: this.#interruption.signal,
+        files: {
+          disk: new SimDisk(),
+          random: this.#random,
+          crypto: SIM_BACKUP_CRYPTO,
+          cost: { log2N: 1, r: 1, p: 1 },
+          absolute: (path) => path,
+        },
+        web: { openDashboard: () => Promise.reject(new Error('there is no browser here')) },
+        openDocker: () => Promise.reject(new Error('there is no docker command here')),
+        openEngine: () => {
+          throw new Error('there is no engine here');
+        },
+        docker: () => Promise.reject(new Error('there is no docker command here')),
+        dial: () => this.#cluster.channel(),
+        dialContext: () => Promise.reject(new Error('there is no docker command here')),
+        describeClient: async () => ({ account: 'ann@laptop', commit: '' }),
+        socketProblem: async () => undefined,
+      })
+      .run(args)
+      .finally(() => (isOver = true));
     if (text.endsWith(' &')) return;
     await clock.runUntil(() => isOver, COMMAND_MS_MAX);
     await running;
