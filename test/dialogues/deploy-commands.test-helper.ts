@@ -32,7 +32,7 @@ export class DialogueStack {
   /** `web web:2 replicas=2 after=migrate healthy`. A name alone takes the service out of the file. */
   declare([name = '', image, ...words]: readonly string[]): void {
     if (image === undefined) return void this.#items.delete(name);
-    const given = new Map(words.map((word) => word.split(/=(.*)/).slice(0, 2) as [string, string?]));
+    const given = new Map(words.map((word) => word.split(/=(.*)/)).map(([key = '', value]) => [key, value] as const));
     this.#items.set(name, serviceItem(name, image, given));
     const data = given.get('key');
     if (data === undefined) return;

@@ -13,6 +13,7 @@ const SLOWEST = [
   'test/traffic',
   'test/compose',
   'test/database',
+  'test/deployments',
   'test/alerts',
   'test/container-view',
   'test/host-networks',

@@ -5,8 +5,8 @@ import type { Lab } from '../lab.js';
 import { REPOSITORY } from '../repository.js';
 import { shell } from './shell.js';
 
-/** The last commit of 0.5.0, where gossip and name servers are part of swarmd and containers use macvlan. */
-const EARLIER_COMMIT = '60aec853';
+/** In 0.5.0, gossip and name servers are part of swarmd and containers use macvlan. */
+const COMMITS = { '0.5.0': '60aec853', '0.9.0': 'b0f20aad' } as const;
 const CACHE = '/var/cache/swarmkit-ts';
 const COPY_PROGRAMS = 'cp --archive --parents bin package.json dist/programs "$to"';
 
@@ -15,10 +15,10 @@ export function installPresent(lab: Lab): Promise<string> {
   return install(lab, REPOSITORY);
 }
 
-/** Installs 0.5.0, which is built once on each machine. Returns the path of swarmd. */
-export async function installEarlier(lab: Lab): Promise<string> {
-  const cached = `${CACHE}/programs-${EARLIER_COMMIT}`;
-  if (!existsSync(cached)) await buildEarlier(lab, cached);
+/** Installs a release, which is built once on each machine. Returns the path of swarmd. */
+export async function installEarlier(lab: Lab, release: keyof typeof COMMITS = '0.5.0'): Promise<string> {
+  const cached = `${CACHE}/programs-${COMMITS[release]}`;
+  if (!existsSync(cached)) await buildEarlier(lab, COMMITS[release], cached);
   return install(lab, cached);
 }
 
@@ -34,11 +34,11 @@ async function install(lab: Lab, from: string): Promise<string> {
   return `${to}/bin/swarmd`;
 }
 
-async function buildEarlier(lab: Lab, cached: string): Promise<void> {
-  const values = { repository: REPOSITORY, commit: EARLIER_COMMIT, source: lab.makeDirectory('source') };
+async function buildEarlier(lab: Lab, commit: string, cached: string): Promise<void> {
+  const values = { repository: REPOSITORY, commit, source: lab.makeDirectory('source') };
   await shell('git -C "$repository" archive "$commit" | tar -xC "$source"', values).catch((cause: unknown) => {
     const remedy = 'use a full clone, or run "git fetch --unshallow"';
-    throw new Error(`cannot read commit ${EARLIER_COMMIT} from the history of this repository: ${remedy}`, { cause });
+    throw new Error(`cannot read commit ${commit} from the history of this repository: ${remedy}`, { cause });
   });
   mkdirSync(CACHE, { recursive: true });
   const to = mkdtempSync(`${cached}-`);
