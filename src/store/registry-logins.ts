@@ -24,6 +24,9 @@ export interface Login extends RegistryCredentials {
 export interface StoredLogin extends Login {
   /** Of its secret. Each `registry login` gives a new one. */
   readonly id: string;
+  /** When a user logged in. */
+  readonly createdAtMs: number;
+  /** Also changes with the error. */
   readonly updatedAtMs: number;
 }
 
@@ -63,5 +66,6 @@ function loginIn({ id, meta, spec }: Secret): StoredLogin {
   const { username = '', helper = '', error = '' } = spec?.annotations?.labels ?? {};
   const prefix = spec?.annotations?.name.slice(NAME_PREFIX.length) ?? '';
   const password = new TextDecoder().decode(spec?.data);
-  return { id, prefix, username, password, helper, error, updatedAtMs: msFromTimestamp(meta?.updatedAt) };
+  const [createdAtMs, updatedAtMs] = [msFromTimestamp(meta?.createdAt), msFromTimestamp(meta?.updatedAt)];
+  return { id, prefix, username, password, helper, error, createdAtMs, updatedAtMs };
 }

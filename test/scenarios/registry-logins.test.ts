@@ -30,20 +30,27 @@ function passwordOf({ spec }: Task): string | undefined {
 
 /** A swarm, a registry that wants its password for `a.org/shop`, and a helper that knows it. */
 async function begin(managers = 1, abilities = [CONTAINERS_ABILITY]) {
-  const registry = { password: 'MARKER-1', helperMs: 0, seen: new Map<string, string | undefined>() };
+  const registry = {
+    password: 'MARKER-1',
+    helperMs: 0,
+    helperCode: 0,
+    rejections: 0,
+    seen: new Map<string, string | undefined>(),
+  };
   const cluster = new SimCluster({
     seed: 1,
     script: (task) => {
       const image = imageOfSpec(task.spec);
       registry.seen.set(image, passwordOf(task));
       if (image.endsWith(':crash')) return { runMs: 100, exitCode: 1 };
+      if (registry.rejections-- > 0) return { prepareError: 'bind source path does not exist' };
       const isRefused = image.startsWith('a.org/shop/') && passwordOf(task) !== registry.password;
       return { prepareMs: 500, ...(isRefused ? { prepareError: 'No such image' } : {}) };
     },
   });
   cluster.web.helpers = () => async (_name, _server, signal) => {
     await sleep(cluster.clock, registry.helperMs, signal);
-    return { exitCode: 0, output: JSON.stringify({ Username: 'ci', Secret: registry.password }) };
+    return { exitCode: registry.helperCode, output: JSON.stringify({ Username: 'ci', Secret: registry.password }) };
   };
   for (let at = 0; at < managers; at++) {
     const machine = at === 0 ? cluster.addManager() : cluster.addPeerManager();
@@ -111,6 +118,22 @@ describe('a login with a password', () => {
     await login('a.org', 'MARKER-1');
     await cluster.step(20_000);
     expect(running('web:2')).toHaveLength(2);
+  });
+
+  it('is not taken for a new one when its helper fails, so an update that paused for another reason stays so', async () => {
+    const { cluster, login, service, run, runs, running, registry } = await begin();
+    await service('create --name web --image public --replicas 3 --update-parallelism 1');
+    await runs('public', 3);
+    await login('a.org --helper cloud');
+    await cluster.step(5_000);
+    registry.rejections = 1;
+    await service('update web --image a.org/shop/web:2');
+    await cluster.step(40_000);
+    registry.helperCode = 1;
+    await cluster.step(360_000);
+    expect((await run('registry ls --json')).out).toMatch(/"last_?[eE]rror": ?"[^"]/);
+    expect((await run('service inspect web')).out).toContain('paused');
+    expect(running('web:2')).toHaveLength(1);
   });
 
   it('is suggested to a task that lacks it, and refused with a reason', async () => {

@@ -18,7 +18,7 @@ export function resumedUpdates(tx: ReadTransaction, nowMs: number): readonly Ser
     const status = service.updateStatus;
     if (status?.state !== UpdateState.PAUSED) return [];
     const login = loginForImage(tx, imageOfSpec(service.spec?.task));
-    if (login === undefined || login.updatedAtMs <= msFromTimestamp(status.startedAt)) return [];
+    if (login === undefined || login.createdAtMs <= msFromTimestamp(status.startedAt)) return [];
     if (!hasRecovered(tx, service)) return [];
     const message = `update resumed with the login for ${login.prefix}`;
     const updateStatus = withMessage(
