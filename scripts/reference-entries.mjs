@@ -98,6 +98,7 @@ export const LABELS = {
   fallback: ['service', MANAGERS, 'old versions of secrets and configs that it uses because an update failed'],
   'cron.since': ['service', MANAGERS, 'no run is started for this time or earlier ones'],
   'cron.of': ['cron run', MANAGERS, 'its cron job'],
+  'one-off.of': ['job of a one-off command', '`swarmctl stack run`', 'the service that it runs beside'],
   'cron.time': ['cron run', MANAGERS, 'its scheduled time, or `by hand`'],
   'cron.stopped': ['cron run', MANAGERS, 'why it was stopped'],
   version: ['secret, config', MANAGERS, 'the version number of its data'],

@@ -144,6 +144,8 @@ requires(MACHINES)('users', () => {
     const as = (user: string, command: string, stdin?: string) => through(envOf(user, m2), command, stdin);
     const large = 'tea\n'.repeat(2 ** 20);
     expect((await as('ci', 'task exec -i shop_web.1 cat', large)) === `0: ${large}`).toBe(true);
+    expect(await as('ci', 'stack run shop web cat', 'tea')).toMatch(/^0: tea/);
+    expect(await as('eye', 'stack run shop web true')).toContain('needs the role deploy');
     expect(await as('ci', 'service inspect shop_web')).toMatch(/^0: .*sesame/s);
     expect(await as('eye', 'service inspect shop_web')).toMatch(/^0: .*MODE=\(hidden\)/s);
     expect(await as('eye', 'task why shop_web.1')).toMatch(/^0: /);

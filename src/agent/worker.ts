@@ -301,6 +301,7 @@ export class Worker {
       const controller = this.#deps.executor.controller(expanded, dependencies);
       resolved = this.#withStatus(task, accepted(statusOf(task)));
       const checkVolumes = this.#deps.volumeGate?.stepFor(task);
+      const fetchImage = this.#deps.swarmImages?.stepFor(task);
       const mountVolumes: Step = (signal) => volumeMounts(expanded, dependencies, signal);
       manager = new TaskManager(resolved, controller, {
         clock: this.#deps.clock,
@@ -308,8 +309,9 @@ export class Worker {
         runQueue: this.#runQueue,
         retries: this.#retries,
         onStatus: this.#onStatus,
-        beforePrepare: inOrder(this.#deps.swarmImages?.stepFor(task), checkVolumes),
-        beforeStart: inOrder(task.volumes.length === 0 ? undefined : mountVolumes, checkVolumes),
+        beforePrepare: inOrder(fetchImage, checkVolumes),
+        // A prune may have removed the container of a waiting task, and then its image.
+        beforeStart: inOrder(fetchImage, inOrder(task.volumes.length === 0 ? undefined : mountVolumes, checkVolumes)),
         ...(isRestored ? { beforeCompletion: (signal) => orAborted(this.#assigned.promise, signal) } : {}),
       });
     } catch (error) {

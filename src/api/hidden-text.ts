@@ -1,3 +1,5 @@
+import { withoutHealthReport } from './health-report.js';
+
 /** Shown instead of a value that may be a credential. */
 export const HIDDEN = '(hidden)';
 
@@ -48,8 +50,9 @@ export function isSecretName(name: string): boolean {
   return SECRET_NAME.test(name);
 }
 
-/** Hides what is a credential in any text: the user and password of a URL, join tokens and unlock keys. */
-export function maskedText(text: string, hide: Hide): string {
+/** Hides in any text the user and password of a URL, join tokens, unlock keys, and the report of a health check. */
+export function maskedText(given: string, hide: Hide): string {
+  const text = withoutHealthReport(given);
   return text.includes('://') || text.includes('SWM') ? replaced(text, [URL_USER, SWARM_TOKEN], hide) : text;
 }
 

@@ -1,3 +1,4 @@
+import { withoutHealthReport } from './health-report.js';
 import {
   HIDDEN,
   isSecretName,
@@ -65,7 +66,7 @@ export function textMask(messages: unknown, spec?: TaskSpec): (text: string) => 
   walk(messages, { hide, rules: {} });
   const image = spec?.runtime.case === 'container' ? spec.runtime.value.image : '';
   const known = [...values].filter((value) => !image.includes(value));
-  return (text) => maskedSettings(withoutValues(text, known), placeholder);
+  return (text) => maskedSettings(withoutValues(withoutHealthReport(text), known), placeholder);
 }
 
 function placeholder(value: string): string {

@@ -39,6 +39,7 @@ export const KEEP_IMAGES_LABEL = 'com.swarmkit.keep-images';
 export const MOVE_ORDER_LABEL = 'com.swarmkit.move';
 export const MOVE_LABEL = 'com.swarmkit.move.from';
 export const MOVE_REASON_LABEL = 'com.swarmkit.move.reason';
+export const ONE_OFF_OF_LABEL = 'com.swarmkit.one-off.of';
 export const PLAN_LABEL = 'com.swarmkit.plan';
 export const PUBLISH_LABEL = 'com.swarmkit.publish';
 export const PRIVILEGED_LABEL = 'com.swarmkit.privileged';

@@ -6,8 +6,11 @@ import type {
   Task,
   TaskAccess,
 } from '../../api/index.js';
-import { Code, SwarmError } from '../../base/index.js';
+import { Code, humanSize, SwarmError } from '../../base/index.js';
 import type { SentPart, TunnelPart } from '../../rpc/index.js';
+
+/** 128 plus the number of SIGKILL. */
+const KILLED_EXIT_CODE = 137;
 
 /**
  * Drives one task on this node. One task manager calls it, one operation at a time. Every operation may be repeated
@@ -61,6 +64,14 @@ export class ExitError extends SwarmError {
   ) {
     super(Code.ABORTED, `task: non-zero exit (${exitCode})${reason === '' ? '' : `: ${reason}`}`);
   }
+}
+
+/** The error of a task in which the kernel has killed a process for lack of memory. */
+export function outOfMemoryExit(exitCode: number, { spec }: Task): ExitError {
+  const bytes = spec?.resources?.limits?.memoryBytes ?? 0n;
+  const what = exitCode === KILLED_EXIT_CODE ? 'killed' : 'one of its processes was killed';
+  const limit = bytes > 0n ? `its limit is ${humanSize(bytes)}` : 'it has no limit, so its node had none left';
+  return new ExitError(exitCode, `${what} for lack of memory: ${limit}`);
 }
 
 /** A temporary failure: the operation is retried after a second, and the task does not fail. */

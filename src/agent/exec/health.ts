@@ -1,5 +1,5 @@
-import { msFromDuration } from '../../api/index.js';
-import type { HealthConfig } from '../../api/index.js';
+import { msFromDuration, unhealthyText } from '../../api/index.js';
+import type { FailedProbe, HealthConfig } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
 import { ExitError } from './controller.js';
 
@@ -11,9 +11,6 @@ export const HEALTH_DEFAULTS = {
   startIntervalMs: 5_000,
   retries: 3,
 } as const;
-
-/** Error text of an unhealthy task, as Docker's clients show it. Source: Docker Engine. */
-const UNHEALTHY = 'dockerexec: unhealthy container';
 
 /** A health check with all defaults applied. */
 export interface HealthCheck {
@@ -78,6 +75,6 @@ export function nextProbeInMs(health: Health, check: HealthCheck, sinceStartMs: 
 }
 
 /** The error of a task that was stopped because of its health check. */
-export function unhealthyExit(exitCode: number): ExitError {
-  return new ExitError(exitCode, UNHEALTHY);
+export function unhealthyExit(exitCode: number, probe?: FailedProbe): ExitError {
+  return new ExitError(exitCode, unhealthyText(probe));
 }

@@ -84,14 +84,23 @@ export function volumePattern(
   serviceId: string,
   service: Pick<Annotations, 'name' | 'labels'> | undefined,
 ): string | undefined {
-  const pattern = source.replace(ACTION, (whole, action: string) => {
+  const pattern = withServiceValues(source, serviceId, service);
+  return isVolumeName(volumeInSlot(pattern, 1n)) ? pattern : undefined;
+}
+
+/** Expands the templates in a text that depend only on the service, and gives that of the slot its one spelling. */
+export function withServiceValues(
+  text: string,
+  serviceId: string,
+  service: Pick<Annotations, 'name' | 'labels'> | undefined,
+): string {
+  return text.replace(ACTION, (whole, action: string) => {
     if (action === '.Task.Slot') return SLOT;
     if (action === '.Service.ID') return serviceId;
     if (action === '.Service.Name') return service?.name ?? '';
     const label = SERVICE_LABEL.exec(action);
     return (label && service?.labels[label[1] ?? label[2] ?? '']) ?? whole;
   });
-  return isVolumeName(volumeInSlot(pattern, 1n)) ? pattern : undefined;
 }
 
 export function mountsLocalVolumes({ spec }: Pick<Service, 'spec'>): boolean {

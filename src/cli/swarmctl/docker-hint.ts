@@ -53,6 +53,8 @@ const OPERANDS: Readonly<Record<string, string>> = {
   'svc create': 'the image goes with --image, its arguments with --args',
   'secret create': 'the file goes with -f',
   'config create': 'the file goes with -f',
+  'service run': 'for a one-off command, see swarmctl stack run',
+  'svc run': 'for a one-off command, see swarmctl stack run',
   'network create': 'the name goes with --name',
 };
 
@@ -64,7 +66,10 @@ const COMMANDS: Readonly<Record<string, string>> = {
   exec: 'see swarmctl task exec',
   attach: 'see swarmctl task attach',
   cp: 'see swarmctl task cp',
-  logs: 'see swarmctl service logs',
+  logs: 'see swarmctl service logs and swarmctl stack logs',
+  run: 'see swarmctl stack run',
+  restart: 'see swarmctl service restart',
+  compose: 'see swarmctl stack: deploy, ps, logs, run, rm',
   events: 'see swarmctl watch',
 };
 

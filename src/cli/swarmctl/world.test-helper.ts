@@ -51,7 +51,7 @@ export class TestWorld {
   readonly dialled: string[] = [];
   /** Requests to the Logs service, and its replies. */
   readonly logRequests: SubscribeLogsRequest[] = [];
-  logReplies: SubscribeLogsMessage[] = [];
+  logReplies: SubscribeLogsMessage[] | ((request: SubscribeLogsRequest) => Iterable<SubscribeLogsMessage>) = [];
   unlockKey = new Uint8Array();
   /** CA settings in requests, and the root that results from them. */
   readonly desiredRoots: CAConfig[] = [];
@@ -190,7 +190,7 @@ export class TestWorld {
 
   async *#subscribeLogs(request: SubscribeLogsRequest): AsyncIterable<SubscribeLogsMessage> {
     this.logRequests.push(request);
-    yield* this.logReplies;
+    yield* Array.isArray(this.logReplies) ? this.logReplies : this.logReplies(request);
   }
 
   /** The only service. */

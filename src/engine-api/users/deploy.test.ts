@@ -202,6 +202,25 @@ test('the runs of a cron job are in its stack', async () => {
   expect(await world.ask('deploy', `DELETE /services/${run}`)).toMatchObject({ status: 200 });
 });
 
+test('a one-off command is in the stack of its service, and has no more rights', async () => {
+  await using world = await UserWorld.start();
+  await world.make('services', spec());
+  await world.make('services', spec({}, {}, { Name: 'blog_web', Labels: inStack('blog') }));
+  const run = (of: string, Name: string, container: object = {}) =>
+    world.ask(
+      'deploy',
+      'POST /services/create',
+      spec(container, {}, { Name, Labels: { 'com.swarmkit.one-off.of': of }, Mode: { ReplicatedJob: {} } }),
+    );
+  expect(await run('shop_web', 'shop_web-run-1', { Env: ['A=mine'] })).toMatchObject({ status: 201 });
+  expect((await world.ask('deploy', 'GET /services/shop_web-run-1')).text).toContain('A=mine');
+  expect(await world.ask('deploy', 'DELETE /services/shop_web-run-1')).toMatchObject({ status: 200 });
+  expect(await run('blog_web', 'blog_web-run-1')).toEqual(refusal('--stack-add blog'));
+  expect(await run('shop_web', 'blog_web-run-1')).toEqual(refusal('in no stack'));
+  expect(await run('shop_gone', 'shop_gone-run-1')).toEqual(refusal('in no stack'));
+  expect(await run('shop_web', 'shop_web-run-1', BIND)).toEqual(refusal('a bind mount'));
+});
+
 test('a follower that lags behind judges by the objects of the leader', async () => {
   await using world = await UserWorld.start();
   const id = await world.make('services', spec());

@@ -357,7 +357,12 @@ describe('data from the engine', () => {
       hostname: 'h',
     });
     expect(description.hostname).toBe('h');
-    expect(description.engine?.labels).toEqual({ a: 'b=c', mine: '1', 'com.swarmkit.can.containers': 'true' });
+    expect(description.engine?.labels).toEqual({
+      a: 'b=c',
+      mine: '1',
+      'com.swarmkit.can.containers': 'true',
+      'com.swarmkit.can.one-offs': 'true',
+    });
     expect(description.engine?.plugins.map(({ type, name }) => `${type}/${name}`)).toEqual([
       'Network/bridge',
       'Network/new',

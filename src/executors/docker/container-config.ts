@@ -10,6 +10,7 @@ import {
   Mount_Type,
   PortConfig_Protocol,
   nsFromDuration,
+  oneOffOf,
   parseImageReference,
 } from '../../api/index.js';
 import type { ContainerSpec, HealthConfig, Mount, PortConfig, PrivatePort, Task } from '../../api/index.js';
@@ -68,6 +69,8 @@ function configOf(task: Task, container: ContainerSpec, surroundings: ContainerS
     StopSignal: container.stopSignal,
     Tty: container.tty,
     OpenStdin: container.openStdin,
+    // The end of the client's input is the end of a one-off command's.
+    ...(oneOffOf(task.serviceAnnotations) === undefined ? {} : { OpenStdin: true, StdinOnce: true }),
     User: container.user,
     Env: [...container.env, ...genericResourceEnv(task)],
     Hostname: container.hostname,
@@ -133,10 +136,14 @@ function hostConfig(task: Task, container: ContainerSpec, surroundings: Containe
     ...filled('DnsOptions', container.dnsConfig?.options ?? []),
     ...(container.init === undefined ? {} : { Init: container.init }),
     ...(mode === undefined ? {} : { NetworkMode: mode }),
-    ...(task.logDriver === undefined
-      ? {}
-      : { LogConfig: { Type: task.logDriver.name, Config: task.logDriver.options } }),
+    ...logConfig(task),
   };
+}
+
+/** Only its client gets the output of a one-off command. It may be a dump of a database, and every user reads logs. */
+function logConfig({ logDriver, serviceAnnotations }: Task): object {
+  if (oneOffOf(serviceAnnotations) !== undefined) return { LogConfig: { Type: 'none' } };
+  return logDriver === undefined ? {} : { LogConfig: { Type: logDriver.name, Config: logDriver.options } };
 }
 
 /** The engine does not handle cluster volumes. They are bound from the path where their plugin published them. */

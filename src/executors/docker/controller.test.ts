@@ -16,6 +16,8 @@ import {
   SecretSchema,
   TaskSchema,
   taskName,
+  TaskState,
+  TaskStatusSchema,
 } from '../../api/index.js';
 import { SILENT_LOGGER, canceled, type Timer } from '../../base/index.js';
 import { SystemClock } from '../../platform/clock.js';
@@ -243,6 +245,44 @@ describe('a task in a container', () => {
     await expect(controller.prepare(NEVER)).rejects.toThrow(TemporaryError);
     await controller.prepare(NEVER);
     expect(engine.containers.size).toBe(1);
+  });
+
+  it('gets its container, image and networks again if a prune removes them while it waits', async () => {
+    await controller.prepare(NEVER);
+    engine.remove(taskName(TASK));
+    engine.images.clear();
+    engine.mishap = awayAt('/networks/back/connect');
+    await expect(controller.start(NEVER)).rejects.toThrow(TemporaryError);
+    await expect(controller.start(NEVER)).rejects.toThrow('is created again');
+    await controller.start(NEVER);
+    expect(engine.containers.get(taskName(TASK))).toMatchObject({
+      status: 'running',
+      networks: { front: {}, back: {} },
+    });
+  });
+
+  it('gets its container again if that is removed just before the start', async () => {
+    await controller.prepare(NEVER);
+    engine.mishap = ({ url = '' }) => {
+      if (url.endsWith('/start') && engine.made === 1) engine.remove(taskName(TASK));
+      return false;
+    };
+    await expect(controller.start(NEVER)).rejects.toThrow(TemporaryError);
+    await expect(controller.start(NEVER)).rejects.toThrow(TemporaryError);
+    await controller.start(NEVER);
+    expect([engine.made, engine.containers.get(taskName(TASK))?.status]).toEqual([2, 'running']);
+  });
+
+  it('gets no second container if its command may have run, under this agent or an earlier one', async () => {
+    await controller.prepare(NEVER);
+    engine.mishap = awayAt('/start');
+    await expect(controller.start(NEVER)).rejects.toThrow(TemporaryError);
+    engine.remove(taskName(TASK));
+    const status = create(TaskStatusSchema, { state: TaskState.STARTING });
+    for (const each of [controller, executor.controller({ ...TASK, status }, DEPENDENCIES)]) {
+      await expect(each.start(NEVER)).rejects.toThrow('No such container');
+    }
+    expect(engine.made).toBe(1);
   });
 
   it('keeps its secrets while the engine is unreachable', async () => {

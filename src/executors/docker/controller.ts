@@ -1,16 +1,18 @@
 import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 
-import {
-  ExitError,
-  TemporaryError,
-  containerSpec,
-  logSelection,
-  unhealthyExit,
-  volumeMounts,
-} from '../../agent/exec/index.js';
+import { TemporaryError, containerSpec, logSelection, volumeMounts } from '../../agent/exec/index.js';
 import type { AccessAction, Controller, ControllerLogMessage, Dependencies } from '../../agent/exec/index.js';
-import { Mount_Type, pullFailure, stopGraceMs, taskName, withPullFailure } from '../../api/index.js';
+import {
+  Mount_Type,
+  oneOffOf,
+  pullFailure,
+  stopGraceMs,
+  taskName,
+  taskState,
+  TaskState,
+  withPullFailure,
+} from '../../api/index.js';
 import type { ContainerStatus, LogSubscriptionOptions, PortStatus, Task } from '../../api/index.js';
 import {
   Code,
@@ -35,14 +37,17 @@ import { pullImage } from './image-puller.js';
 import { checkMounts, checkMountVersions, volumeRequests } from './mounts.js';
 import type { EngineNetworks } from './engine-networks.js';
 import { networkMode } from './networks.js';
+import { OneOffClient } from './one-off-client.js';
 import { endpointIn } from './overlay-copy.js';
-import { containerStatusOf, portStatusOf } from './status.js';
+import { containerStatusOf, failureOf, portStatusOf } from './status.js';
 import { TaskNetworks } from './task-networks.js';
 
 export const TASK_ID_LABEL = 'com.docker.swarm.task.id';
 
 /** Wait before an interrupted log is read again, in milliseconds. */
 const LOG_RETRY_MS = 500;
+
+const REMOVED = 'its container was removed before it started, and is created again';
 
 type State = ContainerInspect['State']['Status'];
 
@@ -52,6 +57,10 @@ export class DockerController implements Controller {
   #pull: Promise<string | undefined> | undefined;
   /** The pending creation of the container. The engine completes it even if the operation was aborted. */
   #making: Promise<unknown> = Promise.resolve();
+  /** Whether its command may have run, also under an earlier agent. It must then not get another container. */
+  #mayHaveRun: boolean;
+  /** False while a container that was removed before its start is made again. */
+  #isPrepared = true;
   /** Aborted once the task must not run any more. Ends the image pull, which may span several operations. */
   readonly #life = new AbortController();
   readonly #name: string;
@@ -59,17 +68,21 @@ export class DockerController implements Controller {
   readonly #engine: Engine;
   readonly #grants: Grants;
   readonly #networks: TaskNetworks;
+  /** Only for a one-off command. */
+  readonly #client: OneOffClient | undefined;
 
   constructor(task: Task, dependencies: Dependencies, engine: Engine, networks: EngineNetworks, grants: Grants) {
     const container = containerSpec(task);
     if (container.image === '') throw new SwarmError(Code.INVALID_ARGUMENT, 'dockerexec: image required');
     checkMounts(container.mounts);
     this.#task = task;
+    this.#mayHaveRun = taskState(task) >= TaskState.STARTING;
     this.#name = taskName(task);
     this.#dependencies = dependencies;
     this.#engine = engine;
     this.#grants = grants;
     this.#networks = new TaskNetworks(task, networks, engine);
+    if (oneOffOf(task.serviceAnnotations) !== undefined) this.#client = new OneOffClient(container.tty, engine.clock);
   }
 
   /** A container cannot be changed. Only the grace period for its end takes effect. */
@@ -81,8 +94,9 @@ export class DockerController implements Controller {
     return this.#step(this.#prepare(signal), signal);
   }
 
-  start(signal: AbortSignal): Promise<void> {
-    return this.#step(this.#run(signal), signal);
+  async start(signal: AbortSignal): Promise<void> {
+    await this.#step(this.#run(signal), signal);
+    this.#client?.endWait();
   }
 
   async wait(signal: AbortSignal): Promise<void> {
@@ -184,7 +198,9 @@ export class DockerController implements Controller {
         Code.NOT_FOUND,
         `task ${this.#name} has no container: see swarmctl task why ${this.#task.id}`,
       );
-    yield* new ContainerAccess(this.#engine.client, container, input, signal).serve(action);
+    const parts = new ContainerAccess(this.#engine.client, container, input, signal).serve(action);
+    const isUnstarted = async (): Promise<boolean> => (await this.#find(signal))?.State.Status === 'created';
+    yield* action.case === 'attach' ? (this.#client?.serve(parts, isUnstarted, signal) ?? parts) : parts;
   }
 
   /** Containers may survive a restart of the engine, so continue to read their output. */
@@ -234,9 +250,10 @@ export class DockerController implements Controller {
   async #run(signal: AbortSignal): Promise<void> {
     this.#networks.keep();
     await this.#checkRights(signal);
-    const container = await this.#engine.inspect(this.#name, signal);
+    const container = await this.#prepared(signal);
     if (container.State.Status === 'created') {
       this.#checkBindSources();
+      await this.#client?.untilAttached(signal);
       // The files are in memory, so a reboot since the creation of the container has removed them.
       if (!hasBoundFiles(this.#task.id, this.#engine)) await this.#writeBoundFiles();
       if (!this.#networks.isMade) await this.#networks.make(signal);
@@ -246,6 +263,21 @@ export class DockerController implements Controller {
     const test = container.Config.Healthcheck?.Test ?? [];
     if (test.length > 0 && test[0] !== 'NONE') await this.#watch('health', signal);
     if (this.#networks.reachOthers) await this.#announce(signal);
+  }
+
+  /** The container to start. A prune takes that of a waiting task for a stopped one, and may take its image too. */
+  async #prepared(signal: AbortSignal): Promise<ContainerInspect> {
+    if (this.#mayHaveRun) return this.#engine.inspect(this.#name, signal);
+    const container = await this.#find(signal);
+    if (container !== undefined && container.State.Status !== 'removing' && this.#isPrepared) {
+      this.#mayHaveRun = container.State.Status !== 'created';
+      return container;
+    }
+    [this.#isPrepared, this.#pull] = [false, undefined];
+    await this.#prepare(signal);
+    this.#isPrepared = true;
+    // The next attempt checks the volumes again, which nothing has kept from being removed.
+    throw new TemporaryError(REMOVED);
   }
 
   /** Other nodes send to the container only once its unpublished ports are closed. If they cannot be, it stops. */
@@ -315,6 +347,7 @@ export class DockerController implements Controller {
 
   /** An ended task needs no secrets and no networks, however long its container is kept. */
   #release(): Promise<void> {
+    this.#client?.endWait();
     this.#networks.withdraw();
     return removeBoundFiles(this.#task.id, this.#engine);
   }
@@ -360,6 +393,8 @@ export class DockerController implements Controller {
 
   async #start(signal: AbortSignal): Promise<void> {
     const request = { method: 'POST', path: `${containerPath(this.#name)}/start` } as const;
+    const isFirst = !this.#mayHaveRun;
+    this.#mayHaveRun = true;
     try {
       try {
         await this.#engine.call(request, signal);
@@ -371,34 +406,39 @@ export class DockerController implements Controller {
       }
     } catch (error) {
       if (!isSwarmError(error) || error.code === Code.UNAVAILABLE || signal.aborted) throw error;
+      if (isFirst && ((await this.#find(signal))?.State.Status ?? 'removing') === 'removing') {
+        this.#mayHaveRun = false;
+        throw new TemporaryError(REMOVED, error);
+      }
       throw new SwarmError(error.code, `starting container failed: ${error.message}`, { cause: error });
     }
   }
 
   /**
    * Checks the container after each of its events, until it has ended, or is healthy. Stops one that is unhealthy or has
-   * lost a network, and throws.
+   * lost a network or its terminal, and throws.
    */
   async #watch(until: 'end' | 'health', signal: AbortSignal): Promise<void> {
     const wakeUp = new WakeUp();
     using _events = this.#engine.events.listen(this.#name, wakeUp);
     using _losses = this.#networks.watch(wakeUp);
-    let unhealthy = false;
+    using _client = this.#client?.watch(wakeUp);
+    let unhealthy: ContainerInspect | undefined;
     for (;;) {
       const container = await this.#engine.inspect(this.#name, signal);
       const { State: state } = container;
       if (hasEnded(state.Status)) {
-        if (unhealthy) throw unhealthyExit(state.ExitCode);
-        if (state.ExitCode !== 0) throw new ExitError(state.ExitCode, state.Error ?? '');
+        const failure = failureOf(this.#task, container, unhealthy);
+        if (failure !== undefined) throw failure;
         return;
       }
       const health = state.Health?.Status ?? 'none';
       if (health === 'unhealthy') {
-        unhealthy = true;
+        unhealthy = container;
         await this.shutdown(signal);
         continue;
       }
-      const loss = this.#networks.lossOf(container);
+      const loss = this.#networks.lossOf(container) ?? this.#client?.loss;
       if (loss !== undefined) {
         await this.shutdown(signal);
         throw new SwarmError(Code.FAILED_PRECONDITION, loss);

@@ -6,6 +6,7 @@ import {
   create,
   GPU_RESOURCE,
   NodeDescriptionSchema,
+  ONE_OFF_ABILITY,
   discreteResource,
   namedResource,
   resourceKind,
@@ -19,7 +20,7 @@ import type { DockerExecutorOptions } from './options.js';
 const OVERLAY = 'overlay';
 
 /** What every node with an engine can do. */
-const ABILITIES = [CONTAINERS_ABILITY];
+const ABILITIES = [CONTAINERS_ABILITY, ONE_OFF_ABILITY];
 
 /** Types of managed plugins, as in node descriptions. */
 const PLUGIN_TYPES: Readonly<Record<string, string>> = {

@@ -1,3 +1,4 @@
+import { ExitError, outOfMemoryExit, unhealthyExit } from '../../agent/exec/index.js';
 import {
   create,
   ContainerStatusSchema,
@@ -6,7 +7,7 @@ import {
   PortConfig_PublishMode,
   PortStatusSchema,
 } from '../../api/index.js';
-import type { ContainerStatus, PortConfig, PortStatus } from '../../api/index.js';
+import type { ContainerStatus, PortConfig, PortStatus, Task } from '../../api/index.js';
 import type { ContainerInspect, PortMap } from '../../platform/docker-client/index.js';
 
 const PROTOCOLS: ReadonlyMap<string, PortConfig_Protocol> = new Map([
@@ -18,6 +19,26 @@ const PROTOCOLS: ReadonlyMap<string, PortConfig_Protocol> = new Map([
 /** The container's part of a task status. */
 export function containerStatusOf({ Id, State }: ContainerInspect): ContainerStatus {
   return create(ContainerStatusSchema, { containerId: Id, pid: State.Pid, exitCode: State.ExitCode });
+}
+
+/**
+ * Why an ended container has failed; undefined if it has not.
+ * @param unhealthy the container as it was when its health check made the agent stop it.
+ */
+export function failureOf(
+  task: Task,
+  { State }: ContainerInspect,
+  unhealthy: ContainerInspect | undefined,
+): ExitError | undefined {
+  if (unhealthy !== undefined) {
+    const last = unhealthy.State.Health?.Log?.at(-1);
+    const test = unhealthy.Config.Healthcheck?.Test ?? [];
+    const probe = last && { test, exitCode: last.ExitCode < 0 ? undefined : last.ExitCode, output: last.Output };
+    return unhealthyExit(State.ExitCode, probe);
+  }
+  if (State.ExitCode === 0) return undefined;
+  if (State.OOMKilled === true) return outOfMemoryExit(State.ExitCode, task);
+  return new ExitError(State.ExitCode, State.Error ?? '');
 }
 
 /** The ports bound on the host, sorted. A port that is bound for both address families appears once. */

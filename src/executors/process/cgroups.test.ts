@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
+import { create, ResourceRequirementsSchema } from '../../api/index.js';
 import { SystemClock } from '../../platform/clock.js';
 import { Cgroups } from './cgroups.js';
 import { NEVER, World, linesOf, shell } from './process.test-helper.js';
@@ -67,6 +68,14 @@ describe('limits of a task', () => {
     world = new World();
   });
   afterEach(() => world.dispose());
+
+  it.skipIf(!canLimit())('are named when the kernel kills it for its memory', async () => {
+    const task = shell('exec tail /dev/zero');
+    const resources = create(ResourceRequirementsSchema, { limits: { memoryBytes: 16n << 20n } });
+    const controller = await world.run({ ...task, spec: task.spec && { ...task.spec, resources } });
+    await expect(controller.wait(NEVER)).rejects.toThrow('(137): killed for lack of memory: its limit is 16 MiB');
+    await controller.remove(NEVER);
+  });
 
   it.skipIf(!canLimit())('are enforced', async () => {
     const task = shell('for i in 1 2 3 4 5 6 7 8; do sleep 60 & done; echo reached', { pidsLimit: 4n });

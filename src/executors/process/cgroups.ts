@@ -69,6 +69,13 @@ export class Cgroups {
       .filter((file) => existsSync(file));
   }
 
+  /** Whether the kernel has killed a process in a task's groups for lack of memory. */
+  hasKilledForMemory(taskId: string): boolean {
+    return this.#groupsOf(taskId)
+      .flatMap((group) => [join(group, 'memory.events'), join(group, 'memory.oom_control')])
+      .some((file) => existsSync(file) && /^oom_kill [1-9]/m.test(readFileSync(file, 'latin1')));
+  }
+
   /** Kills all processes in a task's groups, even those that have left its session, and removes the groups. */
   async remove(taskId: string): Promise<void> {
     for (const group of this.#groupsOf(taskId)) {

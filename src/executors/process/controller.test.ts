@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { getEventListeners } from 'node:events';
-import { existsSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, renameSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -369,11 +369,14 @@ describe('a health check', () => {
   it('stops a task that is healthy no more', async () => {
     const gate = join(world.dir, 'sick');
     const controller = await world.run(
-      shell(`echo ready; exec sleep 60`, { healthcheck: { test: ['CMD-SHELL', `! test -e ${gate}`], ...fast } }),
+      shell(`echo ready; exec sleep 60`, { healthcheck: { test: ['CMD-SHELL', `! cat ${gate}`], ...fast } }),
     );
     const waited = controller.wait(NEVER).catch((error: unknown) => error);
-    writeFileSync(gate, '');
-    expect(await waited).toEqual(new ExitError(143, 'dockerexec: unhealthy container'));
+    writeFileSync(`${gate}.new`, 'no database\n');
+    renameSync(`${gate}.new`, gate);
+    expect(await waited).toEqual(
+      new ExitError(143, `dockerexec: unhealthy container: health check "! cat ${gate}" ended with 1: no database`),
+    );
   });
 
   it('fails when it takes too long', async () => {
@@ -383,7 +386,9 @@ describe('a health check', () => {
       timeout: durationFromMs(30),
       retries: 1,
     };
-    await expect(world.run(shell('exec sleep 60', { healthcheck }))).rejects.toThrow('unhealthy container');
+    await expect(world.run(shell('exec sleep 60', { healthcheck }))).rejects.toThrow(
+      'unhealthy container: health check "sleep 60" failed: (no result within 30 ms)',
+    );
   });
 
   it('runs in the environment of the task', async () => {

@@ -9,6 +9,7 @@ import {
   healthCheckOf,
   logSelection,
   nextProbeInMs,
+  outOfMemoryExit,
   unhealthyExit,
 } from '../../agent/exec/index.js';
 import type {
@@ -28,7 +29,7 @@ import { TaskCommands } from './commands.js';
 import { readLog } from './log-reader.js';
 import { taskPaths, type TaskPaths } from './paths.js';
 import { commandPlan, loadPlan, makePlan, type TaskPlan } from './plan.js';
-import { probe } from './prober.js';
+import { probe, type ProbeResult } from './prober.js';
 import type { ProcessHost } from './process-host.js';
 import { stopSignal } from './stop-signal.js';
 import { Supervisor, type Exit } from './supervisor.js';
@@ -41,6 +42,7 @@ export class ProcessController implements Controller {
   #task: Task;
   #plan: TaskPlan | undefined;
   #health: Health = HEALTH_UNKNOWN;
+  #lastProbe: ProbeResult | undefined;
   #startedAtMs = 0;
   /** Resolves once all output of the ended task is in its log. */
   #collected: Promise<void> | undefined;
@@ -231,10 +233,10 @@ export class ProcessController implements Controller {
       const exit = await this.#within(nextProbeInMs(this.#health, check, sinceStartMs), signal);
       if (exit !== undefined) return exit;
       const beganMs = clock.monotonicMs() - this.#startedAtMs;
-      const success = await probe(this.#paths.probe, plan?.environment ?? {}, check.timeoutMs, clock, signal);
+      this.#lastProbe = await probe(this.#paths.probe, plan?.environment ?? {}, check.timeoutMs, clock, signal);
       const ended = await this.#supervisor.exit();
       if (ended !== undefined) return ended;
-      this.#health = afterProbe(this.#health, check, success, beganMs);
+      this.#health = afterProbe(this.#health, check, this.#lastProbe.exitCode === 0, beganMs);
       if (this.#health.status === 'unhealthy') {
         await this.shutdown(signal);
         return this.#supervisor.wait(signal);
@@ -250,7 +252,12 @@ export class ProcessController implements Controller {
         'the process of the task is gone and left no exit code: it was killed together with its supervisor, or the machine was restarted',
       );
     }
-    return this.#health.status === 'unhealthy' ? unhealthyExit(exit.code) : new ExitError(exit.code, '');
+    if (this.#health.status === 'unhealthy') {
+      const test = containerSpec(this.#task).healthcheck?.test ?? [];
+      return unhealthyExit(exit.code, this.#lastProbe && { ...this.#lastProbe, test });
+    }
+    const isStarved = this.#host.cgroups.hasKilledForMemory(this.#task.id);
+    return isStarved ? outOfMemoryExit(exit.code, this.#task) : new ExitError(exit.code, '');
   }
 
   /** The exit of the process; undefined if it does not end within the delay. */

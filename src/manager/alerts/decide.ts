@@ -1,4 +1,11 @@
-import { AlertEntrySchema, create, timestampFromMs, type AlertEntry, type Finding } from '../../api/index.js';
+import {
+  AlertEntrySchema,
+  create,
+  timestampFromMs,
+  withoutHealthReport,
+  type AlertEntry,
+  type Finding,
+} from '../../api/index.js';
 import type { Instant } from '../../base/index.js';
 import { SEVERITIES } from './target.js';
 
@@ -85,7 +92,7 @@ function restId(severity: string): string {
 }
 
 function entryOf({ id, severity, what, why, action, sinceMs }: Finding): AlertEntry {
-  const texts = { what: shortLine(what), why: shortLine(why), action: shortLine(action) };
+  const texts = { what: shortLine(what), why: shortLine(withoutHealthReport(why)), action: shortLine(action) };
   return create(AlertEntrySchema, { id, severity, ...texts, since: wholeTime(sinceMs) });
 }
 

@@ -5,6 +5,7 @@ import { Acts, type ActKind, type AutomationDeps } from './acts.js';
 import { CronJobs } from './cron/cron.js';
 import { beginRecord, isEndedRun, preparedCron, removeRuns, startWanted } from './cron/cron-requests.js';
 import { hasOwnLabels } from './labels.js';
+import { LeftOneOffs, removeOneOffs } from './one-offs.js';
 import { asFallback, withDataForUpdate, withoutFallbacks } from './payloads/payload-fallback.js';
 import {
   preparedPayload,
@@ -46,6 +47,7 @@ export class Automation {
   get components(): readonly Component[] {
     return [
       new CronJobs(this.#deps, this.#acts),
+      new LeftOneOffs(this.#deps),
       new PayloadRollout(this.#deps, this.#acts),
       new StackRevisions(this.#restoring, this.#acts),
     ];
@@ -106,6 +108,7 @@ export class Automation {
 
   beforeRemoval(tx: WriteTransaction, service: Service): void {
     removeRuns(tx, service);
+    removeOneOffs(tx, service);
   }
 
   isHistory(tx: ReadTransaction, service: Service): boolean {

@@ -18,6 +18,7 @@ import {
   FALLBACK_LABEL,
   LABEL_PREFIX,
   MOVE_ORDER_LABEL,
+  ONE_OFF_OF_LABEL,
   STACK_ON_FAILURE_LABEL,
   STACK_REVISIONS_LABEL,
   STACK_ROLLBACK_LABEL,
@@ -52,6 +53,7 @@ const SERVICE_LABELS: Readonly<Record<string, string>> = {
   [AUTO_LABEL]: '',
   [BACKUP_OF_LABEL]: '',
   [FALLBACK_LABEL]: '',
+  [ONE_OFF_OF_LABEL]: '',
 };
 
 /** The labels that users may set on a service or its container. */

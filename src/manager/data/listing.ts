@@ -5,6 +5,7 @@ import {
   DataVolumeSchema,
   homeName,
   nodeTrouble,
+  oneOffOf,
   timestampFromMs,
   VolumeTrouble,
   type DataRecord,
@@ -78,7 +79,7 @@ function obstaclesOf(tx: ReadTransaction, record: DataRecord, { exists }: Sight)
   return own === undefined ? ofNode : [own, ...ofNode];
 }
 
-/** A cron job stands for its runs, which may be of an earlier spec. */
+/** A cron job stands for its runs, which may be of an earlier spec, and a service for its one-off commands. */
 function isDeclared({ spec }: Service): boolean {
-  return spec?.annotations?.labels[CRON_OF_LABEL] === undefined;
+  return (spec?.annotations?.labels[CRON_OF_LABEL] ?? oneOffOf(spec?.annotations)) === undefined;
 }

@@ -1,4 +1,4 @@
-import { DirtyCheck, type Finding, type Service } from '../../api/index.js';
+import { DirtyCheck, oneOffOf, type Finding, type Service } from '../../api/index.js';
 import type { Component, Pace } from '../../base/index.js';
 import { by, runReconciler, type ReadTransaction, type Reconciler, type ReconcilerDeps } from '../../store/index.js';
 import { cronFindings, isCronJob, labelFindings, runOf } from '../automation/index.js';
@@ -52,7 +52,7 @@ export class ServiceFindings implements Component {
   }
 
   #of(tx: ReadTransaction, service: Service, shortages: Map<string, Shortage>): readonly Finding[] {
-    if (service.pendingDelete || runOf(service) !== undefined) return [];
+    if (service.pendingDelete || (runOf(service) ?? oneOffOf(service.spec?.annotations)) !== undefined) return [];
     const nowMs = this.deps.clock.nowMs();
     const iteration = jobIteration(service);
     const tasks = this.#reaped

@@ -2,6 +2,7 @@ import {
   ConfigSpecSchema,
   create,
   NetworkSpecSchema,
+  oneOffOf,
   SecretSpecSchema,
   ServiceSpecSchema,
   STACK_ROLLBACK_LABEL,
@@ -125,7 +126,8 @@ function judgeSpec(asker: Asker, table: NamedTable, spec: Spec, stored: Spec, wh
   const scope = {
     user,
     facts,
-    name: annotations?.name ?? '',
+    // The user chooses the name of a one-off command, and templates expand to it.
+    name: (oneOffOf(spec.annotations) === undefined ? annotations : spec.annotations)?.name ?? '',
     stack: stackOf({ annotations }) ?? '',
     stored: stored?.annotations,
   };

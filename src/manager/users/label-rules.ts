@@ -36,8 +36,8 @@ export const LABEL_DECISIONS: Readonly<Record<'free' | 'checked' | 'unchanged' |
     api.FALLBACK_LABEL,
     api.IGNORED_LABEL,
   ],
-  // By the ports, the revision, and the services that would get the new data.
-  checked: [api.PUBLISH_LABEL, api.STACK_ROLLBACK_LABEL, api.VERSIONS_LABEL],
+  // By the owner of the service, the ports, the revision, and the services that would get the new data.
+  checked: [api.ONE_OFF_OF_LABEL, api.PUBLISH_LABEL, api.STACK_ROLLBACK_LABEL, api.VERSIONS_LABEL],
   // They tie an object to another, and a stock leader would store any value.
   unchanged: [api.CRON_OF_LABEL, api.CRON_STOPPED_LABEL, api.CRON_TIME_LABEL, api.VERSION_LABEL, api.VERSION_OF_LABEL],
   admin: [

@@ -1,4 +1,4 @@
-import { CRON_OF_LABEL, granted, stackOf, type Annotations, type User } from '../../api/index.js';
+import { CRON_OF_LABEL, granted, oneOffOf, stackOf, type Annotations, type User } from '../../api/index.js';
 import { by, type Objects, type ReadTransaction } from '../../store/index.js';
 import { notGranted } from './refusal.js';
 
@@ -31,8 +31,10 @@ export function isOwn(user: User, annotations: Annotations | undefined): boolean
   return granted(user, 'stacks').includes(stack) && annotations?.name.startsWith(`${stack}_`) === true;
 }
 
-/** A run of a cron job has no stack label, and belongs where the job does. */
+/** A run of a cron job and a one-off command have no stack label, and belong where their service does. */
 export function ownerOf(facts: Facts, annotations: Annotations | undefined): Annotations | undefined {
+  const service = oneOffOf(annotations);
+  if (service !== undefined) return facts.named('service', service)?.spec?.annotations;
   const job = annotations?.labels[CRON_OF_LABEL];
   if (job === undefined || stackOf({ annotations }) !== undefined || !annotations?.name.startsWith(`${job}-`))
     return annotations;

@@ -56,7 +56,12 @@ export interface ContainerInspect {
     readonly Pid: number;
     readonly ExitCode: number;
     readonly Error?: string;
-    readonly Health?: { readonly Status: 'none' | 'starting' | 'healthy' | 'unhealthy' };
+    readonly OOMKilled?: boolean;
+    readonly Health?: {
+      readonly Status: 'none' | 'starting' | 'healthy' | 'unhealthy';
+      /** The last probes, oldest first. The code is -1 for one that could not start, or took too long. */
+      readonly Log?: readonly { readonly ExitCode: number; readonly Output: string }[] | null;
+    };
   };
   readonly Config: {
     readonly Hostname?: string;

@@ -1,13 +1,19 @@
-import type { MessageInitShape } from '@bufbuild/protobuf';
 import { Option } from 'commander';
 
-import { LogStream, type LogMessage, type LogSelectorSchema } from '../../../api/index.js';
-import { LogLines } from '../log-lines.js';
+import { LogStream, type LogMessage } from '../../../api/index.js';
+import { readLogs, type LogSelection } from '../logs/read-logs.js';
+import { LogSources } from '../logs/sources.js';
+import type { Lines } from '../logs/time-order.js';
 import type { Noun } from '../program.js';
 import { timestampText } from '../render/json.js';
 import type { Session } from '../session.js';
 import { parseCount } from '../values/amounts.js';
 import { parseSince } from '../values/duration.js';
+
+/** Lines in one write. */
+const WRITTEN_LINES_MAX = 256;
+
+const LINE_END = Buffer.from('\n');
 
 interface LogFlags {
   readonly follow?: boolean;
@@ -21,10 +27,7 @@ export function addLogsCommand(
   command: {
     readonly usage: string;
     readonly description: string;
-    readonly selectorOf: (
-      session: Session,
-      operands: readonly string[],
-    ) => Promise<MessageInitShape<typeof LogSelectorSchema>>;
+    readonly selectorOf: (session: Session, operands: readonly string[]) => Promise<LogSelection>;
   },
 ): void {
   noun.command<LogFlags>(
@@ -34,45 +37,38 @@ export function addLogsCommand(
       description: command.description,
       options: [
         new Option('-f, --follow', 'keep printing new lines'),
-        new Option('--tail <lines>', 'only the last lines of each task (default all)'),
+        new Option('--tail <lines>', 'only the last lines of each replica (default all)'),
         new Option('--since <time>', 'only lines after this time: 10m, 2026-01-31T12:00:00Z'),
         new Option('-t, --timestamps', 'show when each line was printed'),
       ],
     },
     async (session, operands, flags) => {
-      const options = {
+      const wish = {
         follow: flags.follow === true,
-        tail: tailOf(flags.tail),
-        ...(flags.since === undefined ? {} : { since: parseSince('--since', flags.since, session.clock.nowMs()) }),
+        tail: flags.tail === undefined || flags.tail === 'all' ? undefined : parseCount('--tail', flags.tail),
+        since: flags.since === undefined ? undefined : parseSince('--since', flags.since, session.clock.nowMs()),
+        selector: await command.selectorOf(session, operands),
       };
-      const selector = await command.selectorOf(session, operands);
-      await show(session, { selector, options }, flags.timestamps === true);
+      const sources = new LogSources(session);
+      for await (const lines of readLogs(session, sources, wish)) {
+        await show(session, sources, lines, flags.timestamps === true);
+      }
     },
   );
 }
 
-/** SwarmKit uses 0 for all lines and -(n + 1) for the last n. */
-function tailOf(given: string | undefined): bigint {
-  return given === undefined || given === 'all' ? 0n : -(parseCount('--tail', given) + 1n);
-}
-
-async function show(
-  session: Session,
-  request: Parameters<Session['logs']['subscribeLogs']>[0],
-  timestamps: boolean,
-): Promise<void> {
-  const lines = new LogLines(session);
-  for await (const { messages } of session.logs.subscribeLogs(request, session.stream)) {
-    for (const message of messages) {
-      const prefix = `${timestamps ? `${timeOf(message)} ` : ''}${await lines.prefixOf(message)}`;
-      const line = Buffer.concat([
-        Buffer.from(prefix),
-        message.data,
-        Buffer.from(message.data.at(-1) === 0x0a ? '' : '\n'),
-      ]);
-      if (message.stream === LogStream.STDERR) await session.terminal.writeError(line);
-      else await session.terminal.write(line);
-    }
+async function show(session: Session, sources: LogSources, lines: Lines, timestamps: boolean): Promise<void> {
+  const { terminal, signal } = session;
+  let parts: Uint8Array[] = [];
+  for (const [at, line] of lines.entries()) {
+    const { prefix } = await sources.of(line);
+    parts.push(Buffer.from(timestamps ? `${timeOf(line)} ${prefix}` : prefix), line.data);
+    if (line.data.at(-1) !== 0x0a) parts.push(LINE_END);
+    if (lines[at + 1]?.stream === line.stream && (at + 1) % WRITTEN_LINES_MAX !== 0) continue;
+    signal.throwIfAborted();
+    const data = Buffer.concat(parts);
+    await (line.stream === LogStream.STDERR ? terminal.writeError(data) : terminal.write(data));
+    parts = [];
   }
 }
 

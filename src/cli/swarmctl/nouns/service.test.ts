@@ -234,10 +234,14 @@ describe('logs', () => {
 
   test('are requested as the flags say', async () => {
     await world.run('service logs web -f --tail 10 --since 10m');
-    expect(world.logRequests.at(-1)).toMatchObject({
-      selector: { serviceIds: [world.service().id] },
-      options: { follow: true, tail: -11n, since: { seconds: BigInt(world.clock.nowMs() / 1000 - 600) } },
-    });
+    const [selector, since] = [
+      { serviceIds: [world.service().id] },
+      { seconds: BigInt(world.clock.nowMs() / 1000 - 600) },
+    ];
+    expect(world.logRequests).toMatchObject([
+      { selector, options: { follow: false, tail: -11n, since } },
+      { selector, options: { follow: true, since } },
+    ]);
     await world.run('task logs task1');
     expect(world.logRequests.at(-1)).toMatchObject({
       selector: { taskIds: ['task1'] },

@@ -107,6 +107,17 @@ function addChanges(noun: Noun): void {
     { usage: 'rollback <service>', description: 'Roll a service back to its previous spec', options: WAIT_OPTIONS() },
     (session, [given = ''], flags) => rollback(session, given, flags),
   );
+  noun.command<WaitFlags>(
+    {
+      usage: 'restart <services...>',
+      description: 'Replace the tasks of services as an update would, one service after the other',
+      options: WAIT_OPTIONS(),
+    },
+    (session, services, flags) => {
+      timeoutOf(flags);
+      return forEach(session, services, (given) => restart(session, given, flags));
+    },
+  );
   noun.command(
     { usage: 'remove <services...>', aliases: ['rm'], description: 'Remove services and their tasks' },
     (session, services) =>
@@ -149,6 +160,18 @@ async function createService(session: Session, given: ServiceFlags & WaitFlags):
   const { service } = await session.control.createService({ spec }, session.call);
   await warnOfPorts(session, service, flags);
   await finish(session, service, 'forward', given, timeoutMs);
+}
+
+async function restart(session: Session, given: string, flags: WaitFlags): Promise<void> {
+  const service = await resolveService(session, given);
+  if (isCronJob(service)) {
+    const remedy = `start a run with ${session.command} service run ${given}`;
+    throw new SwarmError(
+      Code.FAILED_PRECONDITION,
+      `service ${given} is a cron job, and has no task to restart: ${remedy}`,
+    );
+  }
+  await update(session, service.id, { ...flags, force: true });
 }
 
 /** Prints a warning about published ports if the swarm has no routing mesh. */

@@ -37,6 +37,7 @@ import { lookAtRecord, readDeployments } from '../stack/deployer.js';
 import { followStack } from '../stack/follow-stack.js';
 import { deadlineOf, newOrder } from '../stack/order.js';
 import { parseCount } from '../values/amounts.js';
+import { addDailyCommands } from './stack-daily.js';
 import { addDeployCommand } from './stack-deploy.js';
 
 /** A rollback takes one transaction. With more services, that has no room for the record of a deployment. */
@@ -64,6 +65,7 @@ export function addStackCommands(program: Program, world: DeployWorld): void {
     },
     (session, [name = ''], flags) => follow(session, name, flags),
   );
+  addDailyCommands(noun, world.files.random);
   noun.command<RollbackFlags>(
     {
       usage: 'rollback <stack>',

@@ -23,9 +23,9 @@ export async function exec(
 ): Promise<void> {
   const { terminal, signal } = session;
   const { detach = false, user = '', workdir: dir = '' } = flags;
-  const command = commandOf(words);
-  const env = (flags.env ?? []).flatMap((entry) => variableOf(entry, session.environment));
-  if (dir !== '' && !dir.startsWith('/')) throw new UsageError(`--workdir ${dir}: must be absolute, such as /app`);
+  const typed = wordsOf(words, 'the task, as in swarmctl task exec -u root web.1 sh');
+  const command = typed.length === 0 ? ['sh'] : typed;
+  const env = checkedSettings(session, flags);
   const task = await resolveTask(session, given);
   const { size } = terminal;
   // A terminal would change the bytes of output that goes to a file.
@@ -33,10 +33,16 @@ export async function exec(
   const value = { command, env, user, dir, tty, detach, takesInput: !detach, ...(size && { size }) };
   using tunnel = await openTask(session.tunnels, task.id, { case: 'exec', value }, signal);
   if (detach) return void (await tunnelEnd(tunnel));
-  using input = terminal.openInput(tty);
+  exitWith(await converse(session, tunnel));
+}
+
+/** Joins the user's input and output to a command. Returns its exit code, if one came. */
+export async function converse(session: Session, tunnel: Tunnel): Promise<number | undefined> {
+  const { tty } = tunnel.ready;
+  using input = session.terminal.openInput(tty);
   // At the end of a terminal's input, engines drop the rest of its output.
   tunnel.feed(tty ? withoutEnd(input) : input);
-  await show(session, tunnel);
+  return await show(session, tunnel);
 }
 
 export async function attach(
@@ -55,30 +61,40 @@ export async function attach(
   if (tty && terminal.size !== undefined) await tunnel.resize(terminal.size);
   if (input !== undefined) tunnel.feed(withoutEnd(tty ? untilCtrlC(input, life) : input));
   try {
-    await show(session, tunnel);
+    exitWith(await show(session, tunnel));
   } catch (error) {
     if (!life.signal.aborted) throw error;
   }
 }
 
-async function show({ terminal }: Session, tunnel: Tunnel): Promise<void> {
+async function show({ terminal }: Session, tunnel: Tunnel): Promise<number | undefined> {
   using _ = tunnel.ready.tty ? terminal.onResize((size) => void tunnel.resize(size)) : undefined;
-  let exitCode = 0;
+  let exitCode: number | undefined;
   for await (const part of tunnel.output) {
     if (part.case === 'data') await terminal.write(part.value);
     else if (part.case === 'errorData') await terminal.writeError(part.value);
     else if (part.case === 'exitCode') exitCode = part.value;
   }
+  return exitCode;
+}
+
+function exitWith(exitCode = 0): void {
   if (exitCode !== 0) throw new CommandExit(exitCode);
 }
 
-function commandOf(words: readonly string[]): string[] {
+/** The command that ends a command line. `before` tells where options go. */
+export function wordsOf(words: readonly string[], before: string): string[] {
   const [first] = words;
   if (first !== '--' && first?.startsWith('-') === true) {
-    throw new UsageError(`${first}: options go before the task, as in swarmctl task exec -u root web.1 sh`);
+    throw new UsageError(`${first}: options go before ${before}`);
   }
-  const command = words.slice(first === '--' ? 1 : 0);
-  return command.length === 0 ? ['sh'] : command;
+  return words.slice(first === '--' ? 1 : 0);
+}
+
+/** Checks the working directory and the variables of a command, and returns the variables. */
+export function checkedSettings({ environment }: Session, { env = [], workdir: dir = '' }: ExecFlags): string[] {
+  if (dir !== '' && !dir.startsWith('/')) throw new UsageError(`--workdir ${dir}: must be absolute, such as /app`);
+  return env.flatMap((entry) => variableOf(entry, environment));
 }
 
 function variableOf(entry: string, own: Session['environment']): readonly string[] {

@@ -1,0 +1,44 @@
+/** Error text of an unhealthy task, as Docker's clients show it. Source: Docker Engine. */
+const UNHEALTHY = 'dockerexec: unhealthy container';
+
+const REPORT_START = `${UNHEALTHY}: `;
+const REPORT = new RegExp(`${REPORT_START}.*`, 'g');
+
+/** Characters that a report keeps of the command's start, and of the output's end. Each failed task stores one. */
+const COMMAND_LENGTH_MAX = 120;
+const OUTPUT_LENGTH_MAX = 240;
+
+/** The run of a health check that made a task unhealthy. */
+export interface FailedProbe {
+  /** As in a spec: `CMD` or `CMD-SHELL`, and the command. */
+  readonly test: readonly string[];
+  /** Undefined if it could not start, or took too long. */
+  readonly exitCode: number | undefined;
+  readonly output: string;
+}
+
+/** Stock's text, and on the same line what the check was and what it printed. */
+export function unhealthyText(probe: FailedProbe | undefined): string {
+  if (probe === undefined) return UNHEALTHY;
+  const { test, exitCode, output } = probe;
+  const [command, printed] = [charactersOf(test.slice(1).join(' ')), charactersOf(output)];
+  const start = command.slice(0, COMMAND_LENGTH_MAX).join('') + (command.length > COMMAND_LENGTH_MAX ? '…' : '');
+  const end = (printed.length > OUTPUT_LENGTH_MAX ? '…' : '') + printed.slice(-OUTPUT_LENGTH_MAX).join('');
+  const result = exitCode === undefined ? 'failed' : `ended with ${exitCode}`;
+  return `${REPORT_START}health check "${start}" ${result}${end === '' ? ' and printed nothing' : `: ${end}`}`;
+}
+
+/** A health check may print anything that its task can read, so this drops the rest of each line with a report. */
+export function withoutHealthReport(text: string): string {
+  return text.includes(REPORT_START) ? text.replace(REPORT, UNHEALTHY) : text;
+}
+
+/** What follows {@link UNHEALTHY} in a task's error; empty without a report. */
+export function healthReportIn(error: string): string {
+  const at = error.indexOf(REPORT_START);
+  return at < 0 ? '' : error.slice(at + UNHEALTHY.length);
+}
+
+function charactersOf(text: string): readonly string[] {
+  return Array.from(text.replace(/[\s\p{Control}\p{Format}]+/gu, ' ').trim());
+}

@@ -1,0 +1,126 @@
+import { Option } from 'commander';
+
+import { stackOf, TaskState, type Service } from '../../../api/index.js';
+import { Code, SwarmError, type Random } from '../../../base/index.js';
+import { forEach } from '../each.js';
+import { runCommand } from '../one-off/run-command.js';
+import { repeatedOption, type Noun } from '../program.js';
+import { isOfStack, removeStack } from '../removal/remove-stack.js';
+import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
+import type { Session } from '../session.js';
+import { checkedSettings, wordsOf, type ExecFlags } from '../task/exec.js';
+import { UsageError } from '../usage-error.js';
+import { addLogsCommand } from './logs.js';
+import { listedTasks } from './task.js';
+
+interface PsFlags {
+  readonly all?: boolean;
+  readonly quiet?: boolean;
+}
+
+interface RunFlags extends Omit<ExecFlags, 'detach'> {
+  readonly entrypoint?: string;
+}
+
+/** Adds `stack ps`, `logs`, `run` and `rm`. */
+export function addDailyCommands(noun: Noun, random: Random): void {
+  noun.command<PsFlags>(
+    {
+      usage: 'ps <stack>',
+      aliases: ['tasks'],
+      description: 'List the tasks of a stack, with those of its jobs and one-off commands',
+      options: [
+        new Option('-a, --all', 'show all tasks (default: not those that were stopped or replaced)'),
+        new Option('-q, --quiet', 'show ids only'),
+      ],
+    },
+    (session, [stack = ''], flags) => listTasks(session, stack, flags),
+  );
+  addLogsCommand(noun, {
+    usage: 'logs <stack> [services...]',
+    description: 'Show the logs of all services of a stack, or of some, in order of time',
+    selectorOf: async (session, [stack = '', ...names]) => {
+      const { members } = await readServices(session, stack);
+      const chosen = names.length === 0 ? members : names.map((name) => memberOf(members, stack, name));
+      return { serviceIds: [...new Set(chosen.map(({ id }) => id))] };
+    },
+  });
+  addRunCommand(noun, random);
+  noun.command<WaitFlags>(
+    {
+      usage: 'remove <stacks...>',
+      aliases: ['rm'],
+      description: 'Remove the services, networks, secrets and configs of stacks, and keep their volumes',
+      options: [new Option('--timeout <duration>', 'give up if the tasks have not ended by then (default: no limit)')],
+    },
+    (session, stacks, flags) => {
+      const timeoutMs = timeoutOf(flags);
+      stacks.forEach(checkName);
+      return forEach(session, stacks, (stack) => removeStack(session, stack, timeoutMs));
+    },
+  );
+}
+
+function addRunCommand(noun: Noun, random: Random): void {
+  noun.command<RunFlags>(
+    {
+      usage: 'run <stack> <service> [command...]',
+      description: "Run a command once with a service's image, networks, secrets and volumes, and exit with its code",
+      endsWithCommand: true,
+      options: [
+        new Option('-t, --tty', 'give the command a terminal (default: if input and output are one)'),
+        new Option('-T, --no-tty', 'give it no terminal'),
+        new Option('-i, --interactive').hideHelp(),
+        new Option('--rm').hideHelp(),
+        new Option('-u, --user <user>', "name or id, with an optional :group (default: the service's)"),
+        repeatedOption('-e, --env <NAME=value>', 'set a variable; NAME alone passes on yours'),
+        new Option('-w, --workdir <path>', "working directory (default: the service's)"),
+        new Option('--entrypoint <program>', "the program that gets the command as arguments (default: the service's)"),
+      ],
+    },
+    async (session, [stack = '', name = '', ...words], flags) => {
+      const { user, workdir: dir, entrypoint } = flags;
+      const example = 'the stack, as in swarmctl stack run -u root shop web sh';
+      wordsOf([name], example);
+      const args = wordsOf(words, example);
+      const env = checkedSettings(session, flags);
+      const tty = flags.tty ?? (session.terminal.isInputTyped && session.terminal.size !== undefined);
+      const { members } = await readServices(session, stack);
+      await runCommand(session, memberOf(members, stack, name), { args, env, user, dir, entrypoint, tty }, random);
+    },
+  );
+}
+
+async function listTasks(session: Session, stack: string, flags: PsFlags): Promise<void> {
+  const { all } = await readServices(session, stack);
+  const serviceIds = all.filter(({ spec }) => isOfStack(stack, spec?.annotations, all)).map(({ id }) => id);
+  const { tasks } = await session.control.listTasks({ filters: { serviceIds } }, session.call);
+  const shown = tasks.filter(({ desiredState }) => flags.all === true || desiredState <= TaskState.COMPLETE);
+  await listedTasks(session, shown, { ...flags, all: true });
+}
+
+/** The services of the stack, and those of the whole swarm. */
+async function readServices(
+  { control, call, command }: Session,
+  stack: string,
+): Promise<{ readonly members: readonly Service[]; readonly all: readonly Service[] }> {
+  checkName(stack);
+  const { services: all } = await control.listServices({}, call);
+  const members = all.filter(({ spec }) => stackOf(spec) === stack);
+  if (members.length === 0) throw new SwarmError(Code.NOT_FOUND, `stack ${stack} not found: see ${command} stack ls`);
+  return { members, all };
+}
+
+/** Finds a service by its name in the stack's file, or by its whole name. */
+function memberOf(members: readonly Service[], stack: string, given: string): Service {
+  const names = members.map(({ spec }) => spec?.annotations?.name ?? '');
+  const found = members[names.indexOf(`${stack}_${given}`)] ?? members[names.indexOf(given)];
+  if (found !== undefined) return found;
+  const known = names.map((name) => (name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name)).sort();
+  throw new SwarmError(Code.NOT_FOUND, `stack ${stack} has no service ${given}: it has ${known.join(', ')}`);
+}
+
+/** In a filter, an empty name matches every stack. */
+function checkName(stack: string): void {
+  if (stack.trim() === '') throw new UsageError('the name of a stack must not be empty');
+}
