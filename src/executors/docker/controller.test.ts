@@ -1,4 +1,3 @@
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -24,105 +23,12 @@ import { SystemClock } from '../../platform/clock.js';
 import { CryptoRandom } from '../../platform/random.js';
 import type { DockerController } from './controller.js';
 import { DockerExecutor } from './executor.js';
+import { FakeEngine, type Container, type Mishap } from './fake-engine.test-helper.js';
 
 /** Time-out for steps that depend on other processes. */
 const BUSY_MACHINE_MS = 60_000;
 
 const NEVER = new AbortController().signal;
-
-/** Handles a request before the engine does. True means that the request is finished. */
-type Mishap = (request: IncomingMessage, response: ServerResponse) => boolean | Promise<boolean>;
-
-interface Container {
-  status: string;
-  readonly labels: object;
-  readonly networks: Record<string, object>;
-}
-
-/** The parts of an engine that a task needs. */
-class FakeEngine {
-  readonly containers = new Map<string, Container>();
-  readonly images = new Set<string>();
-  /** Number of containers created so far. */
-  made = 0;
-  readonly #listeners = new Set<ServerResponse>();
-  mishap: Mishap = () => false;
-  readonly server: Server = createServer((request, response) => void this.#serve(request, response));
-
-  async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const body = await bodyOf(request);
-    if (await this.mishap(request, response)) return;
-    const { pathname, searchParams } = new URL((request.url ?? '').replace(/^\/v[\d.]+/, ''), 'http://engine');
-    const answer = (status: number, value: object = {}): void => {
-      response.statusCode = status;
-      response.end(JSON.stringify(value));
-    };
-    const [, kind = '', name = '', action = ''] = pathname.split('/');
-    if (kind === '_ping') response.setHeader('Api-Version', '1.47').end('OK');
-    else if (kind === 'events') {
-      this.#listeners.add(response);
-      response.flushHeaders();
-    } else if (kind === 'images') {
-      this.images.add(searchParams.get('fromImage') ?? '');
-      answer(200);
-    } else if (kind === 'networks') {
-      if (action === 'connect') this.#container(body['Container']).networks[name] = {};
-      answer(201);
-    } else if (kind === 'volumes') answer(201);
-    else if (name === 'create') {
-      if (this.images.size === 0) {
-        answer(404, { message: 'No such image' });
-        return;
-      }
-      const networks = { ...(body['NetworkingConfig'] as { EndpointsConfig: Record<string, object> }).EndpointsConfig };
-      const labels = body['Labels'] as object;
-      this.made++;
-      this.containers.set(searchParams.get('name') ?? '', { status: 'created', labels, networks });
-      answer(201);
-    } else if (!this.containers.has(name)) answer(404, { message: 'No such container' });
-    else if (request.method === 'DELETE') {
-      this.containers.delete(name);
-      answer(204);
-    } else if (action === 'start') {
-      this.start(name);
-      answer(204);
-    } else if (action === 'stop') {
-      this.#container(name).status = 'exited';
-      answer(204);
-    } else if (action === 'json') {
-      const { status, labels, networks } = this.#container(name);
-      const state = { Status: status, Pid: 1, ExitCode: 0 };
-      answer(200, { Id: name, State: state, Config: { Labels: labels }, NetworkSettings: { Networks: networks } });
-    } else answer(204);
-  }
-
-  /** Like `docker start`. */
-  start(name: string): void {
-    this.#container(name).status = 'running';
-    this.#tell('start', name);
-  }
-
-  /** Like `docker rm`. */
-  remove(name: string): void {
-    this.containers.delete(name);
-    this.#tell('destroy', name);
-  }
-
-  #tell(action: string, name: string): void {
-    const event = { Type: 'container', Action: action, Actor: { ID: name, Attributes: { name } } };
-    for (const listener of this.#listeners) listener.write(`${JSON.stringify(event)}\n`);
-  }
-
-  #container(name: unknown): Container {
-    return this.containers.get(name as string) as Container;
-  }
-}
-
-async function bodyOf(request: IncomingMessage): Promise<Record<string, unknown>> {
-  let text = '';
-  for await (const chunk of request) text += String(chunk);
-  return text === '' ? {} : (JSON.parse(text) as Record<string, unknown>);
-}
 
 /** The engine drops the connection at the first request to this path. */
 function awayAt(path: string): Mishap {
@@ -199,13 +105,7 @@ it('warns once about an engine with the firewall backend nftables, and names the
     { clock: new SystemClock(), random: new CryptoRandom(), log: { ...SILENT_LOGGER, warn }, networkProcess },
   );
   for (const Driver of ['iptables', 'nftables', 'nftables']) {
-    engine.mishap = ({ url = '' }, response) => {
-      if (url.includes('_ping')) return false;
-      response.end(
-        JSON.stringify(url.endsWith('/info') ? { NCPU: 1, MemTotal: 1, Plugins: {}, FirewallBackend: { Driver } } : []),
-      );
-      return true;
-    };
+    engine.info = { FirewallBackend: { Driver } };
     await own.describe(NEVER);
   }
   await own.close();

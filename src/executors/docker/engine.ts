@@ -7,12 +7,16 @@ import {
   jsonMessages,
   type ContainerInspect,
   type DockerClient,
+  type EngineInfo,
   type EngineRequest,
 } from '../../platform/docker-client/index.js';
 import { ATTACHMENT_EVENTS, EventHub, NETWORK_EVENTS, PLUGIN_EVENTS, TASK_EVENTS } from './event-hub.js';
 
 /** Where the engine's files may be. In a container that shares the host's processes, they are below the second. */
 const ROOTS = ['', '/proc/1/root'];
+
+/** The first API version at which `/info` names the firewall backend. Source: Docker Engine. */
+const INFO_VERSION = '1.49';
 
 /** The engine, shared by the controllers of one executor. */
 export class Engine {
@@ -66,6 +70,12 @@ export class Engine {
       if (isSwarmError(error, Code.UNAVAILABLE)) throw new TemporaryError(error.message, error);
       throw error;
     }
+  }
+
+  async info(signal: AbortSignal): Promise<EngineInfo> {
+    const info = await this.call<EngineInfo>({ method: 'GET', path: '/info', version: INFO_VERSION }, signal);
+    this.dataDir = info.DockerRootDir ?? this.dataDir;
+    return info;
   }
 
   /** Makes a call that reports its progress, and waits for its end. Throws if the engine reports an error. */

@@ -16,7 +16,7 @@ import {
   type NodeDescription,
   type Task,
 } from '../../api/index.js';
-import { DockerClient, type EngineInfo, type EnginePlugin } from '../../platform/docker-client/index.js';
+import { DockerClient, type EnginePlugin } from '../../platform/docker-client/index.js';
 import { forAll } from '../for-all.js';
 import { memoryDirectory } from '../memory-directory.js';
 import type { GivenAddresses, OverlayNetworks } from '../../overlay/index.js';
@@ -84,8 +84,7 @@ export class DockerExecutor implements Executor {
   }
 
   async describe(signal: AbortSignal): Promise<NodeDescription> {
-    const info = await this.#engine.call<EngineInfo>({ method: 'GET', path: '/info' }, signal);
-    this.#engine.dataDir = info.DockerRootDir ?? this.#engine.dataDir;
+    const info = await this.#engine.info(signal);
     this.#noteFirewall(info.FirewallBackend?.Driver);
     return describeEngine(info, await this.#plugins(signal), this.#options, await this.#grants.look(signal));
   }
