@@ -5,7 +5,7 @@ import { beforeAll, expect, it } from 'vitest';
 
 import { runCommand, words, type CommandResult, type DockerCli } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { addSwarmd, joinWorker, MACHINES, startMachine, type OurMachine } from './support/machines.js';
+import { addSwarmd, joinWorker, MACHINES, startMachine, type Machine, type OurMachine } from './support/machines.js';
 import type { Program } from './support/program.js';
 import { NEWEST_CLI, NEWEST_PLUGINS, requires } from './support/requirements.js';
 import { runningTasks, tasksOf } from './support/swarm.js';
@@ -39,25 +39,38 @@ secrets: { key: { file: key.txt } }
 configs: { motto: { content: 'motto ' } }
 `;
 
+const SICK = `
+services:
+  web:
+    image: busybox
+    command: [sleep, '999']
+    stop_grace_period: 1s
+    healthcheck: { test: cat /nothing, interval: 100ms, retries: 1 }
+    deploy: { restart_policy: { condition: none } }
+`;
+
 requires({ ...MACHINES, newestClients: true })('the daily commands', () => {
   const lab = useLab();
   const project = lab.makeDirectory();
   const home = lab.makeDirectory();
   let manager: OurMachine;
   let worker: OurMachine;
+  let stock: Machine;
   let swarmctl: DockerCli;
 
   function inside(command: string, ...more: readonly string[]): Promise<CommandResult> {
     return swarmctlInside(['-s', manager.swarmd.controlSocket, ...words(command), ...more]);
   }
 
-  async function deploy(): Promise<void> {
+  /** Returns all that the command printed. */
+  async function deploy(args = 'shop', wanted = 0): Promise<string> {
     const { socketPath, controlSocket } = manager.swarmd;
     const PATH = `${home}:${process.env['PATH']}`;
     const env = { PATH, DOCKER_CONFIG: home, DOCKER_HOST: `unix://${socketPath}`, SWARM_SOCKET: controlSocket };
     const options = { cwd: project, env, timeoutMs: LONG.timeout };
-    const { code, stdout, stderr } = await runCommand(SWARMCTL, words('stack deploy shop --yes'), options);
-    expect(code, stdout + stderr).toBe(0);
+    const { code, stdout, stderr } = await runCommand(SWARMCTL, words(`stack deploy ${args} --yes`), options);
+    expect(code, stdout + stderr).toBe(wanted);
+    return stdout + stderr;
   }
 
   async function started(args: readonly string[], pattern: RegExp): Promise<Program> {
@@ -76,7 +89,7 @@ requires({ ...MACHINES, newestClients: true })('the daily commands', () => {
   beforeAll(async () => {
     const network = await lab.network();
     const start = async (name: string): Promise<OurMachine> => addSwarmd(lab, await startMachine(lab, network, name));
-    [manager, worker] = await Promise.all([start('m1'), start('w1')]);
+    [manager, worker, stock] = await Promise.all([start('m1'), start('w1'), startMachine(lab, network, 's1')]);
     await manager.docker.ok(words(`swarm init --advertise-addr ${manager.address}`));
     await joinWorker(manager, worker);
     swarmctl = lab.cli(SWARMCTL, manager.swarmd, { SWARM_SOCKET: manager.swarmd.controlSocket });
@@ -169,17 +182,14 @@ requires({ ...MACHINES, newestClients: true })('the daily commands', () => {
   });
 
   it('show what a failing health check has printed', LONG, async () => {
-    const flags =
-      '-d --no-resolve-image --name sick --restart-condition none --stop-grace-period 1s --health-interval 100ms';
-    const check = ['--health-retries', '1', '--health-cmd', 'cat /nothing'];
-    await manager.docker.ok([...words(`service create ${flags}`), ...check, ...words('busybox sleep 999')]);
-    const error = await waitFor(
-      'the task to fail',
-      async () => (await tasksOf(manager.docker, 'sick'))[0]?.Error || false,
-    );
+    await writeFile(`${project}/sick.yaml`, SICK);
     const report = `health check "cat /nothing" ended with 1: cat: can't open '/nothing': No such file or directory`;
-    expect(error).toBe(`task: non-zero exit (137): dockerexec: unhealthy container: ${report}`);
-    expect((await inside('task why sick.1')).stdout).toContain(report);
+    expect(await deploy('sick --file sick.yaml', 1)).toContain(report);
+    expect(await tasksOf(manager.docker, 'sick_web')).toMatchObject([
+      { Error: 'task: non-zero exit (137): dockerexec: unhealthy container' },
+    ]);
+    expect((await inside('service ps -a sick_web')).stdout).toContain(report);
+    expect((await inside('task why sick_web.1')).stdout).toContain(report);
   });
 
   it('run a job whose container was pruned while it waited', LONG, async () => {
@@ -210,5 +220,13 @@ requires({ ...MACHINES, newestClients: true })('the daily commands', () => {
     expect((await inside('service ls')).stdout + (await inside('secret ls')).stdout).not.toContain('shop_');
     await deploy();
     expect((await inside('task exec shop_db.1 ls /data')).stdout).toBe('dump\ngo\n');
+  });
+
+  it('run a command on a stock node, without input', LONG, async () => {
+    await joinWorker(manager, stock);
+    const place = '--label com.docker.stack.namespace=old --constraint node.hostname==s1';
+    await inside(`service create -d --name old_web --image busybox --replicas 0 ${place}`);
+    const outcome = await swarmctl.run([...words('stack run old web sh -c'), 'cat; echo out; echo err >&2; exit 4']);
+    expect(outcome).toMatchObject({ code: 4, stdout: 'out\n', stderr: expect.stringMatching(/gets no input\nerr\n$/) });
   });
 });

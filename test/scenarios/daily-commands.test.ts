@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 
-import { containerOfSpec, isOnNode, TaskState, taskState } from '../../src/api/index.js';
+import { containerOfSpec, isOnNode, TaskState, taskState, unhealthyText } from '../../src/api/index.js';
 import { canceled } from '../../src/base/index.js';
 import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
 import { SimCluster } from '../../src/sim/cluster.js';
@@ -17,6 +17,7 @@ const SCRIPTS: Readonly<Record<string, SimScript>> = {
   seed: { runMs: 300, exitCode: 0, logs: ['one', 'two'], logPeriodMs: 200 },
   crash: { runMs: 300, exitCode: 3 },
   broken: { prepareError: 'no such image' },
+  sick: { startError: unhealthyText({ test: ['CMD', 'check'], exitCode: 1, output: 'no database' }) },
   stubborn: { shutdownMs: 8_000 },
 };
 
@@ -122,6 +123,12 @@ describe('stack rm', () => {
     cluster.crash(worker, 'machine');
     expect(await run('stack rm shop')).toMatchObject({ code: 0, err: expect.stringContaining('is down, and may run') });
   });
+});
+
+it('doctor shows what a failing health check has printed', async () => {
+  const { service, after } = await begin();
+  await service('create --name web --image a --args sick');
+  expect(await after(70)).toEqual([expect.stringContaining('health check "check" ended with 1: no database')]);
 });
 
 describe('service restart', () => {

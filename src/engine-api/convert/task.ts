@@ -3,6 +3,7 @@ import {
   privateAddressOf,
   TaskSpecSchema,
   TaskState,
+  withoutHealthReport,
   type NetworkAttachment,
   type Task,
   type TaskStatus,
@@ -48,7 +49,8 @@ function taskStatusToJson(status: TaskStatus | undefined): Record<string, unknow
     Timestamp: timeText(status?.timestamp),
     State: stateWord(status?.state ?? TaskState.NEW),
     ...(status === undefined || status.message === '' ? {} : { Message: status.message }),
-    ...(status === undefined || status.err === '' ? {} : { Err: status.err }),
+    // Programs compare the error of an unhealthy task with stock's.
+    ...(status === undefined || status.err === '' ? {} : { Err: withoutHealthReport(status.err) }),
     ...(container === undefined
       ? {}
       : {
