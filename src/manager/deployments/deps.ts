@@ -1,4 +1,11 @@
-import type { PlanServiceResponse, ServiceSpec, StoreSnapshot, Task } from '../../api/index.js';
+import type {
+  DeployedService,
+  PlannedStep_Action,
+  PlanServiceResponse,
+  ServiceSpec,
+  StoreSnapshot,
+  Task,
+} from '../../api/index.js';
 import type { Objects, ReadTransaction, Store } from '../../store/index.js';
 import type { ChangeContext } from '../control-api/index.js';
 
@@ -14,6 +21,21 @@ export interface Permits {
 
 /** Undefined if everything is allowed. Throws if the user may not deploy the stack at all. */
 export type PermitsOf = (tx: ReadTransaction, user: string, stack: string) => Permits | undefined;
+
+/** Who makes the changes of a deployment. */
+export interface Writer {
+  readonly stack: string;
+  readonly context: ChangeContext;
+  readonly permits: Permits | undefined;
+}
+
+/** What came of one of them. */
+export interface Outcome {
+  readonly action: PlannedStep_Action;
+  readonly detail?: string;
+  /** For the record, if the item is about a service. */
+  readonly member?: DeployedService;
+}
 
 /** A copy of a swarm, in which changes can be tried one after the other. */
 export interface Rehearsal {

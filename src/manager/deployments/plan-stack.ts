@@ -16,11 +16,11 @@ import {
 } from '../../api/index.js';
 import { Code, errorText, isSwarmError, LONG_STEP, SwarmError, type Pace } from '../../base/index.js';
 import { by, type ReadTransaction } from '../../store/index.js';
-import type { PermitsOf, Rehearsal, Rehearse } from './deps.js';
+import type { PermitsOf, Rehearsal, Rehearse, Writer } from './deps.js';
 import { itemName, itemsToWrite, successorsIn, undeclared } from './items.js';
 import { rivalWriters } from './renames.js';
 import { withStranded } from './stranded.js';
-import { writeItem, type Writer } from './write-item.js';
+import { writeItem } from './write-item.js';
 import { wishFor } from './write-service.js';
 
 const { SERVICE, NETWORK, SECRET, CONFIG } = PlannedStep_Kind;

@@ -9,7 +9,6 @@ import {
   VersionSchema,
   type Config,
   type ConfigSpec,
-  type DeployedService,
   type NetworkSpec,
   type Secret,
   type SecretSpec,
@@ -17,30 +16,11 @@ import {
 } from '../../api/index.js';
 import { by, type WriteTransaction } from '../../store/index.js';
 import { deployedService, EMPTY_DATA_WARNING, MANAGERS_LABELS, payloadLabelWarning } from '../automation/index.js';
-import {
-  createNetwork,
-  createPayload,
-  removeService,
-  updatePayload,
-  type ChangeContext,
-} from '../control-api/index.js';
-import type { Permits } from './deps.js';
+import { createNetwork, createPayload, removeService, updatePayload } from '../control-api/index.js';
+import type { Outcome, Writer } from './deps.js';
 import { writeService } from './write-service.js';
 
 const { NONE, CREATE, UPDATE, REMOVE } = PlannedStep_Action;
-
-export interface Writer {
-  readonly stack: string;
-  readonly context: ChangeContext;
-  readonly permits: Permits | undefined;
-}
-
-export interface Outcome {
-  readonly action: PlannedStep_Action;
-  readonly detail?: string;
-  /** For the record, if the item is about a service. */
-  readonly member?: DeployedService;
-}
 
 /** Makes one change of a deployment, by the rules of the Control service. Plans make it too, on a copy of the swarm. */
 export function writeItem(tx: WriteTransaction, { object }: StackItem, writer: Writer): Outcome {

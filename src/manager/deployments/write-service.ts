@@ -26,7 +26,7 @@ import { Code, SwarmError } from '../../base/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
 import { deployedService, REQUEST_LABELS, withReferences } from '../automation/index.js';
 import { asksForPlan, reviewService, storeService } from '../control-api/index.js';
-import type { Outcome, Writer } from './write-item.js';
+import type { Outcome, Writer } from './deps.js';
 
 const { UNCHANGED, CREATED, UPDATED, REPEATED } = DeployedService_Change;
 
