@@ -7,6 +7,11 @@ const MANAGERS = 'managers';
 /** By the name after `com.swarmkit.`: the object that has the label, who sets it, and what it means. */
 export const LABELS = {
   after: ['service', USER, 'jobs and services that its new tasks [wait for](start-order.md), such as `db,migrate`'],
+  restart: [
+    'service',
+    USER,
+    '`unless-completed`: a task that ends by itself with 0 [is not restarted](start-order.md#services-that-run-once)',
+  ],
   cron: [
     'service',
     USER,

@@ -4,6 +4,7 @@ import {
   abilityLabels,
   AssignmentsMessage_Type,
   LABELS_ABILITY,
+  RUN_ONCE_ABILITY,
   NodeDescriptionSchema,
   TaskState,
   type AssignmentsMessage,
@@ -430,7 +431,7 @@ export class Agent implements Component {
       const { hostname } = this.#options;
       const csiInfo = await this.#worker.volumes.describe(signal);
       const { engine } = described;
-      const own = { ...abilityLabels([LABELS_ABILITY]), ...(await this.#disk.labels(signal)) };
+      const own = { ...abilityLabels([LABELS_ABILITY, RUN_ONCE_ABILITY]), ...(await this.#disk.labels(signal)) };
       return {
         ...described,
         ...(engine && { engine: { ...engine, labels: { ...engine.labels, ...own } } }),

@@ -190,6 +190,7 @@ export class TaskManager {
   /** Runs a step and applies its result. Returns whether to retry after the delay. */
   async #perform(step: ActiveStep, signal: AbortSignal): Promise<boolean> {
     let outcome = DONE;
+    let endedByItself = false;
     if (step.kind === 'operate') {
       const { operation } = step;
       const { beforePrepare, beforeStart, beforeCompletion } = this.#deps;
@@ -197,6 +198,9 @@ export class TaskManager {
         if (operation === 'prepare' && beforePrepare !== undefined) await beforePrepare(signal);
         if (operation === 'start' && beforeStart !== undefined) await beforeStart(signal);
         await this.controller[operation](signal);
+        // A job is complete either way.
+        const asks = operation === 'wait' && this.#task.jobIteration === undefined;
+        endedByItself = asks && (await this.controller.hasEndedByItself?.(signal)) === true;
         // If it was told to stop meanwhile, it has not completed. Managers do not restart all tasks that have.
         if (operation === 'wait') await beforeCompletion?.(signal);
       } catch (error) {
@@ -207,7 +211,7 @@ export class TaskManager {
     const runtime = this.#needsRuntimeStatus(settlement.state, outcome)
       ? await this.#runtimeStatus(outcome, signal)
       : NO_RUNTIME_STATUS;
-    if (!this.#closed) this.#apply(settlement, runtime);
+    if (!this.#closed) this.#apply(settlement, runtime, endedByItself && outcome === DONE);
     return settlement.retry;
   }
 
@@ -250,7 +254,7 @@ export class TaskManager {
     };
   }
 
-  #apply(settlement: Settlement, runtime: RuntimeStatus): void {
+  #apply(settlement: Settlement, runtime: RuntimeStatus, endedByItself = false): void {
     const present = statusOf(this.#task);
     const { container, portStatus } = runtime;
     const status: TaskStatus = {
@@ -260,6 +264,7 @@ export class TaskManager {
       err: settlement.err ?? present.err,
       runtimeStatus: container === undefined ? present.runtimeStatus : { case: 'container', value: container },
       portStatus: portStatus ?? present.portStatus,
+      ...(endedByItself && { endedByItself }),
     };
     if (sameStatus(status, present)) return;
     status.timestamp = timestampFromMs(this.#deps.clock.nowMs());

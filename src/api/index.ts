@@ -38,6 +38,7 @@ export * from './spec/abilities.js';
 export * from './spec/after.js';
 export * from './spec/architecture.js';
 export * from './spec/client-ip.js';
+export * from './spec/completion.js';
 export * from './spec/constraint.js';
 export * from './spec/data-label.js';
 export * from './spec/data-pin.js';

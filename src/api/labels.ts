@@ -44,6 +44,7 @@ export const PLAN_LABEL = 'com.swarmkit.plan';
 export const PUBLISH_LABEL = 'com.swarmkit.publish';
 export const PRIVILEGED_LABEL = 'com.swarmkit.privileged';
 export const REBALANCE_LABEL = 'com.swarmkit.rebalance';
+export const RESTART_LABEL = 'com.swarmkit.restart';
 export const STACK_FROM_LABEL = 'com.swarmkit.stack.from';
 export const STACK_NUMBER_LABEL = 'com.swarmkit.stack.number';
 export const STACK_ON_FAILURE_LABEL = 'com.swarmkit.stack.on-failure';

@@ -11,6 +11,7 @@ import {
 import { failedWait, taskWait, waitOf } from './order/wait.js';
 import { isUpdating } from './service-state.js';
 import { meetsNeeds, needsOf } from './spec/abilities.js';
+import { staysComplete } from './spec/completion.js';
 import { nodeMatches, parseConstraints } from './spec/constraint.js';
 import { DirtyCheck } from './spec/task-dirty.js';
 import { createdMs, hasFailed, isComplete, isTerminal, taskState } from './task.js';
@@ -56,12 +57,10 @@ export function judgeProgress(view: ServiceView, aim: Aim): Progress {
   const check = new DirtyCheck();
   const dirty = (task: Task): boolean => check.isDirty(service, task, nodes.get(task.nodeId));
   const slots = slotsOf(tasks, dirty);
-  const desired = desiredTasks(view);
+  const wantedNodes = nodesOfGlobal(view);
+  const desired = wantedNodes?.size ?? declaredTasks(service);
   const running = count(slots, ({ current }) => current.some(isRunning));
-  const completed = count(
-    slots,
-    (slot) => slot.current.length === 0 && slot.ended !== undefined && isComplete(slot.ended),
-  );
+  const completed = count(slots, ({ current, ended }) => current.length === 0 && isDone(ended, service, wantedNodes));
   const outdated = tasks.filter((task) => isWanted(task) && dirty(task)).length;
   const stopping = tasks.filter((task) => isStopping(task, nodes.get(task.nodeId))).length;
   const waiting = slots.flatMap(({ current }) => (current.some(isRunning) ? [] : current.slice(0, 1)));
@@ -81,25 +80,35 @@ export function judgeProgress(view: ServiceView, aim: Aim): Progress {
 }
 
 /** Number of tasks that should run, or complete. */
-export function desiredTasks({ service, nodes }: ServiceView): number {
-  const mode = service.spec?.mode;
-  switch (mode?.case) {
-    case 'replicated':
-      return Number(mode.value.replicas);
-    case 'replicatedJob':
-      return Number(mode.value.totalCompletions);
-    default: {
-      const constraints = parseConstraints(service.spec?.task?.placement?.constraints ?? []);
-      const needs = needsOf(service.spec?.task);
-      return nodes.filter(
-        (node) =>
-          node.status?.state === NodeStatus_State.READY &&
-          node.spec?.availability === NodeSpec_Availability.ACTIVE &&
-          nodeMatches(constraints, node) &&
-          meetsNeeds(needs, node),
-      ).length;
-    }
-  }
+export function desiredTasks(view: ServiceView): number {
+  return nodesOfGlobal(view)?.size ?? declaredTasks(view.service);
+}
+
+function declaredTasks({ spec }: Service): number {
+  if (spec?.mode.case === 'replicated') return Number(spec.mode.value.replicas);
+  return spec?.mode.case === 'replicatedJob' ? Number(spec.mode.value.totalCompletions) : 0;
+}
+
+/** The ids of the nodes that should have a task; undefined if the service has replicas. */
+function nodesOfGlobal({ service, nodes }: ServiceView): ReadonlySet<string> | undefined {
+  const mode = service.spec?.mode.case;
+  if (mode === 'replicated' || mode === 'replicatedJob') return undefined;
+  const constraints = parseConstraints(service.spec?.task?.placement?.constraints ?? []);
+  const needs = needsOf(service.spec?.task);
+  const wanted = nodes.filter(
+    (node) =>
+      node.status?.state === NodeStatus_State.READY &&
+      node.spec?.availability === NodeSpec_Availability.ACTIVE &&
+      nodeMatches(constraints, node) &&
+      meetsNeeds(needs, node),
+  );
+  return new Set(wanted.map(({ id }) => id));
+}
+
+/** Whether the task has completed a wanted slot, and is not about to be restarted. */
+function isDone(task: Task | undefined, service: Service, wantedNodes: ReadonlySet<string> | undefined): boolean {
+  if (task === undefined || !isComplete(task) || wantedNodes?.has(task.nodeId) === false) return false;
+  return task.desiredState > TaskState.COMPLETE || staysComplete(service, task);
 }
 
 function slotsOf(tasks: readonly Task[], dirty: (task: Task) => boolean): readonly Slot[] {

@@ -78,6 +78,7 @@ interface SimEngine {
 interface SimContainer {
   state: 'created' | 'running' | 'exited';
   exitCode: number;
+  isSignalled?: boolean;
   readonly waiters: Set<() => void>;
   onExit?: SimScript['onExit'];
 }
@@ -199,6 +200,14 @@ export class SimExecutor implements Executor {
     if (container?.state === 'running') exit(container, exitCode);
   }
 
+  /** Sends a running task the signal of `docker stop`, on which it ends with 0. */
+  stopFromOutside(taskId: string): void {
+    const container = this.#engine.containers.get(taskId);
+    if (container?.state !== 'running') return;
+    container.isSignalled = true;
+    exit(container, 0);
+  }
+
   /** Removes a task's container without notice, like an engine that was reset. */
   lose(taskId: string): void {
     const container = this.#engine.containers.get(taskId);
@@ -308,6 +317,10 @@ export class SimController implements Controller {
     if (container.exitCode !== 0) throw new ExitError(container.exitCode, '');
   }
 
+  async hasEndedByItself(): Promise<boolean> {
+    return this.#executor.container(this.#task.id)?.isSignalled !== true;
+  }
+
   async shutdown(signal: AbortSignal): Promise<void> {
     this.#note('shutdown');
     await this.#pass(this.#script.shutdownMs, signal);
@@ -353,7 +366,9 @@ export class SimController implements Controller {
 
   #stop(exitCode: number): void {
     const container = this.#executor.container(this.#task.id);
-    if (container !== undefined && container.state !== 'exited') exit(container, exitCode);
+    if (container === undefined || container.state === 'exited') return;
+    container.isSignalled = true;
+    exit(container, exitCode);
   }
 
   #status(): ContainerStatus | undefined {

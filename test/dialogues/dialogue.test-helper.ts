@@ -72,6 +72,7 @@ export class ServiceDialogue {
     advance: ([time = '']) => this.#advance(parseMilliseconds('advance', time)),
     fail: ([name = '']) => this.#endTask(name, 1),
     finish: ([name = '']) => this.#endTask(name, 0),
+    stop: ([name = '']) => this.#cluster.host(this.#task(name).nodeId).executor.stopFromOutside(this.#task(name).id),
     lose: ([name = '']) => this.#cluster.loseNode(name),
     return: ([name = '']) => this.#cluster.startNode(name),
     'change-leader': async () => {

@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
 
-import { fromBinary, toBinary, toJson, type DescMessage, type Message } from '@bufbuild/protobuf';
+import { create, fromBinary, toBinary, toJson, type DescMessage, type Message } from '@bufbuild/protobuf';
 
 import { NodeRole, StoreActionSchema } from '../../src/api/index.js';
 import type { GroupStatus } from '../../src/manager/index.js';
-import { by, TABLE_NAMES, type Store } from '../../src/store/index.js';
+import { by, MemoryStore, TABLE_NAMES, type Store } from '../../src/store/index.js';
 import type { SimMachine } from '../../src/sim/machine.js';
 
 /** How long a dead member may still count as reachable: twice the election timeout. */
@@ -100,7 +100,7 @@ export function digestOf(store: Store): string {
   store.view((tx) => {
     for (const table of TABLE_NAMES) {
       const schema = StoreActionSchema.field[table].message as DescMessage;
-      const texts = tx.find(table, by.all()).map((object) => textOf(schema, object));
+      const texts = tx.find(table, by.all()).map((object) => textOf(schema, object, store instanceof MemoryStore));
       for (const text of texts.sort()) hash.update(text);
     }
   });
@@ -110,11 +110,12 @@ export function digestOf(store: Store): string {
 /** Cache of encoded objects. It is safe because objects never change. */
 const TEXTS = new WeakMap<Message, string>();
 
-function textOf(schema: DescMessage, object: Message): string {
+function textOf(schema: DescMessage, object: Message, isPresent: boolean): string {
   const cached = TEXTS.get(object);
   if (cached !== undefined) return cached;
-  // An earlier program keeps fields that it does not know as bytes.
-  const known = object.$unknown === undefined ? object : fromBinary(schema, toBinary(schema, object));
+  // An earlier program lacks the lists that it does not know, and keeps such fields as bytes, at any depth.
+  const isKnown = isPresent && object.$unknown === undefined;
+  const known = isKnown ? object : fromBinary(schema, toBinary(schema, { ...create(schema), ...object }));
   const text = JSON.stringify(sorted(toJson(schema, known)));
   TEXTS.set(object, text);
   return text;

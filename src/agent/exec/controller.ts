@@ -25,6 +25,8 @@ export interface Controller {
   start(signal: AbortSignal): Promise<void>;
   /** Resolves when the task has ended by itself with success. Rejects with {@link ExitError} otherwise. */
   wait(signal: AbortSignal): Promise<void>;
+  /** After `wait`: whether it is certain that nobody has told the task to stop, such as an engine that stops. */
+  hasEndedByItself?(signal: AbortSignal): Promise<boolean>;
   /** Stops with the task's signal and grace period. */
   shutdown(signal: AbortSignal): Promise<void>;
   /** Stops at once. */

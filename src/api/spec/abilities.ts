@@ -7,6 +7,8 @@ import { rightsOf } from './rights.js';
 
 /** What every agent announces: its program knows the labels of this release, also when it leads. */
 export const LABELS_ABILITY = 'labels';
+/** What every agent after 0.9.0 announces: its program knows the label `com.swarmkit.restart`. */
+export const RUN_ONCE_ABILITY = 'run-once';
 /** What every agent announces that runs tasks on a Docker Engine. */
 export const CONTAINERS_ABILITY = 'containers';
 export const GPUS_ABILITY = 'gpus';

@@ -8,9 +8,11 @@ import {
   GPUS_LABEL,
   PRIVILEGED_LABEL,
   PUBLISH_LABEL,
+  RESTART_LABEL,
 } from '../labels.js';
 import type { ServiceSpec } from '../messages.js';
 import { parseAfter } from './after.js';
+import { checkRestartLabel } from './completion.js';
 import { checkDataLabel } from './data-label.js';
 import { containerLabelsOf, parseSwitch } from './label-values.js';
 import { checkClientIp, checkPrivatePorts } from './port-rules.js';
@@ -41,6 +43,7 @@ export const LABEL_RULES: readonly LabelRule[] = [
     loss: 'tasks may start without their data after a deployment, or if the replicas have volumes on several nodes',
   },
   { label: DATA_SHARED_LABEL, place: 'service', check: (value) => parseSwitch(DATA_SHARED_LABEL, value) },
+  { label: RESTART_LABEL, place: 'service', check: checkRestartLabel },
   {
     label: PUBLISH_LABEL,
     place: 'container',

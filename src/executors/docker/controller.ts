@@ -106,6 +106,11 @@ export class DockerController implements Controller {
     await this.#release();
   }
 
+  async hasEndedByItself(signal: AbortSignal): Promise<boolean> {
+    const container = await this.#find(signal);
+    return container !== undefined && this.#engine.wasUnsignalled(container, signal);
+  }
+
   async shutdown(signal: AbortSignal): Promise<void> {
     this.#life.abort(canceled('the pull of an image'));
     await orAborted(this.#making, signal);

@@ -2,7 +2,7 @@ import { access } from 'node:fs/promises';
 
 import { TemporaryError, type FetchWatcher } from '../../agent/exec/index.js';
 import type { Clock, Logger } from '../../base/index.js';
-import { Code, SwarmError, isSwarmError } from '../../base/index.js';
+import { Code, SwarmError, errorText, isSwarmError, within } from '../../base/index.js';
 import {
   jsonMessages,
   type ContainerInspect,
@@ -11,6 +11,7 @@ import {
   type EngineRequest,
 } from '../../platform/docker-client/index.js';
 import { ATTACHMENT_EVENTS, EventHub, NETWORK_EVENTS, PLUGIN_EVENTS, TASK_EVENTS } from './event-hub.js';
+import { Unsignalled } from './signals.js';
 
 /** Where the engine's files may be. In a container that shares the host's processes, they are below the second. */
 const ROOTS = ['', '/proc/1/root'];
@@ -18,10 +19,14 @@ const ROOTS = ['', '/proc/1/root'];
 /** The first API version at which `/info` names the firewall backend. Source: Docker Engine. */
 const INFO_VERSION = '1.49';
 
+/** Time-out for a container's last events. The engine waits for more if its clock was set back. */
+const LAST_EVENTS_MS = 20_000;
+
 /** The engine, shared by the controllers of one executor. */
 export class Engine {
   /** Events of task containers, by container name. */
   readonly events: EventHub;
+  readonly #unsignalled = new Unsignalled();
   /** Events of plugins, by plugin id. */
   readonly pluginEvents: EventHub;
   /** Events of containers without a service, by attachment and by container id. */
@@ -42,7 +47,7 @@ export class Engine {
     readonly clock: Clock,
     readonly log: Logger,
   ) {
-    this.events = new EventHub(client, clock, log, TASK_EVENTS);
+    this.events = new EventHub(client, clock, log, TASK_EVENTS, this.#unsignalled);
     this.pluginEvents = new EventHub(client, clock, log, PLUGIN_EVENTS);
     this.attachmentEvents = new EventHub(client, clock, log, ATTACHMENT_EVENTS);
     this.networkEvents = new EventHub(client, clock, log, NETWORK_EVENTS);
@@ -131,6 +136,19 @@ export class Engine {
   /** Throws NotFound when there is no such container. */
   inspect(name: string, signal: AbortSignal): Promise<ContainerInspect> {
     return this.call<ContainerInspect>({ method: 'GET', path: `${containerPath(name)}/json` }, signal);
+  }
+
+  /** Whether an ended container of a task is known to have got no signal from the engine. */
+  async wasUnsignalled({ Id, State }: ContainerInspect, signal: AbortSignal): Promise<boolean> {
+    try {
+      return await within(this.clock, LAST_EVENTS_MS, signal, (limited) =>
+        this.#unsignalled.has(this.client, Id, State.FinishedAt ?? '', limited),
+      );
+    } catch (error) {
+      signal.throwIfAborted();
+      this.log.debug({ error: errorText(error) }, 'cannot read the last events of a container');
+      return false;
+    }
   }
 
   close(): void {

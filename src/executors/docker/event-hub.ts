@@ -2,6 +2,7 @@ import { attachmentsOf } from '../../api/index.js';
 import { canceled, errorText, sleep } from '../../base/index.js';
 import type { Clock, Logger, WakeUp } from '../../base/index.js';
 import { jsonMessages, type DockerClient, type EngineEvent } from '../../platform/docker-client/index.js';
+import { ALL_EVENTS, type Unsignalled } from './signals.js';
 
 /** Wait before a lost event stream is opened again, in milliseconds. */
 const RECONNECT_MS = 500;
@@ -18,7 +19,7 @@ export const TASK_EVENTS: EventKind = {
   filters: {
     type: ['container'],
     label: ['com.docker.swarm.task'],
-    event: ['start', 'die', 'destroy', 'health_status'],
+    event: ['start', 'kill', 'die', 'destroy', 'health_status'],
   },
   keysOf: ({ Actor }) => [Actor.Attributes['name'] ?? ''],
 };
@@ -54,6 +55,7 @@ export class EventHub {
     readonly clock: Clock,
     readonly log: Logger,
     readonly kind: EventKind,
+    private readonly unsignalled?: Unsignalled,
   ) {}
 
   /** Notifies `wakeUp` of every event with this key, until disposed. */
@@ -80,16 +82,18 @@ export class EventHub {
   async #run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
-        const query = { filters: JSON.stringify(this.kind.filters) };
+        const query = { filters: JSON.stringify(this.kind.filters), ...(this.unsignalled && { since: ALL_EVENTS }) };
         const chunks = await this.client.open({ method: 'GET', path: '/events', query }, signal);
         // Events from before the stream was open are missed, so all listeners must check.
         this.#notifyAll();
         for await (const event of jsonMessages<EngineEvent>(chunks)) {
+          this.unsignalled?.observe(event);
           for (const key of this.kind.keysOf(event)) this.#notify(key);
         }
       } catch (error) {
         if (!signal.aborted) this.log.debug({ error: errorText(error) }, 'the event stream of the engine ended');
       }
+      this.unsignalled?.clear();
       await sleep(this.clock, RECONNECT_MS, signal).catch(() => undefined);
     }
   }

@@ -58,6 +58,7 @@ describe('a task as a process', () => {
     expect((await linesOf(controller)).sort()).toEqual(['hello\n', 'oops\n']);
     expect(await linesOf(controller, { streams: [LogStream.STDERR] })).toEqual(['oops\n']);
     expect(await controller.containerStatus()).toMatchObject({ pid: 0, exitCode: 0 });
+    expect(await controller.hasEndedByItself()).toBe(true);
   });
 
   it('fails with the exit code of its program', async () => {
@@ -155,6 +156,7 @@ describe('stopping', () => {
     expect(await firstLog(controller)).toBe('ready');
     await controller.shutdown(NEVER);
     expect((await linesOf(controller)).slice(1)).toContain('main\n');
+    expect(await controller.hasEndedByItself()).toBe(false);
     expect(await controller.containerStatus()).toMatchObject({ exitCode: 0, pid: 0 });
   });
 

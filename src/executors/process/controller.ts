@@ -92,6 +92,10 @@ export class ProcessController implements Controller {
     if (exit.kind === 'lost' || exit.code !== 0 || this.#health.status === 'unhealthy') throw this.#failure(exit);
   }
 
+  async hasEndedByItself(): Promise<boolean> {
+    return existsSync(this.#paths.unsignalled);
+  }
+
   async shutdown(signal: AbortSignal): Promise<void> {
     await this.#host.ready();
     if (!(await this.#supervisor.isRunning())) return this.#removeSecrets();

@@ -13,6 +13,8 @@ export interface TaskPaths {
   readonly supervisor: string;
   /** Exists once the task was killed. */
   readonly killed: string;
+  /** Exists once the task has ended without a signal to its supervisor. */
+  readonly unsignalled: string;
   readonly main: string;
   /** In the directory that all tasks share and that is watched for changes. */
   readonly stdout: string;
@@ -52,6 +54,7 @@ export function taskPaths(directories: Directories, taskId: string): TaskPaths {
     probe: join(dir, 'probe'),
     supervisor: join(dir, 'supervisor.json'),
     killed: join(dir, 'killed'),
+    unsignalled: join(dir, 'unsignalled'),
     main: join(dir, 'main'),
     stdout: `${live}.stdout`,
     stderr: `${live}.stderr`,

@@ -126,7 +126,9 @@ async function writeScripts(
 ): Promise<void> {
   const { stdout, stderr, exit, main } = paths;
   const output = discardOutput ? { stdout: '/dev/null', stderr: '/dev/null' } : { stdout, stderr };
-  await writeFile(paths.script, runScript(run, { ...output, exit, main }), { mode: 0o600 });
+  await writeFile(paths.script, runScript(run, { ...output, exit, main, unsignalled: paths.unsignalled }), {
+    mode: 0o600,
+  });
   if (healthCommand === undefined) return;
   await writeFile(paths.probe, commandScript({ ...run, command: healthCommand }), { mode: 0o600 });
 }

@@ -16,7 +16,7 @@ const PLAN = {
   cgroupFiles: ['/cg/procs'],
   oomScoreAdj: 0,
 };
-const FILES = { stdout: '/o', stderr: '/e', exit: '/x', main: '/m' };
+const FILES = { stdout: '/o', stderr: '/e', exit: '/x', main: '/m', unsignalled: '/u' };
 
 /** Default rights for the tests. */
 const PLAIN = { capabilities: undefined, hostname: undefined };
@@ -40,7 +40,7 @@ describe('the script of a supervisor', () => {
       "echo 0 >'/cg/procs'",
       "cd '/some dir'",
       "exec '/bin/echo' 'it'\\''s'",
-      'echo "$?" >\'/x\'',
+      'echo "$code" >\'/x\'',
       'kill -9 0',
     ];
     const places = order.map((part) => script.indexOf(part));

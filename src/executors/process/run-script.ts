@@ -24,15 +24,17 @@ export interface RunFiles {
   readonly stderr: string;
   readonly exit: string;
   readonly main: string;
+  readonly unsignalled: string;
 }
 
 /**
  * The supervisor of one task, as a POSIX shell script. It leads its own session, so that it outlives the agent. It
  * starts when it reads a line; at the end of the input it exits, because the agent is gone. It prints the task's
- * process id, writes the exit code to a file, and finally kills its whole process group, itself included.
+ * process id, notes whether a signal came, writes the exit code to a file, and finally
+ * kills its whole process group, itself included.
  */
 export function runScript(plan: RunPlan, files: RunFiles): string {
-  return `trap : ${TRAPPED.join(' ')}
+  return `trap 'set -- signalled' ${TRAPPED.join(' ')}
 read -r go || exit 0
 (
 exec 3>&1 </dev/null >>${quote(files.stdout)} 2>>${quote(files.stderr)}
@@ -44,7 +46,9 @@ exec 3>&-
 unset go pid rest OLDPWD
 exec ${commandLine(plan)}
 )
-echo "$?" >${quote(files.exit)}
+code=$?
+[ "$#" = 0 ] && true >${quote(files.unsignalled)}
+echo "$code" >${quote(files.exit)}
 kill -9 0
 `;
 }

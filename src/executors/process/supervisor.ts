@@ -147,8 +147,8 @@ export class Supervisor {
   /** Removes all records of the process. */
   async forget(): Promise<void> {
     this.close();
-    const { supervisor, killed, main, exit } = this.paths;
-    await Promise.all([supervisor, killed, main, exit].map((path) => rm(path, { force: true })));
+    const { supervisor, killed, main, exit, unsignalled } = this.paths;
+    await Promise.all([supervisor, killed, main, exit, unsignalled].map((path) => rm(path, { force: true })));
     this.#state = { kind: 'absent' };
   }
 

@@ -1,6 +1,9 @@
 import {
   createdMs,
   effectiveRestart,
+  mayRunOnce,
+  RESTART_LABEL,
+  staysComplete,
   RestartPolicy_RestartCondition,
   taskState,
   TaskState,
@@ -96,6 +99,9 @@ function policyReason({ task, mates }: TaskFacts, service: Service): Reason | un
   }
   if (policy.condition === RestartPolicy_RestartCondition.ON_FAILURE && complete) {
     return { kind: 'restart-policy', text: 'its service restarts tasks only when they fail' };
+  }
+  if (staysComplete(service, task) && mayRunOnce(service)) {
+    return { kind: 'restart-policy', text: `it ended by itself with 0, so it runs once (label ${RESTART_LABEL})` };
   }
   // There were at least this many restarts: older tasks may have been deleted.
   const attempts = mates.filter((mate) => mate.specVersion?.index === task.specVersion?.index).length;

@@ -1,5 +1,6 @@
-import { TaskState, taskState, type Service, type Task } from '../../api/index.js';
+import { staysComplete, TaskState, taskState, type Service, type Task } from '../../api/index.js';
 import { jobIteration } from './mode.js';
+import { lastTask } from './slot.js';
 import { byLastChange, hasStopped, isRunnable } from './task.js';
 
 /** Number of tasks that each slot keeps when the cluster sets no limit. Source: SwarmKit. */
@@ -23,16 +24,29 @@ export function historyLimit(service: Service, clusterLimit: number): number | u
   return limit < 0 ? undefined : limit;
 }
 
-/** Chooses the tasks of a slot that exceed the limit: ended ones, oldest first. */
-export function planReap(tasks: readonly Task[], limit: number | undefined): ReapPlan {
+/**
+ * Chooses the tasks of a slot that exceed the limit: ended ones, oldest first. One that has completed the slot stays, or
+ * the slot would run again.
+ */
+export function planReap(service: Service, tasks: readonly Task[], limit: number | undefined): ReapPlan {
   if (limit === undefined || tasks.length <= limit) return { remove: [], lookAgain: false };
   const over = tasks.length - limit;
   // A failed task that should still run has not been replaced yet. If it were deleted, its orchestrator would miss it.
   const ended = tasks.filter((task) => (hasStopped(task) && !isRunnable(task)) || willNeverRun(task));
+  const result = completionOf(service, tasks);
   return {
-    remove: ended.sort(byLastChange).slice(0, over),
-    lookAgain: tasks.length - ended.length > 1,
+    remove: ended
+      .filter((task) => task !== result)
+      .sort(byLastChange)
+      .slice(0, over),
+    lookAgain: tasks.length - ended.length > (result === undefined ? 1 : 0),
   };
+}
+
+function completionOf(service: Service, [first, ...others]: readonly Task[]): Task | undefined {
+  if (first === undefined || isRunnable(first) || others.some(isRunnable)) return undefined;
+  const last = lastTask([first, ...others], service);
+  return staysComplete(service, last) ? last : undefined;
 }
 
 /**

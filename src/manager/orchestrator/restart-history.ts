@@ -1,11 +1,9 @@
 import { createdAtMs, slotKey, statusTimestampMs } from './task.js';
 import {
   effectiveRestart,
-  isJob,
   msFromDuration,
   RestartPolicy_RestartCondition,
-  TaskState,
-  taskState,
+  staysComplete,
   type Service,
   type Task,
 } from '../../api/index.js';
@@ -71,7 +69,7 @@ export class RestartHistory {
   /** Whether the policy asks for a replacement of this task, which has ended or lost its node. */
   shouldRestart(service: Service, task: Task): boolean {
     const policy = effectiveRestart(task.spec?.restart);
-    if (!conditionHolds(policy.condition, task, isJob(service))) return false;
+    if (policy.condition === RestartPolicy_RestartCondition.NONE || staysComplete(service, task)) return false;
     if (policy.maxAttempts === 0n) return true;
     const history = this.#services.get(task.serviceId)?.get(slotKey(service, task));
     if (history === undefined) return true;
@@ -103,16 +101,4 @@ function restartsWithin(restarts: readonly Restart[], windowMs: number, nowMs: n
     return usedMs >= windowMs;
   });
   return past.slice(first + 1);
-}
-
-function conditionHolds(condition: RestartPolicy_RestartCondition, task: Task, job: boolean): boolean {
-  switch (condition) {
-    case RestartPolicy_RestartCondition.NONE:
-      return false;
-    case RestartPolicy_RestartCondition.ON_FAILURE:
-      return taskState(task) !== TaskState.COMPLETE;
-    case RestartPolicy_RestartCondition.ANY:
-      // A completed job is done, whatever the policy says.
-      return !job || taskState(task) !== TaskState.COMPLETE;
-  }
 }

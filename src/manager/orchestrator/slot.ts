@@ -1,4 +1,13 @@
-import { TaskState, taskState, UpdateStatus_UpdateState, type Service, type Task } from '../../api/index.js';
+import {
+  effectiveRestart,
+  RestartPolicy_RestartCondition,
+  staysComplete,
+  TaskState,
+  taskState,
+  UpdateStatus_UpdateState,
+  type Service,
+  type Task,
+} from '../../api/index.js';
 import type { RestartHistory } from './restart-history.js';
 import { byLastChange, isRunnable } from './task.js';
 
@@ -26,10 +35,23 @@ export function updatableTasks(slot: Slot, service: Service, history: RestartHis
   const [first, ...others] = slot.filter(isRunnable);
   if (first !== undefined) return [first, ...others];
   if (service.updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_STARTED) return undefined;
-  const newest = slot.toSorted(byLastChange).at(-1);
+  const newest = lastTask(slot, service);
   // A slot that was scaled away is no replica, however its task ended.
-  if (newest === undefined || newest.desiredState >= TaskState.REMOVE) return undefined;
+  if (newest.desiredState >= TaskState.REMOVE) return undefined;
   return history.shouldRestart(service, newest) ? undefined : [newest];
+}
+
+/** The task that tells how a slot without a runnable task has ended. */
+export function lastTask(slot: Slot, service: Service): Task {
+  const sorted = slot.toSorted(byLastChange);
+  const last = sorted.at(-1) ?? slot[0];
+  if (effectiveRestart(last.spec?.restart).condition === RestartPolicy_RestartCondition.NONE) return last;
+  // A node that returns reports the end of its task after the replacement has completed.
+  const outlasts = (task: Task): boolean =>
+    staysComplete(service, task) &&
+    task.desiredState < TaskState.REMOVE &&
+    (task.specVersion?.index ?? 0n) >= (last.specVersion?.index ?? 0n);
+  return (last.desiredState < TaskState.REMOVE ? sorted.findLast(outlasts) : undefined) ?? last;
 }
 
 /**

@@ -6,6 +6,7 @@ import {
   RestartPolicy_RestartCondition,
   TaskSchema,
   TaskSpecSchema,
+  ServiceSchema,
   TaskState,
   TaskStatusSchema,
   timestampFromMs,
@@ -236,10 +237,10 @@ describe('planReap', () => {
       task('never', {}, TaskState.PENDING, 2_000),
       task('alive', {}, TaskState.RUNNING, 500),
     ];
-    expect(planReap(tasks, 2).remove.map((each) => each.id)).toEqual(['old', 'never']);
-    expect(planReap(tasks, 0).remove.map((each) => each.id)).toEqual(['old', 'never', 'young']);
-    expect(planReap(tasks, 4).remove).toEqual([]);
-    expect(planReap(tasks, undefined).remove).toEqual([]);
+    expect(planReap(create(ServiceSchema), tasks, 2).remove.map((each) => each.id)).toEqual(['old', 'never']);
+    expect(planReap(create(ServiceSchema), tasks, 0).remove.map((each) => each.id)).toEqual(['old', 'never', 'young']);
+    expect(planReap(create(ServiceSchema), tasks, 4).remove).toEqual([]);
+    expect(planReap(create(ServiceSchema), tasks, undefined).remove).toEqual([]);
   });
 });
 

@@ -139,7 +139,7 @@ class ReaperWork implements Reconciler {
     if (service === undefined) return { remove: [], lookAgain: false };
     const limit = historyLimit(service, this.#clusterLimit);
     const tasks = tasksIn(tx, service, slot.place);
-    return isJob(service) ? planJobReap(service, tasks, limit) : planReap(tasks, limit);
+    return isJob(service) ? planJobReap(service, tasks, limit) : planReap(service, tasks, limit);
   }
 }
 

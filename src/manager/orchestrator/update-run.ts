@@ -1,4 +1,11 @@
-import { TaskState, taskState, UpdateConfig_FailureAction, type Service, type Task } from '../../api/index.js';
+import {
+  staysComplete,
+  TaskState,
+  taskState,
+  UpdateConfig_FailureAction,
+  type Service,
+  type Task,
+} from '../../api/index.js';
 import { monotonicAt, type Instant } from '../../base/index.js';
 import type { ObjectEvent } from '../../store/index.js';
 import type { Slot } from './slot.js';
@@ -59,6 +66,8 @@ export class UpdateRun {
   /** Tasks that this update has created, with the time when they began to run; undefined: not yet. */
   readonly #created = new Map<string, number | undefined>();
   readonly #failed = new Set<string>();
+  /** Created tasks that take the place of a server. */
+  readonly #mustRun = new Set<string>();
   /** Start-first slots whose new task runs, so that the old ones can stop. */
   #relieved: string[] = [];
   /** Start-first slots whose new task has failed. The old ones stay until a replacement runs. */
@@ -101,6 +110,11 @@ export class UpdateRun {
   /** Whether this update has created the task. */
   hasMade(taskId: string): boolean {
     return this.#created.has(taskId);
+  }
+
+  /** Counts the end of a created task as a failure even if the task has completed and is not restarted. */
+  mustRun(taskId: string): void {
+    this.#mustRun.add(taskId);
   }
 
   /** Takes the slots whose turn it is. Call {@link begun} for each of them. */
@@ -203,6 +217,7 @@ export class UpdateRun {
     if (!this.#created.has(task.id) || this.#failed.has(task.id)) return;
     // A task that was told to stop, because its node is drained or lost, says nothing about the new version.
     if (!isRunnable(task)) return;
+    if (staysComplete(this.service, task) && !this.#mustRun.has(task.id)) return;
     const runningSinceMs = this.#created.get(task.id);
     if (runningSinceMs !== undefined && monotonicMs - runningSinceMs > monitorMs) return;
     this.#failed.add(task.id);

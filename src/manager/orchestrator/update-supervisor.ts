@@ -19,6 +19,7 @@ import type { Batch, ObjectEvent, ReadTransaction, WriteTransaction } from '../.
 import type { StoppingTask } from './delayed-starts.js';
 import { isPerNode } from './mode.js';
 import { stoppingOf, tasksIn, type RestartContext, type RestartSupervisor } from './restart-supervisor.js';
+import { replacesServer } from './servers.js';
 import type { Slot } from './slot.js';
 import {
   byLastChange,
@@ -84,7 +85,12 @@ export class UpdateSupervisor {
       unfinished: storedTasks(tx, unfinished),
       now,
     }));
-    this.#runs.set(service.id, new UpdateRun(service, dirty, earlier));
+    const run = new UpdateRun(service, dirty, earlier);
+    batch.update((tx) => {
+      for (const task of earlier.made)
+        if (replacesServer(service, tasksIn(tx, service, task), task.id)) run.mustRun(task.id);
+    });
+    this.#runs.set(service.id, run);
     this.#awake.add(service.id);
   }
 
@@ -259,10 +265,12 @@ export class UpdateSupervisor {
       // The new task has failed and waits for its restart. The old one stays until another one runs.
       if (hasStopped(kept)) return { kind: 'unrelieved' };
       this.restarts.delays.hold(kept.id, { delayMs: 0, waitsFor: [] }, making.monotonicMs);
+      run.mustRun(kept.id);
       return { kind: 'replaced', taskId: kept.id };
     }
     if (kept !== undefined) return this.#keepTask(tx, kept, tasks, making.monotonicMs);
     const created = making.factory.make(place, TaskState.READY);
+    if (replacesServer(run.service, tasks, created.id)) run.mustRun(created.id);
     const waitsFor = run.settings.startFirst ? [] : this.#stop(tx, tasks);
     this.restarts.createHeld(tx, created, { delayMs: 0, waitsFor }, making.monotonicMs);
     return { kind: 'replaced', taskId: created.id };

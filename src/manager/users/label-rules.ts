@@ -28,6 +28,7 @@ export const LABEL_DECISIONS: Readonly<Record<'free' | 'checked' | 'unchanged' |
     api.MOVE_ORDER_LABEL,
     api.PLAN_LABEL,
     api.REBALANCE_LABEL,
+    api.RESTART_LABEL,
     api.STACK_ON_FAILURE_LABEL,
     api.STACK_REVISIONS_LABEL,
     // Managers write these, and clients send them back. They concern only the object itself.

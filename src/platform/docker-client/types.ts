@@ -53,6 +53,7 @@ export interface ContainerInspect {
   readonly Name?: string;
   readonly State: {
     readonly Status: 'created' | 'running' | 'paused' | 'restarting' | 'removing' | 'exited' | 'dead';
+    readonly FinishedAt?: string;
     readonly Pid: number;
     readonly ExitCode: number;
     readonly Error?: string;

@@ -1,4 +1,12 @@
-import { AFTER_LABEL, DATA_LABEL } from '../../../api/index.js';
+import {
+  AFTER_LABEL,
+  DATA_LABEL,
+  hasAbility,
+  NodeRole,
+  RESTART_LABEL,
+  RUN_ONCE_ABILITY,
+  UNLESS_COMPLETED,
+} from '../../../api/index.js';
 import { staysWithData, type Site } from './placement.js';
 import { awaitedBy, isGlobal, isJob, type Member, type Named, type ProjectService } from './project.js';
 import type { Labelled } from './stack-file.js';
@@ -33,9 +41,18 @@ function labelsOf(member: Member, site: Site): Named<string | undefined> {
   const written = deploy?.labels?.[AFTER_LABEL]?.match(/[^\s,]+/g) ?? [];
   return {
     [DATA_LABEL]: staysWithData(member, site) ? 'stay' : undefined,
+    [RESTART_LABEL]: mayRunOnce(member, site) ? UNLESS_COMPLETED : undefined,
     ...deploy?.labels,
     [AFTER_LABEL]: [...new Set([...needed, ...written])].join(',') || undefined,
   };
+}
+
+/** Earlier managers would report the label as a mistake, and refuse it from users with a role. */
+function mayRunOnce(member: Member, { nodes }: Site): boolean {
+  const { restart, deploy } = member.service;
+  if (restart !== undefined || deploy?.restart_policy !== undefined || isJob(member)) return false;
+  const managers = nodes.filter(({ role }) => role === NodeRole.MANAGER);
+  return managers.length > 0 && managers.every((node) => hasAbility(node, RUN_ONCE_ABILITY));
 }
 
 /** Without `restart` a service keeps the default of the swarm, or a lost node would end it for good. */

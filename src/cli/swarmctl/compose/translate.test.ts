@@ -1,6 +1,14 @@
 import { expect, it } from 'vitest';
 
-import { create, DataRecordSchema, NodeSchema, ServiceSchema } from '../../../api/index.js';
+import {
+  abilityLabels,
+  create,
+  DataRecordSchema,
+  NodeRole,
+  NodeSchema,
+  RUN_ONCE_ABILITY,
+  ServiceSchema,
+} from '../../../api/index.js';
 import { localImagesOf } from './builds.js';
 import { rivalsOf, volumesToClaim } from './local-data.js';
 import { withNamedVolumes } from './mounts.js';
@@ -107,6 +115,21 @@ it.each<[string, object, object | undefined]>([
   ['a build', { build: {} }, on('node.platform.arch==x86_64', 'engine.labels.com.swarmkit.can.containers==true')],
 ])('places a service with %s', (_what, service, wanted) => {
   expect(translated({ web: service }).services['web']?.['deploy']).toEqual(wanted);
+});
+
+it.each<[string, object, string[][], boolean]>([
+  ['no restart', {}, [[RUN_ONCE_ABILITY]], true],
+  ['no restart and an earlier manager', {}, [[RUN_ONCE_ABILITY], []], false],
+  ['restart', { restart: 'always' }, [[RUN_ONCE_ABILITY]], false],
+  ['a restart policy', { deploy: { restart_policy: { delay: '1s' } } }, [[RUN_ONCE_ABILITY]], false],
+])('decides by a label alone whether a service with %s may run once', (_what, service, managers, isLabelled) => {
+  const nodes = managers.map((abilities) =>
+    create(NodeSchema, { role: NodeRole.MANAGER, description: { engine: { labels: abilityLabels(abilities) } } }),
+  );
+  const web = { ...service, user: 'app' };
+  const before = translated({ web }).services['web'];
+  const labelled = { ...before, deploy: { labels: { 'com.swarmkit.restart': 'unless-completed' } } };
+  expect(translated({ web }, { ...SITE, nodes }).services['web']).toEqual(isLabelled ? labelled : before);
 });
 
 it('does not take a service away from its files when another manager deploys', () => {

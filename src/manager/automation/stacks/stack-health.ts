@@ -11,6 +11,7 @@ import {
   msFromTimestamp,
   ServiceSpecSchema,
   statusMs,
+  staysComplete,
   TaskState,
   taskState,
   UpdateStatus_UpdateState,
@@ -63,12 +64,12 @@ export function recoveryMs(tx: ReadTransaction, service: Service, nowMs: number)
   const slots = [...Map.groupBy(tasks, ({ slot, nodeId }) => (slot === 0n ? nodeId : slot)).values()];
   // A global service keeps the history of nodes that it has left.
   const counted = service.spec?.mode.case === 'global' ? slots.filter((slot) => slot.some(isWanted)) : slots;
-  const times = counted.flatMap((slot) => slotRecoveryMs(slot, digest, nowMs) ?? []);
+  const times = counted.flatMap((slot) => slotRecoveryMs(service, slot, digest, nowMs) ?? []);
   const allowed = service.spec?.update?.maxFailureRatio ?? 0;
   return Math.fround(times.length / counted.length) > allowed ? times.reduce((a, b) => Math.max(a, b), 0) : undefined;
 }
 
-function slotRecoveryMs(slot: readonly Task[], digest: string, nowMs: number): number | undefined {
+function slotRecoveryMs(service: Service, slot: readonly Task[], digest: string, nowMs: number): number | undefined {
   const tasks = slot.toSorted((a, b) => createdMs(a) - createdMs(b));
   const hasSpec = (task: Task): boolean => taskDigest(task.spec) === digest;
   const failures = tasks.filter((task, index) => hasFailedByItself(task, tasks[index + 1]) && hasSpec(task));
@@ -77,7 +78,8 @@ function slotRecoveryMs(slot: readonly Task[], digest: string, nowMs: number): n
   if (failed === undefined || lifeMs(failed, nowMs) >= (isRepeated ? EARLY_AGAIN_MS : EARLY_MS)) return undefined;
   const at = tasks.indexOf(failed);
   const neededMs = Math.max(STEADY_MS, RECOVERY_FACTOR * lifeMs(failed, nowMs));
-  return tasks.slice(at + 1).some((task) => hasSpec(task) && lifeMs(task, nowMs) >= neededMs) ? undefined : neededMs;
+  const isProof = (task: Task): boolean => staysComplete(service, task) || lifeMs(task, nowMs) >= neededMs;
+  return tasks.slice(at + 1).some((task) => hasSpec(task) && isProof(task)) ? undefined : neededMs;
 }
 
 /** A task that fails after it was replaced had been told to stop, or had lost its node. */

@@ -1,10 +1,17 @@
 import {
   CRON_LABEL,
+  effectiveRestart,
+  hasFailed,
   hasRolledItselfBack,
   imageOfSpec,
+  isComplete,
   isJob,
   isPaused,
   isUpdating,
+  NodeSpec_Availability,
+  RestartPolicy_RestartCondition,
+  staysComplete,
+  TaskState,
   updateWait,
   upstreamOf,
   waitFor,
@@ -18,7 +25,7 @@ import {
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { jobSlotState } from '../job-progress.js';
 import { isPerNode, jobIteration, replicas } from '../mode.js';
-import { groupTasks } from '../slot.js';
+import { groupTasks, lastTask, type Slot } from '../slot.js';
 import { isInvalidNode, isRunnable, isUp, slotKey } from '../task.js';
 import { isSameImage } from './left-images.js';
 
@@ -63,18 +70,47 @@ function jobObstacle(job: Service, tasks: readonly Task[], waiter: Waiter): Obst
   return states.filter((state) => state === 'complete').length >= wanted ? undefined : 'busy';
 }
 
-function serviceObstacle(service: Service, tasks: readonly Task[], { tx, check }: Waiter): Obstacle | undefined {
+function serviceObstacle(service: Service, tasks: readonly Task[], waiter: Waiter): Obstacle | undefined {
   // What it waits for is judged directly, and may be mended already.
   if (updateWait(service) !== undefined) return 'busy';
   if (isPaused(service) || hasRolledItselfBack(service)) return 'updateFailed';
-  if (isUpdating(service)) return 'busy';
-  const isReady = (task: Task): boolean => {
-    const node = tx.get('node', task.nodeId);
-    return isUp(task) && !isInvalidNode(node) && !check.isDirty(service, task, node);
-  };
-  const slots = [...groupTasks(tasks.filter(isRunnable), (task) => slotKey(service, task)).values()];
-  const wanted = isPerNode(service) ? Math.max(1, slots.length) : replicas(service);
-  return slots.filter((slot) => slot.some(isReady)).length >= wanted ? undefined : 'busy';
+  const kept = tasks.filter(({ desiredState }) => desiredState < TaskState.REMOVE);
+  const slots = [...groupTasks(kept, (task) => slotKey(service, task)).values()];
+  const states = slots.flatMap((slot) => slotState(service, slot, waiter) ?? []);
+  const wanted = isPerNode(service) ? Math.max(1, states.length) : replicas(service);
+  const count = (state: SlotState): number => states.filter((each) => each === state).length;
+  // An update may still watch its last task, although that has completed.
+  if (isUpdating(service)) return wanted > 0 && count('complete') >= wanted ? undefined : 'busy';
+  if (count('up') + count('complete') >= wanted) return undefined;
+  return count('givenUp') > 0 ? 'failed' : 'busy';
+}
+
+type SlotState = 'busy' | 'up' | 'complete' | 'givenUp';
+
+/** Undefined for a node on which a global service has nothing to do. */
+function slotState(service: Service, slot: Slot, waiter: Waiter): SlotState | undefined {
+  const { tx, check } = waiter;
+  const isPresent = (task: Task): boolean => !check.isDirty(service, task, tx.get('node', task.nodeId));
+  if (slot.some(isRunnable)) {
+    return slot.some((task) => isUp(task) && !isInvalidNode(tx.get('node', task.nodeId)) && isPresent(task))
+      ? 'up'
+      : 'busy';
+  }
+  const last = lastTask(slot, service);
+  if (staysComplete(service, last) && isPresent(last)) return 'complete';
+  if (isPerNode(service)) {
+    const isPausedThere = tx.get('node', last.nodeId)?.spec?.availability === NodeSpec_Availability.PAUSE;
+    if (isPausedThere || !isWantedOn(last.nodeId, service, waiter)) return undefined;
+  }
+  if (!isPresent(last) || !hasGivenUp(service, last)) return 'busy';
+  return isComplete(last) ? 'complete' : 'givenUp';
+}
+
+/** For the last task of a slot. A restart is written with the end of a task, but not if a global service lost the node. */
+function hasGivenUp(service: Service, last: Task): boolean {
+  const { condition, maxAttempts } = effectiveRestart(last.spec?.restart);
+  if (condition === RestartPolicy_RestartCondition.NONE) return true;
+  return maxAttempts > 0n && (!isPerNode(service) || hasFailed(last) || isComplete(last));
 }
 
 function isWantedOn(nodeId: string, job: Service, { tx, check }: Waiter): boolean {

@@ -1,0 +1,28 @@
+import {
+  containerOfSpec,
+  createdMs,
+  mayRunOnce,
+  TaskState,
+  taskState,
+  type Service,
+  type Task,
+} from '../../api/index.js';
+import { updateSettings } from './update-settings.js';
+
+/**
+ * Whether an update puts the task in the place of one that was meant to go on. Then an end with 0 is a failure, such as
+ * a wrong command that prints its usage.
+ */
+export function replacesServer(service: Service, slot: readonly Task[], taskId: string): boolean {
+  const others = slot.filter(({ id }) => id !== taskId).sort((a, b) => createdMs(a) - createdMs(b));
+  const last = others.find((task) => taskState(task) === TaskState.RUNNING) ?? others.at(-1);
+  if (last === undefined || (taskState(last) !== TaskState.RUNNING && taskState(last) !== TaskState.SHUTDOWN))
+    return false;
+  // What runs once may be updated while it hangs, or between two failures.
+  return !mayRunOnce(service) || looksLikeServer(service);
+}
+
+function looksLikeServer(service: Service): boolean {
+  const [test = 'NONE'] = containerOfSpec(service.spec?.task)?.healthcheck?.test ?? [];
+  return test !== 'NONE' || (service.spec?.endpoint?.ports.length ?? 0) > 0 || updateSettings(service, 0).startFirst;
+}
