@@ -28,7 +28,7 @@ import { LocalChannel, type BoundService, type PeerIdentity } from '../../src/rp
 import { SimClock } from '../../src/sim/clock.js';
 import { SimExecutor, type SimScripts } from '../../src/sim/executor.js';
 import { Observer, type StoreWatcher } from '../../src/sim/observer.js';
-import { MemoryStore } from '../../src/store/index.js';
+import { MemoryStore, type Proposer } from '../../src/store/index.js';
 import { PlacementRules } from './placement-rules.js';
 import { RolloutRules } from './rollout-rules.js';
 import { TaskRules } from './task-rules.js';
@@ -62,7 +62,7 @@ interface Host {
  */
 export class ServiceWorld {
   readonly clock = new SimClock();
-  readonly store = new MemoryStore({}, { clock: this.clock });
+  readonly store: MemoryStore;
   /** Behaviour of each task. */
   script: SimScripts = () => ({});
   readonly placement = new PlacementRules();
@@ -76,7 +76,8 @@ export class ServiceWorld {
   #failure: { readonly error: unknown } | undefined;
 
   /** @param watchers additional watchers. The rules for tasks, placement and rollouts are always checked. */
-  constructor(watchers: readonly StoreWatcher[]) {
+  constructor(watchers: readonly StoreWatcher[], proposer?: Proposer) {
+    this.store = new MemoryStore({}, { clock: this.clock, ...(proposer && { proposer }) });
     const wasGiven = (nodeId: string, taskId: string): boolean => this.#given.has(`${nodeId} ${taskId}`);
     const rules = [new TaskRules({ clock: this.clock, wasGiven }), this.placement, this.rollouts];
     this.#observer = new Observer([...watchers, ...rules], (error) => (this.#failure ??= { error }));

@@ -5,6 +5,7 @@ import type { Program } from '../../src/sim/machine.js';
 import { runAutomation } from './automation.js';
 import { runCrowd, SMALL_CROWD } from './crowd.js';
 import { runData } from './data/scenario.js';
+import { runDeployments } from './deployments/scenario.js';
 import { earlierProgram } from './earlier-program.js';
 import { runMigrations } from './mistakes/migrations/scenario.js';
 import { runMistakes } from './mistakes/scenario.js';
@@ -32,6 +33,7 @@ export const SIMULATORS: Readonly<Record<string, Simulator>> = {
   automation: runAutomation,
   mistakes: runMistakes,
   migrations: runMigrations,
+  deployments: runDeployments,
   data: runData,
   crowds: (options) => runCrowd({ ...SMALL_CROWD, ...options }),
   volumes: ({ seed, tailLines }) => runVolumeScenario(seed, tailLines),

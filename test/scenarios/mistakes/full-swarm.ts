@@ -1,9 +1,9 @@
 import { Operator } from '../../../src/api/index.js';
 import { NEVER } from '../../../src/base/index.js';
 import { readFindings } from '../../../src/manager/findings/index.js';
-import { createClient } from '../../../src/rpc/index.js';
+import { createClient, type RpcChannel } from '../../../src/rpc/index.js';
 import { SimCluster } from '../../../src/sim/cluster.js';
-import { CONTROL_SOCKET } from '../../../src/sim/machine.js';
+import { CONTROL_SOCKET, type SimMachine } from '../../../src/sim/machine.js';
 import type { Swarm, SwarmOptions } from './swarm.js';
 
 const MANAGERS = 3;
@@ -14,12 +14,16 @@ export function fullSwarm({ seed, script, watcher }: SwarmOptions): Swarm {
   const serve = (count: number): Promise<void> =>
     cluster.until(() => cluster.leader !== undefined && cluster.serving.length === count, 60_000, 'managers serve');
   let turn = 0;
+  const channels = new Map<SimMachine, RpcChannel>();
+  const dial = (machine: SimMachine): void =>
+    void channels.set(machine, cluster.network.host(machine.host).dialSocket(CONTROL_SOCKET));
   return {
     clock: cluster.clock,
     async start() {
       for (let count = 0; count < MANAGERS; count++) {
         const machine = count === 0 ? cluster.addManager() : cluster.addPeerManager();
         await cluster.wait(machine.life?.node.ready ?? Promise.resolve());
+        dial(machine);
       }
     },
     async addWorker() {
@@ -32,6 +36,8 @@ export function fullSwarm({ seed, script, watcher }: SwarmOptions): Swarm {
     },
     pass: (ms) => cluster.step(ms),
     call: (ask) => cluster.wait(ask(cluster.control())),
+    store: () => cluster.store,
+    channel: (seat) => [...channels.values()][seat % MANAGERS] as RpcChannel,
     async findings() {
       const { host } = cluster.serving[turn++ % MANAGERS] ?? cluster.manager;
       const channel = cluster.network.host(host).dialSocket(CONTROL_SOCKET);
@@ -45,6 +51,7 @@ export function fullSwarm({ seed, script, watcher }: SwarmOptions): Swarm {
       for (const machine of killed) cluster.crash(machine, 'process', { kind: 'kept' });
       await cluster.step(gapMs);
       for (const machine of killed) cluster.start(machine);
+      for (const machine of killed) dial(machine);
       await serve(MANAGERS);
     },
   };

@@ -43,13 +43,13 @@ export const ORDER_CHECKS = [
 export type Check = (typeof CHECKS | typeof ORDER_CHECKS)[number];
 
 /** The time, the trace, and what the rules have judged. */
-export class Journal {
-  readonly #cases: ReadonlyMap<Check, Set<string>>;
+export class Journal<C extends string = Check> {
+  readonly #cases: ReadonlyMap<C, Set<string>>;
 
   constructor(
     private readonly clock: () => Clock,
     private readonly write: Note | undefined,
-    checks: readonly Check[] = CHECKS,
+    checks: readonly C[],
   ) {
     this.#cases = new Map(checks.map((check) => [check, new Set()]));
   }
@@ -71,12 +71,12 @@ export class Journal {
    * @param subject names the case, which counts once however often it is judged.
    * @throws Error unless the check holds.
    */
-  judge(check: Check, subject: string, holds: boolean, otherwise: string): void {
+  judge(check: C, subject: string, holds: boolean, otherwise: string): void {
     if (!holds) throw new Error(`[${check}] at ${seconds(this.nowMs)}, ${subject}: ${otherwise}`);
     this.#cases.get(check)?.add(subject);
   }
 
-  counts(): ReadonlyMap<Check, number> {
+  counts(): ReadonlyMap<C, number> {
     return new Map([...this.#cases].map(([check, cases]) => [check, cases.size]));
   }
 }

@@ -2,22 +2,28 @@ import { Control } from '../../../src/api/index.js';
 import { NEVER, SILENT_LOGGER } from '../../../src/base/index.js';
 import { FindingsWatch } from '../../../src/manager/findings/index.js';
 import { createClient } from '../../../src/rpc/index.js';
+import { FakeLog } from '../../../src/store/test-log.js';
 import { ServiceWorld } from '../service-world.js';
 import type { Swarm, SwarmOptions } from './swarm.js';
 
 /** The components of a leader and two agents, without Raft and network. A new leader knows only the store. */
-export function lightSwarm({ script, watcher }: SwarmOptions): Swarm {
-  const world = new ServiceWorld([watcher]);
+export function lightSwarm({ script, watcher, hasLimits }: SwarmOptions): Swarm {
+  const world = new ServiceWorld(
+    [watcher],
+    hasLimits === true ? new FakeLog({ automatic: true, head: 0n }) : undefined,
+  );
   const { store, clock } = world;
   const newWatch = (): FindingsWatch =>
     new FindingsWatch({ store, clock, log: SILENT_LOGGER, examine: async () => [] });
   let watch = newWatch();
   let added = 0;
+  let channel = world.channel();
   world.script = script;
   return {
     clock,
     async start() {
       await world.start([watch]);
+      channel = world.channel();
       for (const name of ['w1', 'w2']) await world.addNode(name, {}, {});
     },
     async addWorker() {
@@ -27,12 +33,16 @@ export function lightSwarm({ script, watcher }: SwarmOptions): Swarm {
     },
     pass: (ms) => world.pass(ms),
     call: (ask) => world.wait(ask(createClient(Control, world.channel()))),
+    store: () => store,
+    channel: () => channel,
     findings: () => world.wait(watch.list(NEVER)),
     async changeLeader(gapMs) {
+      channel.close();
       await world.stepDown();
       await world.pass(gapMs);
       watch = newWatch();
       world.lead([watch]);
+      channel = world.channel();
     },
   };
 }

@@ -3,7 +3,7 @@ import { chooseApps } from './apps.js';
 import { checkAsked } from './asked-rule.js';
 import { Dice } from './dice.js';
 import { fullSwarm } from './full-swarm.js';
-import { Journal, seconds, type Check } from './journal.js';
+import { CHECKS, Journal, seconds, type Check } from './journal.js';
 import { Knowledge } from './knowledge.js';
 import { lightSwarm } from './light-swarm.js';
 import { ScheduleRule } from './schedule-rule.js';
@@ -54,7 +54,7 @@ class Scenario {
 
   constructor(seed: number, note: Note | undefined) {
     this.#dice = new Dice(seed);
-    this.#known = new Knowledge(new Journal(() => this.#swarm.clock, note));
+    this.#known = new Knowledge(new Journal(() => this.#swarm.clock, note, CHECKS));
     const witness = new Witness(this.#known);
     const newSwarm = seed % FULL_EVERY === 0 ? fullSwarm : lightSwarm;
     this.#swarm = newSwarm({ seed, script: this.#known.containers.script, watcher: witness });
