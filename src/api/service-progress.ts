@@ -56,7 +56,7 @@ export function judgeProgress(view: ServiceView, aim: Aim): Progress {
   const nodes = new Map(view.nodes.map((node) => [node.id, node]));
   const check = new DirtyCheck();
   const dirty = (task: Task): boolean => check.isDirty(service, task, nodes.get(task.nodeId));
-  const slots = slotsOf(tasks, dirty);
+  const slots = slotsOf(view, dirty);
   const wantedNodes = nodesOfGlobal(view);
   const desired = wantedNodes?.size ?? declaredTasks(service);
   const running = count(slots, ({ current }) => current.some(isRunning));
@@ -111,8 +111,8 @@ function isDone(task: Task | undefined, service: Service, wantedNodes: ReadonlyS
   return task.desiredState > TaskState.COMPLETE || staysComplete(service, task);
 }
 
-function slotsOf(tasks: readonly Task[], dirty: (task: Task) => boolean): readonly Slot[] {
-  return [...tasksByReplica(tasks).values()].map((inSlot) => {
+function slotsOf({ service, tasks }: ServiceView, dirty: (task: Task) => boolean): readonly Slot[] {
+  return [...tasksByReplica(service, tasks).values()].map((inSlot) => {
     // The same spec may have run before. What came of it then does not count once another one has had its turn.
     const at = inSlot.findIndex(dirty);
     const latest = at < 0 ? inSlot : inSlot.slice(0, at);
@@ -126,9 +126,11 @@ function slotsOf(tasks: readonly Task[], dirty: (task: Task) => boolean): readon
 }
 
 /** The tasks of one service by their slot, or by their node if they have none. Newest first. */
-export function tasksByReplica(tasks: readonly Task[]): ReadonlyMap<string, readonly Task[]> {
+export function tasksByReplica({ spec }: Service, tasks: readonly Task[]): ReadonlyMap<string, readonly Task[]> {
   const sorted = tasks.toSorted((a, b) => Number(a.slot - b.slot) || createdMs(b) - createdMs(a));
-  return Map.groupBy(sorted, (task) => (task.slot === 0n ? task.nodeId : task.slot.toString()));
+  // The slots of a replicated job count from 0, and its next attempt may run on another node.
+  const hasSlots = spec?.mode.case === 'replicatedJob';
+  return Map.groupBy(sorted, (task) => (task.slot === 0n && !hasSlots ? task.nodeId : task.slot.toString()));
 }
 
 function headlineOf(

@@ -74,7 +74,7 @@ export function judgeService(member: DeployedService, sight: Sight, course: Cour
   const running = tasks.current.filter(tasks.isSteady).length;
   const counted = {
     ...member,
-    ...mostEnds(member, tasks.ended),
+    ...mostEnds(member, tasksByReplica(service, tasks.ended)),
     summary: isOwn ? summaryOf(progress, member) : `old version ${progress.headline}`,
     wanted: desiredTasks(view),
     running,
@@ -133,9 +133,12 @@ function hasHealthCheck({ spec }: Pick<Task, 'spec'>): boolean {
 }
 
 /** The task history is shorter than the number of ends that counts, so the record remembers them. */
-function mostEnds(known: DeployedService, ended: readonly Task[]): Pick<DeployedService, 'endedSlot' | 'endedTaskIds'> {
+function mostEnds(
+  known: DeployedService,
+  ended: ReadonlyMap<string, readonly Task[]>,
+): Pick<DeployedService, 'endedSlot' | 'endedTaskIds'> {
   let most = { endedSlot: known.endedSlot, endedTaskIds: known.endedTaskIds };
-  for (const [slot, tasks] of tasksByReplica(ended)) {
+  for (const [slot, tasks] of ended) {
     const ids = new Set([
       ...(slot === known.endedSlot ? known.endedTaskIds : []),
       ...tasks.map(({ id }) => id).reverse(),

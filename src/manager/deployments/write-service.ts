@@ -77,7 +77,7 @@ export function writeService(tx: WriteTransaction, declared: ServiceSpec, writer
     return { action, detail: 'it has failed, and is tried again', member: store(REPEATED) };
   // Its last update has failed, which holds back those who start after it.
   if (hasRolledItselfBack(before)) return { action, member: store(UNCHANGED) };
-  const detail = hasCompleted(tasks) ? 'it has completed, and does not run again' : '';
+  const detail = hasCompleted(before, tasks) ? 'it has completed, and does not run again' : '';
   return { action, detail, member: deployedService(before, UNCHANGED) };
 }
 
@@ -89,11 +89,11 @@ function hasGivenUp(service: Service, tasks: readonly Task[]): boolean {
     const ended = replica.find(hasEndedItself);
     return ended !== undefined && hasFailed(ended) && !replica.some(isRunning);
   };
-  return [...tasksByReplica(tasks).values()].some(isFailing) && (isPaused(service) || !tasks.some(isRunning));
+  return [...tasksByReplica(service, tasks).values()].some(isFailing) && (isPaused(service) || !tasks.some(isRunning));
 }
 
-function hasCompleted(tasks: readonly Task[]): boolean {
-  const newest = [...tasksByReplica(tasks).values()].flatMap((replica) => replica.slice(0, 1));
+function hasCompleted(service: Service, tasks: readonly Task[]): boolean {
+  const newest = [...tasksByReplica(service, tasks).values()].flatMap((replica) => replica.slice(0, 1));
   return newest.length > 0 && newest.every((task) => hasEndedItself(task) && isComplete(task));
 }
 

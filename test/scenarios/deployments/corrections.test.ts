@@ -1,0 +1,44 @@
+import { expect, it } from 'vitest';
+
+import { Dice } from '../mistakes/dice.js';
+import { lightSwarm } from '../mistakes/light-swarm.js';
+import { judgeHistory, wayBackOf } from './rules.js';
+import { resultOf, type Command } from './shell.js';
+import { FIRST_FILE, type StackFile, type Style } from './stack-file.js';
+import { Stage } from './stage.js';
+
+const PLAIN: Style = {
+  hasHealthChecks: false,
+  goesBack: false,
+  isLarge: false,
+  retries: false,
+  failureAction: 'PAUSE',
+  order: 'STOP_FIRST',
+};
+
+type Edit = Partial<Omit<StackFile, 'programs'> & StackFile['programs']>;
+
+/** A swarm in which the first release runs. The rules of the simulator judge it after each command. */
+async function shop(style: Partial<Style> = {}, first: Edit = {}) {
+  const stage = new Stage(new Dice(1), { ...PLAIN, ...style }, (options) => lightSwarm({ ...options, seed: 1 }));
+  let release = 0;
+  const begin = (edit: Edit, prune = true): Command => {
+    const file = { ...FIRST_FILE, ...edit, release: ++release, programs: { ...FIRST_FILE.programs, ...edit } };
+    return stage.shell.deploy('ann', { file, prune, takeOver: false });
+  };
+  const end = async (command: Command): Promise<Command> => {
+    await stage.until(() => command.exitCode !== undefined, 120_000);
+    judgeHistory(stage.facts);
+    return command;
+  };
+  const deploy = (edit: Edit, prune = true): Promise<Command> => end(begin(edit, prune));
+  const run = (line = ''): Promise<Command> => end(stage.shell.run('ann', line));
+  await stage.start();
+  expect(resultOf(await deploy(first))).toContain('shop is deployed');
+  return { stage, begin, end, deploy, run };
+}
+
+it('waits for the second attempt of a migration, which runs on another node', async () => {
+  const { deploy } = await shop({ retries: true });
+  expect(resultOf(await deploy({ migrate: 'flaky' }))).toContain('shop is deployed');
+});
