@@ -19,6 +19,7 @@ import {
   UpdateConfig_FailureAction,
   UpdateStatus_UpdateState,
   waitOf,
+  type Aim,
   type DeployedService,
   type Node,
   type Progress,
@@ -69,7 +70,7 @@ export function judgeService(member: DeployedService, sight: Sight, course: Cour
   if (!isOwn && !hasRolledItselfBack(service)) return { ...member, state: OVERTAKEN, reason: 'it was changed again' };
   const tasks = sortTasks(member, service, isOwn, sight, course);
   const view = { service: withoutSpareMonitoring(service, course), tasks: tasks.all, nodes: [...sight.nodes.values()] };
-  const progress = judgeProgress(view, member.isJob ? 'end' : 'forward');
+  const progress = judgeProgress(view, aimOf(member, service, isOwn));
   const steady = tasks.all.filter((task) => tasks.isSteady(task) && task.desiredState <= TaskState.COMPLETE);
   const running = tasks.current.filter(tasks.isSteady).length;
   const counted = {
@@ -83,7 +84,14 @@ export function judgeService(member: DeployedService, sight: Sight, course: Cour
   return { ...counted, ...verdictOf(counted, service, tasks, progress) };
 }
 
-function judgeRemoval(member: DeployedService, { tasksOf, nodes }: Sight): DeployedService {
+/** A service that has rolled itself back to the deployed spec has not failed in this deployment. */
+function aimOf({ isJob }: DeployedService, service: Service, isOwn: boolean): Aim {
+  if (isJob) return 'end';
+  return isOwn && hasRolledItselfBack(service) ? 'rollback' : 'forward';
+}
+
+function judgeRemoval(member: DeployedService, sight: Sight): DeployedService {
+  const { tasksOf, nodes } = sight;
   const isLeft = (task: Task): boolean =>
     isStopping({ ...task, desiredState: TaskState.REMOVE }, nodes.get(task.nodeId));
   const isGone = !tasksOf(member.serviceId).some(isLeft);

@@ -38,6 +38,12 @@ async function shop(style: Partial<Style> = {}, first: Edit = {}) {
   return { stage, begin, end, deploy, run };
 }
 
+it('rolls a stack back in which a service has rolled itself back already', async () => {
+  const { deploy, run } = await shop({ failureAction: 'ROLLBACK' });
+  const failed = await deploy({ web: 'crashes' });
+  expect(resultOf(await run(wayBackOf(failed)))).toContain('shop is rolled back');
+});
+
 it('waits for the second attempt of a migration, which runs on another node', async () => {
   const { deploy } = await shop({ retries: true });
   expect(resultOf(await deploy({ migrate: 'flaky' }))).toContain('shop is deployed');
