@@ -20,7 +20,8 @@ import { counted, failedPrecondition, invalidArgument } from './errors.js';
 /** Refuses a stored service that refers to objects that are gone, or publishes a port of another service. */
 export function checkStored(tx: ReadTransaction, spec: ServiceSpec, serviceId: string): void {
   checkNetworks(tx, spec);
-  checkPorts(tx, spec, serviceId);
+  // The allocator has not yet taken a port from a service whose spec gives it up in the same transaction.
+  checkPorts(tx, spec, serviceId, (other) => other.spec);
   checkIngress(tx, spec);
   checkReferences(tx, spec);
 }

@@ -44,6 +44,12 @@ it('rolls a stack back in which a service has rolled itself back already', async
   expect(resultOf(await run(wayBackOf(failed)))).toContain('shop is rolled back');
 });
 
+it('goes back although a port has moved to another service', async () => {
+  const { deploy, run } = await shop();
+  const failed = await deploy({ portAt: 'worker', worker: 'crashes' });
+  expect(resultOf(await run(wayBackOf(failed)))).toContain('port 80/tcp -> shop_web:80');
+});
+
 it('waits for the second attempt of a migration, which runs on another node', async () => {
   const { deploy } = await shop({ retries: true });
   expect(resultOf(await deploy({ migrate: 'flaky' }))).toContain('shop is deployed');
