@@ -87,8 +87,13 @@ export function deployedBy({ origin, user, order }: Deployment): string {
 }
 
 /** The command that undoes the deployment; undefined if nothing ran before it. */
-export function wayBackCommand({ stack, wayBack }: Deployment, program = 'swarmctl'): string | undefined {
-  return wayBack === 0 ? undefined : `${program} stack rollback ${stack} --to ${wayBack}`;
+export function wayBackCommand(
+  { stack, wayBack, wayBackPrunes }: Deployment,
+  program = 'swarmctl',
+): string | undefined {
+  return wayBack === 0
+    ? undefined
+    : `${program} stack rollback ${stack} --to ${wayBack}${wayBackPrunes ? ' --prune' : ''}`;
 }
 
 /** What runs of a service, as the end of a sentence that begins with its name. Undefined if it needs no tasks. */

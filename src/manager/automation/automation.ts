@@ -19,7 +19,7 @@ import { checkLabelRules, checkPayload, checkService } from './problems.js';
 import { withPresentData } from './references.js';
 import { keptByRequest } from './request-labels.js';
 import { goBack, goBackIfWanted, withoutRollback } from './stacks/stack-requests.js';
-import type { RestoreDeps } from './stacks/stack-restore.js';
+import type { Restore, RestoreDeps } from './stacks/stack-restore.js';
 import type { StackRevision } from './stacks/stack-revision.js';
 import { StackRevisions } from './stacks/stacks.js';
 
@@ -102,8 +102,8 @@ export class Automation {
   }
 
   /** Rolls the stack back, and returns the revision that it has gone back to. */
-  goBack(tx: WriteTransaction, stack: string, revision: number): StackRevision {
-    return goBack(tx, { stack, wish: String(revision) }, this.#restoring);
+  goBack(tx: WriteTransaction, stack: string, revision: number, makeRoom: Restore['makeRoom']): StackRevision {
+    return goBack(tx, { stack, wish: String(revision), makeRoom }, this.#restoring);
   }
 
   beforeRemoval(tx: WriteTransaction, service: Service): void {

@@ -154,7 +154,13 @@ export class DeploymentServer implements Component {
     return this.#accept({ ...request, takeOver: true }, Deployment_Origin.ROLLBACK, signal, (tx, begun) => {
       permitsOf(tx, user, stack)?.rollback(revision);
       const before = new Map(servicesOfStack(tx, stack).map((service) => [service.id, digestOf(service)]));
-      const names = new Set(servicesIn(automation.goBack(tx, stack, revision)).map(nameOf));
+      let pruned = begun;
+      const target = automation.goBack(tx, stack, revision, (wanted) => {
+        const kept = servicesIn(wanted).map(nameOf);
+        const removed = prune ? undeclared(tx, stack, []).filter((name) => !kept.includes(name)) : [];
+        pruned = writeItems(tx, begun, removed.map(removalOf), this.#deps);
+      });
+      const names = new Set(servicesIn(target).map(nameOf));
       // Jobs do not go back, so what came of their last run is no part of this.
       const services = servicesOfStack(tx, stack)
         .filter((service) => names.has(nameOf(service)) && !isJob(service))
@@ -165,12 +171,7 @@ export class DeploymentServer implements Component {
             digest === undefined ? CREATED : digest === digestOf(service) ? UNCHANGED : UPDATED,
           );
         });
-      const removals = prune
-        ? undeclared(tx, stack, [])
-            .filter((name) => !names.has(name))
-            .map(removalOf)
-        : [];
-      return this.#finish(tx, writeItems(tx, { ...begun, services }, removals, this.#deps));
+      return this.#finish(tx, { ...pruned, services: [...pruned.services, ...services] });
     });
   }
 

@@ -50,6 +50,17 @@ it('goes back although a port has moved to another service', async () => {
   expect(resultOf(await run(wayBackOf(failed)))).toContain('port 80/tcp -> shop_web:80');
 });
 
+it('removes renamed services on the way back, and never starts a database beside its twin', async () => {
+  const { deploy, run } = await shop({}, { portAt: 'worker' });
+  const failed = await deploy({ dbName: 'pg', workerName: 'jobs', portAt: 'worker', migrate: 'fails' });
+  expect(wayBackOf(failed)).toBe('stack rollback shop --to 1 --prune');
+  expect(resultOf(await run(wayBackOf(failed)))).toContain('port 80/tcp -> shop_worker:80');
+  await deploy({ dbName: 'pg' });
+  expect(resultOf(await run('stack rollback shop'))).toContain(
+    'shop_db would write to volume shop_data beside shop_pg',
+  );
+});
+
 it('waits for the second attempt of a migration, which runs on another node', async () => {
   const { deploy } = await shop({ retries: true });
   expect(resultOf(await deploy({ migrate: 'flaky' }))).toContain('shop is deployed');

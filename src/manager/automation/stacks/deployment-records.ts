@@ -15,7 +15,7 @@ import { deploymentsOf, putDeployment, removeDeployment, type WriteTransaction }
 import { digestOf } from './stack-deployments.js';
 import type { StackView } from './stack-plan.js';
 import { recordIn, recordResource, type Member, type StackRecord } from './stack-record.js';
-import { defaultTarget } from './stack-restore.js';
+import { wayBackOf } from './stack-restore.js';
 import { nameOf, revisionsOf } from './stack-revision.js';
 
 /** Records that stay besides the last one of each revision. */
@@ -57,13 +57,15 @@ export function recordSeries(tx: WriteTransaction, random: Random, stack: string
       ? create(DeployedServiceSchema, { name: member.name, serviceId, change: REMOVED })
       : deployedService(service, changeOf(member, service));
   });
+  const { wayBack, wayBackPrunes } = known ?? wayBackOf(tx, revisions, services);
   const deployment = create(DeploymentSchema, {
     stack,
     number,
     origin: originOf(record),
     startedAt: known?.startedAt ?? timestampFromMs(added.reduce((ms, one) => Math.min(ms, one.updatedMs), Infinity)),
     state: Deployment_State.RUNNING,
-    wayBack: known?.wayBack ?? defaultTarget(tx, revisions, services)?.number ?? 0,
+    wayBack,
+    wayBackPrunes,
     services: [...(known?.services ?? []), ...members].sort((a, b) => (a.name < b.name ? -1 : 1)),
   });
   putDeployment(tx, random, deployment);

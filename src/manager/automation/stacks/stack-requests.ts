@@ -9,7 +9,7 @@ import {
 import { Code, SwarmError } from '../../../base/index.js';
 import { servicesOfStack, type WriteTransaction } from '../../../store/index.js';
 import { wrongLabel } from '../labels.js';
-import { defaultTarget, restoreStack, type RestoreDeps } from './stack-restore.js';
+import { defaultTarget, restoreStack, type Restore, type RestoreDeps } from './stack-restore.js';
 import { revisionsOf, type StackRevision } from './stack-revision.js';
 
 const PREVIOUS = 'previous';
@@ -41,7 +41,7 @@ export function goBackIfWanted(
 /** @param wish the number of a revision, or `previous`. */
 export function goBack(
   tx: WriteTransaction,
-  { stack, wish, before }: { readonly stack: string; readonly wish: string; readonly before?: Service | undefined },
+  { stack, wish, ...rest }: Pick<Restore, 'stack' | 'before' | 'makeRoom'> & { readonly wish: string },
   deps: RestoreDeps,
 ): StackRevision {
   const revisions = revisionsOf(tx, stack);
@@ -57,7 +57,7 @@ export function goBack(
     );
   }
   const reason = `somebody took stack ${stack} ${STACK_ROLLBACK_REASON} ${target.number}`;
-  restoreStack(tx, { stack, target, reason, before }, deps);
+  restoreStack(tx, { stack, target, reason, ...rest }, deps);
   return target;
 }
 

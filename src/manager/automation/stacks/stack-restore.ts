@@ -1,12 +1,16 @@
 import {
+  areTwins,
   changedByItself,
   create,
+  DATA_KIND,
+  dataRecordIn,
   isJob,
   keepingWayBack,
   ServiceSchema,
   VersionSchema,
   withLabels,
   type ContainerSpec_PullOptions,
+  type Deployment,
   type Service,
   type ServiceSpec,
 } from '../../../api/index.js';
@@ -88,6 +92,17 @@ export function defaultTarget(
   );
 }
 
+/** What a rollback needs to undo the last deployment. A service that stayed could hold a port or a volume of the old one. */
+export function wayBackOf(
+  tx: Names,
+  revisions: readonly StackRevision[],
+  services: readonly Service[],
+): Pick<Deployment, 'wayBack' | 'wayBackPrunes'> {
+  const target = defaultTarget(tx, revisions, services);
+  const kept = target === undefined ? [] : planRestore(tx, target, services).kept;
+  return { wayBack: target?.number ?? 0, wayBackPrunes: kept.some((service) => !isJob(service)) };
+}
+
 /** A refusal that trying again does not change. */
 export class CannotGoBack extends SwarmError {
   constructor(message: string) {
@@ -95,7 +110,7 @@ export class CannotGoBack extends SwarmError {
   }
 }
 
-interface Restore {
+export interface Restore {
   readonly stack: string;
   readonly target: StackRevision;
   readonly reason: string;
@@ -103,6 +118,8 @@ interface Restore {
   readonly before?: Service | undefined;
   /** What takes a failed deployment back. Without it, the whole stack goes back. */
   readonly failure?: RestorePlan;
+  /** Removes services, before those of the revision need their ports and volumes. */
+  readonly makeRoom?: ((target: StackRevision) => void) | undefined;
 }
 
 /** Rolls a stack back in one transaction. @throws CannotGoBack if it cannot be restored completely. */
@@ -118,6 +135,7 @@ export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: Restor
   if (newest === undefined || !isPresent(tx, newest, services)) {
     recordRevision(tx, deps.random, { stack, services, state: failure === undefined ? 'new' : 'failed' });
   } else if (failure !== undefined) markRevision(tx, newest, 'failed');
+  wanted.makeRoom?.(target);
   const specOf = ({ spec }: Service, now?: Service): ServiceSpec =>
     failure === undefined
       ? withPresentNames(tx, spec as ServiceSpec)
@@ -155,6 +173,7 @@ export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: Restor
   // Services may have exchanged their ports, so all of them must exist before any is checked.
   for (const { id } of [...changed.map(({ now }) => now), ...made]) checkRestored(tx, id, { stack, target }, deps);
   const after = servicesOfStack(tx, stack);
+  checkNoTwins(tx, made, after, wanted);
   const left = failure && planRestore(tx, target, after);
   const isWhole = left === undefined || left.changed.length + left.created.length === 0;
   recordRevision(tx, deps.random, { stack, services: after, ...(isWhole && { from: target.number }) });
@@ -173,6 +192,30 @@ function checkRestored(
   } catch (error) {
     const text = error instanceof Error ? error.message : String(error);
     throw impossible(stack, target, `service ${nameOf(service)}: ${text}`);
+  }
+}
+
+/** A database that comes back under its old name must not write beside the one with the new name. */
+function checkNoTwins(
+  tx: ReadTransaction,
+  made: readonly Service[],
+  services: readonly Service[],
+  { stack, target }: Restore,
+): void {
+  if (made.length === 0) return;
+  const names = new Set(servicesIn(target).map(nameOf));
+  const kept = services.filter((service) => !names.has(nameOf(service)));
+  for (const { volume } of tx.find('resource', by.resourceKind(DATA_KIND)).map(dataRecordIn)) {
+    for (const service of made) {
+      const twin = kept.find((other) => areTwins(service, other, volume));
+      if (twin === undefined) continue;
+      const remedy = `swarmctl stack rollback ${stack} --to ${target.number} --prune removes ${nameOf(twin)} first`;
+      throw impossible(
+        stack,
+        target,
+        `${nameOf(service)} would write to volume ${volume} beside ${nameOf(twin)}: ${remedy}`,
+      );
+    }
   }
 }
 

@@ -13,7 +13,7 @@ import { deploymentsOf, putDeployment, servicesOfStack, type WriteTransaction } 
 import { followed } from './stack-deployments.js';
 import { markFor } from './stack-plan.js';
 import { recordIn, recordResource, storeRecord } from './stack-record.js';
-import { defaultTarget } from './stack-restore.js';
+import { wayBackOf } from './stack-restore.js';
 import { isPresent, markRevision, recordRevision, revisionsOf, REVISIONS_BYTES_MAX } from './stack-revision.js';
 import { viewOf } from './stack-steps.js';
 
@@ -66,7 +66,7 @@ export function finishWriting(tx: WriteTransaction, written: Deployment, { rando
     services: written.services.toSorted((a, b) => (a.name < b.name ? -1 : 1)),
     revision: revision.bytes > REVISIONS_BYTES_MAX ? 0 : revision.number,
     // If it has changed nothing in a stack that ran, there is nothing to undo.
-    wayBack: revision.hasRun ? 0 : (defaultTarget(tx, revisionsOf(tx, stack), services)?.number ?? 0),
+    ...(!revision.hasRun && wayBackOf(tx, revisionsOf(tx, stack), services)),
   };
   putDeployment(tx, random, deployment);
   return deployment;
