@@ -39,6 +39,7 @@ export {
 export { deployedService } from './stacks/deployment-records.js';
 export { finishWriting, startWriting } from './stacks/whole-deployments.js';
 export { digestOf } from './stacks/stack-deployments.js';
+export { runningMs } from './stacks/stack-health.js';
 export { stackSettings } from './stacks/stack-settings.js';
 export { stackFindings } from './stacks/stack-findings.js';
 export { EMPTY_DATA_WARNING, payloadFindings, payloadLabelWarning } from './payloads/payload-findings.js';

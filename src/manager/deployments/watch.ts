@@ -15,6 +15,7 @@ import {
   by,
   deploymentsOf,
   putDeployment,
+  servicesOfStack,
   type ObjectEvent,
   type ReadTransaction,
   type Reconciler,
@@ -22,7 +23,7 @@ import {
   type TableName,
   type WriteTransaction,
 } from '../../store/index.js';
-import { markRevision, revisionsOf } from '../automation/index.js';
+import { markRevision, revisionsOf, runningMs } from '../automation/index.js';
 import { judgeDeployment } from './judge.js';
 import { spareParts, writeNextPart, type WriteDeps } from './parts.js';
 
@@ -117,7 +118,8 @@ export class DeploymentWatch implements Reconciler {
     if (!equals(DeploymentSchema, stored, judged)) putDeployment(tx, this.deps.random, judged);
     if (judged.state === Deployment_State.SUCCEEDED && cameWhole(judged)) {
       const revision = revisionsOf(tx, judged.stack).find(({ number }) => number === judged.revision);
-      if (revision?.hasRun === false) markRevision(tx, revision, 'ran');
+      if (revision?.hasRun === false && doOthersRun(tx, judged, this.deps.clock.nowMs()))
+        markRevision(tx, revision, 'ran');
     }
     return judged;
   }
@@ -154,6 +156,12 @@ export class DeploymentWatch implements Reconciler {
       for (const { id } of spare) batch.update((tx) => tx.remove('secret', id));
     });
   }
+}
+
+/** A revision also has the services that its deployment has left alone. A rollback to one that has run never waits. */
+function doOthersRun(tx: ReadTransaction, { stack, services }: Deployment, nowMs: number): boolean {
+  const members = new Set(services.map(({ serviceId }) => serviceId));
+  return servicesOfStack(tx, stack).every((service) => members.has(service.id) || runningMs(tx, service, nowMs) >= 0);
 }
 
 function recordOf(tx: ReadTransaction, { stack, number }: Followed): Deployment | undefined {

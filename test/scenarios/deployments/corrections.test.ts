@@ -61,6 +61,13 @@ it('removes renamed services on the way back, and never starts a database beside
   );
 });
 
+it('offers no way back to a revision with a service that has never run', async () => {
+  const { deploy, run } = await shop();
+  await deploy({ workerName: 'jobs', migrate: 'fails' }, false);
+  expect(resultOf(await run('stack rollback shop'))).toContain('shop is rolled back');
+  expect(wayBackOf(await deploy({ migrate: 'fails' }))).toBe('stack rollback shop --to 1');
+});
+
 it('waits for the second attempt of a migration, which runs on another node', async () => {
   const { deploy } = await shop({ retries: true });
   expect(resultOf(await deploy({ migrate: 'flaky' }))).toContain('shop is deployed');
