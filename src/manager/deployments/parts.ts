@@ -34,15 +34,19 @@ export interface WriteDeps extends ChangeContext {
   readonly permitsOf: PermitsOf;
 }
 
-/** Makes the changes, and adds their services to the record. */
+/**
+ * Makes the changes, and adds their services to the record.
+ * @param later the items of the parts that follow. Their services may give up a port that one of these takes.
+ */
 export function writeItems(
   tx: WriteTransaction,
   deployment: Deployment,
   items: readonly StackItem[],
   deps: WriteDeps,
+  later: readonly StackItem[] = [],
 ): Deployment {
   const { stack, user, services } = deployment;
-  const context = { ...deps, successorOf: successorsIn(items) };
+  const context = { ...deps, successorOf: successorsIn([...items, ...later]) };
   const writer = { stack, context, permits: deps.permitsOf(tx, user, stack) };
   return {
     ...deployment,
@@ -91,10 +95,21 @@ export function storePart(
 export function writeNextPart(tx: WriteTransaction, deployment: Deployment, deps: WriteDeps): void {
   const { order, parts, partsWritten } = deployment;
   if (partsWritten >= parts) return void finishWriting(tx, deployment, { ...deps, nowMs: deps.clock.nowMs() });
-  const [part] = tx.find('secret', by.name(`${PART_PREFIX}${order?.id}/${partsWritten}`));
-  if (part?.spec === undefined) throw new SwarmError(Code.NOT_FOUND, `its part ${partsWritten + 1} is gone`);
-  const { items } = fromBinary(DeclaredStackSchema, part.spec.data);
-  putDeployment(tx, deps.random, { ...writeItems(tx, deployment, items, deps), partsWritten: partsWritten + 1 });
+  const [items = [], ...later] = Array.from({ length: parts - partsWritten }, (_, step) =>
+    itemsOfPart(tx, order?.id ?? '', partsWritten + step),
+  );
+  const written = writeItems(tx, deployment, items, deps, later.flat());
+  putDeployment(tx, deps.random, { ...written, partsWritten: partsWritten + 1 });
+}
+
+const DECODED = new WeakMap<Secret, readonly StackItem[]>();
+
+function itemsOfPart(tx: ReadTransaction, id: string, at: number): readonly StackItem[] {
+  const [part] = tx.find('secret', by.name(`${PART_PREFIX}${id}/${at}`));
+  if (part?.spec === undefined) throw new SwarmError(Code.NOT_FOUND, `its part ${at + 1} is gone`);
+  const items = DECODED.get(part) ?? fromBinary(DeclaredStackSchema, part.spec.data).items;
+  DECODED.set(part, items);
+  return items;
 }
 
 /** The stored parts that belong to none of these deployments, by the ids of their orders. */

@@ -33,6 +33,9 @@ const LOOK_MS_MAX = 5_000;
 const LOOK_MS_PER_MS = 0.05;
 const LOOK_MS_PER_TASK = 0.5;
 
+/** A part may have half a megabyte, so others get a turn before the next one. */
+const PART_PAUSE_MS = 1;
+
 export interface WatchDeps extends WriteDeps {
   readonly store: Store;
   readonly log: Logger;
@@ -93,7 +96,7 @@ export class DeploymentWatch implements Reconciler {
     const { store, clock, log } = this.deps;
     if (store.view((tx) => recordOf(tx, followed))?.state === Deployment_State.WRITING) {
       await this.#write(followed);
-      return 0;
+      return PART_PAUSE_MS;
     }
     const deployment = await store.update((tx) => this.#judge(tx, followed));
     if (deployment === undefined) return undefined;

@@ -72,3 +72,8 @@ it('waits for the second attempt of a migration, which runs on another node', as
   const { deploy } = await shop({ retries: true });
   expect(resultOf(await deploy({ migrate: 'flaky' }))).toContain('shop is deployed');
 });
+
+it('moves a port to a service of an earlier part', async () => {
+  const { deploy } = await shop({ isLarge: true }, { portAt: 'worker' });
+  expect(resultOf(await deploy({ portAt: 'web' }))).toContain('port 80/tcp -> shop_web:80');
+});
