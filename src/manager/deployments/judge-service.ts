@@ -12,6 +12,8 @@ import {
   isStopping,
   judgeProgress,
   msFromDuration,
+  msFromTimestamp,
+  NodeStatus_State,
   statusMs,
   tasksByReplica,
   TaskState,
@@ -36,6 +38,9 @@ const ENDS_MAX = 6;
 /** How long a task without a health check must have run. Programs often crash just after their start. */
 const STEADY_MS = 3_000;
 
+/** How long after its return a node has told what became of its tasks meanwhile. */
+const REPORT_MS = 500;
+
 /** The swarm at one moment. */
 export interface Sight {
   readonly serviceOf: (id: string) => Service | undefined;
@@ -58,6 +63,7 @@ interface Tasks {
   /** They were made for this deployment, and have ended by themselves although they should not. */
   readonly ended: readonly Task[];
   readonly hasStopping: boolean;
+  readonly hasUnheard: boolean;
   readonly isSteady: (task: Task) => boolean;
 }
 
@@ -93,9 +99,17 @@ function aimOf({ isJob }: DeployedService, service: Service, isOwn: boolean): Ai
 function judgeRemoval(member: DeployedService, sight: Sight): DeployedService {
   const { tasksOf, nodes } = sight;
   const isLeft = (task: Task): boolean =>
-    isStopping({ ...task, desiredState: TaskState.REMOVE }, nodes.get(task.nodeId));
+    isStopping({ ...task, desiredState: TaskState.REMOVE }, nodes.get(task.nodeId)) || isUnheard(task, sight);
   const isGone = !tasksOf(member.serviceId).some(isLeft);
   return { ...member, state: isGone ? DONE : WORKING, summary: isGone ? 'removed' : 'stopping' };
+}
+
+/** A new leader has only old news of a task until its node has reported. It may have crashed, or not have stopped. */
+function isUnheard(task: Task, { nodes, nowMs }: Pick<Sight, 'nodes' | 'nowMs'>): boolean {
+  const node = nodes.get(task.nodeId);
+  if (node === undefined || taskState(task) > TaskState.RUNNING) return false;
+  const isJustBack = Math.abs(nowMs - msFromTimestamp(node.meta?.updatedAt)) < REPORT_MS;
+  return node.status?.state === NodeStatus_State.UNKNOWN || isJustBack;
 }
 
 function sortTasks(
@@ -118,6 +132,7 @@ function sortTasks(
     current: deployed.filter((task) => task.desiredState <= TaskState.COMPLETE && taskState(task) <= TaskState.RUNNING),
     ended: deployed.filter((task) => hasEndedItself(task) && isNew(task) && !(isJob && isComplete(task))),
     hasStopping: all.some((task) => isStopping(task, nodes.get(task.nodeId))),
+    hasUnheard: all.some((task) => isUnheard(task, { nodes, nowMs })),
     // If the clock was set back, nothing may wait for it to catch up.
     isSteady: (task) =>
       taskState(task) === TaskState.RUNNING && (hasHealthCheck(task) || Math.abs(nowMs - statusMs(task)) >= STEADY_MS),
@@ -166,7 +181,7 @@ function summaryOf({ state, headline }: Progress, { isJob, change }: DeployedSer
 function verdictOf(
   { endedTaskIds }: DeployedService,
   service: Service,
-  { all, current, ended, hasStopping, isSteady }: Tasks,
+  { all, current, ended, hasStopping, hasUnheard, isSteady }: Tasks,
   progress: Progress,
 ): Pick<DeployedService, 'state' | 'reason'> {
   const wait = waitOf(service, all);
@@ -174,7 +189,7 @@ function verdictOf(
     const states = { waiting: WAITING, blocked: FAILED, failed: HELD_BACK } as const;
     return { state: states[wait.state], reason: wait.text };
   }
-  if (progress.state === 'settled' && current.every(isSteady)) return { state: DONE, reason: '' };
+  if (progress.state === 'settled' && current.every(isSteady) && !hasUnheard) return { state: DONE, reason: '' };
   const last = ended.find(({ id }) => id === endedTaskIds.at(-1));
   const failure = progress.failure ?? (endedTaskIds.length >= ENDS_MAX ? loopFailure(service, last) : undefined);
   const details = progress.reasons.join('; ');

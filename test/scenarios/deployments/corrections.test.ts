@@ -77,3 +77,12 @@ it('moves a port to a service of an earlier part', async () => {
   const { deploy } = await shop({ isLarge: true }, { portAt: 'worker' });
   expect(resultOf(await deploy({ portAt: 'web' }))).toContain('port 80/tcp -> shop_web:80');
 });
+
+it('does not take a task for steady that has crashed while there was no leader', async () => {
+  const { stage, begin, end } = await shop({}, { replicas: 1 });
+  const command = begin({ workerName: 'jobs', worker: 'crashes', replicas: 1 });
+  await stage.until(() => stage.facts.containers.of('shop_jobs').length > 0, 60_000);
+  await stage.swarm.pass(100);
+  await stage.swarm.changeLeader(10_000);
+  expect((await end(command)).exitCode).toBe(1);
+});
