@@ -1,0 +1,23 @@
+import { describe, expect, it } from 'vitest';
+
+import { CHECKS, type Check } from './checks.js';
+import { FULL_EVERY, runDeployments } from './scenario.js';
+
+const tailLines = 60;
+
+describe('two users who deploy, interrupt and roll back at once', () => {
+  it('see all rules kept, until each check has judged something', async () => {
+    const idle = new Set<Check>(CHECKS);
+    for (let seed = 1; seed < 5 * FULL_EVERY && idle.size > 0; seed++) {
+      if (seed % FULL_EVERY === 0) continue;
+      const { judged } = await runDeployments({ seed, tailLines });
+      for (const [check, count] of judged) if (count > 0) idle.delete(check);
+    }
+    expect([...idle]).toEqual([]);
+  });
+
+  it('see them kept by three whole managers', async () => {
+    const { judged } = await runDeployments({ seed: FULL_EVERY, tailLines });
+    expect(judged.get('success: exactly this version ran')).toBeGreaterThan(0);
+  });
+});
