@@ -90,10 +90,11 @@ export function judgeService(member: DeployedService, sight: Sight, course: Cour
   return { ...counted, ...verdictOf(counted, service, tasks, progress) };
 }
 
-/** A service that has rolled itself back to the deployed spec has not failed in this deployment. */
-function aimOf({ isJob }: DeployedService, service: Service, isOwn: boolean): Aim {
+/** A rollback to the deployed spec is no failure if a user has asked for it, or if it came before the deployment. */
+function aimOf({ isJob, change }: DeployedService, service: Service, isOwn: boolean): Aim {
   if (isJob) return 'end';
-  return isOwn && hasRolledItselfBack(service) ? 'rollback' : 'forward';
+  const isFailure = hasRolledItselfBack(service) && change !== DeployedService_Change.UNCHANGED;
+  return isOwn && !isFailure ? 'rollback' : 'forward';
 }
 
 function judgeRemoval(member: DeployedService, sight: Sight): DeployedService {

@@ -86,3 +86,12 @@ it('does not take a task for steady that has crashed while there was no leader',
   await stage.swarm.changeLeader(10_000);
   expect((await end(command)).exitCode).toBe(1);
 });
+
+it('deploys the version to which a user has rolled a service back', async () => {
+  const { stage, deploy, run } = await shop();
+  await deploy({ dbRelease: 2 });
+  await run('service rollback shop_db');
+  expect((await run('stack follow shop')).exitCode).toBe(0);
+  await stage.swarm.pass(20_000);
+  expect(resultOf(await deploy({}))).toContain('shop is deployed');
+});
