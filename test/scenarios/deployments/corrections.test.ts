@@ -95,3 +95,12 @@ it('deploys the version to which a user has rolled a service back', async () => 
   await stage.swarm.pass(20_000);
   expect(resultOf(await deploy({}))).toContain('shop is deployed');
 });
+
+it('says that a rollback may go on if Ctrl-C comes before its answer', async () => {
+  const { stage, deploy, end } = await shop();
+  await deploy({});
+  const command = stage.shell.run('ann', 'stack rollback shop');
+  await stage.until(() => stage.facts.witness.by(command.name).length > 0, 60_000);
+  command.interrupt();
+  expect(resultOf(await end(command))).toContain('the swarm may have got the deployment');
+});

@@ -11,6 +11,8 @@ const { SUCCEEDED, FAILED, OVERTAKEN } = Deployment_State;
 /** A report of an agent and the leader's verdict take a moment to be stored. */
 const REPORT_MS = 500;
 
+const INTERRUPTED = 130;
+
 /** Commands that end without a verdict. */
 const GAVE_UP = /gave up waiting|stopped waiting/;
 
@@ -187,6 +189,10 @@ function judgeAnswer(facts: Facts, command: Command): void {
     !/to follow it|may have got/.test(terminal.err)
   ) {
     log.judge('turn: an overtaken command says so', name, terminal.err.includes('was overtaken'), resultOf(command));
+  }
+  if (exitCode === INTERRUPTED) {
+    const isTold = terminal.err.includes('goes on') || seen.endMs <= endMs;
+    log.judge('interrupt: it says that the swarm goes on', name, isTold, resultOf(command));
   }
   const back = wayBackOf(command);
   if (back === undefined) return;

@@ -36,6 +36,7 @@ import type { Session } from '../session.js';
 import { lookAtRecord, readDeployments } from '../stack/deployer.js';
 import { followStack } from '../stack/follow-stack.js';
 import { deadlineOf, newOrder } from '../stack/order.js';
+import { orUnsure } from '../stack/submit.js';
 import { parseCount } from '../values/amounts.js';
 import { addDailyCommands } from './stack-daily.js';
 import { addDeployCommand } from './stack-deploy.js';
@@ -178,7 +179,7 @@ async function rollback(session: Session, name: string, flags: RollbackFlags, wo
   const ask = () => patiently(session, () => session.deployments.rollbackStack(request, session.call));
   const accepted = isLarge
     ? undefined
-    : await ask().then(
+    : await orUnsure(session, name, ask()).then(
         ({ outcome }) => outcome.value,
         (error: unknown) => {
           if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;

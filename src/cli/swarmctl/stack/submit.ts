@@ -20,16 +20,21 @@ export async function submit(session: Session, deployer: Deployer, submission: S
   const { stack, order, takeOver } = submission;
   for (;;) {
     if (!takeOver) await awaitTurn(session, submission);
-    try {
-      const outcome = await deployer.deploy(order, takeOver);
-      if (outcome.case === 'accepted') return outcome.value;
-    } catch (error) {
-      const unsure = `the swarm may have got the deployment, and then goes on: see ${session.command} stack follow ${stack}`;
-      const isLost = isSwarmError(error, Code.UNAVAILABLE) || isSwarmError(error, Code.DEADLINE_EXCEEDED);
-      if (session.signal.aborted || isLost) await session.note(`swarmctl: ${unsure}`);
-      throw error;
-    }
+    const outcome = await orUnsure(session, stack, deployer.deploy(order, takeOver));
+    if (outcome.case === 'accepted') return outcome.value;
     await sleep(session.clock, LOOK_PERIOD_MS, session.signal);
+  }
+}
+
+/** Tells the user if a call that deploys has ended without an answer. */
+export async function orUnsure<T>(session: Session, stack: string, call: Promise<T>): Promise<T> {
+  try {
+    return await call;
+  } catch (error) {
+    const unsure = `the swarm may have got the deployment, and then goes on: see ${session.command} stack follow ${stack}`;
+    const isLost = isSwarmError(error, Code.UNAVAILABLE) || isSwarmError(error, Code.DEADLINE_EXCEEDED);
+    if (session.signal.aborted || isLost) await session.note(`swarmctl: ${unsure}`);
+    throw error;
   }
 }
 
