@@ -1,12 +1,14 @@
-// Installs programs for the end-to-end tests from conda-forge, if possible. Debian lacks them, or has them too old.
+// Installs programs for the end-to-end tests from conda-forge, if possible. Debian lacks them, has them too old, or
+// would start them as a service.
 import { existsSync } from 'node:fs';
 
 import { runChild } from './children.mjs';
 
-/** The versions are those that examples/https and the backup jobs name. */
+/** The first versions are those that examples/https and the backup jobs name. */
 const PROGRAMS = [
   { name: 'traefik', version: '3.7', tests: 'the test of examples/https' },
   { name: 'restic', version: '0.18', tests: 'the tests of backups' },
+  { name: 'openssh', program: 'sshd', version: '10', tests: 'the test of examples/shop' },
 ];
 
 export async function installCondaPrograms() {
@@ -14,9 +16,9 @@ export async function installCondaPrograms() {
   for (const program of PROGRAMS) await install(program);
 }
 
-async function install({ name, version, tests }) {
+async function install({ name, program = name, version, tests }) {
   const prefix = `/var/cache/swarmkit-ts/${name}`;
-  if (existsSync(`${prefix}/bin/${name}`)) return;
+  if (existsSync(`${prefix}/bin/${program}`)) return;
   const args = ['create', '--yes', '--quiet', '--prefix', prefix, '--override-channels', '--channel', 'conda-forge'];
   const { status, error } = await runChild('micromamba', [...args, `${name}=${version}`], {
     stdio: ['ignore', 'ignore', 'inherit'],

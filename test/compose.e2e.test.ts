@@ -1,4 +1,4 @@
-import { cp, readFile, symlink, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -7,6 +7,7 @@ import { RESTIC_IMAGE } from '../src/cli/swarmctl/backups/job.js';
 import { changeProjectWithVolumes } from './support/compose-volumes.js';
 import { runCommand, words, type CommandResult } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
+import { Laptop } from './support/laptop.js';
 import { addSwarmd, MACHINES, startMachine, type OurMachine } from './support/machines.js';
 import { importPostgres } from './support/postgres-image.js';
 import { eventually } from './support/probes.js';
@@ -26,13 +27,17 @@ services:
   web:
     deploy:
       update_config: { parallelism: 0, monitor: 1s }
+  sign:
+    image: busybox
+    command: [sh, -c, 'cat /sign.txt >/seen; echo shown; trap exit TERM; sleep 9999 & wait']
+    volumes: [./sign.txt:/sign.txt:ro, ./init:/init:ro]
+    links: ['web:front']
   tools:
     image: busybox
     profiles: [tools]
     entrypoint: []
     command: [sh, -c, 'trap exit TERM; sleep 9999 & wait']
     env_file: tools.env
-    links: ['web:front']
     expose: [80]
     ports: [80]
     shm_size: 1m
@@ -52,29 +57,40 @@ const FILES = `mkdir -p /d/sub && cd /d && echo a >'ä b' && echo c >sub/c && ln
 const LISTING = `cd /d && stat -c '%u:%g %a' . &&
   find . -mindepth 1 -exec stat -c '%N %u:%g %a %h %Y' {} + -type f -exec md5sum {} + | sort`;
 
+const WITH_REGISTRY = '--file compose.yaml --file compose.override.yaml --file ci.yaml';
+
 const ROWS = "tea\nit's $5\nmüsli\n";
 
-const NEEDED = { ...MACHINES, newestClients: true, postgres: true, restic: true };
+const NEEDED = { ...MACHINES, newestClients: true, postgres: true, restic: true, ssh: true, registry: true };
 
 requires(NEEDED)('the Compose project in examples/shop', () => {
-  const lab = useLab();
+  const lab = useLab(words('--insecure-registry 10.213.0.0/16'));
   const project = `${lab.makeDirectory('my projects')}/shop`;
   const home = lab.makeDirectory();
   let hosts: [OurMachine, OurMachine, OurMachine];
+  let laptop: Laptop;
   let repository: ResticServer;
   afterAll(() => repository[Symbol.dispose]());
 
   beforeAll(async () => {
     const network = await lab.network();
     repository = await startResticServer(network.address);
-    const start = async (name: string): Promise<OurMachine> => addSwarmd(lab, await startMachine(lab, network, name));
-    hosts = await Promise.all([start('m1'), start('m2'), start('m3')]);
+    const start = async (name: string): Promise<OurMachine> =>
+      addSwarmd(lab, await startMachine(lab, network, name), words('--listen-users :2376'));
+    const [fourth, ...nodes] = await Promise.all([
+      startMachine(lab, network, 'laptop'),
+      start('m1'),
+      start('m2'),
+      start('m3'),
+    ]);
+    hosts = nodes;
+    laptop = await Laptop.start(lab, fourth, hosts[0]);
     await importPostgres(
       'postgres:17',
       lab.makeDirectory(),
-      hosts.map(({ engine }) => engine),
+      [...hosts, fourth].map(({ engine }) => engine),
     );
-    await hosts[0].engine.ok(words('tag busybox busybox:musl'));
+    for (const { engine } of [hosts[0], fourth]) await engine.ok(words('tag busybox busybox:musl'));
     await hosts[0].docker.ok(words(`swarm init --advertise-addr ${hosts[0].address}`));
     await join(hosts[1]);
     await symlink(NEWEST_CLI, `${home}/docker`);
@@ -83,6 +99,11 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
     await writeFile(`${project}/compose.override.yaml`, asOnWindows(OVERRIDE), 'utf16le');
     await writeFile(`${project}/tools.env`, asOnWindows("LINE='$HOME {{name}} '\n"));
     await writeFile(`${project}/key.txt`, 'key1 ');
+    await writeFile(`${project}/sign.txt`, 'open');
+    await mkdir(`${project}/init`);
+    await writeFile(`${project}/init/run`, '#!/bin/sh\necho runs', { mode: 0o755 });
+    const built = { image: `${laptop.registry}/shop` };
+    await writeFile(`${project}/ci.yaml`, JSON.stringify({ services: { web: built, migrate: built } }));
   }, LONG.timeout);
 
   async function join(host: OurMachine): Promise<void> {
@@ -106,6 +127,21 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
     );
     expect(code, stdout + stderr).toBe(wanted);
     expect(stdout + stderr).not.toContain('pa$$');
+    return stdout + stderr;
+  }
+
+  /** The same from the laptop, without the profile. */
+  async function deployAs(context: string, wanted = 0, flags = ''): Promise<string> {
+    await laptop.copy(project);
+    const { code, stdout, stderr } = await laptop.run(`--context ${context} stack deploy shop --yes ${flags}`.trim());
+    expect(code, stdout + stderr).toBe(wanted);
+    expect(stdout + stderr).not.toContain('pa$$');
+    return stdout + stderr;
+  }
+
+  async function fromLaptop(args: string, wanted = 0): Promise<string> {
+    const { code, stdout, stderr } = await laptop.run(args);
+    expect(code, stdout + stderr).toBe(wanted);
     return stdout + stderr;
   }
 
@@ -167,9 +203,36 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
   });
 
   it('runs only the migration again when nothing has changed', LONG, async () => {
+    const before = await taskIds('db', 'web', 'tools', 'sign');
+    await writeFile(`${project}/sign.txt`, 'closed');
+    const printed = await deploy();
+    expect(printed).toContain('service shop_migrate: stays as it is: the job runs again');
+    expect(printed).toMatch(/sign.txt has changed since the tasks started: .*swarmctl service restart shop_sign/);
+    expect(await taskIds('db', 'web', 'tools', 'sign')).toEqual(before);
+  });
+
+  it('is deployed from a laptop by ssh, which sends its files and moves nothing else', LONG, async () => {
     const before = await taskIds('db', 'web', 'tools');
-    expect(await deploy()).toContain('service shop_migrate: stays as it is: the job runs again');
-    expect(await taskIds('db', 'web', 'tools')).toEqual(before);
+    await laptop.addUser('ci', '--role deploy --stack shop --ports 8080');
+    expect(await deployAs('prod', 1, '--profile tools')).toContain(`write ${project}/shared, its path on the node`);
+    const printed = await deployAs('prod');
+    expect(printed).toContain('sign.txt is sent as a config');
+    expect(await taskIds('db', 'web', 'tools'), printed).toEqual(before);
+    expect(await fromLaptop('--context prod task exec shop_sign.1 cat /seen')).toBe('closed');
+    expect(await fromLaptop('--context prod task exec shop_sign.1 /init/run')).toBe('runs\n');
+    expect(await fromLaptop('--context stranger node ls', 1)).toMatch(
+      /^swarmctl: context stranger: .*Permission denied/,
+    );
+    const entries = JSON.parse(await control('audit --user socket --json')) as { action: string }[];
+    expect(entries.map(({ action }) => action)).toEqual([
+      'user add',
+      'image build',
+      'image tag',
+      'image push',
+      'stack deploy',
+      'task exec',
+      'task exec',
+    ]);
   });
 
   it('reaches a node that joins after the images were sent', LONG, async () => {
@@ -180,13 +243,13 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
     await answers(hosts[2], `shop 1\n${ROWS}`);
   });
 
-  it('answers every request with the old version when the migration fails', LONG, async () => {
+  it('answers every request with the old version when the migration of the user ci fails', LONG, async () => {
     const page = `${project}/app/www/cgi-bin/index.cgi`;
     const code = await readFile(page, 'utf8');
     await writeFile(page, code.replace('shop 1', 'shop 2').replace('FROM orders', 'FROM orders WHERE NOT paid'));
     await writeFile(`${project}/app/migrations/2-paid.sql`, 'ALTER TABLE odrers ADD paid bool;');
     const counts = await countRequests(async () => {
-      const printed = await deploy(1);
+      const printed = await deployAs('ci', 1, WITH_REGISTRY);
       expect(printed).toMatch(/last lines of shop_migrate:[^]*relation "odrers" does not exist/);
       expect(printed).toContain('shop_web keeps its old version');
       expect(printed).toMatch(/swarmctl: shop_migrate: .*exit \(3\)/);
@@ -194,17 +257,63 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
     expect(Object.keys(counts)).toEqual([`shop 1\n${ROWS}`]);
   });
 
-  it('needs only the same command after the mend, which also brings changed secrets', LONG, async () => {
+  it('needs only the same command after the mend, which also brings an edited file', LONG, async () => {
     const database = await taskIds('db');
     await writeFile(
       `${project}/app/migrations/2-paid.sql`,
       'ALTER TABLE orders ADD IF NOT EXISTS paid bool DEFAULT false;',
     );
-    await writeFile(`${project}/key.txt`, 'key2 ');
-    await writeVariables('t$2');
-    const counts = await countRequests(async () => void (await deploy()));
+    await writeFile(`${project}/sign.txt`, 'sale');
+    const counts = await countRequests(async () => void (await deployAs('ci', 0, WITH_REGISTRY)));
     expect(Object.keys(counts)).toEqual([`shop 1\n${ROWS}`, `shop 2\n${ROWS}`]);
     expect(await taskIds('db')).toEqual(database);
+    expect(await fromLaptop('--context ci task exec shop_sign.1 cat /seen')).toBe('sale');
+  });
+
+  it('refuses ci what is not its own before anything changes, logs that, and ends its streams', LONG, async () => {
+    const versions = async (): Promise<unknown> =>
+      (JSON.parse(await control('service ls --json')) as { specVersion: object }[]).map((one) => one.specVersion);
+    const before = await versions();
+    expect(await deployAs('ci', 1)).toContain('services.web.image: only an admin can send an image');
+    const services = { db: { mem_limit: '1g' }, sign: { volumes: ['/etc/hostname:/host:ro'] } };
+    await writeFile(`${project}/bind.yaml`, JSON.stringify({ services }));
+    expect(await deployAs('ci', 1, `${WITH_REGISTRY} --file bind.yaml`)).toMatch(/shop_sign.*bind mount/);
+    expect(await fromLaptop(`--context ci stack deploy blog --yes ${WITH_REGISTRY}`, 1)).toContain('--stack-add blog');
+    expect(await fromLaptop('--context ci image push busybox', 1)).toContain('image push needs the role admin');
+    expect(await fromLaptop('--context ci cluster backup swarm.backup', 1)).toContain('needs the role admin');
+    expect(await versions()).toEqual(before);
+
+    expect(await fromLaptop('--context ci stack history shop')).toMatch(/succeeded +ci .*\n.*failed +ci /);
+    await laptop.addUser('eye', '--role view');
+    expect(await fromLaptop('--context eye stack history shop', 1)).toContain('only for admins and those who may');
+    expect(await fromLaptop('--context eye stack follow shop')).toContain('shop is deployed');
+
+    const logs = laptop.begin('--context ci service logs -f shop_sign');
+    await logs.waitForOutput(/shown/);
+    await control('user rm ci');
+    await eventually(async () => expect(logs.exitCode).toBe(1));
+    expect(logs.output).toContain('user ci was removed');
+    const entries = JSON.parse(await control('audit --user ci --json')) as Record<string, string>[];
+    expect(
+      entries.map(({ action, object, result }) => `${action} ${object?.split('.')[0]}: ${result?.split(':')[0]}`),
+    ).toEqual([
+      'stack deploy shop: ok',
+      'stack deploy shop: ok',
+      'task exec shop_sign: ok',
+      'stack plan shop: refused',
+      'stack plan blog: refused',
+      'image push busybox:latest: refused',
+      'cluster backup : refused',
+      'swarmctl connect : refused',
+    ]);
+  });
+
+  it('gets changed secrets from the manager again, where its files stay configs', LONG, async () => {
+    const before = await taskIds('db', 'sign');
+    await writeFile(`${project}/key.txt`, 'key2 ');
+    await writeVariables('t$2');
+    await deploy();
+    expect(await taskIds('db', 'sign')).toEqual(before);
     expect(await inTools('cat /motto /run/secrets/* /kept/file')).toBe('$5 for t$2 key2 t$2old\n');
   });
 

@@ -151,6 +151,16 @@ requires(MACHINES)('users', () => {
     expect(await as('eye', 'task why shop_web.1')).toMatch(/^0: /);
     expect(await as('eye', 'task exec shop_web.1 true')).toContain('needs the role deploy');
     expect(await as('ci', 'node drain m3')).toMatch(/^1: .*can run: swarmctl user update ci --role admin/);
+    expect(await as('ci', 'stack run shop web cat /run/secrets/key')).toMatch(/^0: sesame/);
+    expect(await as('ci', `task cp shop_web.1:/site ${directory}/second`)).toMatch(/^0: /);
+    expect(readFileSync(`${directory}/second`, 'utf8')).toBe('sesame');
+    expect(await as('eye', 'stack logs shop')).toMatch(/^0: .*started/s);
+    expect(await as('boss', 'cluster doctor')).toMatch(/m1.*m3/s);
+    const args = words('--context default dashboard');
+    const page = lab.keep(new Program({ name: 'dashboard', command: SWARMCTL, args, env: envOf('boss', m2) }));
+    page.start();
+    await page.waitForOutput(/Open this link/);
+    await page.stop();
     expect(await as('boss', 'cluster hold')).toMatch(/^0: .*swarmctl --context default cluster release/);
     expect(await through({ DOCKER_HOST: `unix://${m1.socketPath}` }, 'cluster release')).toMatch(/^0: /);
   });
@@ -222,5 +232,15 @@ requires(MACHINES)('users', () => {
       expect(log).toMatch(line);
     }
     expect(log).not.toContain('sesame');
+  });
+
+  it('restart and remove their stack with swarmctl', async () => {
+    await swarmctl(
+      m2,
+      words(`user add cd --role deploy --stack shop --ports 9000 --network proxy --out ${directory}/cd`),
+    );
+    expect(await through(envOf('cd', m2), 'service restart shop_web --detach')).toMatch(/^0: /);
+    expect(await through(envOf('cd', m2), 'stack rm shop')).toMatch(/^0: /);
+    expect(await socket.ok(words('service ls --quiet'))).toBe('');
   });
 });

@@ -37,6 +37,8 @@ export interface Requirements {
   readonly postgres?: boolean;
   /** The backup program restic. */
   readonly restic?: boolean;
+  /** The server and the client of OpenSSH. */
+  readonly ssh?: boolean;
   /** The store etcd. */
   readonly etcd?: boolean;
   /** The store ZooKeeper. */
@@ -70,6 +72,7 @@ export const ETCD = '/usr/bin/etcd';
 export const ZOOKEEPER_JAR = '/usr/share/java/zookeeper.jar';
 export const TRAEFIK = '/var/cache/swarmkit-ts/traefik/bin/traefik';
 export const RESTIC = '/var/cache/swarmkit-ts/restic/bin/restic';
+export const OPENSSH = '/var/cache/swarmkit-ts/openssh/bin';
 export const PEBBLE = '/usr/bin/pebble';
 export const BROWSER = '/usr/bin/chromium';
 const SYSTEMD = ['/lib/systemd/systemd', '/lib/systemd/system/docker.service'];
@@ -159,6 +162,8 @@ export function missing(requirements: Requirements): readonly string[] {
   if (requirements.postgres === true && !existsSync(POSTGRES)) reasons.push('needs PostgreSQL (Debian: postgresql)');
   if (requirements.restic === true && !isExecutable(RESTIC))
     reasons.push(`needs ${RESTIC} (npm test installs it if micromamba exists)`);
+  if (requirements.ssh === true && !isExecutable(`${OPENSSH}/sshd`))
+    reasons.push(`needs ${OPENSSH}/sshd (npm test installs it if micromamba exists)`);
   if (requirements.etcd === true && !isExecutable(ETCD)) reasons.push(`needs ${ETCD} (Debian: etcd-server)`);
   if (requirements.zookeeper === true && !existsSync(ZOOKEEPER_JAR))
     reasons.push(`needs ${ZOOKEEPER_JAR} (Debian: zookeeper)`);

@@ -17,11 +17,14 @@ import { commandTree, type CommandEntry } from '../command-tree.js';
 import { normalizeSwitches } from './arguments.js';
 import type { DockerCommand, RunDocker } from './compose/docker-command.js';
 import { dockerHint } from './docker-hint.js';
+import type { ImageSource } from './image/image-source.js';
 import { oneLine } from './render/text.js';
 import { Session, type GlobalFlags } from './session.js';
 import type { SocketProblem, Terminal } from './terminal.js';
 import { UsageError } from './usage-error.js';
 import { splitList } from './values/csv.js';
+
+export type { ImageSource };
 
 /** Default control socket of swarmd. */
 export const DEFAULT_SOCKET = '/var/run/swarmd.sock';
@@ -91,15 +94,6 @@ export interface CommandShape {
   readonly isDefault?: boolean;
   /** Its options end at the first operand: the rest is a command line of its own. */
   readonly endsWithCommand?: boolean;
-}
-
-/** The engine that has the image. */
-export interface ImageSource extends Disposable {
-  json<T>(
-    request: { readonly method: 'GET'; readonly path: string; readonly headers?: Readonly<Record<string, string>> },
-    signal: AbortSignal,
-  ): Promise<T>;
-  stream(request: { readonly method: 'GET'; readonly path: string }, signal: AbortSignal): AsyncIterable<Uint8Array>;
 }
 
 /** File access and encryption for backups. */

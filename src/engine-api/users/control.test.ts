@@ -138,7 +138,7 @@ describe('the control connection', () => {
     expect(api.deploymentsIn(resources)).toMatchObject([{ reason: expect.stringContaining(MARKER) }]);
   });
 
-  test("hides an admin's registry login from deploy, and keeps it through an update", async () => {
+  test("hides an admin's registry login from deploy, and keeps it through an update and a deployment", async () => {
     await using run = await start();
     const { as, done } = run;
     const [admin, deploy] = [createClient(api.Control, as('admin')), createClient(api.Control, as('deploy'))];
@@ -155,6 +155,11 @@ describe('the control connection', () => {
     const lists = await done(Promise.all([deploy.listServices({}, CALL), deploy.listTasks({}, CALL)]));
     expect(textOf([service, updated, lists])).not.toContain('sesame');
     expect(textOf((await done(admin.getService({ serviceId }, CALL))).service?.spec)).toMatch(/red.*sesame/);
+    const declared = { items: [{ object: { case: 'service', value: changed ?? {} } } as const] };
+    await done(
+      createClient(api.Deployments, as('deploy')).deployStack(ReadableStream.from([{ stack: 'shop', declared }]), CALL),
+    );
+    expect(textOf(run.received)).toContain('sesame');
   });
 
   test.each(['admin', 'deploy'])('deploys in the name of %s, whomever the request names', async (user) => {

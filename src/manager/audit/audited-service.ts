@@ -6,7 +6,7 @@ import { mapHandlers, type AnyHandler, type BoundService } from '../../rpc/index
 import type { Store } from '../../store/index.js';
 import { resultOf, SOCKET_USER, TOKENS_READ, type AuditLog, type Deed } from './audit-log.js';
 import { objectName } from './object-name.js';
-import { subjectOf } from './subject.js';
+import { isInspection, subjectOf } from './subject.js';
 
 /** Every other method is logged, so a new one is too. */
 const ONLY_READS = /^(Get(?!UnlockKey)|List|Read|Check|Examine|Explain|Plan|Compare|Watch|Subscribe)/;
@@ -34,6 +34,10 @@ export function auditedService(
       const object = store.view((tx) => objects.map((id) => objectName(tx, id)).join(' '));
       return { user, address, action, object: masked(object) };
     };
+    const ifRefused = (request: unknown) => (outcome: Outcome) => {
+      if (!('error' in outcome) || !isSwarmError(outcome.error, Code.PERMISSION_DENIED)) return;
+      audit.refused(deedOf(request), outcome.error.message);
+    };
     if ((role ?? 'admin') === 'admin' && readsTokens(method)) {
       return (request, context) => {
         audit.once({ user, address, action: TOKENS_READ, object: '' }, 'ok');
@@ -42,14 +46,11 @@ export function auditedService(
     }
     // The archive of an image follows its offer, which is logged.
     if (role === 'view' || ONLY_READS.test(method.name) || method === Images.method.pushImage) {
-      if (role === undefined) return handler;
-      return withEntry(checked(handler, method), method, (request) => (outcome) => {
-        if (!('error' in outcome) || !isSwarmError(outcome.error, Code.PERMISSION_DENIED)) return;
-        audit.refused(deedOf(request), outcome.error.message);
-      });
+      return role === undefined ? handler : withEntry(checked(handler, method), method, ifRefused);
     }
     const inner = role === undefined ? handler : checked(handler, method, () => audit.requireWritten());
     const logged = withEntry(inner, method, (request) => {
+      if (isInspection(method, request as object)) return ifRefused(request);
       const end = audit.begin(deedOf(request));
       return (outcome) => end(resultIn(outcome));
     });

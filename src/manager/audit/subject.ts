@@ -26,6 +26,13 @@ export function actionOf(method: DescMethod): string {
   return COMMANDS.get(method) ?? [...(noun.length > 0 ? noun : wordsOf(method.parent.name)), verb].join(' ');
 }
 
+/** Whether the call opens a tunnel only to read about a container. */
+export function isInspection(method: DescMethod, request: object): boolean {
+  const { part } = request as TunnelMessage;
+  if (method.parent !== Tunnels || part.case !== 'start') return false;
+  return part.value.kind.case === 'task' && part.value.kind.value.action.case === 'inspect';
+}
+
 /** What a call does, and to what. */
 export function subjectOf(method: DescMethod, request: object): Subject {
   if (method.parent === Tunnels) return tunnelSubject(request as TunnelMessage);

@@ -127,6 +127,10 @@ export function guardedExplain(explain: RpcClient<typeof Explain>, guard: Guard)
         nodes: answer.nodes.map((node) => ({ ...node, reason: mask(node.reason) })),
       };
     },
+    compareSecret: async (request, options) => {
+      await guard.allow((asker) => judgeStored(asker, 'secret', request.secretId ?? ''), options);
+      return explain.compareSecret(request, options);
+    },
     planService: async ({ serviceId = '', spec: given, rollback = false }, options) => {
       const spec = withStoredLogin(guard, create(ServiceSpecSchema, given), serviceId);
       const { PREVIOUS, NONE } = UpdateServiceRequest_Rollback;

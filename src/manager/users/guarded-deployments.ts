@@ -1,7 +1,10 @@
-import { Deployments, hasRole, PlannedStep_Action, textMask } from '../../api/index.js';
+import type { MessageInitShape } from '@bufbuild/protobuf';
+
+import { create, DeclaredStackSchema, Deployments, hasRole, PlannedStep_Action, textMask } from '../../api/index.js';
 import { relay } from '../../base/index.js';
 import { mapHandlers, type BoundService, type RpcClient } from '../../rpc/index.js';
 import type { Guard } from './guard.js';
+import { withStoredLogins } from './hidden-logins.js';
 import { needsRole } from './refusal.js';
 
 type Client = RpcClient<typeof Deployments>;
@@ -45,20 +48,23 @@ export function inNameOf(user: string, bound: BoundService): BoundService {
   );
 }
 
+interface Part {
+  readonly stack?: string | undefined;
+  readonly declared?: MessageInitShape<typeof DeclaredStackSchema> | undefined;
+}
+
 /** Each part has up to 4 MiB, and waits in memory until all are checked. */
 const PARTS_MAX = 64;
 
 /** Reads the whole request, so that the leader gets nothing of one that is refused. */
-async function checked<T extends { readonly stack?: string | undefined }>(
-  requests: AsyncIterable<T>,
-  guard: Guard,
-): Promise<readonly T[]> {
+async function checked<T extends Part>(requests: AsyncIterable<T>, guard: Guard): Promise<readonly T[]> {
   const all: T[] = [];
   for await (const request of requests) {
     // Only the first message has to name the stack.
     if (all.length === 0 || request.stack) allow(guard, request.stack);
     if (all.length === PARTS_MAX) throw needsRole(guard.user, `a stack in more than ${PARTS_MAX} parts`, 'admin');
-    all.push({ ...request, user: guard.user.name });
+    const declared = withStoredLogins(guard, create(DeclaredStackSchema, request.declared));
+    all.push({ ...request, declared, user: guard.user.name });
   }
   if (all.length === 0) allow(guard, '');
   return all;

@@ -5,6 +5,7 @@ import {
   ServiceSpecSchema,
   type ContainerSpec,
   type Control,
+  type DeclaredStack,
   type Service,
   type ServiceSpec,
   type Task,
@@ -46,7 +47,7 @@ export function withHiddenLogins(control: ControlClient, guard: Guard): ControlC
   ) as unknown as ControlClient;
 }
 
-/** Takes the login from the service with this id, or else from one of the user's with the same image. */
+/** Takes the login from the user's service with this id or name, or else from one with the same image. */
 export function withStoredLogin(guard: Guard, spec: ServiceSpec, serviceId = ''): ServiceSpec {
   const container = containerOf(spec.task);
   if (container?.pullOptions?.registryAuth !== HIDDEN) return spec;
@@ -54,9 +55,17 @@ export function withStoredLogin(guard: Guard, spec: ServiceSpec, serviceId = '')
     .view((tx) => tx.find('service', by.all()))
     .filter((service) => guard.owns(service.spec?.annotations));
   const source =
-    own.find(({ id }) => id === serviceId) ??
+    own.find(({ id, spec: stored }) => id === serviceId || stored?.annotations?.name === spec.annotations?.name) ??
     own.find((service) => containerOf(service.spec?.task)?.image === container.image);
   return { ...spec, task: withLogin(spec.task, containerOf(source?.spec?.task)?.pullOptions?.registryAuth ?? '') };
+}
+
+export function withStoredLogins(guard: Guard, declared: DeclaredStack): DeclaredStack {
+  const items = declared.items.map(({ object, ...item }) => ({
+    ...item,
+    object: object.case === 'service' ? { ...object, value: withStoredLogin(guard, object.value) } : object,
+  }));
+  return { ...declared, items };
 }
 
 function hiddenIn(reply: Reply): Reply {

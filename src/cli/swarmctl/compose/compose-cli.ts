@@ -94,6 +94,20 @@ export class ComposeCli {
     return out.split('\n').filter(Boolean);
   }
 
+  /** The sources of bind mounts that the files name relative to their folder or to `~`, as whole paths. */
+  async relativePaths(project: Project): Promise<ReadonlySet<string>> {
+    const { code, out } = await this.#run(['config', '--no-path-resolution', '--format=json']);
+    // Early versions of Compose 2 lack the flag.
+    const written = code === 0 ? (JSON.parse(out.replaceAll('$$', '$')) as Project).services : {};
+    const isRelative = (name: string, { target }: Mount): boolean =>
+      written[name]?.volumes?.some((one) => one.target === target && /^[.~]/.test(one.source ?? '')) === true;
+    return new Set(
+      Object.entries(project.services).flatMap(([name, { volumes = [] }]) =>
+        volumes.flatMap((mount) => (mount.type === 'bind' && isRelative(name, mount) ? (mount.source ?? []) : [])),
+      ),
+    );
+  }
+
   /** The name that `docker compose up` gives the project. */
   async usualName(): Promise<string> {
     return (await this.#config(this.invocation.selection, this.invocation.input)).printed.name;

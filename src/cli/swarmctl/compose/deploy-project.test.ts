@@ -22,7 +22,7 @@ let world: TestWorld;
 /** What the docker command answers, by a word of its arguments. */
 let answers: Record<string, Partial<DockerResult>>;
 let calls: { readonly line: string; readonly input: string | undefined }[];
-let clusterId: string;
+let nodeId: string;
 /** What the engine says about every image; undefined until one is pulled. */
 let image: object | undefined;
 
@@ -36,7 +36,7 @@ beforeEach(async () => {
   world = new TestWorld();
   await world.putCluster();
   await world.put('node', workerNode('node1', 'alpha'));
-  [calls, clusterId, image] = [[], 'cluster1', { Id: 'i' }];
+  [calls, nodeId, image] = [[], 'node1', { Id: 'i' }];
   answers = {
     '--version': { out: 'Docker version 28.2.2' },
     version: { out: 'dev' },
@@ -55,12 +55,14 @@ beforeEach(async () => {
     },
     lend: () => '/lent',
     exists: () => false,
+    filesAt: () => undefined,
+    reach: () => expect.unreachable(),
     makeDirectory: () => undefined,
     [Symbol.dispose]: () => undefined,
   });
   world.openEngine = () => ({
     json: async <T>({ path }: { readonly path: string }) => {
-      if (path === '/info') return { Swarm: { NodeID: 'node1', Cluster: { ID: clusterId } } } as T;
+      if (path === '/info') return { Swarm: { NodeID: nodeId, Cluster: { ID: 'cluster1' } } } as T;
       if (!path.startsWith('/images')) return [] as T;
       if (image === undefined) throw new SwarmError(Code.NOT_FOUND, 'No such image');
       return image as T;
@@ -119,7 +121,7 @@ it.each<[string, typeof answers]>([
 });
 
 it('refuses a docker command that points at another swarm', async () => {
-  clusterId = 'other';
+  nodeId = 'other';
   expect((await world.run('stack deploy shop --yes')).err).toContain('is no manager of the swarm at');
 });
 

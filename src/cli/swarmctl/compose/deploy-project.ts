@@ -18,7 +18,7 @@ import { buildImages, deliverImages, newestImages, unbuiltImages, unpulledImages
 import { prepare, type Prepared, type Tools } from './prepare.js';
 import { projectPlan } from './project-plan.js';
 import { stackText } from './stack-file.js';
-import { checkTools } from './surroundings.js';
+import { openWorkplace } from './workplace.js';
 
 export interface DeployFlags extends ProjectFlags, WaitFlags {
   readonly plan?: boolean;
@@ -56,12 +56,14 @@ export async function deployProject(
   if (!isPreview && flags.yes !== true && !session.terminal.isInputTyped) {
     throw new UsageError('stack deploy: there is no terminal to ask at: add --yes, or --plan to see what would change');
   }
-  using docker = await world.openDocker();
-  const address = await checkTools(session, docker);
-  using engine = world.openEngine(address);
+  using workplace = await openWorkplace(session, world);
+  const { docker, engine, isAdmin } = workplace;
+  // An empty plan is refused for a stack that is not the user's, and so before the build.
+  const nothing = { stack, declared: create(DeclaredStackSchema), claims: {} };
+  if (!isAdmin && flags.print !== true) await planStack(session, nothing, world.files.random);
   const absolute = (path: string): string => world.files.absolute(path);
   const compose = await ComposeCli.open(session, { ...flags, stack }, { docker, absolute });
-  const tools = { session, docker, compose, engine, address };
+  const tools = { ...workplace, session, compose };
   const first = await prepare(tools);
   if (isPreview) return await preview(session, first, flags, world);
   if (first.conflict !== undefined) throw new SwarmError(Code.FAILED_PRECONDITION, first.conflict);

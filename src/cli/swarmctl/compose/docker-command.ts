@@ -1,12 +1,35 @@
 import type { Router } from '../../../engine-api/index.js';
+import type { Environment } from '../docker-relay.js';
+import type { ImageSource } from '../image/image-source.js';
 
 /** The docker command of this machine, and the files that it reads. `process-docker.ts` has the real one. */
 export interface DockerCommand extends Disposable {
   run(args: readonly string[], options: RunOptions, signal: AbortSignal): Promise<DockerResult>;
-  /** Returns a path at which the command can read the text until this is disposed. No folder has such a file. */
+  /** The same command with other variables, and the engine that it then uses. */
+  reach(environment: Environment): Reach;
+  /** Returns a path at which the command can read the text until this is disposed. On Linux no folder has the file. */
   lend(text: string): string;
   exists(path: string): boolean;
+  /** The file itself, or those below a folder, of which it finds at most one too many. Undefined if it cannot look. */
+  filesAt(path: string, countMax: number): readonly FoundFile[] | undefined;
   makeDirectory(path: string): void;
+}
+
+export interface Reach extends Disposable {
+  readonly docker: DockerCommand;
+  readonly engine: ImageSource;
+}
+
+export interface FoundFile {
+  /** From the folder that was asked for; empty if that is this file. */
+  readonly path: string;
+  /** False for links, sockets and devices. */
+  readonly isPlain: boolean;
+  readonly size: number;
+  readonly mode: number;
+  readonly uid: number;
+  readonly gid: number;
+  readonly changedMs: number;
 }
 
 export interface RunOptions {

@@ -6,7 +6,7 @@ import type { Remarks } from './remarks.js';
 const PROJECT_LABEL = 'com.docker.compose.project';
 export const VOLUME_LABEL = 'com.docker.compose.volume';
 
-/** What this machine's engine holds, in the words of its API. */
+/** What the manager's engine holds, in the words of its API. */
 export interface Holdings {
   readonly volumes: readonly {
     readonly Name: string;
@@ -26,6 +26,8 @@ export interface DataFacts extends Pick<Holdings, 'volumes'> {
   readonly recorded: readonly string[];
   /** The project's name under `docker compose up`. */
   readonly usualName: string;
+  /** Other users cannot look at the manager's volumes, and assign none. */
+  readonly isAdmin: boolean;
 }
 
 /** The volumes to assign to this node before their first task, which could otherwise start on any node. */
@@ -33,13 +35,17 @@ export function volumesToClaim(project: Project, site: Site, facts: DataFacts, r
   const isUnused = (name: string): boolean => !site.services.some((service) => mountsVolume(service, name));
   const isNew = ({ name }: { readonly name: string }): boolean => !facts.recorded.includes(name) && isUnused(name);
   const staying = membersOf(project).filter((member) => staysWithData(member, site));
+  const place = site.isRemote === true ? site.hostnames.get(site.nodeId) : 'this machine';
   return Object.entries(project.volumes ?? {}).flatMap(([key, { name, external, driver_opts }]) => {
     const users = staying.filter((member) => tyingVolumesOf(member, site).some((volume) => volume.key === key));
     if (users.length === 0 || !isVolumeName(name) || !isNew({ name })) return [];
     const here = facts.volumes.find(({ Name }) => Name === name);
     if (here !== undefined) {
       if (here.Driver !== 'local') return [];
-      remarks.note(`volumes.${key}`, `${name} is on this machine already, so its tasks run here`);
+      remarks.note(
+        `volumes.${key}`,
+        `${name} is on ${place} already, so its tasks run ${site.isRemote === true ? 'there' : 'here'}`,
+      );
       return [name];
     }
     // The files of a device are the same under every name.
@@ -54,10 +60,13 @@ export function volumesToClaim(project: Project, site: Site, facts: DataFacts, r
       remarks.note(`volumes.${key}`, `${name} begins empty; if the stack was renamed, give it "name: ${left}"`);
     }
     if (external === true && !users.some(isConstrained)) {
-      const remedy = `create it, or name its node with swarmctl data assign ${name} --node NODE`;
-      remarks.refuse(`volumes.${key}.external`, `${name} is not on this machine: ${remedy}`);
+      const assign = `swarmctl data assign ${name} --node NODE`;
+      const text = facts.isAdmin
+        ? `${name} is not on ${place}: create it, or name its node with ${assign}`
+        : `the swarm does not know the node of ${name}: an admin can run ${assign}`;
+      remarks.refuse(`volumes.${key}.external`, text);
     }
-    if (users.length === 1) return [];
+    if (users.length === 1 || !facts.isAdmin) return [];
     // If the other users chose the node, a service with a further tie could find none.
     const isTied = (member: Member): boolean => homeOf(member, site)?.nodeId === site.nodeId;
     const isFree = users.every((member) => !isConstrained(member) && tyingVolumesOf(member, site).every(isNew));

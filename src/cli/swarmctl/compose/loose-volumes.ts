@@ -67,6 +67,8 @@ async function leaderTiesThem({ explain, call }: Session): Promise<boolean> {
     await explain.planService({ spec }, call);
     return true;
   } catch (error) {
+    // The role deploy may not use such volumes, which the plan of the stack will say.
+    if (isSwarmError(error, Code.PERMISSION_DENIED)) return true;
     if (isSwarmError(error, Code.INVALID_ARGUMENT) || isSwarmError(error, Code.UNIMPLEMENTED)) return false;
     throw error;
   }

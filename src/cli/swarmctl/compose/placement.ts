@@ -21,8 +21,10 @@ import type { Remarks } from './remarks.js';
 export interface Site {
   /** The folder of the project. */
   readonly directory: string;
-  /** The node of this machine. */
+  /** The node of the manager that the command uses. */
   readonly nodeId: string;
+  /** Whether that is reached through a context. Then no node has the project's folder. */
+  readonly isRemote?: boolean;
   /** As engines name it: x86_64. */
   readonly architecture: string;
   /** Of all nodes, by id. */
@@ -157,7 +159,7 @@ function dataNodeOf(member: Member, { records, nodes }: Site): Node | undefined 
   return nodes.find(({ id }) => own.length > 0 && own.every(({ nodeId }) => nodeId === id));
 }
 
-function earlierHomeOf(member: Member, site: Site): string | undefined {
+export function earlierHomeOf(member: Member, site: Site): string | undefined {
   const constraints = deployedAs(member, site)?.spec?.task?.placement?.constraints ?? [];
   return [...site.hostnames.keys()].find((id) => constraints.includes(`node.id==${id}`));
 }

@@ -1,29 +1,29 @@
+import { isSwarmImage } from '../../../api/index.js';
 import { Code, isSwarmError } from '../../../base/index.js';
 import { withBackups } from '../backups/compose-jobs.js';
-import { ReportedFailure, type ImageSource } from '../program.js';
+import { ReportedFailure } from '../program.js';
 import type { Session } from '../session.js';
+import { localImagesOf } from './builds.js';
 import type { ComposeCli } from './compose-cli.js';
-import type { DockerCommand } from './docker-command.js';
+import { noteEditedFiles } from './edited-files.js';
 import { withImageVolumes } from './image-volumes.js';
 import { checkLeader } from './leader.js';
 import { rivalsOf, VOLUME_LABEL, volumesToClaim, type Holdings } from './local-data.js';
 import { looseVolumesOf } from './loose-volumes.js';
-import { isWithin } from './mounts.js';
+import { hostPathsOf, isWithin } from './mounts.js';
 import { homeOf, type Site } from './placement.js';
 import { membersOf, type Project } from './project.js';
+import { withProjectFiles } from './project-files.js';
 import { imageArchitecturesOf, readProject } from './read-project.js';
 import { Remarks } from './remarks.js';
 import type { StackFile } from './stack-file.js';
 import { readSite } from './surroundings.js';
 import { translate } from './translate.js';
+import type { Workplace } from './workplace.js';
 
-export interface Tools {
+export interface Tools extends Workplace {
   readonly session: Session;
-  readonly docker: DockerCommand;
   readonly compose: ComposeCli;
-  readonly engine: ImageSource;
-  /** That of the engine. */
-  readonly address: string;
 }
 
 /** A project that can be deployed. */
@@ -33,7 +33,7 @@ export interface Prepared {
   readonly project: Project;
   readonly site: Site;
   readonly file: StackFile;
-  /** Volumes to assign to this node. */
+  /** Volumes to assign to the manager's node. */
   readonly claims: readonly string[];
   /** Sources of bind mounts to create, as Compose would. */
   readonly directories: readonly string[];
@@ -47,19 +47,21 @@ export interface Prepared {
  * @param earlier the result from before the images were there. Its project is not read again, nor its notes printed.
  */
 export async function prepare(tools: Tools, earlier?: Prepared): Promise<Prepared> {
-  const { session, compose, engine, address } = tools;
+  const { session, compose, engine, address, isAdmin } = tools;
   const swarm = await readSite(session, engine, { address, directory: compose.invocation.directory });
   const remarks = new Remarks();
   const written = earlier?.written ?? (await withBackups(tools, await readProject(tools, swarm, remarks), remarks));
-  const project = await withImageVolumes(tools, written, swarm, remarks);
+  const mounted = await withImageVolumes(tools, written, swarm, remarks);
   const site = {
     ...swarm,
-    imageArchitectures: await imageArchitecturesOf(tools, project),
-    looseVolumes: await looseVolumesOf(session, project, swarm, remarks),
+    imageArchitectures: await imageArchitecturesOf(tools, mounted),
+    looseVolumes: await looseVolumesOf(session, mounted, swarm, remarks),
   };
+  const project = await withItsFiles(tools, mounted, site, remarks);
   const file = translate(project, site, remarks);
   checkLeader(project, file, site.nodes, remarks);
-  const holdings = await holdingsOf(tools);
+  if (!isAdmin) requireRegistries(project, remarks);
+  const holdings = isAdmin ? await holdingsOf(tools) : { volumes: [], networks: [], containers: [] };
   const { volumes } = holdings;
   const recorded = site.records.map(({ volume }) => volume);
   const mayHaveRun = volumes.some(({ Name, Labels }) => {
@@ -67,16 +69,14 @@ export async function prepare(tools: Tools, earlier?: Prepared): Promise<Prepare
     return declared !== undefined && declared.name !== Name;
   });
   const usualName = mayHaveRun ? await compose.usualName() : project.name;
-  const claims = volumesToClaim(project, site, { volumes, recorded, usualName }, remarks);
-  const directories = missingDirectories(tools, project, site, remarks);
+  const claims = volumesToClaim(project, site, { volumes, recorded, usualName, isAdmin }, remarks);
+  const directories = site.isRemote === true ? [] : missingDirectories(tools, project, site, remarks);
   if (remarks.obstacles.length > 0) {
     await session.note([`swarmctl: cannot deploy ${project.name}:`, ...remarks.obstacles.toSorted()].join('\n  '));
     throw new ReportedFailure();
   }
   const { notes } = remarks;
   for (const note of notes) if (earlier?.notes.includes(note) !== true) await session.note(`note: ${note}`);
-  const stops = rivalsOf(project, holdings).map((name) => `docker compose -p ${name} down`);
-  const conflict = `Compose still runs this project here: run ${stops.join(' and ')} first; named volumes stay`;
   return {
     written,
     project,
@@ -85,8 +85,39 @@ export async function prepare(tools: Tools, earlier?: Prepared): Promise<Prepare
     claims,
     directories,
     notes,
-    conflict: stops.length === 0 ? undefined : conflict,
+    conflict: conflictWith(rivalsOf(project, holdings), session),
   };
+}
+
+async function withItsFiles(tools: Tools, project: Project, site: Site, remarks: Remarks): Promise<Project> {
+  const { docker, compose } = tools;
+  const isOutside = (path: string): boolean => !isWithin(path, site.directory);
+  const isUnclear = site.isRemote === true && membersOf(project).flatMap(hostPathsOf).some(isOutside);
+  const relativePaths = isUnclear ? await compose.relativePaths(project) : new Set<string>();
+  const sent = withProjectFiles(project, { site, docker, relativePaths }, remarks);
+  if (site.isRemote !== true) await noteEditedFiles(tools, sent, site, remarks);
+  return sent;
+}
+
+/** Nodes load a copied image unchecked, so it could replace any other. Only admins may send one. */
+function requireRegistries(project: Project, remarks: Remarks): void {
+  for (const { repository, users } of localImagesOf(project)) {
+    if (!isSwarmImage(repository)) continue;
+    for (const { name, service } of users) {
+      const remedy =
+        service.pull_policy === 'never' && service.build === undefined
+          ? 'push it to a registry, name it there, and remove pull_policy'
+          : `name a registry to push it to, as in "image: registry.example.org/${project.name}-${name}"`;
+      remarks.refuse(`services.${name}.image`, `only an admin can send an image straight to the nodes: ${remedy}`);
+    }
+  }
+}
+
+function conflictWith(rivals: readonly string[], { flags: { context } }: Session): string | undefined {
+  if (rivals.length === 0) return undefined;
+  const [docker, place] = context === undefined ? ['docker', 'here'] : [`docker --context ${context}`, 'there'];
+  const stops = rivals.map((name) => `${docker} compose -p ${name} down`);
+  return `Compose still runs this project ${place}: run ${stops.join(' and ')} first; named volumes stay`;
 }
 
 async function holdingsOf({ engine, session }: Tools): Promise<Holdings> {

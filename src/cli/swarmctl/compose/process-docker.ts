@@ -1,28 +1,123 @@
 import { randomUUID } from 'node:crypto';
-import { closeSync, existsSync, mkdirSync, openSync, unlinkSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  unlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 
+import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
+import { DockerClient } from '../../../platform/docker-client/index.js';
+import { DockerRelay, type Environment } from '../docker-relay.js';
+import type { ImageSource } from '../program.js';
 import { spawnDocker } from '../stack/run-docker.js';
-import type { DockerCommand } from './docker-command.js';
+import type { DockerCommand, FoundFile } from './docker-command.js';
 
-export function processDocker(): DockerCommand {
-  const lent: number[] = [];
-  // Attestations would give an unchanged image a new digest with each build. sudo drops PWD, which many projects use.
-  const env = { BUILDX_NO_DEFAULT_ATTESTATIONS: '1', PWD: process.cwd(), ...process.env };
+/** @param memory a folder whose files are in memory. */
+export function processDocker(memory = '/dev/shm'): DockerCommand {
+  const lent: (() => void)[] = [];
+  const giveBack = (): void => {
+    for (const remove of lent.splice(0)) remove();
+    process.off('exit', giveBack);
+  };
+  process.on('exit', giveBack);
+  const commandWith = (environment: Environment): DockerCommand => {
+    // Attestations would give an unchanged image a new digest with each build. sudo drops PWD, which many projects use.
+    const env = { BUILDX_NO_DEFAULT_ATTESTATIONS: '1', PWD: process.cwd(), ...environment };
+    return {
+      run: (args, options, signal) => spawnDocker(args, { ...options, input: options.input ?? '', env }, signal),
+      reach: (other) => {
+        const engine = relayedEngine(other);
+        return { docker: commandWith(other), engine, [Symbol.dispose]: () => engine[Symbol.dispose]() };
+      },
+      lend: (text) => {
+        const { path, remove } = inMemory(memory, text) ?? inPrivateFolder(text);
+        lent.push(remove);
+        return path;
+      },
+      exists: existsSync,
+      filesAt,
+      makeDirectory: (path) => void mkdirSync(path, { recursive: true }),
+      [Symbol.dispose]: giveBack,
+    };
+  };
+  return commandWith(process.env);
+}
+
+interface Loan {
+  readonly path: string;
+  readonly remove: () => void;
+}
+
+/** The file loses its name before it gets the text: even a killed process leaves nothing. Only Linux can do that. */
+function inMemory(memory: string, text: string): Loan | undefined {
+  const [path, descriptors] = [`${memory}/swarmctl-${randomUUID()}`, `/proc/${process.pid}/fd`];
+  if (!existsSync(descriptors)) return undefined;
+  let descriptor: number;
+  try {
+    descriptor = openSync(path, 'wx', 0o600);
+  } catch {
+    return undefined;
+  }
+  unlinkSync(path);
+  writeFileSync(descriptor, text);
+  return { path: `${descriptors}/${descriptor}`, remove: () => closeSync(descriptor) };
+}
+
+function inPrivateFolder(text: string): Loan {
+  // Created with mode 0700.
+  const directory = mkdtempSync(join(tmpdir(), 'swarmctl-'));
+  const path = join(directory, 'text');
+  writeFileSync(path, text, { mode: 0o600 });
+  return { path, remove: () => rmSync(directory, { recursive: true, force: true }) };
+}
+
+function filesAt(root: string, countMax: number): readonly FoundFile[] | undefined {
+  const found: FoundFile[] = [];
+  const visit = (path: string): void => {
+    if (found.length > countMax) return;
+    // A bind mount follows a link only if that is its source.
+    const facts = path === '' ? statSync(root) : lstatSync(join(root, path));
+    const { size, mode, uid, gid, mtimeMs } = facts;
+    if (!facts.isDirectory()) found.push({ path, isPlain: facts.isFile(), size, mode, uid, gid, changedMs: mtimeMs });
+    else for (const name of readdirSync(join(root, path)).sort()) visit(path === '' ? name : `${path}/${name}`);
+  };
+  try {
+    visit('');
+    return found;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Asks one question after the other: each further connection would be another login by ssh. */
+function relayedEngine(environment: Environment): ImageSource {
+  const relay = new DockerRelay(environment);
+  const client = new DockerClient(`unix://${relay.path}`);
+  const inDockersWords = (error: unknown): never => {
+    if (!isSwarmError(error, Code.UNAVAILABLE) || !relay.problem) throw error;
+    throw new SwarmError(error.code, `docker: ${relay.problem}`, { cause: error });
+  };
+  let last: Promise<unknown> = Promise.resolve();
   return {
-    run: (args, options, signal) => spawnDocker(args, { ...options, input: options.input ?? '', env }, signal),
-    lend: (text) => {
-      // The file is in memory, and loses its name before it gets the text: even a killed process leaves nothing.
-      const path = `/dev/shm/swarmctl-${randomUUID()}`;
-      const descriptor = openSync(path, 'wx', 0o600);
-      lent.push(descriptor);
-      unlinkSync(path);
-      writeFileSync(descriptor, text);
-      return `/proc/${process.pid}/fd/${descriptor}`;
+    json: <T>(...call: Parameters<ImageSource['json']>) => {
+      const answer = last.then(() => client.json<T>(...call)).catch(inDockersWords);
+      last = answer.catch(() => undefined);
+      return answer;
     },
-    exists: existsSync,
-    makeDirectory: (path) => void mkdirSync(path, { recursive: true }),
+    stream: (request, signal) => client.stream(request, signal),
     [Symbol.dispose]: () => {
-      for (const descriptor of lent.splice(0)) closeSync(descriptor);
+      client.close();
+      relay[Symbol.dispose]();
     },
   };
 }

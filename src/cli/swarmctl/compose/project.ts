@@ -99,6 +99,8 @@ export interface PayloadUse {
   readonly target?: string;
   /** Octal if it is text. */
   readonly mode?: Amount;
+  readonly uid?: string;
+  readonly gid?: string;
 }
 
 /** A network, volume, secret or config. */

@@ -26,10 +26,15 @@ export async function checkTools(session: Session, docker: DockerCommand): Promi
     ...(compose.code === 0 && majorOf(compose.out) >= 2 ? [] : ['Compose 2 or later (package docker-compose-plugin)']),
   ];
   if (lacking.length > 0) throw refusal(session, `to deploy a Compose project, install ${lacking.join(' and ')}`);
-  if (context.code !== 0) throw refusal(session, `docker: ${context.err}`);
-  const address = context.out.trim();
-  if (!address.startsWith('unix://')) throw wrongEngine(session, address, 'is no socket of this machine');
-  return address;
+  if (context.code !== 0 && session.flags.context === undefined) throw refusal(session, `docker: ${context.err}`);
+  return context.out.trim();
+}
+
+/** Without a context, the files of the project and the engine have to be on one machine. */
+export function checkEngine(session: Session, address: string): void {
+  if (address.startsWith('unix://')) return;
+  const remedy = 'add --context default, or the name of your docker context';
+  throw refusal(session, `the docker command uses ${address}, which is no socket of this machine: ${remedy}`);
 }
 
 /** Checks that the docker command and swarmctl reach the same swarm, and reads it. */
@@ -39,21 +44,33 @@ export async function readSite(
   { address, directory }: { readonly address: string; readonly directory: string },
 ): Promise<Site> {
   const { control, call, signal } = session;
-  const [{ clusters }, { nodes }, { services }, { resources }] = await Promise.all([
-    control.listClusters({}, call),
+  const isRemote = session.flags.context !== undefined;
+  const [{ nodes }, { services }, { resources }] = await Promise.all([
     control.listNodes({}, call),
     control.listServices({}, call),
     control.listResources({ filters: { kind: DATA_KIND } }, call),
   ]);
-  const { Swarm, Architecture } = await engine.json<Info>({ method: 'GET', path: '/info' }, signal).catch(() => {
-    throw wrongEngine(session, address, 'does not answer');
-  });
-  if (!clusters.some(({ id }) => id === Swarm?.Cluster?.ID)) {
+  const { Swarm, Architecture } = await engine
+    .json<Info>({ method: 'GET', path: '/info' }, signal)
+    .catch((error: unknown) => {
+      throw isRemote ? error : wrongEngine(session, address, 'does not answer');
+    });
+  // The cluster's id would tell too, but it comes with the join tokens.
+  if (!nodes.some(({ id }) => id === Swarm?.NodeID) || Swarm?.Cluster?.ID === undefined) {
     throw wrongEngine(session, address, `is no manager of the swarm at ${session.flags.socket}`);
   }
   const hostnames = new Map(nodes.map(({ id, description }) => [id, description?.hostname ?? id]));
   const records = resources.map(dataRecordIn);
-  return { directory, nodeId: Swarm?.NodeID ?? '', architecture: Architecture, hostnames, nodes, services, records };
+  return {
+    directory,
+    nodeId: Swarm.NodeID ?? '',
+    isRemote,
+    architecture: Architecture,
+    hostnames,
+    nodes,
+    services,
+    records,
+  };
 }
 
 /** An error about the docker command, whose cause may be sudo. */

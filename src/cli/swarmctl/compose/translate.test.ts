@@ -200,7 +200,7 @@ it.each<[string, string, string[], Named<object>, string[]]>([
   ['Compose filled under another name', 'app_pg', [], {}, [expect.stringContaining('give it "name: app_pg"')]],
 ])('decides about a volume that %s', (_what, Name, recorded, others, wanted) => {
   const remarks = new Remarks();
-  const facts = { volumes: [{ Name, Driver: 'local' }], recorded, usualName: 'app' };
+  const facts = { volumes: [{ Name, Driver: 'local' }], recorded, usualName: 'app', isAdmin: true };
   const claims = volumesToClaim(projectOf({ db: { volumes: [PG] }, ...others }), SITE, facts, remarks);
   expect([...claims, ...remarks.obstacles]).toEqual(wanted);
 });

@@ -4,6 +4,7 @@ import {
   deployedBy,
   Deployment_Origin,
   Deployment_State,
+  HIDDEN,
   msFromTimestamp,
   timestampFromMs,
   STACK_ROLLBACK_LABEL,
@@ -21,6 +22,7 @@ import {
   readStacks,
   rollbackTarget,
   type RestorePlan,
+  type Stack,
   type StackRevision,
 } from '../../../manager/automation/index.js';
 import type { DeployWorld } from '../compose/deploy-project.js';
@@ -90,7 +92,7 @@ async function list(session: Session): Promise<void> {
   const facts = stacks.map((stack) => ({
     name: stack.name,
     services: stack.services.length,
-    revisions: stack.revisions.length,
+    revisions: hidesRevisions(session, stack) ? undefined : stack.revisions.length,
     present: presentRevision(stack),
   }));
   if (session.flags.json) {
@@ -106,14 +108,26 @@ async function list(session: Session): Promise<void> {
   const rows = facts.map(({ name, services, revisions, present }) => [
     name,
     String(services),
-    String(revisions),
+    String(revisions ?? HIDDEN),
     present === undefined ? '' : `${present.number} (${present.state})`,
   ]);
   await session.print(session.table(columns, rows));
 }
 
-async function history(session: Session, name: string): Promise<void> {
+/** A manager leaves out the revisions of stacks that are not the user's, because they hold specs. */
+function hidesRevisions({ flags }: Session, { revisions, deployments }: Stack): boolean {
+  return flags.context !== undefined && revisions.length === 0 && deployments.some(({ revision }) => revision > 0);
+}
+
+async function readWithRevisions(session: Session, name: string): Promise<Stack> {
   const stack = await readStack(session, name);
+  if (!hidesRevisions(session, stack)) return stack;
+  const text = `the revisions of stack ${name} are only for admins and those who may deploy it: swarmctl stack follow ${name} tells about its last deployment`;
+  throw new SwarmError(Code.PERMISSION_DENIED, text);
+}
+
+async function history(session: Session, name: string): Promise<void> {
+  const stack = await readWithRevisions(session, name);
   const { revisions, deployments } = stack;
   if (revisions.length === 0) throw noRevisions(name);
   const present = presentRevision(stack);
@@ -167,7 +181,7 @@ async function follow(session: Session, name: string, flags: WaitFlags): Promise
 async function rollback(session: Session, name: string, flags: RollbackFlags, world: DeployWorld): Promise<void> {
   const deadlineMs = deadlineOf(session, flags);
   const number = flags.to === undefined ? undefined : Number(parseCount('--to', flags.to));
-  const stack = await readStack(session, name);
+  const stack = await readWithRevisions(session, name);
   const { services, names } = stack;
   const target = rollbackTarget(stack, number);
   const plan = planRestore(names, target, services);
