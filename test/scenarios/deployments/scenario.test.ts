@@ -16,6 +16,11 @@ describe('two users who deploy, interrupt and roll back at once', () => {
     expect([...idle]).toEqual([]);
   });
 
+  it('are offered no way back to a deployment that was taken over just before it crashed', async () => {
+    const { judged } = await runDeployments({ seed: 500_337, tailLines });
+    expect(judged.get('turn: the other was taken over')).toBeGreaterThan(0);
+  });
+
   it('see them kept by three whole managers', async () => {
     const { judged } = await runDeployments({ seed: FULL_EVERY, tailLines });
     expect(judged.get('success: exactly this version ran')).toBeGreaterThan(0);

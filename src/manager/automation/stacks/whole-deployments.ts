@@ -37,7 +37,10 @@ export function startWriting(
   if (view.services.length > 0 && earlier.at(-1)?.state !== Deployment_State.WRITING) {
     const present = view.present ?? recordRevision(tx, random, { stack, services: view.services });
     const mark = markFor({ ...view, present });
-    if (mark !== undefined && present.bytes <= REVISIONS_BYTES_MAX) markRevision(tx, present, mark);
+    // The tasks of a deployment without a verdict may be about to crash.
+    const isEarly =
+      mark === 'ran' && earlier.some((one) => one.origin === Deployment_Origin.DEPLOY && !isFinished(one));
+    if (mark !== undefined && !isEarly && present.bytes <= REVISIONS_BYTES_MAX) markRevision(tx, present, mark);
     storeRecord(tx, random, stack, view.record);
   }
   const number = Math.max(view.record.last.number, earlier.at(-1)?.number ?? 0) + 1;
