@@ -23,16 +23,26 @@ export class Guard {
     return this.pass.user;
   }
 
-  /** A follower may not yet have what the client has just created, so a refusal counts only with the leader's objects. */
+  /**
+   * A follower may not yet have what the client has just created. So a refusal counts only with the leader's objects,
+   * of those tables that it depends on.
+   */
   async allow(judge: (asker: Asker) => void, call: CallOptions): Promise<void> {
     const { user, signal } = this.pass;
     const { control, store } = this.swarm;
     if (!hasRole(user, 'deploy')) throw needsRole(user, 'changing or entering anything', 'deploy');
-    try {
-      store.view((tx) => judge({ user, facts: factsIn(tx) }));
-    } catch {
-      const lists = await leadersObjects(control, call);
-      store.view((tx) => judge({ user, facts: withLists(factsIn(tx), lists) }));
+    const lists: Lists = {};
+    for (;;) {
+      const read = new Set<JudgedTable>();
+      try {
+        store.view((tx) => judge({ user, facts: withLists(factsIn(tx), lists, read) }));
+        break;
+      } catch (error) {
+        const doubtful = [...read].filter((table) => table in LEADERS_LISTS && !(table in lists));
+        if (doubtful.length === 0) throw error;
+        const fetched = doubtful.map(async (table) => [table, await LEADERS_LISTS[table]?.(control, call)]);
+        Object.assign(lists, Object.fromEntries(await Promise.all(fetched)));
+      }
     }
     signal.throwIfAborted();
   }
@@ -71,23 +81,33 @@ export class Guard {
 
 type Lists = { readonly [T in JudgedTable]?: readonly Objects[T][] };
 
-async function leadersObjects(control: Swarm['control'], call: CallOptions): Promise<Lists> {
-  const [{ services }, { networks }, { secrets }, { configs }, { resources }] = await Promise.all([
-    control.listServices({}, call),
-    control.listNetworks({}, call),
-    control.listSecrets({}, call),
-    control.listConfigs({}, call),
-    control.listResources({ filters: { kind: REVISION_KIND } }, call),
-  ]);
-  return { service: services, network: networks, secret: secrets, config: configs, resource: resources };
-}
+const LEADERS_LISTS: {
+  readonly [T in JudgedTable]?: (control: Swarm['control'], call: CallOptions) => Promise<readonly Objects[T][]>;
+} = {
+  service: async (control, call) => (await control.listServices({}, call)).services,
+  network: async (control, call) => (await control.listNetworks({}, call)).networks,
+  secret: async (control, call) => (await control.listSecrets({}, call)).secrets,
+  config: async (control, call) => (await control.listConfigs({}, call)).configs,
+  resource: async (control, call) =>
+    (await control.listResources({ filters: { kind: REVISION_KIND } }, call)).resources,
+};
 
-function withLists(local: Facts, lists: Lists): Facts {
-  const all = <T extends JudgedTable>(table: T): readonly Objects[T][] => lists[table] ?? local.all(table);
+/** The leader's objects where there is a list, and else the local ones. Notes in `read` which tables were asked. */
+function withLists(local: Facts, lists: Lists, read: Set<JudgedTable>): Facts {
+  const listOf = <T extends JudgedTable>(table: T): readonly Objects[T][] | undefined => {
+    read.add(table);
+    return lists[table];
+  };
   return {
-    all,
-    get: ((table: JudgedTable, id: string) => all(table).find((object) => object.id === id)) as Facts['get'],
-    named: <T extends NamedTable>(table: T, name: string) =>
-      all(table).find(({ spec }) => spec?.annotations?.name.toLowerCase() === name.toLowerCase()),
+    all: (table) => listOf(table) ?? local.all(table),
+    get: ((table: JudgedTable, id: string) => {
+      const list = listOf(table);
+      return list === undefined ? local.get(table, id) : list.find((object) => object.id === id);
+    }) as Facts['get'],
+    named: <T extends NamedTable>(table: T, name: string) => {
+      const list = listOf(table);
+      if (list === undefined) return local.named(table, name);
+      return list.find(({ spec }) => spec?.annotations?.name.toLowerCase() === name.toLowerCase());
+    },
   };
 }
