@@ -36,6 +36,7 @@ import { Cleaner, DiskWatch, PruneQuestions, type CleanerDeps } from './cleanup/
 import type { AgentDatabase } from './database.js';
 import { RPC_TIMEOUT_MS, callWithin } from './deadline.js';
 import { TemporaryError, type Executor } from './exec/index.js';
+import { GossipSeeds } from './gossip-seeds.js';
 import { Journal } from './journal.js';
 import { Leftovers } from './leftovers.js';
 import { LogSubscriptions } from './log-publisher.js';
@@ -98,6 +99,8 @@ export interface AgentDeps {
    */
   readonly catchUpWithRoot?: (signal: AbortSignal) => Promise<'up-to-date' | 'behind' | 'caught-up'>;
   readonly onSessionFailed?: (error: unknown) => void;
+  /** On a manager, the addresses of other nodes, `host:port`. */
+  readonly otherNodes?: () => readonly string[];
   /** Facts about this node's certificate, for its description. */
   readonly tlsInfo?: () => NodeTLSInfo | undefined;
 }
@@ -370,11 +373,13 @@ export class Agent implements Component {
 
   /** Passes the managers, the node and the network keys of the newest session message to the executor. */
   async #takeNews(signal: AbortSignal): Promise<never> {
+    const { clock, otherNodes } = this.#deps;
+    const seeds = new GossipSeeds(otherNodes);
     for (;;) {
-      await this.#newsWakeUp.wait(signal);
+      await this.#newsWakeUp.waitUntil(clock, seeds.changeAtMs, signal);
       const news = this.#news;
       if (news === undefined) continue;
-      this.#setManagers(news.managers.flatMap(({ peer }) => (peer === undefined ? [] : [peer.addr])));
+      this.#setManagers(seeds.at(news.managers, clock.monotonicMs()));
       await this.#configure(news.node, signal);
       await this.#setKeys(news.networkBootstrapKeys, signal);
     }

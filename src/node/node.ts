@@ -57,6 +57,7 @@ import { ManagerSupervisor } from './manager-supervisor.js';
 import { refuseInterrupted } from './new-state.js';
 import { nodeReadings } from './node-readings.js';
 import type { NodeOptions } from './options.js';
+import { addressesOfOthers } from './other-nodes.js';
 import { removeOwnFilesBelow } from './own-files.js';
 import { RemotesFile } from './remotes-file.js';
 import type { NodeView, SwarmNode } from './swarm-node.js';
@@ -325,6 +326,7 @@ export class Node implements SwarmNode {
           if (saysRemoved(error, security.peer.nodeId) === 'node') this.#supervisor?.nodeRemoved();
         },
         catchUpWithRoot: (signal) => client.catchUpWithRoot(security, signal),
+        otherNodes: () => this.store()?.view((tx) => addressesOfOthers(tx, security.peer.nodeId)) ?? [],
         tlsInfo: () => security.tlsInfo,
       },
     );
