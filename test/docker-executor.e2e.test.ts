@@ -1,4 +1,5 @@
-import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
@@ -23,6 +24,7 @@ import { CryptoRandom, SystemClock } from '../src/platform/index.js';
 import { DockerClient } from '../src/platform/docker-client/index.js';
 import { DockerExecutor } from '../src/executors/docker/index.js';
 import { words } from './support/docker-cli.js';
+import { Dockerd, NO_FIREWALL } from './support/dockerd.js';
 import { useLab } from './support/lab.js';
 import { requires } from './support/requirements.js';
 
@@ -410,5 +412,60 @@ requires({ root: true, dockerd: true, netns: true })('the docker executor', () =
     const away = newExecutor(`unix://${join(dir, 'nobody.sock')}`);
     onTestFinished(() => away.close());
     await expect(away.controller(shell('true'), NO_DEPENDENCIES).prepare(NEVER)).rejects.toBeInstanceOf(TemporaryError);
+  });
+});
+
+requires({ root: true, dockerd: true, netns: true, newestEngine: true })('the docker executor at an engine', () => {
+  const lab = useLab(NO_FIREWALL);
+  let netns: string;
+
+  beforeAll(async () => {
+    dir = lab.makeDirectory();
+    netns = (await (await lab.network()).namespace()).name;
+  });
+
+  function executorAt({ socketPath }: Dockerd): DockerExecutor {
+    const own = newExecutor(`unix://${socketPath}`);
+    onTestFinished(() => own.close());
+    return own;
+  }
+
+  it('that remaps users gives private secrets and configs to their owners in the container', async () => {
+    const own = executorAt(await lab.dockerd('remapped', { netns, remapsUsers: true }));
+    const dependencies = {
+      ...NO_DEPENDENCIES,
+      secret: (id: string) => create(SecretSchema, { id, spec: { data: Buffer.from('psst ') } }),
+      config: (id: string) => create(ConfigSchema, { id, spec: { data: Buffer.from('conf ') } }),
+    };
+    const task = shell('cat /run/secrets/key /conf; stat -c "%u %g %a" /run/secrets/key /conf', {
+      user: '1000:50',
+      secrets: [{ secretId: 's', target: { case: 'file', value: { name: 'key', uid: '1000', mode: 0o400 } } }],
+      configs: [{ configId: 'c', target: { case: 'file', value: { name: 'conf', gid: '50', mode: 0o440 } } }],
+    });
+    const controller = controllerOf(task, dependencies, own);
+    await controller.prepare(NEVER);
+    await controller.start(NEVER);
+    await controller.wait(NEVER);
+    expect((await linesOf(controller)).join('')).toBe('psst conf 1000 0 400\n0 50 440\n');
+    await controller.remove(NEVER);
+  });
+
+  it('whose containerd has a disk of its own measures that disk too', async () => {
+    const directory = lab.makeDirectory('e');
+    const disk = `${directory}/data/containerd`;
+    mkdirSync(disk, { recursive: true });
+    execFileSync('mount', [...words('-t tmpfs -o size=32m tmpfs'), disk]);
+    onTestFinished(() => void execFileSync('umount', ['--lazy', disk]));
+    const args = [...NO_FIREWALL, '--bridge=none'];
+    const dockerd = new Dockerd({ name: 'apart', directory, netns, args, imageStore: 'containerd' });
+    lab.keepKilled(dockerd.program);
+    await dockerd.start();
+    const own = executorAt(dockerd);
+    await own.describe(NEVER);
+    const { freeBytes = 0, totalBytes } = (await own.imageSpace()) ?? {};
+    expect(totalBytes).toBe(32 * 2 ** 20);
+    expect((await own.space?.())?.totalBytes).not.toBe(totalBytes);
+    writeFileSync(`${disk}/filler`, Buffer.alloc(freeBytes - 2 ** 16));
+    expect((await own.usage(NEVER)).machine?.diskBytesTotal).toBe(totalBytes);
   });
 });

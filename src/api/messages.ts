@@ -1,6 +1,6 @@
 /**
- * Every message of `docker.swarmkit.v1`. Other protocols are under {@link csi}, {@link gossip}, {@link netextra} and
- * {@link raftpb}.
+ * Every message of `docker.swarmkit.v1`. Other protocols are under {@link containerd}, {@link csi}, {@link gossip},
+ * {@link netextra} and {@link raftpb}.
  */
 export * from './gen/docker/swarmkit/v1/ca_pb.js';
 export * from './gen/docker/swarmkit/v1/certificates_pb.js';
@@ -24,6 +24,7 @@ export * from './gen/docker/swarmkit/v1/snapshot_pb.js';
 export * from './gen/docker/swarmkit/v1/task_pb.js';
 export * from './gen/docker/swarmkit/v1/volume_pb.js';
 export * from './gen/docker/swarmkit/v1/watch_pb.js';
+export * as containerd from './gen/containerd/services/introspection/v1/introspection_pb.js';
 export * as csi from './gen/csi/v1/csi_pb.js';
 export * as gossip from './gen/docker/engine/gossip/gossip_pb.js';
 export * as netextra from './gen/docker/engine/netextra/extra_pb.js';

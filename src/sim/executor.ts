@@ -101,6 +101,7 @@ export class SimExecutor implements Executor {
   /** Tests set them before the agent is created. */
   storage: Executor['storage'];
   space: Executor['space'];
+  imageSpace: Executor['imageSpace'];
   description: NodeDescription;
   localVolumes: SimVolumes;
   readonly options: SimExecutorOptions;
@@ -130,6 +131,7 @@ export class SimExecutor implements Executor {
     next.intercept = this.intercept;
     next.storage = this.storage;
     next.space = this.space;
+    next.imageSpace = this.imageSpace;
     next.description = this.description;
     this.#engine = { containers: new Map(), isAway: false };
     return next;

@@ -81,6 +81,27 @@ it('makes room above 85 %, oldest first and down to 75 %, after the first hour',
   expect(await left(10)).toBe('v4');
 });
 
+it('is full if either of two disks is, and removes images early only for their own', async () => {
+  const { after, worker, disk, pull, left } = await withWorker();
+  let freeGib = 50;
+  worker.executor.imageSpace = async () => ({
+    freeBytes: freeGib * GIB,
+    totalBytes: 100 * GIB,
+    freeInodes: 0,
+    totalInodes: 0,
+  });
+  await pull('v1');
+  worker.jumpClock(HOUR_MS);
+  disk.otherGib = 94;
+  expect(await after(70)).toEqual([expect.stringContaining('disk full: 1.0 GiB free')]);
+  expect(await left(0)).toBe('v1');
+  disk.otherGib = 0;
+  expect(await after(20)).toEqual([]);
+  freeGib = 1.5;
+  expect(await after(70)).toEqual([expect.stringContaining('disk full: 1.5 GiB free')]);
+  expect(await left(0)).toBe('');
+});
+
 it('removes nothing unasked in a swarm without the setting, or with a damaged file', async () => {
   const { cluster, run, worker, disk, pull, left } = await withWorker();
   await cluster.wait(

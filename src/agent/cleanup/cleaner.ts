@@ -15,10 +15,10 @@ import {
 import { errorText, WakeUp, within } from '../../base/index.js';
 import { createClient, type RpcChannel, type RpcClient } from '../../rpc/index.js';
 import { callWithin, RPC_TIMEOUT_MS } from '../deadline.js';
-import type { FetchWatcher, StoredImage } from '../exec/index.js';
+import { usedShare, type FetchWatcher, type StoredImage } from '../exec/index.js';
 import type { Worker } from '../worker.js';
 import { graceMs, planCleanup, type Removal, type Survey } from './decide.js';
-import { DISK_PERIOD_MS, measure, usedShare, type DiskWatchDeps } from './disk-watch.js';
+import { DISK_PERIOD_MS, measureImages, type DiskWatchDeps } from './disk-watch.js';
 import { Ledger, type LedgerDeps } from './ledger.js';
 
 /** Above the first share of the disk, images go before their time, down to the second. */
@@ -109,7 +109,7 @@ export class Cleaner {
   }
 
   async #usesMore(share: number, signal: AbortSignal): Promise<boolean> {
-    return usedShare(await measure(this.deps, signal)) > share;
+    return usedShare(await measureImages(this.deps, signal)) > share;
   }
 
   async #prune(leader: Leader, order: PruneOrder, signal: AbortSignal): Promise<void> {

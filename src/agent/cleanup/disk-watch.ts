@@ -14,7 +14,7 @@ const FREE_BYTES_MIN = 2 * GIB;
 const FREE_INODES_MIN = 1_000;
 
 export interface DiskWatchDeps {
-  readonly executor: Pick<Executor, 'space'>;
+  readonly executor: Pick<Executor, 'space' | 'imageSpace'>;
   readonly clock: Clock;
 }
 
@@ -48,33 +48,48 @@ export class DiskWatch {
 
   /** What the labels must show now. */
   async #due(signal: AbortSignal): Promise<DiskSpace | undefined> {
-    const latest = whileFull(await measure(this.deps, signal), this.#full);
+    const latest = whileFull(await measureTightest(this.deps, signal), this.#full);
     const nowMs = this.deps.clock.monotonicMs();
     this.#outdatedSinceMs = latest === this.#full ? undefined : (this.#outdatedSinceMs ?? nowMs);
     return nowMs - (this.#outdatedSinceMs ?? nowMs) >= this.patienceMs() ? latest : this.#full;
   }
 }
 
-/** Undefined if the disk does not tell. */
-export async function measure(
-  { executor: { space }, clock }: DiskWatchDeps,
+/** The disk on which the removal of images makes room. */
+export async function measureImages(
+  { executor, clock }: DiskWatchDeps,
   signal: AbortSignal,
 ): Promise<DiskSpace | undefined> {
-  return space && within(clock, DISK_PERIOD_MS, signal, space).catch(() => undefined);
+  return measure(async () => (await executor.imageSpace?.()) ?? executor.space?.(), clock, signal);
 }
 
-/** The share in use of the bytes, or of the inodes if that is higher. */
-export function usedShare(space: DiskSpace | undefined): number {
-  if (space === undefined) return 0;
-  const used = (free: number, total: number): number => (total === 0 ? 0 : 1 - free / total);
-  return Math.max(used(space.freeBytes, space.totalBytes), used(space.freeInodes, space.totalInodes));
+/** The disk that is nearest to being full. */
+async function measureTightest(
+  { executor, clock }: DiskWatchDeps,
+  signal: AbortSignal,
+): Promise<DiskSpace | undefined> {
+  const [data, images] = await Promise.all(
+    [executor.space, executor.imageSpace].map((one) => measure(one, clock, signal)),
+  );
+  return data !== undefined && images !== undefined && room(images) < room(data) ? images : data;
+}
+
+/** How many times the least amount is free. */
+function room(space: DiskSpace): number {
+  const times = (free: number, least: number): number => (least === 0 ? Infinity : free / least);
+  return Math.min(times(space.freeBytes, bytesMin(space)), times(space.freeInodes, inodesMin(space)));
+}
+
+/** Undefined if the disk does not tell. */
+async function measure(space: Executor['space'], clock: Clock, signal: AbortSignal): Promise<DiskSpace | undefined> {
+  return space && within(clock, DISK_PERIOD_MS, signal, space).catch(() => undefined);
 }
 
 /** Small changes keep what is shown, because each new label costs a session and a write to the log. */
 function whileFull(space: DiskSpace | undefined, shown: DiskSpace | undefined): DiskSpace | undefined {
   if (space === undefined) return shown;
   const factor = shown === undefined ? 1 : 2;
-  if (space.freeBytes >= factor * bytesMin(space) && space.freeInodes >= factor * inodesMin(space)) return undefined;
+  if (room(space) >= factor) return undefined;
   if (shown === undefined || lacksBytes(space) !== lacksBytes(shown)) return space;
   return lacksBytes(space) && Math.abs(space.freeBytes - shown.freeBytes) > bytesMin(space) / 2 ? space : shown;
 }

@@ -45,7 +45,10 @@ export interface Executor {
    * to remove them. Absent when the executor cannot tell.
    */
   listTasks?(nodeId: string, signal: AbortSignal): Promise<readonly Task[]>;
-  /** Receives the addresses of the managers, `host:port`, whenever they change. Nodes find each other through them. */
+  /**
+   * Receives the addresses through which nodes find each other, `host:port`, whenever they change: those of the managers,
+   * and for a while after the start of a sole manager those of some workers.
+   */
   setManagers?(addrs: readonly string[]): void;
   /**
    * Receives the cluster's network keys whenever they change. Nodes encrypt their gossip and network traffic with them.
@@ -68,6 +71,8 @@ export interface Executor {
   readonly storage?: EngineStorage | undefined;
   /** Absent, or undefined, when the executor cannot see the disk of its tasks. */
   readonly space?: (() => Promise<DiskSpace | undefined>) | undefined;
+  /** The disk of the images, if that may be another one. */
+  readonly imageSpace?: (() => Promise<DiskSpace | undefined>) | undefined;
   /** Measures this machine and its running tasks. Absent when the executor cannot. */
   usage?(signal: AbortSignal): Promise<UsageSample>;
   /** Releases the executor's resources. Tasks that should outlive the agent keep running. */

@@ -11,5 +11,5 @@ export * from './problems.js';
 export * from './usage.js';
 export * from './volume-paths.js';
 export type * from './probes.js';
-export type * from './storage.js';
+export * from './storage.js';
 export type * from './volume-stamps.js';

@@ -1,10 +1,17 @@
-/** The file system that holds the images and the tasks' data. */
+/** A file system that holds images or the tasks' data. */
 export interface DiskSpace {
   readonly freeBytes: number;
   readonly totalBytes: number;
   readonly freeInodes: number;
   /** 0 if the file system has no limit. */
   readonly totalInodes: number;
+}
+
+/** The share in use of the bytes, or of the inodes if that is higher. */
+export function usedShare(space: DiskSpace | undefined): number {
+  if (space === undefined) return 0;
+  const used = (free: number, total: number): number => (total === 0 ? 0 : 1 - free / total);
+  return Math.max(used(space.freeBytes, space.totalBytes), used(space.freeInodes, space.totalInodes));
 }
 
 export interface NamedImage {

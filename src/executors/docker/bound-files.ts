@@ -11,6 +11,7 @@ import { checkKept } from '../kept-in-memory.js';
 import { makeDirectories } from '../../platform/make-directory.js';
 import type { BoundFile } from './container-config.js';
 import type { Engine } from './engine.js';
+import { hasSecurityOption, rootOfContainers } from './engine-traits.js';
 
 /** Directory for secrets with a relative target in a container. Source: Docker Engine. */
 const SECRETS_DIR = '/run/secrets';
@@ -24,6 +25,7 @@ export async function writeBoundFiles(
   task: Task,
   dependencies: Dependencies,
   engine: Engine,
+  signal: AbortSignal,
 ): Promise<readonly BoundFile[]> {
   // Numbered, because two targets such as `key` and `/key` would share one path here.
   const files = dependencyFiles(containerSpec(task), dependencies).map((file, index) => ({
@@ -38,13 +40,18 @@ export async function writeBoundFiles(
     );
   }
   checkKept(files, engine.runtimeDir, engine.runtimeDirChosen);
+  // Asked each time, because tasks are replaced right after a restart of the engine with other settings.
+  const info = await engine.info(signal);
+  const root = rootOfContainers(info);
+  const owned = files.map((file) => ({ ...file, uid: root.uid + file.uid, gid: root.gid + file.gid }));
   await makeDirectories(engine.runtimeDir, 0o700);
   const dir = join(engine.runtimeDir, task.id);
-  await writeDependencyFiles(dir, files, undefined);
+  await writeDependencyFiles(dir, owned, undefined);
   await chmod(dir, 0o700);
   return files.map(({ kind, path, target }) => ({
     source: join(dir, kind, path),
     target: posix.resolve(kind === 'secrets' ? SECRETS_DIR : '/', target),
+    needsLabel: hasSecurityOption(info, 'selinux'),
   }));
 }
 

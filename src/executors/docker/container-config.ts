@@ -33,6 +33,8 @@ const ISOLATIONS: Readonly<Record<ContainerSpec_Isolation, string>> = {
 export interface BoundFile {
   readonly source: string;
   readonly target: string;
+  /** Whether the container can read it only with its SELinux label. */
+  readonly needsLabel?: boolean;
 }
 
 /** A cluster volume for a container: a directory, or a device if the plugin has published a block device. */
@@ -107,12 +109,15 @@ function healthcheckOf(config: HealthConfig): object {
 
 function hostConfig(task: Task, container: ContainerSpec, surroundings: ContainerSurroundings): object {
   const { boundFiles, volumes = [], networks = [] } = surroundings;
-  const files = boundFiles.map(({ source, target }) => ({
-    Type: 'bind',
-    Source: source,
-    Target: target,
-    ReadOnly: true,
-  }));
+  const labelled = boundFiles.filter(canBeLabelled);
+  const files = boundFiles
+    .filter((file) => !canBeLabelled(file))
+    .map(({ source, target }) => ({
+      Type: 'bind',
+      Source: source,
+      Target: target,
+      ReadOnly: true,
+    }));
   const clusterVolumes = volumes
     .filter(({ isDevice }) => isDevice !== true)
     .map(({ mount, path }) => ({ Type: 'bind', Source: path, Target: mount.target, ReadOnly: mount.readonly }));
@@ -120,6 +125,10 @@ function hostConfig(task: Task, container: ContainerSpec, surroundings: Containe
   return {
     ...resourcesOf(task, container),
     ...filled('Mounts', [...container.mounts.filter(isOfEngine).map(engineMount), ...files, ...clusterVolumes]),
+    ...filled(
+      'Binds',
+      labelled.map(({ source, target }) => `${source}:${target}:ro,Z`),
+    ),
     ...rightsConfig(task, volumes.filter(({ isDevice }) => isDevice === true).map(deviceOf)),
     ...filled('GroupAdd', container.groups),
     PortBindings: portBindings(nodePorts(task, surroundings)),
@@ -144,6 +153,11 @@ function hostConfig(task: Task, container: ContainerSpec, surroundings: Containe
 function logConfig({ logDriver, serviceAnnotations }: Task): object {
   if (oneOffOf(serviceAnnotations) !== undefined) return { LogConfig: { Type: 'none' } };
   return logDriver === undefined ? {} : { LogConfig: { Type: logDriver.name, Config: logDriver.options } };
+}
+
+/** The engine labels only what is in `Binds`, whose entries have no way to write a colon in a path. */
+function canBeLabelled({ source, target, needsLabel }: BoundFile): boolean {
+  return needsLabel === true && !`${source}${target}`.includes(':');
 }
 
 /** The engine does not handle cluster volumes. They are bound from the path where their plugin published them. */

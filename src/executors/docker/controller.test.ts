@@ -114,6 +114,20 @@ it('warns once about an engine with the firewall backend nftables, and names the
   ]);
 });
 
+it('describes the node all the same if containerd does not answer, and warns once', async () => {
+  const warn = vi.fn<() => void>();
+  const own = new DockerExecutor(
+    { engineAddr: `unix://${join(dir, 'engine.sock')}`, stateDir: dir },
+    { clock: new SystemClock(), random: new CryptoRandom(), log: { ...SILENT_LOGGER, warn } },
+  );
+  const DriverStatus = [['driver-type', 'io.containerd.snapshotter.v1']];
+  engine.info = { Name: 'w1', DriverStatus, Containerd: { Address: join(dir, 'nobody.sock') } };
+  for (let times = 0; times < 2; times++) expect((await own.describe(NEVER)).hostname).toBe('w1');
+  expect(await own.imageSpace()).toBeUndefined();
+  await own.close();
+  expect(warn).toHaveBeenCalledOnce();
+});
+
 describe('a task in a container', () => {
   it('joins all its networks even if the engine fails while it connects them', async () => {
     engine.mishap = awayAt('/networks/back/connect');
@@ -191,6 +205,26 @@ describe('a task in a container', () => {
     engine.mishap = awayAt('/json');
     await expect(controller.wait(NEVER)).rejects.toThrow(TemporaryError);
     expect(existsSync(join(dir, 'run', TASK.id))).toBe(true);
+  });
+
+  it.each([
+    ['name=selinux', 'Binds', 'Mounts', (source: string): unknown => `${source}:/run/secrets/token:ro,Z`],
+    [
+      'name=apparmor',
+      'Mounts',
+      'Binds',
+      (Source: string): unknown => expect.objectContaining({ Source, ReadOnly: true }),
+    ],
+  ])('has its secrets at an engine with %s in %s alone', async (option, field, unused, entry) => {
+    engine.info = { SecurityOptions: [option] };
+    await controller.prepare(NEVER);
+    expect(engine.hostConfig).toHaveProperty(field, [entry(join(dir, 'run', TASK.id, 'secrets/0'))]);
+    expect(engine.hostConfig).not.toHaveProperty(unused);
+  });
+
+  it('is rejected if it has secrets and the engine does not tell how it remaps users', async () => {
+    engine.info = { SecurityOptions: ['name=userns'], DockerRootDir: '/data' };
+    await expect(controller.prepare(NEVER)).rejects.toThrow('/data does not end in UID.GID');
   });
 
   it('deletes its secrets from memory when it is stopped', async () => {

@@ -260,7 +260,7 @@ export class DockerController implements Controller {
       this.#checkBindSources();
       await this.#client?.untilAttached(signal);
       // The files are in memory, so a reboot since the creation of the container has removed them.
-      if (!hasBoundFiles(this.#task.id, this.#engine)) await this.#writeBoundFiles();
+      if (!hasBoundFiles(this.#task.id, this.#engine)) await this.#writeBoundFiles(signal);
       if (!this.#networks.isMade) await this.#networks.make(signal);
       this.#networks.report(container, false);
       await this.#networks.start(container, () => this.#start(signal));
@@ -357,8 +357,8 @@ export class DockerController implements Controller {
     return removeBoundFiles(this.#task.id, this.#engine);
   }
 
-  #writeBoundFiles(): Promise<readonly BoundFile[]> {
-    return writeBoundFiles(this.#task, this.#dependencies, this.#engine);
+  #writeBoundFiles(signal: AbortSignal): Promise<readonly BoundFile[]> {
+    return writeBoundFiles(this.#task, this.#dependencies, this.#engine, signal);
   }
 
   /** Plugins publish volumes on this machine, so the engine must see the same files. */
@@ -376,7 +376,7 @@ export class DockerController implements Controller {
   }
 
   async #create(volumes: readonly ClusterVolume[], signal: AbortSignal): Promise<void> {
-    const boundFiles = await this.#writeBoundFiles();
+    const boundFiles = await this.#writeBoundFiles(signal);
     const body = createRequest(this.#task, {
       boundFiles,
       volumes,

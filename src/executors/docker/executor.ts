@@ -1,6 +1,7 @@
 import type {
   Controller,
   Dependencies,
+  DiskSpace,
   Executor,
   JoinedNetwork,
   NetworkProblems,
@@ -30,6 +31,7 @@ import { Engine, containerPath } from './engine.js';
 import { EngineVolumes } from './local-volumes.js';
 import type { DockerExecutorDeps, DockerExecutorOptions } from './options.js';
 import { Grants } from './grants.js';
+import { ImageDisk } from './image-disk.js';
 import { EngineImages } from './images.js';
 import { NodeNetworks } from './node-networks.js';
 import { PluginClaims } from './plugin-claims.js';
@@ -58,11 +60,13 @@ export class DockerExecutor implements Executor {
   readonly #networks: NodeNetworks;
   readonly #attachments = new AttachmentClaims();
   readonly #grants: Grants;
+  readonly #imageDisk: ImageDisk;
   #firewall: string | undefined;
   readonly images: EngineImages;
   readonly localVolumes: EngineVolumes;
   readonly storage: DockerStorage;
   readonly space: Executor['space'];
+  readonly imageSpace = (): Promise<DiskSpace | undefined> => this.#imageDisk.measure();
   readonly networkProblems: NetworkProblems | undefined;
   readonly paths: Executor['paths'];
 
@@ -77,6 +81,7 @@ export class DockerExecutor implements Executor {
     this.localVolumes = new EngineVolumes(this.#engine, options.stateDir);
     this.storage = new DockerStorage(this.#engine);
     this.space = this.#engine.sharedFiles ? () => measureDisk(this.#engine.dataDir) : undefined;
+    this.#imageDisk = new ImageDisk(this.#engine);
     this.#networks = new NodeNetworks(this.#engine, options.stateDir, deps);
     this.#overlay = this.#networks.overlay;
     this.networkProblems = this.#overlay?.problems;
@@ -85,6 +90,7 @@ export class DockerExecutor implements Executor {
 
   async describe(signal: AbortSignal): Promise<NodeDescription> {
     const info = await this.#engine.info(signal);
+    await this.#imageDisk.follow(info, signal);
     this.#noteFirewall(info.FirewallBackend?.Driver);
     return describeEngine(info, await this.#plugins(signal), this.#options, await this.#grants.look(signal));
   }
@@ -131,7 +137,7 @@ export class DockerExecutor implements Executor {
   }
 
   usage(signal: AbortSignal): Promise<UsageSample> {
-    return measureEngine(this.#engine, this.#engine.dataDir, signal);
+    return measureEngine(this.#engine, this.#imageDisk, signal);
   }
 
   /** A user's container may have a task's labels too, from a committed image, but not its name. */

@@ -22,6 +22,10 @@ export class FakeEngine {
   versions: VersionRange = { oldest: '1.40', newest: '1.55' };
   /** Further fields of `/info`. */
   info: Partial<EngineInfo> = {};
+  /** Answers to `GET /NAME`. */
+  lists: Readonly<Record<string, object>> = {};
+  /** The `HostConfig` of the newest container. */
+  hostConfig: unknown;
   /** Number of containers created so far. */
   made = 0;
   readonly #listeners = new Set<ServerResponse>();
@@ -45,6 +49,7 @@ export class FakeEngine {
     else if (kind === '_ping') response.end('OK');
     else if (kind === 'version') answer(200, { ApiVersion: newest, MinAPIVersion: oldest });
     else if (kind === 'info') answer(200, this.#info(version));
+    else if (Object.hasOwn(this.lists, pathname.slice(1))) answer(200, this.lists[kind]);
     else if (kind === 'plugins') answer(200, []);
     else if (kind === 'events') {
       this.#listeners.add(response);
@@ -64,6 +69,7 @@ export class FakeEngine {
       const networks = { ...(body['NetworkingConfig'] as { EndpointsConfig: Record<string, object> }).EndpointsConfig };
       const labels = body['Labels'] as object;
       this.made++;
+      this.hostConfig = body['HostConfig'];
       this.containers.set(searchParams.get('name') ?? '', { status: 'created', labels, networks });
       answer(201);
     } else if (!this.containers.has(name)) answer(404, { message: 'No such container' });

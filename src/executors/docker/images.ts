@@ -1,16 +1,10 @@
 import type { ImageStore, OfferedImage } from '../../agent/exec/index.js';
 import { ContainerSpecSchema, create, runsArchitecture } from '../../api/index.js';
 import { Code, isSwarmError, SwarmError } from '../../base/index.js';
-import {
-  imageFingerprint,
-  imageInspection,
-  type EngineInfo,
-  type ImageInspect,
-} from '../../platform/docker-client/index.js';
+import { imageFingerprint, imageInspection, type ImageInspect } from '../../platform/docker-client/index.js';
 import type { Engine } from './engine.js';
+import { usesContainerdStore } from './engine-traits.js';
 import { pullImage } from './image-puller.js';
-
-type StoreInfo = EngineInfo & { readonly DriverStatus?: readonly string[][] | null };
 
 /** The images of a Docker Engine. */
 export class EngineImages implements ImageStore {
@@ -28,9 +22,10 @@ export class EngineImages implements ImageStore {
     const { name, imageId, fingerprint, layers, classicArchitecture = '' } = offered;
     const known = await this.#inspect(name, signal);
     if (known !== undefined && (known.Id === imageId || imageFingerprint(known) === fingerprint)) return 'all';
-    const { Architecture, DriverStatus } = await this.engine.call<StoreInfo>({ method: 'GET', path: '/info' }, signal);
+    const info = await this.engine.info(signal);
+    const { Architecture } = info;
     // The containerd image store accepts only complete archives.
-    if (DriverStatus?.some(([, value]) => value?.startsWith('io.containerd.snapshotter')) === true) return 0;
+    if (usesContainerdStore(info)) return 0;
     if (!runsArchitecture(Architecture, classicArchitecture)) {
       const text = `its classic image store would take only the part for ${classicArchitecture}, and it is ${Architecture}`;
       throw new SwarmError(Code.FAILED_PRECONDITION, `${text}: use a registry, or the containerd image store`);

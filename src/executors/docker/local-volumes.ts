@@ -16,10 +16,11 @@ import {
   SwarmError,
   within,
 } from '../../base/index.js';
-import { jsonMessages, type EngineEvent, type EngineInfo } from '../../platform/docker-client/index.js';
+import { jsonMessages, type EngineEvent } from '../../platform/docker-client/index.js';
 import { measureDisk } from '../../platform/machine-usage.js';
 import { CheckedArchives } from './checked-archives.js';
 import { containerPath, type Engine } from './engine.js';
+import { hasSecurityOption } from './engine-traits.js';
 import { EngineStamps } from './volume-stamps.js';
 import { measureFiles } from './volume-files.js';
 
@@ -153,8 +154,7 @@ export class EngineVolumes implements LocalVolumes {
 
   /** Such an engine reads archives with the ids of the host, and writes them with those of a container. */
   async #remapsUsers(signal: AbortSignal): Promise<boolean> {
-    const { SecurityOptions } = await this.engine.call<EngineInfo>({ method: 'GET', path: '/info' }, signal);
-    return SecurityOptions?.some((option) => option.split(',').includes('name=userns')) === true;
+    return hasSecurityOption(await this.engine.info(signal), 'userns');
   }
 
   async #room(): Promise<Pick<Measurement, 'freeBytes' | 'freeInodes'>> {

@@ -1,6 +1,7 @@
-import type { TaskSample, UsageSample } from '../../agent/exec/index.js';
+import type { MachineSample, TaskSample, UsageSample } from '../../agent/exec/index.js';
 import { measureMachine } from '../../platform/machine-usage.js';
 import { containerPath, type Engine } from './engine.js';
+import type { ImageDisk } from './image-disk.js';
 
 const TASK_LABEL = 'com.docker.swarm.task.id';
 
@@ -19,10 +20,8 @@ interface RunningContainer {
   readonly Labels: Readonly<Record<string, string>>;
 }
 
-/**
- * Measures the containers of tasks, and the machine if the engine runs on it. `dataDir` is the engine's data directory.
- */
-export async function measureEngine(engine: Engine, dataDir: string, signal: AbortSignal): Promise<UsageSample> {
+/** Measures the containers of tasks, and the machine if the engine runs on it. */
+export async function measureEngine(engine: Engine, imageDisk: ImageDisk, signal: AbortSignal): Promise<UsageSample> {
   const query = { filters: JSON.stringify({ label: [TASK_LABEL], status: ['running'] }) };
   const containers = await engine.call<readonly RunningContainer[]>(
     { method: 'GET', path: '/containers/json', query },
@@ -37,7 +36,15 @@ export async function measureEngine(engine: Engine, dataDir: string, signal: Abo
     }
   };
   await Promise.all(Array.from({ length: QUESTIONS_AT_ONCE }, askInTurn));
-  return engine.sharedFiles ? { machine: await measureMachine(dataDir), tasks } : { tasks };
+  return engine.sharedFiles ? { machine: await measureWithFullerDisk(engine, imageDisk), tasks } : { tasks };
+}
+
+async function measureWithFullerDisk({ dataDir }: Engine, imageDisk: ImageDisk): Promise<MachineSample> {
+  const [machine, images] = await Promise.all([measureMachine(dataDir), imageDisk.measure()]);
+  if (images === undefined) return machine;
+  const diskBytes = images.totalBytes - images.freeBytes;
+  const isFuller = diskBytes / images.totalBytes > machine.diskBytes / machine.diskBytesTotal;
+  return isFuller ? { ...machine, diskBytes, diskBytesTotal: images.totalBytes } : machine;
 }
 
 async function measureContainer(engine: Engine, id: string, signal: AbortSignal): Promise<TaskSample | undefined> {

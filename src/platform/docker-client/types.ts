@@ -8,6 +8,11 @@ export interface EngineInfo {
   readonly MemTotal: number;
   readonly ServerVersion: string;
   readonly DockerRootDir?: string;
+  /** The storage driver, or containerd's snapshotter. */
+  readonly Driver?: string;
+  readonly DriverStatus?: readonly (readonly string[])[] | null;
+  /** From Engine 27 on. */
+  readonly Containerd?: { readonly Address?: string };
   /** Such as `name=userns` and `name=seccomp,profile=builtin`. */
   readonly SecurityOptions?: readonly string[] | null;
   /** `inactive` for an engine outside any swarm. */
