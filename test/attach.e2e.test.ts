@@ -173,7 +173,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('containers with
     await ours.ok(words('network connect --ip 10.88.1.78 --alias shop open mobile'));
     for (const target of ['10.88.1.78', 'shop']) await reachedFromStock(target);
     const refused = await ours.refused(words('network connect --alias again open mobile'));
-    expect(refused).toContain('endpoint with name mobile already exists in network open');
+    expect(refused).toContain('mobile is already attached to network open');
     await ours.ok(words('network disconnect open mobile'));
     await attachmentsLeft(0);
     await ours.ok(words('rm --force mobile'));

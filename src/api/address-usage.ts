@@ -24,6 +24,26 @@ export function asksForAddressUsage(appdata: Any | undefined): boolean {
   }
 }
 
+/** The appdata of a request that asks for the address usage. */
+export function addressUsageQuestion(): Any {
+  const options = create(netextra.GetNetworkExtraOptionsSchema, { withIpamStatus: true });
+  return anyPack(netextra.GetNetworkExtraOptionsSchema, options);
+}
+
+/** The usage in the extra field of a network. Undefined if the leader has not told it. */
+export function addressUsageIn(extra: Any | undefined): readonly SubnetUsage[] | undefined {
+  const told = extra && anyUnpack(extra, netextra.ExtraSchema);
+  return told?.ipamStatus.map(({ subnet, ipsInUse, dynamicIpsAvailable }) => {
+    const bytes = subnet.slice(0, -1);
+    const value = bytes.reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
+    return {
+      subnet: { address: { version: bytes.length === 4 ? 4 : 6, value }, prefixLength: subnet.at(-1) ?? 0 },
+      inUse: ipsInUse,
+      available: dynamicIpsAvailable,
+    };
+  });
+}
+
 /** Encodes the usage as the extra field of a network. */
 export function addressUsageExtra(usages: readonly SubnetUsage[]): Any {
   const ipamStatus = usages.map(({ subnet, inUse, available }) => ({

@@ -53,6 +53,7 @@ export * from './spec/label-rules.js';
 export * from './spec/label-values.js';
 export * from './spec/local-volumes.js';
 export * from './spec/mounts.js';
+export * from './spec/name-servers.js';
 export { privatePortWarnings } from './spec/port-rules.js';
 export * from './spec/private-ports.js';
 export * from './spec/rights.js';

@@ -18,7 +18,7 @@ export const SWARMD_PATH = fileURLToPath(new URL('../../bin/swarmd', import.meta
 export const NETWORK_PROGRAM = fileURLToPath(new URL('../../dist/programs/swarmd-network.cjs', import.meta.url));
 
 /** Newest Docker Engine API version served. */
-export const API_VERSION = '1.52';
+export const API_VERSION = '1.55';
 
 /** Oldest Docker Engine API version served. */
 export const MIN_API_VERSION = '1.24';

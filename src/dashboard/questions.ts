@@ -1,7 +1,5 @@
-import { anyPack, anyUnpack } from '@bufbuild/protobuf/wkt';
-
-import { create, netextra, type ExplainTaskResponse, type Network } from '../api/index.js';
-import { Code, errorText, isSwarmError } from '../base/index.js';
+import { addressUsageIn, addressUsageQuestion, type ExplainTaskResponse, type Network } from '../api/index.js';
+import { Code, errorText, formatSubnet, isSwarmError } from '../base/index.js';
 import { oneTaskFacts, serviceFacts } from './facts.js';
 import { CALL_TIMEOUT_MS, type Manager } from './manager.js';
 import type { Explanation, NetworksDetail, ServiceDetail, TaskDetail } from './model/details.js';
@@ -53,8 +51,7 @@ function whyUnexplained(error: unknown): string {
 
 /** The number of free addresses in each network. */
 export async function networksDetail({ control }: Manager, signal: AbortSignal): Promise<NetworksDetail> {
-  const ask = create(netextra.GetNetworkExtraOptionsSchema, { withIpamStatus: true });
-  const appdata = anyPack(netextra.GetNetworkExtraOptionsSchema, ask);
+  const appdata = addressUsageQuestion();
   const { networks } = await control.listNetworks({ appdata }, { signal, timeoutMs: CALL_TIMEOUT_MS });
   const uses = networks.map((network) => ({ id: network.id, subnets: subnetsOf(network) }));
   if (uses.some(({ subnets }) => subnets.length > 0)) return { networks: uses };
@@ -62,20 +59,9 @@ export async function networksDetail({ control }: Manager, signal: AbortSignal):
 }
 
 function subnetsOf({ extra }: Network): NetworksDetail['networks'][number]['subnets'] {
-  const told = extra === undefined ? undefined : anyUnpack(extra, netextra.ExtraSchema);
-  return (told?.ipamStatus ?? []).map(({ subnet, ipsInUse, dynamicIpsAvailable }) => ({
-    subnet: subnetText(subnet),
-    inUse: String(ipsInUse),
-    free: String(dynamicIpsAvailable),
+  return (addressUsageIn(extra) ?? []).map(({ subnet, inUse, available }) => ({
+    subnet: formatSubnet(subnet),
+    inUse: String(inUse),
+    free: String(available),
   }));
-}
-
-/** Formats a subnet, given as the bytes of its address followed by the length of its prefix. */
-function subnetText(subnet: Uint8Array): string {
-  const [prefix, address] = [subnet.at(-1) ?? 0, subnet.subarray(0, -1)];
-  if (address.length === 4) return `${address.join('.')}/${prefix}`;
-  const groups = Array.from({ length: 8 }, (_, at) =>
-    ((address[2 * at] ?? 0) * 256 + (address[2 * at + 1] ?? 0)).toString(16),
-  );
-  return `${groups.join(':').replace(/(^|:)0(:0)+(:|$)/, '::')}/${prefix}`;
 }

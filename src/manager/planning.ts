@@ -1,4 +1,4 @@
-import { olderManagerWarnings, type TaskSpec } from '../api/index.js';
+import { nameServerWarnings, olderManagerWarnings, type TaskSpec } from '../api/index.js';
 import type { Clock, Component, Logger, Random } from '../base/index.js';
 import { by, loginLosses, type Store } from '../store/index.js';
 import { labelWarnings } from './automation/index.js';
@@ -39,6 +39,7 @@ export function createPlanning(deps: PlanningDeps): Planning {
     review: (tx, wish) => reviewService(tx, deps, wish),
     warningsOf: (spec) => [
       ...labelWarnings(spec),
+      ...nameServerWarnings(spec),
       ...deps.store.view((tx) => olderManagerWarnings(spec, tx.find('node', by.all()), loginLosses(tx, spec))),
     ],
     mover: rebalancer,

@@ -1,6 +1,6 @@
 import { Code, isSwarmError } from '../base/index.js';
 import { ApiError, type MachineCall, type MachineEngine, type MachineGreeting } from '../engine-api/index.js';
-import { textLines, type DockerClient, type EngineRequest } from './docker-client/index.js';
+import { isOlder, textLines, type DockerClient, type EngineRequest } from './docker-client/index.js';
 
 /** The Docker Engine behind our Engine API, for the API's own requests. */
 export class DockerMachineEngine implements MachineEngine {
@@ -18,24 +18,30 @@ export class DockerMachineEngine implements MachineEngine {
     return this.#client.greet(signal);
   }
 
-  async json<T>(call: MachineCall, signal: AbortSignal): Promise<T> {
-    try {
-      return await this.#client.json<T>(engineRequest(call), signal);
-    } catch (error) {
-      throw engineRefusal(error);
-    }
+  json<T>(call: MachineCall, signal: AbortSignal): Promise<T> {
+    return this.#ask(call, (request) => this.#client.json<T>(request, signal), signal);
   }
 
   async stream(call: MachineCall, signal: AbortSignal): Promise<AsyncIterable<string>> {
+    return textLines(await this.#ask(call, (request) => this.#client.open(request, signal), signal));
+  }
+
+  async #ask<T>(call: MachineCall, send: (request: EngineRequest) => Promise<T>, signal: AbortSignal): Promise<T> {
+    const request = engineRequest(call);
     try {
-      return textLines(await this.#client.open(engineRequest(call), signal));
+      return await send(request).catch(async (error: unknown) => {
+        if (call.isMerged !== true || !isSwarmError(error) || error.details['status'] !== 400) throw error;
+        const { oldest } = await this.#client.versions(signal);
+        if (!isOlder(request.version ?? oldest, oldest)) throw error;
+        return send({ ...request, version: oldest });
+      });
     } catch (error) {
       throw engineRefusal(error);
     }
   }
 }
 
-function engineRequest({ query, version, ...call }: MachineCall): EngineRequest {
+function engineRequest({ query, version, isMerged: _, ...call }: MachineCall): EngineRequest {
   return {
     ...call,
     ...(query === undefined ? {} : { query: Object.fromEntries(query) }),

@@ -57,7 +57,7 @@ export const OUTSIDE: readonly Row[] = [
   get('/v1.99/nodes', {
     ours: {
       status: 400,
-      body: message('client version 1.99 is too new. Maximum supported API version is 1.52'),
+      body: message('client version 1.99 is too new. Maximum supported API version is 1.55'),
       why: 'ours serves a newer API',
     },
   }),

@@ -121,7 +121,7 @@ export function checkAddressPools(pools: readonly string[] | undefined, subnetSi
     const address = match === null ? undefined : parseIp(match[1] as string);
     const length = Number(match?.[2]);
     if (address === undefined || length > (address.version === 4 ? 32 : 128)) {
-      throw new ApiError('system', `invalid base pool ${pool.trim()}: invalid CIDR address: ${pool.trim()}`);
+      throw new ApiError('bad-value', `invalid base pool ${pool.trim()}: invalid CIDR address: ${pool.trim()}`);
     }
     if (size < length) {
       throw new ApiError(

@@ -1,3 +1,5 @@
+import { isDeepStrictEqual } from 'node:util';
+
 import type { DescMessage, Message } from '@bufbuild/protobuf';
 
 import {
@@ -16,7 +18,7 @@ import {
   type NetworkAttachmentConfig,
 } from '../../api/index.js';
 import type { ApiVersion } from '../http/index.js';
-import { isTmpfsOptionList } from './container.js';
+import { isTmpfsOptionList, shownNameServers } from './container.js';
 
 /**
  * Adds to an updated spec what its client could not express: fields that its API version does not know, fields that the
@@ -120,11 +122,20 @@ function carryContainer(version: ApiVersion, given: ContainerSpec, current: Cont
     ...(healthcheck === undefined || current.healthcheck === undefined
       ? {}
       : { healthcheck: carryHealthcheck(healthcheck, current.healthcheck) }),
+    ...carryNameServers(given, current),
     mounts: given.mounts.map((mount) => {
       const before = current.mounts.find(({ target, type }) => target === mount.target && type === mount.type);
       return before === undefined ? mount : carryMount(version, mount, before);
     }),
   };
+}
+
+/** Name servers that were shown empty stay while the list is unchanged, so no task is replaced. Any change drops them. */
+function carryNameServers({ dnsConfig }: ContainerSpec, current: ContainerSpec): Partial<ContainerSpec> {
+  if (dnsConfig === undefined) return {};
+  const [given, stored] = [dnsConfig.nameservers, current.dnsConfig?.nameservers ?? []];
+  const isUnchanged = isDeepStrictEqual(given, shownNameServers(stored));
+  return { dnsConfig: { ...dnsConfig, nameservers: isUnchanged ? stored : given.filter((server) => server !== '') } };
 }
 
 const HEALTH_DURATIONS = ['interval', 'timeout', 'startPeriod', 'startInterval'] as const;

@@ -8,6 +8,7 @@ import {
   durationFromNs,
   FileTargetSchema,
   HealthConfigSchema,
+  isNameServer,
   Mount_BindOptions_Propagation,
   Mount_BindOptionsSchema,
   Mount_TmpfsOptionsSchema,
@@ -156,16 +157,21 @@ export const healthcheck = message(HealthConfigSchema, (field) => [
   field('Retries', 'retries', int32),
 ]);
 
+/** A name server that is no address is shown empty, as by Engine 29. CLI 29 could not read any list that holds it. */
+export function shownNameServers(servers: readonly string[]): readonly string[] {
+  return servers.map((server) => (isNameServer(server) ? server : ''));
+}
+
 const dnsConfig = message(ContainerSpec_DNSConfigSchema, (field) => [
-  field('Nameservers', 'nameservers', texts),
+  field('Nameservers', 'nameservers', { ...texts, encode: shownNameServers }),
   field('Search', 'search', texts),
   field('Options', 'options', texts),
 ]);
 
 const ulimit = message(ContainerSpec_UlimitSchema, (field) => [
   field('Name', 'name', text, 'keep'),
-  field('Soft', 'soft', int64, 'keep'),
   field('Hard', 'hard', int64, 'keep'),
+  field('Soft', 'soft', int64, 'keep'),
 ]);
 
 const fileTarget: MessageCodec<FileTarget> = message(FileTargetSchema, (field) => [

@@ -11,7 +11,8 @@ export type ApiErrorKind =
   | 'not-modified'
   | 'not-implemented'
   | 'too-large'
-  | 'system';
+  | 'system'
+  | 'bad-value';
 
 const KIND_STATUS: Readonly<Record<ApiErrorKind, number>> = {
   'not-found': 404,
@@ -24,6 +25,8 @@ const KIND_STATUS: Readonly<Record<ApiErrorKind, number>> = {
   'not-implemented': 501,
   'too-large': 413,
   system: 500,
+  /** Docker has corrected this to 400 in Engine 29, and the router does so for its API versions. */
+  'bad-value': 500,
 };
 
 /** HTTP status for each gRPC code, as in Docker. */

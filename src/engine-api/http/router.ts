@@ -144,7 +144,9 @@ export class Router {
   }
 
   #errorResponse(request: HttpRequest, error: unknown): HttpResponse {
-    const { status, message } = renderError(error);
+    const { status: usual, message } = renderError(error);
+    const isCorrected = error instanceof ApiError && error.kind === 'bad-value' && !request.version.lessThan('1.52');
+    const status = isCorrected ? 400 : usual;
     const fields = { 'http.method': request.method, 'http.path': request.path, 'http.status': status, err: error };
     // An error that the handler itself worded is a refusal, not a failure, even if clients expect status 500.
     const isRefusal = error instanceof ApiError && error.cause === undefined;

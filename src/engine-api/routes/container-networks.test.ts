@@ -168,8 +168,8 @@ describe('connecting a container', () => {
     const { attached, routes } = world();
     const refused = await routes.post('/networks/swarm-blue/connect', { Container: 'has' });
     expect(refused).toMatchObject({
-      status: 403,
-      body: { message: 'endpoint with name has already exists in network blue' },
+      status: 409,
+      body: { message: 'has is already attached to network blue' },
     });
     expect(attached).toEqual([]);
   });
@@ -186,8 +186,8 @@ describe('connecting a container', () => {
     ]);
     machine.container = { ...machine.container, State: { Running: true } };
     expect(await connect()).toMatchObject({
-      status: 403,
-      body: { message: 'endpoint with name one already exists in network blue' },
+      status: 409,
+      body: { message: 'one is already attached to network blue' },
     });
     expect(attached).toHaveLength(1);
   });

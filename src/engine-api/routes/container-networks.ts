@@ -187,7 +187,7 @@ function checkUnconnected(container: InspectedContainer, copy: MachineNetwork | 
   const { Name, State } = container;
   if (copy === undefined || State?.Running !== true) return;
   const network = copy.Labels?.[NETWORK_NAME_LABEL] ?? copy.Name;
-  throw new ApiError('forbidden', `endpoint with name ${Name?.slice(1)} already exists in network ${network}`);
+  throw new ApiError('conflict', `${Name?.slice(1)} is already attached to network ${network}`);
 }
 
 function hasNetwork({ NetworkSettings }: InspectedContainer, { Name }: MachineNetwork): boolean {

@@ -1,4 +1,4 @@
-import { ENDPOINT_OPTIONS, NETWORK_COPY_LABEL, NETWORK_NAME_LABEL } from '../../api/index.js';
+import { ENDPOINT_OPTIONS, NETWORK_COPY_LABEL, NETWORK_NAME_LABEL, type Task } from '../../api/index.js';
 import { Filters } from '../http/index.js';
 import type { MachineEngine } from './machine-engine.js';
 import type { MachineNetwork } from './network-lookup.js';
@@ -9,7 +9,12 @@ const DEFAULT_BRIDGE = 'bridge';
 /** The network settings of a container. */
 export interface NetworkedContainer {
   readonly HostConfig?: { readonly NetworkMode?: string } | null;
-  readonly NetworkSettings?: { readonly Networks?: Readonly<Record<string, object | null>> | null } | null;
+  readonly NetworkSettings?: { readonly Networks?: Readonly<Record<string, Endpoint | null>> | null } | null;
+}
+
+interface Endpoint {
+  readonly NetworkID?: string;
+  readonly DriverOpts?: Readonly<Record<string, string>> | null;
 }
 
 interface NetworkEvent {
@@ -42,6 +47,18 @@ export class CopiedNetworks {
         return id === undefined
           ? []
           : [{ id, name: Labels?.[NETWORK_NAME_LABEL] ?? engineName, engineId, engineName, driver }];
+      }),
+    );
+  }
+
+  /** The copies that a task's container is in, on any node. Each endpoint names its network in an option. */
+  static ofTask(task: Task, { NetworkSettings }: NetworkedContainer): CopiedNetworks {
+    return new CopiedNetworks(
+      Object.entries(NetworkSettings?.Networks ?? {}).flatMap(([engineName, endpoint]) => {
+        const id = endpoint?.DriverOpts?.[ENDPOINT_OPTIONS.network];
+        const name = task.networks.find(({ network }) => network?.id === id)?.network?.spec?.annotations?.name;
+        if (id === undefined || name === undefined) return [];
+        return [{ id, name, engineId: endpoint?.NetworkID ?? '', engineName, driver: undefined }];
       }),
     );
   }
@@ -105,7 +122,7 @@ export class CopiedNetworks {
   }
 }
 
-function withoutOwnOptions(endpoint: { readonly DriverOpts?: object | null } | null): object | null {
+function withoutOwnOptions(endpoint: Endpoint | null): Endpoint | null {
   if (!endpoint?.DriverOpts) return endpoint;
   const own: readonly string[] = Object.values(ENDPOINT_OPTIONS);
   const given = Object.entries(endpoint.DriverOpts).filter(([key]) => !own.includes(key));

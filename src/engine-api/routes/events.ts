@@ -2,6 +2,7 @@ import { canceled, LinkedController, sleep, type Clock } from '../../base/index.
 import {
   ApiError,
   Filters,
+  jsonStreamResponse,
   printJson,
   unixNanoseconds,
   type HttpRequest,
@@ -31,14 +32,11 @@ async function streamEvents(context: RouteContext, log: EventLog, request: HttpR
   }
   const filters = Filters.parse(request.query);
   const wanted = { filters, sinceNs, untilNs };
-  return {
-    status: 200,
-    headers: { 'Content-Type': 'application/json' },
-    body:
-      context.machine === undefined
-        ? eventChunks(context, log, wanted, request.signal)
-        : await withMachine(context, log, wanted, request, context.machine),
-  };
+  const lines =
+    context.machine === undefined
+      ? eventChunks(context, log, wanted, request.signal)
+      : await withMachine(context, log, wanted, request, context.machine);
+  return jsonStreamResponse(request, lines);
 }
 
 /** Nanoseconds since the epoch; undefined if absent. */
@@ -57,7 +55,7 @@ async function withMachine(
 ): Promise<AsyncIterable<string>> {
   const ending = new LinkedController(signal);
   const networks = await CopiedNetworks.of(machine, signal);
-  const call = { method: 'GET', path: '/events', query: networks.query(query), version } as const;
+  const call = { method: 'GET', path: '/events', query: networks.query(query), version, isMerged: true } as const;
   const events = eventsOfMachine(machine, await machine.stream(call, ending.signal), networks, ending.signal);
   const lines = mergedLines([eventChunks(context, log, wanted, ending.signal), ended(events)], ending);
   const isPast = wanted.untilNs !== undefined && wanted.untilNs <= nanoseconds(context.clock);

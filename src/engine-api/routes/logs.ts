@@ -85,7 +85,7 @@ function parseOptions(request: HttpRequest): LogOptions {
     ...(looseBoolean(query, 'stdout') ? [LogStream.STDOUT] : []),
     ...(looseBoolean(query, 'stderr') ? [LogStream.STDERR] : []),
   ];
-  if (streams.length === 0) throw new ApiError('system', 'Bad parameters: you must choose at least one stream');
+  if (streams.length === 0) throw new ApiError('bad-value', 'Bad parameters: you must choose at least one stream');
   const tail = tailOf(query.get('tail') ?? '');
   const since = sinceOf(query.get('since') ?? '');
   return {
@@ -115,7 +115,7 @@ function sinceOf(given: string): Timestamp | undefined {
     const nanoseconds = unixNanoseconds(given);
     return nanoseconds <= 0n ? undefined : timestampFromNs(nanoseconds);
   } catch (error) {
-    throw new ApiError('system', `could not parse since timestamp: ${errorText(error)}`, error);
+    throw new ApiError('bad-value', `could not parse since timestamp: ${errorText(error)}`, error);
   }
 }
 

@@ -14,6 +14,11 @@ export interface MachineCall {
    * there is a body: it then refuses the call instead of ignoring fields.
    */
   readonly version?: ApiVersion;
+  /**
+   * Whether the answer is merged with the swarm's. If the engine finds the version too old, it is then asked with its
+   * oldest one, so that its part is not missing.
+   */
+  readonly isMerged?: boolean;
 }
 
 /** The engine's answer to a ping. */

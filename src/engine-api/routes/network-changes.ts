@@ -46,6 +46,9 @@ async function createNetwork(context: RouteContext, request: HttpRequest): Promi
       : passOn(request);
   }
   if (!request.version.lessThan('1.44')) checkIpam(spec);
+  if (!request.version.lessThan('1.48') && body.optionalBoolean('EnableIPv4') === false) {
+    throw new ApiError('invalid-parameter', 'IPv4 cannot be disabled in a Swarm scoped network');
+  }
   await checkMachineNames(context, request, name);
   const { control, options } = managerCall(context, request);
   const { network } = await control.createNetwork({ spec }, options);

@@ -59,7 +59,7 @@ export async function knownNetworks(
   const [cluster, machine] = await Promise.allSettled([
     clusterNetworks(context, request),
     context.machine?.json<readonly MachineNetwork[]>(
-      { method: 'GET', path: '/networks', query, version: request.version },
+      { method: 'GET', path: '/networks', query, version: request.version, isMerged: true },
       request.signal,
     ),
   ]);

@@ -1,5 +1,12 @@
-import { isPredefinedNetwork, serviceNetworks, type Network, type ServiceSpec } from '../../api/index.js';
-import { errorText, within } from '../../base/index.js';
+import {
+  addressUsageIn,
+  addressUsageQuestion,
+  isPredefinedNetwork,
+  serviceNetworks,
+  type Network,
+  type ServiceSpec,
+} from '../../api/index.js';
+import { errorText, formatSubnet, within } from '../../base/index.js';
 import { balancerToJson, joinedNetworkToJson, networkResourceToJson, type JoinedState } from '../convert/index.js';
 import {
   ApiError,
@@ -57,7 +64,22 @@ async function inspectNetwork(context: RouteContext, request: HttpRequest): Prom
     ...networkResourceToJson(found.network),
     Containers: joined === undefined ? containers : { ...containers, ...balancerToJson(joined, containers) },
     ...(joined === undefined ? {} : joinedNetworkToJson(joined, isVerbose)),
+    ...(await addressStatus(context, request, found.network.id)),
   });
+}
+
+/** Only the leader knows how many addresses are in use. Without its answer the network is shown all the same. */
+async function addressStatus(context: RouteContext, request: HttpRequest, networkId: string): Promise<object> {
+  if (request.version.lessThan('1.52') || !context.node.status().isManager) return {};
+  const { control, options } = managerCall(context, request);
+  const answer = await control
+    .getNetwork({ networkId, appdata: addressUsageQuestion() }, options)
+    .catch(() => undefined);
+  const subnets = addressUsageIn(answer?.network?.extra)?.map(
+    ({ subnet, inUse, available }) =>
+      [formatSubnet(subnet), { IPsInUse: inUse, DynamicIPsAvailable: available }] as const,
+  );
+  return subnets === undefined ? {} : { Status: { IPAM: { Subnets: Object.fromEntries(subnets) } } };
 }
 
 /** Undefined if this node takes no part in the network, or its network process does not answer. */

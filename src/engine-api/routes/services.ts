@@ -2,6 +2,7 @@ import {
   askOlderManagerWarnings,
   create,
   ContainerSpec_PullOptionsSchema,
+  nameServerWarnings,
   sameEndpointSpec,
   UpdateServiceRequest_Rollback,
   serviceNetworks,
@@ -130,6 +131,7 @@ async function warningsOfNew(context: RouteContext, request: HttpRequest, spec: 
   return warningsToJson([
     ...digestWarnings(request, spec),
     ...labelWarnings(spec),
+    ...nameServerWarnings(spec),
     ...ofPorts,
     ...ofManagers,
     ...ofOrder,
@@ -197,6 +199,7 @@ async function updateService(context: RouteContext, request: HttpRequest): Promi
   const warnings = [
     ...digestWarnings(request, spec),
     ...labelWarnings(spec),
+    ...nameServerWarnings(spec),
     ...(rollback === UpdateServiceRequest_Rollback.NONE ? networkWarnings(spec, current.spec) : []),
     ...(await managerWarnings(context, request, spec)),
     ...(await orderWarnings(control, spec, options)),
@@ -234,7 +237,7 @@ function keptPullOptions(current: Service, from: string): ContainerSpec_PullOpti
       if (current.previousSpec === undefined) throw new ApiError('system', 'service does not have a previous spec');
       return containerOf(current.previousSpec).pullOptions;
     default:
-      throw new ApiError('system', 'unsupported registryAuthFrom value');
+      throw new ApiError('bad-value', 'unsupported registryAuthFrom value');
   }
 }
 

@@ -195,7 +195,7 @@ async function ofMachine<T>(
   path: string,
 ): Promise<T | ApiError | undefined> {
   try {
-    return await machine?.json<T>({ method: 'GET', path, version }, signal);
+    return await machine?.json<T>({ method: 'GET', path, version, isMerged: true }, signal);
   } catch (error) {
     if (error instanceof ApiError) return error;
     throw error;

@@ -10,6 +10,7 @@ import {
   type Route,
 } from '../http/index.js';
 import type { RouteContext } from './context.js';
+import { CopiedNetworks, type NetworkedContainer } from './copied-networks.js';
 import { RemoteExecs, type RemoteExec } from './remote-execs.js';
 import { namesSwarmObject, remoteTask } from './task-containers.js';
 import { createExec, inspectExec, resizeExec, startExec } from './task-execs.js';
@@ -64,7 +65,8 @@ const inspect: TaskHandler = async (call) => {
   }
   try {
     const { answer } = await ask(call, { case: 'inspect', value: request.version.text });
-    return jsonResponse(200, JSON.parse(answer));
+    const container = JSON.parse(answer) as NetworkedContainer;
+    return jsonResponse(200, CopiedNetworks.ofTask(task, container).container(container));
   } catch (error) {
     if (error instanceof ApiError && error.kind === 'not-found') return undefined;
     throw error;

@@ -55,7 +55,7 @@ const NO_VOLUMES: VolumeList = { Volumes: null, Warnings: null };
 
 async function machineVolumes({ machine }: RouteContext, { query, version, signal }: HttpRequest): Promise<VolumeList> {
   if (machine === undefined) return NO_VOLUMES;
-  return machine.json<VolumeList>({ method: 'GET', path: '/volumes', query, version }, signal);
+  return machine.json<VolumeList>({ method: 'GET', path: '/volumes', query, version, isMerged: true }, signal);
 }
 
 async function clusterVolumes(context: RouteContext, request: HttpRequest): Promise<VolumeList> {
@@ -164,7 +164,7 @@ async function machineVolume(
   const name = nameOf(request);
   if (machine === undefined) throw noSuchVolume(name);
   const { query, version, signal } = request;
-  return machine.json({ method, path: `/volumes/${encodeURIComponent(name)}`, query, version }, signal);
+  return machine.json({ method, path: `/volumes/${encodeURIComponent(name)}`, query, version, isMerged: true }, signal);
 }
 
 function isMissing(error: unknown): boolean {

@@ -132,7 +132,7 @@ export class RoutesWorld {
     this.routes = engineRoutes(context, this.events);
     this.#router = new Router(
       {
-        apiVersion: '1.51',
+        apiVersion: '1.55',
         offeredVersion: offeredVersion(context, '1.51'),
         minApiVersion: '1.24',
         productVersion: '1.2.3',

@@ -3,6 +3,7 @@ import { Option } from 'commander';
 
 import {
   askOlderManagerWarnings,
+  nameServerWarnings,
   onLatest,
   create,
   needsIngress,
@@ -256,7 +257,12 @@ async function finish(
     session.control.listNodes(wanted, session.call),
   );
   const ofOrder = await orderWarnings(session.control, service.spec, session.call);
-  for (const warning of [...labelWarnings(service.spec), ...ofManagers, ...ofOrder]) {
+  for (const warning of [
+    ...labelWarnings(service.spec),
+    ...nameServerWarnings(service.spec),
+    ...ofManagers,
+    ...ofOrder,
+  ]) {
     await session.note(`swarmctl: warning: ${warning}`);
   }
   await session.print(session.flags.json ? renderJson(messageJson(ServiceSchema, service)) : service.id);
