@@ -9,6 +9,7 @@ const PROGRAMS = [
   { name: 'traefik', version: '3.7', tests: 'the test of examples/https' },
   { name: 'restic', version: '0.18', tests: 'the tests of backups' },
   { name: 'openssh', program: 'sshd', version: '10', tests: 'the test of examples/shop' },
+  { name: 'docker-cli', program: 'docker', version: '29', tests: 'the tests with CLI 29' },
 ];
 
 export async function installCondaPrograms() {

@@ -6,21 +6,24 @@ import { ENGINE_ADDRESS, isStockOld, normalizeText, startPair, TODAYS_API } from
 import { SERVICE_COMMANDS, STACK_COMMANDS, STACK_DEPLOYMENT } from './support/differential-commands.js';
 import type { DockerCli } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { installedClis, requires, type InstalledCli } from './support/requirements.js';
+import { everyCli, requires, type InstalledCli } from './support/requirements.js';
 import { periodAfter } from './support/wait.js';
 
 /** These commands show work in the background, in which one engine may be ahead. So they are repeated. */
 const READS = /^\w+ (inspect|ls|ps|services)\b/;
+/** The commands that create and change the service with every flag. */
+const MUST_WORK = /^service (create .*--name all |update .* all$)/s;
 const CATCH_UP_MS = 60_000;
 
 requires({ root: true, dockerd: true, netns: true, cli: true })('a stock engine and ours', () => {
-  describe.each(installedClis())('with CLI $version', (cli) => comparison(cli));
+  describe.each(everyCli())('with CLI $version', (cli) => comparison(cli));
 });
 
 function comparison(cli: InstalledCli): void {
   const lab = useLab();
   // A version that both engines and the client know. The client might otherwise send more to ours.
   const env = { DOCKER_API_VERSION: isStockOld() || Number.parseInt(cli.version, 10) < 28 ? '1.41' : TODAYS_API };
+  const failed = new Set<string>();
   let engines: readonly DockerCli[] = [];
 
   beforeAll(async () => {
@@ -32,6 +35,7 @@ function comparison(cli: InstalledCli): void {
   async function shown(docker: DockerCli, line: string, isOrdered: boolean): Promise<readonly string[]> {
     const node = line.includes('$node') ? await docker.ok(['node', 'ls', '--quiet']) : '';
     const { code, stdout, stderr } = await docker.run(wordsOf(line.replace('$node', node)), { env });
+    if (code !== 0) failed.add(line);
     const lines = neutral(`exit code ${code}\n${stdout}${stderr}`).split('\n');
     return isOrdered ? lines : lines.sort();
   }
@@ -56,7 +60,13 @@ function comparison(cli: InstalledCli): void {
   }
 
   it('show the same output for services with every flag', async () => {
-    expect(await differences(SERVICE_COMMANDS, true)).toBe('');
+    const isOld = Number.parseInt(cli.version, 10) < 25;
+    const commands = SERVICE_COMMANDS.map((line) =>
+      isOld ? line.replace('bind-recursive=disabled', 'bind-nonrecursive') : line,
+    );
+    expect(await differences(commands, true)).toBe('');
+    // A flag that the client itself refuses would fail alike at both engines.
+    expect(commands.filter((line) => MUST_WORK.test(line) && failed.has(line))).toEqual([]);
   });
 
   it('show the same output for a stack with every field', async () => {

@@ -3,7 +3,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { words, type DockerCli } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import type { Program } from './support/program.js';
-import { installedClis, requires, type InstalledCli } from './support/requirements.js';
+import { everyCli, requires, type InstalledCli } from './support/requirements.js';
 import { BRISK, converged, nodes, tasksOf } from './support/swarm.js';
 import type { Swarmd } from './support/swarmd.js';
 import { waitFor } from './support/wait.js';
@@ -12,7 +12,7 @@ const ID = /^[0-9a-z]{25}$/;
 const IMAGE = ['busybox', 'sleep', '1000'];
 
 requires({ cli: true })('the stock docker CLI', () => {
-  describe.each(installedClis())('$version', (cli) => flows(cli));
+  describe.each(everyCli())('$version', (cli) => flows(cli));
 });
 
 function flows(cli: InstalledCli): void {
@@ -114,6 +114,17 @@ function flows(cli: InstalledCli): void {
     expect(new Set(tasks.map((task) => task.Node))).toEqual(new Set(['manager']));
     expect(await docker.ok(['service', 'inspect', '--pretty', 'web'])).toMatch(/Replicas:\s+5/);
     expect(await docker.lines(['node', 'ps', '--format', '{{.Name}}', 'self'])).toHaveLength(5);
+  });
+
+  it('lists, changes and removes a service whose name server is no address', async () => {
+    const ContainerSpec = { Image: 'busybox', DNSConfig: { Nameservers: ['10.1.1.1:53'] } };
+    const body = { Name: 'odd', TaskTemplate: { ContainerSpec, Placement: { Constraints: ['node.id==none'] } } };
+    await docker.engine.json('POST', '/services/create', { body });
+    expect(await serviceLine('odd')).toMatch(/^odd replicated/);
+    await waitFor('its task', async () => (await tasksOf(docker, 'odd')).length > 0);
+    const { stdout, stderr } = await docker.run(words('service update --detach --label-add a=b odd'));
+    expect(stdout + stderr).toContain('name server "10.1.1.1:53" is no IP address');
+    await docker.ok(words('service rm odd'));
   });
 
   it('scales a service', async () => {

@@ -3,12 +3,12 @@ import { existsSync, statSync } from 'node:fs';
 
 import { expect, it } from 'vitest';
 
-import { DOCKERD, engineMajor, engineVersion } from './support/engine-programs.js';
-import { quickToStart } from './support/fixed-address.js';
+import { DOCKERD, engineMajor, engineVersion, versionOf } from './support/engine-programs.js';
+import { copyWithFixedAddress, quickToStart } from './support/fixed-address.js';
 import { freePort } from './support/free-port.js';
 import { Lab, useLab } from './support/lab.js';
 import { Program } from './support/program.js';
-import { CLIS, installedClis, missing, requires } from './support/requirements.js';
+import { CLIS, everyCli, installedClis, missing, requires } from './support/requirements.js';
 import { isClean, remainsOf } from './support/scratch.js';
 import { HOST_NETWORK_ONLY } from './support/test-swarm.js';
 import { waitFor } from './support/wait.js';
@@ -95,6 +95,14 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('the test harnes
 
   it('reports missing requirements', () => {
     expect(missing({ root: true, dockerd: true, netns: true, cli: true })).toEqual([]);
+  });
+});
+
+requires({ cli29: true })('the clients of the tests', () => {
+  it('include CLI 29, which also runs after the preparation for a quick start', () => {
+    const { path = '' } = everyCli().find(({ version }) => version.startsWith('29.')) ?? {};
+    copyWithFixedAddress(path);
+    expect(versionOf(quickToStart(path))).toMatch(/^29\./);
   });
 });
 

@@ -116,7 +116,7 @@ function oneSocket(clis: readonly InstalledCli[], choice: EngineChoice): void {
     ]);
     expect(await docker.ok(['inspect', '--format', '{{.Spec.Name}}', 'web'])).toBe('web');
     expect(await docker.ok(['inspect', '--format', '{{.Description.Hostname}}', 'one'])).toBe('one');
-    expect(await docker.refused(['inspect', 'nobody'])).toContain('No such object: nobody');
+    expect(await docker.refused(['inspect', 'nobody'])).toMatch(/no such object: nobody/i);
   });
 
   it('shows the machine and the swarm in docker info', async () => {

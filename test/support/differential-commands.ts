@@ -25,7 +25,7 @@ export const SERVICE_COMMANDS: readonly string[] = [
    --isolation default --label l1=x --limit-cpu 0.5 --limit-memory 64m --limit-pids 100 --log-driver json-file
    --log-opt max-size=3m --mount type=tmpfs,target=/t,tmpfs-size=1m,tmpfs-mode=1777
    --mount type=bind,src=/etc,dst=/hostetc,readonly,bind-propagation=rslave
-   --mount type=bind,src=/usr,dst=/hostusr,bind-nonrecursive --mount type=npipe,src=a,dst=b
+   --mount type=bind,src=/usr,dst=/hostusr,bind-recursive=disabled --mount type=npipe,src=a,dst=b
    --mount type=volume,src=v1,dst=/v1,volume-label=x=y,volume-nocopy,volume-driver=local,volume-opt=type=tmpfs
    --network name=front,alias=al,driver-opt=a=b --placement-pref spread=node.labels.x
    --publish mode=host,target=80,published=18080 --read-only --replicas 2 --replicas-max-per-node 3 --reserve-cpu 0.1

@@ -3,6 +3,10 @@ import { INIT } from './differential-swarm.js';
 
 const count = (body: unknown): unknown => member(body, 'length');
 
+/** Engine 29 also warns about the machine, if that has version 1 of control groups. */
+const swarmWarnings = (body: unknown): unknown =>
+  ((member(body, 'Warnings') ?? []) as readonly string[]).filter((warning) => !warning.includes('cgroup v1'));
+
 const update = (spec: unknown, rest: Partial<Row> = {}, version = '$nodeVersion'): Row =>
   post(`/v1.41/nodes/$node/update?version=${version}`, spec, rest);
 
@@ -70,7 +74,7 @@ export const MANAGERS: readonly Row[] = [
   post('/v1.41/swarm/unlock', { UnlockKey: '' }),
   get('/info', { pick: (body) => member(body, 'Swarm', 'Managers') }),
   get('/info', { pick: (body) => member(body, 'Swarm', 'RemoteManagers', 0, 'Addr') }),
-  get('/info', { pick: (body) => [member(body, 'Warnings'), member(body, 'Swarm', 'Warnings')] }),
+  get('/info', { pick: (body) => [swarmWarnings(body), member(body, 'Swarm', 'Warnings')] }),
 ];
 
 const SECOND = { ListenAddr: '10.77.0.2:2378', AdvertiseAddr: '10.77.0.2:2378', RemoteAddrs: ['10.77.0.2:2377'] };

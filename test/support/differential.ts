@@ -21,6 +21,9 @@ const STOCK_ARGS = [
   '--storage-driver=vfs',
 ];
 
+/** Engine 29 otherwise refuses the rows for old clients. */
+const STOCK_ENV = { DOCKER_MIN_API_VERSION: '1.24' };
+
 /** The API of Engine 28.0. Later versions of 28 add nothing to swarm mode. */
 export const TODAYS_API = '1.48';
 
@@ -86,7 +89,7 @@ export async function startPair(lab: Lab, first?: ComparedPair): Promise<Compare
   const [stockPlace, oursPlace] = first ?? [await newPlace(lab), await newPlace(lab)];
   const directory = lab.makeDirectory('e');
   // Not through the lab, which would add an image: our engine has none either.
-  const stock = new Dockerd({ name: HOSTNAME, directory, netns: stockPlace.netns, args: STOCK_ARGS });
+  const stock = new Dockerd({ name: HOSTNAME, directory, netns: stockPlace.netns, args: STOCK_ARGS, env: STOCK_ENV });
   lab.keepKilled(stock.program);
   const ours = lab.swarmd(HOSTNAME, { netns: oursPlace.netns });
   await Promise.all([stock.start(), ours.start()]);

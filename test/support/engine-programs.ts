@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 
 import { copyWithFixedAddress, quickToStart } from './fixed-address.js';
 import { runDirectory } from './scratch.js';
@@ -50,7 +50,9 @@ export function versionOf(program: string): string {
 
 /** Returns the reason if the newest engine cannot be used. */
 function prepareNewest(): string | undefined {
-  if (process.env['E2E_ENGINE'] === 'machine') return 'E2E_ENGINE=machine is set';
+  const chosen = process.env['E2E_ENGINE'] ?? '';
+  if (chosen === 'machine') return 'E2E_ENGINE=machine is set';
+  if (chosen !== '') return void linkPrograms(resolve(chosen));
   const absent = [NEWEST_ENGINE, PATCHELF].find((path) => !existsSync(path));
   if (absent !== undefined) return `${absent} is missing; as root on Debian, npm test installs it`;
   try {
@@ -62,6 +64,17 @@ function prepareNewest(): string | undefined {
     rmSync(newestDirectory(), { recursive: true, force: true });
     return `the engine in ${NEWEST_ENGINE} does not run; remove that folder to unpack it again (${String(error)})`;
   }
+}
+
+/** A folder that the user has chosen must work: no other engine takes its place. */
+function linkPrograms(folder: string): void {
+  const absent = LINKED_PROGRAMS.filter((name) => !existsSync(join(folder, name)));
+  if (absent.length > 0) {
+    throw new Error(
+      `E2E_ENGINE: ${folder} lacks ${absent.join(', ')}: name a folder with an engine's programs, or machine`,
+    );
+  }
+  symlinkSync(folder, newestDirectory());
 }
 
 /**

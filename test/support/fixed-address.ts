@@ -40,7 +40,9 @@ export function copyWithFixedAddress(path: string): void {
   const file = readFileSync(path);
   const isMovable = file.readUInt32BE(0) === ELF.magic && file.readUInt16LE(16) === ELF.type.movable;
   if (!isMovable || file.readUInt16LE(18) !== ELF.x86) return;
-  new MovableProgram(file).fix();
+  const program = new MovableProgram(file);
+  if (!program.isAsDebians) return;
+  program.fix();
   const copy = copyOf(path);
   mkdirSync(dirname(copy), { recursive: true });
   writeFileSync(copy, file);
@@ -82,6 +84,12 @@ class MovableProgram {
     });
     const dynamic = this.#segments.find(({ type }) => type === ELF.segment.dynamic);
     for (let at = dynamic?.offset ?? 0n; this.#read(at) !== 0n; at += 16n) this.#tags.set(this.#read(at), at + 8n);
+  }
+
+  /** Other linkers, such as that of conda-forge's CLI, leave out what {@link fix} needs. */
+  get isAsDebians(): boolean {
+    const { addresses: _, ...needed } = ELF.tag;
+    return Object.values(needed).every((tag) => this.#tags.has(tag));
   }
 
   fix(): void {

@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 
 import { prepareEngines } from './engine-programs.js';
 import { copyWithFixedAddress } from './fixed-address.js';
-import { CLIS, installedClis } from './requirements.js';
+import { CLIS, everyCli } from './requirements.js';
 import { isClean, remainsOf, runDirectory, sweep } from './scratch.js';
 
 /**
@@ -12,7 +12,7 @@ import { isClean, remainsOf, runDirectory, sweep } from './scratch.js';
 export default function setup(): () => void {
   const directory = runDirectory();
   for (const program of CLIS) copyWithFixedAddress(program);
-  const clis = installedClis().map(({ version }) => version);
+  const clis = everyCli().map(({ version }) => version);
   process.stderr.write(`${prepareEngines()}\ndocker CLI: ${clis.join(', ') || 'none'}\n`);
   return () => {
     const remains = remainsOf(directory);

@@ -17,6 +17,8 @@ export interface Requirements {
   readonly netns?: boolean;
   /** At least one docker CLI. */
   readonly cli?: boolean;
+  /** The docker CLI 29. */
+  readonly cli29?: boolean;
   /** A docker CLI of version 23 or later, which has cluster volumes. */
   readonly volumeCli?: boolean;
   /** An engine of this machine that shares networks through a store. Docker removed this in version 23. */
@@ -73,6 +75,7 @@ export const ZOOKEEPER_JAR = '/usr/share/java/zookeeper.jar';
 export const TRAEFIK = '/var/cache/swarmkit-ts/traefik/bin/traefik';
 export const RESTIC = '/var/cache/swarmkit-ts/restic/bin/restic';
 export const OPENSSH = '/var/cache/swarmkit-ts/openssh/bin';
+const CLI_29 = '/var/cache/swarmkit-ts/docker-cli/bin/docker';
 export const PEBBLE = '/usr/bin/pebble';
 export const BROWSER = '/usr/bin/chromium';
 const SYSTEMD = ['/lib/systemd/systemd', '/lib/systemd/system/docker.service'];
@@ -116,6 +119,13 @@ export function installedClis(): readonly InstalledCli[] {
   return found.filter(({ version }, at) => found.findIndex((cli) => cli.version === version) === at);
 }
 
+/** The installed CLIs and CLI 29, for the tests in which the version of the client matters. */
+export function everyCli(): readonly InstalledCli[] {
+  const installed = installedClis();
+  const has29 = installed.some(({ version }) => version.startsWith('29.'));
+  return has29 || !isExecutable(CLI_29) ? installed : [...installed, { path: CLI_29, version: versionOf(CLI_29) }];
+}
+
 export function volumeCli(): InstalledCli | undefined {
   return installedClis().find(({ version }) => Number.parseInt(version, 10) >= 23);
 }
@@ -147,6 +157,8 @@ export function missing(requirements: Requirements): readonly string[] {
   if (requirements.faketime === true && FAKETIME === undefined) reasons.push('needs libfaketime (Debian: libfaketime)');
   if (requirements.netns === true) reasons.push(...namespaceProblems());
   if (requirements.cli === true && !CLIS.some(isExecutable)) reasons.push(`needs a docker CLI (${CLIS.join(', ')})`);
+  if (requirements.cli29 === true && !everyCli().some(({ version }) => version.startsWith('29.')))
+    reasons.push(`needs ${CLI_29} (npm test installs it if micromamba exists)`);
   if (requirements.volumeCli === true && volumeCli() === undefined)
     reasons.push('needs a docker CLI of version 23 or later');
   if (requirements.clusterStore === true && !(isExecutable(DOCKERD) && engineMajor('machine') < 23))
@@ -170,7 +182,7 @@ export function missing(requirements: Requirements): readonly string[] {
   if (requirements.https === true && ![TRAEFIK, PEBBLE].every(isExecutable))
     reasons.push(`needs ${PEBBLE} (Debian: pebble) and ${TRAEFIK} (npm test installs it if micromamba exists)`);
   if (requirements.browser === true && !isExecutable(BROWSER)) reasons.push(`needs ${BROWSER} (Debian: chromium)`);
-  if (requirements.newestEngine === true && !hasNewestEngine())
+  if (requirements.newestEngine === true && !(hasNewestEngine() && engineMajor() >= 28))
     reasons.push(`needs Docker Engine 28 or later in ${NEWEST_ENGINE}`);
   if (requirements.systemd === true && !SYSTEMD.every((path) => existsSync(path)))
     reasons.push('needs systemd and the units of Docker (Debian: systemd, docker.io)');
