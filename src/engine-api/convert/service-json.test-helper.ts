@@ -114,7 +114,11 @@ const containerSpec = some(
       Retries: number,
     }),
     Hosts: texts,
-    DNSConfig: some({ Nameservers: texts, Search: texts, Options: texts }),
+    DNSConfig: some({
+      Nameservers: fc.array(fc.oneof(fc.ipV4(), fc.ipV6()), { minLength: 1, maxLength: 3 }),
+      Search: texts,
+      Options: texts,
+    }),
     Secrets: list(all({ File: file, SecretID: text, SecretName: text })),
     Configs: list(
       fc.oneof(
