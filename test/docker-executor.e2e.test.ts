@@ -1,5 +1,4 @@
-import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
@@ -23,7 +22,7 @@ import { SILENT_LOGGER } from '../src/base/index.js';
 import { CryptoRandom, SystemClock } from '../src/platform/index.js';
 import { DockerClient } from '../src/platform/docker-client/index.js';
 import { DockerExecutor } from '../src/executors/docker/index.js';
-import { words } from './support/docker-cli.js';
+import { runCommand, words } from './support/docker-cli.js';
 import { Dockerd, NO_FIREWALL } from './support/dockerd.js';
 import { useLab } from './support/lab.js';
 import { requires } from './support/requirements.js';
@@ -452,10 +451,12 @@ requires({ root: true, dockerd: true, netns: true, newestEngine: true })('the do
 
   it('whose containerd has a disk of its own measures that disk too', async () => {
     const directory = lab.makeDirectory('e');
-    const disk = `${directory}/data/containerd`;
-    mkdirSync(disk, { recursive: true });
-    execFileSync('mount', [...words('-t tmpfs -o size=32m tmpfs'), disk]);
-    onTestFinished(() => void execFileSync('umount', ['--lazy', disk]));
+    const disk = `${directory}/images`;
+    for (const path of [disk, `${directory}/data`]) mkdirSync(path, { recursive: true });
+    // The engine would hide a mount below its data directory.
+    symlinkSync(disk, `${directory}/data/containerd`);
+    await runCommand('mount', [...words('-t tmpfs -o size=32m tmpfs'), disk]);
+    onTestFinished(async () => void (await runCommand('umount', ['--lazy', disk])));
     const args = [...NO_FIREWALL, '--bridge=none'];
     const dockerd = new Dockerd({ name: 'apart', directory, netns, args, imageStore: 'containerd' });
     lab.keepKilled(dockerd.program);

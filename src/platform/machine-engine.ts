@@ -41,7 +41,7 @@ export class DockerMachineEngine implements MachineEngine {
   }
 }
 
-function engineRequest({ query, version, isMerged: _, ...call }: MachineCall): EngineRequest {
+function engineRequest({ query, version, ...call }: MachineCall): EngineRequest {
   return {
     ...call,
     ...(query === undefined ? {} : { query: Object.fromEntries(query) }),

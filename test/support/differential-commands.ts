@@ -52,7 +52,7 @@ export const SERVICE_COMMANDS: readonly string[] = [
   'service inspect --pretty all',
   'service update --detach --rollback all',
   'service inspect all',
-  `${UPDATE} --no-healthcheck --sysctl-rm net.core.somaxconn --network-add front --network-rm back --force all`,
+  `${UPDATE} --no-healthcheck --sysctl-rm net.core.somaxconn --network-add back --network-rm front --force all`,
   'service inspect all',
   // Invalid values, one rule each, and contradictions.
   ...[
@@ -96,7 +96,7 @@ export const SERVICE_COMMANDS: readonly string[] = [
   `${CREATE} --name no UPPER`,
   'secret rm sec',
   'config rm cfg',
-  'network rm front',
+  'network rm back',
   // Not the default columns: some short ids have no digit and look like a word.
   "service ls --filter mode=replicated --filter label=l1 --format 'table {{.Name}}\\t{{.Mode}}\\t{{.Replicas}}\\t{{.Ports}}'",
   'service ps --format {{.Name}}:{{.DesiredState}} all',

@@ -52,7 +52,10 @@ export function versionOf(program: string): string {
 function prepareNewest(): string | undefined {
   const chosen = process.env['E2E_ENGINE'] ?? '';
   if (chosen === 'machine') return 'E2E_ENGINE=machine is set';
-  if (chosen !== '') return void linkPrograms(resolve(chosen));
+  if (chosen !== '') {
+    linkPrograms(resolve(chosen));
+    return undefined;
+  }
   const absent = [NEWEST_ENGINE, PATCHELF].find((path) => !existsSync(path));
   if (absent !== undefined) return `${absent} is missing; as root on Debian, npm test installs it`;
   try {
