@@ -1,6 +1,8 @@
 import { parseIp } from '../../base/index.js';
 import { namesOf, type Changes, type FoundItem, type ItemOf } from '../../overlay/index.js';
 import { EngineResolver, RESOLVER } from './engine-resolver.js';
+import { DNS_PORT } from './name-clients.js';
+import { excessPort } from './name-sockets.js';
 import { ReturnRoutes } from './return-routes.js';
 import { TABLE } from './rules.js';
 import { chain, Table, type Rules } from './tables.js';
@@ -8,6 +10,10 @@ import { runAll, runTool } from './tools.js';
 
 /** Lets packets with loopback addresses pass between the devices of a namespace. */
 const ROUTE_LOCALNET = '/proc/sys/net/ipv4/conf/all/route_localnet';
+
+/** A container's share of the name server's main socket. Further queries go to its socket for the excess. */
+const QUERY_SHARE = '200/second burst 100 packets';
+const ZONES = 65_535;
 
 /** Our rules in the namespace of one container. */
 export class ContainerRules {
@@ -69,14 +75,24 @@ function shieldRules({ address, ports }: ItemOf<'shield'>): Rules {
 function nameRules({ address, gateway }: ItemOf<'names'>): Rules {
   const dns = 'meta l4proto { udp, tcp } th dport 53';
   // In a zone of their own, resolvers that keep their port start anew, and do not stay with the server before.
-  const zone = 1 + (Number(parseIp(address)?.value ?? 0n) % 65_535);
+  const zone = 1 + (Number(parseIp(address)?.value ?? 0n) % ZONES);
+  // The kernel picks a destination once for each flow, so the excess of a flow needs another zone.
+  const excessZone = 1 + ((zone + (ZONES >> 1)) % ZONES);
+  const [query, excess] = [`ip daddr ${RESOLVER} udp dport 53`, excessPort(DNS_PORT)];
   const chains = [
     chain('zones', 'filter hook output priority raw', [
-      `ip daddr ${RESOLVER} udp dport 53 ct original zone set ${zone}`,
+      `${query} limit rate over ${QUERY_SHARE} ct original zone set ${excessZone} accept`,
+      `${query} ct original zone set ${zone}`,
     ]),
     chain('loopback', 'filter hook prerouting priority raw', ['iifname != "lo" ip daddr 127.0.0.0/8 drop']),
-    chain('questions', 'nat hook output priority -110', [`ip daddr ${RESOLVER} ${dns} dnat to ${gateway}`]),
-    chain('askers', 'nat hook postrouting priority srcnat - 10', [`ip daddr ${gateway} ${dns} snat to ${address}`]),
+    chain('questions', 'nat hook output priority -110', [
+      `${query} ct original zone ${excessZone} dnat to ${gateway}:${excess}`,
+      `ip daddr ${RESOLVER} ${dns} dnat to ${gateway}`,
+    ]),
+    chain('askers', 'nat hook postrouting priority srcnat - 10', [
+      `ip daddr ${gateway} ${dns} snat to ${address}`,
+      `ip daddr ${gateway} udp dport ${excess} snat to ${address}`,
+    ]),
     chain('resolver', 'nat hook prerouting priority dstnat', [
       `ip saddr ${gateway} ip daddr ${address} udp sport != 53 dnat to ${RESOLVER}`,
     ]),

@@ -8,6 +8,8 @@ import type { NameSockets } from './name-sockets.js';
 /** The engine's resolver asks up to three servers, for 4 s each. Source: Docker Engine. */
 const ANSWER_TIMEOUT_MS = 13_000;
 const CONNECTIONS_MAX = 1_024;
+/** Room for some thousand datagrams in the sockets that all containers share. The kernel may grant less. */
+const BUFFER_BYTES = 1024 * 1024;
 
 /** Passes the queries that arrive at a name server's sockets on, and sends the answers. */
 export class NameListener {
@@ -20,13 +22,17 @@ export class NameListener {
     private readonly at: Pick<Question, 'network' | 'server'>,
     private readonly onQuestion: MachineListener['onQuestion'],
   ) {
-    const { questions, connections, forwarder } = sockets;
+    const { questions, excess, connections, forwarder } = sockets;
     this.forwarder = new DnsForwarder(forwarder, ANSWER_TIMEOUT_MS);
-    questions.on('error', () => undefined);
-    questions.on('message', (message, { address, port }) => {
-      // Node.js throws when it is told to send to port 0.
-      if (port !== 0) this.#ask(address, 'udp', message, (answer) => questions.send(answer, port, address));
-    });
+    for (const socket of [questions, forwarder]) socket.setRecvBufferSize(BUFFER_BYTES);
+    for (const socket of [questions, excess]) {
+      socket.on('error', () => undefined);
+      socket.on('message', (message, { address, port }) => {
+        // Node.js throws when it is told to send to port 0.
+        if (port !== 0) this.#ask(address, 'udp', message, (answer) => socket.send(answer, port, address));
+      });
+    }
+    for (const [message, from] of sockets.received) excess.emit('message', message, from);
     connections.maxConnections = CONNECTIONS_MAX;
     connections.on('error', () => undefined);
     connections.on('connection', (socket) => this.#serve(socket));
@@ -36,6 +42,7 @@ export class NameListener {
   close(): void {
     this.#isOpen = false;
     this.sockets.questions.close();
+    this.sockets.excess.close();
     this.sockets.connections.close();
     this.forwarder.close();
     for (const socket of this.#connections) socket.destroy();

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import type { Socket as DatagramSocket } from 'node:dgram';
+import type { RemoteInfo, Socket as DatagramSocket } from 'node:dgram';
 import { once } from 'node:events';
 import type { Server, Socket } from 'node:net';
 
@@ -12,6 +12,10 @@ const TIMEOUT_MS = 20_000;
 export interface NameSockets {
   /** Receives the queries of clients. */
   readonly questions: DatagramSocket;
+  /** Receives the queries beyond a container's share, at {@link excessPort}. If it overflows, no others get lost. */
+  readonly excess: DatagramSocket;
+  /** Those of them that have arrived already. */
+  readonly received: readonly (readonly [Buffer, RemoteInfo])[];
   readonly connections: Server;
   /** Connections that have arrived already. */
   readonly accepted: readonly Socket[];
@@ -27,7 +31,7 @@ export interface NameSockets {
 const OPENER = `
 const { createSocket } = require('node:dgram');
 const { createServer } = require('node:net');
-const [address, port] = process.argv.slice(1);
+const [address, port, excessPort] = process.argv.slice(1);
 process.channel.ref();
 // A socket is closed before this process can read from it. The next is opened when it can be sent at once.
 const give = async (name, handle) => {
@@ -44,13 +48,19 @@ const datagrams = (at) => new Promise((resolve, reject) => {
   const server = createServer();
   await new Promise((resolve, reject) => server.on('error', reject).listen({ host: address, port: Number(port), reusePort: true }, resolve));
   await give('connections', server);
+  await give('excess', await datagrams(Number(excessPort)));
   await give('questions', await datagrams(Number(port)));
   process.exit();
 })().catch((error) => { console.error(error.message); process.exit(1); });
 `;
 
+export function excessPort(port: number): number {
+  return port + 1;
+}
+
 export function openNameSockets(namespace: Namespace, address: string, port: number): Promise<NameSockets> {
-  const [program = '', ...args] = inNamespace(namespace, [OWN_NODE, '-e', OPENER, address, `${port}`]);
+  const ports = [port, excessPort(port)].map(String);
+  const [program = '', ...args] = inNamespace(namespace, [OWN_NODE, '-e', OPENER, address, ...ports]);
   return new Promise((resolve, reject) => {
     const child = spawn(program, args, {
       env: TOOL_ENVIRONMENT,
@@ -60,16 +70,20 @@ export function openNameSockets(namespace: Namespace, address: string, port: num
     const given: Record<string, unknown> = {};
     const accepted: Socket[] = [];
     const keep = (socket: Socket): void => void accepted.push(socket.on('error', () => undefined));
+    const received: [Buffer, RemoteInfo][] = [];
+    const hold = (message: Buffer, from: RemoteInfo): void => void received.push([message, from]);
     let said = '';
     child.stderr?.setEncoding('utf8').on('data', (text: string) => (said += text));
     child.on('error', reject);
     child.on('message', (name, handle) => {
       given[name as string] = handle;
       if (name === 'connections') (handle as Server).on('connection', keep);
+      if (name === 'excess') (handle as DatagramSocket).on('message', hold);
       // It comes last, so that no datagram arrives before somebody listens.
       if (name !== 'questions') return;
-      const sockets = { ...given, accepted } as unknown as NameSockets;
+      const sockets = { ...given, accepted, received } as unknown as NameSockets;
       sockets.connections.off('connection', keep);
+      sockets.excess.off('message', hold);
       resolve(sockets);
     });
     const ended = [once(child, 'disconnect'), once(child, 'close')];
