@@ -1,5 +1,7 @@
 interface Broadcast {
   readonly message: Uint8Array;
+  /** What each send counts for. */
+  readonly weight: number;
   sent: number;
 }
 
@@ -18,10 +20,11 @@ export class Broadcasts {
     return this.#waiting.size;
   }
 
-  add(about: string, message: Uint8Array): void {
+  /** With `isKnown`, most members probably have the message, so it is sent half as often. */
+  add(about: string, message: Uint8Array, isKnown = false): void {
     this.#waiting.delete(about);
     if (this.#waiting.size >= WAITING_MAX) this.#waiting.delete(this.#waiting.keys().next().value as string);
-    this.#waiting.set(about, { message, sent: 0 });
+    this.#waiting.set(about, { message, weight: isKnown ? 2 : 1, sent: 0 });
   }
 
   /** Messages for the next datagrams. Their total size, plus `bytesEach` for each, is at most `bytes`. */
@@ -40,7 +43,7 @@ export class Broadcasts {
       }
       left -= needs;
       taken.push(broadcast.message);
-      broadcast.sent++;
+      broadcast.sent += broadcast.weight;
       if (broadcast.sent >= sendsMax) this.#waiting.delete(about);
     }
     return taken;

@@ -1,6 +1,7 @@
 import { gossip as wire } from '../api/index.js';
 import { orAborted, sleep, WakeUp, within, type Clock } from '../base/index.js';
 import type { Background } from './background.js';
+import type { Budget } from './budget.js';
 import { hasAdditions, type Member, type Members } from './members.js';
 import type { Silence } from './silence.js';
 import type { Syncer } from './syncer.js';
@@ -8,8 +9,16 @@ import { enveloped, PAYLOAD_BYTES_MAX } from './table-messages.js';
 import type { Tables } from './tables.js';
 import type { Teller } from './teller.js';
 
-/** Period between requests to a participant that has not confirmed. */
+/**
+ * Wait before a participant that has not confirmed is asked again. It grows by a share of the time waited so far,
+ * and for each further one that has not confirmed: many are late, but few lose a datagram.
+ */
 const REPEAT_MS = 100;
+const REPEAT_GROWTH = 0.25;
+const REPEAT_EACH_MS = 25;
+/** After this time, a few that have not confirmed are checked. Their watchers may reach them, and this node not. */
+const CHECK_MS = 300;
+const CHECKED_MAX = 3;
 /** Pause after requests, in which further calls gather. */
 const GATHER_MS = 10;
 /** Maximum wait for this node to act on entries. A repeated request starts a new wait. */
@@ -29,12 +38,15 @@ interface Round {
   askedTime: bigint;
   /** Requests carry the changes after this time. */
   sinceTime: bigint;
-  repeatAtMs: number;
+  /** When the latest call was first and last sent. */
+  firstMs: number;
+  lastMs: number;
   readonly confirmed: Map<string, bigint>;
 }
 
 export interface ConfirmerDeps {
   readonly clock: Clock;
+  readonly budget: Budget;
   readonly members: Members;
   readonly tables: Tables;
   readonly teller: Teller;
@@ -121,14 +133,14 @@ export class Confirmer {
   }
 
   async run(signal: AbortSignal): Promise<never> {
-    const { clock } = this.deps;
+    const { clock, budget } = this.deps;
     this.#hasEnded = false;
     try {
       for (;;) {
         const open = [...this.#rounds].filter(([, { calls }]) => calls.size > 0);
-        for (const [networkId, round] of open) this.#advance(networkId, round);
-        const wakeAtMs = open.length === 0 ? undefined : Math.min(...open.map(([, round]) => round.repeatAtMs));
-        await sleep(clock, GATHER_MS, signal);
+        const times = open.map(([networkId, round]) => this.#advance(networkId, round));
+        const wakeAtMs = open.length === 0 ? undefined : Math.min(...times);
+        await sleep(clock, budget.slowdown * GATHER_MS, signal);
         await this.#wakeUp.waitUntil(clock, wakeAtMs, signal);
       }
     } finally {
@@ -137,10 +149,11 @@ export class Confirmer {
     }
   }
 
-  #advance(networkId: string, round: Round): void {
-    const { clock, members, tables, silence, syncer } = this.deps;
+  /** Answers the calls that are confirmed, and sends the requests that are due. Returns when to look again. */
+  #advance(networkId: string, round: Round): number {
+    const { clock, budget, members, tables, silence, syncer } = this.deps;
     const answering = members
-      .others()
+      .ring()
       .filter(({ name }) => tables.attachments.takesPart(networkId, name) && !silence.silent.has(name));
     const able = answering.filter(hasAdditions);
     const behind = (time: bigint): readonly Member[] =>
@@ -150,14 +163,21 @@ export class Confirmer {
       for (const { time, resolve } of round.calls)
         if (behind(time).length === 0) resolve(able.length === answering.length);
     }
-    if (round.askedTime === round.time && clock.monotonicMs() < round.repeatAtMs) return;
-    this.#ask(networkId, round, behind(round.time));
-    round.askedTime = round.time;
-    round.repeatAtMs = clock.monotonicMs() + REPEAT_MS;
+    const [nowMs, asked] = [clock.monotonicMs(), behind(round.time)];
+    const waitMs = (): number =>
+      REPEAT_MS + REPEAT_GROWTH * (round.lastMs - round.firstMs) + REPEAT_EACH_MS * Math.max(asked.length - 1, 0);
+    const dueMs = (): number => round.lastMs + budget.slowdown * waitMs();
+    if (round.askedTime !== round.time) round.firstMs = nowMs;
+    else if (nowMs < dueMs()) return dueMs();
+    this.#ask(networkId, round, asked);
+    [round.askedTime, round.lastMs] = [round.time, nowMs];
+    const isOverdue = nowMs - round.firstMs >= budget.slowdown * CHECK_MS && asked.length <= CHECKED_MAX;
+    if (isOverdue) for (const { name } of asked) silence.check(name);
+    return dueMs();
   }
 
   #ask(networkId: string, { time, askedTime, sinceTime }: Round, asked: readonly Member[]): void {
-    const { members, tables, teller, silence, syncer } = this.deps;
+    const { budget, members, tables, teller, syncer } = this.deps;
     const nodeName = members.me.name;
     const fields = { nodeName, networkId, time, digest: tables.digest(networkId, nodeName) };
     const requestSince = (since: bigint): Uint8Array =>
@@ -170,12 +190,11 @@ export class Confirmer {
     if (request.length > PAYLOAD_BYTES_MAX) request = requestSince(askedTime === time ? tables.nextTime() : askedTime);
     for (const member of asked) {
       if (request.length > PAYLOAD_BYTES_MAX) syncer.deliver(member, request);
-      else teller.sendPayload(member, request);
-      if (askedTime === time) silence.check(member.name);
+      else if (budget.hasRoom) teller.sendPayload(member, request);
     }
   }
 }
 
 function newRound(): Round {
-  return { calls: new Set(), time: 0n, askedTime: 0n, sinceTime: 0n, repeatAtMs: 0, confirmed: new Map() };
+  return { calls: new Set(), time: 0n, askedTime: 0n, sinceTime: 0n, firstMs: 0, lastMs: 0, confirmed: new Map() };
 }

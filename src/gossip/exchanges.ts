@@ -1,4 +1,5 @@
 import { Code, concatBytes, errorText, SwarmError, within, type Clock, type Logger } from '../base/index.js';
+import type { Budget } from './budget.js';
 import { SEAL_BYTES, type Keyring } from './keyring.js';
 import { memberAddress, type Member, type Members } from './members.js';
 import { decodeStreamMessage, encodeStreamMessage, SEALED, type StreamMessage } from './messages.js';
@@ -11,6 +12,7 @@ const EXCHANGE_TIMEOUT_MS = 10_000;
 
 export interface ExchangesDeps {
   readonly clock: Clock;
+  readonly budget: Budget;
   readonly log: Logger;
   readonly transport: GossipTransport;
   readonly keyring: Keyring;
@@ -126,9 +128,10 @@ export class Exchanges {
     return wantsReply ? this.#openFrame(reply) : message;
   }
 
-  /** The seal also authenticates the kind and the length of the frame. */
+  /** Charges the frame to the budget. The seal also authenticates its kind and its length. */
   #sealFrame(message: StreamMessage): Uint8Array {
     const plain = encodeStreamMessage(message);
+    this.#deps.budget.spendConnection(plain.length);
     const head = withNumber(SEALED, plain.length + SEAL_BYTES);
     return concatBytes([head, this.#deps.keyring.seal(plain, head)]);
   }

@@ -1,4 +1,5 @@
 import { randomInt, within } from '../base/index.js';
+import { SimProcessors } from '../sim/processors.js';
 import { runSeed, tracingLogger, type Note, type SeedOptions } from '../../test/scenarios/seed-run.test-helper.js';
 import type { GossipSnapshot } from './snapshot.js';
 import { gossipKey, hostOf, snapshotOf, startMember, TestHosts, type TestMember } from './world.test-helper.js';
@@ -12,6 +13,8 @@ const TABLE = 'endpoints';
 const KEYS = 3;
 /** Maximum time until every member has new keys. */
 const KEYS_LATE_MS_MAX = 3_000;
+/** Maximum number of other threads on the members' two processors. */
+const LOAD_MAX = 3_000;
 
 /**
  * Maximum virtual time until all members agree after the last fault. Members exchange their states every 30 s on
@@ -34,9 +37,9 @@ interface Home {
 }
 
 /**
- * Runs members that join networks and write entries, while datagrams are lost, hosts are cut off, members stall,
- * restart and hand over, and keys change. Then it ends all faults and waits until every member knows the others and
- * the entries of its networks. Last, it checks the time limits for single faults.
+ * Runs members that join networks and write entries, while datagrams are lost, hosts are cut off, processors are
+ * overloaded, members stall, restart and hand over, and keys change. Then it ends all faults and waits until every
+ * member knows the others and the entries of its networks. Last, it checks the time limits for single faults.
  * @throws an Error with the seed.
  */
 export function runGossip(options: SeedOptions): Promise<{ readonly trace: readonly string[] }> {
@@ -45,6 +48,7 @@ export function runGossip(options: SeedOptions): Promise<{ readonly trace: reado
 
 class GossipRun {
   readonly #hosts: TestHosts;
+  readonly #processors: SimProcessors;
   readonly #note: Note | undefined;
   readonly #homes: readonly Home[];
   readonly #values = new Set<string>();
@@ -57,6 +61,9 @@ class GossipRun {
   constructor(seed: number, note: Note | undefined) {
     this.#hosts = new TestHosts(seed);
     this.#hosts.log = tracingLogger(note, this.#hosts.clock);
+    this.#processors = new SimProcessors(this.#hosts.clock);
+    this.#processors.count = 2;
+    this.#hosts.processors = this.#processors;
     this.#note = note;
     const count = MANAGERS + randomInt(this.#hosts.random, 6);
     this.#homes = Array.from({ length: count }, (_, at) => ({
@@ -151,6 +158,7 @@ class GossipRun {
     else if (roll < 0.47) this.#write(home, network);
     else if (roll < 0.52) void this.#confirm(home, network);
     else if (roll < 0.55) this.#stall(home.host, randomInt(random, 8_000));
+    else if (roll < 0.58) this.#setLoad(this.#chance(0.5) ? 0 : randomInt(random, LOAD_MAX));
     else if (roll < 0.65) this.#remove(home, network);
     else if (roll < 0.7) this.#leave(home, network);
     else if (roll < 0.8) await this.#end(home);
@@ -239,6 +247,11 @@ class GossipRun {
     this.#hosts.loss = share;
   }
 
+  #setLoad(threads: number): void {
+    this.#trace(`${threads} other threads are busy`);
+    this.#processors.load = threads;
+  }
+
   #cut(host: string): void {
     this.#trace(`${host} is cut off`);
     this.#hosts.cut.add(host);
@@ -289,6 +302,7 @@ class GossipRun {
   async #settle(limitMs: number): Promise<void> {
     this.#reconnect();
     this.#setLoss(0);
+    this.#setLoad(0);
     for (const home of this.#homes) if (home.member === undefined) this.#start(home);
     const untilMs = this.#hosts.clock.monotonicMs() + limitMs;
     for (;;) {

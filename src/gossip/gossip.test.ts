@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 
 import type { Gossip } from './gossip.js';
 import { runGossip } from './gossip-simulation.test-helper.js';
+import { runOverload } from './overload-simulation.test-helper.js';
 import { end, gossipKey, hostOf, KEYS, startMember, textsOf, startMembers } from './world.test-helper.js';
 
 /** Number of runs with random faults. `SIM_SEED` replays a single seed. */
@@ -129,5 +130,15 @@ describe('the gossip', () => {
 
   it.each(seeds)('delivers every entry to every node of a network after random faults (seed %i)', async (seed) => {
     await runGossip({ seed });
+  });
+});
+
+describe('after an overload', () => {
+  it.each([
+    [3, 1],
+    [8, 2],
+    [24, 3],
+  ])('%i nodes soon reach all tasks, and are idle again', async (nodes, seed) => {
+    await runOverload({ seed, nodes });
   });
 });

@@ -3,6 +3,7 @@ import { errorText, runTogether, sleep, type Clock, type Component, type Logger,
 import { Background } from './background.js';
 import { keysInUse } from './bootstrap-keys.js';
 import { Broadcasts } from './broadcasts.js';
+import { Budget } from './budget.js';
 import { Confirmer } from './confirmer.js';
 import { Exchanges } from './exchanges.js';
 import { Keyring, type GossipCipher } from './keyring.js';
@@ -12,7 +13,7 @@ import { GOSSIP_PORT } from './port.js';
 import { Prober } from './prober.js';
 import { Receiver } from './receiver.js';
 import { Seeker } from './seeker.js';
-import { Silence, TICK_MS } from './silence.js';
+import { Silence } from './silence.js';
 import { loadMember, saveMember, SNAPSHOT_FORMAT, type GossipSnapshot } from './snapshot.js';
 import { Syncer } from './syncer.js';
 import type { TableEntry } from './table-messages.js';
@@ -24,6 +25,8 @@ import type { GossipReceiver, GossipTransport, PeerAddress } from './transport.j
 const REPLACED_KEPT_MS = 2_000;
 /** After a stall of this length, the others may have declared this node dead. */
 const STALL_MS = 3_000;
+/** At this slowdown, sockets may have overflowed. */
+const LOSSY_SLOWDOWN = 4;
 
 /**
  * Protocol versions that current members announce: minimum, maximum, current; then zeros for the application. Source:
@@ -55,8 +58,11 @@ export interface GossipDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  /** Called when a network's entries, its silent nodes or {@link Gossip.isSynced} have changed. */
-  readonly onChanged: (networkId: string) => void;
+  /**
+   * Called when a network's entries, its silent nodes or {@link Gossip.isSynced} have changed. `isAddition`: another node
+   * has written under a new key, so all that was known before still holds.
+   */
+  readonly onChanged: (networkId: string, isAddition?: boolean) => void;
   /** Resolves when this node acts on the present entries of a network. */
   readonly applied: (networkId: string, signal: AbortSignal) => Promise<void>;
 }
@@ -69,7 +75,7 @@ export class Gossip implements Component, GossipReceiver {
   /** New in each run that resumes no snapshot, so that messages of an earlier run no longer count. */
   readonly name: string;
   readonly #self: PeerAddress;
-  readonly #deps: GossipDeps;
+  readonly #deps: GossipDeps & { readonly budget: Budget };
   readonly #keyring: Keyring;
   readonly #members: Members;
   readonly #prober: Prober;
@@ -86,7 +92,7 @@ export class Gossip implements Component, GossipReceiver {
   readonly #replaced = new Map<string, { readonly untilMs: number; readonly successors: readonly Member[] }>();
 
   constructor({ address: host, port = GOSSIP_PORT, resume, isRestart = false }: GossipOptions, deps: GossipDeps) {
-    this.#deps = { ...deps, log: deps.log.child({ module: 'gossip' }) };
+    this.#deps = { ...deps, log: deps.log.child({ module: 'gossip' }), budget: new Budget(deps.clock) };
     const { clock, random, onChanged } = deps;
     const saved =
       resume?.format === SNAPSHOT_FORMAT && resume.host === host && resume.port === port ? resume : undefined;
@@ -175,6 +181,7 @@ export class Gossip implements Component, GossipReceiver {
 
   /** If a partition has just healed, waits for the entries of its other side. */
   catchUp(signal: AbortSignal): Promise<void> {
+    this.#silence.hurry();
     return this.#seeker.catchUp(this.#silence.silent.size > 0, signal);
   }
 
@@ -317,7 +324,7 @@ export class Gossip implements Component, GossipReceiver {
 
   #onBack(node: string): void {
     this.#seeker.noteReturn();
-    this.#syncer.refresh(node);
+    this.#syncer.onGap(node);
   }
 
   #onSilence(node: string): void {
@@ -362,20 +369,23 @@ export class Gossip implements Component, GossipReceiver {
     this.#silence.forget(name);
   }
 
-  /** Watches the other members. At the start and after a stall, catches up with all of them. */
+  /** Watches the other members, and this node's own lateness. At the start and after a stall, catches up. */
   async #watch(signal: AbortSignal): Promise<never> {
-    const { clock } = this.#deps;
-    let lastMs = -Infinity;
+    const { clock, budget } = this.#deps;
+    for (const name of this.peers) {
+      this.#silence.check(name);
+      this.#syncer.refresh(name);
+    }
     for (;;) {
+      const dueMs = clock.monotonicMs() + budget.tickMs;
+      await sleep(clock, budget.tickMs, signal);
       const nowMs = clock.monotonicMs();
+      const hasStalled = budget.isCalm && nowMs - dueMs > STALL_MS;
+      budget.onTick(nowMs - dueMs);
       this.#silence.tick();
-      for (const name of nowMs - lastMs > STALL_MS ? this.peers : []) {
-        this.#silence.check(name);
-        this.#syncer.refresh(name);
-      }
+      for (const name of hasStalled ? this.peers : []) this.#syncer.onGap(name);
+      if (budget.slowdown >= LOSSY_SLOWDOWN) this.#syncer.repair();
       for (const [name, { untilMs }] of this.#replaced) if (untilMs <= nowMs) this.#forget(name);
-      lastMs = nowMs;
-      await sleep(clock, TICK_MS, signal);
     }
   }
 }

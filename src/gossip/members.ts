@@ -58,6 +58,8 @@ export class Members {
    * when they learn of another name at its address.
    */
   readonly #unproven = new Set<string>();
+  /** The other names in the order of {@link ring}. Undefined after a name has come or gone. */
+  #ring: readonly string[] | undefined;
   /** Names still to probe in this round, the next one last. */
   #round: string[] = [];
 
@@ -91,8 +93,12 @@ export class Members {
 
   /** The other members in the order of their names, starting after this one. */
   ring(): readonly Member[] {
-    const sorted = this.others().toSorted((a, b) => (a.name < b.name ? -1 : 1));
-    return [...sorted.filter(({ name }) => name > this.#self), ...sorted.filter(({ name }) => name < this.#self)];
+    if (this.#ring === undefined) {
+      const names = [...this.#members.keys()].sort();
+      const at = names.indexOf(this.#self);
+      this.#ring = [...names.slice(at + 1), ...names.slice(0, at)];
+    }
+    return this.#ring.map((name) => this.#members.get(name) as Member).filter(isThere);
   }
 
   /** Members with the same address and another name: earlier or later runs on that machine. */
@@ -174,6 +180,7 @@ export class Members {
       if (facts.incarnation <= known.incarnation && !hasMoved) return;
     }
     this.#suspicions.delete(facts.name);
+    if (known === undefined) this.#ring = undefined;
     const hasCome = known === undefined || !isThere(known);
     const sinceMs = known?.state === 'alive' ? known.sinceMs : nowMs;
     const member = { ...plain(facts), state: 'alive', sinceMs } as const;
@@ -232,14 +239,16 @@ export class Members {
   }
 
   /** Declares dead the members whose suspicion has expired, and drops those that have been gone for long. */
-  expire(nowMs: number): void {
+  expire(nowMs: number, slowdown: number): void {
     for (const [node, suspicion] of this.#suspicions) {
       const incarnation = this.#members.get(node)?.incarnation ?? 0;
-      if (nowMs >= endOf(suspicion)) this.dead({ node, incarnation, from: this.#self }, nowMs);
+      if (nowMs >= suspicion.sinceMs + slowdown * durationMs(suspicion))
+        this.dead({ node, incarnation, from: this.#self }, nowMs);
     }
     for (const [name, member] of this.#members) {
       if (isThere(member) || nowMs - member.sinceMs < GONE_KEPT_MS) continue;
       this.#members.delete(name);
+      this.#ring = undefined;
     }
   }
 
@@ -289,7 +298,9 @@ export function pick<T>(all: readonly T[], count: number, random: Random): reado
 /** An IPv4 address may come in 4 or in 16 bytes. */
 function sameAddress(a: MemberFacts, b: MemberFacts): boolean {
   return (
-    a.port === b.port && a.address.at(-1) === b.address.at(-1) && addressText(a.address) === addressText(b.address)
+    a.address[a.address.length - 1] === b.address[b.address.length - 1] &&
+    a.port === b.port &&
+    addressText(a.address) === addressText(b.address)
   );
 }
 
@@ -297,12 +308,12 @@ function isThere({ state }: Member): boolean {
   return state === 'alive' || state === 'suspect';
 }
 
-/** When a suspicion expires: the more members share it, the sooner. */
-function endOf({ sinceMs, shortestMs, confirmationsNeeded, accusers }: Suspicion): number {
-  if (confirmationsNeeded === 0) return sinceMs + shortestMs;
+/** The more members share a suspicion, the sooner it expires. */
+function durationMs({ shortestMs, confirmationsNeeded, accusers }: Suspicion): number {
+  if (confirmationsNeeded === 0) return shortestMs;
   const longestMs = shortestMs * SUSPICION_UNCONFIRMED;
   const share = Math.log(accusers.size) / Math.log(confirmationsNeeded + 1);
-  return sinceMs + Math.max(shortestMs, longestMs - share * (longestMs - shortestMs));
+  return Math.max(shortestMs, longestMs - share * (longestMs - shortestMs));
 }
 
 function plain({ name, address, port, meta, incarnation, versions }: MemberFacts): MemberFacts {

@@ -1,4 +1,5 @@
 import { sleep, within, type Clock, type Random } from '../base/index.js';
+import type { Budget } from './budget.js';
 import { memberAddress, pick, PROBE_PERIOD_MS, type Member, type Members } from './members.js';
 import { compound, encodeMessage, type MemberMessage, type Origin } from './messages.js';
 import type { PeerAddress } from './transport.js';
@@ -11,6 +12,7 @@ const INDIRECT_PINGS = 3;
 
 export interface ProberDeps {
   readonly clock: Clock;
+  readonly budget: Budget;
   readonly random: Random;
   readonly members: Members;
   readonly origin: Origin;
@@ -51,18 +53,20 @@ export class Prober {
 
   /** Probes one member per period, and declares dead the members that were suspect for too long. */
   async run(signal: AbortSignal): Promise<never> {
-    const { clock, random, members, origin } = this.deps;
+    const { clock, budget, random, members, origin } = this.deps;
     await sleep(clock, random.float() * PROBE_PERIOD_MS, signal);
     for (;;) {
-      const endMs = clock.monotonicMs() + PROBE_PERIOD_MS;
+      const { slowdown } = budget;
+      const endMs = clock.monotonicMs() + slowdown * PROBE_PERIOD_MS;
       const member = members.next();
-      const hasFailed = member !== undefined && !(await this.#answers(member, signal));
+      const hasFailed = member !== undefined && !(await this.#answers(member, slowdown, signal));
       const nowMs = clock.monotonicMs();
       // After a stall of this node, answers may be waiting unread.
-      if (nowMs < endMs + ACK_TIMEOUT_MS) {
-        if (hasFailed)
+      if (nowMs < endMs + slowdown * ACK_TIMEOUT_MS) {
+        // If it has slowed down meanwhile, the probe was too short.
+        if (hasFailed && budget.slowdown <= slowdown)
           members.suspect({ node: member.name, incarnation: member.incarnation, from: origin.node }, nowMs);
-        members.expire(nowMs);
+        members.expire(nowMs, budget.slowdown);
       }
       this.deps.onProbed();
       await sleep(clock, Math.max(0, endMs - nowMs), signal);
@@ -75,19 +79,20 @@ export class Prober {
   }
 
   /** Whether a member answers a ping, an indirect ping or a connection. Takes at most one probe period. */
-  async #answers(member: Member, signal: AbortSignal): Promise<boolean> {
+  async #answers(member: Member, slowdown: number, signal: AbortSignal): Promise<boolean> {
     const { clock, random, members, origin } = this.deps;
     const node = member.name;
     const target = memberAddress(member);
     const sequence = this.newSequence();
-    const answer = this.#answer(sequence, PROBE_PERIOD_MS, signal);
+    const answer = this.#answer(sequence, slowdown * PROBE_PERIOD_MS, signal);
+    const timeoutMs = slowdown * ACK_TIMEOUT_MS;
     this.ping(member, sequence);
-    const isQuick = await Promise.race([answer, sleep(clock, ACK_TIMEOUT_MS, signal).then(() => false)]);
+    const isQuick = await Promise.race([answer, sleep(clock, timeoutMs, signal).then(() => false)]);
     if (isQuick) return true;
     const helpers = members.others().filter((other) => other.name !== node && other.state === 'alive');
     const request = encodeMessage({ kind: 'indirect-ping', sequence, node, target, wantsNack: false, origin });
     for (const helper of pick(helpers, INDIRECT_PINGS, random)) this.deps.send(memberAddress(helper), request);
-    const contact = this.deps.contact(target, node, ACK_TIMEOUT_MS, signal);
+    const contact = this.deps.contact(target, node, timeoutMs, signal);
     const [isAnswered, isReached] = await Promise.all([answer, contact]);
     return isAnswered || isReached;
   }

@@ -35,7 +35,7 @@ export class Receiver {
   }
 
   /** Takes a message about networks, or one of our additions. */
-  onNews(payload: Uint8Array): void {
+  onNews(payload: Uint8Array, isDatagram = false): void {
     const { silence, confirmer, tables, syncer, teller } = this.deps;
     const { type, data } = fromBinary(wire.GossipMessageSchema, payload);
     if (type === wire.MessageType.DOUBT) silence.onDoubt(fromBinary(wire.DoubtSchema, data));
@@ -45,7 +45,7 @@ export class Receiver {
       confirmer.onConfirmation(fromBinary(wire.ConfirmationSchema, data));
     else {
       const bulk = tables.receive(payload);
-      if (bulk !== undefined) syncer.onBulk(bulk);
+      if (bulk !== undefined) syncer.onBulk(bulk, isDatagram);
     }
     teller.wakeUp.notify();
   }
@@ -75,17 +75,18 @@ export class Receiver {
         this.#onAccusation(message, from);
         return;
       case 'user':
-        this.onNews(message.payload);
+        this.onNews(message.payload, true);
     }
   }
 
   #onPing({ node, sequence, origin }: MemberMessage & { kind: 'ping' }, from: PeerAddress): void {
-    const { members, seeker, teller } = this.deps;
+    const { members, seeker, silence, teller } = this.deps;
     const { name } = members.me;
     // Behind NAT, a seed may be this node under another address.
     if (origin?.node === name) return;
     const isMeant = node === '' || node === name;
     if (isMeant) teller.sendTo(origin ?? from, encodeMessage({ kind: 'ack', sequence }));
+    if (origin !== undefined) silence.onPing(origin.node);
     const isStranger = origin === undefined ? !isMeant : members.other(origin.node) === undefined;
     if (isStranger || !seeker.hasSearched) seeker.meet(origin ?? from);
     else if (!isMeant) teller.introduce(origin ?? from);

@@ -1,6 +1,7 @@
 import { gossip as wire } from '../api/index.js';
 import { WakeUp, backOffMs, sleep, type Clock, type Random } from '../base/index.js';
 import type { Background } from './background.js';
+import type { Budget } from './budget.js';
 import type { Exchanges } from './exchanges.js';
 import { memberAddress, pick, type Members } from './members.js';
 import type { Prober } from './prober.js';
@@ -22,12 +23,13 @@ const MEETINGS_MAX = 8;
 const SEARCH_MS = 2_000;
 /** How long to search for a dead member. Source: libnetwork. */
 const LOST_KEPT_MS = 24 * 3_600_000;
-/** Time for a missing member to answer its next ping, and then for the members behind it to send their entries. */
+/** Time for a missing member to answer a ping, and then for the members behind it to send their entries. */
 const ANSWER_MS = 350;
 const REUNION_MS = 1_500;
 
 export interface SeekerDeps {
   readonly clock: Clock;
+  readonly budget: Budget;
   readonly random: Random;
   readonly members: Members;
   readonly tables: Tables;
@@ -121,8 +123,8 @@ export class Seeker {
 
   /** Exchanges whole states with whatever member has this address. */
   meet(address: PeerAddress): void {
-    const { members, tables, exchanges, background, onProgress } = this.deps;
-    if (this.#met.has(address.host) || this.#met.size >= MEETINGS_MAX) return;
+    const { budget, members, tables, exchanges, background, onProgress } = this.deps;
+    if (this.#met.has(address.host) || this.#met.size >= MEETINGS_MAX / budget.slowdown || !budget.hasReserve) return;
     this.#met.add(address.host);
     background.start(async (signal) => {
       const name = await exchanges.exchangeState(address, true, signal);
@@ -136,9 +138,9 @@ export class Seeker {
   }
 
   async run(signal: AbortSignal): Promise<never> {
-    const { clock } = this.deps;
+    const { clock, budget } = this.deps;
     for (;;) {
-      await this.#wakeUp.waitUntil(clock, clock.monotonicMs() + PING_PERIOD_MS, signal);
+      await this.#wakeUp.waitUntil(clock, clock.monotonicMs() + budget.slowdown * PING_PERIOD_MS, signal);
       const nowMs = clock.monotonicMs();
       this.#searchEndMs = Math.min(this.#searchEndMs, nowMs + SEARCH_MS);
       for (const [host, { untilMs }] of this.#lost) if (untilMs <= nowMs) this.#lost.delete(host);

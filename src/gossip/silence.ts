@@ -1,21 +1,29 @@
 import { gossip as wire } from '../api/index.js';
+import type { Clock } from '../base/index.js';
 import type { Background } from './background.js';
+import type { Budget } from './budget.js';
 import type { Exchanges } from './exchanges.js';
 import { hasAdditions, memberAddress, type Member, type Members } from './members.js';
 import type { Prober } from './prober.js';
 import { enveloped } from './table-messages.js';
 import type { Teller } from './teller.js';
 
-/** Period between pings of a watched member. Waits are counted in these ticks, so a stall of this node is one tick. */
-export const TICK_MS = 250;
-/** Ticks without an answer after which updates may have been lost. */
+/**
+ * Ticks without an answer after which updates may have been lost. Waits are counted in ticks, so a stall of this node is
+ * one tick, and they get longer when it slows down.
+ */
 const GAP_TICKS = 2;
-/** Ticks without an answer after which a neighbour asks all members to check. */
+/** Ticks without an answer after which a neighbour asks all members to check, and asks once more. */
 const DOUBT_TICKS = 3;
-/** Ticks without an answer before a connection is tried, in case only datagrams get lost, and between such tries. */
+const DOUBT_AGAIN_TICKS = 5;
+/** Ticks without an answer before a connection is tried, in case only datagrams get lost. */
 const CONTACT_TICKS = 4;
-const CONTACT_PERIOD_TICKS = 20;
 const SILENT_TICKS = 6;
+/** The ticks until the next ping and the next connection: a multiple of the ticks so far, up to a maximum. */
+const PING_BACK_OFF = { factor: 1 / 8, max: 4 };
+const CONTACT_BACK_OFF = { factor: 4, max: 240 };
+/** Maximum number of silent members that are pinged in one tick. */
+const SILENT_PINGS_MAX = 8;
 /** Members with our additions that watch each member. */
 const WATCHERS = 2;
 /** Maximum number of answering neighbours. It matters only among many members that watch nobody themselves. */
@@ -23,15 +31,24 @@ const NEIGHBOURS_MAX = 8;
 /** Maximum number of names in one datagram. */
 const DOUBTS_MAX = 64;
 
+/** A member that has not answered its ping yet. */
 interface Watch {
+  readonly name: string;
   /** Numbers of the first ping and of all its repeats. A late answer counts. */
   readonly firstSequence: number;
   readonly sequence: number;
-  /** Ticks since the first ping without an answer; undefined when the member has answered. */
-  ticks: number | undefined;
+  readonly sinceMs: number;
+  /** Ticks without an answer, and their number at which the next ping and the next connection are due. */
+  ticks: number;
+  pingTicks: number;
+  contactTicks: number;
+  /** Whether a ping of the member has arrived in this tick. */
+  isHeard: boolean;
 }
 
 export interface SilenceDeps {
+  readonly clock: Clock;
+  readonly budget: Budget;
   readonly members: Members;
   readonly prober: Prober;
   readonly teller: Teller;
@@ -70,7 +87,12 @@ export class Silence {
   /** Pings a member until it answers. `ticks` is the time for which it has not answered another member. */
   check(name: string, ticks = 0): void {
     const member = this.deps.members.other(name);
-    if (member !== undefined && this.#watches.get(name)?.ticks === undefined) this.#watch(member, ticks);
+    if (member !== undefined && !this.#watches.has(name) && this.deps.budget.hasReserve) this.#watch(member, ticks);
+  }
+
+  /** Pings silent members now, those first that have waited longest. */
+  hurry(): void {
+    for (const watch of this.#mostOverdue()) this.#insist(watch);
   }
 
   onDoubt({ nodeNames }: wire.Doubt): void {
@@ -78,18 +100,30 @@ export class Silence {
     for (const name of nodeNames) this.check(name, DOUBT_TICKS - 1);
   }
 
+  /** A member that sends pings is there. If it owes an answer, it is late; if it is silent, it may answer now. */
+  onPing(name: string): void {
+    const { clock, budget } = this.deps;
+    const watch = this.#watches.get(name);
+    if (watch === undefined) return;
+    budget.onHeard(name, clock.monotonicMs() - watch.sinceMs);
+    if (watch.isHeard || !this.#silent.has(name)) return;
+    watch.isHeard = true;
+    this.#insist(watch);
+  }
+
   onAck(sequence: number): void {
-    const found = [...this.#watches].find(
-      ([, watch]) => watch.firstSequence === sequence || watch.sequence === sequence,
+    const { clock, budget, members, onChanged, onBack } = this.deps;
+    const watch = [...this.#watches.values()].find(
+      (one) => one.firstSequence === sequence || one.sequence === sequence,
     );
-    if (found === undefined) return;
-    const [name, watch] = found;
+    if (watch === undefined) return;
+    const { name } = watch;
+    budget.onHeard(name, clock.monotonicMs() - watch.sinceMs);
+    this.#watches.delete(name);
+    members.prove(name);
+    if (this.#silent.delete(name)) onChanged(name);
     // A member that was only busy answers the first ping too. It has lost nothing, and needs no more work.
-    const hadGap = (watch.ticks ?? 0) >= (sequence === watch.firstSequence ? SILENT_TICKS : GAP_TICKS);
-    watch.ticks = undefined;
-    this.deps.members.prove(name);
-    if (this.#silent.delete(name)) this.deps.onChanged(name);
-    if (hadGap) this.deps.onBack(name);
+    if (watch.ticks >= (sequence === watch.firstSequence ? SILENT_TICKS : GAP_TICKS)) onBack(name);
   }
 
   forget(name: string): void {
@@ -98,22 +132,42 @@ export class Silence {
   }
 
   tick(): void {
-    const ring = this.deps.members.ring();
+    const { budget, members, onChanged } = this.deps;
+    const ring = members.ring();
     const neighbours = this.#neighbours(ring);
     const doubted: string[] = [];
-    for (const member of ring) {
-      const { name } = member;
+    for (const { name, state } of ring) {
       const watch = this.#watches.get(name);
-      if (watch?.ticks !== undefined) {
+      if (watch === undefined) {
+        if (neighbours.has(name) || this.#silent.has(name) || (state === 'suspect' && budget.isCalm)) this.check(name);
+      } else if (this.#silent.has(name)) [watch.ticks, watch.isHeard] = [watch.ticks + 1, false];
+      // A tick without a ping does not count against the member.
+      else if (budget.hasReserve) {
         const ticks = ++watch.ticks;
-        this.#insist(member, watch.sequence, ticks);
-        if (neighbours.has(name) && ticks >= DOUBT_TICKS && ticks <= SILENT_TICKS) doubted.push(name);
-      } else if (neighbours.has(name) || member.state === 'suspect') this.#watch(member, 0);
-      else this.#watches.delete(name);
+        this.#insist(watch);
+        if (neighbours.has(name) && (ticks === DOUBT_TICKS || ticks === DOUBT_AGAIN_TICKS)) doubted.push(name);
+        if (ticks < SILENT_TICKS) continue;
+        this.#silent.add(name);
+        onChanged(name);
+      }
     }
-    while (doubted.length > 0) {
-      const doubt = enveloped(wire.MessageType.DOUBT, wire.DoubtSchema, { nodeNames: doubted.splice(0, DOUBTS_MAX) });
-      for (const member of ring.filter(hasAdditions)) this.deps.teller.sendPayload(member, doubt);
+    for (const watch of this.#mostOverdue()) if (watch.ticks >= watch.pingTicks) this.#insist(watch);
+    while (doubted.length > 0) this.#doubt(doubted.splice(0, DOUBTS_MAX), ring);
+  }
+
+  #mostOverdue(): readonly Watch[] {
+    return [...this.#watches.values()]
+      .filter(({ name }) => this.#silent.has(name) && this.deps.members.other(name) !== undefined)
+      .sort((a, b) => a.pingTicks - a.ticks - (b.pingTicks - b.ticks))
+      .slice(0, SILENT_PINGS_MAX);
+  }
+
+  #doubt(nodeNames: string[], ring: readonly Member[]): void {
+    const { budget, teller } = this.deps;
+    const doubt = enveloped(wire.MessageType.DOUBT, wire.DoubtSchema, { nodeNames });
+    for (const member of ring) {
+      if (hasAdditions(member) && !this.#silent.has(member.name) && budget.hasReserve)
+        teller.sendPayload(member, doubt);
     }
   }
 
@@ -125,32 +179,39 @@ export class Silence {
     for (const member of ring) {
       if (watchers === 0 || room === 0) break;
       neighbours.add(member.name);
-      if (this.#watches.get(member.name)?.ticks === undefined) {
+      if (!this.#watches.has(member.name)) {
         room--;
         if (hasAdditions(member)) watchers--;
-      } else watchers += WATCHERS;
+      } else if (this.deps.budget.isCalm || this.#silent.has(member.name)) watchers += WATCHERS;
+      else watchers--;
     }
     return neighbours;
   }
 
   #watch(member: Member, ticks: number): void {
-    const { prober } = this.deps;
-    const firstSequence = prober.newSequence();
-    this.#watches.set(member.name, { firstSequence, sequence: prober.newSequence(), ticks });
-    prober.ping(member, firstSequence);
+    const { clock, prober } = this.deps;
+    const sequences = { firstSequence: prober.newSequence(), sequence: prober.newSequence() };
+    const times = { sinceMs: clock.monotonicMs(), ticks, pingTicks: ticks, contactTicks: CONTACT_TICKS };
+    this.#watches.set(member.name, { name: member.name, ...sequences, ...times, isHeard: false });
+    prober.ping(member, sequences.firstSequence);
   }
 
-  #insist(member: Member, sequence: number, ticks: number): void {
-    const { prober, exchanges, background } = this.deps;
+  #insist(watch: Watch): void {
+    const { budget, members, prober, exchanges, background } = this.deps;
+    const { sequence, ticks } = watch;
+    const member = members.other(watch.name);
+    if (member === undefined) return;
     prober.ping(member, sequence);
-    if (ticks % CONTACT_PERIOD_TICKS === CONTACT_TICKS) {
-      background.start(async (signal) => {
-        const timeoutMs = SILENT_TICKS * TICK_MS;
-        if (await exchanges.contact(memberAddress(member), member.name, timeoutMs, signal)) this.onAck(sequence);
-      });
-    }
-    if (ticks < SILENT_TICKS || this.#silent.has(member.name)) return;
-    this.#silent.add(member.name);
-    this.deps.onChanged(member.name);
+    watch.pingTicks = nextTicks(ticks, PING_BACK_OFF);
+    if (ticks < watch.contactTicks) return;
+    watch.contactTicks = nextTicks(ticks, CONTACT_BACK_OFF);
+    background.start(async (signal) => {
+      const timeoutMs = SILENT_TICKS * budget.tickMs;
+      if (await exchanges.contact(memberAddress(member), member.name, timeoutMs, signal)) this.onAck(sequence);
+    });
   }
+}
+
+function nextTicks(ticks: number, { factor, max }: typeof PING_BACK_OFF): number {
+  return ticks + Math.max(1, Math.min(Math.floor(ticks * factor), max));
 }

@@ -1,8 +1,10 @@
 import type { gossip as wire } from '../api/index.js';
 import { backOffMs, sleep, WakeUp, type Clock, type Random } from '../base/index.js';
 import type { Background } from './background.js';
+import type { Budget } from './budget.js';
 import type { Exchanges } from './exchanges.js';
 import { hasAdditions, memberAddress, pick, type Member, type Members } from './members.js';
+import { PAYLOAD_BYTES_MAX } from './table-messages.js';
 import type { Tables } from './tables.js';
 import type { Teller } from './teller.js';
 
@@ -19,6 +21,10 @@ const JOINER_MS = 250;
 const EARLY_MAX = 1_024;
 /** Average period between exchanges of whole states with another member. Source: memberlist. */
 const STATE_PERIOD_MS = 30_000;
+/** After updates may have been lost, the periods before the next of those exchanges. */
+const REPAIR_PERIODS_MS = [500, 2_000, 8_000];
+/** About so many members exchange everything with one that was away. The others learn the rest from them. */
+const PAIRS = 8;
 
 interface Request {
   readonly tries: number;
@@ -28,6 +34,7 @@ interface Request {
 
 export interface SyncerDeps {
   readonly clock: Clock;
+  readonly budget: Budget;
   readonly random: Random;
   readonly members: Members;
   readonly tables: Tables;
@@ -51,6 +58,9 @@ export class Syncer {
   /** The networks that nodes have asked for before they were known here. A stock engine waits 30 s for the answer. */
   readonly #early = new Map<string, readonly string[]>();
   readonly #requests = new Map<string, Request>();
+  /** Exchanges with random members since updates may have been lost. */
+  #repairs = Infinity;
+  readonly #repairWakeUp = new WakeUp();
 
   constructor(
     synced: readonly string[],
@@ -72,8 +82,21 @@ export class Syncer {
     this.wakeUp.notify();
   }
 
+  /** Call it when updates to or from a node may have been lost. */
+  onGap(node: string): void {
+    if (this.#isPaired()) this.refresh(node);
+    else this.repair();
+  }
+
+  /** Call it when any updates may have been lost. Random members make up for them, once this node is calm. */
+  repair(): void {
+    this.#repairs = 0;
+    this.#repairWakeUp.notify();
+  }
+
   /** Exchanges the entries of one network with a node again. */
   repeat(node: string, networkId: string): void {
+    if (!this.deps.budget.isCalm && !this.#isPaired()) return this.repair();
     this.#received.get(node)?.delete(networkId);
     this.wakeUp.notify();
   }
@@ -91,7 +114,7 @@ export class Syncer {
   }
 
   /** Notes that a node's entries have arrived, and sends this node's if it asks for them. */
-  onBulk({ nodeName, networks, unsolicited, partial }: wire.BulkSync): void {
+  onBulk({ nodeName, networks, unsolicited, partial }: wire.BulkSync, isDatagram: boolean): void {
     const { members, tables } = this.deps;
     const member = members.other(nodeName);
     if (member === undefined) {
@@ -104,24 +127,26 @@ export class Syncer {
     );
     this.#received.set(nodeName, new Set([...(this.#received.get(nodeName) ?? []), ...taken]));
     if (taken.length > 0 && !this.#stale.has(nodeName)) this.#requests.delete(nodeName);
-    if (unsolicited) this.deliver(member, tables.bulk(networks, false, partial ? nodeName : undefined));
+    if (unsolicited)
+      this.#sendEntries(member, tables.bulk(networks, false, partial ? nodeName : undefined), isDatagram);
     this.wakeUp.notify();
   }
 
   onJoined(member: Member): void {
     const networks = this.#early.get(member.name);
     this.#early.delete(member.name);
-    if (networks !== undefined) this.deliver(member, this.deps.tables.bulk(networks, false));
+    if (networks !== undefined) this.#sendEntries(member, this.deps.tables.bulk(networks, false), false);
   }
 
-  /** Sends updates on a connection. If that fails, a later exchange makes up for them. */
+  /** Sends updates on a connection. If that fails or the budget is spent, a later exchange makes up for them. */
   deliver(member: Member, payload: Uint8Array): void {
-    const { exchanges, background, members } = this.deps;
-    background.start(async (signal) => {
-      if ((await exchanges.send(member, payload, signal)) || members.other(member.name) === undefined) return;
-      this.#stale.add(member.name);
+    const { budget, members, exchanges, background } = this.deps;
+    const makeUp = (): void => {
+      if (members.other(member.name) !== undefined) this.#stale.add(member.name);
       this.wakeUp.notify();
-    });
+    };
+    if (!budget.hasRoom) return makeUp();
+    background.start(async (signal) => (await exchanges.send(member, payload, signal)) || makeUp());
   }
 
   async run(signal: AbortSignal): Promise<never> {
@@ -131,25 +156,54 @@ export class Syncer {
 
   /** Exchanges everything with random members from time to time, which makes up for losses that nobody noticed. */
   async runAtRandom(signal: AbortSignal): Promise<never> {
-    const { clock, random, members, tables, exchanges } = this.deps;
+    const { clock, budget, random } = this.deps;
     for (;;) {
-      await sleep(clock, STATE_PERIOD_MS * (0.5 + random.float()), signal);
-      for (const member of pick(members.others(), 1, random))
-        await exchanges.exchangeState(memberAddress(member), false, signal);
-      for (const id of tables.attachments.networks()) {
-        const participants = members.others().filter(({ name }) => tables.attachments.takesPart(id, name));
-        for (const member of pick(participants, 1, random))
-          await exchanges.send(member, tables.bulk([id], true), signal);
+      const [sinceMs, share] = [clock.monotonicMs(), 0.5 + random.float()];
+      const dueMs = (): number =>
+        sinceMs + share * ((budget.isCalm ? REPAIR_PERIODS_MS[this.#repairs] : undefined) ?? STATE_PERIOD_MS);
+      while (clock.monotonicMs() < dueMs()) {
+        // Nothing tells when the node is calm again.
+        const wakeAtMs = budget.isCalm ? dueMs() : clock.monotonicMs() + budget.tickMs;
+        await this.#repairWakeUp.waitUntil(clock, wakeAtMs, signal);
       }
+      if (budget.isCalm) this.#repairs++;
+      await this.#exchangeAtRandom(signal);
     }
+  }
+
+  async #exchangeAtRandom(signal: AbortSignal): Promise<void> {
+    const { clock, budget, random, members, tables, exchanges, isSilent } = this.deps;
+    const answering = (): readonly Member[] => members.others().filter(({ name }) => !isSilent(name));
+    for (const member of pick(answering(), 1, random))
+      await exchanges.exchangeState(memberAddress(member), false, signal);
+    for (const id of tables.attachments.networks()) {
+      if (!budget.hasRoom) await sleep(clock, budget.tickMs, signal);
+      const participants = answering().filter(({ name }) => tables.attachments.takesPart(id, name));
+      for (const member of pick(participants, 1, random)) await exchanges.send(member, tables.bulk([id], true), signal);
+    }
+  }
+
+  /** If every member turned to one that was late, it would be late again. */
+  #isPaired(): boolean {
+    const { budget, random, members } = this.deps;
+    return random.float() * budget.slowdown * (members.size - 1) < PAIRS;
+  }
+
+  /** Sends a request or its answer. If either gets lost, the member that lacks entries asks again, on a connection. */
+  #sendEntries(member: Member, bulk: Uint8Array, mayBeDatagram: boolean): void {
+    const { teller, exchanges, background } = this.deps;
+    if (mayBeDatagram && bulk.length <= PAYLOAD_BYTES_MAX) teller.sendPayload(member, bulk);
+    else background.start((signal) => exchanges.send(member, bulk, signal));
   }
 
   /** Starts the requests that are due. Returns when to look again. */
   #step(nowMs: number): number | undefined {
-    const { members, tables, isSilent } = this.deps;
+    const { budget, members, tables, isSilent } = this.deps;
+    const { slowdown } = budget;
     const joined = tables.attachments.networks();
     const awaited = new Set<string>();
-    let open = [...this.#requests.values()].filter(({ askedMs }) => nowMs < askedMs + ASK_BACK_OFF.factorMs).length;
+    const overdueMs = nowMs - slowdown * ASK_BACK_OFF.factorMs;
+    let open = [...this.#requests.values()].filter(({ askedMs }) => askedMs > overdueMs).length;
     for (const member of members.ring()) {
       const { name } = member;
       const missing = this.#missing(name, joined);
@@ -160,13 +214,14 @@ export class Syncer {
       // A stock engine stalls for 30 s if our request crosses its own, so it gets time to ask first.
       const isUrgent = this.#stale.has(name) || (hasAdditions(member) && missing.some((id) => !this.#synced.has(id)));
       let request = this.#requests.get(name) ?? { tries: 0, askedMs: -Infinity, dueMs: nowMs + JOINER_MS };
-      if (open < ASKED_AT_ONCE && (nowMs >= request.dueMs || (isUrgent && request.tries === 0))) {
+      const isDue = nowMs >= request.dueMs || (isUrgent && request.tries === 0);
+      if (isDue && open < ASKED_AT_ONCE / slowdown && budget.hasRoom) {
         // A member that did not answer may not know this one.
-        if (request.tries > 0) this.#stale.add(name);
+        if (request.tries > 0 && this.#isPaired()) this.#stale.add(name);
         const tries = request.tries + 1;
-        request = { tries, askedMs: nowMs, dueMs: nowMs + backOffMs(tries, ASK_BACK_OFF) };
-        const isWhole = ++open <= WHOLE_AT_ONCE;
-        this.deps.background.start((signal) => this.#ask(member, isWhole, signal));
+        request = { tries, askedMs: nowMs, dueMs: nowMs + slowdown * backOffMs(tries, ASK_BACK_OFF) };
+        const isWhole = ++open <= WHOLE_AT_ONCE / slowdown;
+        this.deps.background.start((signal) => this.#ask(member, isWhole, tries === 1, signal));
       }
       this.#requests.set(name, request);
       if (request.tries <= TRIES_AWAITED) for (const id of missing) awaited.add(id);
@@ -176,7 +231,7 @@ export class Syncer {
       this.#synced.add(id);
       this.deps.onSynced(id);
     }
-    const times = [...this.#requests.values()].map(({ dueMs }) => (dueMs > nowMs ? dueMs : nowMs + JOINER_MS));
+    const times = [...this.#requests.values()].map(({ dueMs }) => (dueMs > nowMs ? dueMs : nowMs + budget.tickMs));
     return times.length === 0 ? undefined : Math.min(...times);
   }
 
@@ -186,10 +241,11 @@ export class Syncer {
     );
   }
 
-  async #ask(member: Member, isWhole: boolean, signal: AbortSignal): Promise<void> {
+  async #ask(member: Member, isWhole: boolean, isFirst: boolean, signal: AbortSignal): Promise<void> {
     const { exchanges, tables } = this.deps;
     const { name } = member;
     this.deps.teller.introduce(memberAddress(member));
+    const mayBeDatagram = isFirst && !isWhole && !this.#stale.has(name) && hasAdditions(member);
     if (this.#stale.has(name)) {
       if ((await exchanges.exchangeState(memberAddress(member), false, signal)) !== name) return;
       this.#stale.delete(name);
@@ -197,6 +253,7 @@ export class Syncer {
       this.wakeUp.notify();
     }
     const networks = this.#missing(name, tables.attachments.networks());
-    if (networks.length > 0) this.deliver(member, tables.bulk(networks, true, isWhole ? undefined : name));
+    if (networks.length > 0)
+      this.#sendEntries(member, tables.bulk(networks, true, isWhole ? undefined : name), mayBeDatagram);
   }
 }

@@ -19,7 +19,7 @@ const WAITING_MAX = 500;
 export interface TablesDeps extends Omit<AttachmentsDeps, 'onLeft' | 'onDeparted'> {
   readonly nowMs: () => number;
   /** Called when entries of a network have changed and must be read again. */
-  readonly onChanged: (networkId: string) => void;
+  readonly onChanged: (networkId: string, isAddition?: boolean) => void;
 }
 
 /**
@@ -103,6 +103,10 @@ export class Tables {
     this.#longNews.delete(networkId);
     // Only in a bulk message does a deletion count that overtakes its entry.
     return bulkSync({ nodeName: this.#self }, [this.attachments.ownEvent(networkId), ...events]);
+  }
+
+  networksWithNews(): readonly string[] {
+    return [...this.#tableNews].filter(([id, { size }]) => size > 0 || this.#longNews.has(id)).map(([id]) => id);
   }
 
   tableNews(networkId: string): Broadcasts | undefined {
@@ -266,8 +270,8 @@ export class Tables {
     entries.set(path, { node: nodeName, value: value.slice(), time, forgetAtMs });
     const news = this.#tableNews.get(networkId);
     const isStale = known === undefined && isDeletion && keptMs <= DELETION_TOLD_MS;
-    if (!isStale && !(isBulk && (news?.size ?? 0) > WAITING_MAX)) news?.add(path, message);
-    this.#deps.onChanged(networkId);
+    if (!isStale && !(isBulk && (news?.size ?? 0) > WAITING_MAX)) news?.add(path, message, isBulk);
+    this.#deps.onChanged(networkId, known === undefined);
   }
 
   /** Deletes an entry of this node, here and elsewhere. */

@@ -1,6 +1,7 @@
 import { gossip as wire } from '../api/index.js';
-import { sleep, WakeUp, type Clock, type Random } from '../base/index.js';
+import { backOffMs, sleep, WakeUp, type Clock, type Random } from '../base/index.js';
 import type { Broadcasts } from './broadcasts.js';
+import type { Budget } from './budget.js';
 import type { Keyring } from './keyring.js';
 import { memberAddress, pick, type Member, type Members } from './members.js';
 import { compound, COMPOUND_BYTES_EACH, COMPOUND_MESSAGES_MAX, encodeMessage } from './messages.js';
@@ -15,9 +16,14 @@ import type { GossipTransport, PeerAddress } from './transport.js';
 const TOLD_AT_ONCE = 3;
 const TELL_PERIOD_MS = 200;
 const TELL_PAUSE_MS = 20;
+/** While updates trickle in, the pause grows, so that they share datagrams. */
+const PAUSE_BACK_OFF = { factorMs: TELL_PAUSE_MS, maxMs: TELL_PERIOD_MS / 2 };
+/** More waiting updates than this fill a datagram. */
+const TRICKLE_MAX = 8;
 
 export interface TellerDeps {
   readonly clock: Clock;
+  readonly budget: Budget;
   readonly random: Random;
   readonly transport: GossipTransport;
   readonly keyring: Keyring;
@@ -36,8 +42,10 @@ export class Teller {
   constructor(private readonly deps: TellerDeps) {}
 
   sendTo(to: PeerAddress, message: Uint8Array): void {
-    const { transport, keyring } = this.deps;
-    if (keyring.hasKey) transport.send(to, keyring.seal(message));
+    const { budget, transport, keyring } = this.deps;
+    if (!keyring.hasKey) return;
+    budget.spendDatagram();
+    transport.send(to, keyring.seal(message));
   }
 
   /** Sends a message about networks. */
@@ -58,24 +66,32 @@ export class Teller {
     for (const member of pick(members.others(), 2 * TOLD_AT_ONCE, random)) this.#send(member, farewell);
   }
 
-  /** Sends updates at once, then repeats them. */
+  /** Sends updates at once, then repeats them. Those that wait for the budget get to share datagrams. */
   async run(signal: AbortSignal): Promise<never> {
-    const { clock } = this.deps;
-    for (;;) {
-      const hasNews = this.#tell();
-      await sleep(clock, TELL_PAUSE_MS, signal);
-      if (hasNews) await this.wakeUp.waitUntil(clock, clock.monotonicMs() + TELL_PERIOD_MS - TELL_PAUSE_MS, signal);
-      else await this.wakeUp.wait(signal);
+    const { clock, budget, random, memberNews, tables } = this.deps;
+    for (let trickles = 0; ; ) {
+      const repeatAtMs = clock.monotonicMs() + budget.slowdown * TELL_PERIOD_MS;
+      const networks = tables.networksWithNews();
+      const queues = [memberNews, tables.attachments.news, ...networks.map((id) => tables.tableNews(id))];
+      const waiting = Math.max(...queues.map((queue) => queue?.size ?? 0));
+      trickles = waiting > 0 && waiting <= TRICKLE_MAX ? trickles + 1 : 0;
+      if (budget.hasReserve) this.#tellAll();
+      for (const networkId of pick(networks, networks.length, random)) if (budget.hasRoom) this.#tellIn(networkId);
+      await sleep(
+        clock,
+        budget.isCalm ? backOffMs(Math.max(trickles, 1), PAUSE_BACK_OFF) : budget.slowdown * PAUSE_BACK_OFF.maxMs,
+        signal,
+      );
+      await this.wakeUp.waitUntil(clock, waiting > 0 ? repeatAtMs : undefined, signal);
     }
   }
 
-  /** Sends the next batch of updates. Returns whether there were any. */
-  #tell(): boolean {
-    const { clock, random, members, memberNews, tables } = this.deps;
-    const bytes = DATAGRAM_ROOM_BYTES;
+  /** Sends the next batch of updates about members and the networks that they are in. */
+  #tellAll(): void {
+    const { clock, members, memberNews, tables } = this.deps;
     const { size } = members;
-    const own = memberNews.take(bytes, COMPOUND_BYTES_EACH, size, COMPOUND_MESSAGES_MAX);
-    const left = bytes - own.reduce((sum, { length }) => sum + length + COMPOUND_BYTES_EACH, 0);
+    const own = memberNews.take(DATAGRAM_ROOM_BYTES, COMPOUND_BYTES_EACH, size, COMPOUND_MESSAGES_MAX);
+    const left = DATAGRAM_ROOM_BYTES - own.reduce((sum, { length }) => sum + length + COMPOUND_BYTES_EACH, 0);
     const others = tables.attachments.news.take(
       left,
       COMPOUND_BYTES_EACH + 1,
@@ -83,22 +99,22 @@ export class Teller {
       COMPOUND_MESSAGES_MAX - own.length,
     );
     const messages = [...own, ...others.map((payload) => userMessage(payload))];
-    if (messages.length > 0) {
-      for (const member of members.some(TOLD_AT_ONCE, clock.monotonicMs())) this.#send(member, compound(messages));
-    }
-    let hasNews = messages.length > 0;
-    for (const networkId of tables.attachments.networks()) {
-      const participants = tables.attachments.participants(networkId).flatMap((node) => members.other(node) ?? []);
-      const long = tables.takeLongNews(networkId);
-      if (long !== undefined) for (const member of participants) this.deps.deliver(member, long);
-      const news = tables.tableNews(networkId);
-      const entries = news?.take(bytes, COMPOUND_BYTES_EACH + 1, participants.length + 1, COMPOUND_MESSAGES_MAX) ?? [];
-      if (entries.length === 0) continue;
-      hasNews = true;
-      const datagram = compound(entries.map((payload) => userMessage(payload)));
-      for (const member of pick(participants, TOLD_AT_ONCE, random)) this.#send(member, datagram);
-    }
-    return hasNews;
+    if (messages.length === 0) return;
+    for (const member of members.some(TOLD_AT_ONCE, clock.monotonicMs())) this.#send(member, compound(messages));
+  }
+
+  /** Sends the next batch of a network's entries. */
+  #tellIn(networkId: string): void {
+    const { random, members, tables, deliver } = this.deps;
+    const participants = tables.attachments.participants(networkId).flatMap((node) => members.other(node) ?? []);
+    const long = tables.takeLongNews(networkId);
+    if (long !== undefined) for (const member of participants) deliver(member, long);
+    const entries = tables
+      .tableNews(networkId)
+      ?.take(DATAGRAM_ROOM_BYTES, COMPOUND_BYTES_EACH + 1, participants.length + 1, COMPOUND_MESSAGES_MAX);
+    if (entries === undefined || entries.length === 0) return;
+    const datagram = compound(entries.map((payload) => userMessage(payload)));
+    for (const member of pick(participants, TOLD_AT_ONCE, random)) this.#send(member, datagram);
   }
 
   #send(member: Member, message: Uint8Array): void {

@@ -15,6 +15,7 @@ import {
 } from '../base/index.js';
 import { AesGcm } from '../platform/index.js';
 import { SimClock, SeededRandom } from '../sim/index.js';
+import { SimThread, type SimProcessors } from '../sim/processors.js';
 import { Gossip, type GossipDeps, type GossipOptions } from './gossip.js';
 import type { GossipCipher } from './keyring.js';
 import type { GossipSnapshot } from './snapshot.js';
@@ -44,6 +45,8 @@ export class TestHosts {
   readonly random: Random;
   log: Logger = SILENT_LOGGER;
   cipher = KEY_CHECK;
+  /** For the members that start from now on. Without them, work takes no time. */
+  processors: SimProcessors | undefined;
   readonly #receivers = new Map<string, GossipReceiver>();
   /** Hosts cut off from all others. Connections across the cut hang. */
   readonly cut = new Set<string>();
@@ -124,10 +127,12 @@ export function startMember(
   seeds: readonly string[],
   settings: MemberSettings = {},
 ): TestMember {
+  const thread = hosts.processors && new SimThread(hosts.processors);
+  const [transport, clock] = [hosts.transport(host), hosts.clockOf(host)];
   const deps = {
-    transport: hosts.transport(host),
+    transport: thread?.transport(transport) ?? transport,
     cipher: hosts.cipher,
-    clock: hosts.clockOf(host),
+    clock: thread?.clock(clock) ?? clock,
     random: hosts.random,
     log: hosts.log.child({ host }),
     onChanged: () => undefined,
@@ -149,7 +154,7 @@ export function startMember(
 export const snapshotOf = (gossip: Gossip): GossipSnapshot =>
   JSON.parse(JSON.stringify(gossip.snapshot())) as GossipSnapshot;
 
-export const hostOf = (at: number): string => `10.0.0.${at + 1}`;
+export const hostOf = (at: number): string => `10.0.${Math.floor(at / 250)}.${(at % 250) + 1}`;
 /** The values of a network, sorted. */
 export const textsOf = (gossip: Gossip, network: string): readonly string[] =>
   [...gossip.entries(network, 'table').values()].map(({ value }) => Buffer.from(value).toString()).sort();

@@ -34,7 +34,7 @@ export interface SavedNetworks {
   readonly gossip?: SavedGossip | undefined;
 }
 
-export interface NetworkDaemonDeps extends Omit<GossipClientDeps, 'onChanged' | 'applied' | 'isRestart'> {
+export interface NetworkDaemonDeps extends Omit<GossipClientDeps, 'onChanged' | 'applied' | 'restMs' | 'isRestart'> {
   readonly machine: NetworkMachine;
   readonly openSocket: OpenTunnelSocket;
   readonly save: (saved: SavedNetworks) => void;
@@ -67,12 +67,19 @@ export class NetworkDaemon implements NetworkService {
       { ...deps, spec: () => reconciler.spec, upkeep: (place) => reconciler.places.get(place) },
       signal,
     );
-    const gossip = new GossipClient(saved?.gossip, {
+    const gossip: GossipClient = new GossipClient(saved?.gossip, {
       ...deps,
       transport: (version) => this.#probes.share(deps.transport(version)),
       isRestart: machine.networks().length > 0,
       onChanged: () => reconciler.look(),
-      applied: (networkId, inner) => this.#applied(this.#placesOf(networkId), inner),
+      restMs: (networkId, factor) => {
+        const [place] = this.#placesOf(networkId);
+        return (place && reconciler.places.get(place)?.restMs(factor)) ?? 0;
+      },
+      applied: async (networkId, inner) => {
+        await reconciler.conditions.until(() => !gossip.isGathering(networkId), inner);
+        await this.#applied(this.#placesOf(networkId), inner);
+      },
     });
     const reconciler: Reconciler = new Reconciler(saved?.spec ?? EMPTY_SPEC, { ...deps, gossip, endpoints }, signal);
     [this.#deps, this.#endpoints, this.#gossip, this.#reconciler] = [deps, endpoints, gossip, reconciler];

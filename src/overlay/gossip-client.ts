@@ -14,6 +14,13 @@ import type { Announcement } from './wanted-announcements.js';
 const RETRY_MS = 1_000;
 /** The longest wait for the entries of the other nodes in a network. */
 const SYNC_MAX_MS = 3_000;
+/**
+ * Every node runs commands for the news of every other. So in a large swarm, new endpoints gather while their network
+ * rests: once the time of its last change for each so many hosts, within these limits. Other changes never wait.
+ */
+const HOSTS_PER_REST = 5;
+const RESTS_MAX = 4;
+const GATHER_MAX_MS = 4_000;
 
 export interface GossipClientDeps extends Omit<GossipDeps, 'transport' | 'onChanged'> {
   /** A transport between nodes with addresses of this version. */
@@ -21,6 +28,8 @@ export interface GossipClientDeps extends Omit<GossipDeps, 'transport' | 'onChan
   /** Whether an earlier process has had networks on this machine. */
   readonly isRestart: boolean;
   readonly onChanged: () => void;
+  /** The time until a network's place has rested for this multiple of the time that a change takes. */
+  readonly restMs: (networkId: string, factor: number) => number;
 }
 
 export interface SavedGossip {
@@ -42,6 +51,8 @@ export class GossipClient implements Component {
   readonly #changed = new Set<string>();
   /** Networks that wait for the other nodes' entries, with the end of the wait. */
   readonly #syncing = new Map<string, number>();
+  /** Networks whose views lack only new endpoints, with the end of their gathering. */
+  readonly #gathering = new Map<string, number>();
   readonly #replaced = new WakeUp();
 
   constructor(
@@ -58,7 +69,13 @@ export class GossipClient implements Component {
 
   /** When {@link follow} must be called again. */
   get wakeAtMs(): number | undefined {
-    return this.#syncing.size === 0 ? undefined : Math.min(...this.#syncing.values());
+    const times = [...this.#syncing.values(), ...this.#gathering.values()];
+    return times.length === 0 ? undefined : Math.min(...times);
+  }
+
+  /** Whether a network has new endpoints that its view does not show yet. */
+  isGathering(networkId: string): boolean {
+    return this.#gathering.has(networkId);
   }
 
   /** Takes the node, its keys and its managers from the spec, and brings the views up to date. */
@@ -134,10 +151,7 @@ export class GossipClient implements Component {
     this.#replaced.notify();
     if (identity === '') return;
     const address = this.#spec.node?.gossipHost ?? '';
-    const onChanged = (networkId: string): void => {
-      this.#changed.add(networkId);
-      this.deps.onChanged();
-    };
+    const onChanged = this.#onChanged.bind(this);
     const deps = { ...this.deps, transport: this.deps.transport(versionOf(address)), onChanged };
     const gossip = new Gossip({ address, isRestart: this.deps.isRestart, ...resume }, deps);
     this.#gossip = gossip;
@@ -146,6 +160,16 @@ export class GossipClient implements Component {
       this.#syncing.set(id, this.deps.clock.monotonicMs() + SYNC_MAX_MS);
       this.#changed.add(id);
     }
+  }
+
+  #onChanged(networkId: string, isAddition = false): void {
+    const { clock, restMs, onChanged } = this.deps;
+    if (isAddition && this.#gathering.has(networkId)) return;
+    const rests = Math.min(Math.floor((this.#gossip?.peers.length ?? 0) / HOSTS_PER_REST), RESTS_MAX);
+    const gatherMs = isAddition ? Math.min(restMs(networkId, rests), GATHER_MAX_MS) : 0;
+    if (gatherMs > 0) this.#gathering.set(networkId, clock.monotonicMs() + gatherMs);
+    else this.#changed.add(networkId);
+    onChanged();
   }
 
   #tell(gossip: Gossip, networkId: string, announcements: readonly Announcement[]): void {
@@ -164,6 +188,8 @@ export class GossipClient implements Component {
 
   #updateViews(): boolean {
     const [gossip, { node, networks }] = [this.#gossip, this.#spec];
+    for (const [id, untilMs] of this.#gathering) if (untilMs <= this.deps.clock.monotonicMs()) this.#changed.add(id);
+    for (const id of this.#changed) this.#gathering.delete(id);
     if (gossip === undefined || node === undefined) return false;
     for (const [id, untilMs] of this.#syncing) {
       if (!gossip.isSynced(id) && this.deps.clock.monotonicMs() < untilMs) continue;

@@ -2,7 +2,7 @@ import { backOffMs, errorText, sleep, WakeUp, type Clock, type Random } from '..
 import { difference } from './difference.js';
 import type { WantedPlace } from './facts.js';
 import type { FoundItem } from './items.js';
-import type { NetworkMachine, Place } from './machine.js';
+import type { Changes, NetworkMachine, Place } from './machine.js';
 
 /** Each place is read again at least this often, to repair what other programs have changed. */
 export const CHECK_PERIOD_MS = 60_000;
@@ -30,6 +30,9 @@ export class Upkeep {
   #wanted: WantedPlace;
   #revision = 0;
   #readAtMs = -Infinity;
+  /** When the commands of the present change began, and the duration and end of those before. */
+  #applyingSinceMs: number | undefined;
+  #lastChange = { tookMs: 0, endMs: -Infinity };
   readonly #wakeUp = new WakeUp();
 
   constructor(
@@ -49,6 +52,13 @@ export class Upkeep {
 
   get isCurrent(): boolean {
     return this.applied === this.#revision;
+  }
+
+  /** The time from now until the place has rested for this multiple of the time that a change takes. */
+  restMs(factor: number): number {
+    const [nowMs, { tookMs, endMs }] = [this.deps.clock.monotonicMs(), this.#lastChange];
+    if (this.#applyingSinceMs !== undefined) return factor * Math.max(tookMs, nowMs - this.#applyingSinceMs);
+    return Math.max(endMs + factor * tookMs - nowMs, 0);
   }
 
   want(wanted: WantedPlace, revision: number): void {
@@ -95,9 +105,21 @@ export class Upkeep {
     if (items === undefined) return false;
     const changes = difference(items, this.found ?? []);
     const differs = changes.put.length + changes.remove.length > 0;
-    if (differs) await machine.apply(place, changes);
+    if (differs) await this.#apply(place, changes);
     [this.found, this.applied] = [items, revision];
     return differs;
+  }
+
+  async #apply(place: Place, changes: Changes): Promise<void> {
+    const { machine, clock } = this.deps;
+    const sinceMs = clock.monotonicMs();
+    this.#applyingSinceMs = sinceMs;
+    try {
+      await machine.apply(place, changes);
+    } finally {
+      this.#applyingSinceMs = undefined;
+      this.#lastChange = { tookMs: clock.monotonicMs() - sinceMs, endMs: clock.monotonicMs() };
+    }
   }
 
   /** Chance keeps the places from being read all at once. */

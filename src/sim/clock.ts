@@ -38,6 +38,7 @@ export class SimClock implements Clock {
   #elapsedMs = 0;
   #jumpedMs = 0;
   #sequence = 0;
+  /** The next one is last, so that most changes move few others. */
   #timers: PendingTimer[] = [];
 
   constructor(startMs: number = START_MS) {
@@ -112,7 +113,7 @@ export class SimClock implements Clock {
   #timersThisInstant = 0;
 
   async #runNext(targetMs: number): Promise<boolean> {
-    const timer = this.#timers[0];
+    const timer = this.#timers.at(-1);
     if (timer === undefined || timer.dueMs > targetMs) return false;
     this.#elapsedMs = Math.max(this.#elapsedMs, timer.dueMs);
     this.#countInstant();
@@ -154,7 +155,7 @@ export class SimClock implements Clock {
     while (low < high) {
       const middle = (low + high) >>> 1;
       const other = this.#timers[middle];
-      if (other !== undefined && isBefore(other, timer)) low = middle + 1;
+      if (other !== undefined && isBefore(timer, other)) low = middle + 1;
       else high = middle;
     }
     return low;

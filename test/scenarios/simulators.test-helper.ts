@@ -1,5 +1,6 @@
 import { runRaftMembers } from '../../src/consensus/member/raft-simulation.test-helper.js';
 import { runGossip } from '../../src/gossip/gossip-simulation.test-helper.js';
+import { runOverload } from '../../src/gossip/overload-simulation.test-helper.js';
 import { runRandomNetwork } from '../../src/raft/random-network.test-helper.js';
 import type { Program } from '../../src/sim/machine.js';
 import { runAutomation } from './automation.js';
@@ -40,5 +41,6 @@ export const SIMULATORS: Readonly<Record<string, Simulator>> = {
   'raft-core': runRandomNetwork,
   'raft-member': runRaftMembers,
   gossip: runGossip,
+  overload: runOverload,
   networks: runNetworks,
 };

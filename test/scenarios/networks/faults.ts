@@ -7,6 +7,8 @@ import type { World } from './world.js';
 
 /** Long enough for the managers and the gossip to declare a node dead. */
 const AWAY_MS_MAX = 35_000;
+/** Maximum number of other threads on the processors of the network processes. */
+const LOAD_MAX = 5_000;
 
 /** By name. Each one resolves when it is over. */
 type Events = Readonly<Record<string, (host: Host) => Promise<void> | void>>;
@@ -67,6 +69,11 @@ export class Faults {
       this.#forAWhile(
         () => (kernel.hangRate = 0.3),
         () => (kernel.hangRate = 0),
+      ),
+    'the processors are overloaded': () =>
+      this.#forAWhile(
+        () => (this.world.processors.load = LOAD_MAX * this.world.random.float()),
+        () => (this.world.processors.load = 0),
       ),
     'the firewall is flushed': ({ kernel }) => kernel.flush(HOST, FENCE, ENCRYPTION),
     'devices or rules are removed': (host) => this.#damage(host),

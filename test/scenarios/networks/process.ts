@@ -13,6 +13,7 @@ import { SIM_GOSSIP_CIPHER, type SimGossipNetwork } from '../../../src/sim/gossi
 import type { SimKernel } from '../../../src/sim/kernel.js';
 import { SimNetworkMachine } from '../../../src/sim/network-machine.js';
 import { ProcessClock } from '../../../src/sim/process.js';
+import { SimThread, type SimProcessors } from '../../../src/sim/processors.js';
 import type { SeededRandom } from '../../../src/sim/random.js';
 import type { TunnelSockets } from './tunnel-sockets.js';
 
@@ -24,6 +25,7 @@ export interface HostDeps {
   readonly clock: Clock;
   readonly random: SeededRandom;
   readonly log: Logger;
+  readonly processors: SimProcessors;
   readonly gossip: SimGossipNetwork;
   readonly sockets: TunnelSockets;
   /** Called when something has changed that a request could notice. */
@@ -94,14 +96,15 @@ export class NetworkProcesses {
 
   #start(): Run {
     const { kernel, deps } = this;
-    const clock = new ProcessClock(deps.clock);
+    const thread = new SimThread(deps.processors);
+    const clock = new ProcessClock(thread.clock(deps.clock));
     const own = { clock, random: deps.random.fork(), log: deps.log };
     const machine = new SimNetworkMachine(kernel, own);
     const daemon = new NetworkDaemon(this.saved && asJson(this.saved), {
       ...own,
       machine,
       cipher: SIM_GOSSIP_CIPHER,
-      transport: () => deps.gossip.transport(kernel.host, clock),
+      transport: () => thread.transport(deps.gossip.transport(kernel.host, clock), () => clock.isAlive),
       openSocket: deps.sockets.opener(kernel, clock),
       save: (saved) => {
         if (clock.isAlive) this.saved = saved;

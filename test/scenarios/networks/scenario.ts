@@ -23,12 +23,17 @@ const AVOIDED_MS_MAX = 2_000;
 /** A new swarmd keeps what it finds for 30 s. */
 const TIDY_MS_MAX = 45_000;
 
+/** An idle node sends 18 datagrams a second, and now and then exchanges its state. They are counted for this long. */
+const IDLE_PER_SECOND_MAX = 21;
+const COUNTED_MS = 2_000;
+
 /** The name of a network that fails for good on one node, and of its service. */
 const DOOMED = 'doomed';
 
 /**
  * Runs services with networks through restarts and updates, during which no request may fail, or through random
- * faults. Soon after the last one, exactly the healthy tasks must be reached, with no problem and nothing left over.
+ * faults. Soon after the last one, exactly the healthy tasks must be reached, with no problem, an idle gossip and
+ * nothing left over.
  * @throws an Error with the seed.
  */
 export async function runNetworks({ seed, tailLines }: SeedOptions): Promise<{ readonly trace: readonly string[] }> {
@@ -97,7 +102,21 @@ class Scenario {
     if (this.world.chance(0.1)) await this.#breakNetwork();
     await this.#faults.cause(this.#faults.all, FAULTS);
     await this.#settle();
+    await this.#calmDown();
     if (this.#broken !== undefined) await this.#mendNetwork(this.#broken);
+  }
+
+  async #calmDown(): Promise<void> {
+    const { world } = this;
+    const sent = (): number => world.processors.traffic.datagrams + world.processors.traffic.connections;
+    const endMs = world.nowMs + REACHED_MS_MAX;
+    for (;;) {
+      const before = sent();
+      await world.step(COUNTED_MS);
+      const rate = ((sent() - before) * 1_000) / COUNTED_MS / world.hosts.length;
+      if (rate <= IDLE_PER_SECOND_MAX) return;
+      if (world.nowMs >= endMs) throw new Error(`the gossip is idle: a node sends ${rate} packets a second`);
+    }
   }
 
   /** A container ends while only the network process is there to notice. */

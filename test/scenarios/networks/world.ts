@@ -2,6 +2,7 @@ import { NEVER, randomInt, sleep } from '../../../src/base/index.js';
 import { SimCluster } from '../../../src/sim/cluster.js';
 import { SimGossipNetwork } from '../../../src/sim/gossip-network.js';
 import { SimPackets } from '../../../src/sim/packets.js';
+import { SimProcessors } from '../../../src/sim/processors.js';
 import type { SeededRandom } from '../../../src/sim/random.js';
 import { tracingLogger } from '../seed-run.test-helper.js';
 import type { EngineContainer } from './engine.js';
@@ -21,6 +22,8 @@ export class World {
   );
   /** Called when something has changed that a request could notice. */
   onChanged: (() => void) | undefined;
+  /** Those of the network processes. */
+  readonly processors: SimProcessors;
   readonly gossip: SimGossipNetwork;
   readonly sockets: TunnelSockets;
   readonly #failures: unknown[] = [];
@@ -31,6 +34,8 @@ export class World {
   ) {
     this.cluster = new SimCluster({ seed });
     this.random = this.cluster.random.fork();
+    this.processors = new SimProcessors(this.cluster.clock);
+    this.processors.count = 2;
     this.gossip = new SimGossipNetwork(this.cluster.network);
     this.sockets = new TunnelSockets(this.packets, this.gossip);
   }
@@ -54,6 +59,7 @@ export class World {
       clock: cluster.clock,
       random: this.random.fork(),
       log: tracingLogger(note, cluster.clock, { host: machine.name }),
+      processors: this.processors,
       gossip: this.gossip,
       sockets: this.sockets,
       onChanged: () => this.onChanged?.(),
