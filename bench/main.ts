@@ -15,6 +15,7 @@ import * as converge from './converge.bench.js';
 import * as daily from './daily.bench.js';
 import * as dashboard from './dashboard.bench.js';
 import * as hold from './hold.bench.js';
+import * as hosts from './hosts.bench.js';
 import * as log from './log.bench.js';
 import * as managers from './managers.bench.js';
 import * as memory from './memory.bench.js';
@@ -58,6 +59,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   agents,
   classic,
   traffic,
+  hosts,
   tunnels,
 };
 

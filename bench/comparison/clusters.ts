@@ -24,10 +24,10 @@ export interface Host {
   readonly pids: readonly number[];
 }
 
-/** A manager and a worker, which both run containers. Bare engines are in no swarm. */
+/** A manager and workers, which all run containers. Bare engines are in no swarm. */
 export interface Cluster {
   readonly kind: ManagerKind | 'bare';
-  readonly hosts: readonly [Host, Host];
+  readonly hosts: readonly [Host, Host, ...Host[]];
   /** A client of the first host. */
   readonly docker: DockerCli;
   /** The id of busybox. With a name, each task would try to pull it. */
@@ -44,6 +44,7 @@ interface TaskJson {
 export async function withClusters<T>(
   kinds: readonly Cluster['kind'][],
   use: (clusters: readonly Cluster[], lab: Lab) => Promise<T>,
+  size = 2,
 ): Promise<T> {
   if (stockVersion() === undefined) throw new Error(STOCK_NEEDS);
   const lacking = missing({ dockerd: true, netns: true, cli: true });
@@ -53,7 +54,7 @@ export async function withClusters<T>(
   try {
     const network = await lab.network();
     const clusters: Cluster[] = [];
-    for (const kind of kinds) clusters.push(await startCluster(lab, network, kind));
+    for (const kind of kinds) clusters.push(await startCluster(lab, network, kind, size));
     // Now, while no container is among the descendants.
     const daemons = withDescendants(clusters.flatMap(({ hosts }) => hosts.flatMap(({ pids }) => pids)));
     checkPriority(daemons);
@@ -75,7 +76,12 @@ export async function createService({ docker, image }: Cluster, name: string, fl
 }
 
 /** Waits until the manager shows that many running tasks with this mark. A restart would spoil the figure. */
-export async function untilRunning({ kind, docker }: Cluster, mark: string, count: number): Promise<TaskJson[]> {
+export async function untilRunning(
+  { kind, docker }: Cluster,
+  mark: string,
+  count: number,
+  pollMs = POLL_MS,
+): Promise<TaskJson[]> {
   const deadlineMs = performance.now() + PATIENCE.timeoutMs;
   for (;;) {
     const all = await docker.engine.json<readonly TaskJson[]>('GET', '/tasks', PATIENCE);
@@ -85,23 +91,25 @@ export async function untilRunning({ kind, docker }: Cluster, mark: string, coun
     const running = tasks.filter(({ Status }) => Status.State === 'running');
     if (running.length === count) return running;
     if (performance.now() > deadlineMs) throw new Error(`${kind}: only ${running.length} of ${count} tasks run`);
-    await pause(POLL_MS);
+    await pause(pollMs);
   }
 }
 
-async function startCluster(lab: Lab, network: TestNetwork, kind: Cluster['kind']): Promise<Cluster> {
-  // One after the other, so that the second engine gets a copy of the image, with the same id.
+async function startCluster(lab: Lab, network: TestNetwork, kind: Cluster['kind'], size: number): Promise<Cluster> {
+  // The first starts alone, so that the other engines get a copy of the image, with the same id.
   const manager = await startHost(lab, network, kind, `${kind}-1`);
-  const worker = await startHost(lab, network, kind, `${kind}-2`);
+  const starting = Array.from({ length: size - 1 }, (_, at) => startHost(lab, network, kind, `${kind}-${at + 2}`));
+  const workers = (await Promise.all(starting)) as [Host, ...Host[]];
   const { docker, dockerd, address } = manager;
   if (kind !== 'bare') {
     await docker.ok(words(`swarm init --advertise-addr ${address}`), PATIENCE);
     const token = await docker.ok(words('swarm join-token --quiet worker'));
-    await worker.docker.ok(words(`swarm join --token ${token} ${address}:2377`), PATIENCE);
-    for (const { name } of [manager, worker]) await nodeIs(docker, name, 'Ready');
+    for (const worker of workers)
+      await worker.docker.ok(words(`swarm join --token ${token} ${address}:2377`), PATIENCE);
+    for (const { name } of [manager, ...workers]) await nodeIs(docker, name, 'Ready');
   }
   const { Id } = await dockerd.engine.json<{ readonly Id: string }>('GET', '/images/busybox/json');
-  return { kind, hosts: [manager, worker], docker, image: Id };
+  return { kind, hosts: [manager, ...workers], docker, image: Id };
 }
 
 async function startHost(lab: Lab, network: TestNetwork, kind: Cluster['kind'], name: string): Promise<Host> {
