@@ -91,6 +91,9 @@ describe('something new', () => {
     ['the alias shop_eu_web', joining('proxy', ['shop_eu_web'])],
     ['BLOG_web is the name', joining('proxy', ['BLOG_web'], { Name: 'shop_BLOG_web' })],
     ['the hostname blog_web', spec({ Hostname: 'blog_web' }, { Networks: [{ Target: 'proxy' }] })],
+    ['the template could yield', spec({ Hostname: '{{"blog_web"}}' }, { Networks: [{ Target: 'proxy' }] })],
+    ['the template could yield', spec({ Hostname: '{{.Service.Labels.a}}' }, { Networks: [{ Target: 'proxy' }] })],
+    ['the hostname blog_db{{', spec({ Hostname: 'blog_db{{.Task.Slot}}' }, { Networks: [{ Target: 'proxy' }] })],
     ['--ports-add 8100', port(8100)],
     ['without a number', port(0)],
     ['--ports-add 8100', publish('127.0.0.1:8099-8100:80-81')],
@@ -106,6 +109,8 @@ describe('something new', () => {
     volume('{{.Service.Name}}-{{.Task.Slot}}', { VolumeOptions: { Labels: SHOP, DriverConfig: { Name: 'local' } } }),
     joining('proxy', ['web', 'shop_www']),
     joining('shop_default', ['db']),
+    spec({ Hostname: '{{.Node.Hostname}}' }, { Networks: [{ Target: 'proxy' }] }),
+    spec({ Hostname: '{{.Service.Name}}-{{.Task.Slot}}' }, { Networks: [{ Target: 'proxy' }] }),
     port(8099),
     publish('127.0.0.1:8000:80'),
     spec(

@@ -83,7 +83,7 @@ export function mountSourceProblem({ type, source }: Mount, scope: Scope): Probl
   if (source === '' || granted(scope.user, 'volumes').includes(source)) return undefined;
   if (type === Mount_Type.CLUSTER) return notGranted(scope.user, 'volumes', source);
   if (type !== Mount_Type.VOLUME) return undefined;
-  const parts = source.replace(NAME_TEMPLATE, () => scope.name).split(PLAIN_TEMPLATE);
+  const parts = partsAroundTemplates(source, scope);
   const isPlain = parts.every((part) => /^[\w.-]*$/.test(part));
   if (isPlain && isOwnName(scope, parts[0] ?? '', parts.length > 1)) return undefined;
   if (!source.includes('{{')) return notGranted(scope.user, 'volumes', source);
@@ -136,11 +136,29 @@ export function aliasProblem({ target, aliases }: NetworkAttachmentConfig, scope
 /** Engines also resolve the hostnames of containers. */
 export function hostnameProblem({ runtime, networks }: TaskSpec, scope: Scope): Problem {
   const hostname = runtime.case === 'container' ? runtime.value.hostname : '';
-  const isTaken =
-    hostname !== '' && networks.some(({ target }) => isShared(target, scope)) && isNameOfOthers(hostname, scope);
-  return isTaken
+  if (hostname === '' || !networks.some(({ target }) => isShared(target, scope))) return undefined;
+  const parts = partsAroundTemplates(hostname, scope);
+  if (parts.some((part) => part.includes('{{'))) {
+    return `on a shared network, the template could yield the name of somebody else's service; write the hostname like {{.Service.Name}}-{{.Task.Slot}}`;
+  }
+  return isNameOfOthers(parts[0] ?? '', scope) || couldBeNameOfOthers(parts, scope)
     ? `on a shared network, the hostname ${hostname} is the name of somebody else's service; choose another`
     : undefined;
+}
+
+/** The text between the templates whose results the user cannot choose. */
+function partsAroundTemplates(text: string, { name }: Scope): readonly string[] {
+  return text.replace(NAME_TEMPLATE, () => name).split(PLAIN_TEMPLATE);
+}
+
+/** Of those templates, only the slot yields what people write into names: a number. */
+function couldBeNameOfOthers(parts: readonly string[], { user, facts }: Scope): boolean {
+  if (parts.length === 1) return false;
+  const withoutDigits = (text = ''): string => text.toLowerCase().replaceAll(/\d+/g, '0');
+  const shape = withoutDigits(parts.join('0'));
+  return facts
+    .all('service')
+    .some(({ spec }) => withoutDigits(spec?.annotations?.name) === shape && !isOwn(user, spec?.annotations));
 }
 
 function isShared(networkId: string, { user, facts }: Scope): boolean {
