@@ -27,4 +27,8 @@ export interface Finding {
    * brings them back.
    */
   readonly event?: string;
+  /** Ids of the findings that would be its cause. This and the next stay within the manager. */
+  readonly follows?: readonly string[];
+  /** Ids of the findings that it stands for. They are not listed, but have not ended. */
+  readonly covers?: readonly string[];
 }

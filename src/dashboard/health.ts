@@ -1,6 +1,6 @@
 import type { Finding } from '../api/index.js';
 import { errorText, runTogether, sleep, type Clock, type Component, type Logger } from '../base/index.js';
-import { fullDisks, identified, listed, readFindings } from '../manager/findings/index.js';
+import { fullDisks, identified, listed, listedWith, readFindings } from '../manager/findings/index.js';
 import type { Feed } from './feed.js';
 import { CALL_TIMEOUT_MS } from './manager.js';
 import type { MaskedManager } from './mask.js';
@@ -67,7 +67,7 @@ export class HealthReader implements Component {
       clock.nowMs(),
     );
     const metered = disks.filter((disk) => !findings.some(({ id }) => id === disk.id));
-    const health = { program, findings: listed([...findings, ...metered], before.findings) };
+    const health = { program, findings: listedWith(findings, listed(metered, before.findings)) };
     if (JSON.stringify(health) !== JSON.stringify(before)) feed.tell({ health });
   }
 }

@@ -13,7 +13,7 @@ export function sightOf(tx: ReadTransaction, target: Target, findings: readonly 
     wantsAlerts(tx.get('service', serviceId)?.spec?.annotations?.labels[ALERTS_LABEL]) === false;
   return {
     wanted: problems.filter((finding) => isSevere(finding) && !isExempt(finding)),
-    present: new Set(problems.map(({ id }) => id)),
+    present: new Set(problems.flatMap(({ id, covers = [] }) => [id, ...covers])),
     isMuted: mutedUntilMs(tx, at.nowMs) !== undefined,
     at,
   };

@@ -7,6 +7,7 @@ import type { Diagnosis } from '../operator-api/index.js';
 import { loginFindings } from '../registries/index.js';
 import { clientIpFindings } from './client-ip-rules.js';
 import { holdFindings, nodeFindings, olderManagerFindings } from './cluster-rules.js';
+import { withDeployments } from './deployment-rules.js';
 import { isDismissed } from './dismissals.js';
 import { identified, listed } from './listing.js';
 import { ServiceFindings } from './service-findings.js';
@@ -112,7 +113,8 @@ export class FindingsWatch implements Component {
       if (pace.isDue()) await pace.rest();
     }
     const ofServices = await this.#services.look(pace);
+    const all = store.view((tx) => withDeployments(tx, [...findings, ...ofServices], this.#services.shortages));
     const restMs = Math.min(REST_MS_MAX, REST_FACTOR * (clock.monotonicMs() - startMs));
-    this.#stored = { untilMs: startMs + restMs, findings: [...findings, ...ofServices] };
+    this.#stored = { untilMs: startMs + restMs, findings: all };
   }
 }

@@ -3,7 +3,7 @@ export { diskDiagnoses, fullDisks } from './disk-rules.js';
 export { dismiss } from './dismissals.js';
 export { FindingsWatch } from './findings-watch.js';
 export { ImageSupply } from './image-supply.js';
-export { identified, listed } from './listing.js';
+export { identified, listed, listedWith } from './listing.js';
 export { PathChecks } from './path-checks.js';
 export { checkPaths, noPathCheck, type PathReport } from './path-report.js';
 export { isPathFinding } from './path-rules.js';

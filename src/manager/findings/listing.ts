@@ -21,10 +21,22 @@ export function identified(diagnoses: readonly Diagnosis[], nowMs: number): read
   });
 }
 
-/** The worst first, then the oldest. A finding that goes on keeps its start time. */
+/** The worst first, then the oldest, but no consequence before its cause. A finding that goes on keeps its start time. */
 export function listed(found: readonly Finding[], before: readonly Finding[]): readonly Finding[] {
-  const starts = new Map(before.map(({ id, sinceMs }) => [id, sinceMs]));
-  return found
-    .map((finding) => ({ ...finding, sinceMs: starts.get(finding.id) ?? Math.floor(finding.sinceMs) }))
-    .sort((a, b) => SEVERITY_ORDER.indexOf(a.severity) - SEVERITY_ORDER.indexOf(b.severity) || a.sinceMs - b.sinceMs);
+  const known = new Map(before.map(({ id, sinceMs }) => [id, sinceMs]));
+  const all = found.map((finding) => ({ ...finding, sinceMs: known.get(finding.id) ?? Math.floor(finding.sinceMs) }));
+  const starts = new Map(all.map(({ id, sinceMs }) => [id, sinceMs]));
+  const placeOf = ({ sinceMs, follows = [] }: Finding): number =>
+    follows.reduce((ms, id) => Math.max(ms, starts.get(id) ?? ms), sinceMs);
+  const depthOf = ({ follows = [] }: Finding): number => follows.length;
+  return all.sort((a, b) => worseFirst(a, b) || placeOf(a) - placeOf(b) || depthOf(a) - depthOf(b));
+}
+
+/** Adds findings to a manager's list. That keeps its order, because only the manager knows what follows from what. */
+export function listedWith(list: readonly Finding[], more: readonly Finding[]): readonly Finding[] {
+  return [...list, ...more].sort(worseFirst);
+}
+
+function worseFirst(a: Finding, b: Finding): number {
+  return SEVERITY_ORDER.indexOf(a.severity) - SEVERITY_ORDER.indexOf(b.severity);
 }

@@ -17,6 +17,11 @@ export class ServiceFindings implements Component {
 
   constructor(private readonly deps: ReconcilerDeps) {}
 
+  /** Of the last look, by the id of the service. */
+  get shortages(): ReadonlyMap<string, Shortage> {
+    return this.#shortages;
+  }
+
   run(signal: AbortSignal): Promise<void> {
     const serviceIdOf = (object: { readonly id: string; readonly serviceId?: string }): string =>
       object.serviceId ?? object.id;

@@ -4,11 +4,13 @@ import {
   failedWait,
   hasFailed,
   hasRolledItselfBack,
+  incumbents,
   isComplete,
   isJob,
   lackWords,
   msFromTimestamp,
   needsOf,
+  sameProgram,
   statusMs,
   taskReason,
   TaskState,
@@ -16,9 +18,10 @@ import {
   taskWait,
   UpdateStatus_UpdateState,
   updateWait,
+  upstreamOf,
+  waitInVain,
   waitOf,
   type Finding,
-  type Service,
   type Task,
 } from '../../api/index.js';
 import { by } from '../../store/index.js';
@@ -28,6 +31,7 @@ import { isPerNode } from '../orchestrator/index.js';
 import { waitingInOrder } from './order-rules.js';
 import { isReplica, shortageOf, type ServiceFacts, type Shortage } from './shortage.js';
 import { hasEnded, isWanted, latestFirst, RECENT_MS, slotKey, type Slot } from './slots.js';
+import { wayBackOf } from './way-back.js';
 
 /** How long a service may lack replicas, because starting takes time. */
 const LACK_MS = 60_000;
@@ -69,10 +73,17 @@ export function judgeService(facts: ServiceFacts, before: Shortage | undefined):
   const isCalm = (task: Task): boolean => hasEnded(task) || (isWanted(task) && taskState(task) === TaskState.RUNNING);
   const isQuiet = nowMs - changedMs(facts) >= LACK_MS && tasks.every(isCalm);
   return {
-    finding: worst && { id: `service:${subject}`, severity: 'warning', subject, serviceId: service.id, ...worst },
+    finding: worst && { id: `service:${subject}`, severity: 'warning', subject, serviceId: service.id, ...worst, ...causes(facts) },
     shortage,
     isFinal: worst === undefined && shortage === undefined && isQuiet,
   };
+}
+
+/** A service that waits may have its problem from any of those that it starts after. */
+function causes({ tx, service, tasks }: ServiceFacts): Pick<Finding, 'follows'> {
+  if ((waitOf(service, tasks) ?? waitInVain(service)) === undefined) return {};
+  const upstream = upstreamOf(service, (name) => tx.find('service', by.name(name))[0]);
+  return { follows: upstream.map(({ name }) => `service:${name}`) };
 }
 
 function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceMs }: Shortage): Trouble | undefined {
@@ -86,7 +97,7 @@ function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceM
   const tells = (task: Task): boolean => (isWanted(task) || isPresent(task, facts)) && taskReason(task) !== '';
   const task = tasks.find(tells) ?? tasks.find(isWanted) ?? tasks[0];
   const name = nameOf(service);
-  const cause = { sinceMs, ...withWait(withUpdate(causeIn(task, facts), service), facts) };
+  const cause = { sinceMs, ...withWait(withUpdate(causeIn(task, facts), facts), facts) };
   return isDown
     ? { ...cause, severity: 'critical', code: 'service-down', what: `${name} does not run` }
     : { ...cause, code: 'service-lacks-tasks', what: `${name} runs ${working} of ${wanted} tasks` };
@@ -100,7 +111,7 @@ function isStarting(slot: Slot, nowMs: number): boolean {
 function failing(facts: ServiceFacts): Trouble | undefined {
   const { service, slots, nowMs } = facts;
   const open = [...slots.values()].filter((slot) => slot.some((task) => isWanted(task) && !isComplete(task)));
-  const all = latestFirst(open.flat().filter((task) => hasFailed(task) && isPresent(task, facts)));
+  const all = latestFirst(open.flatMap((slot) => sinceReplacement(slot, facts)).filter(hasFailed));
   const lastMs = all[0] === undefined ? 0 : statusMs(all[0]);
   const failures = all.filter((task) => lastMs - statusMs(task) < FAILURES_WITHIN_MS);
   const first = failures.at(-1);
@@ -114,6 +125,12 @@ function failing(facts: ServiceFacts): Trouble | undefined {
   return { code: 'service-failing', what, sinceMs: statusMs(first), ...withWait(causeIn(failures[0], facts), facts) };
 }
 
+/** A version that was replaced and is deployed again begins with a clean slate. */
+function sinceReplacement(slot: Slot, facts: ServiceFacts): Slot {
+  const replaced = slot.findIndex((task) => !isPresent(task, facts) && taskState(task) >= TaskState.RUNNING);
+  return (replaced < 0 ? slot : slot.slice(0, replaced)).filter((task) => isPresent(task, facts));
+}
+
 function pausedUpdate(facts: ServiceFacts): Trouble | undefined {
   const { PAUSED, ROLLBACK_PAUSED } = UpdateStatus_UpdateState;
   const state = facts.service.updateStatus?.state;
@@ -122,7 +139,7 @@ function pausedUpdate(facts: ServiceFacts): Trouble | undefined {
   const kind = state === PAUSED ? 'update' : 'rollback';
   const other =
     state === PAUSED
-      ? `go back: swarmctl service rollback ${name}`
+      ? `go back: ${wayBackOf(facts.tx, facts.service)}`
       : `try again: swarmctl service update --force ${name}`;
   const action = `correct the service and update it again, or ${other}`;
   return { code: `${kind}-paused`, what: `the ${kind} of ${name} is paused`, action, ...updateFailure(facts) };
@@ -211,7 +228,7 @@ function unplaced({ tasks, nowMs }: ServiceFacts): Task | undefined {
 }
 
 /** An unfinished update is the likely cause, and the user may not have made it. */
-function withUpdate(cause: Cause, service: Service): Cause {
+function withUpdate(cause: Cause, { tx, service }: ServiceFacts): Cause {
   const { PAUSED, UPDATING } = UpdateStatus_UpdateState;
   const state = service.updateStatus?.state;
   if ((state !== PAUSED && state !== UPDATING) || service.previousSpec === undefined) return cause;
@@ -220,7 +237,7 @@ function withUpdate(cause: Cause, service: Service): Cause {
   return {
     ...cause,
     why: `${cause.why}; its update ${reason ? `(${reason}) ` : ''}is ${state === PAUSED ? 'paused' : 'under way'}`,
-    action: `${cause.action}; or go back: swarmctl service rollback ${nameOf(service)}`,
+    action: `${cause.action}; or go back: ${wayBackOf(tx, service)}`,
   };
 }
 
@@ -240,9 +257,10 @@ function causeIn(task: Task | undefined, { tx, service }: ServiceFacts): Cause {
   return { why, action: remedy ?? `see ${look}, then correct the service`, taskId: task.id };
 }
 
-/** What tasks of an earlier spec did says nothing about the corrected service, unless its update still waits. */
-function isPresent(task: Task, { tx, service, check }: ServiceFacts): boolean {
-  return updateWait(service) !== undefined || !check.isDirty(service, task, tx.get('node', task.nodeId));
+/** What tasks of a replaced spec did says nothing about the service. While its update waits, the old spec runs. */
+function isPresent(task: Task, { tx, service, slots, check }: ServiceFacts): boolean {
+  if (updateWait(service) === undefined) return !check.isDirty(service, task, tx.get('node', task.nodeId));
+  return incumbents(slots.get(slotKey(task)) ?? []).some(({ spec }) => sameProgram(spec, task.spec));
 }
 
 function changedMs({ service }: ServiceFacts): number {

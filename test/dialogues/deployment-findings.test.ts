@@ -1,0 +1,165 @@
+import { afterEach, beforeEach, expect, it } from 'vitest';
+
+import type { Finding } from '../../src/api/index.js';
+import { NEVER, SILENT_LOGGER } from '../../src/base/index.js';
+import { sightOf } from '../../src/manager/alerts/sight.js';
+import type { Target } from '../../src/manager/alerts/target.js';
+import { findingsResponse, FindingsWatch, listedWith } from '../../src/manager/findings/index.js';
+import { findingFrom } from '../../src/manager/findings/wire.js';
+import { deployShop, type Images } from './deployments.test-helper.js';
+import { ServiceDialogue } from './dialogue.test-helper.js';
+
+const BY_ANN = 'ann@laptop deployed commit abc123';
+const BACK = 'go back: swarmctl stack rollback shop --to 1';
+
+let dialogue: ServiceDialogue;
+
+beforeEach(async () => {
+  dialogue = new ServiceDialogue();
+  await dialogue.start();
+  await run('nodes w1', 'image good ends=1s', 'image bad ends=1s exit=1');
+  await run('image crash ends=1s exit=3', 'image crash2 ends=1s exit=4');
+});
+
+afterEach(() => dialogue.stop());
+
+async function run(...commands: readonly string[]): Promise<void> {
+  for (const command of commands) expect(await dialogue.answer(command)).not.toMatch(/swarmctl: (?!warning)/);
+}
+
+async function deploy(images: Images, labels = {}, time = '1m'): Promise<void> {
+  await deployShop(dialogue.world, images, labels);
+  await run(`advance ${time}`);
+}
+
+/** As a manager that has just started sees them. */
+function findings(): Promise<readonly Finding[]> {
+  const { store, clock } = dialogue.world;
+  return dialogue.world.wait(new FindingsWatch({ store, clock, log: SILENT_LOGGER, examine: async () => [] }).list(NEVER));
+}
+
+async function codes(): Promise<readonly string[]> {
+  return (await findings()).map(({ severity, code, subject }) => `${severity} ${code} ${subject}`);
+}
+
+function alertSight(found: readonly Finding[]) {
+  const { store, clock } = dialogue.world;
+  const at = { nowMs: clock.nowMs(), monotonicMs: clock.monotonicMs() };
+  return store.view((tx) => sightOf(tx, { name: 'ops', minSeverity: 'warning' } as Target, found, at));
+}
+
+it('has one finding for a failed migration, with the cause, the author and the way back', async () => {
+  await deploy({});
+  await deploy({ migrate: 'bad', web: 'web:2', worker: 'worker:2' });
+  const found = await findings();
+  expect(found).toMatchObject([
+    {
+      id: 'service:shop_migrate',
+      severity: 'warning',
+      code: 'deployment-failed',
+      what: 'job shop_migrate failed in the deployment of shop',
+      why: `it ended with exit code 1; shop_web, shop_worker are held back; no service is down; ${BY_ANN}`,
+      action: `see swarmctl service logs shop_migrate, correct it and deploy again; or ${BACK}`,
+      stack: 'shop',
+      taskId: expect.any(String),
+    },
+  ]);
+  expect(found[0]?.event).toBeUndefined();
+  await run('service scale shop_db=2', 'advance 20m');
+  expect(await codes()).toEqual(['warning deployment-failed shop_migrate']);
+});
+
+it.each([
+  ['a deployment', () => deploy({ web: 'web:2' }), []],
+  ['a mended job', () => run('service update shop_migrate --image good', 'advance 1m'), []],
+  ['a rollback', () => run('stack rollback shop --to 1'), ['note job-failed shop_migrate']],
+])('ends the finding with %s', async (_name, mend, left) => {
+  await deploy({});
+  await deploy({ migrate: 'bad', web: 'web:2' });
+  await mend();
+  expect(await codes()).toEqual(left);
+});
+
+it('says which services are down, and keeps one id through further attempts', async () => {
+  await deploy({});
+  const ids = new Set<string>();
+  for (const web of ['crash', 'crash2']) {
+    await deploy({ web, worker: 'worker:2' }, {}, '1s');
+    for (let second = 0; second < 60; second += 2) {
+      await run('advance 2s');
+      for (const { id } of alertSight(await findings()).wanted) ids.add(id);
+    }
+  }
+  expect([...ids]).toEqual(['service:shop_web']);
+  const [found] = await findings();
+  expect(found?.what).toBe('shop_web failed in the deployment of shop, and is down');
+  expect(found?.action).toContain(BACK);
+});
+
+it('does not end the alert of a second failed service that it stands for', async () => {
+  await deploy({});
+  await deploy({ web: 'crash', worker: 'crash' });
+  const found = await findings();
+  expect(found).toMatchObject([{ what: expect.stringContaining('and shop_web, shop_worker are down') }]);
+  expect([...alertSight(found).present]).toEqual(['service:shop_web', 'service:shop_worker']);
+});
+
+it('loses no alert behind a cause that wants none', async () => {
+  const quiet = { migrate: { 'com.swarmkit.alerts': 'off' } };
+  await deploy({}, quiet);
+  await deploy({ migrate: 'bad', web: 'web:2' }, quiet);
+  expect(alertSight(await findings()).wanted.map(({ id }) => id)).toEqual(['service:shop_web']);
+});
+
+it('does not blame the deployment for what happens after its service has recovered', async () => {
+  await deploy({ web: 'crash' }, {}, '2m');
+  expect(await findings()).toMatchObject([{ code: 'deployment-failed', action: expect.stringMatching(/again$/) }]);
+  await run('image crash', 'advance 10m');
+  expect(await codes()).toEqual([]);
+  await run('lose w1', 'advance 2m');
+  expect(await codes()).toContain('critical service-down shop_web');
+});
+
+it('leaves a deployment that the swarm has taken back to one finding, with its author', async () => {
+  const back = { web: { 'com.swarmkit.stack.on-failure': 'rollback' } };
+  await deploy({}, back);
+  await deploy({ migrate: 'bad', web: 'web:2' }, back);
+  expect(await codes()).toEqual(['warning stack-went-back shop', 'note job-failed shop_migrate']);
+  expect((await findings())[0]?.why).toContain(BY_ANN);
+});
+
+it.each(['crash', 'web:2'])('does not count failures of a replaced version while %s waits', async (web) => {
+  await deploy({});
+  await deploy({ web: 'crash' });
+  await run('service rollback shop_web', 'advance 15s');
+  await deploy({ migrate: 'bad', web }, {}, '15s');
+  expect(await codes()).toEqual(['warning deployment-failed shop_migrate']);
+});
+
+it('gives a version a clean slate when it is deployed again', async () => {
+  await run('service create --name web --image web:1', 'advance 5s', 'service update web --image crash', 'advance 25s');
+  await run('service update web --image web:1', 'advance 5s', 'image crash');
+  await run('service update web --image crash', 'advance 20s');
+  expect(await codes()).toEqual([]);
+});
+
+it('advises service rollback only while it leads to a version that ran', async () => {
+  await deploy({});
+  await run('service update shop_db --image crash', 'advance 1m');
+  expect((await findings())[0]?.action).toContain('go back: swarmctl service rollback shop_db');
+  await run('service update shop_db --image crash2', 'advance 1m');
+  expect((await findings())[0]?.action).toContain(BACK);
+});
+
+it('lists a cause before its consequences without a record too, also for clients', async () => {
+  await run('image late ends=30s exit=1');
+  await run('service create --name app --image web:1 --label com.swarmkit.after=web');
+  await run('service create --name web --image web:1 --label com.swarmkit.after=migrate', 'advance 5s');
+  await run('service create --name migrate --mode replicated-job --restart-condition none --image late', 'advance 1m');
+  const received = listedWith(findingsResponse(await findings()).findings.map(findingFrom), []);
+  expect(received.map(({ code, subject }) => `${code} ${subject}`)).toEqual([
+    'job-failed migrate',
+    'order-failed web',
+    'order-failed app',
+  ]);
+});
