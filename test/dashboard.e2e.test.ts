@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { fileURLToPath } from 'node:url';
@@ -7,12 +7,15 @@ import { fileURLToPath } from 'node:url';
 import { chromium, type Browser, type BrowserContextOptions, type Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 
+import { create, Deployments, ServiceSpecSchema, RestartPolicy_RestartCondition } from '../src/api/index.js';
 import { NEVER, Pace } from '../src/base/index.js';
 import { VIEWS, type View } from '../src/dashboard/model/route.js';
 import { nodeOf, serviceOf, swarmWith, taskOf } from '../src/dashboard/model/swarm.test-helper.js';
 import { STATE } from '../src/dashboard/model/task-kind.js';
 import { pictureText } from '../src/dashboard/picture-text.js';
 import { SystemClock } from '../src/platform/clock.js';
+import { dialControlSocket } from '../src/platform/rpc/index.js';
+import { createClient } from '../src/rpc/index.js';
 import { runCommand } from './support/docker-cli.js';
 import { NO_FIREWALL, type Dockerd } from './support/dockerd.js';
 import { freePort } from './support/free-port.js';
@@ -249,6 +252,48 @@ requires({ root: true, dockerd: true, browser: true })('the dashboard', () => {
     await page.locator('.revisions').getByText('back to revision 1').waitFor();
   });
 
+  it('follows a deployment that fails, names its cause once, and goes back', async () => {
+    const page = await enter('operate');
+    const last = page.getByRole('region', { name: 'Last deployment' });
+    await deployNotes(manager, 1, 'true');
+    await go(page, '#/stacks/notes');
+    await last.getByText('Deployment by ann@laptop succeeded').waitFor();
+    const gate = `${manager.controlSocket}.gate`;
+    await deployNotes(manager, 2, `until [ -e ${gate} ]; do sleep 0.2; done; echo no such column; exit 1`);
+    await last.getByText('Deployment by ann@laptop is under way').waitFor();
+    await last.getByRole('row', { name: /notes_app.*waiting.*waits for job notes_migrate/ }).waitFor();
+    writeFileSync(gate, '');
+    await last.getByText('Deployment by ann@laptop failed').waitFor();
+    await last.getByText('commit c0ffee2').waitFor();
+    expect(await last.locator('td.name a').allTextContents()).toEqual(['notes_db', 'notes_migrate', 'notes_app']);
+    await page.getByText('job notes_migrate failed in the deployment of notes').waitFor();
+    expect(await page.locator('.problems li').count()).toBe(1);
+    const log = page.getByRole('region', { name: 'Log of the stack' });
+    const colourOf = (text: string): Promise<string> =>
+      log
+        .getByText(text)
+        .first()
+        .evaluate((line) => line.ownerDocument.defaultView.getComputedStyle(line).color);
+    expect(await colourOf('ready to accept connections')).toBe(await colourOf('no such column'));
+    expect(await pageFaults(page)).toEqual([]);
+    await page.setViewportSize({ width: 360, height: 800 });
+    expect(await layoutFaults(page)).toEqual([]);
+    await last.getByRole('link', { name: 'Its log' }).click();
+    await page.getByRole('heading', { name: /^notes_migrate/ }).waitFor();
+    await page.locator('.line', { hasText: 'no such column' }).waitFor();
+    await page.goBack();
+    await last.getByRole('button', { name: 'Go back to revision 1' }).click();
+    await page.getByRole('button', { name: 'Roll notes back to revision 1' }).click();
+    await last.getByText('Rollback by ann (dashboard) succeeded').waitFor();
+    await page.locator('.problems').waitFor({ state: 'detached' });
+    await page.getByText('Deployment by ann@laptop failed').click();
+    await page.getByRole('row', { name: /notes_app.*held back/ }).waitFor();
+    await go(page, '#/history?filter=notes');
+    await page.getByText('rollback of notes by ann (dashboard) succeeded').waitFor();
+    expect(await page.getByText(/^notes_\w+ (was|changed|is|paused)/).count()).toBe(0);
+    expect(troubles).toEqual([]);
+  });
+
   it('reconnects after its manager was stopped', async () => {
     const page = await open(await served(manager.controlSocket));
     await page.getByText('services', { exact: true }).waitFor();
@@ -318,6 +363,34 @@ requires({ root: true, dockerd: true, browser: true })('the dashboard', () => {
     return (await program.waitForOutput(/http:\S+/))[0];
   };
 });
+
+/** Deploys a database, a migration with this script, and an application that starts after it. */
+async function deployNotes({ controlSocket }: Swarmd, version: number, migration: string): Promise<void> {
+  const item = (name: string, script: string, after?: string) => {
+    const labels = { 'com.docker.stack.namespace': 'notes', ...(after && { 'com.swarmkit.after': after }) };
+    const runtime = { case: 'container' as const, value: { image: 'none', command: ['sh', '-c', script] } };
+    const value = create(ServiceSpecSchema, {
+      annotations: { name: `notes_${name}`, labels },
+      task: { runtime, restart: { condition: RestartPolicy_RestartCondition.NONE } },
+      mode:
+        name === 'migrate'
+          ? { case: 'replicatedJob', value: { totalCompletions: 1n, maxConcurrent: 1n } }
+          : { case: 'replicated', value: { replicas: 1n } },
+    });
+    return { object: { case: 'service' as const, value } };
+  };
+  const items = [
+    item('db', 'echo ready to accept connections >&2; sleep 1000'),
+    item('migrate', migration, 'db'),
+    item('app', `echo version ${version}; sleep 1000`, 'migrate'),
+  ];
+  const order = { id: `order${version}`, account: 'ann@laptop', commit: `c0ffee${version}` };
+  const channel = dialControlSocket(controlSocket, { clock: new SystemClock() });
+  const requests = ReadableStream.from([{ stack: 'notes', order, declared: { items } }]);
+  await createClient(Deployments, channel)
+    .deployStack(requests, { signal: NEVER })
+    .finally(() => channel.close());
+}
 
 /** Changes the view like a link. */
 async function go(page: Page, hash: string): Promise<void> {

@@ -6,7 +6,10 @@ import type { Swarm } from './model/swarm.js';
 
 export interface ActionContext<M extends Manager = MaskedManager> {
   readonly manager: M;
+  /** The name of the session, and whether it is that of one of the swarm's users. */
+  readonly actor: { readonly name: string; readonly isUser: boolean };
   readonly swarm: Swarm;
+  readonly nowMs: number;
   /** Path of the control socket for the commands shown; undefined if it is the default one. */
   readonly socket: string | undefined;
   readonly signal: AbortSignal;

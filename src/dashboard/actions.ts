@@ -18,7 +18,7 @@ import { count, names, shellWord, withSocket } from './model/text.js';
 import { taskLabel } from './model/verdict.js';
 import { planSteps, rebalanceSteps } from './plan-steps.js';
 import { specChanges } from './spec-changes.js';
-import { planStackRollback, rollStackBack } from './stacks.js';
+import { planStackRollback, rollbackDoubts, rollStackBack } from './stacks.js';
 
 const NUMBER_MAX = 1_000_000;
 
@@ -100,21 +100,27 @@ async function change(action: Action, version: string, context: ActionContext<Ma
 
 async function planService(action: ServiceAction, context: ActionContext): Promise<Plan> {
   const rollback = action.kind === 'rollback';
-  const { service, fields, plan } = await context.manager.unmasked(async (manager) => {
+  const { service, fields, doubts, plan } = await context.manager.unmasked(async (manager) => {
     const real = await serviceOf(action, { ...context, manager });
     const request = { serviceId: real.id, spec: changedSpec(action, real), rollback };
     return {
       service: real,
       fields: rollback ? specChanges(real.spec, real.previousSpec) : [],
+      doubts: rollback ? await rollbackDoubts(real, { ...context, manager }) : [],
       plan: await manager.explain.planService(request, callOf(context)).catch(unlessUnknown),
     };
   });
   const name = service.spec?.annotations?.name ?? service.id;
   const base = { title: titleOf(action, name), version: versionOf(service) };
   if (plan !== undefined) {
-    return { ...base, command: ourCommand(action, name, context), steps: planSteps(plan, name, fields), warnings: [] };
+    return {
+      ...base,
+      command: ourCommand(action, name, context),
+      steps: planSteps(plan, name, fields),
+      warnings: doubts,
+    };
   }
-  const warnings = ['the leader is a stock engine: it cannot tell which nodes the tasks would go to'];
+  const warnings = [...doubts, 'the leader is a stock engine: it cannot tell which nodes the tasks would go to'];
   return { ...base, command: dockerCommand(action, name), steps: [...fields, roughly(action, service)], warnings };
 }
 

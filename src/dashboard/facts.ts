@@ -18,16 +18,16 @@ import { msFromDuration } from '../api/index.js';
 import { cronSettings, isCronJob, nextTime, serviceProblem } from '../manager/automation/index.js';
 import type { Fact } from './model/details.js';
 import { bytes, duration } from './model/text.js';
-import { portText } from './rows-of.js';
+import { portsOf, portText } from './rows-of.js';
 
 /** The settings of a service for its page. */
 export function serviceFacts(service: Service, nowMs: number): readonly Fact[] {
-  const { id, spec, endpoint } = service;
+  const { id, spec } = service;
   return [
     ...fact('next run', [nextRun(service, nowMs)]),
     ...fact('automatic', [automaticChange(service)?.reason ?? '']),
     ...taskFacts(spec?.task),
-    ...fact('ports', (endpoint?.ports ?? spec?.endpoint?.ports ?? []).map(portText)),
+    ...fact('ports', portsOf(service)),
     ...fact('updates', updateWords(spec?.update)),
     ...fact('labels', labelWords(spec?.annotations?.labels ?? {})),
     ...fact('id', [id]),
@@ -43,22 +43,27 @@ function nextRun(service: Service, nowMs: number): string {
   return `in ${duration(nextMs - nowMs)}: ${new Date(nextMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
 }
 
-/** Facts that are specific to one task. */
-export function oneTaskFacts({ id, status, networks }: Task): readonly Fact[] {
+/**
+ * Facts that are specific to one task.
+ * @param swarmctl how to call it; undefined if it cannot reach the task.
+ */
+export function oneTaskFacts({ id, status, networks }: Task, swarmctl: string | undefined): readonly Fact[] {
   const isRunning = status?.state === TaskState.RUNNING;
   const container = status?.runtimeStatus.case === 'container' ? status.runtimeStatus.value : undefined;
   const containerId = container?.containerId ?? '';
   const addresses = networks.flatMap(({ network, addresses }) =>
     addresses.map((address) => `${address.replace(/\/\d+$/, '')} in ${network?.spec?.annotations?.name ?? '?'}`),
   );
+  const shell =
+    swarmctl === undefined
+      ? fact('shell, on its node', [`docker exec -it ${containerId.slice(0, 12)} sh`])
+      : fact('shell', [`${swarmctl} task exec ${id}`]);
   return [
     ...fact('message', [status?.message ?? '']),
     ...fact('error', [status?.err ?? '']),
     ...fact('container', [containerId]),
     // A process of the machine has the task's id, and nothing to enter.
-    ...fact('shell, on its node', [
-      isRunning && containerId !== '' && containerId !== id ? `docker exec -it ${containerId.slice(0, 12)} sh` : '',
-    ]),
+    ...(isRunning && containerId !== '' && containerId !== id ? shell : []),
     ...fact('addresses', addresses),
     ...fact('ports on its node', (status?.portStatus?.ports ?? []).map(portText)),
     ...fact('id', [id]),

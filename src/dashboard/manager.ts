@@ -1,4 +1,4 @@
-import { Control, Data, Explain, Logs, Operator, Paths, Tunnels, Usage, Watch } from '../api/index.js';
+import { Control, Data, Deployments, Explain, Logs, Operator, Paths, Tunnels, Usage, Watch } from '../api/index.js';
 import { Code, isSwarmError } from '../base/index.js';
 import { isLeaderStock } from '../manager/automation/index.js';
 import { createClient, type CallOptions, type RpcChannel, type RpcClient, type TunnelOpener } from '../rpc/index.js';
@@ -22,6 +22,7 @@ export interface StoredObjects {
 export interface Manager {
   readonly control: RpcClient<typeof Control>;
   readonly data: Pick<RpcClient<typeof Data>, 'listData'>;
+  readonly deployments: Pick<RpcClient<typeof Deployments>, 'rollbackStack'>;
   readonly watch: RpcClient<typeof Watch>;
   readonly explain: RpcClient<typeof Explain>;
   readonly operator: RpcClient<typeof Operator>;
@@ -37,6 +38,7 @@ export function managerAt(channel: RpcChannel, store?: Pick<Store, 'view' | 'wat
   return {
     control: createClient(Control, channel),
     data: { listData: createClient(Data, channel).listData },
+    deployments: { rollbackStack: createClient(Deployments, channel).rollbackStack },
     watch: createClient(Watch, channel),
     explain: createClient(Explain, channel),
     operator: createClient(Operator, channel),

@@ -3,6 +3,10 @@ import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import {
   ClusterSchema,
   ConfigSchema,
+  DeployedService_State,
+  Deployment_Origin,
+  Deployment_State,
+  DeploymentSchema,
   Mount_Type,
   NetworkSchema,
   NodeSchema,
@@ -22,6 +26,7 @@ import {
 import { writeRecord } from '../manager/automation/cron/cron-record.js';
 import { recordRevision } from '../manager/automation/stacks/stack-revision.js';
 import { SeededRandom } from '../sim/index.js';
+import { putDeployment } from '../store/index.js';
 import type { StoredSwarm } from './world.test-helper.js';
 
 /** Begins every value that must not reach a browser. The rest of the value says where it was planted. */
@@ -55,6 +60,23 @@ export async function plantMarkers(swarm: StoredSwarm, nowMs: number): Promise<v
   }
   const skipped = [{ firstMs: 1, lastMs: 2, count: 2, reason: 'hold', text: 'on hold' }] as const;
   await swarm.store.update((tx) => writeRecord(tx, random, 'backup', { untilMs: nowMs, skipped }));
+}
+
+/** A deployment of `shop` that quotes a task that is still there, and a service that is gone. */
+export async function plantDeployment(swarm: StoredSwarm): Promise<void> {
+  const reason = `it failed (${QUOTING_ERROR})`;
+  const deployment = create(DeploymentSchema, {
+    stack: 'shop',
+    number: 1,
+    origin: Deployment_Origin.DEPLOY,
+    state: Deployment_State.FAILED,
+    reason: `web: ${reason}`,
+    services: [
+      { name: 'web', serviceId: 'web', state: DeployedService_State.FAILED, reason, endedTaskIds: ['failed'] },
+      { name: 'gone', serviceId: 'gone', state: DeployedService_State.FAILED, reason: `${MARKER}-gone` },
+    ],
+  });
+  await swarm.store.update((tx) => putDeployment(tx, new SeededRandom(4), deployment));
 }
 
 export function failedTask(id: string, { id: serviceId, spec }: Service, nowMs: number): Task {

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { create, SubscribeLogsMessageSchema, type Service } from '../api/index.js';
 import { Code, NEVER, SwarmError } from '../base/index.js';
 import { ACTION_TARGETS } from './actions.js';
-import { failedTask, MARKER, plantMarkers, QUOTING_ERROR } from './marked-swarm.test-helper.js';
+import { failedTask, MARKER, plantDeployment, plantMarkers, QUOTING_ERROR } from './marked-swarm.test-helper.js';
 import { maskedManagers, type MaskedManager } from './mask.js';
 import type { Action, Plan } from './model/details.js';
 import { ROLES, type Changes } from './model/rows.js';
@@ -33,6 +33,7 @@ const VISITS: Readonly<Record<string, readonly Visit[]>> = {
   'GET /networks': [{ shows: '"networks"' }],
   'GET /stacks': [{ shows: '"revisions":2' }],
   'GET /stack': [{ query: 'id=shop', shows: 'web: variable MODE changes' }],
+  'GET /deployments': [{ query: 'id=shop', shows: 'it failed (cannot use (hidden)' }],
   'GET /cron': [{ shows: 'cannot use (hidden)' }],
   'GET /secrets': [{ shows: 'db.v1' }],
   'GET /configs': [{ shows: 'site' }],
@@ -149,6 +150,7 @@ test('a route that sent whole objects would show no hidden value, and could not 
 async function markedWorld(hasStore: boolean): Promise<ServedSwarm> {
   const world = new ServedSwarm();
   await plantMarkers(world.swarm, world.clock.nowMs());
+  await plantDeployment(world.swarm);
   const { store: _, ...remote } = world.manager;
   const line = { data: Buffer.from('printed password=as-it-is'), attrs: [{ key: 'MODE', value: MARKER }] };
   world.manager = {

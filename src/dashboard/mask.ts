@@ -1,5 +1,7 @@
 import {
   create,
+  deploymentIn,
+  deploymentResource,
   masked,
   netextra,
   TaskSchema,
@@ -10,12 +12,15 @@ import {
   type LogMessage,
   type MaskRules,
   type NodeVerdict,
+  type Resource,
+  type Service,
   type Task,
   type TaskStatus,
 } from '../api/index.js';
 import { Code, errorText, SwarmError, toSwarmError } from '../base/index.js';
 import type { CallOptions } from '../rpc/index.js';
 import type { Manager, StoredObjects } from './manager.js';
+import { standingFor } from './real-specs.js';
 
 /** The only way from the dashboard to the swarm. Its answers lack the hidden values, so no route can pass one on. */
 export interface MaskedManager extends Manager {
@@ -43,6 +48,8 @@ const ERRORS_MAX = 2_000;
 const ADDRESS_USE = netextra.ExtraSchema.typeName;
 
 const RULES: MaskRules = {
+  'docker.swarmkit.v1.Service': (service: Service) => standingFor(service, masked(service)),
+  'docker.swarmkit.v1.Resource': maskedResource,
   'docker.swarmkit.v1.Task': maskedTask,
   'docker.swarmkit.v1.GetTaskResponse': ({ task }: GetTaskResponse) => ({
     task: task && { ...maskedTask(task), networks: masked(task.networks) },
@@ -65,10 +72,11 @@ export function maskedManagers(find: () => Manager | undefined): () => MaskedMan
 }
 
 function maskedManager(manager: Manager): MaskedManager {
-  const { control, data, watch, explain, operator, paths, logs, tunnels, usage, store } = manager;
+  const { control, data, deployments, watch, explain, operator, paths, logs, tunnels, usage, store } = manager;
   return {
     control: wrapped(control, (call, name) => (/^(get|list)/.test(name) ? maskedCall(call) : refusedCall(name))),
     data: wrapped(data, maskedCall),
+    deployments: wrapped(deployments, (_call, name) => refusedCall(name)),
     watch: wrapped(watch, maskedCall),
     explain: wrapped({ ...explain, explainTask: (...given) => explained(manager, ...given) }, maskedCall),
     operator: wrapped(operator, maskedCall),
@@ -86,7 +94,8 @@ function maskedManager(manager: Manager): MaskedManager {
         read.push(answer);
         return answer;
       });
-      return maskedAnswer(work({ control: noting, data, watch, explain, operator, paths, logs, tunnels, usage }), read);
+      const real = { control: noting, data, deployments, watch, explain, operator, paths, logs, tunnels, usage };
+      return maskedAnswer(work(real), read);
     },
   };
 }
@@ -136,6 +145,14 @@ function maskedStore(store: StoredObjects): StoredObjects {
       return { ...changes, take: () => masked(changes.take(), RULES) };
     },
   };
+}
+
+/** Only deployments keep their payload, and without the reasons, which quote errors. */
+function maskedResource(resource: Resource): Resource {
+  const deployment = deploymentIn(resource);
+  if (deployment === undefined) return masked(resource);
+  const services = deployment.services.map((service) => ({ ...service, reason: '' }));
+  return { ...masked(resource), payload: deploymentResource(masked({ ...deployment, services, reason: '' })).payload };
 }
 
 /** Keeps only what the pages show: masking the specs of thousands of tasks would delay the first page. */

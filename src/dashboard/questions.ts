@@ -1,8 +1,15 @@
-import { addressUsageIn, addressUsageQuestion, type ExplainTaskResponse, type Network } from '../api/index.js';
+import {
+  addressUsageIn,
+  addressUsageQuestion,
+  isStockOrOlder,
+  type ExplainTaskResponse,
+  type Network,
+} from '../api/index.js';
 import { Code, errorText, formatSubnet, isSwarmError } from '../base/index.js';
 import { oneTaskFacts, serviceFacts } from './facts.js';
-import { CALL_TIMEOUT_MS, type Manager } from './manager.js';
+import { CALL_TIMEOUT_MS, callOf, type Manager } from './manager.js';
 import type { Explanation, NetworksDetail, ServiceDetail, TaskDetail } from './model/details.js';
+import { withSocket } from './model/text.js';
 
 /** Maximum number of nodes listed for a waiting task. */
 const NODES_MAX = 200;
@@ -18,7 +25,12 @@ export async function serviceDetail(
 }
 
 /** The manager's data on a task, and why the task is in its state. */
-export async function taskDetail(manager: Manager, id: string, signal: AbortSignal): Promise<TaskDetail> {
+export async function taskDetail(
+  manager: Manager,
+  id: string,
+  signal: AbortSignal,
+  socket?: string,
+): Promise<TaskDetail> {
   const call = { signal, timeoutMs: CALL_TIMEOUT_MS };
   const [{ task }, told] = await Promise.all([
     manager.control.getTask({ taskId: id }, call),
@@ -27,7 +39,15 @@ export async function taskDetail(manager: Manager, id: string, signal: AbortSign
       (error: unknown) => ({ unexplained: whyUnexplained(error) }),
     ),
   ]);
-  return { ...told, facts: task === undefined ? [] : oneTaskFacts(task) };
+  if (task === undefined) return { ...told, facts: [] };
+  const isReachable = 'explanation' in told && task.nodeId !== '' && (await isOurs(manager, task.nodeId, signal));
+  return { ...told, facts: oneTaskFacts(task, isReachable ? withSocket('swarmctl', socket) : undefined) };
+}
+
+/** False for a node that has been removed. */
+async function isOurs({ control }: Manager, nodeId: string, signal: AbortSignal): Promise<boolean> {
+  const { nodes } = await control.listNodes({ filters: { idPrefixes: [nodeId] } }, callOf({ signal }));
+  return nodes.some((node) => node.id === nodeId && !isStockOrOlder(node));
 }
 
 function explanationOf({ summary, reasons, nodes }: ExplainTaskResponse): Explanation {

@@ -4,6 +4,7 @@ import { checkPaths, dismiss, readFindings } from '../manager/findings/index.js'
 import type { ActionContext } from './action-context.js';
 import { ACTION_TARGETS, parseAction, perform, planAction } from './actions.js';
 import { cronJobRows } from './cron-jobs.js';
+import { deploymentRows } from './deployments.js';
 import type { Feed } from './feed.js';
 import { bodyOf, events, json, packedJson } from './http.js';
 import { logEvents, parseLogQuery } from './logs.js';
@@ -43,10 +44,11 @@ export const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
   ['GET /picture', { role: 'view', answer: picture }],
   ['GET /live', { role: 'view', answer: live }],
   ['GET /service', { role: 'view', answer: aboutOne(serviceDetail) }],
-  ['GET /task', { role: 'view', answer: aboutOne(taskDetail) }],
+  ['GET /task', { role: 'view', answer: task }],
   ['GET /networks', { role: 'view', answer: aboutAll(networksDetail) }],
   ['GET /stacks', { role: 'view', answer: aboutAll(stackRows) }],
   ['GET /stack', { role: 'view', answer: aboutOne(stackDetail) }],
+  ['GET /deployments', { role: 'view', answer: aboutOne(deploymentRows) }],
   ['GET /cron', { role: 'view', answer: aboutOne(cronJobRows) }],
   ['GET /secrets', { role: 'view', answer: aboutAll(secretRows) }],
   ['GET /configs', { role: 'view', answer: aboutAll(configRows) }],
@@ -95,6 +97,10 @@ function aboutOne(
 
 function aboutAll(question: (manager: MaskedManager, signal: AbortSignal) => Promise<object>): Route['answer'] {
   return async ({ request, manager }) => json(await question(manager(), request.signal));
+}
+
+async function task({ request: { query, signal }, manager, options }: Asked): Promise<HttpResponse> {
+  return json(await taskDetail(manager(), query.get('id') ?? '', signal, options.socket));
 }
 
 async function volumes({ request, manager, feed }: Asked): Promise<HttpResponse> {
@@ -160,7 +166,9 @@ async function paths({ request, manager }: Asked): Promise<HttpResponse> {
 
 async function contextOf(asked: Asked, action: Action): Promise<ActionContext> {
   const manager = await allowAction(asked, action, asked.manager());
-  return { manager, swarm: asked.feed.swarm, socket: asked.options.socket, signal: asked.request.signal };
+  const { session, feed, options, clock, request } = asked;
+  const actor = { name: session.name, isUser: session.pass !== undefined };
+  return { manager, actor, swarm: feed.swarm, socket: options.socket, nowMs: clock.nowMs(), signal: request.signal };
 }
 
 function targetOf(action: Action): string {

@@ -7,6 +7,7 @@ import {
   PortConfig_Protocol,
   PortConfig_PublishMode,
   privateAddressOf,
+  privatePortsOf,
   RaftMemberStatus_Reachability,
   stackOf,
   taskState,
@@ -24,6 +25,7 @@ import {
 import { joinHostPort } from '../base/index.js';
 import { isCronJob, runOf, serviceProblem } from '../manager/automation/index.js';
 import type { Kind, NetworkRow, NodeRow, Rows, ServiceMode, ServiceRow, TaskRow, UpdateState } from './model/rows.js';
+import { asksTheSame, standingFor } from './real-specs.js';
 
 /** Maximum length of an error in a row; the task's page shows all of it. */
 const ERROR_LENGTH_MAX = 300;
@@ -65,7 +67,7 @@ export function rowOf(object: Described, before?: Rows[Kind]): Rows[Kind] | unde
     case 'docker.swarmkit.v1.Node':
       return nodeRow(object, before as NodeRow | undefined);
     case 'docker.swarmkit.v1.Service':
-      return serviceRow(object);
+      return serviceRow(object, before as ServiceRow | undefined);
     case 'docker.swarmkit.v1.Task':
       return taskRow(object, before as TaskRow | undefined);
     case 'docker.swarmkit.v1.Network':
@@ -97,21 +99,20 @@ export function nodeRow(node: Node, before?: NodeRow): NodeRow {
   };
 }
 
-export function serviceRow(service: Service): ServiceRow {
-  const { spec, updateStatus, endpoint, jobStatus, previousSpec } = service;
+export function serviceRow(service: Service, before?: ServiceRow): ServiceRow {
+  const { spec, updateStatus, jobStatus, previousSpec } = service;
   const runtime = spec?.task?.runtime;
   const update = updateStatus === undefined ? undefined : UPDATE_STATES[updateStatus.state];
   const iteration = jobStatus?.jobIteration?.index;
   const wait = updateWait(service);
   const endedMs = msFromTimestamp(updateStatus?.completedAt);
   const wrongLabel = serviceProblem(spec);
-  return {
+  return standingFor(service, {
     id: service.id,
     name: nameOf(service),
     image: runtime?.case === 'container' ? runtime.value.image : '',
     ...modeOf(spec),
-    changedMs: msFromTimestamp(service.meta?.updatedAt),
-    version: Number(service.specVersion?.index ?? 0n),
+    ...lastChange(service, before),
     ...(iteration === undefined ? {} : { iteration: Number(iteration) }),
     ...(update === undefined
       ? {}
@@ -124,12 +125,34 @@ export function serviceRow(service: Service): ServiceRow {
             ...(wait === undefined ? {} : { waits: wait.text }),
           },
         }),
-    ports: (endpoint?.ports ?? spec?.endpoint?.ports ?? []).map(portText),
+    ports: portsOf(service),
     networks: serviceNetworks(spec).map(({ target }) => target),
     ...labelFields(service),
     ...(previousSpec === undefined ? {} : { hasPrevious: true }),
     ...(wrongLabel === undefined ? {} : { wrongLabel }),
-  };
+  });
+}
+
+/** `docker stack deploy` writes every service anew. The service then no longer tells when it really changed. */
+function lastChange(service: Service, before?: ServiceRow): Pick<ServiceRow, 'version' | 'changedMs' | 'isRewritten'> {
+  const version = Number(service.specVersion?.index ?? 0n);
+  const isKnown = before?.version === version;
+  const isRewritten = isKnown ? before.isRewritten === true : asksTheSame(service, before);
+  const changedMs = isKnown || isRewritten ? (before?.changedMs ?? 0) : msFromTimestamp(service.meta?.updatedAt);
+  return { version, changedMs, ...(isRewritten && { isRewritten }) };
+}
+
+/** With those that are published on one address only. */
+export function portsOf({ spec, endpoint }: Service): readonly string[] {
+  const own = privatePortsOf(spec?.task).map(({ address, publishedPort, targetPort, protocol }) => {
+    const outer = publishedPort === 0 ? `a free port of ${address}` : joinHostPort(address, publishedPort);
+    return `${outer} → ${targetText(targetPort, protocol)} on its node`;
+  });
+  return [...(endpoint?.ports ?? spec?.endpoint?.ports ?? []).map(portText), ...own];
+}
+
+function targetText(port: number, protocol: PortConfig_Protocol): string {
+  return `${port}/${(PortConfig_Protocol[protocol] ?? 'tcp').toLowerCase()}`;
 }
 
 function labelFields(service: Service): Pick<ServiceRow, 'labels' | 'stack' | 'isCron' | 'run'> {
@@ -166,8 +189,7 @@ export function portText(port: PortConfig): string {
   const { publishedPort, targetPort, protocol, publishMode } = port;
   const address = privateAddressOf(port);
   const outer = address === undefined ? publishedPort : joinHostPort(address, publishedPort);
-  const target = `${targetPort}/${(PortConfig_Protocol[protocol] ?? 'tcp').toLowerCase()}`;
-  const published = `${outer || 'a free port'} → ${target}`;
+  const published = `${outer || 'a free port'} → ${targetText(targetPort, protocol)}`;
   return publishMode === PortConfig_PublishMode.HOST ? `${published} on its node` : published;
 }
 

@@ -1,10 +1,19 @@
 import { createHash } from 'node:crypto';
 
-import { msFromTimestamp, STACK_ROLLBACK_LABEL, type Service } from '../api/index.js';
+import {
+  deployedBy,
+  isFinished,
+  msFromTimestamp,
+  sameProgram,
+  STACK_ROLLBACK_LABEL,
+  stackOf,
+  type Service,
+} from '../api/index.js';
 import {
   askByLabel,
   asRemembered,
   defaultTarget,
+  isTooLargeToRecord,
   nameOf,
   noRevisions,
   planRestore,
@@ -18,18 +27,22 @@ import {
   type StackRevision,
 } from '../manager/automation/index.js';
 import { checkVersion, needOurLeader, serviceOf, versionOf, type ActionContext } from './action-context.js';
-import { callOf, isLeaderOurs, type Manager } from './manager.js';
+import { callOf, isLeaderOurs, unlessUnknown, type Manager } from './manager.js';
 import type { MaskedManager } from './mask.js';
 import type { Action, Plan } from './model/details.js';
 import type { StackDetail, StackRow } from './model/inventory.js';
 import { names, shellWord, withSocket } from './model/text.js';
 import { shortened } from './plan-steps.js';
+import { asksTheSame } from './real-specs.js';
 import { specChanges } from './spec-changes.js';
 
 type Rollback = Extract<Action, { readonly kind: 'rollback-stack' }>;
 
 /** Lines of a plan. A stack may have 200 services. */
 const STEPS_MAX = 400;
+
+/** The record of a deployment takes 200 characters. */
+const ACTOR_LENGTH_MAX = 128;
 
 export function stackRows(manager: MaskedManager, signal: AbortSignal): Promise<readonly StackRow[]> {
   return manager.unmasked(async ({ control }) =>
@@ -105,11 +118,15 @@ export async function planStackRollback({ stack: name, revision }: Rollback, con
     ];
     const doubt =
       target.state === 'failed' ? 'has failed' : target.hasRun ? 'has run only briefly' : 'has never run completely';
+    const running = stack.deployments.filter((one) => !isFinished(one));
     return {
       title: `Roll ${name} back to revision ${revision}`,
       command: withSocket(`swarmctl stack rollback ${shellWord(name)} --to ${revision}`, context.socket),
       steps: steps.length === 0 ? ['nothing would change'] : shortened(steps, STEPS_MAX),
-      warnings: target.state === 'good' ? [] : [`revision ${revision} ${doubt}`],
+      warnings: [
+        ...(target.state === 'good' ? [] : [`revision ${revision} ${doubt}`]),
+        ...running.map((one) => `this takes over from the deployment by ${deployedBy(one) || 'somebody'}`),
+      ],
       version: stackVersion(stack),
     };
   });
@@ -119,8 +136,40 @@ export async function rollStackBack(action: Rollback, version: string, context: 
   const access = { ...context.manager, call: callOf(context) };
   const stack = await readStack(access, action.stack);
   checkVersion(stackVersion(stack), version);
-  const wish = { label: STACK_ROLLBACK_LABEL, value: String(rollbackTarget(stack, action.revision).number) };
+  const target = rollbackTarget(stack, action.revision);
+  if (!isTooLargeToRecord(planRestore(stack.names, target, stack.services))) {
+    const request = { stack: stack.name, revision: target.number, ...inNameOf(context, version) };
+    if (await context.manager.deployments.rollbackStack(request, access.call).catch(unlessUnknown)) return;
+  }
+  const wish = { label: STACK_ROLLBACK_LABEL, value: String(target.number) };
   await askByLabel(access, () => serviceOf({ service: stack.services[0]?.id ?? '' }, context), wish);
+}
+
+/** The leader judges the rollback by the role of the user. A link has a name, but no user. */
+function inNameOf({ actor: { name, isUser }, nowMs }: ActionContext<Manager>, version: string) {
+  const id = createHash('sha256').update(`${name} ${nowMs} ${version}`).digest('hex');
+  const account = `${name.replace(/\p{Cc}/gu, ' ').slice(0, ACTOR_LENGTH_MAX)} (dashboard)`;
+  return { user: isUser ? name : '', order: { id, account } };
+}
+
+/** Why the previous spec of a service may not be what the user wants back, and which revision of its stack may be. */
+export async function rollbackDoubts(service: Service, context: ActionContext<Manager>): Promise<readonly string[]> {
+  const same = asksTheSame(service) ? ['its last update changed nothing, so its previous spec is the present one'] : [];
+  const name = stackOf(service.spec);
+  if (name === undefined) return same;
+  const stack = await readStack({ control: context.manager.control, call: callOf(context) }, name);
+  const earlier = stack.revisions
+    .filter(({ hasRun }) => hasRun)
+    .map((revision) => ({
+      number: revision.number,
+      task: servicesIn(revision).find((each) => nameOf(each) === nameOf(service))?.spec?.task,
+    }));
+  const other = earlier.findLast(({ task }) => task !== undefined && !sameProgram(task, service.spec?.task));
+  const hasRun = earlier.some(({ task }) => sameProgram(task, service.previousSpec?.task));
+  if (other === undefined || (hasRun && same.length === 0)) return same;
+  const command = withSocket(`swarmctl stack rollback ${shellWord(name)} --to ${other.number}`, context.socket);
+  const [doubt = 'its previous spec is in no revision that has run'] = same;
+  return [`${doubt}; for its last other version that ran, roll its stack back: ${command}`];
 }
 
 function stackVersion({ services }: Stack): string {

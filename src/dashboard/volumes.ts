@@ -98,7 +98,12 @@ function namedRow(name: string, uses: readonly Use[], swarm: Swarm): VolumeRow {
     const row = swarm.services.get(service.id);
     return row === undefined ? [] : swarm.summary(row).slots;
   });
-  const nodes = [...new Set(slots.map(({ present }) => present.node))].filter((id) => id !== '');
+  // While a task waits for a node, the data are where the one before it ran.
+  const nodes = [
+    ...new Set(
+      slots.flatMap(({ present, earlier }) => [present, ...earlier].find(({ node }) => node !== '')?.node ?? []),
+    ),
+  ];
   return { id: `named ${name}`, name, driver: [...new Set(drivers)].join(', '), services: usersOf(uses), nodes };
 }
 

@@ -18,6 +18,7 @@ import { SILENT_LOGGER, type Clock, type Random } from '../base/index.js';
 import { LONE_LEADER_STATUS } from '../consensus/group/index.js';
 import { Automation } from '../manager/automation/index.js';
 import { checkStored, controlService } from '../manager/control-api/index.js';
+import { createDeployments } from '../manager/manager-services.js';
 import { createPlanning, type Planning } from '../manager/planning.js';
 import { WatchServer } from '../manager/watch-api/index.js';
 import { LocalChannel } from '../rpc/index.js';
@@ -32,6 +33,8 @@ export class StoredSwarm {
   readonly store: MemoryStore;
   readonly manager: Manager;
   readonly channel: LocalChannel;
+  /** Not in `manager`, which so stands for a leader without deployments. */
+  readonly deployments: Manager['deployments'];
   readonly #clock: Clock;
   readonly #planning: Planning;
 
@@ -62,6 +65,8 @@ export class StoredSwarm {
     );
     this.channel = new LocalChannel([control, watch.service(), planning.explain.service()], () => undefined);
     this.manager = managerAt(this.channel, this.store);
+    const deployments = createDeployments({ ...deps, automation, readBarrier: async () => undefined });
+    this.deployments = managerAt(new LocalChannel([deployments.service()], () => undefined)).deployments;
   }
 
   /** Runs the scheduler, which plans need. */

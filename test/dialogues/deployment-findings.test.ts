@@ -35,7 +35,9 @@ async function deploy(images: Images, labels = {}, time = '1m'): Promise<void> {
 /** As a manager that has just started sees them. */
 function findings(): Promise<readonly Finding[]> {
   const { store, clock } = dialogue.world;
-  return dialogue.world.wait(new FindingsWatch({ store, clock, log: SILENT_LOGGER, examine: async () => [] }).list(NEVER));
+  return dialogue.world.wait(
+    new FindingsWatch({ store, clock, log: SILENT_LOGGER, examine: async () => [] }).list(NEVER),
+  );
 }
 
 async function codes(): Promise<readonly string[]> {

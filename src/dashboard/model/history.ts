@@ -1,8 +1,10 @@
-import type { HistoryEvent, Kind, NodeRow, Rows, ServiceRow, TaskRow } from './rows.js';
+import type { HistoryEvent, Kind, NodeRow, Rows, ServiceRow, TaskRow, UpdateState } from './rows.js';
 import type { Swarm } from './swarm.js';
 import { kindOf } from './task-kind.js';
 import { imageName } from './text.js';
 import { nodeHref, reasonOf, serviceHref, taskHref, taskLabel } from './verdict.js';
+
+const ROLLBACKS: readonly (UpdateState | undefined)[] = ['rolling-back', 'rollback-paused', 'rolled-back'];
 
 /** A change of one object. `before` is absent if it was created, or if its earlier state is not known. */
 export interface Change<K extends Kind = Kind> {
@@ -30,6 +32,11 @@ export function historyEventsOf(swarm: Swarm, change: Change): readonly HistoryE
   }
 }
 
+/** @param version of the service's spec; undefined for its removal. */
+export function changeKey(serviceId: string, version: number | bigint | undefined): string {
+  return `${serviceId} ${version ?? 'removed'}`;
+}
+
 function ofTask(swarm: Swarm, { before, after, service }: Change<'task'>): readonly HistoryEvent[] {
   if (after === undefined || !hasFailed(after) || (before !== undefined && hasFailed(before))) return [];
   const node = swarm.nodes.get(after.node)?.name;
@@ -46,12 +53,15 @@ function ofService({ before, after, isCreated, atMs }: Change<'service'>): reado
   const service = after ?? before;
   // Runs come and go all day, and would push out everything else.
   if (service === undefined || service.run !== undefined) return [];
+  // The rollback of a service returns to an earlier version, and is no part of the deployment that made that.
+  const isOwn = service.stack === undefined || ROLLBACKS.includes(after?.update?.state);
   const told = (text: string, tone: HistoryEvent['tone'] = 'note', reason = ''): HistoryEvent => ({
     atMs,
     tone,
     text: `${service.name} ${text}`,
     ...(reason === '' ? {} : { reason }),
     ...(after === undefined ? {} : { href: serviceHref(service) }),
+    ...(isOwn ? {} : { change: changeKey(service.id, after?.version) }),
   });
   if (after === undefined) return [told('was removed')];
   if (isCreated) return [told('was created')];
@@ -67,7 +77,7 @@ function differences(before: ServiceRow, after: ServiceRow): readonly string[] {
     before.image === after.image ? '' : `changed from ${imageName(before.image)} to ${imageName(after.image)}`,
     before.replicas === after.replicas ? '' : `was scaled from ${before.replicas} to ${after.replicas}`,
   ].filter((text) => text !== '');
-  return found.length === 0 && before.version !== after.version ? ['was changed'] : found;
+  return found.length === 0 && before.version !== after.version && after.isRewritten !== true ? ['was changed'] : found;
 }
 
 function updateStep({ update }: ServiceRow): readonly (readonly [string, HistoryEvent['tone'], string])[] {

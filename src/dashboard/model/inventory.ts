@@ -24,6 +24,37 @@ export interface StackDetail {
   readonly note?: string;
 }
 
+export interface DeploymentRow {
+  readonly number: number;
+  /** `updates` are single changes that came close together, as from `docker stack deploy`. */
+  readonly origin: 'deploy' | 'updates' | 'rollback' | 'new data';
+  readonly state: 'running' | 'succeeded' | 'failed' | 'overtaken';
+  /** Texts are empty, and numbers 0, if they are unknown or do not apply. */
+  readonly by: string;
+  readonly commit: string;
+  readonly startedMs: number;
+  readonly endedMs: number;
+  /** Why it ended, unless its services tell that. */
+  readonly reason: string;
+  /** The revision that it made, and the one that undoes it. */
+  readonly revision: number;
+  readonly wayBack: number;
+  /** In the order in which they start. */
+  readonly services: readonly DeployedRow[];
+}
+
+/** A service in a deployment. It stays as it was when the deployment ended. */
+export interface DeployedRow {
+  readonly name: string;
+  readonly isJob: boolean;
+  readonly change: 'unchanged' | 'new' | 'changed' | 'runs again' | 'removed';
+  readonly state: 'working' | 'waiting' | 'stalled' | 'done' | 'failed' | 'held back' | 'overtaken';
+  readonly summary: string;
+  readonly reason: string;
+  /** The task whose log may explain a failure. */
+  readonly task?: string;
+}
+
 export interface RunRow {
   readonly name: string;
   readonly startedMs: number;

@@ -34,7 +34,10 @@ export interface ServiceRow {
   readonly mode: ServiceMode;
   /** Number of tasks of a replicated service or job. 0 for global ones, which run a task on each suitable node. */
   readonly replicas: number;
+  /** 0 if that is not known. */
   readonly changedMs: number;
+  /** Whether this version asks for the same as the one before. */
+  readonly isRewritten?: boolean;
   /** Version of the spec for new tasks. */
   readonly version: number;
   /** Number of the job's current run. */
@@ -184,6 +187,10 @@ export interface HistoryEvent {
   readonly href?: string;
   /** How often it happened, if more than once; `atMs` is the last time. */
   readonly times?: number;
+  /** Names the change of a stack's service that it tells of, which may be part of a deployment. */
+  readonly change?: string;
+  /** Set if it tells of a deployment. It replaces its own earlier entry, and those of these changes. */
+  readonly deployment?: { readonly id: string; readonly changes: readonly string[] };
 }
 
 /**

@@ -16,17 +16,38 @@ const NO_TASKS: ReadonlyMap<string, TaskRow> = new Map();
 /** The oldest are dropped first. */
 const EVENTS_MAX = 500;
 
-/** What happened, oldest first. A task that fails again and again has one entry, so that it does not hide the rest. */
+/**
+ * What happened, oldest first. A task that fails again and again has one entry, so that it does not hide the rest, and
+ * so has a deployment with all its changes.
+ */
 export function extended(history: readonly HistoryEvent[], more: readonly HistoryEvent[]): readonly HistoryEvent[] {
-  const entries = new Map(history.map((event) => [event.text, event]));
+  const entries = new Map(history.map((event) => [entryKey(event), event]));
   for (const event of more) {
-    const before = entries.get(event.text);
+    const key = entryKey(event);
+    const before = event.deployment === undefined ? entries.get(key) : undefined;
     // Entries of a map keep their place, unless they are deleted first.
-    entries.delete(event.text);
+    entries.delete(key);
     const times = (event.times ?? 1) + (before?.times ?? (before === undefined ? 0 : 1));
-    entries.set(event.text, times === 1 ? event : { ...event, times });
+    entries.set(key, times === 1 ? event : { ...event, times });
   }
-  return [...entries.values()].slice(-EVENTS_MAX);
+  const all = [...entries.values()];
+  const deployed = new Set(all.flatMap(({ deployment }) => deployment?.changes ?? []));
+  return withDeploymentsInPlace(all.filter(({ change = '' }) => !deployed.has(change))).slice(-EVENTS_MAX);
+}
+
+/** Old deployments arrive late. The other entries keep their order, because some have the time of a node's clock. */
+function withDeploymentsInPlace(events: readonly HistoryEvent[]): readonly HistoryEvent[] {
+  const due = events.filter(({ deployment }) => deployment !== undefined).sort((a, b) => a.atMs - b.atMs);
+  const merged: HistoryEvent[] = [];
+  for (const event of events.filter(({ deployment }) => deployment === undefined)) {
+    const later = due.findIndex(({ atMs }) => atMs > event.atMs);
+    merged.push(...due.splice(0, later < 0 ? due.length : later), event);
+  }
+  return [...merged, ...due];
+}
+
+export function entryKey({ text, change = '', deployment }: HistoryEvent): string {
+  return deployment?.id ?? `${text} ${change}`;
 }
 
 /** The current state of the swarm, kept up to date by changes. The server and the page each have one. */

@@ -2,6 +2,7 @@ import type { JSX } from 'preact';
 
 import { fits, parseFilter } from '../model/filter.js';
 import type { HistoryEvent } from '../model/rows.js';
+import { entryKey } from '../model/swarm.js';
 import { dateText } from '../model/text.js';
 import { breakable, Mark, Nothing, Since, type ViewProps } from './parts.js';
 import { Table, type Column } from './table.js';
@@ -19,7 +20,7 @@ export function History({ swarm, nowMs, filter }: ViewProps & { readonly filter:
     { title: 'When', cell: ({ atMs }) => <Since atMs={atMs} nowMs={nowMs} /> },
     { title: 'Time', class: 'wide', cell: ({ atMs }) => dateText(atMs) },
   ];
-  return <Table label="History" columns={columns} rows={rows} keyOf={({ text }) => text} wraps />;
+  return <Table label="History" columns={columns} rows={rows} keyOf={entryKey} wraps />;
 }
 
 export function What({ event: { tone, text, href, times } }: { readonly event: HistoryEvent }): JSX.Element {

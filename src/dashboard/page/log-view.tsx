@@ -76,7 +76,7 @@ export function LogView(props: {
 
 function Row({ line, name }: { readonly line: LogLine; readonly name: string | undefined }): JSX.Element {
   return (
-    <div class={line.isError === true ? 'line error' : 'line'}>
+    <div class={line.isError === true ? 'line stderr' : 'line'}>
       <time title={dateText(line.atMs)}>{timeOf(line.atMs)}</time>
       {name !== undefined && <b class={`hue${hueOf(line.task)}`}>{name}</b>}
       <span>{plainLine(line.text)}</span>

@@ -1,6 +1,7 @@
 import type { JSX } from 'preact';
 
 import { listedServices } from '../model/service-state.js';
+import { entryKey } from '../model/swarm.js';
 import { isWanted, kindOf } from '../model/task-kind.js';
 import { number, withSocket } from '../model/text.js';
 import { underWay } from '../model/verdict.js';
@@ -118,7 +119,7 @@ function Lately({ swarm, nowMs }: ViewProps): JSX.Element {
       </h2>
       <ul class="lately">
         {lately.toReversed().map((event) => (
-          <li key={event.text}>
+          <li key={entryKey(event)}>
             <Since atMs={event.atMs} nowMs={nowMs} />
             <span>
               <What event={event} />

@@ -1,13 +1,17 @@
 import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
 
+import type { LogLine } from '../model/details.js';
 import { fits, parseFilter } from '../model/filter.js';
 import type { RevisionRow, StackDetail, StackRow } from '../model/inventory.js';
 import { stackHref } from '../model/route.js';
 import type { ServiceRow } from '../model/rows.js';
-import { listedServices, serviceKind } from '../model/service-state.js';
+import { listedServices, runsOf, serviceKind } from '../model/service-state.js';
 import { count } from '../model/text.js';
-import type { Problem } from '../model/verdict.js';
+import { taskLabel, type Problem } from '../model/verdict.js';
 import { Asked } from './asked.js';
+import { EarlierDeployments, LastDeployment, useDeployments } from './deployments.js';
+import { LogView } from './log-view.js';
 import {
   breakable,
   shownHere,
@@ -25,6 +29,10 @@ import { ServiceTable } from './services.js';
 import { Table, type Column } from './table.js';
 
 const REVISION_TONES = { new: 'note', good: 'ok', failed: 'failed' } as const;
+
+/** Lines per task at the start of the log. With more tasks than the second number, it is read only on request. */
+const LOG_LINES = 30;
+const LOG_TASKS_MAX = 200;
 
 interface Standing {
   readonly services: readonly ServiceRow[];
@@ -88,16 +96,24 @@ function revisionText({ present, revisions }: StackRow): string {
 }
 
 export function Stack(props: ObjectProps): JSX.Element {
-  const { swarm, nowMs, name, canAct } = props;
-  const { services, problems, tone } = standingOf(name, listedServices(swarm), props);
-  if (services.length === 0) {
+  const { swarm, name } = props;
+  const standing = standingOf(name, listedServices(swarm), props);
+  if (standing.services.length === 0) {
     return (
       <Empty title={`There is no stack “${name}”`}>
         <a href="#/stacks">All stacks</a>
       </Empty>
     );
   }
-  const stamp = services.map(({ version }) => version).join();
+  return <PresentStack key={name} {...props} {...standing} />;
+}
+
+function PresentStack(props: ObjectProps & Standing): JSX.Element {
+  const { swarm, nowMs, name, canAct, services, problems, tone } = props;
+  const news = swarm.history.findLast(({ deployment, href }) => deployment !== undefined && href === stackHref(name));
+  const stamp = [news?.atMs, ...services.map(({ version }) => version)].join();
+  const deployments = useDeployments(name, stamp);
+  const [last, ...earlier] = typeof deployments === 'string' ? [] : deployments;
   return (
     <>
       <header class="object">
@@ -106,12 +122,42 @@ export function Stack(props: ObjectProps): JSX.Element {
         <p>a stack of {count(services.length, 'service')}</p>
       </header>
       <Problems problems={shownHere(problems, stackHref(name))} {...{ swarm, nowMs, canAct }} />
+      {typeof deployments === 'string' && <p class="notice">Its deployments cannot be read: {deployments}</p>}
+      {last !== undefined && <LastDeployment {...props} deployment={last} />}
+      <h2>Services now</h2>
       <ServiceTable {...props} services={services} />
+      <StackLog {...props} />
       <h2>Revisions</h2>
-      <Asked key={name} path={`/stack?id=${encodeURIComponent(name)}`} stamp={stamp}>
+      <Asked path={`/stack?id=${encodeURIComponent(name)}`} stamp={`${stamp} ${last?.state} ${last?.revision}`}>
         {(detail: StackDetail) => <Revisions {...props} {...detail} />}
       </Asked>
+      <EarlierDeployments {...props} deployments={earlier} />
     </>
+  );
+}
+
+function StackLog({ swarm, name, services }: ObjectProps & Standing): JSX.Element {
+  // Stock leaders do not know that the log of a cron job is that of its runs.
+  const ids = services.flatMap((row) => [row, ...runsOf(swarm, row)]).map(({ id }) => id);
+  const [isShown, setShown] = useState(
+    ids.reduce((sum, id) => sum + swarm.tasksOfService(id).size, 0) <= LOG_TASKS_MAX,
+  );
+  const nameOf = ({ task: id }: LogLine): string => {
+    const task = swarm.tasks.get(id);
+    const label = task === undefined ? id.slice(0, 8) : taskLabel(swarm, task);
+    return label.startsWith(`${name}_`) ? label.slice(name.length + 1) : label;
+  };
+  return (
+    <section aria-label="Log of the stack">
+      <h2>Log</h2>
+      {isShown ? (
+        <LogView services={[...new Set(ids)].sort()} tail={LOG_LINES} nameOf={nameOf} isShort />
+      ) : (
+        <button type="button" onClick={() => setShown(true)}>
+          Show the log of all tasks
+        </button>
+      )}
+    </section>
   );
 }
 

@@ -175,7 +175,10 @@ test("an admin's bind mount cannot be kept, entered or brought back", async () =
     return world.visit('POST /do', cookie, { action, version });
   };
   expect(await click({ kind: 'rollback', service })).toMatchObject(refusal('previous spec'));
-  expect(await click({ kind: 'rollback-stack', stack: 'shop', revision: 1 })).toMatchObject(refusal('revision 1'));
+  for (const { deployments } of [world.manager, world.swarm]) {
+    world.manager = { ...world.manager, deployments };
+    expect(await click({ kind: 'rollback-stack', stack: 'shop', revision: 1 })).toMatchObject(refusal('revision 1'));
+  }
   expect(await click({ kind: 'restart', service })).toMatchObject({ status: 204 });
   expect(await update(world, 'deploy', spec(), '&rollback=previous')).toMatchObject({ status: 200 });
 });

@@ -24,7 +24,7 @@ export {
 } from './stacks/read-stacks.js';
 export { referencedIds, referencesOf, withReferences, type Names } from './references.js';
 export { runResult } from './cron/run-result.js';
-export { defaultTarget, planRestore, type RestorePlan } from './stacks/stack-restore.js';
+export { defaultTarget, isTooLargeToRecord, planRestore, type RestorePlan } from './stacks/stack-restore.js';
 export {
   asRemembered,
   markRevision,
@@ -40,6 +40,7 @@ export { deployedService } from './stacks/deployment-records.js';
 export { finishWriting, startWriting } from './stacks/whole-deployments.js';
 export { digestOf } from './stacks/stack-deployments.js';
 export { runningMs } from './stacks/stack-health.js';
+export { haveSameMeaning } from './stacks/same-meaning.js';
 export { stackSettings } from './stacks/stack-settings.js';
 export { stackFindings } from './stacks/stack-findings.js';
 export { EMPTY_DATA_WARNING, payloadFindings, payloadLabelWarning } from './payloads/payload-findings.js';

@@ -73,7 +73,14 @@ export function judgeService(facts: ServiceFacts, before: Shortage | undefined):
   const isCalm = (task: Task): boolean => hasEnded(task) || (isWanted(task) && taskState(task) === TaskState.RUNNING);
   const isQuiet = nowMs - changedMs(facts) >= LACK_MS && tasks.every(isCalm);
   return {
-    finding: worst && { id: `service:${subject}`, severity: 'warning', subject, serviceId: service.id, ...worst, ...causes(facts) },
+    finding: worst && {
+      id: `service:${subject}`,
+      severity: 'warning',
+      subject,
+      serviceId: service.id,
+      ...worst,
+      ...causes(facts),
+    },
     shortage,
     isFinal: worst === undefined && shortage === undefined && isQuiet,
   };

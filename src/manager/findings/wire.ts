@@ -33,7 +33,10 @@ function shortened(findings: readonly Finding[]): readonly Finding[] {
 
 export function findingsResponse(findings: readonly Finding[]): ListFindingsResponse {
   return create(ListFindingsResponseSchema, {
-    findings: shortened(findings).map(({ sinceMs, follows: _follows, covers: _covers, ...texts }) => ({ ...texts, since: timestampFromMs(sinceMs) })),
+    findings: shortened(findings).map(({ sinceMs, follows: _follows, covers: _covers, ...texts }) => ({
+      ...texts,
+      since: timestampFromMs(sinceMs),
+    })),
   });
 }
 

@@ -3,4 +3,5 @@ export { guardedControl, guardedLogs, guardedTunnels, refusingClient } from './g
 export { ManagerUsers, type ControlClient, type ManagerUsersDeps } from './manager-users.js';
 export type { Pass } from './passes.js';
 export { needsRole } from './refusal.js';
+export { hiddenDeployment } from './shown-resources.js';
 export { permitsOf } from './permits.js';

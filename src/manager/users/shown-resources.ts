@@ -8,8 +8,10 @@ import {
   type DeployedService,
   type Deployment,
   type Resource,
+  type Service,
+  type Task,
 } from '../../api/index.js';
-import { by, type ReadTransaction } from '../../store/index.js';
+import { by } from '../../store/index.js';
 import { CRON_RECORD_KIND, REVISION_KIND } from '../automation/index.js';
 import type { Guard } from './guard.js';
 
@@ -22,13 +24,23 @@ export function shownResource(guard: Guard, resource: Resource): Resource | unde
   const deployment = deploymentIn(resource);
   if (deployment === undefined) return undefined;
   if (guard.ownsStack(deployment.stack)) return resource;
-  const { payload } = deploymentResource(guard.swarm.store.view((tx) => hiddenDeployment(tx, deployment)));
-  return { ...resource, payload };
+  const hidden = guard.swarm.store.view((tx) =>
+    hiddenDeployment(
+      { serviceOf: (id) => tx.get('service', id), tasksOf: (id) => tx.find('task', by.service(id)) },
+      deployment,
+    ),
+  );
+  return { ...resource, payload: deploymentResource(hidden).payload };
+}
+
+interface Quoted {
+  readonly serviceOf: (id: string) => Service | undefined;
+  readonly tasksOf: (serviceId: string) => readonly Task[];
 }
 
 /** Reasons quote the errors of tasks, and those may quote their specs. */
-function hiddenDeployment(tx: ReadTransaction, deployment: Deployment): Deployment {
-  const masks = new Map(deployment.services.map((one) => [one, maskOf(tx, one)]));
+export function hiddenDeployment(swarm: Quoted, deployment: Deployment): Deployment {
+  const masks = new Map(deployment.services.map((one) => [one, maskOf(swarm, one)]));
   return {
     ...deployment,
     reason: [...masks.values()].reduce((text, mask) => mask(text), deployment.reason),
@@ -37,12 +49,12 @@ function hiddenDeployment(tx: ReadTransaction, deployment: Deployment): Deployme
 }
 
 /** Once the task that a reason may quote is gone, nobody knows what to hide, and so all of it is hidden. */
-function maskOf(tx: ReadTransaction, { serviceId, reason, endedTaskIds }: DeployedService): (text: string) => string {
+function maskOf(swarm: Quoted, { serviceId, reason, endedTaskIds }: DeployedService): (text: string) => string {
   if (reason === '') return (text) => text;
-  const [service, quoted] = [tx.get('service', serviceId), endedTaskIds.at(-1)];
-  if (service === undefined || (quoted !== undefined && tx.get('task', quoted) === undefined)) {
+  const [service, tasks, quoted] = [swarm.serviceOf(serviceId), swarm.tasksOf(serviceId), endedTaskIds.at(-1)];
+  if (service === undefined || (quoted !== undefined && !tasks.some(({ id }) => id === quoted))) {
     return (text) => text && HIDDEN;
   }
-  const specs = new Set(tx.find('task', by.service(serviceId)).map(({ spec }) => spec));
+  const specs = new Set(tasks.map(({ spec }) => spec));
   return textMask([service, ...specs], service.spec?.task);
 }

@@ -77,7 +77,12 @@ export function addDoctor(noun: Noun): void {
       ]);
       const known = kept ?? identified(diagnose(response, clock.nowMs()), clock.nowMs());
       const { findings: probed, ...paths } = await pathReport(session, response);
-      const findings = probed ? listedWith(known.filter((one) => !isPathFinding(one)), probed) : known;
+      const findings = probed
+        ? listedWith(
+            known.filter((one) => !isPathFinding(one)),
+            probed,
+          )
+        : known;
       const isWell = findings.every(({ severity }) => severity === 'note');
       await session.print(
         session.flags.json

@@ -16,6 +16,7 @@ import {
   askByLabel,
   nameOf,
   noRevisions,
+  isTooLargeToRecord,
   planRestore,
   presentRevision,
   readStack,
@@ -42,9 +43,6 @@ import { orUnsure } from '../stack/submit.js';
 import { parseCount } from '../values/amounts.js';
 import { addDailyCommands } from './stack-daily.js';
 import { addDeployCommand } from './stack-deploy.js';
-
-/** A rollback takes one transaction. With more services, that has no room for the record of a deployment. */
-const RECORDED_SERVICES_MAX = 180;
 
 interface RollbackFlags extends WaitFlags {
   readonly to?: string;
@@ -189,7 +187,7 @@ async function rollback(session: Session, name: string, flags: RollbackFlags, wo
   await session.print(restoreText(names, target, plan, prune));
   if (flags.dryRun === true) return;
   const request = { stack: name, revision: target.number, prune, order: await newOrder(session, world) };
-  const isLarge = plan.changed.length + plan.created.length + plan.kept.length > RECORDED_SERVICES_MAX;
+  const isLarge = isTooLargeToRecord(plan);
   const ask = () => patiently(session, () => session.deployments.rollbackStack(request, session.call));
   const accepted = isLarge
     ? undefined

@@ -103,6 +103,13 @@ export function wayBackOf(
   return { wayBack: target?.number ?? 0, wayBackPrunes: kept.some((service) => !isJob(service)) };
 }
 
+/** A rollback takes one transaction. With more services, that has no room for the record of a deployment. */
+const RECORDED_SERVICES_MAX = 180;
+
+export function isTooLargeToRecord({ changed, created, kept }: RestorePlan): boolean {
+  return changed.length + created.length + kept.length > RECORDED_SERVICES_MAX;
+}
+
 /** A refusal that trying again does not change. */
 export class CannotGoBack extends SwarmError {
   constructor(message: string) {
