@@ -51,6 +51,7 @@ export function parseAction(given: unknown): Action {
     kind,
     ...(target !== undefined && { [target]: fields[target] }),
     ...(kind === 'scale' && { replicas: wholeNumber('replicas', fields['replicas']) }),
+    ...(kind === 'rollback-stack' && fields['prune'] === true && { prune: true }),
     ...(kind === 'rollback-stack' && { revision: wholeNumber('revision', fields['revision']) }),
   } as Action;
 }

@@ -109,6 +109,7 @@ export function deploymentRow(deployment: Deployment, ranks: ReadonlyMap<string,
     reason: isExplained && (state === Deployment_State.FAILED || reason === HIDDEN) ? '' : readable(reason),
     revision,
     wayBack,
+    wayBackPrunes: deployment.wayBackPrunes,
     services: inOrder(services, ({ name }) => name, rankOf).map(deployedRow),
   };
 }

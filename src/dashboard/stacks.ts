@@ -105,7 +105,10 @@ function serviceChanges(stack: Stack, before: Service, after: Service): readonly
   return changes.map((change) => `${short}: ${change}`);
 }
 
-export async function planStackRollback({ stack: name, revision }: Rollback, context: ActionContext): Promise<Plan> {
+export async function planStackRollback(
+  { stack: name, revision, prune = false }: Rollback,
+  context: ActionContext,
+): Promise<Plan> {
   await needOurLeader(context, 'cannot roll stacks back');
   return context.manager.unmasked(async ({ control }) => {
     const stack = await readStack({ control, call: callOf(context) }, name);
@@ -114,14 +117,17 @@ export async function planStackRollback({ stack: name, revision }: Rollback, con
     const steps = [
       ...changed.flatMap(({ earlier, now }) => serviceChanges(stack, now, earlier)),
       ...created.map((service) => `${nameOf(service)} is recreated`),
-      ...kept.map((service) => `${nameOf(service)} stays, although the revision lacks it`),
+      ...kept.map((service) => `${nameOf(service)} ${prune ? 'is removed' : 'stays, although the revision lacks it'}`),
     ];
     const doubt =
       target.state === 'failed' ? 'has failed' : target.hasRun ? 'has run only briefly' : 'has never run completely';
     const running = stack.deployments.filter((one) => !isFinished(one));
     return {
       title: `Roll ${name} back to revision ${revision}`,
-      command: withSocket(`swarmctl stack rollback ${shellWord(name)} --to ${revision}`, context.socket),
+      command: withSocket(
+        `swarmctl stack rollback ${shellWord(name)} --to ${revision}${prune ? ' --prune' : ''}`,
+        context.socket,
+      ),
       steps: steps.length === 0 ? ['nothing would change'] : shortened(steps, STEPS_MAX),
       warnings: [
         ...(target.state === 'good' ? [] : [`revision ${revision} ${doubt}`]),
@@ -137,12 +143,14 @@ export async function rollStackBack(action: Rollback, version: string, context: 
   const stack = await readStack(access, action.stack);
   checkVersion(stackVersion(stack), version);
   const target = rollbackTarget(stack, action.revision);
-  if (!isTooLargeToRecord(planRestore(stack.names, target, stack.services))) {
-    const request = { stack: stack.name, revision: target.number, ...inNameOf(context, version) };
+  const [plan, prune] = [planRestore(stack.names, target, stack.services), action.prune === true];
+  if (!isTooLargeToRecord(plan)) {
+    const request = { stack: stack.name, revision: target.number, prune, ...inNameOf(context, version) };
     if (await context.manager.deployments.rollbackStack(request, access.call).catch(unlessUnknown)) return;
   }
   const wish = { label: STACK_ROLLBACK_LABEL, value: String(target.number) };
   await askByLabel(access, () => serviceOf({ service: stack.services[0]?.id ?? '' }, context), wish);
+  for (const { id } of prune ? plan.kept : []) await access.control.removeService({ serviceId: id }, access.call);
 }
 
 /** The leader judges the rollback by the role of the user. A link has a name, but no user. */

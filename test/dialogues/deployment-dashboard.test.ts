@@ -98,6 +98,17 @@ it('follows a deployment in start order, and goes back in the name of the viewer
   ]);
 });
 
+it('removes on the way back what the deployment has added', async () => {
+  await deploy({});
+  await deploy({ extra: 'crash' } as Images, '2m');
+  expect((await deployments())[0]).toMatchObject({ state: 'failed', wayBack: 1, wayBackPrunes: true });
+  const action = { kind: 'rollback-stack', stack: 'shop', revision: 1, prune: true } as const;
+  const { version, steps, command } = await plan(action);
+  expect([steps, command]).toEqual([['shop_extra is removed'], 'swarmctl stack rollback shop --to 1 --prune']);
+  await served.visit('POST /do', cookie, { action, version });
+  expect(stored('shop_extra')).toBeUndefined();
+});
+
 it('lists a deployment once, and beside it only the changes that users made', async () => {
   await deploy({});
   await run('service update shop_db --env PASSWORD=other', 'advance 30s');

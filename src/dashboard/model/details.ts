@@ -43,7 +43,7 @@ export type Action =
   | { readonly kind: 'rollback'; readonly service: string }
   /** Starts a run of a cron job. */
   | { readonly kind: 'run'; readonly service: string }
-  | { readonly kind: 'rollback-stack'; readonly stack: string; readonly revision: number }
+  | { readonly kind: 'rollback-stack'; readonly stack: string; readonly revision: number; readonly prune?: boolean }
   | { readonly kind: 'drain'; readonly node: string }
   | { readonly kind: 'activate'; readonly node: string }
   /** Spreads the tasks of all services evenly over the nodes. */

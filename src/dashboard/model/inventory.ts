@@ -39,6 +39,8 @@ export interface DeploymentRow {
   /** The revision that it made, and the one that undoes it. */
   readonly revision: number;
   readonly wayBack: number;
+  /** Whether going back must remove the services that it added. */
+  readonly wayBackPrunes: boolean;
   /** In the order in which they start. */
   readonly services: readonly DeployedRow[];
 }

@@ -42,7 +42,7 @@ export function useDeployments(stack: string, stamp: string): readonly Deploymen
 /** The newest deployment step by step, with the way back if it has not succeeded. */
 export function LastDeployment(props: DeploymentProps): JSX.Element {
   const { deployment, name, canIn, act } = props;
-  const { state, wayBack: revision } = deployment;
+  const { state, wayBack: revision, wayBackPrunes: prune } = deployment;
   return (
     <section class="deployment" aria-label="Last deployment">
       <header>
@@ -57,7 +57,7 @@ export function LastDeployment(props: DeploymentProps): JSX.Element {
             type="button"
             class={state === 'failed' && canIn('deploy', name) ? 'main' : ''}
             disabled={!canIn('deploy', name)}
-            onClick={() => act({ kind: 'rollback-stack', stack: name, revision })}
+            onClick={() => act({ kind: 'rollback-stack', stack: name, revision, prune })}
           >
             Go back to revision {revision}
           </button>
