@@ -10,6 +10,7 @@ const PROGRAMS = [
   { name: 'restic', version: '0.18', tests: 'the tests of backups' },
   { name: 'openssh', program: 'sshd', version: '10', tests: 'the test of examples/shop' },
   { name: 'docker-cli', program: 'docker', version: '29', tests: 'the tests with CLI 29' },
+  { name: 'docker-compose', version: '5', tests: 'the comparison with Compose' },
 ];
 
 export async function installCondaPrograms() {

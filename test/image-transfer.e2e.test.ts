@@ -19,6 +19,8 @@ const ENGINES = { classic: {}, containerd: { imageStore: 'containerd' }, machine
 type Name = keyof typeof ENGINES;
 const NAMES = Object.keys(ENGINES) as Name[];
 
+const ARCHITECTURE = process.arch === 'x64' ? 'amd64' : process.arch;
+
 const PASSWORD = 'open-sesame';
 
 interface Status {
@@ -60,10 +62,9 @@ requires({ root: true, dockerd: true, netns: true, cli: true, newestEngine: true
     expect((await engines[at].engine.request('POST', '/images/load', { body })).text).toContain('Loaded image');
   }
 
-  async function push(from: Name, image: string, to: readonly Name[] = []): Promise<readonly string[]> {
-    const args = words(
-      `--socket ${manager.controlSocket} image push ${image} --engine unix://${engines[from].socketPath}`,
-    );
+  async function push(from: Name | Dockerd, image: string, to: readonly Name[] = []): Promise<readonly string[]> {
+    const { socketPath } = typeof from === 'string' ? engines[from] : from;
+    const args = words(`--socket ${manager.controlSocket} image push ${image} --engine unix://${socketPath}`);
     const { code, stdout, stderr } = await runCommand(`${REPOSITORY}/bin/swarmctl`, [
       ...args,
       ...to.flatMap((name) => ['--node', name]),
@@ -121,6 +122,27 @@ requires({ root: true, dockerd: true, netns: true, cli: true, newestEngine: true
     expect(await inspect('machine', Id)).toMatchObject({ Id });
   });
 
+  it('of another architecture does not replace the one that works', async () => {
+    await load('machine', 'foreign:1', ['base'], 'works');
+    await engines.classic.engine.request('POST', '/images/load', {
+      body: await imageArchive('foreign:1', ['base'], 'x', 's390x'),
+    });
+    await expect(push('classic', 'foreign:1')).rejects.toThrow(
+      /machine: skipped: it is \w+, and the image is for s390x/,
+    );
+    expect((await inspect('machine', 'foreign:1')).Config.Cmd).toEqual(['works']);
+  });
+
+  it('with two platforms is pushed again if only the other one has changed', async () => {
+    const sender = await lab.dockerd('sender', ENGINES.containerd);
+    const answers = [];
+    for (const command of ['first', 'first', 'second']) {
+      await sender.engine.request('POST', '/images/load', { body: await indexArchive('both:1', command) });
+      answers.push(...(await push(sender, 'both:1', ['containerd'])));
+    }
+    expect(answers).toEqual(['received', 'has it already', 'received'].map((text) => `containerd: ${text}`));
+  });
+
   it('that a registry refuses is rejected with the reason, and without the credentials', async () => {
     for (const { State, Err } of await run(`${await refusingRegistry()}/private:1`)) {
       expect(State).toBe('rejected');
@@ -150,20 +172,52 @@ async function refusingRegistry(): Promise<string> {
 }
 
 /** Each layer has one file of its name. */
-async function imageArchive(tag: string, layers: readonly string[], command: string): Promise<Buffer> {
+async function imageArchive(
+  tag: string,
+  layers: readonly string[],
+  command: string,
+  architecture = ARCHITECTURE,
+): Promise<Buffer> {
   const files = await Promise.all(layers.map(async (name) => [name, await tarOf({ [name]: name })] as const));
   const digests = files.map(([, data]) => `sha256:${createHash('sha256').update(data).digest('hex')}`);
   return tarOf({
     ...Object.fromEntries(files),
     'config.json': JSON.stringify({
       os: 'linux',
-      architecture: process.arch === 'x64' ? 'amd64' : process.arch,
+      architecture,
       created: '2020-01-02T03:04:05.6Z',
       config: { Cmd: [command], Hostname: 'builder', Labels: {}, ExposedPorts: { '80/tcp': {} } },
       rootfs: { type: 'layers', diff_ids: digests },
     }),
     'manifest.json': JSON.stringify([{ Config: 'config.json', RepoTags: [tag], Layers: layers }]),
   });
+}
+
+/** An image for this machine and for s390x, of which only the second has the command. */
+async function indexArchive(tag: string, command: string): Promise<Buffer> {
+  const files: Record<string, string | Buffer> = { 'oci-layout': '{"imageLayoutVersion":"1.0.0"}' };
+  const blob = (kind: string, content: Buffer | object) => {
+    const mediaType = `application/vnd.oci.image.${kind}`;
+    const data = Buffer.isBuffer(content)
+      ? content
+      : Buffer.from(JSON.stringify({ mediaType, schemaVersion: 2, ...content }));
+    const hash = createHash('sha256').update(data).digest('hex');
+    files[`blobs/sha256/${hash}`] = data;
+    return { mediaType, digest: `sha256:${hash}`, size: data.length };
+  };
+  const layer = blob('layer.v1.tar', await tarOf({ file: 'both' }));
+  const manifests = Object.entries({ [ARCHITECTURE]: 'same', s390x: command }).map(([architecture, word]) => {
+    const platform = { os: 'linux', architecture };
+    const rootfs = { type: 'layers', diff_ids: [layer.digest] };
+    const config = blob(
+      'config.v1+json',
+      Buffer.from(JSON.stringify({ ...platform, config: { Cmd: [word] }, rootfs })),
+    );
+    return { ...blob('manifest.v1+json', { config, layers: [layer] }), platform };
+  });
+  const annotations = { 'io.containerd.image.name': `docker.io/library/${tag}` };
+  const index = { schemaVersion: 2, manifests: [{ ...blob('index.v1+json', { manifests }), annotations }] };
+  return tarOf({ ...files, 'index.json': JSON.stringify(index) });
 }
 
 function tarOf(files: Readonly<Record<string, string | Buffer>>): Promise<Buffer> {

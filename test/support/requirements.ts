@@ -35,6 +35,8 @@ export interface Requirements {
   readonly compose?: boolean;
   /** Compose 2 or later, with buildx and a docker CLI for them. */
   readonly newestClients?: boolean;
+  /** Compose 5. */
+  readonly compose5?: boolean;
   /** The server of PostgreSQL. */
   readonly postgres?: boolean;
   /** The backup program restic. */
@@ -76,6 +78,7 @@ export const TRAEFIK = '/var/cache/swarmkit-ts/traefik/bin/traefik';
 export const RESTIC = '/var/cache/swarmkit-ts/restic/bin/restic';
 export const OPENSSH = '/var/cache/swarmkit-ts/openssh/bin';
 const CLI_29 = '/var/cache/swarmkit-ts/docker-cli/bin/docker';
+export const COMPOSE_5 = '/var/cache/swarmkit-ts/docker-compose/bin/docker-compose';
 export const PEBBLE = '/usr/bin/pebble';
 export const BROWSER = '/usr/bin/chromium';
 const SYSTEMD = ['/lib/systemd/systemd', '/lib/systemd/system/docker.service'];
@@ -171,6 +174,8 @@ export function missing(requirements: Requirements): readonly string[] {
   if (requirements.compose === true && !isExecutable(COMPOSE))
     reasons.push(`needs ${COMPOSE} (Debian: docker-compose)`);
   if (requirements.newestClients === true && !hasNewestClients()) reasons.push(`needs Compose 2 in ${NEWEST_CLIENTS}`);
+  if (requirements.compose5 === true && !isExecutable(COMPOSE_5))
+    reasons.push(`needs ${COMPOSE_5} (npm test installs it if micromamba exists)`);
   if (requirements.postgres === true && !existsSync(POSTGRES)) reasons.push('needs PostgreSQL (Debian: postgresql)');
   if (requirements.restic === true && !isExecutable(RESTIC))
     reasons.push(`needs ${RESTIC} (npm test installs it if micromamba exists)`);

@@ -1,4 +1,4 @@
-import { create, DeclaredStackSchema, isSwarmImage, type DeclaredStack, type StackItem } from '../../../api/index.js';
+import { create, DeclaredStackSchema, isSwarmImage } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import { confirm } from '../confirm.js';
 import type { ImageSource, World } from '../program.js';
@@ -13,6 +13,7 @@ import { showPlan } from '../stack/show-plan.js';
 import { submit } from '../stack/submit.js';
 import { UsageError } from '../usage-error.js';
 import { ComposeCli, type ProjectFlags } from './compose-cli.js';
+import { declare, printNotes, sparedServices } from './declare.js';
 import { pullNewImages } from './image-volumes.js';
 import { buildImages, deliverImages, newestImages, unbuiltImages, unpulledImages } from './images.js';
 import { prepare, type Prepared, type Tools } from './prepare.js';
@@ -35,6 +36,8 @@ interface Deployment extends Prepared {
   readonly flags: DeployFlags;
   /** The stack file. It holds values from .env, so it travels only by standard input. */
   readonly text: string;
+  /** The services that stay although they are not in the file. Undefined without `--prune`. */
+  readonly spared: readonly string[] | undefined;
 }
 
 interface Planned {
@@ -65,14 +68,16 @@ export async function deployProject(
   const compose = await ComposeCli.open(session, { ...flags, stack }, { docker, absolute });
   const tools = { ...workplace, session, compose };
   const first = await prepare(tools);
-  if (isPreview) return await preview(session, first, flags, world);
+  const spared =
+    flags.prune === true ? sparedServices(first.project, await compose.allServices(), first.site) : undefined;
+  if (isPreview) return await preview(session, { ...first, flags, spared }, world);
   if (first.conflict !== undefined) throw new SwarmError(Code.FAILED_PRECONDITION, first.conflict);
   const built = await buildImages(tools, first.project);
   const prepared = (await pullNewImages(tools, first.project, first.site)) ? await prepare(tools, first) : first;
   const { project, file } = prepared;
   const text = stackText(file, new Map([...built, ...(await newestImages(tools, project, built))]));
   const ordering = newOrder(session, world, compose.invocation.directory);
-  const deployment = { ...prepared, flags, text };
+  const deployment = { ...prepared, flags, spared, text };
   // A registry knows the digest of a built image only after the push, so such a project is planned again then.
   const isPushed = [...built.values()].some((image) => !isSwarmImage(image));
   const shown = await plan(session, deployment, isPushed ? undefined : engine, world);
@@ -88,15 +93,18 @@ export async function deployProject(
   if (flags.detach !== true) await followStack(session, accepted, { look: deployer.look, deadlineMs });
 }
 
-async function preview(session: Session, prepared: Prepared, flags: DeployFlags, world: DeployWorld): Promise<void> {
+async function preview(session: Session, prepared: Omit<Deployment, 'text'>, world: DeployWorld): Promise<void> {
   const images = unbuiltImages(prepared);
   if (images.size > 0) {
     await session.note(`note: not built, so changed sources do not show: ${[...images.keys()].join(', ')}`);
   }
   if (prepared.conflict !== undefined) await session.note(`note: ${oneLine(prepared.conflict)}`);
   const text = stackText(prepared.file, new Map([...unpulledImages(prepared), ...images]));
-  if (flags.print === true) return session.print(text);
-  await show(session, await plan(session, { ...prepared, flags, text }, undefined, world), prepared);
+  if (prepared.flags.print === true) {
+    for (const note of printNotes(prepared.project)) await session.note(note);
+    return session.print(text);
+  }
+  await show(session, await plan(session, { ...prepared, text }, undefined, world), prepared);
 }
 
 /** @param engine looks up the digests of new images. */
@@ -111,16 +119,13 @@ async function plan(
   const dockerFlags = [...(flags.withRegistryAuth === true ? ['--with-registry-auth'] : []), '--compose-file', '-'];
   const { items, messages } = await readStackFile(session, { stack, flags: dockerFlags, input: text, engine }, world);
   const claimed = Object.fromEntries(claims.map((volume) => [volume, site.nodeId]));
-  const wish = { stack, declared: declare(deployment, items), claims: claimed };
-  return { deployer: await planStack(session, wish, world.files.random), messages };
+  const { declared, notes } = declare(items, deployment, deployment.spared);
+  const wish = { stack, declared, claims: claimed };
+  return { deployer: await planStack(session, wish, world.files.random), messages: [...messages, ...notes] };
 }
 
 function show(session: Session, { deployer, messages }: Planned, { project }: Prepared): Promise<void> {
   return showPlan(session, projectPlan(deployer.plan, project), messages);
-}
-
-function declare({ flags }: Deployment, items: readonly StackItem[]): DeclaredStack {
-  return create(DeclaredStackSchema, { items: [...items], prune: flags.prune === true });
 }
 
 /** Creates the sources of bind mounts, and tells the swarm which volumes are here. */

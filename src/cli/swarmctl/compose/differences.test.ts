@@ -64,13 +64,15 @@ describe('a port', () => {
 });
 
 describe('the hostname', () => {
+  const OWN = 'db.task-{{.Task.Slot}}';
+
   it.each<[string, object, Spec | undefined, string | undefined]>([
-    ['a new service', {}, undefined, 'db'],
-    ['one that has it', {}, container({ hostname: 'db' }), 'db'],
-    ['one that has it and is scaled to 0', { scale: 0 }, container({ hostname: 'db' }), 'db'],
+    ['a new service', {}, undefined, OWN],
+    ['one that has it', {}, container({ hostname: OWN }), OWN],
+    ['one that has it and is scaled to 0', { scale: 0 }, container({ hostname: OWN }), OWN],
     ['one that runs without it', {}, container({}), undefined],
     ['one that names another', { hostname: 'pg' }, undefined, 'pg'],
-    ['replicas', { scale: 2 }, container({ hostname: 'db' }), undefined],
+    ['replicas', { scale: 2 }, container({ hostname: OWN }), undefined],
     ['a global service', { deploy: { mode: 'global' } }, undefined, undefined],
     ['a cron job', { scale: 0, deploy: { labels: { 'com.swarmkit.cron': '@daily' } } }, undefined, undefined],
     ["the machine's network", { network_mode: 'host' }, undefined, undefined],
@@ -155,3 +157,30 @@ it.each<[string, Spec | undefined, number]>([
     ]);
   },
 );
+
+it.each<[number, number | undefined, number | undefined, string[]]>([
+  [0o644, undefined, undefined, []],
+  [0o600, undefined, undefined, ['secrets.0']],
+  [0o600, 0o444, undefined, []],
+  [0o755, undefined, 0o555, []],
+  [0o755, 0o555, 0o555, []],
+  [0o755, 0o444, undefined, ['secrets.0']],
+])('gives a file of mode %d that was deployed with %s the mode %s', (fileMode, earlier, mode, noted) => {
+  const secrets = [{ target: { case: 'file', value: { name: 'key', mode: earlier } } }];
+  const project = { ...projectOf({ db: { secrets: [{ source: 'key' }] } }), secrets: { key: { name: 'k', fileMode } } };
+  const remarks = new Remarks();
+  const { services } = translate(
+    project,
+    siteWith(earlier === undefined ? undefined : container({ secrets })),
+    remarks,
+  );
+  expect(services['db']?.['secrets']).toEqual([{ source: 'key', mode }]);
+  expect(remarks.notes.map((note) => /^services\.db\.([^:]*)/.exec(note)?.[1])).toEqual(noted);
+});
+
+it.each([
+  ['linux', undefined],
+  ['windows', { file: 'a' }],
+])('passes a credential spec on %s as %j', (platform, wanted) => {
+  expect(translated({ platform, credential_spec: { file: 'a' } }).db?.['credential_spec']).toEqual(wanted);
+});

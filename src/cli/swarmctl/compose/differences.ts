@@ -1,5 +1,5 @@
 import { deployedAs, type Site } from './placement.js';
-import { awaitedBy, type Member } from './project.js';
+import { awaitedBy, replicasOf, type Member } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** Notes the keys that a swarm takes, but follows in another way than Compose. */
@@ -27,9 +27,17 @@ export function noteDifferences(member: Member, site: Site, remarks: Remarks): v
       'it is no soft limit here: a task waits for a node with that much unreserved',
     );
   }
-  const { healthcheck } = service;
-  const isChecked = healthcheck !== undefined && healthcheck.disable !== true && healthcheck.test?.[0] !== 'NONE';
-  if (isChecked && deployedAs(member, site) === undefined) {
-    remarks.note(`${key}.healthcheck`, 'others reach a task only once it is healthy, and an unhealthy one is stopped');
+  if (deployedAs(member, site) === undefined) noteOnce(member, remarks);
+}
+
+/** What holds for many services, and needs no remedy, is said only when they are new. */
+function noteOnce({ name, service }: Member, remarks: Remarks): void {
+  const { healthcheck, deploy, network_mode } = service;
+  if (healthcheck !== undefined && healthcheck.disable !== true && healthcheck.test?.[0] !== 'NONE') {
+    const text = 'others reach a task only once it is healthy, and an unhealthy one is stopped';
+    remarks.note(`services.${name}.healthcheck`, text);
+  }
+  if (replicasOf(service) > 1 && deploy?.endpoint_mode === undefined && network_mode === undefined) {
+    remarks.note(`services.${name}`, `its name has one address for all replicas; tasks.${name} lists theirs`);
   }
 }

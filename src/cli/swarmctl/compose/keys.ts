@@ -2,10 +2,11 @@ import type { Named, Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** Keys of a service that mean the same to `docker stack`. */
-export const UNCHANGED_KEYS = words(`cap_add cap_drop command credential_spec dns dns_search healthcheck init
+export const UNCHANGED_KEYS = words(`cap_add cap_drop command dns dns_search healthcheck init
   isolation logging oom_score_adj read_only stdin_open stop_grace_period stop_signal sysctls tty user working_dir`);
 
-const TRANSLATED_KEYS = words(`build configs container_name cpus depends_on deploy devices entrypoint environment
+const TRANSLATED_KEYS =
+  words(`build configs container_name cpus credential_spec depends_on deploy devices entrypoint environment
   extra_hosts gpus hostname image labels links mem_limit mem_reservation network_mode networks pids_limit platform ports
   privileged pull_policy restart scale secrets shm_size tmpfs ulimits volumes`);
 
@@ -23,7 +24,7 @@ const KNOWN_KEYS: Named<readonly string[]> = {
   'services.*.ports.*': words('app_protocol host_ip mode name protocol published target'),
   'services.*.volumes.*': words('bind consistency read_only source target tmpfs type volume'),
   'services.*.volumes.*.bind': words('create_host_path propagation selinux'),
-  'services.*.volumes.*.tmpfs': words('size'),
+  'services.*.volumes.*.tmpfs': words('mode size'),
   'services.*.volumes.*.volume': words('nocopy subpath'),
   'networks.*': words('attachable driver driver_opts external internal ipam labels name'),
   'networks.*.ipam': words('config driver'),
@@ -58,6 +59,15 @@ export function checkKeys(project: Project, remarks: Remarks): void {
       remarks.refuse(path, REMEDIES.find(([keys]) => keys.test(key))?.[1] ?? 'a stack has no such setting: remove it');
     }
   }
+}
+
+/** The keys that we take and none of these projects has, as in `services.*.ports.*.mode`. */
+export function keysMissingFrom(projects: readonly object[]): readonly string[] {
+  return Object.entries(KNOWN_KEYS).flatMap(([place, known]) => {
+    const steps = place === '' ? [] : place.split('.');
+    const used = projects.flatMap((project) => entriesAt(project, steps)).map(({ key }) => key);
+    return known.filter((key) => !used.includes(key)).map((key) => [...steps, key].join('.'));
+  });
 }
 
 interface Entry {

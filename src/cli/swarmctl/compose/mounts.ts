@@ -10,12 +10,14 @@ import {
   type Named,
   type Project,
 } from './project.js';
-import type { Remarks } from './remarks.js';
+import { Remarks } from './remarks.js';
 
 /** What every tmpfs mount of a task has. Source: Docker Engine. */
-const TMPFS_DEFAULTS = ['', 'rw', 'noexec', 'nosuid', 'nodev', 'mode=1777'];
+const TMPFS_DEFAULTS = ['', 'rw', 'noexec', 'nosuid', 'nodev'];
 
 const SIZE_OPTION = /^size=(\d+)([kmg]?)$/i;
+
+const MODE_OPTION = /^mode=([0-7]{1,5})$/;
 
 /**
  * Compose hands an anonymous volume on to the next container, but each task would get an empty one. So it gets a name,
@@ -70,14 +72,19 @@ export function hostPathsOf({ service, project }: Member): readonly string[] {
   });
 }
 
-export function translateMounts({ name, service }: Member, remarks: Remarks): readonly object[] {
+/** All that a service mounts, by whichever key. */
+export function mountsOf({ name, service }: Member, remarks = new Remarks()): readonly Mount[] {
   const { volumes = [], tmpfs = [], shm_size } = service;
-  const mounts: readonly Mount[] = [
+  return [
     ...volumes,
     ...tmpfs.map((text, at) => tmpfsMount(text, `services.${name}.tmpfs.${at}`, remarks)),
     ...(shm_size === undefined ? [] : [{ type: 'tmpfs', target: '/dev/shm', tmpfs: { size: shm_size } }]),
   ];
-  return mounts.map((mount, at) => {
+}
+
+export function translateMounts(member: Member, remarks: Remarks): readonly object[] {
+  const { name, service } = member;
+  return mountsOf(member, remarks).map((mount, at) => {
     if (mount.source?.endsWith('/docker.sock') === true && !isGlobal(service)) {
       remarks.note(
         `services.${name}.volumes.${at}`,
@@ -101,9 +108,12 @@ function tmpfsMount(text: string, key: string, remarks: Remarks): Mount {
   for (const option of options) {
     const [, digits, unit = ''] = SIZE_OPTION.exec(option) ?? [];
     const size = Number(digits) * 1024 ** ['', 'k', 'm', 'g'].indexOf(unit.toLowerCase());
-    if (digits !== undefined) mount = { ...mount, tmpfs: { size } };
+    const mode = MODE_OPTION.exec(option)?.[1];
+    if (digits !== undefined) mount = { ...mount, tmpfs: { ...mount.tmpfs, size } };
+    else if (mode !== undefined) mount = { ...mount, tmpfs: { ...mount.tmpfs, mode: Number.parseInt(mode, 8) } };
     else if (option === 'ro') mount = { ...mount, read_only: true };
-    else if (!TMPFS_DEFAULTS.includes(option)) remarks.refuse(key, `a stack sets only size and ro: remove ${option}`);
+    else if (!TMPFS_DEFAULTS.includes(option))
+      remarks.refuse(key, `a stack sets only size, mode and ro: remove ${option}`);
   }
   return mount;
 }

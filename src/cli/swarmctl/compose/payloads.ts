@@ -1,6 +1,37 @@
 import type { Session } from '../session.js';
-import type { Named, Payload, Project } from './project.js';
+import { deployedContainer, type Site } from './placement.js';
+import type { Member, Named, Payload, Project } from './project.js';
 import type { Remarks } from './remarks.js';
+
+/** What a swarm gives a secret or config by default, and that with the right to execute. */
+const [READABLE, EXECUTABLE] = [0o444, 0o555];
+
+/**
+ * The secrets or configs of a service. Compose mounts a file as it is, so a script stays executable. A task that was
+ * deployed without that right has not needed it, and is not replaced for it.
+ */
+export function usesOf(member: Member, kind: 'secrets' | 'configs', site: Site, remarks: Remarks): readonly object[] {
+  const deployed = deployedContainer(member, site)?.[kind] ?? [];
+  return (member.service[kind] ?? []).map((use, at) => {
+    const { source, target = source, mode } = use;
+    if (mode !== undefined) return { ...use, mode: typeof mode === 'string' ? Number.parseInt(mode, 8) : mode };
+    const key = `services.${member.name}.${kind}.${at}`;
+    const { fileMode = READABLE } = member.project[kind]?.[source] ?? {};
+    const earlier = deployed.flatMap(({ target: { case: type, value } }) =>
+      type === 'file' && value.name === target ? value : [],
+    )[0];
+    if ((fileMode & 0o004) === 0 && earlier === undefined) {
+      remarks.note(
+        key,
+        'its file is private, but all users in the container can read it: to prevent that, set mode and uid',
+      );
+    }
+    if ((fileMode & 0o100) === 0) return use;
+    if (earlier?.mode !== READABLE) return { ...use, mode: EXECUTABLE };
+    remarks.note(key, 'unlike its file, it is not executable: set mode: 0555, or to leave it so, mode: 0444');
+    return use;
+  });
+}
 
 /** The secrets or configs that services mount. One that only a build uses must not reach the managers' log. */
 export function mountedPayloads(project: Project, kind: 'secrets' | 'configs'): Named<Payload> {

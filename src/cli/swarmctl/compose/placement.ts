@@ -40,6 +40,9 @@ export interface Site {
   readonly imageArchitectures?: ReadonlyMap<string, string>;
 }
 
+/** Holds the image of a service as the stack file named it. */
+export const IMAGE_LABEL = 'com.docker.stack.image';
+
 /** Every node has its own, and any will do. */
 const COMMON_PATHS = ['/etc/localtime', '/etc/timezone', '/etc/ssl/certs', '/usr/share/zoneinfo', '/lib/modules'];
 
@@ -92,9 +95,8 @@ export function deployedContainer(member: Member, site: Pick<Site, 'services'>):
   return runtime?.case === 'container' ? runtime.value : undefined;
 }
 
-/** As the stack file named it. */
-export function deployedImage(member: Member, site: Site): string {
-  return deployedAs(member, site)?.spec?.annotations?.labels['com.docker.stack.image'] ?? '';
+export function deployedImage(member: Member, site: Pick<Site, 'services'>): string {
+  return deployedAs(member, site)?.spec?.annotations?.labels[IMAGE_LABEL] ?? '';
 }
 
 export function constraintsOf(member: Member, site: Site, remarks: Remarks): readonly string[] {

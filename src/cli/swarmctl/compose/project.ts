@@ -46,12 +46,15 @@ export interface ProjectService {
   readonly mem_limit?: Amount;
   readonly mem_reservation?: Amount;
   readonly pids_limit?: number;
+  readonly oom_score_adj?: number;
+  readonly credential_spec?: object;
   readonly deploy?: Deploy;
 }
 
 interface Deploy {
   readonly mode?: string;
   readonly replicas?: number;
+  readonly endpoint_mode?: string;
   readonly labels?: Named<string>;
   readonly restart_policy?: object;
   readonly resources?: { readonly limits?: Resources; readonly reservations?: Resources };
@@ -91,7 +94,8 @@ export interface Mount {
   readonly target: string;
   readonly read_only?: boolean;
   readonly bind?: { readonly propagation?: string; readonly selinux?: string; readonly create_host_path?: boolean };
-  readonly tmpfs?: { readonly size?: Amount };
+  readonly tmpfs?: { readonly size?: Amount; readonly mode?: number };
+  readonly volume?: { readonly subpath?: string };
 }
 
 export interface PayloadUse {
@@ -121,6 +125,8 @@ export interface Payload extends Declared {
   readonly file?: string;
   readonly environment?: string;
   readonly content?: string;
+  /** That of `file`. Compose does not print it. */
+  readonly fileMode?: number | undefined;
 }
 
 /** A service with its name, in its project. */

@@ -28,6 +28,7 @@ const SITE: Site = {
   records: [],
 };
 
+const HOSTNAME = 'web.task-{{.Task.Slot}}';
 const PG = { type: 'volume', source: 'pg', target: '/pg' };
 const bind = (source: string) => ({ type: 'bind', source, target: '/app' });
 const on = (...constraints: string[]) => ({ placement: { constraints } });
@@ -97,7 +98,7 @@ it.each<[string, object, object]>([
     },
   ],
 ])('translates %s', (_what, service, wanted) => {
-  expect(translated({ web: service }).services['web']).toEqual({ hostname: 'web', ...wanted });
+  expect(translated({ web: service }).services['web']).toEqual({ hostname: HOSTNAME, ...wanted });
 });
 
 it.each<[string, object, object | undefined]>([
@@ -163,7 +164,7 @@ it('makes a job of what must complete, and waits for no service whose profile is
   const migrate = { restart: 'always', deploy: { update_config: { order: 'start-first' } } };
   expect(translated({ migrate, web: { depends_on } }).services).toEqual({
     migrate: { deploy: { mode: 'replicated-job', restart_policy: { condition: 'on-failure', max_attempts: 2 } } },
-    web: { hostname: 'web', deploy: { labels: { 'com.swarmkit.after': 'migrate' } } },
+    web: { hostname: HOSTNAME, deploy: { labels: { 'com.swarmkit.after': 'migrate' } } },
   });
 });
 

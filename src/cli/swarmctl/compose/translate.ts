@@ -7,6 +7,7 @@ import { checkKeys, UNCHANGED_KEYS } from './keys.js';
 import { translateMounts } from './mounts.js';
 import { attachmentsOf, translateNetworks } from './networks.js';
 import { hostnameOf } from './own-name.js';
+import { usesOf } from './payloads.js';
 import { constraintsOf, type Site } from './placement.js';
 import { translatePorts } from './ports.js';
 import {
@@ -15,7 +16,6 @@ import {
   type Member,
   type Named,
   type Payload,
-  type PayloadUse,
   type Project,
   type ProjectService,
 } from './project.js';
@@ -51,6 +51,7 @@ function translateService(member: Member, site: Site, remarks: Remarks): StackSe
     image: service.image,
     ...picked(service, UNCHANGED_KEYS),
     ...(service.healthcheck?.disable === true ? { healthcheck: { disable: true } } : {}),
+    credential_spec: mayRunOnWindows(service, site) ? service.credential_spec : undefined,
     hostname: hostnameOf(member, site, remarks),
     entrypoint: entrypointOf(member, remarks),
     environment: mapValues(service.environment, (value) => value?.replaceAll(LITERAL_BRACES, '{{"{{"}}')),
@@ -63,14 +64,19 @@ function translateService(member: Member, site: Site, remarks: Remarks): StackSe
     networks: attachmentsOf(member, remarks),
     extra_hosts: extraHostsOf(service),
     volumes: translateMounts(member, remarks),
-    secrets: service.secrets?.map(withNumericMode),
-    configs: service.configs?.map(withNumericMode),
+    secrets: usesOf(member, 'secrets', site, remarks),
+    configs: usesOf(member, 'configs', site, remarks),
     // Compose leaves out limits of 0.
     ulimits: mapValues(service.ulimits, (limit) =>
       typeof limit === 'number' ? limit : { soft: 0, hard: 0, ...limit },
     ),
     deploy: deploySection(member, site, constraintsOf(member, site, remarks)),
   };
+}
+
+/** On Linux, Compose ignores a credential spec, and an engine refuses it. */
+function mayRunOnWindows({ platform = '' }: ProjectService, { nodes }: Site): boolean {
+  return platform.startsWith('windows') || nodes.some(({ description }) => description?.platform?.os === 'windows');
 }
 
 /** In a spec an empty list means the image's entrypoint. Engines take one empty word for none. */
@@ -84,10 +90,6 @@ function entrypointOf({ name, service }: Member, remarks: Remarks): ProjectServi
 
 function extraHostsOf({ extra_hosts: hosts }: ProjectService): readonly string[] | Named<string> | undefined {
   return Array.isArray(hosts) ? hosts.map((entry: string) => entry.replace('=', ':')).sort() : hosts;
-}
-
-function withNumericMode({ mode, ...use }: PayloadUse): object {
-  return { ...use, mode: typeof mode === 'string' ? Number.parseInt(mode, 8) : mode };
 }
 
 function translatePayload(payload: Payload): object {

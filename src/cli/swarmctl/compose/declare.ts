@@ -1,0 +1,64 @@
+import {
+  BACKUP_OF_LABEL,
+  create,
+  DeclaredStackSchema,
+  mountsVolume,
+  type DeclaredStack,
+  type StackItem,
+} from '../../../api/index.js';
+import { oneLine } from '../render/text.js';
+import { amended, amendedKeys } from './amend.js';
+import type { Site } from './placement.js';
+import { membersOf, type Project } from './project.js';
+import { Remarks } from './remarks.js';
+
+/**
+ * The stack to send, from what the docker command has made of the stack file.
+ * @param spared undefined if nothing is to be pruned.
+ */
+export function declare(
+  given: readonly StackItem[],
+  { project, site }: { readonly project: Project; readonly site: Site },
+  spared: readonly string[] | undefined,
+): { readonly declared: DeclaredStack; readonly notes: readonly string[] } {
+  const remarks = new Remarks();
+  const members = new Map(membersOf(project).map((member) => [`${project.name}_${member.name}`, member]));
+  const items = given.map((item): StackItem => {
+    if (item.object.case !== 'service') return item;
+    const spec = item.object.value;
+    const member = members.get(spec.annotations?.name ?? '');
+    return { ...item, object: { case: 'service', value: member ? amended(spec, member, site, remarks) : spec } };
+  });
+  const declared = create(DeclaredStackSchema, { items, prune: spared !== undefined, spared: [...(spared ?? [])] });
+  return { declared, notes: remarks.notes.map((note) => `note: ${note}`) };
+}
+
+/** For a user who will hand the stack file to the docker command. */
+export function printNotes(project: Project): readonly string[] {
+  return membersOf(project).flatMap((member) => {
+    const keys = amendedKeys(member).join(', ');
+    return keys === '' ? [] : oneLine(`note: services.${member.name}: docker stack deploy may lose or change ${keys}`);
+  });
+}
+
+/**
+ * The services that `--prune` keeps although they are not deployed: those whose profile is off, and the jobs that back
+ * up the volumes that only they use.
+ * @param all the names of the project's services with every profile.
+ */
+export function sparedServices(
+  project: Project,
+  all: readonly string[],
+  { services }: Pick<Site, 'services'>,
+): readonly string[] {
+  const off = all.filter((name) => !(name in project.services)).map((name) => `${project.name}_${name}`);
+  const resting = services.filter(({ spec }) => off.includes(spec?.annotations?.name ?? ''));
+  const active = Object.values(project.volumes ?? {}).map(({ name }) => name);
+  const jobs = services.flatMap(({ spec }) => {
+    const volume = spec?.annotations?.labels[BACKUP_OF_LABEL];
+    const isResting =
+      volume !== undefined && !active.includes(volume) && resting.some((one) => mountsVolume(one, volume));
+    return isResting ? (spec?.annotations?.name ?? []) : [];
+  });
+  return [...off, ...jobs];
+}

@@ -1,0 +1,121 @@
+import { beforeAll, describe, expect, it } from 'vitest';
+
+import { keysMissingFrom } from '../src/cli/swarmctl/compose/keys.js';
+import type { Case, Sight } from './support/compose-judge/case.js';
+import { FILE_CASES } from './support/compose-judge/file-cases.js';
+import { GPU_CASE, NETWORK_CASES, REFUSED_CASES } from './support/compose-judge/network-cases.js';
+import { ORDER_CASE, PROCESS_CASES } from './support/compose-judge/process-cases.js';
+import { fileOf, homeWith, TriedProject, type Setting } from './support/compose-judge/project.js';
+import { words, type CommandResult } from './support/docker-cli.js';
+import { useLab } from './support/lab.js';
+import { addSwarmd, MACHINES, startMachine, type OurMachine } from './support/machines.js';
+import { eventually } from './support/probes.js';
+import { COMPOSE_5, NEWEST_PLUGINS, requires } from './support/requirements.js';
+
+/** Twenty containers start, beside other test files. */
+const LONG = { timeout: 420_000 };
+
+const CASES = { ...PROCESS_CASES, ...FILE_CASES, ...NETWORK_CASES, 'order and restarts': ORDER_CASE };
+
+const VERSIONS = [
+  { version: 'of Debian', path: `${NEWEST_PLUGINS}/docker-compose` },
+  { version: '5', path: COMPOSE_5 },
+];
+
+it('has a case for every key of a Compose file that we take', () => {
+  expect(keysMissingFrom([fileOf([...Object.values(CASES), GPU_CASE])])).toEqual([]);
+});
+
+requires({ ...MACHINES, newestClients: true, compose5: true })('a project under Compose and in the swarm', () => {
+  const lab = useLab();
+  let host: OurMachine;
+  let digits = 80;
+
+  beforeAll(async () => {
+    const machine = await startMachine(lab, await lab.network(), 'm1');
+    host = await addSwarmd(lab, machine, words('--allow-privileged --allow-device /dev/zero'));
+    await host.docker.ok(words(`swarm init --advertise-addr ${host.address}`));
+  });
+
+  describe.each(VERSIONS)('with Compose $version', ({ path }) => {
+    let [judge, ours] = [] as unknown as [TriedProject, TriedProject];
+    let printed: string;
+
+    async function projectOf(runner: Setting['runner'], cases: readonly Case[]): Promise<TriedProject> {
+      const place = { directory: lab.makeDirectory(), digits: ++digits, name: `p${digits}` };
+      const project = new TriedProject({ ...place, host, runner, home: await homeWith(lab, path) });
+      await project.write(cases);
+      return project;
+    }
+
+    const both = (cases: readonly Case[]) => Promise.all([projectOf('compose', cases), projectOf('swarm', cases)]);
+
+    beforeAll(async () => {
+      [judge, ours] = await both(Object.values(CASES));
+      await Promise.all([judge.makeExternals(), ours.makeExternals()]);
+      const [up, deployed] = await Promise.all([
+        judge.docker('compose --profile on up --detach'),
+        ours.deploy('--profile on --yes'),
+      ]);
+      outputOf(up, 0);
+      printed = outputOf(deployed, 0);
+    }, LONG.timeout);
+
+    it.each(Object.entries(CASES))('shows the same, or has a note: %s', async (_name, tried) => {
+      await shows(judge, tried, ({ is }) => is);
+      await shows(ours, tried, ({ is, differs }) => differs?.is ?? is);
+      const noted = [...(tried.named ?? []), ...(tried.sights ?? []).flatMap(({ differs }) => differs?.noted ?? [])];
+      for (const key of noted) expect(printed).toContain(`note: ${key}: `);
+    });
+
+    it('stores no secret that only a build uses, and starts no service whose profile is off', async () => {
+      const own = async (noun: string): Promise<readonly string[]> =>
+        (await ours.docker(`${noun} ls --format {{.Name}} --filter name=${ours.setting.name}_`)).stdout.match(
+          /(?<=_)\w+/g,
+        ) ?? [];
+      expect((await own('secret')).toSorted()).toEqual(['dashed', 'plain']);
+      expect(await own('service')).not.toContain('off');
+    });
+
+    it('plans no change for the same files, and prunes no service whose profile is off', LONG, async () => {
+      const plan = outputOf(await ours.deploy('--plan --prune'), 0);
+      const steps = plan.match(/^service .*/gm) ?? [];
+      expect(
+        steps.filter((step) => !step.includes('stays')),
+        plan,
+      ).toEqual([]);
+      expect(steps.length).toBeGreaterThan(Object.keys(CASES).length);
+    });
+
+    it('is refused by name where the swarm would differ', LONG, async () => {
+      const cases = Object.values(REFUSED_CASES);
+      const [running, refused] = await both(cases);
+      outputOf(await running.docker('compose up --detach'), 0);
+      for (const tried of cases) await shows(running, tried, ({ is }) => is);
+      const keys = outputOf(await refused.deploy('--yes'), 1).match(/(?<=^ {2})[^:]+/gm);
+      expect(keys?.toSorted()).toEqual(cases.flatMap(({ named = [] }) => named).sort());
+    });
+
+    it('starts nothing that needs a graphics card', LONG, async () => {
+      const [failing, waiting] = await both([GPU_CASE]);
+      for (const name of Object.keys(GPU_CASE.services)) {
+        expect(outputOf(await failing.docker(`compose up --detach ${name}`), 1)).toContain(
+          'could not select device driver',
+        );
+      }
+      expect(outputOf(await waiting.deploy('--plan'), 0).match(/no suitable node.*GPUs/g)).toHaveLength(2);
+    });
+  });
+});
+
+function outputOf({ code, stdout, stderr }: CommandResult, wanted: number): string {
+  expect(code, stdout + stderr).toBe(wanted);
+  return stdout + stderr;
+}
+
+/** Waits until all sights of the case are as wanted in the same attempt. */
+function shows(project: TriedProject, tried: Case, wanted: (sight: Sight) => string): Promise<void> {
+  return eventually(async () =>
+    expect(await project.look(tried), `under ${project.setting.runner}`).toEqual((tried.sights ?? []).map(wanted)),
+  );
+}
