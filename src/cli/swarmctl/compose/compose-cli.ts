@@ -160,7 +160,7 @@ export class ComposeCli {
       if (file !== undefined) {
         const isFile = this.docker.exists(file) && !this.docker.exists(`${file}/.`);
         if (!isFile) remarks.refuse(`${kind}.${key}.file`, `${file} is no file: create it, or correct the path`);
-        return payload;
+        return { ...payload, fileMode: this.docker.filesAt(file, 1)?.[0]?.mode };
       }
       const text = environment === undefined ? content : (values[environment] ?? '');
       const remedy = environment === undefined ? 'give it content' : `set ${environment} in .env`;
