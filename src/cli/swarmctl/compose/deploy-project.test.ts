@@ -231,7 +231,8 @@ describe('a volume with driver options', () => {
     [{ size: '1g' }, { 'com.swarmkit.data': 'stay' }],
     [{ type: 'nfs', device: ':/export', o: 'addr=nas' }, undefined],
   ])('%j gives the labels %j', async (given, labels) => {
-    expect(await deployDb(DB, declared(given))).toMatchObject({ labels, err: '' });
+    const err = 'note: services.db: its name has one address for all replicas; tasks.db lists theirs\n';
+    expect(await deployDb(DB, declared(given))).toMatchObject({ labels, err });
   });
 
   it('ties nothing if it is the tmpfs of a single task', async () => {
