@@ -6,7 +6,7 @@ import {
   type Service,
   type ServiceView,
 } from '../../../api/index.js';
-import { Code, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
+import { Code, errorText, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
 import type { Session } from '../session.js';
 import { ProgressView } from './progress-view.js';
 
@@ -99,10 +99,16 @@ export async function patiently<T>(session: Session, read: () => Promise<T>): Pr
     try {
       return await read();
     } catch (error) {
-      if (!isSwarmError(error, Code.UNAVAILABLE) || failed >= FAILED_LOOKS_MAX) throw error;
+      if (!lacksLeader(error) || failed >= FAILED_LOOKS_MAX) throw error;
       await sleep(session.clock, LOOK_PERIOD_MS * PAUSE_PER_LOOK, session.signal);
     }
   }
+}
+
+/** During an election, a follower may pass a call to one that no longer leads. That refusal has stock's code and text. */
+function lacksLeader(error: unknown): boolean {
+  if (isSwarmError(error, Code.UNAVAILABLE)) return true;
+  return isSwarmError(error, Code.RESOURCE_EXHAUSTED) && errorText(error).includes('more than one redirect to leader');
 }
 
 async function look({ control, call }: Session, serviceId: string): Promise<ServiceView> {
