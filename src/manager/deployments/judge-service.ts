@@ -41,6 +41,9 @@ const STEADY_MS = 3_000;
 /** How long after its return a node has told what became of its tasks meanwhile. */
 const REPORT_MS = 500;
 
+/** A task that has no ports and addresses after this time will not get them by itself. */
+const ALLOCATION_MS = 15_000;
+
 /** The swarm at one moment. */
 export interface Sight {
   readonly serviceOf: (id: string) => Service | undefined;
@@ -87,6 +90,10 @@ export function judgeService(member: DeployedService, sight: Sight, course: Cour
     running,
     runningOld: steady.length - running,
   };
+  if (!isOwn && tasks.all.some((task) => lacksAllocation(task, sight))) {
+    const reason = 'its update failed, and its old version cannot start: another service may have its port now';
+    return { ...counted, state: FAILED, reason };
+  }
   return { ...counted, ...verdictOf(counted, service, tasks, progress) };
 }
 
@@ -95,6 +102,11 @@ function aimOf({ isJob, change }: DeployedService, service: Service, isOwn: bool
   if (isJob) return 'end';
   const isFailure = hasRolledItselfBack(service) && change !== DeployedService_Change.UNCHANGED;
   return isOwn && !isFailure ? 'rollback' : 'forward';
+}
+
+function lacksAllocation(task: Task, { nowMs }: Sight): boolean {
+  const isNew = taskState(task) === TaskState.NEW && task.desiredState <= TaskState.RUNNING;
+  return isNew && nowMs - createdMs(task) >= ALLOCATION_MS;
 }
 
 function judgeRemoval(member: DeployedService, sight: Sight): DeployedService {

@@ -104,3 +104,9 @@ it('says that a rollback may go on if Ctrl-C comes before its answer', async () 
   command.interrupt();
   expect(resultOf(await end(command))).toContain('the swarm may have got the deployment');
 });
+
+it('ends a deployment in which a service rolls itself back to a port that another one has taken', async () => {
+  const { deploy } = await shop({ failureAction: 'ROLLBACK' });
+  expect(resultOf(await deploy({ portAt: 'worker', web: 'crashes' }))).toContain('its old version cannot start');
+  expect(resultOf(await deploy({ portAt: 'worker' }))).toContain('shop is deployed');
+});
