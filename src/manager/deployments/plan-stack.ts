@@ -108,5 +108,7 @@ export function refusalOf({ steps, obstacles }: StackPlan): SwarmError | undefin
   const remedy = 'correct what the plan says about the nodes, or stop them yourself first';
   const loss = `running tasks of ${stranded.join(', ')} would stop, and no node can take their replacements: ${remedy}`;
   const reasons = [...refused, ...obstacles, ...(stranded.length > 0 ? [loss] : [])];
-  return reasons.length === 0 ? undefined : new SwarmError(Code.FAILED_PRECONDITION, reasons.join('. '));
+  return reasons.length === 0
+    ? undefined
+    : new SwarmError(Code.FAILED_PRECONDITION, `nothing was changed: ${reasons.join('. ')}`);
 }

@@ -1,5 +1,4 @@
 import { PlannedStep_Action, PlannedStep_Kind, PlanServiceResponseSchema, type StackPlan } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
 import { refusalOf } from '../../../manager/deployments/index.js';
 import { deployPlanText, inOrder } from '../pages/deploy-plan.js';
 import { messageJson, renderJson } from '../render/json.js';
@@ -14,7 +13,7 @@ export async function showPlan(session: Session, plan: StackPlan, messages: read
   const warnings = new Set(plan.steps.flatMap((step) => step.plan?.warnings ?? []));
   for (const line of messages) if (!warnings.has(line)) await session.note(line);
   const refusal = refusalOf(plan);
-  if (refusal !== undefined) throw new SwarmError(Code.FAILED_PRECONDITION, `nothing was changed: ${refusal.message}`);
+  if (refusal !== undefined) throw refusal;
 }
 
 function planJson({ steps }: StackPlan): string {
