@@ -158,10 +158,13 @@ async function dismissFinding(asked: Asked): Promise<HttpResponse> {
 }
 
 async function paths({ request, manager }: Asked): Promise<HttpResponse> {
-  const { summary, unchecked, findings } = await checkPaths(manager().paths, request.signal);
+  const { summary, unchecked, ways, findings } = await checkPaths(manager().paths, request.signal);
   // A follower learns the result when it asks the other managers.
   if (findings !== undefined) await readFindings(manager().operator, callOf(request), true);
-  return json({ summary, unchecked } satisfies PathsDetail);
+  return json({
+    summary: `${summary} ${ways.summary}`,
+    unchecked: [...new Set([...unchecked, ...ways.unchecked])],
+  } satisfies PathsDetail);
 }
 
 async function contextOf(asked: Asked, action: Action): Promise<ActionContext> {

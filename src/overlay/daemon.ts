@@ -14,6 +14,7 @@ import { PathProbes, type OpenTunnelSocket } from './path-probes.js';
 import { cableOf, subnetWith } from './plan.js';
 import { Reconciler } from './reconciler.js';
 import { SPREAD_MAX_MS, type NetworkService } from './service.js';
+import { wayEnds, type CheckWays } from './ways.js';
 
 /** How long to wait for the managers to assign this node an address in a network. Source: Docker Engine. */
 const ADDRESS_TIMEOUT_MS = 30_000;
@@ -37,6 +38,7 @@ export interface SavedNetworks {
 export interface NetworkDaemonDeps extends Omit<GossipClientDeps, 'onChanged' | 'applied' | 'restMs' | 'isRestart'> {
   readonly machine: NetworkMachine;
   readonly openSocket: OpenTunnelSocket;
+  readonly checkWays: CheckWays;
   readonly save: (saved: SavedNetworks) => void;
 }
 
@@ -188,8 +190,10 @@ export class NetworkDaemon implements NetworkService {
     return joinedEndpoints(networkId, this.#reconciler.spec.networks[networkId]?.balancer ?? '', this.#gossip);
   }
 
-  probe(step: string, probes: readonly Probe[]): Promise<ProbeAnswer> {
-    return this.#probes.step(step, probes);
+  async probe(step: string, probes: readonly Probe[]): Promise<ProbeAnswer> {
+    if (step !== 'ways') return this.#probes.step(step, probes);
+    const ends = wayEnds(this.#reconciler.spec, this.#reconciler.places.get(HOST));
+    return ends === undefined ? { obstacle: 'the ingress network is not set up' } : this.#deps.checkWays(ends);
   }
 
   async clear(): Promise<void> {

@@ -10,3 +10,4 @@ export type { OpenTunnelSocket } from './path-probes.js';
 export * from './plan.js';
 export type { NetworkService } from './service.js';
 export type { GivenAddresses } from './spec-changes.js';
+export type { WayEnds } from './ways.js';

@@ -44,6 +44,8 @@ export interface GatewayBridge {
   readonly bridge: string;
   readonly subnet: string;
   readonly gateway: string;
+  /** The operator has turned masquerading off for it. */
+  readonly isRouted?: true;
 }
 
 export interface LocalNetwork {

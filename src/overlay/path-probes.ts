@@ -15,12 +15,19 @@ const CONNECTION_MS_MAX = 5_000;
 /** The sockets close this long after the last step. */
 const IDLE_MS = 15_000;
 
-/** A probe is a frame of a kind that the gossip does not have: the kind, the length of the id, the id, padding. */
+/**
+ * A probe is a frame of a kind that the gossip does not have: the kind, the length of the id, the id, the number of
+ * copies, padding. Releases up to 0.9.0 do not tell that number.
+ */
 const KIND = 0x70;
 const HEAD_BYTES = 5;
 /** The headers of IPv4 and UDP. */
 const DATAGRAM_HEAD_BYTES = 28;
 const DATAGRAM_COPIES = 2;
+/** Copies to the gossip's port, for all receivers together. They measure the loss, and fit a socket's buffer. */
+const COUNTED_COPIES = 64;
+/** How long to wait for the other copies. */
+const COPIES_TICKS = 10;
 
 /** A UDP socket at this node's address in a network. It sends to the same port at other addresses. */
 export interface TunnelSocket {
@@ -42,8 +49,8 @@ interface PathProbesDeps {
 
 /** This node's part in a check of the paths between nodes. It answers no probe, and notes only those that it expects. */
 export class PathProbes {
-  /** Whether they have arrived, by id. */
-  #expected = new Map<string, boolean>();
+  /** The copies that have arrived, and those that were sent if the probe tells it, by id. */
+  #expected = new Map<string, { arrived: number; sent: number }>();
   /** By network id. */
   readonly #sockets = new Map<string, Promise<TunnelSocket>>();
   /** While its port is open. */
@@ -95,15 +102,17 @@ export class PathProbes {
   }
 
   async #expect(probes: readonly Probe[]): Promise<ProbeAnswer> {
-    this.#expected = new Map(probes.map(({ id }) => [id, false]));
+    this.#expected = new Map(probes.map(({ id }) => [id, { arrived: 0, sent: 0 }]));
     for (const { networkId } of probes) await this.#socketIn(networkId);
     return { done: idsOf(probes) };
   }
 
   async #send(probes: readonly Probe[], transport: GossipTransport): Promise<ProbeAnswer> {
     let connections = 0;
+    const counted = Math.ceil(COUNTED_COPIES / probes.filter(({ way }) => way === 'udp').length);
     for (const probe of probes) {
-      const [to, packet] = [{ host: probe.host, port: GOSSIP_PORT }, this.#packetOf(probe)];
+      const copies = probe.way === 'udp' ? Math.max(counted, DATAGRAM_COPIES) : DATAGRAM_COPIES;
+      const [to, packet] = [{ host: probe.host, port: GOSSIP_PORT }, this.#packetOf(probe, copies)];
       if (probe.way === 'tcp') {
         connections++;
         const ended = (): number => connections--;
@@ -112,7 +121,7 @@ export class PathProbes {
         continue;
       }
       const socket = await this.#socketIn(probe.networkId);
-      for (let copy = 0; copy < DATAGRAM_COPIES; copy++) {
+      for (let copy = 0; copy < copies; copy++) {
         if (probe.way === 'udp') transport.send(to, packet);
         else socket?.send(probe.address, packet);
       }
@@ -122,10 +131,15 @@ export class PathProbes {
   }
 
   async #collect(probes: readonly Probe[]): Promise<ProbeAnswer> {
-    const isMissing = ({ id }: Probe): boolean => this.#expected.get(id) === false;
+    const isMissing = ({ id }: Probe): boolean => this.#expected.get(id)?.arrived === 0;
     await this.#wait(ARRIVAL_TICKS, () => !probes.some(isMissing));
+    const counts = probes.flatMap(({ id, way }) => (way === 'udp' ? (this.#expected.get(id) ?? []) : []));
+    const lost = (): number => counts.reduce((sum, { arrived, sent }) => sum + Math.max(sent - arrived, 0), 0);
+    await this.#wait(COPIES_TICKS, () => lost() === 0);
     return {
-      done: idsOf(probes.filter(({ id }) => this.#expected.get(id))),
+      copiesSent: counts.reduce((sum, { sent }) => sum + sent, 0),
+      copiesLost: lost(),
+      done: idsOf(probes.filter(({ id }) => this.#expected.get(id)?.arrived)),
       missed: idsOf(probes.filter((probe) => isMissing(probe) && this.#isReady(probe))),
     };
   }
@@ -144,13 +158,14 @@ export class PathProbes {
     return failure === undefined && forward?.host === host && hasKeys && hasAddress;
   }
 
-  #packetOf({ id, networkId, host, bytes }: Probe): Uint8Array {
+  #packetOf({ id, networkId, host, bytes }: Probe, copies: number): Uint8Array {
     const plan = this.deps.spec().networks[networkId]?.plan;
     const size = plan && innerMtu({ ...plan, outerMtu: Math.min(bytes, plan.outerMtu) }, versionOf(host));
-    const packet = Buffer.alloc(Math.max(HEAD_BYTES + id.length, (size ?? 0) - DATAGRAM_HEAD_BYTES));
+    const packet = Buffer.alloc(Math.max(HEAD_BYTES + id.length + 1, (size ?? 0) - DATAGRAM_HEAD_BYTES));
     packet.writeUInt8(KIND);
     packet.writeUInt32BE(id.length, 1);
     packet.write(id, HEAD_BYTES, 'latin1');
+    packet.writeUInt8(copies, HEAD_BYTES + id.length);
     return packet;
   }
 
@@ -158,7 +173,8 @@ export class PathProbes {
   #take(packet: Uint8Array): boolean {
     if (packet[0] !== KIND) return false;
     const id = String.fromCodePoint(...packet.subarray(HEAD_BYTES, HEAD_BYTES + (packet[HEAD_BYTES - 1] ?? 0)));
-    if (this.#expected.has(id)) this.#expected.set(id, true);
+    const count = this.#expected.get(id);
+    if (count !== undefined) [count.arrived, count.sent] = [count.arrived + 1, packet[HEAD_BYTES + id.length] ?? 0];
     return true;
   }
 

@@ -29,7 +29,7 @@ describe('the paths between nodes', () => {
   it('are checked without a service, a wait or a write, and no socket stays', async () => {
     const { world, cluster, doctor } = await three();
     const [{ version }, { nowMs }] = [cluster.store, world];
-    expect(await doctor()).toMatch(/Paths between nodes: 6 of 6 checked.\n\n[^]*The swarm is well/);
+    expect(await doctor()).toMatch(/Paths between nodes: 6 of 6 checked.\nWays[^]*The swarm is well/);
     expect(world.nowMs - nowMs).toBeLessThan(500);
     expect([cluster.store.version, world.sockets.open.size]).toEqual([version, 3]);
     await world.step(16_000);
@@ -48,6 +48,15 @@ describe('the paths between nodes', () => {
         },
       ]);
     }
+  });
+
+  it('get a note with the share of lost probes, until the link is sound', async () => {
+    const { world, doctor, c } = await three();
+    let count = 0;
+    world.gossip.drops = ({ to, way, bytes }) => to === c.host && way === 'udp' && bytes < 20 && count++ % 4 === 0;
+    expect(await doctor()).toContain(`Note: 25 % of the probes to ${c.name} were lost (16 of 64)`);
+    world.gossip.drops = () => false;
+    expect(await doctor()).not.toContain('were lost');
   });
 
   it('keep a finding at all managers, also under a new leader, until the port is open', async () => {
@@ -137,7 +146,8 @@ describe('doctor says why it has not checked', () => {
     expect((await run('cluster doctor')).out).toContain('The swarm is well. Some paths were not checked');
     cluster.crash(lost, 'machine');
     await cluster.step(30_000);
-    expect((await run('cluster doctor')).out.match(/(?<=not checked: ).*/g)?.sort()).toEqual([
+    const [paths = ''] = (await run('cluster doctor')).out.split('Ways into');
+    expect(paths.match(/(?<=not checked: ).*/g)?.sort()).toEqual([
       'm1, w3: swarmd runs no overlay networks there',
       'w2: down',
       'w4: swarmd 0.7.0 or earlier',

@@ -5,11 +5,25 @@ type Fields<Message> = Readonly<Omit<Message, '$typeName' | '$unknown'>>;
 
 export type Probe = Fields<PathProbe>;
 
+/** Into a node's networks through a published port, or out of them. */
+export type Way = 'in' | 'out';
+
+export interface WayVerdict {
+  readonly way: Way;
+  readonly state: 'open' | 'closed' | 'unknown';
+  readonly reason: string;
+  readonly remedy: string;
+}
+
 export interface ProbeAnswer {
   readonly obstacle?: string;
   readonly end?: Omit<Fields<PathEnd>, 'tunnels'> & { readonly tunnels: Fields<TunnelEnd>[] };
   readonly done?: string[];
   readonly missed?: string[];
+  readonly copiesSent?: number;
+  readonly copiesLost?: number;
+  readonly ways?: WayVerdict[];
+  readonly bypassesFirewall?: boolean;
 }
 
 export interface PathProber {

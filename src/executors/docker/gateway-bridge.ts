@@ -20,6 +20,8 @@ import { networkPath, type Engine } from './engine.js';
  */
 const NAME = 'docker_gwbridge';
 const BRIDGE_OPTION = 'com.docker.network.bridge.name';
+const MASQUERADE_OPTION = 'com.docker.network.bridge.enable_ip_masquerade';
+const MODE_OPTION = 'com.docker.network.bridge.gateway_mode_ipv4';
 
 const CHECK_PERIOD_MS = 60_000;
 const RETRY_MS = 2_000;
@@ -31,7 +33,7 @@ const CREATE = {
   Options: {
     [BRIDGE_OPTION]: NAME,
     'com.docker.network.bridge.enable_icc': 'false',
-    'com.docker.network.bridge.enable_ip_masquerade': 'true',
+    [MASQUERADE_OPTION]: 'true',
   },
 };
 
@@ -111,5 +113,7 @@ async function gatewayBridge(engine: Engine, signal: AbortSignal): Promise<Gatew
   if (config === undefined || gateway === undefined) {
     throw new SwarmError(Code.FAILED_PRECONDITION, `network ${NAME} of the Docker Engine has no IPv4 gateway`);
   }
-  return { id: Id, bridge, subnet: config.Subnet, gateway: withoutPrefixLength(gateway) };
+  const isRouted = /^[0f]/i.test(Options?.[MASQUERADE_OPTION] ?? '') || Options?.[MODE_OPTION] === 'routed';
+  const found = { id: Id, bridge, subnet: config.Subnet, gateway: withoutPrefixLength(gateway) };
+  return isRouted ? { ...found, isRouted } : found;
 }

@@ -33,6 +33,8 @@ function swarmOf(length: number, loses: (nodeId: string, probe: PathProbe) => bo
   ];
   store.restore(create(StoreSnapshotSchema, { nodes, networks }), 1n);
   const [orders, away] = [[] as ProbeOrder[], new Set<string>()];
+  /** Nodes whose way in is closed, and those of a release that does not test it. */
+  const [closed, old] = [new Set<string>(), new Set<string>()];
   const clientOf = (nodeId: string) =>
     createClient(
       Paths,
@@ -44,6 +46,11 @@ function swarmOf(length: number, loses: (nodeId: string, probe: PathProbe) => bo
     last.set(nodeId, order);
     orders.push(part);
     if (part.hasMore) return clientOf(nodeId).reportProbes({ orderId: order.id }, { signal: NEVER });
+    if (order.step === 'ways' && !old.has(nodeId)) {
+      const inward = { way: 'in', state: closed.has(nodeId) ? 'closed' : 'open', reason: 'why', remedy: 'mend it' };
+      const ways = [inward, { way: 'out', state: 'unknown', reason: 'no route' }];
+      return clientOf(nodeId).reportProbes({ orderId: order.id, ways }, { signal: NEVER });
+    }
     const missed = order.probes.filter((probe) => order.step === 'collect' && loses(nodeId, probe)).map(({ id }) => id);
     const done = order.probes.map(({ id }) => id).filter((id) => !missed.includes(id));
     const [host, tunnels] = [hostOf(nodeId), [{ networkId: 'n'.repeat(25), address: hostOf(nodeId), mtu: 1_500 }]];
@@ -62,7 +69,7 @@ function swarmOf(length: number, loses: (nodeId: string, probe: PathProbe) => bo
     return running;
   };
   onTestFinished(stop);
-  return { orders, away, stop, check: () => checkPaths(clientOf('0000'), NEVER) };
+  return { clock, checks, orders, away, closed, old, stop, check: () => checkPaths(clientOf('0000'), NEVER) };
 }
 
 it('gives one finding for one firewalled node among 50', async () => {
@@ -117,16 +124,47 @@ it('takes 250 of 3,000 nodes at a time', async () => {
   const { check, orders } = swarmOf(3_000, (to) => to === '0300');
   const unchecked = [expect.stringContaining('and 2730 more: one check takes 250 nodes')];
   expect(await check()).toMatchObject({ findings: [], checked: 4_000, unchecked });
-  expect(orders).toHaveLength(5_500);
+  expect(orders).toHaveLength(5_500 + 3_000);
   expect(Math.max(...orders.map((order) => toBinary(ProbeOrderSchema, order).length))).toBeLessThan(1_000);
   expect((await check()).findings).toMatchObject([{ nodeId: '0300' }]);
+});
+
+it('counts no way as checked that a node has not decided', async () => {
+  const { check, away, old } = swarmOf(3, () => false);
+  away.add('0001');
+  old.add('0002');
+  expect((await check()).ways).toEqual({
+    checked: 1,
+    summary: 'Ways into and out of nodes: 1 of 6 checked.',
+    unchecked: [
+      '0000: the way out: no route',
+      '0001: stock Docker, or a swarmd that is old or not connected',
+      '0002: swarmd 0.9.0 or earlier',
+    ],
+  });
+});
+
+it('finds a closed way unasked, and then asks only that node until it says that the way is open', async () => {
+  const { clock, checks, orders, away, closed } = swarmOf(3, () => false);
+  closed.add('0001');
+  await clock.advance(14 * 60_000);
+  expect(orders).toEqual([]);
+  await clock.advance(105_000);
+  expect(orders.map(({ step }) => step)).toEqual(['ways', 'ways', 'ways', 'ways']);
+  closed.clear();
+  away.add('0001');
+  await clock.advance(60_000);
+  expect(checks.findings).toMatchObject([{ id: 'way-closed:0001:in', why: 'why', action: 'on 0001, mend it' }]);
+  away.clear();
+  await clock.advance(120_000);
+  expect([checks.findings, orders.length]).toEqual([[], 5]);
 });
 
 it('lets callers share a check', async () => {
   const { check, orders } = swarmOf(2, () => false);
   const reports = await Promise.all(Array.from({ length: 20 }, check));
   expect(new Set(reports.map(({ checked }) => checked))).toEqual(new Set([2]));
-  expect(orders.length).toBeLessThanOrEqual(16);
+  expect(orders.length).toBeLessThanOrEqual(16 + 4);
 });
 
 it('tells a caller when the leadership ends', async () => {

@@ -16,8 +16,9 @@ import { by, type ReconcilerDeps } from '../../store/index.js';
 import type { AgentRequests } from '../agent-requests/index.js';
 import { identified, listed } from './listing.js';
 import type { Fault } from './path-plan.js';
-import { pathFindings } from './path-rules.js';
+import { lossFindings, pathFindings } from './path-rules.js';
 import { PathSurvey, type AskNode } from './path-survey.js';
+import { isWayFinding, wayCoverage, wayFindings, type WayAnswer } from './way-rules.js';
 import { findingFrom, findingsResponse } from './wire.js';
 
 /** Nodes in one check. In a larger swarm, a check without a fault passes the turn to the next ones. */
@@ -33,13 +34,19 @@ const PROBES_AT_ONCE = 10;
 const ID_LETTERS = 6;
 /** The pause between checks while there is a finding. */
 const REPEAT_MS = 30_000;
+/** The pause between tests of all nodes' ways. Each starts about a dozen programs on a node. */
+const WAYS_PERIOD_MS = 15 * 60_000;
+const NO_ANSWER = 'no answer in time';
 
 interface PathChecksDeps extends Pick<ReconcilerDeps, 'store' | 'clock'> {
   readonly random: Random;
   readonly agents: Pick<AgentRequests, 'listener'>;
 }
 
-/** Checks the paths between nodes on request, and again until they are mended. Only the leader runs it. */
+/**
+ * Checks the paths between nodes and the ways through them on request, and again until they are mended. The ways are
+ * also checked from time to time. Only the leader runs it.
+ */
 export class PathChecks implements Component {
   findings: readonly Finding[] = [];
   #faults: readonly Fault[] = [];
@@ -80,12 +87,17 @@ export class PathChecks implements Component {
     let callers = this.#next;
     this.#isRunning = true;
     try {
-      for (;;) {
-        const repeatAtMs = this.findings.length > 0 ? clock.monotonicMs() + REPEAT_MS : undefined;
-        await this.#asked.waitUntil(clock, repeatAtMs, signal);
+      for (let waysAtMs = clock.monotonicMs() + WAYS_PERIOD_MS; ; ) {
+        const repeatAtMs = this.findings.some(isRepeated) ? clock.monotonicMs() + REPEAT_MS : Infinity;
+        await this.#asked.waitUntil(clock, Math.min(repeatAtMs, waysAtMs), signal);
         [callers, this.#next] = [this.#next, undefined];
-        const response = await this.#check(signal);
-        callers?.resolve(response);
+        const isWanted = callers !== undefined || this.findings.some((one) => isRepeated(one) && !isWayFinding(one));
+        const paths = isWanted ? await this.#check(signal) : undefined;
+        const takesAll = callers !== undefined || clock.monotonicMs() >= waysAtMs;
+        if (takesAll) waysAtMs = clock.monotonicMs() + WAYS_PERIOD_MS;
+        const ways = await this.#checkWays(takesAll, signal);
+        const { findings } = findingsResponse(this.findings);
+        callers?.resolve(create(CheckPathsResponseSchema, { ...paths, ways, findings }));
       }
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -100,38 +112,60 @@ export class PathChecks implements Component {
     return (this.#next ??= Promise.withResolvers()).promise;
   }
 
-  async #check(signal: AbortSignal): Promise<CheckPathsResponse> {
+  async #check(signal: AbortSignal) {
     const { store, clock, random } = this.deps;
     const nodes = store
       .view((tx) => tx.find('node', by.all()))
       .map((node) => ({ id: node.id, name: node.description?.hostname || node.id, obstacle: this.#obstacleOf(node) }))
       .sort((a, b) => Number(a.id <= this.#lastId) - Number(b.id <= this.#lastId) || (a.id < b.id ? -1 : 1));
     if (nodes.length === 1) {
-      [this.findings, this.#faults] = [[], []];
-      return create(CheckPathsResponseSchema, { nodes: 1 });
+      [this.findings, this.#faults] = [this.findings.filter(isWayFinding), []];
+      return { nodes: 1 };
     }
     const able = nodes.filter(({ obstacle }) => obstacle === undefined);
     const later = new Set(able.splice(NODES_MAX));
     const survey = new PathSurvey(newId(random).slice(0, ID_LETTERS), (...order) => this.#ask(order, signal));
-    const { faults, checked, unchecked } = await survey.run(able, this.#faults);
+    const { faults, losses, checked, unchecked } = await survey.run(able, this.#faults);
     const diagnoses = store.view((tx) => pathFindings(faults, tx.find('network', by.all())));
-    [this.findings, this.#faults] = [listed(identified(diagnoses, clock.nowMs()), this.findings), faults];
+    const found = identified([...diagnoses, ...lossFindings(losses)], clock.nowMs());
+    [this.findings, this.#faults] = [listed([...found, ...this.findings.filter(isWayFinding)], this.findings), faults];
     if (later.size > 0 && diagnoses.length === 0) this.#lastId = able.at(-1)?.id ?? '';
-    const byReason = Map.groupBy(nodes, (node) =>
-      later.has(node)
+    const gaps = nodes.map((node) => ({
+      name: node.name,
+      reason: later.has(node)
         ? `one check takes ${NODES_MAX} nodes; if it finds nothing, the next takes others`
         : (node.obstacle ?? unchecked.get(node.id) ?? ''),
+    }));
+    return { nodes: nodes.length, checked, unchecked: byReason(gaps.filter(({ reason }) => reason !== '')) };
+  }
+
+  /** Asks all nodes, or those with a closed way. The findings of a node stay until it answers, is down or is gone. */
+  async #checkWays(takesAll: boolean, signal: AbortSignal) {
+    const { store, clock } = this.deps;
+    const closed = new Set(this.findings.flatMap(({ code, nodeId }) => (code === 'way-closed' ? [nodeId] : [])));
+    const nodes = store.view((tx) => tx.find('node', by.all()));
+    const answers = await Promise.all(
+      nodes.filter(({ id }) => takesAll || closed.has(id)).map((node) => this.#askWays(node, signal)),
     );
-    byReason.delete('');
-    return create(CheckPathsResponseSchema, {
-      findings: findingsResponse(this.findings).findings,
-      nodes: nodes.length,
-      checked,
-      unchecked: Array.from(byReason, ([reason, all]) => {
-        const names = all.map(({ name }) => name).sort();
-        return { reason, names: names.slice(0, NAMES_MAX), total: names.length };
-      }),
-    });
+    const silent = new Set(nodes.filter(({ status }) => status?.state !== NodeStatus_State.DOWN).map(({ id }) => id));
+    for (const { id, answer } of answers) if (answer !== undefined) silent.delete(id);
+    const kept = this.findings.filter((one) => !isWayFinding(one) || silent.has(one.nodeId ?? ''));
+    this.findings = listed([...kept, ...identified(wayFindings(answers), clock.nowMs())], this.findings);
+    const { checked, gaps } = wayCoverage(answers);
+    return { checked, unchecked: byReason(gaps) };
+  }
+
+  async #askWays(node: Node, signal: AbortSignal): Promise<WayAnswer> {
+    const [{ id }, obstacle] = [node, this.#obstacleOf(node)];
+    const name = node.description?.hostname || id;
+    const answer = obstacle === undefined ? await this.#ask([id, 'ways', []], signal) : undefined;
+    if (answer === undefined) return { id, name, answer, obstacle: obstacle ?? NO_ANSWER };
+    return {
+      id,
+      name,
+      answer,
+      obstacle: answer.ways.length > 0 ? undefined : answer.obstacle || 'swarmd 0.9.0 or earlier',
+    };
   }
 
   #obstacleOf({ id, status }: Node): string | undefined {
@@ -167,4 +201,19 @@ export class PathChecks implements Component {
       this.#awaited.delete(key);
     }
   }
+}
+
+/** Whether it is checked again until it ends. A firewall that is bypassed may stay so for good. */
+function isRepeated({ code }: Finding): boolean {
+  return code !== 'firewall-bypassed';
+}
+
+function byReason(gaps: readonly { readonly name: string; readonly reason: string }[]) {
+  return Array.from(
+    Map.groupBy(gaps, ({ reason }) => reason),
+    ([reason, all]) => {
+      const names = all.map(({ name }) => name).sort();
+      return { reason, names: names.slice(0, NAMES_MAX), total: names.length };
+    },
+  );
 }

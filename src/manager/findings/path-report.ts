@@ -1,4 +1,4 @@
-import type { Finding, Paths } from '../../api/index.js';
+import type { Finding, Paths, UncheckedNodes } from '../../api/index.js';
 import { Code, errorText, isSwarmError } from '../../base/index.js';
 import type { RpcClient } from '../../rpc/index.js';
 import { named } from '../operator-api/index.js';
@@ -7,12 +7,19 @@ import { findingFrom } from './wire.js';
 /** Enough for a check that is under way and for the next, if both lose packets. */
 const CHECK_TIMEOUT_MS = 30_000;
 
-export interface PathReport {
-  /** The number of paths that were checked in full. Two nodes have two paths. */
+const WAYS = 'Ways into and out of nodes';
+
+interface Coverage {
+  /** The number that were checked in full. Two nodes have two paths, and four ways. */
   readonly checked: number;
   readonly summary: string;
   /** Each names nodes and a reason. */
   readonly unchecked: readonly string[];
+}
+
+export interface PathReport extends Coverage {
+  /** The ways into and out of each node's networks. */
+  readonly ways: Coverage;
   /** Absent if there was no check. */
   readonly findings?: readonly Finding[];
 }
@@ -20,11 +27,22 @@ export interface PathReport {
 /** Has the leader check the paths between nodes. If it cannot, the summary says why. */
 export async function checkPaths(paths: RpcClient<typeof Paths>, signal: AbortSignal): Promise<PathReport> {
   try {
-    const { nodes, checked, unchecked, findings } = await paths.checkPaths({}, { signal, timeoutMs: CHECK_TIMEOUT_MS });
+    const { nodes, checked, unchecked, ways, findings } = await paths.checkPaths(
+      {},
+      { signal, timeoutMs: CHECK_TIMEOUT_MS },
+    );
     return {
       checked,
       summary: `Paths between nodes: ${nodes === 1 ? 'none, with one node' : `${checked} of ${nodes * (nodes - 1)} checked`}.`,
-      unchecked: unchecked.map(({ names, total, reason }) => `${named(names, total)}: ${reason}`),
+      unchecked: unchecked.map(gapWords),
+      ways:
+        ways === undefined
+          ? noCheck(WAYS, 'the leader runs swarmd 0.9.0 or earlier')
+          : {
+              checked: ways.checked,
+              summary: `${WAYS}: ${ways.checked} of ${2 * nodes} checked.`,
+              unchecked: ways.unchecked.map(gapWords),
+            },
       findings: findings.map(findingFrom),
     };
   } catch (error) {
@@ -37,5 +55,13 @@ export async function checkPaths(paths: RpcClient<typeof Paths>, signal: AbortSi
 }
 
 export function noPathCheck(reason: string): PathReport {
-  return { checked: 0, summary: `Paths between nodes are not checked: ${reason}.`, unchecked: [] };
+  return { ...noCheck('Paths between nodes', reason), ways: noCheck(WAYS, 'the same reason') };
+}
+
+function noCheck(what: string, reason: string): Coverage {
+  return { checked: 0, summary: `${what} are not checked: ${reason}.`, unchecked: [] };
+}
+
+function gapWords({ names, total, reason }: UncheckedNodes): string {
+  return `${named(names, total)}: ${reason}`;
 }

@@ -2,16 +2,40 @@ import { isIngressNetwork, MTU_OPTION, mtuOf, type Network } from '../../api/ind
 import { GOSSIP_PORT } from '../../gossip/index.js';
 import { named, type Diagnosis } from '../operator-api/index.js';
 import { hostOf, isLarge, pathKey, type End, type Fault } from './path-plan.js';
+import type { Loss } from './path-survey.js';
+import { isWayFinding } from './way-rules.js';
 
 /** If more nodes than this have closed paths of their own, the cause is a common one. */
 const BLAMED_MAX = 5;
 const NAMES_MAX = 3;
 const NETWORKS_MAX = 20;
+/** Less loss than this may be chance. */
+const LOSS_SHARE_MIN = 0.05;
+const LOST_MIN = 3;
 
 const FIREWALLS = 'in the firewalls on the nodes and between them';
 
+/** Whether a check of the paths decides on it. */
 export function isPathFinding({ code }: Pick<Diagnosis, 'code'>): boolean {
-  return code === 'path-closed' || code === 'path-mtu';
+  return code === 'path-closed' || code === 'path-mtu' || code === 'path-lossy' || isWayFinding({ code });
+}
+
+export function lossFindings(losses: readonly Loss[]): readonly Diagnosis[] {
+  const lossy = losses.filter(({ sent, lost }) => lost >= Math.max(LOST_MIN, sent * LOSS_SHARE_MIN));
+  const [worst, ...others] = lossy.sort((a, b) => b.lost / b.sent - a.lost / a.sent);
+  if (worst === undefined) return [];
+  const { name, sent, lost } = worst;
+  const also = others.length === 0 ? '' : `; also to ${some(others.map((other) => other.name))}`;
+  return [
+    {
+      severity: 'note',
+      code: 'path-lossy',
+      subject: '',
+      what: `${Math.round((100 * lost) / sent)} % of the probes to ${name} were lost (${lost} of ${sent})${also}`,
+      why: 'requests between nodes pause for each lost packet, some for seconds',
+      action: 'look for a bad or overloaded link (ip -s link), or a firewall that limits the rate of UDP',
+    },
+  ];
 }
 
 export function pathFindings(faults: readonly Fault[], networks: readonly Network[]): readonly Diagnosis[] {

@@ -21,7 +21,7 @@ const REASON_LETTERS_MAX = 200;
 const NO_TUNNEL = 'some tunnels, for lack of an overlay network on both nodes';
 const NOT_READY = 'some tunnels, whose ends have not found each other over port 7946 yet';
 
-type Step = 'describe' | 'expect' | 'send' | 'collect';
+type Step = 'describe' | 'expect' | 'send' | 'collect' | 'ways';
 type Probe = Omit<PathProbe, '$typeName' | '$unknown'>;
 type Named = Pick<End, 'id' | 'name'>;
 
@@ -33,7 +33,14 @@ interface Outcome {
   readonly missed: readonly Trial[];
 }
 
+/** Datagrams to a node, on paths that are open. */
+export interface Loss extends Named {
+  readonly sent: number;
+  readonly lost: number;
+}
+
 export interface Surveyed {
+  readonly losses: readonly Loss[];
   readonly faults: readonly Fault[];
   /** The number of paths that were checked in full. */
   readonly checked: number;
@@ -49,6 +56,8 @@ export class PathSurvey {
   /** Why nodes have dropped out, by id. */
   readonly #absent = new Map<string, string>();
   readonly #ids = new Map<Trial, string>();
+  /** By node id. */
+  readonly #losses = new Map<string, Pick<Loss, 'sent' | 'lost'>>();
 
   /** @param id is random, and begins the id of each probe. */
   constructor(
@@ -78,7 +87,8 @@ export class PathSurvey {
       .filter(({ from, to }) => ids.has(from.id) && ids.has(to.id))
       .filter((fault) => (tried.has(wayKey(fault)) ? unknown.has(wayKey(fault)) : this.#lacksEnd(fault)));
     const faults = new Map([...kept, ...closed, ...narrow.faults].map((fault) => [wayKey(fault), fault]));
-    return { faults: [...faults.values()], ...this.#coverage(trials, undecided) };
+    const losses = nodes.map(({ id, name }) => ({ id, name, sent: 0, lost: 0, ...this.#losses.get(id) }));
+    return { faults: [...faults.values()], losses, ...this.#coverage(trials, undecided) };
   }
 
   async #describe(node: Named): Promise<readonly End[]> {
@@ -134,6 +144,9 @@ export class PathSurvey {
         async ([nodeId, own]) => {
           const probes = own.map((trial) => this.#probeOf(trial, trial[far]));
           const answer = await this.#ask(nodeId, step, probes);
+          if (answer?.copiesSent && !this.#losses.has(nodeId)) {
+            this.#losses.set(nodeId, { sent: answer.copiesSent, lost: answer.copiesLost });
+          }
           const among = (ids: readonly string[] = []) => own.filter((trial) => ids.includes(this.#idOf(trial)));
           return { done: among(answer?.done), missed: among(answer?.missed) };
         },
@@ -167,7 +180,7 @@ export class PathSurvey {
     return this.#absent.has(from.id) || this.#absent.has(to.id);
   }
 
-  #coverage(trials: readonly Trial[], undecided: readonly Trial[]): Omit<Surveyed, 'faults'> {
+  #coverage(trials: readonly Trial[], undecided: readonly Trial[]): Pick<Surveyed, 'checked' | 'unchecked'> {
     const tunnelled = new Set(trials.filter(({ networkId }) => networkId !== '').map(pathKey));
     const bare = trials.filter((trial) => !tunnelled.has(pathKey(trial)));
     const unready = undecided.filter((trial) => !this.#lacksEnd(trial));

@@ -101,6 +101,7 @@ function createDaemon(machine: LinuxMachine, state: SavedState, log: Logger): Ne
     cipher: new AesGcm(),
     transport: (version) => new GossipNetwork(GOSSIP_PORT, version, log),
     openSocket: openTunnelSocket,
+    checkWays: (ends) => machine.ways.check(ends),
     save: (saved) => state.write(saved),
   });
 }

@@ -21,12 +21,14 @@ import { watchRules } from './rule-watch.js';
 import { ownSource } from './source-address.js';
 import { NetworkNamespace } from './network-namespace.js';
 import { runBatch } from './tools.js';
+import { WayProbes } from './way-probes.js';
 
 /** This machine, read and changed with `ip`, `bridge`, `nft` and `iptables`. */
 export class LinuxMachine implements NetworkMachine {
   readonly sourceAddress = ownSource;
   readonly linkMtu = linkMtu;
   readonly nameServers = serversOfMachine;
+  readonly ways: WayProbes;
   readonly #fixed: { readonly host: IngressLink; readonly fence: Fence; readonly encryption: Encryption };
   readonly #namespaces = new Map<string, NetworkNamespace>();
   /** By sandbox. */
@@ -40,6 +42,7 @@ export class LinuxMachine implements NetworkMachine {
 
   constructor(private readonly log: Logger) {
     this.#fixed = { host: new IngressLink(log), fence: new Fence(), encryption: new Encryption() };
+    this.ways = new WayProbes(this.#fixed.host.pass);
   }
 
   listen(listener: MachineListener): void {

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 
 import type { FoundItem } from '../../overlay/index.js';
-import { hasEngineChain, passRemoval, passSteps } from './pass.js';
+import { hasEngineChain, overridesRules, passRemoval, passSteps } from './pass.js';
 import { runAll, runTool } from './tools.js';
 
 const [PLAIN, LEGACY, NFT] = ['iptables', 'iptables-legacy', 'iptables-nft'];
@@ -24,6 +24,12 @@ export class PassRules {
     const sets = await this.#list();
     if (sets.every(({ listed }) => passRemoval(listed).length === 0)) return [];
     return [{ kind: 'pass', name: '', ...(sets.some((set) => stepsIn(set).length > 0) ? { isUnknown: true } : {}) }];
+  }
+
+  /** Whether they let published ports past the operator's rules, with no `DOCKER-USER` to filter them. */
+  async bypassesFirewall(): Promise<boolean> {
+    const sets = (await this.#list()).map(({ listed }) => listed);
+    return !sets.some(hasEngineChain) && sets.some(overridesRules);
   }
 
   put(): Promise<void> {

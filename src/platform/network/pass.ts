@@ -29,6 +29,12 @@ export function hasEngineChain(listed: string): boolean {
   return listed.split('\n').includes(`-N ${USER_CHAIN}`);
 }
 
+/** Whether our rule is in the listed set, and without it a policy or another rule would decide. */
+export function overridesRules(listed: string): boolean {
+  const isOthers = (line: string): boolean => /^(-P FORWARD DROP|-A FORWARD )/.test(line) && !line.includes(OURS);
+  return passRemoval(listed).length > 0 && listed.split('\n').some(isOthers);
+}
+
 /** The commands that remove these rules. Releases up to 0.5.0 put one into the operator's chain. */
 export function passRemoval(listed: string): readonly string[] {
   const ours = new Set([`FORWARD ${OURS}ACCEPT`, `FORWARD ${OURS}${USER_CHAIN}`, `${USER_CHAIN} ${OURS}ACCEPT`]);

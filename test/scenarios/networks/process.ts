@@ -106,6 +106,7 @@ export class NetworkProcesses {
       cipher: SIM_GOSSIP_CIPHER,
       transport: () => thread.transport(deps.gossip.transport(kernel.host, clock), () => clock.isAlive),
       openSocket: deps.sockets.opener(kernel, clock),
+      checkWays: async () => ({ obstacle: 'a simulated machine has no firewall' }),
       save: (saved) => {
         if (clock.isAlive) this.saved = saved;
       },

@@ -82,6 +82,7 @@ describe('cluster doctor', () => {
       node3    10.0.0.3:2377  ours     no answer
 
       Paths between nodes are not checked: this manager or the leader runs stock Docker, or swarmd 0.7.0 or earlier.
+      Ways into and out of nodes are not checked: the same reason.
 
       WARNING: 3 managers, 2 reachable: losing one more stops the swarm, since 2020-01-01T00:00:00.000Z (0 s ago)
         why: 2 of 3 must work for anything to be changed

@@ -127,9 +127,13 @@ function renderDiagnosis(
   const nowMs = session.clock.nowMs();
   const table = session.table(COLUMNS, rowsOf(response, nowMs));
   const worries = findings.filter(({ severity }) => severity !== 'note').length;
-  const well = `The swarm is well.${paths.unchecked.length === 0 ? '' : ' Some paths were not checked: see above.'}`;
+  const parts = [paths, paths.ways];
+  const hasGaps = parts.some(({ unchecked }) => unchecked.length > 0);
+  const well = `The swarm is well.${hasGaps ? ' Some paths were not checked: see above.' : ''}`;
   const summary = worries === 0 ? well : `${worries} finding${worries === 1 ? '' : 's'}.`;
-  const coverage = [paths.summary, ...paths.unchecked].map(oneLine).join('\n  not checked: ');
+  const coverage = parts
+    .map((part) => [part.summary, ...part.unchecked].map(oneLine).join('\n  not checked: '))
+    .join('\n');
   return [table, `${coverage}\n`, ...findings.map((finding) => renderFinding(finding, nowMs)), `${summary}\n`].join(
     '\n',
   );
