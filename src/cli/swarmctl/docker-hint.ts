@@ -71,17 +71,22 @@ const COMMANDS: Readonly<Record<string, string>> = {
   restart: 'see swarmctl service restart',
   compose: 'see swarmctl stack: deploy, ps, logs, run, rm',
   events: 'see swarmctl watch',
+  'stack up': 'see swarmctl stack deploy',
+  'stack down': 'see swarmctl stack rm',
+  'stack restart': 'see swarmctl service restart',
+  'stack exec': 'see swarmctl task exec',
 };
 
 /** Global flags that take the next argument. */
-const WITH_VALUE: readonly string[] = ['-s', '--socket', '--format'];
+const WITH_VALUE: readonly string[] = ['-s', '--socket', '--context', '--format'];
 
 /** The swarmctl equivalent of the docker flag, operand or command that this error refuses; undefined if there is none. */
 export function dockerHint({ code, message }: CommanderError, args: readonly string[]): string | undefined {
   if (code === 'commander.unknownOption') return flagHint(/'([^'=]+)/.exec(message)?.[1] ?? '');
   const words = args.filter((argument, at) => !argument.startsWith('-') && !WITH_VALUE.includes(args[at - 1] ?? ''));
   if (code === 'commander.excessArguments') return OPERANDS[words.slice(0, 2).join(' ')];
-  return code === 'commander.unknownCommand' ? COMMANDS[words[0] ?? ''] : undefined;
+  if (code !== 'commander.unknownCommand') return undefined;
+  return COMMANDS[words.slice(0, 2).join(' ')] ?? COMMANDS[words[0] ?? ''];
 }
 
 function flagHint(given: string): string | undefined {

@@ -216,6 +216,7 @@ export class Program {
     }
     const remedy =
       'start swarmd, or name its socket with --socket PATH or the environment variable SWARM_SOCKET; ' +
+      'on another machine, add --context NAME; ' +
       'where swarmd runs, it has none while it is a worker, locked or in no swarm, or has a damaged log (docker info tells)';
     return new Error(`no manager listens at ${socket} (${cause}): ${remedy}`);
   }

@@ -92,6 +92,23 @@ it.each([
   expect(changes()).toEqual([]);
 });
 
+it('says that nothing was changed after Ctrl-C before the deployment', async () => {
+  world.docker = async () => {
+    world.interrupt.abort(new Error('interrupted'));
+    return { code: 130, err: '' };
+  };
+  expect(await world.run('stack deploy shop --yes')).toMatchObject({
+    code: 130,
+    err: expect.stringContaining('no service was changed'),
+  });
+  expect(changes()).not.toContain('deploy');
+});
+
+it('warns that what may be a seed is restarted after a failure', async () => {
+  answers['config'] = config({ db: { image: 'db' }, seed: { image: 'db', command: ['seed'], depends_on: { db: {} } } });
+  expect((await world.run('stack deploy shop --plan')).err.match(/\S+restart:/g)).toEqual(['services.seed.restart:']);
+});
+
 it('sends nothing if the user says no', async () => {
   Object.assign(world.terminal, { isInputTyped: true, typed: ['n'] });
   expect(await world.run('stack deploy shop')).toMatchObject({ code: 1 });

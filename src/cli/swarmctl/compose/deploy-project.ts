@@ -1,4 +1,4 @@
-import { create, DeclaredStackSchema, isSwarmImage } from '../../../api/index.js';
+import { create, DeclaredStackSchema, isSwarmImage, type DeploymentOrder } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import { confirm } from '../confirm.js';
 import type { ImageSource, World } from '../program.js';
@@ -55,10 +55,28 @@ export async function deployProject(
 ): Promise<void> {
   // A wrong time-out must not be found only after the build.
   timeoutOf(flags);
-  const isPreview = flags.plan === true || flags.print === true;
+  const isPreview = isOnlyShown(flags);
   if (!isPreview && flags.yes !== true && !session.terminal.isInputTyped) {
     throw new UsageError('stack deploy: there is no terminal to ask at: add --yes, or --plan to see what would change');
   }
+  const ready = await makeReady(session, stack, flags, world).catch(async (error: unknown) => {
+    if (session.signal.aborted && !isPreview) await session.note('swarmctl: stopped; no service was changed');
+    throw error;
+  });
+  if (ready === undefined) return;
+  const { deployer, order } = ready;
+  const deadlineMs = deadlineOf(session, flags);
+  const accepted = await submit(session, deployer, { stack, order, takeOver: flags.takeOver === true, deadlineMs });
+  if (flags.detach !== true) await followStack(session, accepted, { look: deployer.look, deadlineMs });
+}
+
+/** Does all that comes before the leader gets the deployment. Undefined after a preview. */
+async function makeReady(
+  session: Session,
+  stack: string,
+  flags: DeployFlags,
+  world: DeployWorld,
+): Promise<{ readonly deployer: Deployer; readonly order: DeploymentOrder } | undefined> {
   using workplace = await openWorkplace(session, world);
   const { docker, engine, isAdmin } = workplace;
   // An empty plan is refused for a stack that is not the user's, and so before the build.
@@ -70,7 +88,7 @@ export async function deployProject(
   const first = await prepare(tools);
   const spared =
     flags.prune === true ? sparedServices(first.project, await compose.allServices(), first.site) : undefined;
-  if (isPreview) return await preview(session, { ...first, flags, spared }, world);
+  if (isOnlyShown(flags)) return void (await preview(session, { ...first, flags, spared }, world));
   if (first.conflict !== undefined) throw new SwarmError(Code.FAILED_PRECONDITION, first.conflict);
   const built = await buildImages(tools, first.project);
   const prepared = (await pullNewImages(tools, first.project, first.site)) ? await prepare(tools, first) : first;
@@ -87,10 +105,11 @@ export async function deployProject(
   const { deployer, messages } = isPushed ? await plan(session, deployment, engine, world) : shown;
   for (const line of messages) if (!shown.messages.includes(line)) await session.note(line);
   await prepareMachine(tools, prepared);
-  const deadlineMs = deadlineOf(session, flags);
-  const submission = { stack, order: await ordering, takeOver: flags.takeOver === true, deadlineMs };
-  const accepted = await submit(session, deployer, submission);
-  if (flags.detach !== true) await followStack(session, accepted, { look: deployer.look, deadlineMs });
+  return { deployer, order: await ordering };
+}
+
+function isOnlyShown({ plan: isPlan, print }: DeployFlags): boolean {
+  return isPlan === true || print === true;
 }
 
 async function preview(session: Session, prepared: Omit<Deployment, 'text'>, world: DeployWorld): Promise<void> {

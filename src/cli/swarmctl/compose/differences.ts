@@ -1,5 +1,5 @@
 import { deployedAs, type Site } from './placement.js';
-import { awaitedBy, replicasOf, type Member } from './project.js';
+import { awaitedBy, isJob, replicasOf, type Member } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** Notes the keys that a swarm takes, but follows in another way than Compose. */
@@ -17,7 +17,7 @@ export function noteDifferences(member: Member, site: Site, remarks: Remarks): v
     }
     // Compose sets it by itself for links, whose names need no restart in a swarm.
     if (restart === true && !linked.includes(other)) {
-      const remedy = `run swarmctl service update --force ${project.name}_${name}`;
+      const remedy = `run swarmctl service restart ${project.name}_${name}`;
       remarks.note(`${key}.depends_on.${other}.restart`, `an update of ${other} does not restart ${name}: ${remedy}`);
     }
   }
@@ -31,13 +31,25 @@ export function noteDifferences(member: Member, site: Site, remarks: Remarks): v
 }
 
 /** What holds for many services, and needs no remedy, is said only when they are new. */
-function noteOnce({ name, service }: Member, remarks: Remarks): void {
+function noteOnce(member: Member, remarks: Remarks): void {
+  const { name, service } = member;
   const { healthcheck, deploy, network_mode } = service;
   if (healthcheck !== undefined && healthcheck.disable !== true && healthcheck.test?.[0] !== 'NONE') {
     const text = 'others reach a task only once it is healthy, and an unhealthy one is stopped';
     remarks.note(`services.${name}.healthcheck`, text);
   }
+  if (mayBeSeed(member)) {
+    const remedy = 'if it should run once, write deploy.mode: replicated-job; each deployment then waits for its end';
+    remarks.note(`services.${name}.restart`, `without it, ${name} is restarted after a failure: ${remedy}`);
+  }
   if (replicasOf(service) > 1 && deploy?.endpoint_mode === undefined && network_mode === undefined) {
     remarks.note(`services.${name}`, `its name has one address for all replicas; tasks.${name} lists theirs`);
   }
+}
+
+/** A command that needs other services, and does not look like a server. Each further attempt may write its rows again. */
+function mayBeSeed(member: Member): boolean {
+  const { restart, deploy, healthcheck, ports = [], command, depends_on = {} } = member.service;
+  const isServer = healthcheck !== undefined || ports.length > 0 || deploy !== undefined;
+  return restart === undefined && !isServer && !isJob(member) && Boolean(command) && Object.keys(depends_on).length > 0;
 }

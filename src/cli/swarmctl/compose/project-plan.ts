@@ -1,7 +1,8 @@
-import type { FieldChange, PlannedStep, StackPlan } from '../../../api/index.js';
+import { AUTO_LABEL, type FieldChange, type PlannedStep, type StackPlan } from '../../../api/index.js';
 import { isJob, membersOf, type Project } from './project.js';
 
 const ENVIRONMENT = 'task.container.env';
+const PAYLOADS = ['task.container.secrets', 'task.container.configs'];
 
 /** The plan as the user sees it. It often ends up in the log of a CI system, so it has no values of variables. */
 export function projectPlan(plan: StackPlan, project: Project): StackPlan {
@@ -12,13 +13,40 @@ export function projectPlan(plan: StackPlan, project: Project): StackPlan {
     if (step.plan === undefined) return step;
     // The earlier runs of a job are of no interest.
     const slots = step.plan.slots.filter(({ start }) => start !== undefined || !jobs.includes(step.name));
-    return { ...step, plan: { ...step.plan, slots, changes: step.plan.changes.flatMap(withoutValues) } };
+    return { ...step, plan: { ...step.plan, slots, changes: step.plan.changes.flatMap(asShown) } };
   };
   return { ...plan, steps: plan.steps.map(shown) };
 }
 
+function asShown(change: FieldChange): readonly FieldChange[] {
+  if (change.field === `annotations.labels["${AUTO_LABEL}"]`) return [];
+  if (PAYLOADS.includes(change.field)) return asNewData(change) ?? [change];
+  return change.field === ENVIRONMENT ? withoutValues(change) : [change];
+}
+
+/** One short line for each secret or config of which the service gets another version; undefined if more changes. */
+function asNewData(change: FieldChange): readonly FieldChange[] | undefined {
+  const [before, after] = [referencesIn(change.before), referencesIn(change.after)];
+  if (before.map(({ file }) => file).join() !== after.map(({ file }) => file).join()) return undefined;
+  return after
+    .filter(({ id }, at) => id !== before[at]?.id)
+    .map(({ name }) => ({
+      ...change,
+      field: `${change.field}.${String(name)}`,
+      before: '(old data)',
+      after: '(new data)',
+    }));
+}
+
+function referencesIn(json: string): readonly Record<'id' | 'name' | 'file', unknown>[] {
+  return (JSON.parse(json || '[]') as readonly Record<string, unknown>[]).map((one) => ({
+    id: one['secretId'] ?? one['configId'],
+    name: one['secretName'] ?? one['configName'],
+    file: JSON.stringify(one['file']),
+  }));
+}
+
 function withoutValues(change: FieldChange): readonly FieldChange[] {
-  if (change.field !== ENVIRONMENT) return [change];
   const [before, after] = [variablesIn(change.before), variablesIn(change.after)];
   return [...new Set([...before.keys(), ...after.keys()])]
     .filter((name) => before.get(name) !== after.get(name))

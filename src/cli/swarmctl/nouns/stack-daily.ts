@@ -1,6 +1,15 @@
 import { Option } from 'commander';
 
-import { stackOf, TaskState, type Service } from '../../../api/index.js';
+import {
+  hasEndedItself,
+  isTerminal,
+  stackOf,
+  tasksByReplica,
+  TaskState,
+  taskState,
+  type Service,
+  type Task,
+} from '../../../api/index.js';
 import { Code, SwarmError, type Random } from '../../../base/index.js';
 import { forEach } from '../each.js';
 import { runCommand } from '../one-off/run-command.js';
@@ -93,10 +102,22 @@ function addRunCommand(noun: Noun, random: Random): void {
 
 async function listTasks(session: Session, stack: string, flags: PsFlags): Promise<void> {
   const { all } = await readServices(session, stack);
-  const serviceIds = all.filter(({ spec }) => isOfStack(stack, spec?.annotations, all)).map(({ id }) => id);
+  const services = all.filter(({ spec }) => isOfStack(stack, spec?.annotations, all));
+  const serviceIds = services.map(({ id }) => id);
   const { tasks } = await session.control.listTasks({ filters: { serviceIds } }, session.call);
-  const shown = tasks.filter(({ desiredState }) => flags.all === true || desiredState <= TaskState.COMPLETE);
+  const byService = Map.groupBy(tasks, ({ serviceId }) => serviceId);
+  const shown = flags.all === true ? tasks : services.flatMap((one) => presentTasks(one, byService.get(one.id) ?? []));
   await listedTasks(session, shown, { ...flags, all: true });
+}
+
+/** The tasks that should run. Where none does, also the one that ended last, which tells why. */
+function presentTasks(service: Service, tasks: readonly Task[]): readonly Task[] {
+  return [...tasksByReplica(service, tasks).values()].flatMap((replica) => {
+    const wanted = replica.filter((task) => task.desiredState <= TaskState.COMPLETE && !isTerminal(taskState(task)));
+    const isRunning = wanted.some((task) => taskState(task) === TaskState.RUNNING);
+    const last = replica.find((task) => !wanted.includes(task));
+    return isRunning || last === undefined || !hasEndedItself(last) ? wanted : [...wanted, last];
+  });
 }
 
 /** The services of the stack, and those of the whole swarm. */

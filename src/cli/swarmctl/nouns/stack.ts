@@ -2,6 +2,7 @@ import { Option } from 'commander';
 
 import {
   deployedBy,
+  isFinished,
   Deployment_Origin,
   Deployment_State,
   HIDDEN,
@@ -31,6 +32,7 @@ import { historyText, restoreText } from '../pages/stack.js';
 import type { Program } from '../program.js';
 import { ago } from '../render/human.js';
 import { renderJson } from '../render/json.js';
+import { oneLine } from '../render/text.js';
 import { resolveService } from '../resolve.js';
 import { followService, patiently } from '../service/follow.js';
 import { WAIT_OPTIONS } from '../service/options.js';
@@ -173,6 +175,9 @@ async function follow(session: Session, name: string, flags: WaitFlags): Promise
     const text = `stack ${name} has no recorded deployment: swarmctl stack deploy makes one; see its tasks with stack ps`;
     throw new SwarmError(Code.NOT_FOUND, text);
   }
+  const since = `began ${ago(last.startedAt, session.clock.nowMs())}`;
+  const by = deployedBy(last) === '' ? '' : ` by ${oneLine(deployedBy(last))}`;
+  await session.note(`the last deployment${by} ${since}${isFinished(last) ? ', and has ended as follows' : ''}`);
   await followStack(session, last, { look: lookAtRecord(session), deadlineMs, printsRecord: session.flags.json });
 }
 

@@ -2,11 +2,13 @@ import {
   hasAbility,
   hasFailed,
   isComplete,
+  isPaused,
   LogStream,
   ONE_OFF_ABILITY,
   taskReason,
   taskState,
   TaskState,
+  updateWait,
   type Service,
   type Task,
 } from '../../../api/index.js';
@@ -27,6 +29,11 @@ const SLOW_START_MS = 5_000;
 /** Runs a command beside a service, and ends as the command does. */
 export async function runCommand(session: Session, service: Service, wish: CommandWish, random: Random): Promise<void> {
   const tasks = await tasksWithRuns(session, [service]);
+  if (isPaused(service) || updateWait(service) !== undefined) {
+    await session.note(
+      `swarmctl: ${service.spec?.annotations?.name} is not updated yet; the command runs its NEW version`,
+    );
+  }
   const spec = commandSpec(service, tasks, wish, newId(random).slice(0, 8));
   await withJob(session, spec, async (jobId) => {
     const task = await untilStarting(session, jobId);

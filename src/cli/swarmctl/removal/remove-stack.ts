@@ -50,9 +50,8 @@ export async function removeStack(session: Session, stack: string, timeoutMs: nu
     await untilEnded(session, readTasks, timeoutMs);
     await perform(session, rest);
   } catch (error) {
-    await session.note(
-      `swarmctl: stack ${stack} is not removed yet: to go on, run ${session.command} stack rm ${stack}`,
-    );
+    const again = `${session.command} stack rm ${stack}`;
+    await session.note(`swarmctl: stack ${stack} is not removed yet: to go on, correct any refusal, and run ${again}`);
     throw error;
   } finally {
     for (const line of volumes) await session.print(oneLine(line));
