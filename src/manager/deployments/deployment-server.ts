@@ -45,6 +45,7 @@ import type { Rehearsal, Rehearse } from './deps.js';
 import { itemsToWrite, removalOf, undeclared } from './items.js';
 import { splitIntoParts, storePart, writeItems } from './parts.js';
 import { planStack, refusalOf, type StackWish } from './plan-stack.js';
+import { checkTakeOver } from './take-over.js';
 import { DeploymentWatch, type WatchDeps } from './watch.js';
 
 /** Of all specs, secrets and configs of one deployment, which the leader holds in memory twice. */
@@ -187,6 +188,7 @@ export class DeploymentServer implements Component {
     const decided = store.update((tx): Acceptance => {
       const known = this.#knownAnswer(tx, request);
       if (known !== undefined) return known;
+      if (request.declared !== undefined) checkTakeOver(tx, stack, request.declared);
       const begun = startWriting(tx, { stack, origin, user, order }, { random, nowMs: clock.nowMs() });
       return { outcome: { case: 'accepted', value: write(tx, begun) } };
     });
@@ -208,7 +210,7 @@ export class DeploymentServer implements Component {
   }
 }
 
-type Turn = Pick<DeployStackRequest, 'stack' | 'user' | 'order' | 'takeOver'>;
+type Turn = Pick<DeployStackRequest, 'stack' | 'user' | 'order' | 'takeOver' | 'declared'>;
 
 /** The first message, with the items of all. */
 async function gathered<T extends { readonly declared?: DeclaredStack | undefined }>(

@@ -110,3 +110,15 @@ it('ends a deployment in which a service rolls itself back to a port that anothe
   expect(resultOf(await deploy({ portAt: 'worker', web: 'crashes' }))).toContain('its old version cannot start');
   expect(resultOf(await deploy({ portAt: 'worker' }))).toContain('shop is deployed');
 });
+
+it('does not take over while a service that the file lacks waits for its own migration', async () => {
+  const { stage, begin, end } = await shop();
+  const first = begin({ workerName: 'jobs', migrate: 'slow' });
+  await stage.until(() => stage.facts.witness.by(first.name).length > 0, 60_000);
+  const takeOver = (prune: boolean): Command => stage.shell.deploy('ci', { file: FIRST_FILE, prune, takeOver: true });
+  const refused = takeOver(false);
+  await stage.until(() => refused.exitCode !== undefined, 60_000);
+  expect(resultOf(refused)).toContain('shop_jobs is not in the file, and would start after another');
+  expect(resultOf(await end(takeOver(true)))).toContain('shop is deployed');
+  expect(stage.facts.containers.of('shop_jobs')).toEqual([]);
+});

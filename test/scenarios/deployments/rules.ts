@@ -148,8 +148,11 @@ function judgeRefusal({ log, witness, commands }: Facts, command: Command, { rel
   if (mayGoOn) return;
   if (flaw === undefined) {
     // What is left of a renamed service may hold the port or the volume, and a lost node may have the volume.
-    const isExcused = /gave up|stopped waiting|no node can take|is down|no leader|was closed/.test(terminal.err);
-    const isInTheWay = command.deploy?.prune === false && /already in use|would write to volume/.test(terminal.err);
+    const isExcused = /gave up|stopped waiting|no node can take|is down|no leader|have a leader|was closed/.test(
+      terminal.err,
+    );
+    const isInTheWay =
+      command.deploy?.prune === false && /already in use|would write to volume|would start after/.test(terminal.err);
     log.judge(
       'refusal: a file without a flaw is taken',
       name,

@@ -88,7 +88,10 @@ async function makeReady(
   const first = await prepare(tools);
   const spared =
     flags.prune === true ? sparedServices(first.project, await compose.allServices(), first.site) : undefined;
-  if (isOnlyShown(flags)) return void (await preview(session, { ...first, flags, spared }, world));
+  if (isOnlyShown(flags)) {
+    await preview(session, { ...first, flags, spared }, world);
+    return undefined;
+  }
   if (first.conflict !== undefined) throw new SwarmError(Code.FAILED_PRECONDITION, first.conflict);
   const built = await buildImages(tools, first.project);
   const prepared = (await pullNewImages(tools, first.project, first.site)) ? await prepare(tools, first) : first;
