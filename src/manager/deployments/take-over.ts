@@ -2,7 +2,6 @@ import {
   DeployedService_Change,
   DeployedService_State,
   isInTheWay,
-  isJob,
   upstreamOf,
   type DeclaredStack,
 } from '../../api/index.js';
@@ -11,7 +10,6 @@ import { by, deploymentsOf, type ReadTransaction } from '../../store/index.js';
 import { itemName, itemsToWrite, undeclared } from './items.js';
 
 const { CREATED, UPDATED } = DeployedService_Change;
-const { WORKING, WAITING } = DeployedService_State;
 
 /**
  * A service that only the running deployment has would stay behind, and would start after the job of the other file.
@@ -23,12 +21,12 @@ export function checkTakeOver(tx: ReadTransaction, stack: string, declared: Decl
   const items = itemsToWrite(tx, stack, declared);
   const left = new Set(undeclared(tx, stack, items));
   const written = new Set(items.filter(({ object }) => object.case === 'service').map(itemName));
-  for (const { name, serviceId, change, state } of running.services) {
-    const isUnderWay = [CREATED, UPDATED].includes(change) && [WORKING, WAITING].includes(state);
-    const own = isUnderWay && left.has(name) ? tx.get('service', serviceId) : undefined;
-    const job = (own === undefined ? [] : upstreamOf(own, (one) => tx.find('service', by.name(one))[0])).find(
-      (upstream) => upstream.service !== undefined && isJob(upstream.service) && written.has(upstream.name),
-    );
+  const unfinished = running.services.filter(({ state }) => state !== DeployedService_State.DONE);
+  const replaced = new Set(unfinished.filter(({ name, isJob }) => isJob && written.has(name)).map(({ name }) => name));
+  for (const { name, serviceId, change } of unfinished) {
+    const own = [CREATED, UPDATED].includes(change) && left.has(name) ? tx.get('service', serviceId) : undefined;
+    if (own === undefined) continue;
+    const job = upstreamOf(own, (one) => tx.find('service', by.name(one))[0]).find((one) => replaced.has(one.name));
     if (job === undefined) continue;
     throw new SwarmError(
       Code.FAILED_PRECONDITION,
