@@ -7,9 +7,8 @@ import { EngineImages } from './images.js';
 const OFFERED = { name: 'web:2', imageId: 'new', fingerprint: 'f', layers: [], classicArchitecture: 'amd64' };
 
 function presentOn(info: object): Promise<number | 'all'> {
-  const answers: Record<string, object> = { '/info': info, '/images/json': [] };
-  const call = async ({ path }: { readonly path: string }) => answers[path] ?? { Id: 'old' };
-  return new EngineImages({ call } as unknown as Engine).present(OFFERED, NEVER);
+  const call = async ({ path }: { readonly path: string }) => (path === '/images/json' ? [] : { Id: 'old' });
+  return new EngineImages({ call, info: async () => info } as unknown as Engine).present(OFFERED, NEVER);
 }
 
 it('refuses an image with several platforms if its store would take the wrong one', async () => {
