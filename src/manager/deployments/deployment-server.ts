@@ -45,7 +45,7 @@ import type { Rehearsal, Rehearse } from './deps.js';
 import { itemsToWrite, removalOf, undeclared } from './items.js';
 import { splitIntoParts, storePart, writeItems } from './parts.js';
 import { planStack, refusalOf, type StackWish } from './plan-stack.js';
-import { checkTakeOver } from './take-over.js';
+import { checkTakeOver } from './left-waiting.js';
 import { DeploymentWatch, type WatchDeps } from './watch.js';
 
 /** Of all specs, secrets and configs of one deployment, which the leader holds in memory twice. */

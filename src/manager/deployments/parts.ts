@@ -9,6 +9,7 @@ import {
   toBinary,
   type Deployment,
   type Secret,
+  type Service,
   type StackItem,
 } from '../../api/index.js';
 import { Code, newId, SwarmError, type Random } from '../../base/index.js';
@@ -46,7 +47,11 @@ export function writeItems(
   later: readonly StackItem[] = [],
 ): Deployment {
   const { stack, user, services } = deployment;
-  const context = { ...deps, successorOf: successorsIn([...items, ...later]) };
+  const declaredFor = successorsIn([...items, ...later]);
+  // A service of an earlier part may still hold a port that its new spec has given up.
+  const written = new Set(services.map(({ serviceId }) => serviceId));
+  const successorOf = (one: Service) => declaredFor(one) ?? (written.has(one.id) ? one.spec : undefined);
+  const context = { ...deps, successorOf };
   const writer = { stack, context, permits: deps.permitsOf(tx, user, stack) };
   return {
     ...deployment,

@@ -20,6 +20,7 @@ import type { PermitsOf, Rehearsal, Rehearse, Writer } from './deps.js';
 import { itemName, itemsToWrite, successorsIn, undeclared } from './items.js';
 import { rivalWriters } from './renames.js';
 import { withStranded } from './stranded.js';
+import { leftWaiting } from './left-waiting.js';
 import { writeItem } from './write-item.js';
 import { wishFor } from './write-service.js';
 
@@ -57,7 +58,9 @@ export async function planStack(
   }
   const placedLate = await rehearsal.placeWaiting();
   return store.view((tx) => {
-    const kept = undeclared(tx, stack, items).map((name) => create(PlannedStepSchema, { name, action: KEEP }));
+    const kept = undeclared(tx, stack, items).map((name) =>
+      create(PlannedStepSchema, { name, action: KEEP, detail: leftWaiting(name, swarm, steps) }),
+    );
     const obstacles = rivalWriters({
       stack,
       before: swarm.services,

@@ -57,7 +57,10 @@ function judgeContainers({ log, containers, commands, witness }: Facts): void {
     const isMigrated = migrations.some(
       (one) => one.release >= release && one.state === 'completed' && one.endMs <= startMs,
     );
-    log.judge('order: new code follows its migration', `${service} ${version}`, isMigrated, `it started at ${startMs}`);
+    const warning = new RegExp(`^service ${service}: .* will start after this version of it$`, 'm');
+    const isAnnounced = commands.some((one) => one.startMs <= startMs && warning.test(one.terminal.out));
+    const isInOrder = isMigrated || isAnnounced;
+    log.judge('order: new code follows its migration', `${service} ${version}`, isInOrder, `it started at ${startMs}`);
   }
   for (const [at, { service, startMs }] of databases.entries()) {
     const rival = databases.slice(0, at).find(({ endMs }) => endMs > startMs);

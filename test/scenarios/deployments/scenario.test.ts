@@ -21,6 +21,17 @@ describe('two users who deploy, interrupt and roll back at once', () => {
     expect(judged.get('turn: the other was taken over')).toBeGreaterThan(0);
   });
 
+  it.each([
+    ['can go back although ten failed revisions have followed the way back', 610_001],
+    ['are offered no way back to a state in which two services want one port', 610_433],
+    ['hear that the swarm may go on if its leader is lost after it has accepted', 610_540],
+    ['are warned of a left-over service that waits for a replaced migration', 610_619],
+    ['move a port to a service of a later part', 610_720],
+  ])('%s', async (_, seed) => {
+    const { judged } = await runDeployments({ seed, tailLines });
+    expect(judged.get('calm: a sound file is deployed')).toBeGreaterThan(0);
+  });
+
   it('see them kept by three whole managers', async () => {
     const { judged } = await runDeployments({ seed: FULL_EVERY, tailLines });
     expect(judged.get('success: exactly this version ran')).toBeGreaterThan(0);

@@ -7,6 +7,9 @@ import { readDeployments, type Deployer } from './deployer.js';
 
 const LOOK_PERIOD_MS = 500;
 
+/** A swarm without a leader answers with UNKNOWN, as stock does, also when a call that was accepted is repeated. */
+const WITHOUT_ANSWER = [Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.UNKNOWN];
+
 export interface Submission {
   readonly stack: string;
   readonly order: DeploymentOrder;
@@ -32,7 +35,7 @@ export async function orUnsure<T>(session: Session, stack: string, call: Promise
     return await call;
   } catch (error) {
     const unsure = `the swarm may have got the deployment, and then goes on: see ${session.command} stack follow ${stack}`;
-    const isLost = isSwarmError(error, Code.UNAVAILABLE) || isSwarmError(error, Code.DEADLINE_EXCEEDED);
+    const isLost = WITHOUT_ANSWER.some((code) => isSwarmError(error, code));
     if (session.signal.aborted || isLost) await session.note(`swarmctl: ${unsure}`);
     throw error;
   }

@@ -1,4 +1,10 @@
-import { hasRolledItselfBack, isPaused, type Service, type ServiceSpec } from '../../../api/index.js';
+import {
+  hasRolledItselfBack,
+  isPaused,
+  PortConfig_PublishMode,
+  type Service,
+  type ServiceSpec,
+} from '../../../api/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { withDataOf, withDueData } from '../payloads/payload-fallback.js';
 import { isCrashing } from './stack-deployments.js';
@@ -98,7 +104,7 @@ export function isOnlyData(tx: ReadTransaction, { changed, created }: RestorePla
 /** The mark that the present revision deserves; undefined if it keeps the one it has. */
 export function markFor(view: StackView): RevisionMark | undefined {
   const { tx, services, record, present, nowMs } = view;
-  if (services.some((service) => isBroken(view, service))) return 'failed';
+  if (services.some((service) => isBroken(view, service)) || shareAPort(services)) return 'failed';
   // Tasks that are missing without a crash have lost their node, which is not the revision's fault.
   if (present?.state === 'good' || record.members.some(isOpen)) return undefined;
   const leastMs = Math.min(...services.map((service) => runningMs(tx, service, nowMs)));
@@ -113,6 +119,18 @@ export function isOpen({ failure }: Member): boolean {
 
 function isBroken({ record }: StackView, service: Service): boolean {
   return isPaused(service) || isCrashing(record, service);
+}
+
+/** A service may roll itself back to a port that another one has taken. No rollback could restore that state. */
+function shareAPort(services: readonly Service[]): boolean {
+  const keys = services.flatMap(({ spec }) => [
+    ...new Set(
+      (spec?.endpoint?.ports ?? [])
+        .filter((port) => port.publishMode === PortConfig_PublishMode.INGRESS && port.publishedPort !== 0)
+        .map(({ publishedPort, protocol }) => `${publishedPort}/${protocol}`),
+    ),
+  ]);
+  return new Set(keys).size < keys.length;
 }
 
 /** A global service that was changed and now fits no node has no task that could show the mistake. */

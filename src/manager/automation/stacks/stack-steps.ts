@@ -1,5 +1,11 @@
 import { failedWait, hasFailed, STACK_ROLLBACK_REASON, taskReason } from '../../../api/index.js';
-import { by, servicesOfStack, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import {
+  by,
+  deploymentsOf,
+  servicesOfStack,
+  type ReadTransaction,
+  type WriteTransaction,
+} from '../../../store/index.js';
 import { recordSeries, trimDeployments, noteRevision } from './deployment-records.js';
 import { followed } from './stack-deployments.js';
 import { isOnlyData, isOpen, markFor, remedyFor, type StackView } from './stack-plan.js';
@@ -55,11 +61,13 @@ export function remember(tx: WriteTransaction, look: Look): 'known' | 'new' | 't
   noteRevision(tx, deps.random, stack, made.number);
   const revisions = revisionsOf(tx, stack);
   const lastGood = revisions.findLast(({ state }) => state === 'good');
+  const wayBack = deploymentsOf(tx, stack).at(-1)?.wayBack;
   let bytes = revisions.reduce((sum, revision) => sum + revision.bytes, 0);
   let count = revisions.length;
   for (const revision of revisions) {
     if (count <= settings.kept && bytes <= REVISIONS_BYTES_MAX) break;
-    if (revision.number === made.number || (revision === lastGood && bytes <= REVISIONS_BYTES_MAX)) continue;
+    const isNeeded = revision === lastGood || revision.number === wayBack;
+    if (revision.number === made.number || (isNeeded && bytes <= REVISIONS_BYTES_MAX)) continue;
     tx.remove('resource', revision.resource.id);
     count--;
     bytes -= revision.bytes;

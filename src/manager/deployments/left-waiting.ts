@@ -2,19 +2,41 @@ import {
   DeployedService_Change,
   DeployedService_State,
   isInTheWay,
+  isJob,
+  PlannedStep_Action,
   upstreamOf,
+  waitOf,
   type DeclaredStack,
+  type PlannedStep,
+  type StoreSnapshot,
 } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
 import { by, deploymentsOf, type ReadTransaction } from '../../store/index.js';
+import { nameOf } from '../automation/index.js';
 import { itemName, itemsToWrite, undeclared } from './items.js';
 
 const { CREATED, UPDATED } = DeployedService_Change;
 
-/**
- * A service that only the running deployment has would stay behind, and would start after the job of the other file.
- * Its code would then run without its own migration.
- */
+// A service that is not in the file stays without --prune. If it still waits for a job that the file replaces, it starts
+// after that version of the job, and its code may then run without its own migration.
+
+/** The plan's warning about such a service, or nothing. A file with only the corrected job may well mean it. */
+export function leftWaiting(name: string, { services, tasks }: StoreSnapshot, steps: readonly PlannedStep[]): string {
+  const own = services.find((service) => nameOf(service) === name);
+  const wait =
+    own &&
+    waitOf(
+      own,
+      tasks.filter(({ serviceId }) => serviceId === own.id),
+    );
+  const job = services.find((service) => nameOf(service) === wait?.service && isJob(service));
+  const isReplaced = steps.some((step) => step.name === wait?.service && step.action === PlannedStep_Action.UPDATE);
+  return job !== undefined && isReplaced
+    ? `it waits for job ${nameOf(job)}, and will start after this version of it`
+    : '';
+}
+
+/** Refuses to leave such a service behind from a deployment that still runs. */
 export function checkTakeOver(tx: ReadTransaction, stack: string, declared: DeclaredStack): void {
   const running = deploymentsOf(tx, stack).findLast(isInTheWay);
   if (running === undefined) return;
@@ -22,7 +44,7 @@ export function checkTakeOver(tx: ReadTransaction, stack: string, declared: Decl
   const left = new Set(undeclared(tx, stack, items));
   const written = new Set(items.filter(({ object }) => object.case === 'service').map(itemName));
   const unfinished = running.services.filter(({ state }) => state !== DeployedService_State.DONE);
-  const replaced = new Set(unfinished.filter(({ name, isJob }) => isJob && written.has(name)).map(({ name }) => name));
+  const replaced = new Set(unfinished.filter((one) => one.isJob && written.has(one.name)).map(({ name }) => name));
   for (const { name, serviceId, change } of unfinished) {
     const own = [CREATED, UPDATED].includes(change) && left.has(name) ? tx.get('service', serviceId) : undefined;
     if (own === undefined) continue;
