@@ -12,7 +12,7 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const NODE = [`${root}node_modules/.bin/node`].find((path) => existsSync(path)) ?? process.execPath;
 const DEFAULT_PROJECTS = ['unit', 'e2e'];
 /** Durations in minutes, measured on two cores. The user sees them at the start. */
-const MINUTES = { unit: 4, e2e: 19, kernel: 15, machine: 9, soak: 32 };
+const MINUTES = { unit: 10, e2e: 25, kernel: 15, machine: 9, soak: 32 };
 const SLOWEST_SHOWN = 10;
 const SKIPPED = ['pending', 'skipped', 'todo'];
 /** The only end-to-end tests that CI may skip: no machine has both kernels. */

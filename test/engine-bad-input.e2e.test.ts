@@ -64,7 +64,8 @@ describe('bad input to the Engine API', () => {
     ['POST', '/configs/c1/update?version=', 400, 'invalid config version'],
     ['GET', '/nodes/self', 404, 'node self not found'],
     ['GET', '/services/none', 404, 'service none not found'],
-    ['GET', '/services/web/logs', 500, 'Bad parameters: you must choose at least one stream'],
+    ['GET', '/v1.51/services/web/logs', 500, 'Bad parameters: you must choose at least one stream'],
+    ['GET', '/services/web/logs', 400, 'Bad parameters: you must choose at least one stream'],
     ['GET', '/services/web/logs?stdout=1&tail=-1', 500, 'negative tail values not supported'],
   ])('%s %s', async (method, path, status, message) => {
     const body = method === 'POST' ? {} : undefined;

@@ -37,6 +37,8 @@ const CLOSE_MS = 10_000;
 /** A prune holds the volumes that it spares. Their removal waits for it, about a minute at most. */
 const HELD_BACK_OFF = { factorMs: 50, maxMs: 2_000 };
 const HELD_ATTEMPTS_MAX = 35;
+/** The engine lists a container as removing, and then as dead, while it removes it. */
+const HOLDER_STATES = ['created', 'removing', 'dead'];
 
 interface EngineVolume {
   readonly Driver: string;
@@ -217,7 +219,7 @@ export class EngineVolumes implements LocalVolumes {
       { method: 'GET', path: '/containers/json', query },
       signal,
     );
-    return listed.filter(({ Labels, State }) => Labels[PRUNE_LABEL] === undefined || State !== 'created');
+    return listed.filter(({ Labels, State }) => Labels[PRUNE_LABEL] === undefined || !HOLDER_STATES.includes(State));
   }
 }
 
