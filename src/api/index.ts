@@ -67,3 +67,4 @@ export * from './volume-handover.js';
 export * from './volume-rivals.js';
 export * from './volume-state.js';
 export * from './user-grant.js';
+export { fixedKeys, portKey, publishedPorts } from './port-keys.js';

@@ -1,9 +1,12 @@
 import {
+  fixedKeys,
   isIngressNetwork,
   isInternalSecret,
   needsIngress,
   PortConfig_PublishMode,
+  portKey,
   privatePortsOf,
+  publishedPorts,
   PUBLISH_LABEL,
   unlessInternal,
   serviceNetworks,
@@ -121,19 +124,6 @@ export function checkPorts(
       }
     }
   }
-}
-
-function publishedPorts(spec: ServiceSpec, mode: PortConfig_PublishMode): ReadonlySet<string> {
-  const ports = spec.endpoint?.ports ?? [];
-  return new Set(fixedKeys(ports.filter((port) => port.publishMode === mode)));
-}
-
-function fixedKeys(ports: readonly (PortConfig | PrivatePort)[]): readonly string[] {
-  return ports.filter((port) => port.publishedPort !== 0).map(portKey);
-}
-
-function portKey(port: PortConfig | PrivatePort): string {
-  return `${port.publishedPort}/${port.protocol}`;
 }
 
 function portInUse(port: PortConfig | PrivatePort, service: Service, how: string): Error {

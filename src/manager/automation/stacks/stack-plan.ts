@@ -2,6 +2,7 @@ import {
   hasRolledItselfBack,
   isPaused,
   PortConfig_PublishMode,
+  publishedPorts,
   type Service,
   type ServiceSpec,
 } from '../../../api/index.js';
@@ -123,13 +124,7 @@ function isBroken({ record }: StackView, service: Service): boolean {
 
 /** A service may roll itself back to a port that another one has taken. No rollback could restore that state. */
 function shareAPort(services: readonly Service[]): boolean {
-  const keys = services.flatMap(({ spec }) => [
-    ...new Set(
-      (spec?.endpoint?.ports ?? [])
-        .filter((port) => port.publishMode === PortConfig_PublishMode.INGRESS && port.publishedPort !== 0)
-        .map(({ publishedPort, protocol }) => `${publishedPort}/${protocol}`),
-    ),
-  ]);
+  const keys = services.flatMap(({ spec }) => (spec ? [...publishedPorts(spec, PortConfig_PublishMode.INGRESS)] : []));
   return new Set(keys).size < keys.length;
 }
 
