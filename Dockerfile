@@ -1,6 +1,6 @@
-# A node of a swarm in a container, beside the Docker Engine that runs its tasks: docs/operating.md says how it is started.
+# A node of a swarm in a container, beside the Docker Engine that runs its tasks: docs/reference/swarmd.md says how it is started.
 #   npm pack && docker build --tag swarmkit-ts .
-# Classic Swarm, in place of the old image `swarm` (docs/classic-swarm.md):
+# Classic Swarm, in place of the old image `swarm` (docs/reference/classic-swarm.md):
 #   npm pack && docker build --target swarm --tag swarm .
 ARG BASE=node:24-slim
 FROM ${BASE} AS package

@@ -9,7 +9,7 @@ import { labelProblems, referencePage, unlistedIn } from './reference.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const PAGES = ['*.md', '{bench,docs,examples,testdata}/**/*.md'];
-const REFERENCE = 'docs/reference.md';
+const REFERENCE = 'docs/reference/settings.md';
 const SOURCES = ['src/**/*.{ts,tsx}', 'bin/*'];
 const FILE = /(?<![\w/.$@-])(?:bench|bin|docs|examples|proto|scripts|src|test|testdata)\/[\w/.*{},-]*/g;
 

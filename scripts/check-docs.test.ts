@@ -7,11 +7,11 @@ const create = { names: ['create'], options: [option('--name', true)], commands:
 const program = { names: ['swarmctl'], options: [option('--json')], commands: [create] };
 const known = { programs: [program], scripts: { test: '' } };
 
-const check = (text: string): readonly string[] => problemsOf('docs/testing.md', text, known);
+const check = (text: string): readonly string[] => problemsOf('docs/internals/testing.md', text, known);
 
 it('finds nothing wrong with what is there', () => {
   const page = `
-[a](testing.md#when-a-test-fails), [b](../README.md), [c](https://example.com/x), [d](../test)
+[a](testing.md#when-a-test-fails), [b](../../README.md), [c](https://example.com/x), [d](../../test)
 \`scripts/check-docs.mjs\`, \`testdata/releases/VERSION\`, \`src/store/*.ts\`, \`--json\`, \`docker run --rm x\`
 \`\`\`console
 $ sudo swarmctl --json create --name web | cat    # --not-looked-at
@@ -35,5 +35,5 @@ it.each([
   ],
   ['a script', '`npm run gone`', 'there is no "npm run gone"'],
 ])('finds %s that is not there', (_kind, text, problem) => {
-  expect(check(text)).toEqual([`docs/testing.md: ${problem}`]);
+  expect(check(text)).toEqual([`docs/internals/testing.md: ${problem}`]);
 });

@@ -1,4 +1,4 @@
-// The descriptions in docs/reference.md. Those of flags come from the programs' help.
+// The descriptions in docs/reference/settings.md. Those of flags come from the programs' help.
 
 const USER = 'you';
 const REQUEST = 'you; never stored';
@@ -76,15 +76,15 @@ export const LABELS = {
     'how long nodes [keep unneeded images](disks.md): `168h`, or `forever`',
   ],
   move: ['service', USER, '`start-first`, `stop-first` or `never`: overrides the update order when tasks are moved'],
-  data: ['service', USER, '`stay`: its tasks [stay with their local volumes](data.md)'],
-  backup: ['volume', USER, 'in a Compose project: the schedule of its [backups](backups.md), as for a cron job'],
+  data: ['service', USER, '`stay`: its tasks [stay with their local volumes](volumes.md)'],
+  backup: ['volume', USER, 'in a Compose project: the schedule of its [backups](volume-backups.md), as for a cron job'],
   'backup.keep': ['volume', USER, 'the snapshots that stay; default `last=10,daily=7,weekly=4,monthly=6`'],
   'backup.changing': ['volume', USER, 'if files keep changing during a backup: `fail` (default) or `allow`'],
   'backup.of': ['service', '`swarmctl`, or you', 'the volume that this cron job mounts and backs up'],
   'data.shared': [
     'service',
     USER,
-    '`true`: other services may write to its volumes, even if it [looks renamed](data.md#rename-a-service-or-stack)',
+    '`true`: other services may write to its volumes, even if it [looks renamed](volumes.md#rename-a-service-or-stack)',
   ],
   drain: [
     'node',

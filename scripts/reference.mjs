@@ -1,4 +1,4 @@
-// Generates docs/reference.md, and finds labels and variables of the sources that it lacks.
+// Generates docs/reference/settings.md, and finds labels and variables of the sources that it lacks.
 import * as constants from '../src/api/labels.ts';
 import { LABELS, TASK_VARIABLES, VARIABLES } from './reference-entries.mjs';
 

@@ -1,4 +1,4 @@
-/** A row of the table in docs/performance.md. */
+/** A row of the table in docs/internals/performance.md. */
 export interface Case {
   readonly work: string;
   readonly agents: 'real' | 'simulated' | 'none';

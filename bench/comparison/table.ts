@@ -7,7 +7,7 @@ const HEAD = [
   ['---', '---', '---', '---:', '---:', '---:', '---:', '---:'],
 ];
 
-/** The table of docs/performance.md. A part without rounds has failed. */
+/** The table of docs/internals/performance.md. A part without rounds has failed. */
 export function renderComparison(results: ReadonlyMap<Part, Rounds>): string {
   const rows = [...results].flatMap(([part, { ours = [], stock = [] }]) =>
     Object.entries<Case>(CASES[part]).map(([key, row], at) => {

@@ -1,4 +1,4 @@
-// Every label of our own. docs/reference.md says what each one means, and who sets it.
+// Every label of our own. docs/reference/settings.md says what each one means, and who sets it.
 
 export const LABEL_PREFIX = 'com.swarmkit.';
 export const AFTER_LABEL = 'com.swarmkit.after';

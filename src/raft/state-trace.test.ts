@@ -128,7 +128,7 @@ function changeMembers(group: TestGroup, newcomer: TestMember): void {
   leader?.node.proposeConfChange({ type, nodeId: newcomer.id, id: 0n, context: NO_BYTES });
 }
 
-// RAFT_TRACE=FILE saves the trace for the model checker (docs/testing.md).
+// RAFT_TRACE=FILE saves the trace for the model checker (docs/internals/testing.md).
 it('the trace contains only step names of the specification', () => {
   const events = troubledTrace(Number(process.env['SIM_SEED'] ?? 1), 40);
 

@@ -98,7 +98,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true, systemd: true })('
     // A later version with another network program, without a second build.
     await machine.ok(`cd ${ROOT}; npm pkg set version=99.0.0 scripts.prepare=true
       echo >>dist/programs/swarmd-network.cjs`);
-    await follow(linesOf('docs/upgrading.md', 'Upgrade'));
+    await follow(linesOf('docs/operate/upgrade.md', 'Upgrade'));
     await machine.until(`test ! -e /proc/${network}`);
     await expectSwarm();
     expect(await containers()).toBe(before);

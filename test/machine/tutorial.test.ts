@@ -7,7 +7,7 @@ import { ROOT } from '../support/package.js';
 import { requires } from '../support/requirements.js';
 import { startSwitch, SystemdMachine } from '../support/systemd-machine.js';
 
-const PAGE = readFileSync(`${ROOT}docs/tutorial.md`, 'utf8');
+const PAGE = readFileSync(`${ROOT}docs/start/tutorial.md`, 'utf8');
 const PATIENT = { timeout: 240_000, interval: 1_000 };
 
 /** A command with a here-document, or one line with its continuations. */

@@ -12,7 +12,7 @@ const KIND_ENTRY = 2;
 
 /**
  * The first version of the cluster object in a manager's log, including its secrets. Reads the files as described in
- * `docs/formats.md`. The node must not be locked.
+ * `docs/internals/formats.md`. The node must not be locked.
  */
 export function clusterInLog(stateDir: string): Cluster {
   const key = readFileSync(`${stateDir}/certificates/swarm-node.key`, 'utf8');
