@@ -44,7 +44,7 @@ export async function survey(isDocker: boolean, host: Host): Promise<Survey> {
   if (isDocker && state !== 'inactive' && (socket === ENGINE_SOCKET || !files.isMoved)) {
     throw refused(
       `the Docker Engine of this machine is in a swarm itself (${state}): let it leave with "docker swarm leave", or ` +
-        'take its place as docs/reference/swarmd.md says ("Take the place of a Docker manager")',
+        'take its place as docs/operate/from-docker.md says ("Take the place of a Docker manager")',
     );
   }
   return {
