@@ -2,10 +2,12 @@ import { readFileSync } from 'node:fs';
 
 import { defineConfig, type OxlintOverride } from 'oxlint';
 
-/** A row of the layer table in docs/architecture.md. The folder has no leading `src/`. */
+/** A folder in the layer table of docs/architecture.md, without the leading `src/`. */
 interface Layer {
   readonly row: number;
   readonly folder: string;
+  /** The folders in its line of the table, which may import each other. */
+  readonly peers: readonly string[];
 }
 
 interface ForbiddenImport {
@@ -15,17 +17,19 @@ interface ForbiddenImport {
 
 function readLayers(): readonly Layer[] {
   const text = readFileSync(new URL('docs/architecture.md', import.meta.url), 'utf8');
-  const layers = [...text.matchAll(/^\| (\d+) \| `src\/([\w/-]+)` \|/gm)].map(([, row, folder = '']) => ({
-    row: Number(row),
-    folder,
-  }));
+  const layers = [...text.matchAll(/^\| (\d+) \| (`src\/[^|]+)\|/gm)].flatMap(([, row, cell = '']) => {
+    const peers = cell.match(/(?<=`src\/)[^`]+/g) ?? [];
+    return peers.map((folder) => ({ row: Number(row), folder, peers }));
+  });
   if (layers.length < 10) throw new Error('docs/architecture.md: the layer table was not found');
   return layers;
 }
 
 /** A pattern for relative imports from `from` that reach into `folder`. */
 function importsOf(folder: string, from: string): string {
-  const [top, component] = folder.split('/');
+  const [top, component, part] = folder.split('/');
+  if (component === '*') return `^(\\.\\./|\\./)+(features/)?([\\w-]+/)?${part}/`;
+  if (folder === 'manager' && from.startsWith('features/')) return '^(\\.\\./)+manager/[\\w-]+\\.js$';
   if (component !== undefined && from.startsWith(`${top}/`)) return `^(\\.\\./)+${component}/`;
   if (component !== undefined) return `^(\\.\\./)+${top}/${component}/`;
   if (from.startsWith(`${top}/`)) return '^\\.\\./(\\.\\./)*[\\w-]+\\.js$';
@@ -34,12 +38,12 @@ function importsOf(folder: string, from: string): string {
 
 function layerRules(layers: readonly Layer[]): OxlintOverride[] {
   return layers.flatMap((layer) => {
-    const { row, folder } = layer;
+    const { row, folder, peers } = layer;
     const nested = layers
       .filter((other) => other.folder.startsWith(`${folder}/`))
       .map((other) => `src/${other.folder}/**`);
     const patterns = layers
-      .filter((other) => other.folder !== folder && other.row >= row && !folder.startsWith(`${other.folder}/`))
+      .filter((other) => !peers.includes(other.folder) && other.row >= row && !folder.startsWith(`${other.folder}/`))
       .map((other) => forbidden(importsOf(other.folder, folder), layer, other));
     const parent = layers.find((other) => other.row >= row && folder.startsWith(`${other.folder}/`));
     const own = override([`src/${folder}/**/*.ts`], patterns, nested);

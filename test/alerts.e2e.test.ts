@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 
-import { statesIn } from '../src/manager/alerts/world.test-helper.js';
+import { statesIn } from '../src/features/alerts/manager/world.test-helper.js';
 import { words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import { startReceiver } from './support/receiver.js';

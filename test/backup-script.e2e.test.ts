@@ -4,9 +4,9 @@ import { dirname } from 'node:path';
 
 import { beforeAll, beforeEach, expect, it } from 'vitest';
 
-import { BACKUP_FAILURES } from '../src/api/index.js';
 import { ENTRYPOINT } from '../src/cli/swarmctl/backups/script.js';
 import { parseSnapshots } from '../src/cli/swarmctl/backups/snapshots.js';
+import { BACKUP_FAILURES } from '../src/features/backups/model/index.js';
 import { runCommand, type CommandResult } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import { requires, RESTIC } from './support/requirements.js';

@@ -1,10 +1,7 @@
 import { equals } from '@bufbuild/protobuf';
 
 import {
-  abilityLabels,
   AssignmentsMessage_Type,
-  LABELS_ABILITY,
-  RUN_ONCE_ABILITY,
   NodeDescriptionSchema,
   TaskState,
   type AssignmentsMessage,
@@ -30,9 +27,16 @@ import {
   type Logger,
   type Random,
 } from '../base/index.js';
+import { volumeAccess } from '../features/data/agent/volume-access.js';
+import { VolumeGate } from '../features/data/agent/volume-gate.js';
+import { VolumeSights } from '../features/data/agent/volume-sights.js';
+import { Cleaner, DiskWatch, PruneQuestions, type CleanerDeps } from '../features/disks/agent/index.js';
+import { SwarmImages } from '../features/images/agent/swarm-images.js';
+import { taskAccess } from '../features/tunnels/agent/task-access.js';
+import { AgentTunnels } from '../features/tunnels/agent/tunnels.js';
 import type { CsiPlugins, RpcChannel } from '../rpc/index.js';
+import { abilityLabels, LABELS_ABILITY, RUN_ONCE_ABILITY } from '../specs/abilities.js';
 import { NetworkAttachments } from './attachments.js';
-import { Cleaner, DiskWatch, PruneQuestions, type CleanerDeps } from './cleanup/index.js';
 import type { AgentDatabase } from './database.js';
 import { RPC_TIMEOUT_MS, callWithin } from './deadline.js';
 import { TemporaryError, type Executor } from './exec/index.js';
@@ -45,14 +49,8 @@ import { ProblemReporter } from './problem-reporter.js';
 import { OBSERVATION_WEIGHT } from './remotes.js';
 import { Reporter } from './reporter.js';
 import { Session, type ManagerConnection } from './session.js';
-import { SwarmImages } from './swarm-images.js';
-import { taskAccess } from './task-access.js';
 import { sameNode } from './task-equality.js';
 import { statusOf } from './task-manager.js';
-import { AgentTunnels } from './tunnels.js';
-import { volumeAccess } from './volume-access.js';
-import { VolumeGate } from './volume-gate.js';
-import { VolumeSights } from './volume-sights.js';
 import { Worker } from './worker.js';
 
 /** Wait between sessions after failures: up to 100, 300, 700 ms and so on. Source: SwarmKit. */

@@ -1,11 +1,11 @@
 import { AgentRequests, type ProbeOrder } from '../api/index.js';
 import { aborted, Code, isSwarmError, runTogether, untilAborted } from '../base/index.js';
+import type { Cleaner } from '../features/disks/agent/index.js';
+import { takeImage, type ImageOffersDeps } from '../features/images/agent/image-offers.js';
+import { followProbeOrder, joinedOrder, type ProbeOrderDeps } from '../features/paths/agent/probe-orders.js';
+import type { AgentTunnels } from '../features/tunnels/agent/tunnels.js';
+import { UsageReports, type UsageReportDeps } from '../features/usage/agent/usage-reports.js';
 import { createClient, type RpcChannel } from '../rpc/index.js';
-import type { Cleaner } from './cleanup/index.js';
-import { takeImage, type ImageOffersDeps } from './image-offers.js';
-import { followProbeOrder, joinedOrder, type ProbeOrderDeps } from './probe-orders.js';
-import type { AgentTunnels } from './tunnels.js';
-import { UsageReports, type UsageReportDeps } from './usage-reports.js';
 
 export type ManagerRequestsDeps = UsageReportDeps &
   ImageOffersDeps &

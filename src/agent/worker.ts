@@ -19,6 +19,8 @@ import {
   type Clock,
   type Logger,
 } from '../base/index.js';
+import type { VolumeGate } from '../features/data/agent/volume-gate.js';
+import type { SwarmImages } from '../features/images/agent/swarm-images.js';
 import { NO_CSI_PLUGINS, type CsiPlugins } from '../rpc/index.js';
 import { itemsOf, volumeIdsOf, type Items } from './assignment-items.js';
 import { NodeVolumes } from './csi/index.js';
@@ -27,11 +29,9 @@ import { DependencyStore } from './dependencies.js';
 import { volumeMounts, type Controller, type Executor } from './exec/index.js';
 import type { Journal } from './journal.js';
 import { RetryQueue, RunQueue } from './run-queue.js';
-import type { SwarmImages } from './swarm-images.js';
 import { TaskManager, statusOf } from './task-manager.js';
 import { failureState } from './task-state-machine.js';
 import { expandTaskSpec } from './template/index.js';
-import type { VolumeGate } from './volume-gate.js';
 
 /** Wait before a failed controller operation is retried, in milliseconds. Source: SwarmKit. */
 const RETRY_MS = 1000;

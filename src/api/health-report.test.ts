@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 
-import { hiddenTask } from '../manager/users/hidden-from-users.js';
+import { hiddenTask } from '../features/users/manager/hidden-from-users.js';
 import { unhealthyText } from './health-report.js';
 import { create, masked, taskReason, TaskSchema, TaskState, textMask, type Task } from './index.js';
 

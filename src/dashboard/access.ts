@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 
 import { Code, errorText, offAbort, onAbort, SwarmError, type Clock, type Random } from '../base/index.js';
-import type { Pass } from '../manager/users/index.js';
+import type { Pass } from '../features/users/manager/index.js';
 import type { Role } from './model/rows.js';
 
 /** A link expires if nobody opens it within this time. */

@@ -1,7 +1,4 @@
 import {
-  activatedNode,
-  drainedNode,
-  safelyDrainedNode,
   UpdateServiceRequest_Rollback,
   type Node,
   type NodeSpec,
@@ -9,6 +6,7 @@ import {
   type ServiceSpec,
 } from '../api/index.js';
 import { Code, isSwarmError, SwarmError } from '../base/index.js';
+import { activatedNode, drainedNode, safelyDrainedNode } from '../features/rebalance/model/index.js';
 import { checkVersion, serviceOf, versionOf, type ActionContext } from './action-context.js';
 import { planRun, startRun } from './cron-jobs.js';
 import { callOf, isLeaderOurs, unlessUnknown, type Manager } from './manager.js';

@@ -1,4 +1,4 @@
-import { CRON_LABEL, CRON_RUN_LABEL, CRON_ZONE_LABEL, type Service } from '../api/index.js';
+import type { Service } from '../api/index.js';
 import { Code, SwarmError } from '../base/index.js';
 import {
   askByLabel,
@@ -12,7 +12,8 @@ import {
   runResult,
   skippedTimes,
   type CronRun,
-} from '../manager/automation/index.js';
+} from '../features/automation/manager/index.js';
+import { CRON_LABEL, CRON_RUN_LABEL, CRON_ZONE_LABEL } from '../features/automation/model/index.js';
 import { checkVersion, needOurLeader, serviceOf, versionOf, type ActionContext } from './action-context.js';
 import { callOf, isLeaderOurs, unlessUnknown, type Manager } from './manager.js';
 import type { MaskedManager } from './mask.js';

@@ -1,22 +1,24 @@
 import {
   DeployedService_Change,
   DeployedService_State,
-  deployedBy,
   Deployment_Origin,
   Deployment_State,
-  DEPLOYMENT_KIND,
-  deploymentResourceName,
-  deploymentsIn,
   HIDDEN,
   msFromTimestamp,
   NAMESPACE_LABEL,
-  upstreamOf,
   type DeployedService,
   type Deployment,
   type Service,
 } from '../api/index.js';
-import { nameOf } from '../manager/automation/index.js';
-import { hiddenDeployment } from '../manager/users/index.js';
+import { nameOf } from '../features/automation/manager/index.js';
+import {
+  deployedBy,
+  DEPLOYMENT_KIND,
+  deploymentResourceName,
+  deploymentsIn,
+} from '../features/deployments/model/index.js';
+import { upstreamOf } from '../features/start-order/model/index.js';
+import { hiddenDeployment } from '../features/users/manager/index.js';
 import { callOf } from './manager.js';
 import type { MaskedManager } from './mask.js';
 import type { DeployedRow, DeploymentRow } from './model/inventory.js';

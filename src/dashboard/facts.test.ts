@@ -1,7 +1,8 @@
 import { create } from '@bufbuild/protobuf';
 import { expect, it } from 'vitest';
 
-import { changedByItself, ServiceSchema, ServiceSpecSchema, TaskSchema, TaskState } from '../api/index.js';
+import { ServiceSchema, ServiceSpecSchema, TaskSchema, TaskState } from '../api/index.js';
+import { changedByItself } from '../features/automation/model/index.js';
 import { oneTaskFacts, serviceFacts } from './facts.js';
 
 it('say what a manager changed in a service by itself', () => {

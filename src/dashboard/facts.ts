@@ -1,10 +1,10 @@
 import {
   Mount_Type,
+  msFromDuration,
   RestartPolicy_RestartCondition,
   TaskState,
   UpdateConfig_FailureAction,
   UpdateConfig_UpdateOrder,
-  automaticChange,
   type ContainerSpec,
   type Mount,
   type Resources,
@@ -14,8 +14,8 @@ import {
   type TaskSpec,
   type UpdateConfig,
 } from '../api/index.js';
-import { msFromDuration } from '../api/index.js';
-import { cronSettings, isCronJob, nextTime, serviceProblem } from '../manager/automation/index.js';
+import { cronSettings, isCronJob, nextTime, serviceProblem } from '../features/automation/manager/index.js';
+import { automaticChange } from '../features/automation/model/index.js';
 import type { Fact } from './model/details.js';
 import { bytes, duration } from './model/text.js';
 import { portsOf, portText } from './rows-of.js';

@@ -1,6 +1,7 @@
 import type { Finding } from '../api/index.js';
 import { errorText, runTogether, sleep, type Clock, type Component, type Logger } from '../base/index.js';
-import { fullDisks, identified, listed, listedWith, readFindings } from '../manager/findings/index.js';
+import { fullDisks } from '../features/disks/manager/index.js';
+import { identified, listed, listedWith, readFindings } from '../features/findings/manager/index.js';
 import type { Feed } from './feed.js';
 import { CALL_TIMEOUT_MS } from './manager.js';
 import type { MaskedManager } from './mask.js';

@@ -1,6 +1,6 @@
 import { Control, Data, Deployments, Explain, Logs, Operator, Paths, Tunnels, Usage, Watch } from '../api/index.js';
 import { Code, isSwarmError } from '../base/index.js';
-import { isLeaderStock } from '../manager/automation/index.js';
+import { isLeaderStock } from '../features/automation/manager/index.js';
 import { createClient, type CallOptions, type RpcChannel, type RpcClient, type TunnelOpener } from '../rpc/index.js';
 import type { Objects, Store } from '../store/index.js';
 import { KINDS, type Kind } from './model/rows.js';

@@ -23,10 +23,10 @@ import {
   type ServiceSpec,
   type Task,
 } from '../api/index.js';
-import { writeRecord } from '../manager/automation/cron/cron-record.js';
-import { recordRevision } from '../manager/automation/stacks/stack-revision.js';
+import { writeRecord } from '../features/automation/manager/cron/cron-record.js';
+import { recordRevision } from '../features/automation/manager/stacks/stack-revision.js';
+import { putDeployment } from '../features/deployments/model/index.js';
 import { SeededRandom } from '../sim/index.js';
-import { putDeployment } from '../store/index.js';
 import type { StoredSwarm } from './world.test-helper.js';
 
 /** Begins every value that must not reach a browser. The rest of the value says where it was planted. */

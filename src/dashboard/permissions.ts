@@ -1,7 +1,7 @@
 import { Code, isSwarmError, SwarmError } from '../base/index.js';
-import { resultOf, type Deed } from '../manager/audit/index.js';
-import { guardedControl, needsRole, type Guard, type ManagerUsers } from '../manager/users/index.js';
 import type { IncomingRequest } from '../engine-api/index.js';
+import { resultOf, type Deed } from '../features/audit/manager/index.js';
+import { guardedControl, needsRole, type Guard, type ManagerUsers } from '../features/users/manager/index.js';
 import type { Session } from './access.js';
 import { callOf } from './manager.js';
 import type { MaskedManager } from './mask.js';

@@ -1,11 +1,6 @@
-import {
-  addressUsageIn,
-  addressUsageQuestion,
-  isStockOrOlder,
-  type ExplainTaskResponse,
-  type Network,
-} from '../api/index.js';
+import { addressUsageIn, addressUsageQuestion, type ExplainTaskResponse, type Network } from '../api/index.js';
 import { Code, errorText, formatSubnet, isSwarmError } from '../base/index.js';
+import { isStockOrOlder } from '../specs/older-managers.js';
 import { oneTaskFacts, serviceFacts } from './facts.js';
 import { CALL_TIMEOUT_MS, callOf, type Manager } from './manager.js';
 import type { Explanation, NetworksDetail, ServiceDetail, TaskDetail } from './model/details.js';

@@ -1,6 +1,7 @@
 import { Code, SwarmError, type Clock, type Logger } from '../base/index.js';
 import type { HttpResponse } from '../engine-api/index.js';
-import { checkPaths, dismiss, readFindings } from '../manager/findings/index.js';
+import { dismiss, readFindings } from '../features/findings/manager/index.js';
+import { checkPaths } from '../features/paths/manager/index.js';
 import type { ActionContext } from './action-context.js';
 import { ACTION_TARGETS, parseAction, perform, planAction } from './actions.js';
 import { cronJobRows } from './cron-jobs.js';

@@ -1,20 +1,15 @@
 import {
-  isDrainingSafely,
   msFromTimestamp,
   NodeRole,
   NodeSpec_Availability,
   NodeStatus_State,
   PortConfig_Protocol,
   PortConfig_PublishMode,
-  privateAddressOf,
-  privatePortsOf,
   RaftMemberStatus_Reachability,
   stackOf,
   taskState,
-  taskWait,
   UpdateStatus_UpdateState,
   serviceNetworks,
-  updateWait,
   type Network,
   type Node,
   type PortConfig,
@@ -23,7 +18,10 @@ import {
   type Task,
 } from '../api/index.js';
 import { joinHostPort } from '../base/index.js';
-import { isCronJob, runOf, serviceProblem } from '../manager/automation/index.js';
+import { isCronJob, runOf, serviceProblem } from '../features/automation/manager/index.js';
+import { privateAddressOf, privatePortsOf } from '../features/ports/model/index.js';
+import { isDrainingSafely } from '../features/rebalance/model/index.js';
+import { taskWait, updateWait } from '../features/start-order/model/index.js';
 import type { Kind, NetworkRow, NodeRow, Rows, ServiceMode, ServiceRow, TaskRow, UpdateState } from './model/rows.js';
 import { asksTheSame, standingFor } from './real-specs.js';
 

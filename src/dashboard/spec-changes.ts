@@ -1,5 +1,6 @@
-import { asByPerson, HIDDEN, masked, type ContainerSpec, type ServiceSpec } from '../api/index.js';
-import { diffSpecs } from '../manager/explain-api/index.js';
+import { HIDDEN, masked, type ContainerSpec, type ServiceSpec } from '../api/index.js';
+import { asByPerson } from '../features/automation/model/index.js';
+import { diffSpecs } from '../features/explain/manager/index.js';
 
 const CONTAINER = 'task.container.';
 

@@ -1,14 +1,6 @@
 import { createHash } from 'node:crypto';
 
-import {
-  deployedBy,
-  isFinished,
-  msFromTimestamp,
-  sameProgram,
-  STACK_ROLLBACK_LABEL,
-  stackOf,
-  type Service,
-} from '../api/index.js';
+import { msFromTimestamp, stackOf, type Service } from '../api/index.js';
 import {
   askByLabel,
   asRemembered,
@@ -25,7 +17,10 @@ import {
   stackSettings,
   type Stack,
   type StackRevision,
-} from '../manager/automation/index.js';
+} from '../features/automation/manager/index.js';
+import { STACK_ROLLBACK_LABEL } from '../features/automation/model/index.js';
+import { deployedBy, isFinished } from '../features/deployments/model/index.js';
+import { sameProgram } from '../specs/task-dirty.js';
 import { checkVersion, needOurLeader, serviceOf, versionOf, type ActionContext } from './action-context.js';
 import { callOf, isLeaderOurs, unlessUnknown, type Manager } from './manager.js';
 import type { MaskedManager } from './mask.js';

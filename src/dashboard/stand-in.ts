@@ -7,8 +7,8 @@ import {
   type StoreSnapshot,
 } from '../api/index.js';
 import { Code, errorText, isSwarmError, type Clock, type Component, type Logger } from '../base/index.js';
-import { FindingsWatch } from '../manager/findings/index.js';
-import { diagnose, type Diagnosis } from '../manager/operator-api/index.js';
+import { FindingsWatch } from '../features/findings/manager/index.js';
+import { diagnose, type Diagnosis } from '../features/operator/manager/index.js';
 import type { CallOptions } from '../rpc/index.js';
 import { by, MemoryStore } from '../store/index.js';
 import { CALL_TIMEOUT_MS, type Manager } from './manager.js';

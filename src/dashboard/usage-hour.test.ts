@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 
 import { timestampFromMs } from '../api/index.js';
 import { Code, NEVER, SwarmError } from '../base/index.js';
-import { measuredSwarm } from '../manager/usage-api/world.test-helper.js';
+import { measuredSwarm } from '../features/usage/manager/world.test-helper.js';
 import type { Feed } from './feed.js';
 import type { Manager } from './manager.js';
 import { nodeOf, serviceOf, swarmWith, taskOf } from './model/swarm.test-helper.js';

@@ -1,6 +1,6 @@
 import { msFromTimestamp, type LogMessage } from '../api/index.js';
 import { runTogether, sleep, WakeUp, type Clock, type Component } from '../base/index.js';
-import type { DiskUse } from '../manager/usage-api/index.js';
+import type { DiskUse } from '../features/usage/manager/index.js';
 import type { Feed } from './feed.js';
 import type { Manager } from './manager.js';
 import {

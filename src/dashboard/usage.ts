@@ -3,7 +3,7 @@ import { gzip } from 'node:zlib';
 
 import { msFromDuration, type NodeUsage } from '../api/index.js';
 import { Code, errorText, isSwarmError, NEVER, orAborted, type Component } from '../base/index.js';
-import type { DiskUse } from '../manager/usage-api/index.js';
+import type { DiskUse } from '../features/usage/manager/index.js';
 import { CALL_TIMEOUT_MS } from './manager.js';
 import { METER_COMMAND, meterService } from './model/meter.js';
 import type { UsageHour } from './model/usage-hour.js';

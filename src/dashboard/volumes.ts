@@ -8,7 +8,7 @@ import {
   type Service,
   type Volume,
 } from '../api/index.js';
-import { nameOf, runOf } from '../manager/automation/index.js';
+import { nameOf, runOf } from '../features/automation/manager/index.js';
 import { callOf, unlessUnknown, type Manager } from './manager.js';
 import type { VolumeRow } from './model/inventory.js';
 import type { Swarm } from './model/swarm.js';

@@ -16,7 +16,7 @@ import {
 } from '../api/index.js';
 import { SILENT_LOGGER, type Clock, type Random } from '../base/index.js';
 import { LONE_LEADER_STATUS } from '../consensus/group/index.js';
-import { Automation } from '../manager/automation/index.js';
+import { Automation } from '../features/automation/manager/index.js';
 import { checkStored, controlService } from '../manager/control-api/index.js';
 import { createDeployments } from '../manager/manager-services.js';
 import { createPlanning, type Planning } from '../manager/planning.js';

@@ -8,8 +8,6 @@ import {
   DEFAULT_VXLAN_PORT,
   DriverSchema,
   IPAMOptionsSchema,
-  KEEP_IMAGES_DEFAULT,
-  KEEP_IMAGES_LABEL,
   ManagerStatusSchema,
   NetworkSchema,
   NodeRole,
@@ -27,6 +25,7 @@ import {
   type RootCA,
 } from '../api/index.js';
 import { newId, type Random } from '../base/index.js';
+import { KEEP_IMAGES_DEFAULT, KEEP_IMAGES_LABEL } from '../features/disks/model/index.js';
 import { by, type WriteTransaction } from '../store/index.js';
 
 /** Settings of a new cluster. Source: SwarmKit. */

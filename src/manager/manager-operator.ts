@@ -2,9 +2,9 @@ import { Tunnels, type Finding, type ProblemReport } from '../api/index.js';
 import type { Clock, Disk, Logger } from '../base/index.js';
 import { rootIssuer, type KeyFiles, type SecurityConfig } from '../ca/index.js';
 import type { RaftGroup } from '../consensus/group/index.js';
-import { createClient, LocalChannel, type BoundService, type RpcNetwork } from '../rpc/index.js';
-import type { ReplicatedStore } from '../store/index.js';
-import { diskDiagnoses, findingsResponse, FindingsWatch, ImageSupply, type PathChecks } from './findings/index.js';
+import { diskDiagnoses } from '../features/disks/manager/index.js';
+import { findingsResponse, FindingsWatch } from '../features/findings/manager/index.js';
+import { ImageSupply } from '../features/images/manager/index.js';
 import {
   diagnose,
   examineAll,
@@ -14,8 +14,11 @@ import {
   type DiskMeter,
   type OperatorDeps,
   type SecurityFacts,
-} from './operator-api/index.js';
-import type { UsageServer } from './usage-api/index.js';
+} from '../features/operator/manager/index.js';
+import type { PathChecks } from '../features/paths/manager/index.js';
+import type { UsageServer } from '../features/usage/manager/index.js';
+import { createClient, LocalChannel, type BoundService, type RpcNetwork } from '../rpc/index.js';
+import type { ReplicatedStore } from '../store/index.js';
 
 export interface ManagerOperatorDeps {
   readonly stateDir: string;

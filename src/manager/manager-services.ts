@@ -1,4 +1,4 @@
-import { NodeRole, type CredentialHelpers, type SecretDrivers, type TaskSpec } from '../api/index.js';
+import { NodeRole, type SecretDrivers, type TaskSpec } from '../api/index.js';
 import type { Clock, Component, Logger, Random } from '../base/index.js';
 import {
   CaServer,
@@ -13,33 +13,33 @@ import {
 import type { RaftGroup, RaftReceiver } from '../consensus/group/index.js';
 import type { RaftNode } from '../consensus/member/index.js';
 import { membershipService, raftServices, withSecondMember, type PeerTransport } from '../consensus/transport/index.js';
+import { managerAlerts, type Alerts, type AlertsDeps } from '../features/alerts/manager/index.js';
+import { auditedService } from '../features/audit/manager/index.js';
+import { Automation, rememberedServices, runOf, runsOf, type ActKind } from '../features/automation/manager/index.js';
+import { DataServer } from '../features/data/manager/index.js';
+import { DeploymentServer, type DeploymentDeps } from '../features/deployments/manager/index.js';
+import { CleanupServer } from '../features/disks/manager/index.js';
+import { ImageServer } from '../features/images/manager/index.js';
+import { LoginKeeper, registryServices } from '../features/logins/manager/index.js';
+import type { CredentialHelpers } from '../features/logins/model/index.js';
+import { PathChecks } from '../features/paths/manager/index.js';
+import { TunnelServer } from '../features/tunnels/manager/index.js';
+import { UsageServer } from '../features/usage/manager/index.js';
+import { ManagerUsers, permitsOf, type ManagerUsersDeps } from '../features/users/manager/index.js';
 import { LocalChannel, type BoundService, type RpcNetwork } from '../rpc/index.js';
 import type { MemoryStore } from '../store/index.js';
 import { AgentRequests } from './agent-requests/index.js';
-import type { Alerts, AlertsDeps } from './alerts/index.js';
 import { Allocator } from './allocator/index.js';
-import { auditedService } from './audit/index.js';
-import { Automation, rememberedServices, runOf, runsOf, type ActKind } from './automation/index.js';
-import { CleanupServer } from './cleanup/index.js';
 import { checkStored, controlService } from './control-api/index.js';
-import { DataServer } from './data/index.js';
-import { DeploymentServer, type DeploymentDeps } from './deployments/index.js';
 import { Dispatcher } from './dispatcher/index.js';
-import { PathChecks } from './findings/index.js';
 import type { HealthServer } from './health/index.js';
-import { ImageServer } from './image-api/index.js';
 import { servicesFor, withReadBarrier, type CallOrigin, type LeaderConnection } from './leader-proxy/index.js';
 import { LogBroker } from './log-broker/index.js';
-import { managerAlerts } from './manager-alerts.js';
 import { managersOf } from './managers-source.js';
 import type { ManagerMetrics } from './metrics/index.js';
 import { createPlanning, type Planning } from './planning.js';
-import { LoginKeeper, registryServices } from './registries/index.js';
 import { rehearse } from './rehearsal.js';
 import { resourceAllocatorService } from './resource-api/index.js';
-import { TunnelServer } from './tunnels/index.js';
-import { UsageServer } from './usage-api/index.js';
-import { ManagerUsers, permitsOf, type ManagerUsersDeps } from './users/index.js';
 import { WatchServer, type WatchServerDeps } from './watch-api/index.js';
 
 export interface ServicesDeps

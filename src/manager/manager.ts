@@ -1,4 +1,4 @@
-import type { CredentialHelpers, NodeSpec_Availability, SecretDrivers, TaskSpec } from '../api/index.js';
+import type { NodeSpec_Availability, SecretDrivers, TaskSpec } from '../api/index.js';
 import {
   aborted,
   canceled,
@@ -20,29 +20,29 @@ import type { RaftGroup } from '../consensus/group/index.js';
 import type { Aead } from '../consensus/log/index.js';
 import { RaftNode, type RaftNodeOptions, type RaftStart } from '../consensus/member/index.js';
 import { joinGroup, PeerTransport } from '../consensus/transport/index.js';
+import { alertReadings, type HttpPoster } from '../features/alerts/manager/index.js';
+import { findingReadings, type FindingsWatch } from '../features/findings/manager/index.js';
+import type { CredentialHelpers } from '../features/logins/model/index.js';
+import { DiskMeter, type DashboardLink } from '../features/operator/manager/index.js';
+import { usageReadings } from '../features/usage/manager/index.js';
+import type { ManagerUsers } from '../features/users/manager/index.js';
 import type { CsiPlugins, RpcChannel, RpcNetwork } from '../rpc/index.js';
 import { MemoryStore, type GiveWay, type Store } from '../store/index.js';
-import type { HttpPoster } from './alerts/index.js';
 import { DataKey } from './data-key.js';
 import { DuplicateDetector } from './duplicate-detector.js';
-import { findingReadings, type FindingsWatch } from './findings/index.js';
 import { HealthServer } from './health/index.js';
 import { KekWatcher } from './kek-watcher.js';
 import { noCluster, runLeader, type NewClusterOptions } from './leader-parts.js';
 import { LeaderConnection } from './leader-proxy/index.js';
 import { followLeadership, transferLeadership } from './leadership.js';
 import { Listeners } from './listeners.js';
-import { alertReadings } from './manager-alerts.js';
 import { managerOperator } from './manager-operator.js';
 import { createServices, type ManagerServices } from './manager-services.js';
 import { ManagerMetrics, type Reading } from './metrics/index.js';
-import { DiskMeter, type DashboardLink } from './operator-api/index.js';
 import { OwnAddress } from './own-address.js';
 import { problemReadings } from './problem-readings.js';
 import { Readiness } from './readiness.js';
 import { RemovalCheck } from './removal-check.js';
-import { usageReadings } from './usage-readings.js';
-import type { ManagerUsers } from './users/index.js';
 
 export { NO_CLUSTER } from './leader-parts.js';
 

@@ -1,11 +1,13 @@
-import { nameServerWarnings, olderManagerWarnings, type TaskSpec } from '../api/index.js';
+import { nameServerWarnings, type TaskSpec } from '../api/index.js';
 import type { Clock, Component, Logger, Random } from '../base/index.js';
-import { by, loginLosses, type Store } from '../store/index.js';
-import { labelWarnings } from './automation/index.js';
+import { labelWarnings } from '../features/automation/manager/index.js';
+import { ExplainServer, type ExplainDeps } from '../features/explain/manager/index.js';
+import { loginLosses } from '../features/logins/model/index.js';
+import { Rebalancer } from '../features/rebalance/manager/index.js';
+import { olderManagerWarnings } from '../specs/older-managers.js';
+import { by, type Store } from '../store/index.js';
 import { reviewService, type Automation, type ChangeContext } from './control-api/index.js';
-import { ExplainServer, type ExplainDeps } from './explain-api/index.js';
 import { inOrderOfKeeping } from './orchestrator/index.js';
-import { Rebalancer } from './rebalancer/index.js';
 import { Scheduler } from './scheduler/index.js';
 
 export interface PlanningDeps extends Pick<ChangeContext, 'successorOf'> {

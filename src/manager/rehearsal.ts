@@ -1,9 +1,9 @@
 import type { StoreSnapshot, Task, TaskSpec } from '../api/index.js';
 import { LONG_STEP, Pace, SILENT_LOGGER, type Clock, type Random } from '../base/index.js';
+import { Automation } from '../features/automation/manager/index.js';
+import type { Rehearsal } from '../features/deployments/manager/index.js';
 import { by, MemoryStore } from '../store/index.js';
-import { Automation } from './automation/index.js';
 import { checkStored, type ChangeContext } from './control-api/index.js';
-import type { Rehearsal } from './deployments/index.js';
 import { createPlanning } from './planning.js';
 
 export interface RehearsalDeps extends Pick<ChangeContext, 'successorOf'> {

@@ -11,7 +11,6 @@ import {
   create,
   PeerSchema,
   type Cluster,
-  type CredentialHelpers,
   type Peer,
   type RootCA,
   type SecretDrivers,
@@ -43,10 +42,11 @@ import {
   type SecurityConfig,
   type WebCrypto,
 } from '../ca/index.js';
+import type { CredentialHelpers } from '../features/logins/model/index.js';
+import type { DashboardLink } from '../features/operator/manager/index.js';
+import type { ManagerUsers } from '../features/users/manager/index.js';
 import { Manager, NO_CLUSTER, saysRemoved, type HttpPoster, type Aead, type RaftGroup } from '../manager/index.js';
 import type { Reading } from '../manager/metrics/index.js';
-import type { DashboardLink } from '../manager/operator-api/index.js';
-import type { ManagerUsers } from '../manager/users/index.js';
 import type { CsiPlugins, RpcChannel, RpcNetwork } from '../rpc/index.js';
 import type { GiveWay, Store } from '../store/index.js';
 import { awaitRecovery, lostLog } from './damaged-log.js';

@@ -18,7 +18,7 @@ import {
 import { Code, makeDurableDirectory, SILENT_LOGGER, SwarmError } from '../base/index.js';
 import { issueLocally, RootCa, type HttpsClient } from '../ca/index.js';
 import { externalCas, testWorld } from '../ca/world.test-helper.js';
-import { readBackup, writeBackup } from '../manager/operator-api/index.js';
+import { readBackup, writeBackup } from '../features/operator/manager/index.js';
 import { createClient } from '../rpc/index.js';
 import { SIM_AEAD } from '../sim/aead.js';
 import { SIM_BACKUP_CRYPTO } from '../sim/backup-crypto.js';

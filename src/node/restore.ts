@@ -10,8 +10,8 @@ import {
   type HttpsClient,
 } from '../ca/index.js';
 import { writeInitialState } from '../consensus/member/index.js';
+import { readBackup, type BackupCrypto, type ReadBackup } from '../features/operator/manager/index.js';
 import { kekOf } from '../manager/index.js';
-import { readBackup, type BackupCrypto, type ReadBackup } from '../manager/operator-api/index.js';
 import type { PeerIdentity } from '../rpc/index.js';
 import { makeState, refuseUsed, writeIdentity, type NewStateDeps } from './new-state.js';
 import { restoredStore } from './restored-store.js';

@@ -1,15 +1,14 @@
 import {
   isIngressNetwork,
   isOverlayNetwork,
-  keepsClientIp,
   PortConfig_Protocol,
   PortConfig_PublishMode,
-  privatePortsOf,
   taskName,
   type Network,
   type Task,
 } from '../api/index.js';
 import { withoutPrefixLength } from '../base/index.js';
+import { keepsClientIp, privatePortsOf } from '../features/ports/model/index.js';
 import type { LocalTask, Port, TaskAttachment } from './node-spec.js';
 import { version4Of } from './plan.js';
 

@@ -1,6 +1,6 @@
 import { createHash, scrypt } from 'node:crypto';
 
-import type { BackupCrypto, ScryptCost } from '../manager/operator-api/index.js';
+import type { BackupCrypto, ScryptCost } from '../features/operator/manager/index.js';
 import { AesGcm } from './cipher.js';
 
 const KEY_BYTES = 32;

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { expect, it, onTestFinished } from 'vitest';
 
 import { NEVER } from '../base/index.js';
-import { askHelper } from '../manager/registries/ask-helper.js';
+import { askHelper } from '../features/logins/manager/ask-helper.js';
 import { SimClock } from '../sim/clock.js';
 import { NodeCredentialHelpers } from './credential-helpers.js';
 

@@ -1,8 +1,8 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 
-import type { CredentialHelpers } from '../api/index.js';
 import { Code, SwarmError } from '../base/index.js';
+import type { CredentialHelpers } from '../features/logins/model/index.js';
 
 /** Many times the longest token. */
 const OUTPUT_LENGTH_MAX = 32 * 1024;

@@ -3,7 +3,7 @@ import { request as httpsRequest } from 'node:https';
 import { unescape } from 'node:querystring';
 
 import { Code, SwarmError } from '../base/index.js';
-import type { HttpPost, HttpPoster } from '../manager/alerts/index.js';
+import type { HttpPost, HttpPoster } from '../features/alerts/manager/index.js';
 
 /** By Node.js's code of the error. Its messages can contain the URL. */
 const MEANINGS: readonly (readonly [RegExp, string])[] = [

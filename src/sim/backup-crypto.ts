@@ -1,6 +1,6 @@
 import { createHash, scryptSync } from 'node:crypto';
 
-import type { BackupCrypto } from '../manager/operator-api/index.js';
+import type { BackupCrypto } from '../features/operator/manager/index.js';
 import { SIM_AEAD } from './aead.js';
 
 /** Cryptography for backups that runs synchronously. Stateless. */

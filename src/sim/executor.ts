@@ -8,24 +8,21 @@ import {
   type Executor,
 } from '../agent/exec/index.js';
 import {
-  create,
   ContainerStatusSchema,
-  localVolumeSources,
+  create,
   LogStream,
   NodeDescriptionSchema,
   TaskSchema,
   timestampFromMs,
+  type ContainerStatus,
+  type EncryptionKey,
+  type LogSubscriptionOptions,
+  type Node,
+  type NodeDescription,
+  type Task,
 } from '../api/index.js';
-import type {
-  ContainerStatus,
-  EncryptionKey,
-  LogSubscriptionOptions,
-  Node,
-  NodeDescription,
-  Task,
-} from '../api/index.js';
-import { Code, SwarmError, orAborted, sleep } from '../base/index.js';
-import type { Clock } from '../base/index.js';
+import { Code, orAborted, sleep, SwarmError, type Clock } from '../base/index.js';
+import { localVolumeSources } from '../features/data/model/index.js';
 import { SimVolumes } from './local-volumes.js';
 import { simulatedAccess } from './task-access.js';
 

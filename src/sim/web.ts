@@ -1,6 +1,6 @@
-import type { CredentialHelpers } from '../api/index.js';
 import { aborted } from '../base/index.js';
-import type { HttpPost, HttpPoster } from '../manager/alerts/index.js';
+import type { HttpPost, HttpPoster } from '../features/alerts/manager/index.js';
+import type { CredentialHelpers } from '../features/logins/model/index.js';
 
 /** The web servers that managers send alerts to, and get tokens for registries from. */
 export class SimWeb {

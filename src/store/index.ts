@@ -1,17 +1,12 @@
-export * from './backup-records.js';
 export * from './by.js';
-export * from './data-records.js';
 export { StoreDecoder } from './decoder.js';
-export * from './deployments.js';
 export { encodeStoreParts } from './encode.js';
 export { deepFreeze } from './freeze.js';
 export * from './memory-store.js';
 export { MergedRequests } from './merged-requests.js';
 export * from './proposer.js';
 export type { GiveWay } from './publisher.js';
-export * from './quiet.js';
 export * from './reconciler.js';
-export * from './registry-logins.js';
 export { declareKind } from './resource-kind.js';
 export { Sharing } from './sharing.js';
 export * from './store.js';

@@ -2,9 +2,10 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 import { create, DataRecordSchema, taskState, TaskState, type Node, type Task } from '../../src/api/index.js';
 import { Code, SwarmError } from '../../src/base/index.js';
-import { dataFindings, dataRemedy } from '../../src/manager/data/index.js';
+import { dataFindings, dataRemedy } from '../../src/features/data/manager/index.js';
+import { dataRecords, putDataRecord } from '../../src/features/data/model/index.js';
 import { SeededRandom } from '../../src/sim/index.js';
-import { by, dataRecords, putDataRecord } from '../../src/store/index.js';
+import { by } from '../../src/store/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
 
 const creation = (name: string, more = '', stack = 'shop'): string =>

@@ -6,7 +6,7 @@ import { afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
 import type { ImageStore } from '../../src/agent/exec/index.js';
 import { NodeRole, type Node } from '../../src/api/index.js';
 import { Code, SwarmError } from '../../src/base/index.js';
-import { withOnlyTag } from '../../src/manager/data/image-archive.js';
+import { withOnlyTag } from '../../src/features/data/manager/image-archive.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
 
 const DIGEST = `db@sha256:${'0'.repeat(64)}`;

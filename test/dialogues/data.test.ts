@@ -1,22 +1,13 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 
-import {
-  Control,
-  isOnNode,
-  pinOf,
-  taskState,
-  TaskState,
-  type Node,
-  unpinned,
-  type Service,
-  type Task,
-} from '../../src/api/index.js';
+import { Control, taskState, TaskState, type Node, type Service, type Task } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
-import { revisionsOf } from '../../src/manager/automation/stacks/stack-revision.js';
-import { dataFindings } from '../../src/manager/data/index.js';
+import { revisionsOf } from '../../src/features/automation/manager/stacks/stack-revision.js';
+import { dataFindings } from '../../src/features/data/manager/index.js';
+import { dataRecords, isOnNode, pinOf, putDataRecord, unpinned } from '../../src/features/data/model/index.js';
 import { createClient } from '../../src/rpc/index.js';
-import { by, dataRecords, putDataRecord } from '../../src/store/index.js';
 import { SeededRandom } from '../../src/sim/index.js';
+import { by } from '../../src/store/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
 
 const CREATE = 'service create --name db --image db:1 --volume pg:/pg';

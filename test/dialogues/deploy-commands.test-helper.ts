@@ -1,7 +1,6 @@
 import { Option } from 'commander';
 
 import {
-  AFTER_LABEL,
   create,
   DeclaredStackSchema,
   NAMESPACE_LABEL,
@@ -10,7 +9,6 @@ import {
   StackItemSchema,
   UpdateConfig_FailureAction,
   UpdateConfig_UpdateOrder,
-  VERSIONS_LABEL,
   type StackItem,
 } from '../../src/api/index.js';
 import { swarmctlProgram } from '../../src/cli/swarmctl/commands.js';
@@ -22,6 +20,8 @@ import { followStack } from '../../src/cli/swarmctl/stack/follow-stack.js';
 import { deadlineOf, newOrder } from '../../src/cli/swarmctl/stack/order.js';
 import { showPlan } from '../../src/cli/swarmctl/stack/show-plan.js';
 import { submit } from '../../src/cli/swarmctl/stack/submit.js';
+import { VERSIONS_LABEL } from '../../src/features/automation/model/index.js';
+import { AFTER_LABEL } from '../../src/features/start-order/model/index.js';
 
 const STACK = 'shop';
 

@@ -1,12 +1,13 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 
-import { Control, PUBLISH_LABEL, type Service, type ServiceSpec } from '../../src/api/index.js';
+import { Control, type Service, type ServiceSpec } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
 import { managerAt } from '../../src/dashboard/manager.js';
 import type { Action, Plan } from '../../src/dashboard/model/details.js';
 import type { DeploymentRow } from '../../src/dashboard/model/inventory.js';
 import type { Changes, ServiceRow } from '../../src/dashboard/model/rows.js';
 import { ServedSwarm } from '../../src/dashboard/served-swarm.test-helper.js';
+import { PUBLISH_LABEL } from '../../src/features/ports/model/index.js';
 import { WatchServer } from '../../src/manager/watch-api/index.js';
 import { createClient, LocalChannel } from '../../src/rpc/index.js';
 import { by } from '../../src/store/index.js';

@@ -2,10 +2,10 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 
 import type { Finding } from '../../src/api/index.js';
 import { NEVER, SILENT_LOGGER } from '../../src/base/index.js';
-import { sightOf } from '../../src/manager/alerts/sight.js';
-import type { Target } from '../../src/manager/alerts/target.js';
-import { findingsResponse, FindingsWatch, listedWith } from '../../src/manager/findings/index.js';
-import { findingFrom } from '../../src/manager/findings/wire.js';
+import { sightOf } from '../../src/features/alerts/manager/sight.js';
+import type { Target } from '../../src/features/alerts/manager/target.js';
+import { findingsResponse, FindingsWatch, listedWith } from '../../src/features/findings/manager/index.js';
+import { findingFrom } from '../../src/features/findings/manager/wire.js';
 import { deployShop, type Images } from './deployments.test-helper.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
 

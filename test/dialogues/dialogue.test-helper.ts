@@ -4,16 +4,16 @@ import {
   namedResource,
   taskState,
   TaskState,
-  withLabels,
   type Resources,
   type Task,
 } from '../../src/api/index.js';
-import { SIM_BACKUP_CRYPTO } from '../../src/sim/backup-crypto.js';
-import { SeededRandom, SimDisk, type SimScript } from '../../src/sim/index.js';
-import { ServiceWorld } from '../scenarios/service-world.js';
-import { by } from '../../src/store/index.js';
 import type { Terminal } from '../../src/cli/swarmctl/terminal.js';
 import { parseMilliseconds } from '../../src/cli/swarmctl/values/duration.js';
+import { withLabels } from '../../src/features/automation/model/index.js';
+import { SIM_BACKUP_CRYPTO } from '../../src/sim/backup-crypto.js';
+import { SeededRandom, SimDisk, type SimScript } from '../../src/sim/index.js';
+import { by } from '../../src/store/index.js';
+import { ServiceWorld } from '../scenarios/service-world.js';
 import { DialogueStack } from './deploy-commands.test-helper.js';
 import { DialogueTrace, taskText } from './trace.test-helper.js';
 import { volumeCommands } from './volume-commands.test-helper.js';

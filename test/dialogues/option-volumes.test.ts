@@ -2,8 +2,9 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 
 import { Control, Mount_Type, taskName, taskState, TaskState } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
+import { dataRecords } from '../../src/features/data/model/index.js';
 import { createClient } from '../../src/rpc/index.js';
-import { by, dataRecords } from '../../src/store/index.js';
+import { by } from '../../src/store/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
 
 const OPTIONS: Readonly<Record<string, Record<string, string>>> = {

@@ -1,9 +1,11 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 
-import { judgeProgress, TaskState, WAITS_LABEL, type Service, type Task } from '../../src/api/index.js';
+import { TaskState, type Service, type Task } from '../../src/api/index.js';
 import { NEVER, SILENT_LOGGER } from '../../src/base/index.js';
 import { serviceRow, taskRow } from '../../src/dashboard/rows-of.js';
-import { FindingsWatch } from '../../src/manager/findings/index.js';
+import { FindingsWatch } from '../../src/features/findings/manager/index.js';
+import { WAITS_LABEL } from '../../src/features/start-order/model/index.js';
+import { judgeProgress } from '../../src/specs/service-progress.js';
 import { by } from '../../src/store/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
 

@@ -5,12 +5,12 @@ import {
   TaskState,
   taskState,
   UpdateStatus_UpdateState,
-  withWaitShown,
   type Node,
   type Service,
   type Task,
 } from '../../src/api/index.js';
 import type { Clock } from '../../src/base/index.js';
+import { withWaitShown } from '../../src/features/start-order/model/index.js';
 import type { StoreWatcher } from '../../src/sim/observer.js';
 import type { StoreEvent } from '../../src/store/index.js';
 

@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 
-import { abilityLabels, create, namedResource, NodeDescriptionSchema } from '../../src/api/index.js';
+import { create, namedResource, NodeDescriptionSchema } from '../../src/api/index.js';
 import type { SimMachine } from '../../src/sim/machine.js';
+import { abilityLabels } from '../../src/specs/abilities.js';
 import { swarm } from './operated-swarm.js';
 
 const LABEL = '--container-label com.swarmkit.';

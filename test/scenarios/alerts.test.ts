@@ -4,7 +4,7 @@ import { Explain, ResourceType, Watch, WatchActionKind } from '../../src/api/ind
 import { NEVER } from '../../src/base/index.js';
 import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
 import { clusterEvent } from '../../src/engine-api/routes/cluster-event.js';
-import { HOOK, statesIn } from '../../src/manager/alerts/world.test-helper.js';
+import { HOOK, statesIn } from '../../src/features/alerts/manager/world.test-helper.js';
 import { findDependency } from '../../src/manager/dispatcher/dependencies.js';
 import { createClient } from '../../src/rpc/index.js';
 import type { SimCluster } from '../../src/sim/cluster.js';

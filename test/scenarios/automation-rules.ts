@@ -1,21 +1,25 @@
 import {
-  automaticChange,
   msFromTimestamp,
-  sameTaskSpec,
   stackOf,
   TaskState,
   taskState,
   UpdateStatus_UpdateState,
-  CRON_OF_LABEL,
-  CRON_TIME_LABEL,
   type Service,
   type Task,
 } from '../../src/api/index.js';
 import { sameBytes } from '../../src/base/index.js';
-import { nameOf, planRestore, REVISION_KIND, sortedRevisions, type Names } from '../../src/manager/automation/index.js';
-import type { Objects, StoreEvent, TableName } from '../../src/store/index.js';
+import {
+  nameOf,
+  planRestore,
+  REVISION_KIND,
+  sortedRevisions,
+  type Names,
+} from '../../src/features/automation/manager/index.js';
+import { automaticChange, CRON_OF_LABEL, CRON_TIME_LABEL } from '../../src/features/automation/model/index.js';
 import type { SimController } from '../../src/sim/executor.js';
 import type { StoreWatcher } from '../../src/sim/observer.js';
+import { sameTaskSpec } from '../../src/specs/task-dirty.js';
+import type { Objects, StoreEvent, TableName } from '../../src/store/index.js';
 
 /** Tables that the rules need. */
 const TABLES = ['service', 'secret', 'config', 'resource', 'task'] as const satisfies readonly TableName[];

@@ -2,28 +2,30 @@ import { create } from '@bufbuild/protobuf';
 
 import {
   AnnotationsSchema,
-  asByPerson,
-  HOLD_LABEL,
   SecretSpecSchema,
   ServiceSpecSchema,
   UpdateConfig_FailureAction,
   UpdateServiceRequest_Rollback,
   VersionSchema,
-  withLabels,
-  CRON_RUN_LABEL,
-  STACK_ROLLBACK_LABEL,
   type Service,
   type ServiceSpec,
   type Task,
 } from '../../src/api/index.js';
 import { Code, errorText, isSwarmError, NEVER, randomInt, sleep } from '../../src/base/index.js';
-import { runOf } from '../../src/manager/automation/index.js';
-import { by } from '../../src/store/index.js';
-import { AutomationRules } from './automation-rules.js';
-import { ClockFaults } from './clock-faults.js';
+import { runOf } from '../../src/features/automation/manager/index.js';
+import {
+  asByPerson,
+  HOLD_LABEL,
+  withLabels,
+  CRON_RUN_LABEL,
+  STACK_ROLLBACK_LABEL,
+} from '../../src/features/automation/model/index.js';
 import { SimCluster } from '../../src/sim/cluster.js';
 import type { SimScript } from '../../src/sim/executor.js';
 import type { SeededRandom } from '../../src/sim/random.js';
+import { by } from '../../src/store/index.js';
+import { AutomationRules } from './automation-rules.js';
+import { ClockFaults } from './clock-faults.js';
 import { TaskRules } from './task-rules.js';
 
 const CALL = { signal: NEVER };

@@ -1,9 +1,10 @@
 import { describe, expect, it } from 'vitest';
 
-import { BACKUP_FAILURES, Control, create, Mount_Type, ServiceSpecSchema } from '../../src/api/index.js';
+import { Control, create, Mount_Type, ServiceSpecSchema } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
 import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
-import { HOOK, statesIn } from '../../src/manager/alerts/world.test-helper.js';
+import { HOOK, statesIn } from '../../src/features/alerts/manager/world.test-helper.js';
+import { BACKUP_FAILURES } from '../../src/features/backups/model/index.js';
 import { createClient } from '../../src/rpc/index.js';
 import { SimCluster } from '../../src/sim/cluster.js';
 import type { SimScript } from '../../src/sim/executor.js';

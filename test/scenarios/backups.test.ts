@@ -1,10 +1,11 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 
 import { Control, create, Mount_Type, RestartPolicy_RestartCondition, ServiceSpecSchema } from '../../src/api/index.js';
-import { runsOf } from '../../src/manager/automation/index.js';
+import { runsOf } from '../../src/features/automation/manager/index.js';
+import { lastBackupOf } from '../../src/features/backups/model/index.js';
 import { createClient } from '../../src/rpc/index.js';
 import type { SimScript } from '../../src/sim/index.js';
-import { by, lastBackupOf } from '../../src/store/index.js';
+import { by } from '../../src/store/index.js';
 import { ServiceWorld } from './service-world.js';
 
 const CALL = { signal: new AbortController().signal };

@@ -1,7 +1,6 @@
 import {
   Control,
   discreteResource,
-  DRAIN_LABEL,
   Explain,
   isTerminal,
   namedResource,
@@ -13,6 +12,7 @@ import {
   type Task,
 } from '../../src/api/index.js';
 import { Code, isSwarmError, randomInt, NEVER } from '../../src/base/index.js';
+import { DRAIN_LABEL } from '../../src/features/rebalance/model/index.js';
 import { createClient, type RpcClient } from '../../src/rpc/index.js';
 import { SeededRandom } from '../../src/sim/random.js';
 import { Trace } from '../../src/sim/trace.js';

@@ -2,7 +2,6 @@ import { create, type MessageInitShape } from '@bufbuild/protobuf';
 
 import {
   AnnotationsSchema,
-  DRAIN_LABEL,
   durationFromMs,
   NodeSpec_Availability,
   RestartPolicy_RestartCondition,
@@ -16,6 +15,7 @@ import {
   type Task,
 } from '../../src/api/index.js';
 import { Code, isSwarmError, randomInt, toSwarmError, type SwarmError, NEVER } from '../../src/base/index.js';
+import { DRAIN_LABEL } from '../../src/features/rebalance/model/index.js';
 import type { RpcClient } from '../../src/rpc/index.js';
 import type { SimCluster } from '../../src/sim/cluster.js';
 import type { SimScript } from '../../src/sim/executor.js';

@@ -2,9 +2,7 @@ import type { MessageInitShape } from '@bufbuild/protobuf';
 import { beforeAll, describe, expect, it } from 'vitest';
 
 import {
-  CLIENT_IP_LABEL,
   create,
-  PUBLISH_LABEL,
   ServiceSpecSchema,
   TaskSchema,
   UpdateConfig_UpdateOrder,
@@ -12,7 +10,8 @@ import {
   type ServiceSpec,
 } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
-import { labelWarnings } from '../../src/manager/automation/index.js';
+import { labelWarnings } from '../../src/features/automation/manager/index.js';
+import { CLIENT_IP_LABEL, PUBLISH_LABEL } from '../../src/features/ports/model/index.js';
 import { hostPortsOf } from '../../src/manager/scheduler/requirements.js';
 import { SimCluster } from '../../src/sim/cluster.js';
 

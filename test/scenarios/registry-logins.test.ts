@@ -1,17 +1,12 @@
 import { assert, describe, expect, it } from 'vitest';
 
-import {
-  abilityLabels,
-  CONTAINERS_ABILITY,
-  imageOfSpec,
-  TaskState,
-  taskState,
-  type Task,
-} from '../../src/api/index.js';
+import { TaskState, taskState, type Task } from '../../src/api/index.js';
 import { aborted, NEVER, sleep } from '../../src/base/index.js';
 import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
+import { imageOfSpec } from '../../src/features/logins/model/index.js';
 import { SimCluster } from '../../src/sim/cluster.js';
 import { CONTROL_SOCKET } from '../../src/sim/machine.js';
+import { abilityLabels, CONTAINERS_ABILITY } from '../../src/specs/abilities.js';
 import { by } from '../../src/store/index.js';
 import { earlierProgram } from './earlier-program.js';
 import { operated } from './operated-swarm.js';

@@ -1,8 +1,5 @@
 import {
-  DATA_KIND,
-  dataRecordIn,
   isTerminal,
-  localVolumesOf,
   NodeSpec_Availability,
   NodeStatus_State,
   RestartPolicy_RestartCondition,
@@ -10,15 +7,16 @@ import {
   taskState,
   UpdateConfig_UpdateOrder,
   UpdateStatus_UpdateState,
-  WAITS_LABEL,
   type Node,
   type Service,
   type Task,
   type UpdateConfig,
 } from '../../src/api/index.js';
+import { DATA_KIND, dataRecordIn, localVolumesOf } from '../../src/features/data/model/index.js';
+import { WAITS_LABEL } from '../../src/features/start-order/model/index.js';
 import { byLastChange } from '../../src/manager/orchestrator/task.js';
-import { by, type ReadTransaction, type StoreEvent } from '../../src/store/index.js';
 import type { StoreWatcher } from '../../src/sim/observer.js';
+import { by, type ReadTransaction, type StoreEvent } from '../../src/store/index.js';
 import { TaskIndex } from './task-index.js';
 
 /**

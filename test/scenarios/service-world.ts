@@ -14,12 +14,12 @@ import {
 } from '../../src/api/index.js';
 import { SILENT_LOGGER, type Component, type Random } from '../../src/base/index.js';
 import { LONE_LEADER_STATUS } from '../../src/consensus/group/index.js';
+import { Automation } from '../../src/features/automation/manager/index.js';
+import { DataServer } from '../../src/features/data/manager/index.js';
 import { AgentRequests } from '../../src/manager/agent-requests/index.js';
 import { Allocator } from '../../src/manager/allocator/index.js';
-import { Automation } from '../../src/manager/automation/index.js';
 import { newCluster } from '../../src/manager/cluster-objects.js';
 import { checkStored, controlService } from '../../src/manager/control-api/index.js';
-import { DataServer } from '../../src/manager/data/index.js';
 import { Dispatcher } from '../../src/manager/dispatcher/index.js';
 import { createDeployments, createTunnels } from '../../src/manager/manager-services.js';
 import { createOrchestrators } from '../../src/manager/orchestrator/index.js';

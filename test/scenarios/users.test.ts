@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { assert, expect, it } from 'vitest';
 
 import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
-import { userFindings } from '../../src/manager/users/user-findings.js';
+import { userFindings } from '../../src/features/users/manager/user-findings.js';
 import { Node } from '../../src/node/index.js';
 import type { SimCluster } from '../../src/sim/cluster.js';
 import { CONTROL_SOCKET, type SimMachine } from '../../src/sim/machine.js';

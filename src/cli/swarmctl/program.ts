@@ -11,7 +11,7 @@ import {
   type SwarmError,
 } from '../../base/index.js';
 import type { Grant, Manager } from '../../dashboard/index.js';
-import type { BackupCrypto, ScryptCost } from '../../manager/operator-api/index.js';
+import type { BackupCrypto, ScryptCost } from '../../features/operator/manager/index.js';
 import { isConnectionError, type RpcChannel } from '../../rpc/index.js';
 import { commandTree, type CommandEntry } from '../command-tree.js';
 import { normalizeSwitches } from './arguments.js';

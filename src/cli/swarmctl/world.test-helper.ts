@@ -18,7 +18,7 @@ import {
 } from '../../api/index.js';
 import { SILENT_LOGGER, type Clock } from '../../base/index.js';
 import { LONE_LEADER_STATUS, type GroupMember } from '../../consensus/group/index.js';
-import { Automation } from '../../manager/automation/index.js';
+import { Automation } from '../../features/automation/manager/index.js';
 import { checkStored, controlService } from '../../manager/control-api/index.js';
 import { HealthServer } from '../../manager/health/index.js';
 import { createDeployments } from '../../manager/manager-services.js';

@@ -12,7 +12,7 @@ import {
 import { createWebCertificate, parseCertificates, webFingerprint } from '../../ca/index.js';
 import { readKeyPair } from '../../ca/tls-files.js';
 import { Dashboard, managerAt, withSocket, type Grant, type Manager } from '../../dashboard/index.js';
-import type { DashboardLink } from '../../manager/operator-api/index.js';
+import type { DashboardLink } from '../../features/operator/manager/index.js';
 import type { Node, NodeDeps } from '../../node/index.js';
 import { HttpServer, type ServerTls } from '../../platform/index.js';
 import { pageFile } from '../page-file.js';

@@ -1,5 +1,6 @@
-import { ABILITY_LABEL_PREFIX, GPU_RESOURCE, parseGenericResources, resourceKind } from '../../api/index.js';
+import { ABILITY_LABEL_PREFIX, parseGenericResources, resourceKind } from '../../api/index.js';
 import { Code, SwarmError, type Disk } from '../../base/index.js';
+import { GPU_RESOURCE } from '../../features/devices/model/index.js';
 import type { DaemonFlags } from './flags.js';
 
 /** Flags that a Docker command replaces when the Engine API is served. */

@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 
 import { Code, SwarmError } from '../../base/index.js';
 import { StateFile } from '../../engine-api/index.js';
-import { openingSecrets } from '../../manager/operator-api/index.js';
+import { openingSecrets } from '../../features/operator/manager/index.js';
 import { restore, type Restored } from '../../node/restore.js';
 import { BackupCipher } from '../../platform/index.js';
 import { ENGINE_NODE_DIRECTORY } from './engine.js';

@@ -1,6 +1,5 @@
 import {
   create,
-  privateAddressOf,
   TaskSpecSchema,
   TaskState,
   withoutHealthReport,
@@ -8,6 +7,7 @@ import {
   type Task,
   type TaskStatus,
 } from '../../api/index.js';
+import { privateAddressOf } from '../../features/ports/model/index.js';
 
 import { timeText } from './codec.js';
 import { annotations, objectHeader, versionToJson } from './common.js';

@@ -1,4 +1,4 @@
-import type { Pass } from '../../manager/users/index.js';
+import type { Pass } from '../../features/users/manager/index.js';
 
 /** A request as handlers see it, independent of the HTTP server. */
 export interface HttpRequest {

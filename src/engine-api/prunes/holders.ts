@@ -1,5 +1,5 @@
-import { PRUNE_LABEL } from '../../api/index.js';
 import { NEVER, newId, type Random } from '../../base/index.js';
+import { PRUNE_LABEL } from '../../features/disks/model/index.js';
 import { ApiError } from '../http/index.js';
 import type { MachineCall, MachineEngine } from '../routes/index.js';
 import type { Holdings } from './spared.js';

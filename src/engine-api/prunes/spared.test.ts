@@ -4,16 +4,17 @@ import type { Stamp } from '../../agent/index.js';
 import {
   create,
   DataRecordSchema,
-  ImageNames,
   NodeSchema,
   NodeStatus_State,
   TaskSpecSchema,
   VolumeTrouble,
 } from '../../api/index.js';
 import { Code, NEVER, SILENT_LOGGER, SwarmError } from '../../base/index.js';
-import { spared } from '../../manager/cleanup/spared.js';
+import { putDataRecord } from '../../features/data/model/index.js';
+import { spared } from '../../features/disks/manager/spared.js';
+import { ImageNames } from '../../features/disks/model/index.js';
 import { SeededRandom, SimClock } from '../../sim/index.js';
-import { MemoryStore, putDataRecord } from '../../store/index.js';
+import { MemoryStore } from '../../store/index.js';
 import { sparedAmong, type SparedDeps } from './spared.js';
 
 const [NONE, USED, GIVEN_UP] = [

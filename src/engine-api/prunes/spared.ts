@@ -1,7 +1,7 @@
 import type { Stamp, VolumeStamps } from '../../agent/index.js';
 import { create, ListSparedRequestSchema, type ListSparedResponse } from '../../api/index.js';
 import { errorText, within, type Clock, type Logger } from '../../base/index.js';
-import { dataRecord } from '../../store/index.js';
+import { dataRecord } from '../../features/data/model/index.js';
 import type { LocalNode } from '../cluster/index.js';
 
 /** Time for the leader's answer. It covers an election. */

@@ -1,5 +1,4 @@
 import {
-  automaticChange,
   isInternalSecret,
   NodeSpec_Availability,
   NodeStatus_State,
@@ -7,6 +6,7 @@ import {
   type Node,
   type Service,
 } from '../../api/index.js';
+import { automaticChange } from '../../features/automation/model/index.js';
 import type { ObjectEvent, TableName } from '../../store/index.js';
 import { availabilityWord, nodeStateWord, reachabilityWord, roleWord, updateStateWord } from '../convert/index.js';
 

@@ -1,7 +1,7 @@
 import type { JoinedNetwork, PreparedAttachment } from '../../agent/index.js';
 import type { Control } from '../../api/index.js';
 import type { Clock, Logger, Random } from '../../base/index.js';
-import type { ControlClient } from '../../manager/users/index.js';
+import type { ControlClient } from '../../features/users/manager/index.js';
 import type { CallOptions, RpcClient } from '../../rpc/index.js';
 import { REQUEST_TIMEOUT_MS, type LocalSwarm, type ManagerAccess } from '../cluster/index.js';
 import type { RootIssuer } from '../convert/index.js';

@@ -1,9 +1,7 @@
 import {
-  askOlderManagerWarnings,
   create,
   ContainerSpec_PullOptionsSchema,
   nameServerWarnings,
-  sameEndpointSpec,
   UpdateServiceRequest_Rollback,
   serviceNetworks,
   type ContainerSpec,
@@ -12,8 +10,11 @@ import {
   type ServiceSpec,
 } from '../../api/index.js';
 import { errorText } from '../../base/index.js';
-import { labelWarnings, orderWarnings } from '../../manager/automation/index.js';
-import { loginLosses } from '../../store/index.js';
+import { labelWarnings } from '../../features/automation/manager/index.js';
+import { loginLosses } from '../../features/logins/model/index.js';
+import { orderWarnings } from '../../features/start-order/model/index.js';
+import { askOlderManagerWarnings } from '../../specs/older-managers.js';
+import { sameEndpointSpec } from '../../specs/task-dirty.js';
 import { carryOver, serviceSpecFromJson, serviceToJson } from '../convert/index.js';
 import {
   ApiError,

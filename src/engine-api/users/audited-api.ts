@@ -1,4 +1,4 @@
-import { SOCKET_USER, type AuditLog } from '../../manager/audit/index.js';
+import { SOCKET_USER, type AuditLog } from '../../features/audit/manager/index.js';
 import type { LocalSwarm } from '../cluster/index.js';
 import type { HttpAnswer, IncomingRequest, Router } from '../http/index.js';
 import { deedOf, isAudited, isRecurring, resultIn } from './deed.js';

@@ -4,6 +4,8 @@ import { describe, expect, test } from 'vitest';
 import * as api from '../../api/index.js';
 import { Code, errorText, isSwarmError, NEVER } from '../../base/index.js';
 import { MARKER, plantMarkers, QUOTING_ERROR } from '../../dashboard/marked-swarm.test-helper.js';
+import { withLabels } from '../../features/automation/model/index.js';
+import { DEPLOYMENT_KIND, deploymentResource, deploymentsIn } from '../../features/deployments/model/index.js';
 import { bindService, createClient, LocalChannel, type RpcChannel } from '../../rpc/index.js';
 import { inStack, UserWorld } from './world.test-helper.js';
 
@@ -82,10 +84,10 @@ const FOREIGN = {
 
 async function putDeployment(world: UserWorld, stack: string, endedTaskIds: string[]): Promise<void> {
   const services = [{ serviceId: 'web', reason: QUOTING_ERROR, endedTaskIds }];
-  const resource = api.deploymentResource(
+  const resource = deploymentResource(
     api.create(api.DeploymentSchema, { stack, number: 1, reason: QUOTING_ERROR, services }),
   );
-  const kind = { id: 'kind', annotations: { name: api.DEPLOYMENT_KIND } };
+  const kind = { id: 'kind', annotations: { name: DEPLOYMENT_KIND } };
   const isDeclared = world.swarm.store.view((tx) => tx.get('extension', kind.id)) !== undefined;
   if (!isDeclared) await world.swarm.put('extension', api.create(api.ExtensionSchema, kind));
   await world.swarm.put('resource', { ...resource, id: `of-${stack}` });
@@ -116,10 +118,8 @@ describe('the control connection', () => {
     const markers = textOf([...answers.values()]).match(/MARKER[\w-]*/g);
     expect(new Set(markers)).toEqual(new Set(['MARKER-new-label', 'MARKER-old-label']));
     const { resources } = answers.get('ListResources') as api.ListResourcesResponse;
-    expect(new Set(resources.map(({ kind }) => kind))).toEqual(
-      new Set([api.DEPLOYMENT_KIND, 'com.swarmkit.cron.record']),
-    );
-    expect(api.deploymentsIn(resources).map(({ reason }) => reason.slice(0, 19))).toEqual([
+    expect(new Set(resources.map(({ kind }) => kind))).toEqual(new Set([DEPLOYMENT_KIND, 'com.swarmkit.cron.record']));
+    expect(deploymentsIn(resources).map(({ reason }) => reason.slice(0, 19))).toEqual([
       'cannot use (hidden)',
       '(hidden)',
     ]);
@@ -135,7 +135,7 @@ describe('the control connection', () => {
     await putDeployment(run.world, 'shop', ['gone']);
     const { resources } = await run.done(createClient(api.Control, run.as('deploy')).listResources({}, CALL));
     expect(resources.filter(({ kind }) => kind === 'com.swarmkit.stack.revision')).toHaveLength(2);
-    expect(api.deploymentsIn(resources)).toMatchObject([{ reason: expect.stringContaining(MARKER) }]);
+    expect(deploymentsIn(resources)).toMatchObject([{ reason: expect.stringContaining(MARKER) }]);
   });
 
   test("hides an admin's registry login from deploy, and keeps it through an update and a deployment", async () => {
@@ -148,7 +148,7 @@ describe('the control connection', () => {
     const serviceId = (await done(admin.createService({ spec }, CALL))).service?.id ?? '';
     await run.world.runTask('shop_web');
     const { service } = await done(deploy.getService({ serviceId }, CALL));
-    const changed = service?.spec && api.withLabels(service.spec, { team: 'red' });
+    const changed = service?.spec && withLabels(service.spec, { team: 'red' });
     const updated = await done(
       deploy.updateService({ serviceId, serviceVersion: service?.meta?.version, spec: changed }, CALL),
     );

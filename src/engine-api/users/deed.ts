@@ -1,7 +1,7 @@
 import { unescape } from 'node:querystring';
 
 import { CONTROL_PATH } from '../../api/index.js';
-import { objectName, TOKENS_READ, type Deed } from '../../manager/audit/index.js';
+import { objectName, TOKENS_READ, type Deed } from '../../features/audit/manager/index.js';
 import type { Store } from '../../store/index.js';
 import { isPassOn, readJsonBody, type HttpAnswer, type IncomingRequest } from '../http/index.js';
 

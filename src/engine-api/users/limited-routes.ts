@@ -1,4 +1,4 @@
-import { CA, hasRole } from '../../api/index.js';
+import { CA } from '../../api/index.js';
 import { Code, isSwarmError } from '../../base/index.js';
 import {
   Guard,
@@ -8,7 +8,8 @@ import {
   needsRole,
   refusingClient,
   type Pass,
-} from '../../manager/users/index.js';
+} from '../../features/users/manager/index.js';
+import { hasRole } from '../../features/users/model/index.js';
 import { REQUEST_TIMEOUT_MS, type LocalSwarm } from '../cluster/index.js';
 import { ApiError, isPassOn, type HttpHandler, type HttpRequest, type Route } from '../http/index.js';
 import { engineRoutes, type EventLog, type RouteContext } from '../routes/index.js';

@@ -1,19 +1,14 @@
 import type { DescMessage } from '@bufbuild/protobuf';
 import { describe, expect, test } from 'vitest';
 
-import {
-  ConfigSpecSchema,
-  NetworkSpecSchema,
-  SecretSpecSchema,
-  ServiceSpecSchema,
-  USER_ROLES,
-} from '../../api/index.js';
+import { ConfigSpecSchema, NetworkSpecSchema, SecretSpecSchema, ServiceSpecSchema } from '../../api/index.js';
 import * as labels from '../../api/labels.js';
 import { ACTION_TARGETS } from '../../dashboard/actions.js';
 import { plantMarkers } from '../../dashboard/marked-swarm.test-helper.js';
 import { ROUTES } from '../../dashboard/routes.js';
-import { FIELD_RULES, innerSchema } from '../../manager/users/field-rules.js';
-import { LABEL_DECISIONS } from '../../manager/users/label-rules.js';
+import { FIELD_RULES, innerSchema } from '../../features/users/manager/field-rules.js';
+import { LABEL_DECISIONS } from '../../features/users/manager/label-rules.js';
+import { USER_ROLES } from '../../features/users/model/index.js';
 import { roleOfRoute, ROUTE_ROLES } from './route-roles.js';
 import { inStack, UserWorld } from './world.test-helper.js';
 

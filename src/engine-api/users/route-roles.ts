@@ -1,4 +1,4 @@
-import type { UserRole } from '../../api/index.js';
+import type { UserRole } from '../../features/users/model/index.js';
 
 /** The lowest role for each route. One that is missing here counts as `admin`. */
 export const ROUTE_ROLES: Readonly<Record<UserRole, readonly string[]>> = {

@@ -1,6 +1,6 @@
 import { errorText } from '../../base/index.js';
-import type { Deed } from '../../manager/audit/index.js';
-import type { ManagerUsers, Pass } from '../../manager/users/index.js';
+import type { Deed } from '../../features/audit/manager/index.js';
+import type { ManagerUsers, Pass } from '../../features/users/manager/index.js';
 import {
   ApiError,
   jsonResponse,

@@ -2,9 +2,9 @@ import { create, Logs, TaskSchema, timestampFromMs, Tunnels, UserSchema, type Us
 import { NEVER, SILENT_LOGGER } from '../../base/index.js';
 import { LONE_LEADER_STATUS } from '../../consensus/group/index.js';
 import { ServedSwarm } from '../../dashboard/served-swarm.test-helper.js';
-import { readLog } from '../../manager/audit/index.js';
-import { ManagerUsers } from '../../manager/users/index.js';
-import { ensureUserCa, putUser } from '../../manager/users/records.js';
+import { readLog } from '../../features/audit/manager/index.js';
+import { ManagerUsers } from '../../features/users/manager/index.js';
+import { ensureUserCa, putUser } from '../../features/users/manager/records.js';
 import { WEB_CRYPTO } from '../../platform/crypto.js';
 import { bindService, createClient, LocalChannel, type BoundService } from '../../rpc/index.js';
 import { SeededRandom, SimDisk } from '../../sim/index.js';

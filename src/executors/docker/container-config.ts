@@ -8,12 +8,17 @@ import {
 import {
   ContainerSpec_Isolation,
   Mount_Type,
-  PortConfig_Protocol,
   nsFromDuration,
-  oneOffOf,
   parseImageReference,
+  PortConfig_Protocol,
+  type ContainerSpec,
+  type HealthConfig,
+  type Mount,
+  type PortConfig,
+  type Task,
 } from '../../api/index.js';
-import type { ContainerSpec, HealthConfig, Mount, PortConfig, PrivatePort, Task } from '../../api/index.js';
+import { oneOffOf } from '../../features/automation/model/index.js';
+import type { PrivatePort } from '../../features/ports/model/index.js';
 import type { PortBinding } from '../../platform/docker-client/index.js';
 import { rightsConfig } from './grants.js';
 import { engineMount } from './mounts.js';

@@ -1,19 +1,29 @@
 import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 
-import { TemporaryError, containerSpec, logSelection, volumeMounts } from '../../agent/exec/index.js';
-import type { AccessAction, Controller, ControllerLogMessage, Dependencies } from '../../agent/exec/index.js';
+import {
+  containerSpec,
+  logSelection,
+  TemporaryError,
+  volumeMounts,
+  type AccessAction,
+  type Controller,
+  type ControllerLogMessage,
+  type Dependencies,
+} from '../../agent/exec/index.js';
 import {
   Mount_Type,
-  oneOffOf,
   pullFailure,
   stopGraceMs,
   taskName,
-  taskState,
   TaskState,
+  taskState,
   withPullFailure,
+  type ContainerStatus,
+  type LogSubscriptionOptions,
+  type PortStatus,
+  type Task,
 } from '../../api/index.js';
-import type { ContainerStatus, LogSubscriptionOptions, PortStatus, Task } from '../../api/index.js';
 import {
   Code,
   SwarmError,
@@ -25,17 +35,18 @@ import {
   sleep,
   NEVER,
 } from '../../base/index.js';
+import { oneOffOf } from '../../features/automation/model/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
 import type { SentPart, TunnelPart } from '../../rpc/index.js';
 import { hasBoundFiles, removeBoundFiles, writeBoundFiles } from './bound-files.js';
 import { ContainerAccess } from './container-access.js';
 import { createRequest, type BoundFile, type ClusterVolume } from './container-config.js';
 import { ContainerLog } from './container-logs.js';
+import type { EngineNetworks } from './engine-networks.js';
 import { containerPath, type Engine } from './engine.js';
 import type { Grants } from './grants.js';
 import { pullImage } from './image-puller.js';
 import { checkMounts, checkMountVersions, volumeRequests } from './mounts.js';
-import type { EngineNetworks } from './engine-networks.js';
 import { networkMode } from './networks.js';
 import { OneOffClient } from './one-off-client.js';
 import { endpointIn } from './overlay-copy.js';

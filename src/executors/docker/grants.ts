@@ -2,17 +2,10 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { promisify } from 'node:util';
 
-import {
-  deviceAbility,
-  GPU_RESOURCE,
-  GPUS_ABILITY,
-  GPUS_LABEL,
-  PRIVILEGED_ABILITY,
-  rightsNeeds,
-  rightsOf,
-  type Task,
-} from '../../api/index.js';
+import type { Task } from '../../api/index.js';
 import { errorText, within, type Clock, type Logger } from '../../base/index.js';
+import { GPU_RESOURCE, GPUS_LABEL, rightsOf } from '../../features/devices/model/index.js';
+import { deviceAbility, GPUS_ABILITY, PRIVILEGED_ABILITY, rightsNeeds } from '../../specs/abilities.js';
 
 /** Half the time that the agent waits for a description. */
 const LIST_TIMEOUT_MS = 10_000;

@@ -3,7 +3,6 @@ import { existsSync } from 'node:fs';
 import { promisify } from 'node:util';
 
 import type { LocalVolume, LocalVolumes, Measurement, OpenVolume } from '../../agent/exec/index.js';
-import { DATA_MOVE_LABEL, PRUNE_LABEL } from '../../api/index.js';
 import {
   backOffMs,
   canceled,
@@ -16,13 +15,15 @@ import {
   SwarmError,
   within,
 } from '../../base/index.js';
+import { DATA_MOVE_LABEL } from '../../features/data/model/index.js';
+import { PRUNE_LABEL } from '../../features/disks/model/index.js';
 import { jsonMessages, type EngineEvent } from '../../platform/docker-client/index.js';
 import { measureDisk } from '../../platform/machine-usage.js';
 import { CheckedArchives } from './checked-archives.js';
-import { containerPath, type Engine } from './engine.js';
 import { hasSecurityOption } from './engine-traits.js';
-import { EngineStamps } from './volume-stamps.js';
+import { containerPath, type Engine } from './engine.js';
 import { measureFiles } from './volume-files.js';
+import { EngineStamps } from './volume-stamps.js';
 
 /** Engines reach the files of a volume only through a container. It never starts, so its image has no files. */
 const EMPTY_IMAGE = 'swarmkit-data:empty';

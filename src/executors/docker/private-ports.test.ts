@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 
-import { create, PUBLISH_LABEL, TaskSchema } from '../../api/index.js';
+import { create, TaskSchema } from '../../api/index.js';
+import { PUBLISH_LABEL } from '../../features/ports/model/index.js';
 import { boundPrivatePorts } from './private-ports.js';
 
 const OWN = () => ['127.0.0.1', '10.8.0.7', '10.8.0.8', '192.0.2.1', 'fd00::7'];

@@ -1,7 +1,8 @@
 import { networkInterfaces } from 'node:os';
 
-import { PUBLISH_LABEL, privatePortsOf, type PrivatePort, type Task } from '../../api/index.js';
+import type { Task } from '../../api/index.js';
 import { Code, parseIp, parseSubnet, sameIp, subnetContains, SwarmError } from '../../base/index.js';
+import { PUBLISH_LABEL, privatePortsOf, type PrivatePort } from '../../features/ports/model/index.js';
 
 /**
  * The task's private ports, each with an address of this machine. Throws FailedPrecondition if one is missing.

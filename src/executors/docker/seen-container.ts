@@ -1,4 +1,5 @@
-import { NAME_SERVERS_LABEL, privatePortsOf, type Task } from '../../api/index.js';
+import { NAME_SERVERS_LABEL, type Task } from '../../api/index.js';
+import { privatePortsOf } from '../../features/ports/model/index.js';
 import { cableOf, MACVLAN_CABLE, overlaysOf, planOf, type SeenContainer } from '../../overlay/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
 import { copyName, endpointIn } from './overlay-copy.js';

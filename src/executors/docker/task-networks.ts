@@ -1,10 +1,11 @@
 import { TemporaryError } from '../../agent/exec/index.js';
-import { privatePortsOf, type PrivatePort, type Task } from '../../api/index.js';
+import type { Task } from '../../api/index.js';
 import { errorText, type WakeUp } from '../../base/index.js';
+import { privatePortsOf, type PrivatePort } from '../../features/ports/model/index.js';
 import type { OverlayNetworks } from '../../overlay/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
-import type { Engine } from './engine.js';
 import type { EngineNetworks } from './engine-networks.js';
+import type { Engine } from './engine.js';
 import { networkUses, type NetworkUse } from './networks.js';
 import { endpointIn } from './overlay-copy.js';
 import { ownHostsOf, startWithOwnHosts } from './own-hosts.js';

@@ -1,14 +1,18 @@
+import { containerSpec } from '../../agent/exec/index.js';
 import {
   ContainerSpec_Isolation,
   isIngressNetwork,
   Mount_Type,
   Privileges_AppArmorOpts_AppArmorMode,
   Privileges_SeccompOpts_SeccompMode,
-  rightsNeeds,
+  type ContainerSpec,
+  type Mount,
+  type Privileges,
+  type Privileges_SELinuxContext,
+  type Task,
 } from '../../api/index.js';
-import type { ContainerSpec, Mount, Privileges, Privileges_SELinuxContext, Task } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
-import { containerSpec } from '../../agent/exec/index.js';
+import { rightsNeeds } from '../../specs/abilities.js';
 
 /** Supported log drivers. */
 const LOG_DRIVERS: readonly string[] = ['', 'json-file', 'none'];

@@ -3,11 +3,11 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { answerRequests } from '../../agent/manager-requests.js';
 import { AgentRequests as AgentRequestsService, Images, Tunnels, Usage } from '../../api/index.js';
 import { canceled, Code, SILENT_LOGGER } from '../../base/index.js';
+import { ImageServer } from '../../features/images/manager/index.js';
+import { UsageServer } from '../../features/usage/manager/index.js';
 import { createClient, LocalChannel, type BoundService } from '../../rpc/index.js';
 import { SeededRandom, SimClock } from '../../sim/index.js';
 import { MemoryStore } from '../../store/index.js';
-import { ImageServer } from '../image-api/index.js';
-import { UsageServer } from '../usage-api/index.js';
 import { AgentRequests } from './agent-requests.js';
 
 const clock = new SimClock();

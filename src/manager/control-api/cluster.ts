@@ -4,11 +4,7 @@ import {
   create,
   EncryptionKeySchema,
   JoinTokensSchema,
-  KEEP_IMAGES_ALLOWED,
-  KEEP_IMAGES_LABEL,
-  parseKeepImages,
   RootCASchema,
-  withLabels,
   wrongLabel,
   type Cluster,
   type ClusterSpec,
@@ -20,6 +16,8 @@ import {
   seenAt,
 } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
+import { withLabels } from '../../features/automation/model/index.js';
+import { KEEP_IMAGES_ALLOWED, KEEP_IMAGES_LABEL, parseKeepImages } from '../../features/disks/model/index.js';
 import type { ReadTransaction } from '../../store/index.js';
 import { unexpired } from './blacklist.js';
 import { redactedCluster } from './cluster-view.js';

@@ -1,22 +1,22 @@
+import { TaskState, type Node, type Service, type ServiceSpec, type Task } from '../../api/index.js';
 import {
   DATA_LABEL,
-  isDrainingSafely,
+  dataOfTask,
+  dataRecord,
   isOnNode,
   localVolumesOf,
   mountsVolume,
+  pinFor,
   pinned,
   pinnedTask,
   sourcesWith,
   staysWithData,
   storageIn,
-  TaskState,
+  tasksOfVolume,
   volumePatterns,
-  type Node,
-  type Service,
-  type ServiceSpec,
-  type Task,
-} from '../../api/index.js';
-import { by, dataOfTask, dataRecord, pinFor, tasksOfVolume, type ReadTransaction } from '../../store/index.js';
+} from '../../features/data/model/index.js';
+import { isDrainingSafely } from '../../features/rebalance/model/index.js';
+import { by, type ReadTransaction } from '../../store/index.js';
 import { failedPrecondition } from './errors.js';
 
 /** The spec with the pin that the records ask for, whichever it came with. */

@@ -1,13 +1,12 @@
+import { TaskState, type Service } from '../../api/index.js';
+import { CRON_LABEL } from '../../features/automation/model/index.js';
 import {
   AFTER_LABEL,
   afterNames,
-  CRON_LABEL,
-  TaskState,
   updateWait,
   upstreamOf,
-  type Service,
   type Upstream,
-} from '../../api/index.js';
+} from '../../features/start-order/model/index.js';
 import { by, type By, type ReadTransaction } from '../../store/index.js';
 import { invalidArgument } from './errors.js';
 

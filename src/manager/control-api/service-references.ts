@@ -1,21 +1,23 @@
 import {
-  fixedKeys,
   isIngressNetwork,
   isInternalSecret,
   needsIngress,
   PortConfig_PublishMode,
-  portKey,
-  privatePortsOf,
-  publishedPorts,
-  PUBLISH_LABEL,
   unlessInternal,
   serviceNetworks,
   type Network,
   type PortConfig,
-  type PrivatePort,
   type Service,
   type ServiceSpec,
 } from '../../api/index.js';
+import {
+  fixedKeys,
+  portKey,
+  privatePortsOf,
+  publishedPorts,
+  PUBLISH_LABEL,
+  type PrivatePort,
+} from '../../features/ports/model/index.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import type { ChangeContext } from './deps.js';
 import { counted, failedPrecondition, invalidArgument } from './errors.js';

@@ -4,9 +4,6 @@ import {
   UpdateStatusSchema,
   UpdateStatus_UpdateState,
   VersionSchema,
-  asByPerson,
-  mayOverrule,
-  sameTaskSpec,
   timestampFromMs,
   seenAt,
   changesOnlyDeprecatedNetworks,
@@ -15,6 +12,8 @@ import {
   type ServiceSpec,
   type Version,
 } from '../../api/index.js';
+import { asByPerson, mayOverrule } from '../../features/automation/model/index.js';
+import { sameTaskSpec } from '../../specs/task-dirty.js';
 import { failedPrecondition, unimplemented } from './errors.js';
 
 /** Refuses a new mode or name. The deprecated list of networks may change only with the template's, or by force. */

@@ -13,13 +13,13 @@ import {
   UpdateServiceRequest_Rollback,
   UpdateStatusSchema,
   UpdateStatus_UpdateState,
-  changedByItself,
   msFromDuration,
   timestampFromMs,
   type Service,
   type ServiceSpec,
 } from '../../api/index.js';
 import { Code } from '../../base/index.js';
+import { changedByItself } from '../../features/automation/model/index.js';
 import { TRANSACTION_BYTES_MAX } from '../../store/index.js';
 import { CALL, NOW_MS, failure, fixture, network, serviceSpec, type Fixture, type Init } from './test-fixture.js';
 

@@ -1,25 +1,25 @@
 import {
   create,
   encodedLength,
-  holdsPrivatePort,
   JobStatusSchema,
-  keepingWayBack,
   ServiceSchema,
   UpdateServiceRequest_Rollback,
   VersionSchema,
-  asByPerson,
-  sameEndpointSpec,
   runtimeName,
   timestampFromMs,
   withServiceDefaults,
   type ListServicesRequest,
-  PLAN_LABEL,
   type Service,
   type ServiceSpec,
   type Version,
   noteRead,
 } from '../../api/index.js';
 import { newId } from '../../base/index.js';
+import { asByPerson } from '../../features/automation/model/index.js';
+import { PLAN_LABEL } from '../../features/explain/model/index.js';
+import { holdsPrivatePort } from '../../features/ports/model/index.js';
+import { keepingWayBack } from '../../features/start-order/model/index.js';
+import { sameEndpointSpec } from '../../specs/task-dirty.js';
 import {
   by,
   deepFreeze,

@@ -1,13 +1,13 @@
 import {
-  withWaitShown,
   type TaskState,
-  DirtyCheck,
   runtimeName,
   taskName,
   type ListTasksRequest,
   type Service,
   type Task,
 } from '../../api/index.js';
+import { withWaitShown } from '../../features/start-order/model/index.js';
+import { DirtyCheck } from '../../specs/task-dirty.js';
 import { by, type By } from '../../store/index.js';
 import { commit, type ControlContext, type Handlers } from './deps.js';
 import { missing, notFound } from './errors.js';

@@ -1,19 +1,21 @@
 import {
   ContainerSpec_PullOptionsSchema,
-  CONTAINERS_ABILITY,
   create,
-  hasAbility,
-  LABELS_ABILITY,
-  prefixesOf,
-  registryAuthOf,
   TaskState,
   taskState,
   type ContainerSpec,
   type Node,
-  type RegistryCredentials,
   type Task,
 } from '../../api/index.js';
-import { loginAt, type ReadTransaction, type StoredLogin } from '../../store/index.js';
+import {
+  loginAt,
+  prefixesOf,
+  registryAuthOf,
+  type RegistryCredentials,
+  type StoredLogin,
+} from '../../features/logins/model/index.js';
+import { CONTAINERS_ABILITY, hasAbility, LABELS_ABILITY } from '../../specs/abilities.js';
+import type { ReadTransaction } from '../../store/index.js';
 
 export interface CredentialSource {
   /** A promise means: ask again when it resolves. */

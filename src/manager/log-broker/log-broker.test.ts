@@ -2,7 +2,6 @@ import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 import {
-  CRON_OF_LABEL,
   LogBroker as LogBrokerService,
   Logs as LogsService,
   ServiceSchema,
@@ -15,10 +14,11 @@ import {
   type SubscriptionMessage,
 } from '../../api/index.js';
 import { AsyncQueue, Code, SILENT_LOGGER, type SwarmError } from '../../base/index.js';
+import { runOf, runsOf } from '../../features/automation/manager/index.js';
+import { CRON_OF_LABEL } from '../../features/automation/model/index.js';
 import { createClient, LocalChannel, type RpcClient } from '../../rpc/index.js';
 import { SeededRandom, SimClock } from '../../sim/index.js';
 import { MemoryStore } from '../../store/index.js';
-import { runOf, runsOf } from '../automation/index.js';
 import { LogBroker } from './index.js';
 import type { LogBrokerOptions } from './options.js';
 

@@ -1,10 +1,6 @@
 import {
   create,
-  DirtyCheck,
   GenericResourcePool,
-  lackWords,
-  meetsNeeds,
-  needsOf,
   type Node,
   NodeSpec_Availability,
   type Service,
@@ -16,6 +12,8 @@ import {
   timestampFromMs,
 } from '../../api/index.js';
 import type { Component, Pace } from '../../base/index.js';
+import { lackWords, meetsNeeds, needsOf } from '../../specs/abilities.js';
+import { DirtyCheck } from '../../specs/task-dirty.js';
 import {
   by,
   type ObjectEvent,

@@ -1,12 +1,5 @@
-import {
-  type DirtyCheck,
-  type Node,
-  NodeSpec_Availability,
-  type Service,
-  type Task,
-  TaskState,
-  taskState,
-} from '../../api/index.js';
+import { type Node, NodeSpec_Availability, type Service, type Task, TaskState, taskState } from '../../api/index.js';
+import type { DirtyCheck } from '../../specs/task-dirty.js';
 import type { RestartHistory } from './restart-history.js';
 import { groupTasks, updatableTasks, type Slot } from './slot.js';
 import { isInvalidNode, isRunnable } from './task.js';

@@ -5,10 +5,12 @@ import {
   NodeStatus_State,
   TaskState,
   taskState,
-  taskWait,
+  type Node,
+  type Service,
+  type Task,
 } from '../../api/index.js';
-import type { Node, Service, Task } from '../../api/index.js';
 import type { Component, Pace } from '../../base/index.js';
+import { taskWait } from '../../features/start-order/model/index.js';
 import {
   type Batch,
   by,
@@ -23,8 +25,8 @@ import { isPerNode, jobIteration, serviceMode } from './mode.js';
 import { isLost, type RestartContext } from './restart-supervisor.js';
 import { ServiceWork, type ServiceRules } from './service-work.js';
 import { groupTasks } from './slot.js';
-import { hasStopped, isDown, isInvalidNode, isRunnable, slotKey, type TaskPlace } from './task.js';
 import type { TaskFix } from './task-init.js';
+import { hasStopped, isDown, isInvalidNode, isRunnable, slotKey, type TaskPlace } from './task.js';
 
 /** Maximum number of tasks created in one pass. The rest follow in the next, so that other work does not wait long. */
 const CREATED_PER_PASS_MAX = 20_000;

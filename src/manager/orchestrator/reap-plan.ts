@@ -1,4 +1,5 @@
-import { staysComplete, TaskState, taskState, type Service, type Task } from '../../api/index.js';
+import { TaskState, taskState, type Service, type Task } from '../../api/index.js';
+import { staysComplete } from '../../features/start-order/model/index.js';
 import { jobIteration } from './mode.js';
 import { lastTask } from './slot.js';
 import { byLastChange, hasStopped, isRunnable } from './task.js';

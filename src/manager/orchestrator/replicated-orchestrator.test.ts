@@ -4,7 +4,6 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
   AnnotationsSchema,
   durationFromMs,
-  MOVE_LABEL,
   NodeSpec_Availability,
   NodeStatus_State,
   RestartPolicy_RestartCondition,
@@ -18,6 +17,7 @@ import {
   EndpointSpecSchema,
   UpdateConfig_FailureAction,
 } from '../../api/index.js';
+import { MOVE_LABEL } from '../../features/rebalance/model/index.js';
 import { SimClock } from '../../sim/index.js';
 import { replicatedMode, restartPolicy, serviceSpec, TestCluster } from './cluster.test-helper.js';
 import { ReplicatedOrchestrator } from './replicated-orchestrator.js';

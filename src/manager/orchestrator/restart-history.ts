@@ -1,12 +1,12 @@
-import { createdAtMs, slotKey, statusTimestampMs } from './task.js';
 import {
   effectiveRestart,
   msFromDuration,
   RestartPolicy_RestartCondition,
-  staysComplete,
   type Service,
   type Task,
 } from '../../api/index.js';
+import { staysComplete } from '../../features/start-order/model/index.js';
+import { createdAtMs, slotKey, statusTimestampMs } from './task.js';
 
 /** Restarts of one slot with one version of its service. */
 interface SlotHistory {

@@ -1,9 +1,10 @@
 import { create } from '@bufbuild/protobuf';
 import { expect, it } from 'vitest';
 
-import { DirtyCheck, NodeSchema, ServiceSchema, TaskState, TaskStatusSchema } from '../../api/index.js';
+import { NodeSchema, ServiceSchema, TaskState, TaskStatusSchema } from '../../api/index.js';
 import { keptIn } from '../../base/kept-in.test-helper.js';
 import { SimClock } from '../../sim/index.js';
+import { DirtyCheck } from '../../specs/task-dirty.js';
 import { GLOBAL_MODE, restartPolicy, serviceSpec, TestCluster } from './cluster.test-helper.js';
 import { RestartSupervisor } from './restart-supervisor.js';
 import { TaskFactory } from './task.js';

@@ -5,14 +5,14 @@ import {
   stopGraceMs,
   TaskState,
   taskState,
-  taskWait,
   type Cluster,
-  type DirtyCheck,
   type Node,
   type Service,
   type Task,
 } from '../../api/index.js';
 import type { Instant, Random } from '../../base/index.js';
+import { taskWait } from '../../features/start-order/model/index.js';
+import type { DirtyCheck } from '../../specs/task-dirty.js';
 import { by, type Batch, type ObjectEvent, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
 import { DelayedStarts, type StoppingTask } from './delayed-starts.js';
 import { isPerNode, jobIteration } from './mode.js';

@@ -1,12 +1,5 @@
-import {
-  containerOfSpec,
-  createdMs,
-  mayRunOnce,
-  TaskState,
-  taskState,
-  type Service,
-  type Task,
-} from '../../api/index.js';
+import { containerOfSpec, createdMs, TaskState, taskState, type Service, type Task } from '../../api/index.js';
+import { mayRunOnce } from '../../features/start-order/model/index.js';
 import { updateSettings } from './update-settings.js';
 
 /**

@@ -1,17 +1,10 @@
-import {
-  DirtyCheck,
-  followsData,
-  isPaused,
-  TaskState,
-  type Cluster,
-  type Service,
-  type Task,
-} from '../../api/index.js';
+import { isPaused, TaskState, type Cluster, type Service, type Task } from '../../api/index.js';
 import { groupedBy, instantOf, type Pace } from '../../base/index.js';
+import { followsData } from '../../features/data/model/index.js';
+import { Quiet, QUIET_MS } from '../../features/deployments/model/index.js';
+import { DirtyCheck } from '../../specs/task-dirty.js';
 import {
   by,
-  Quiet,
-  QUIET_MS,
   type Batch,
   type ObjectEvent,
   type ReadTransaction,

@@ -1,13 +1,13 @@
 import {
   effectiveRestart,
   RestartPolicy_RestartCondition,
-  staysComplete,
   TaskState,
   taskState,
   UpdateStatus_UpdateState,
   type Service,
   type Task,
 } from '../../api/index.js';
+import { staysComplete } from '../../features/start-order/model/index.js';
 import type { RestartHistory } from './restart-history.js';
 import { byLastChange, isRunnable } from './task.js';
 

@@ -1,5 +1,7 @@
-import { followsData, movedFrom, TaskState, type Service, type Task } from '../../api/index.js';
+import { TaskState, type Service, type Task } from '../../api/index.js';
 import { monotonicAt, type Instant, type Pace } from '../../base/index.js';
+import { followsData } from '../../features/data/model/index.js';
+import { movedFrom } from '../../features/rebalance/model/index.js';
 import type { Batch } from '../../store/index.js';
 import { hasWaitLabel } from './order/waiting.js';
 import { restartDelayMs, startNow, stoppingOf, type RestartSupervisor } from './restart-supervisor.js';

@@ -1,12 +1,6 @@
-import {
-  staysComplete,
-  TaskState,
-  taskState,
-  UpdateConfig_FailureAction,
-  type Service,
-  type Task,
-} from '../../api/index.js';
+import { TaskState, taskState, UpdateConfig_FailureAction, type Service, type Task } from '../../api/index.js';
 import { monotonicAt, type Instant } from '../../base/index.js';
+import { staysComplete } from '../../features/start-order/model/index.js';
 import type { ObjectEvent } from '../../store/index.js';
 import type { Slot } from './slot.js';
 import { hasNoRoom, hasStopped, isRunnable, isThrough, isUp, slotKey, statusTimestampMs } from './task.js';

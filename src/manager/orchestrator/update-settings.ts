@@ -1,12 +1,12 @@
 import {
   effectiveUpdate,
-  holdsPrivatePort,
   msFromDuration,
   UpdateConfig_UpdateOrder,
   UpdateStatus_UpdateState,
   type Service,
   type UpdateConfig_FailureAction,
 } from '../../api/index.js';
+import { holdsPrivatePort } from '../../features/ports/model/index.js';
 
 /** If the delay is not shorter than the monitoring time, monitoring lasts this much longer. Source: SwarmKit. */
 const MONITOR_EXTENSION_MS = 1_000;

@@ -3,13 +3,10 @@ import {
   timestampFromMs,
   UpdateStatus_UpdateState,
   UpdateStatusSchema,
-  waitedWords,
-  waitInVain,
-  withMessage,
   type Service,
   type UpdateStatus,
-  type Wait,
 } from '../../api/index.js';
+import { waitedWords, waitInVain, withMessage, type Wait } from '../../features/start-order/model/index.js';
 
 /** How an update ended, or why it stopped. */
 export type UpdateVerdict =

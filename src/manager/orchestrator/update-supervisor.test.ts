@@ -2,7 +2,6 @@ import { create } from '@bufbuild/protobuf';
 import { expect, it } from 'vitest';
 
 import {
-  DirtyCheck,
   durationFromMs,
   ServiceSchema,
   TaskState,
@@ -15,6 +14,7 @@ import {
 } from '../../api/index.js';
 import { instantOf, Pace } from '../../base/index.js';
 import { SimClock } from '../../sim/index.js';
+import { DirtyCheck } from '../../specs/task-dirty.js';
 import { replicatedMode, serviceSpec, TestCluster } from './cluster.test-helper.js';
 import { RestartSupervisor } from './restart-supervisor.js';
 import { TaskFactory } from './task.js';

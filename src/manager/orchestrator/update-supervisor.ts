@@ -1,7 +1,6 @@
 import { equals } from '@bufbuild/protobuf';
 
 import {
-  isOfPresentVersion,
   isPaused,
   isUpdating,
   msFromTimestamp,
@@ -10,11 +9,11 @@ import {
   TaskState,
   taskState,
   UpdateStatus_UpdateState,
-  type DirtyCheck,
   type Service,
   type Task,
 } from '../../api/index.js';
 import type { Instant, Pace, Random } from '../../base/index.js';
+import { isOfPresentVersion, type DirtyCheck } from '../../specs/task-dirty.js';
 import type { Batch, ObjectEvent, ReadTransaction, WriteTransaction } from '../../store/index.js';
 import type { StoppingTask } from './delayed-starts.js';
 import { isPerNode } from './mode.js';

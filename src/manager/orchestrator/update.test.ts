@@ -5,7 +5,6 @@ import {
   AnnotationsSchema,
   ContainerSpecSchema,
   durationFromMs,
-  MOVE_LABEL,
   PlacementSchema,
   TaskSpecSchema,
   TaskState,
@@ -23,6 +22,7 @@ import {
   NodeStatus_State,
   RestartPolicy_RestartCondition,
 } from '../../api/index.js';
+import { MOVE_LABEL } from '../../features/rebalance/model/index.js';
 import { SimClock } from '../../sim/index.js';
 import { replicatedMode, restartPolicy, serviceSpec, TestCluster } from './cluster.test-helper.js';
 import { ReplicatedOrchestrator } from './replicated-orchestrator.js';

@@ -1,10 +1,5 @@
 import {
   create,
-  isMoving,
-  isOnNode,
-  localVolumesOf,
-  mustHandOver,
-  staysWithData,
   taskState,
   TaskState,
   TaskStatusSchema,
@@ -18,9 +13,18 @@ import {
   type Volume,
 } from '../../api/index.js';
 import type { Random } from '../../base/index.js';
-import { by, dataOfTask, recordVolume, type WriteTransaction } from '../../store/index.js';
-import type { Assignment, Decision } from './place-tasks.js';
+import {
+  dataOfTask,
+  isMoving,
+  isOnNode,
+  localVolumesOf,
+  mustHandOver,
+  recordVolume,
+  staysWithData,
+} from '../../features/data/model/index.js';
+import { by, type WriteTransaction } from '../../store/index.js';
 import { isReady } from './filters.js';
+import type { Assignment, Decision } from './place-tasks.js';
 
 /**
  * Result of writing a decision. `stale`: something that it depends on has changed. `too-large`: the log will not accept

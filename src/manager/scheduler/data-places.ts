@@ -1,3 +1,4 @@
+import { TaskState, type DataRecord, type Resource, type Service, type Task } from '../../api/index.js';
 import {
   DATA_KIND,
   dataRecordIn,
@@ -8,12 +9,7 @@ import {
   mustHandOver,
   nodeTrouble,
   rejoinedAs,
-  TaskState,
-  type DataRecord,
-  type Resource,
-  type Service,
-  type Task,
-} from '../../api/index.js';
+} from '../../features/data/model/index.js';
 import type { NodeInfo } from './node-info.js';
 import type { DataPlace } from './requirements.js';
 

@@ -1,16 +1,14 @@
 import {
   constraintMatches,
-  diskFullWords,
-  lackWords,
-  meetsNeeds,
   NodeSpec_Availability,
   NodeStatus_State,
   type EngineDescription,
   type Node,
   type Platform,
 } from '../../api/index.js';
+import { diskFullWords } from '../../features/disks/model/index.js';
+import { lackWords, meetsNeeds } from '../../specs/abilities.js';
 import type { NodeInfo } from './node-info.js';
-import type { Requirements } from './requirements.js';
 import {
   constraintWords,
   hostPortWords,
@@ -23,6 +21,7 @@ import {
   type MissingPlugin,
   type PluginType,
 } from './refusal-words.js';
+import type { Requirements } from './requirements.js';
 import type { VolumeSet } from './volume-set.js';
 
 /** One check whether a task may run on a node. */

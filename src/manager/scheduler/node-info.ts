@@ -1,11 +1,5 @@
-import {
-  GenericResourcePool,
-  isDiskFull,
-  TaskState,
-  type GenericResource,
-  type Node,
-  type Task,
-} from '../../api/index.js';
+import { GenericResourcePool, TaskState, type GenericResource, type Node, type Task } from '../../api/index.js';
+import { isDiskFull } from '../../features/disks/model/index.js';
 import { hostPortsOf, reservationsOf } from './requirements.js';
 
 /** Only failures within this time count. Source: SwarmKit. */

@@ -1,26 +1,22 @@
 import {
   discreteResource,
-  GPU_RESOURCE,
   isIngressNetwork,
-  isPerSlot,
-  localVolumeSources,
   Mount_Type,
-  needsOf,
   parseConstraints,
   PortConfig_PublishMode,
-  privatePortsOf,
   resourceKind,
-  rightsOf,
-  withoutPins,
   type Constraint,
   type GenericResource,
   type Mount,
-  type Need,
   type Platform,
   type PortConfig,
   type Task,
   type TaskSpec,
 } from '../../api/index.js';
+import { isPerSlot, localVolumeSources, withoutPins } from '../../features/data/model/index.js';
+import { GPU_RESOURCE, rightsOf } from '../../features/devices/model/index.js';
+import { privatePortsOf } from '../../features/ports/model/index.js';
+import { needsOf, type Need } from '../../specs/abilities.js';
 
 /** A label over whose values tasks are spread evenly. */
 export interface Spread {

@@ -1,3 +1,4 @@
+import type { Task } from '../../api/index.js';
 import {
   groupedBy,
   Pace,
@@ -8,7 +9,7 @@ import {
   type Logger,
   type Random,
 } from '../../base/index.js';
-import { DATA_KIND, mountsLocalVolumes, type Task } from '../../api/index.js';
+import { DATA_KIND, mountsLocalVolumes } from '../../features/data/model/index.js';
 import {
   by,
   isTooLarge,
@@ -22,9 +23,9 @@ import {
 import { ClusterState } from './cluster-state.js';
 import { ComingTasks } from './coming-tasks.js';
 import { AssignedStatuses, commitDecision, type CommitOutcome } from './commit.js';
-import { placeTasks, type Assignment, type Decision } from './place-tasks.js';
 import { releaseIdleVolumes } from './idle-volumes.js';
 import { FAILURES_MAX } from './node-info.js';
+import { placeTasks, type Assignment, type Decision } from './place-tasks.js';
 import { EFFORT_PER_TURN, fitOf, PlacementTrial, verdictsOn, type NodeVerdict } from './trial.js';
 
 /** Maximum number of rounds whose commits are in progress. The next round waits for one of them. */

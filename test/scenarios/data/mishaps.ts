@@ -1,7 +1,7 @@
 import assert from 'node:assert';
 
 import { randomInt } from '../../../src/base/index.js';
-import { dataRecords, putDataRecord } from '../../../src/store/index.js';
+import { dataRecords, putDataRecord } from '../../../src/features/data/model/index.js';
 import { calmMove, renaming } from './moves.js';
 import { NODES } from './rules.js';
 import { ALL_PROGRAMS, GROUPS, type DataUser } from './user.js';

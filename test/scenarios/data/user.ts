@@ -2,7 +2,7 @@ import assert from 'node:assert';
 
 import { taskState, TaskState, type Finding } from '../../../src/api/index.js';
 import { randomInt } from '../../../src/base/index.js';
-import { dataFindings } from '../../../src/manager/data/index.js';
+import { dataFindings } from '../../../src/features/data/manager/index.js';
 import type { SeededRandom } from '../../../src/sim/index.js';
 import { by } from '../../../src/store/index.js';
 import { ServiceDialogue } from '../../dialogues/dialogue.test-helper.js';

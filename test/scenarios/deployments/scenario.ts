@@ -1,5 +1,6 @@
-import { DEPLOYMENT_KIND, Deployment_State } from '../../../src/api/index.js';
-import { REVISION_KIND } from '../../../src/manager/automation/stacks/stack-revision.js';
+import { Deployment_State } from '../../../src/api/index.js';
+import { REVISION_KIND } from '../../../src/features/automation/manager/stacks/stack-revision.js';
+import { DEPLOYMENT_KIND } from '../../../src/features/deployments/model/index.js';
 import { by } from '../../../src/store/index.js';
 import { Dice } from '../mistakes/dice.js';
 import { fullSwarm } from '../mistakes/full-swarm.js';

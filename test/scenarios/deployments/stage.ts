@@ -2,7 +2,7 @@ import { create } from '@bufbuild/protobuf';
 
 import { UserSchema } from '../../../src/api/index.js';
 import { NEVER } from '../../../src/base/index.js';
-import { putUser } from '../../../src/manager/users/records.js';
+import { putUser } from '../../../src/features/users/manager/records.js';
 import { STACK } from '../mistakes/apps.js';
 import type { Dice } from '../mistakes/dice.js';
 import { Journal } from '../mistakes/journal.js';

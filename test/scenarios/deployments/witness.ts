@@ -2,14 +2,14 @@ import {
   Deployment_Origin,
   Deployment_State,
   DeployedService_State,
-  deploymentIn,
   TaskState,
   type Deployment,
   type Resource,
   type Service,
   type Task,
 } from '../../../src/api/index.js';
-import { REVISION_KIND, servicesIn } from '../../../src/manager/automation/stacks/stack-revision.js';
+import { REVISION_KIND, servicesIn } from '../../../src/features/automation/manager/stacks/stack-revision.js';
+import { deploymentIn } from '../../../src/features/deployments/model/index.js';
 import type { StoreWatcher } from '../../../src/sim/observer.js';
 import { by, type ReadTransaction, type StoreEvent } from '../../../src/store/index.js';
 import { containerOf } from '../mistakes/versions.js';

@@ -3,15 +3,14 @@ import { create } from '@bufbuild/protobuf';
 import {
   AnnotationsSchema,
   ClusterSpecSchema,
-  HOLD_LABEL,
   UpdateServiceRequest_Rollback,
-  withLabels,
   type Finding,
   type Service,
   type ServiceSpec,
 } from '../../../src/api/index.js';
 import { errorText, NEVER } from '../../../src/base/index.js';
-import { dismiss } from '../../../src/manager/findings/index.js';
+import { HOLD_LABEL, withLabels } from '../../../src/features/automation/model/index.js';
+import { dismiss } from '../../../src/features/findings/manager/index.js';
 import { specOf, STACK_LABELS, STACK_SECRET, type App } from './apps.js';
 import type { Knowledge } from './knowledge.js';
 import type { Swarm } from './swarm.js';

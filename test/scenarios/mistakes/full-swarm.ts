@@ -1,6 +1,6 @@
 import { Operator } from '../../../src/api/index.js';
 import { NEVER } from '../../../src/base/index.js';
-import { readFindings } from '../../../src/manager/findings/index.js';
+import { readFindings } from '../../../src/features/findings/manager/index.js';
 import { createClient, type RpcChannel } from '../../../src/rpc/index.js';
 import { SimCluster } from '../../../src/sim/cluster.js';
 import { CONTROL_SOCKET, type SimMachine } from '../../../src/sim/machine.js';

@@ -1,6 +1,6 @@
 import { Control } from '../../../src/api/index.js';
 import { NEVER, SILENT_LOGGER } from '../../../src/base/index.js';
-import { FindingsWatch } from '../../../src/manager/findings/index.js';
+import { FindingsWatch } from '../../../src/features/findings/manager/index.js';
 import { createClient } from '../../../src/rpc/index.js';
 import { FakeLog } from '../../../src/store/test-log.js';
 import { ServiceWorld } from '../service-world.js';

@@ -1,14 +1,8 @@
 import { ExitError, type Controller, type Executor } from '../../../src/agent/exec/index.js';
-import {
-  abilityLabels,
-  CONTAINERS_ABILITY,
-  create,
-  EngineDescriptionSchema,
-  type NodeDescription,
-  type Task,
-} from '../../../src/api/index.js';
+import { create, EngineDescriptionSchema, type NodeDescription, type Task } from '../../../src/api/index.js';
 import { sleep, type Clock } from '../../../src/base/index.js';
 import type { OverlayNetworks } from '../../../src/overlay/index.js';
+import { abilityLabels, CONTAINERS_ABILITY } from '../../../src/specs/abilities.js';
 import type { Engine, EngineContainer } from './engine.js';
 import { MESSAGE_MS } from './process.js';
 

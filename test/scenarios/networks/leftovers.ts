@@ -1,5 +1,5 @@
-import { PUBLISH_LABEL } from '../../../src/api/index.js';
 import { withoutPrefixLength } from '../../../src/base/index.js';
+import { PUBLISH_LABEL } from '../../../src/features/ports/model/index.js';
 import { ENCRYPTION, itemKey, placeKey, type Place } from '../../../src/overlay/index.js';
 import type { KernelEntry, SimKernel } from '../../../src/sim/kernel.js';
 import { LostPacket, type Site } from '../../../src/sim/packets.js';

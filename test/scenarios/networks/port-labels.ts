@@ -1,4 +1,5 @@
-import { CLIENT_IP_LABEL, PUBLISH_LABEL, taskName } from '../../../src/api/index.js';
+import { taskName } from '../../../src/api/index.js';
+import { CLIENT_IP_LABEL, PUBLISH_LABEL } from '../../../src/features/ports/model/index.js';
 import { FENCE } from '../../../src/overlay/index.js';
 import type { EngineContainer } from './engine.js';
 import type { World } from './world.js';

@@ -1,13 +1,9 @@
 import { join } from 'node:path';
 
-import {
-  BACKUP_CHANGING_LABEL,
-  BACKUP_KEEP_LABEL,
-  BACKUP_LABEL,
-  isVolumeName,
-  LABEL_PREFIX,
-} from '../../../api/index.js';
-import { NAME_LENGTH_MAX, scheduleProblem } from '../../../manager/automation/index.js';
+import { LABEL_PREFIX } from '../../../api/index.js';
+import { NAME_LENGTH_MAX, scheduleProblem } from '../../../features/automation/manager/index.js';
+import { BACKUP_CHANGING_LABEL, BACKUP_KEEP_LABEL, BACKUP_LABEL } from '../../../features/backups/model/index.js';
+import { isVolumeName } from '../../../features/data/model/index.js';
 import type { ComposeCli } from '../compose/compose-cli.js';
 import type { DockerCommand } from '../compose/docker-command.js';
 import { localVolumesOf } from '../compose/mounts.js';

@@ -1,4 +1,5 @@
-import { BACKUP_OF_LABEL, CRON_DEADLINE_LABEL, CRON_LABEL } from '../../../api/index.js';
+import { CRON_DEADLINE_LABEL, CRON_LABEL } from '../../../features/automation/model/index.js';
+import { BACKUP_OF_LABEL } from '../../../features/backups/model/index.js';
 
 export const RESTIC_IMAGE = 'restic/restic:0.18.1';
 

@@ -1,5 +1,4 @@
 import {
-  backupFailureOf,
   create,
   LogStream,
   PlacementSchema,
@@ -9,6 +8,7 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import { errorText } from '../../../base/index.js';
+import { backupFailureOf } from '../../../features/backups/model/index.js';
 import { awaitTask, singleRun, whyNotComplete, withJob } from '../one-off/job.js';
 import { oneLine } from '../render/text.js';
 import type { Session } from '../session.js';

@@ -1,6 +1,4 @@
 import {
-  backedUpBy,
-  BACKUP_OF_LABEL,
   containerOfSpec,
   create,
   Mount_Type,
@@ -10,6 +8,7 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
+import { backedUpBy, BACKUP_OF_LABEL } from '../../../features/backups/model/index.js';
 import { resolveNetwork, resolveSecret } from '../resolve.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';

@@ -1,23 +1,23 @@
 import {
-  BACKUP_FAILURES,
-  backupFailureOf,
   containerOfSpec,
   create,
-  DATA_KIND,
-  dataRecordIn,
   isComplete,
-  isVolumeName,
   Mount_Type,
   MountSchema,
-  mountsVolume,
-  nodeTrouble,
   TaskState,
   taskState,
-  volumeMountsOf,
   type Node,
   type Task,
 } from '../../../api/index.js';
 import { Code, errorText, SwarmError } from '../../../base/index.js';
+import { BACKUP_FAILURES, backupFailureOf, volumeMountsOf } from '../../../features/backups/model/index.js';
+import {
+  DATA_KIND,
+  dataRecordIn,
+  isVolumeName,
+  mountsVolume,
+  nodeTrouble,
+} from '../../../features/data/model/index.js';
 import { counted, humanSize } from '../render/human.js';
 import { patiently } from '../service/follow.js';
 import type { Session } from '../session.js';

@@ -1,26 +1,28 @@
 import {
   containerOfSpec,
   create,
-  DATA_KIND,
-  DATA_LABEL,
-  dataRecordIn,
-  isVolumeName,
-  localVolumeSources,
   Mount_Type,
   MountSchema,
-  mountsVolume,
   NAMESPACE_LABEL,
   onLatest,
   RestartPolicy_RestartCondition,
   RestartPolicySchema,
   ServiceSpecSchema,
-  volumeMountsOf,
   type Mount,
   type Service,
   type ServiceSpec,
 } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
-import { NAME_LENGTH_MAX, scheduleProblem } from '../../../manager/automation/index.js';
+import { NAME_LENGTH_MAX, scheduleProblem } from '../../../features/automation/manager/index.js';
+import { volumeMountsOf } from '../../../features/backups/model/index.js';
+import {
+  DATA_KIND,
+  DATA_LABEL,
+  dataRecordIn,
+  isVolumeName,
+  localVolumeSources,
+  mountsVolume,
+} from '../../../features/data/model/index.js';
 import { resolveService } from '../resolve.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';

@@ -1,4 +1,4 @@
-import { BACKUP_FAILURES, PARTIAL_SUFFIX } from '../../../api/index.js';
+import { BACKUP_FAILURES, PARTIAL_SUFFIX } from '../../../features/backups/model/index.js';
 
 /** The name of the secret's file in a task. */
 export const SECRET_FILE = 'restic.env';

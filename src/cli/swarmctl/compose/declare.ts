@@ -1,11 +1,6 @@
-import {
-  BACKUP_OF_LABEL,
-  create,
-  DeclaredStackSchema,
-  mountsVolume,
-  type DeclaredStack,
-  type StackItem,
-} from '../../../api/index.js';
+import { create, DeclaredStackSchema, type DeclaredStack, type StackItem } from '../../../api/index.js';
+import { BACKUP_OF_LABEL } from '../../../features/backups/model/index.js';
+import { mountsVolume } from '../../../features/data/model/index.js';
 import { oneLine } from '../render/text.js';
 import { amended, amendedKeys } from './amend.js';
 import type { Site } from './placement.js';

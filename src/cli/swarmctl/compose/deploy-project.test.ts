@@ -11,8 +11,8 @@ import {
   Tunnels,
 } from '../../../api/index.js';
 import { Code, NEVER, SwarmError } from '../../../base/index.js';
+import { allDeployments } from '../../../features/deployments/model/index.js';
 import { bindService, createClient } from '../../../rpc/index.js';
-import { allDeployments } from '../../../store/index.js';
 import { groupMember, TestWorld, workerNode } from '../world.test-helper.js';
 import type { DockerResult } from './docker-command.js';
 

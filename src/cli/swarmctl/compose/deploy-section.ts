@@ -1,12 +1,7 @@
-import {
-  AFTER_LABEL,
-  DATA_LABEL,
-  hasAbility,
-  NodeRole,
-  RESTART_LABEL,
-  RUN_ONCE_ABILITY,
-  UNLESS_COMPLETED,
-} from '../../../api/index.js';
+import { NodeRole } from '../../../api/index.js';
+import { DATA_LABEL } from '../../../features/data/model/index.js';
+import { AFTER_LABEL, RESTART_LABEL, UNLESS_COMPLETED } from '../../../features/start-order/model/index.js';
+import { hasAbility, RUN_ONCE_ABILITY } from '../../../specs/abilities.js';
 import { staysWithData, type Site } from './placement.js';
 import { awaitedBy, isGlobal, isJob, type Member, type Named, type ProjectService } from './project.js';
 import type { Labelled } from './stack-file.js';

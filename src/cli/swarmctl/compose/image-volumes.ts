@@ -1,8 +1,10 @@
 import { posix } from 'node:path';
 
-import { IMAGE_VOLUME_LABEL, isStockOrOlder, NodeSpec_Availability, taskState, TaskState } from '../../../api/index.js';
+import { NodeSpec_Availability, taskState, TaskState } from '../../../api/index.js';
 import { isSwarmError, within } from '../../../base/index.js';
+import { IMAGE_VOLUME_LABEL } from '../../../features/data/model/index.js';
 import { openTask } from '../../../rpc/index.js';
+import { isStockOrOlder } from '../../../specs/older-managers.js';
 import type { ImageSource } from '../program.js';
 import type { Session } from '../session.js';
 import { localImagesOf } from './builds.js';

@@ -1,4 +1,6 @@
-import { isStockOrOlder, isSwarmImage, LABEL_RULES, type Node } from '../../../api/index.js';
+import { isSwarmImage, type Node } from '../../../api/index.js';
+import { LABEL_RULES } from '../../../specs/label-rules.js';
+import { isStockOrOlder } from '../../../specs/older-managers.js';
 import { localImagesOf } from './builds.js';
 import type { Project } from './project.js';
 import type { Remarks } from './remarks.js';

@@ -1,4 +1,4 @@
-import { isVolumeName, mountsVolume } from '../../../api/index.js';
+import { isVolumeName, mountsVolume } from '../../../features/data/model/index.js';
 import { homeOf, isConstrained, staysWithData, tyingVolumesOf, type Site } from './placement.js';
 import { membersOf, type Member, type Named, type Project } from './project.js';
 import type { Remarks } from './remarks.js';

@@ -1,13 +1,12 @@
+import { Mount_Type, TaskState } from '../../../api/index.js';
+import { Code, isSwarmError } from '../../../base/index.js';
 import {
   DATA_LABEL,
   isOnNode,
   localVolumesOf as volumesOfTask,
-  Mount_Type,
-  TaskState,
   volumePattern,
   volumeStorage,
-} from '../../../api/index.js';
-import { Code, isSwarmError } from '../../../base/index.js';
+} from '../../../features/data/model/index.js';
 import type { Session } from '../session.js';
 import { localVolumesOf } from './mounts.js';
 import { isSpread, type Site } from './placement.js';

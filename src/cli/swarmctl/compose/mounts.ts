@@ -1,4 +1,4 @@
-import { volumeStorage } from '../../../api/index.js';
+import { volumeStorage } from '../../../features/data/model/index.js';
 import {
   isGlobal,
   mapValues,

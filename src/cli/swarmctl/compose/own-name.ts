@@ -1,4 +1,4 @@
-import { CRON_LABEL } from '../../../api/index.js';
+import { CRON_LABEL } from '../../../features/automation/model/index.js';
 import { deployedAs, deployedContainer, type Site } from './placement.js';
 import { isGlobal, isJob, replicasOf, type Member } from './project.js';
 import type { Remarks } from './remarks.js';

@@ -1,16 +1,15 @@
 import {
   ABILITY_LABEL_PREFIX,
-  CONTAINERS_ABILITY,
   engineArchitecture,
   isSwarmImage,
   runsArchitecture,
-  slotOfVolume,
-  volumePattern,
   type ContainerSpec,
   type DataRecord,
   type Node,
   type Service,
 } from '../../../api/index.js';
+import { slotOfVolume, volumePattern } from '../../../features/data/model/index.js';
+import { CONTAINERS_ABILITY } from '../../../specs/abilities.js';
 import { copiedArchitecturesOf, isBuiltForThisMachine, repositoryFor } from './builds.js';
 import { hostPathsOf, isWithin, localVolumesOf } from './mounts.js';
 import { hasAddress } from './ports.js';

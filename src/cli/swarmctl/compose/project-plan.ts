@@ -1,4 +1,5 @@
-import { AUTO_LABEL, type FieldChange, type PlannedStep, type StackPlan } from '../../../api/index.js';
+import type { FieldChange, PlannedStep, StackPlan } from '../../../api/index.js';
+import { AUTO_LABEL } from '../../../features/automation/model/index.js';
 import { isJob, membersOf, type Project } from './project.js';
 
 const ENVIRONMENT = 'task.container.env';

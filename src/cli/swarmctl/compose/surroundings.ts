@@ -1,5 +1,5 @@
-import { DATA_KIND, dataRecordIn } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
+import { DATA_KIND, dataRecordIn } from '../../../features/data/model/index.js';
 import type { ImageSource } from '../program.js';
 import type { Session } from '../session.js';
 import type { DockerCommand } from './docker-command.js';

@@ -1,14 +1,7 @@
 import { expect, it } from 'vitest';
 
-import {
-  abilityLabels,
-  create,
-  DataRecordSchema,
-  NodeRole,
-  NodeSchema,
-  RUN_ONCE_ABILITY,
-  ServiceSchema,
-} from '../../../api/index.js';
+import { create, DataRecordSchema, NodeRole, NodeSchema, ServiceSchema } from '../../../api/index.js';
+import { abilityLabels, RUN_ONCE_ABILITY } from '../../../specs/abilities.js';
 import { localImagesOf } from './builds.js';
 import { rivalsOf, volumesToClaim } from './local-data.js';
 import { withNamedVolumes } from './mounts.js';

@@ -1,4 +1,5 @@
-import { PUBLISH_LABEL, VERSIONS_LABEL } from '../../../api/index.js';
+import { VERSIONS_LABEL } from '../../../features/automation/model/index.js';
+import { PUBLISH_LABEL } from '../../../features/ports/model/index.js';
 import { checkClosedPorts } from './closed-ports.js';
 import { deploySection } from './deploy-section.js';
 import { noteDifferences } from './differences.js';

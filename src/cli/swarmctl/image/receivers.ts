@@ -1,4 +1,5 @@
-import { CONTAINERS_ABILITY, hasAbility, NodeStatus_State, runsArchitecture, type Node } from '../../../api/index.js';
+import { NodeStatus_State, runsArchitecture, type Node } from '../../../api/index.js';
+import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
 import { oneLine } from '../render/text.js';
 import { resolveNode } from '../resolve.js';
 import type { Session } from '../session.js';

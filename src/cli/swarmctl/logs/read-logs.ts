@@ -2,7 +2,7 @@ import type { Timestamp } from '@bufbuild/protobuf/wkt';
 
 import { msFromTimestamp, taskState, TaskState, timestampFromMs, type LogMessage } from '../../../api/index.js';
 import { canceled, Code, errorText, isSwarmError, LinkedController } from '../../../base/index.js';
-import { tasksWithRuns } from '../../../manager/automation/index.js';
+import { tasksWithRuns } from '../../../features/automation/manager/index.js';
 import { oneLine } from '../render/text.js';
 import type { Session } from '../session.js';
 import type { LogSources } from './sources.js';

@@ -1,5 +1,6 @@
-import { CRON_OF_LABEL, isTerminal, taskState, type LogMessage, type Task } from '../../../api/index.js';
+import { isTerminal, taskState, type LogMessage, type Task } from '../../../api/index.js';
 import { Code, isSwarmError } from '../../../base/index.js';
+import { CRON_OF_LABEL } from '../../../features/automation/model/index.js';
 import { nodeNames } from '../names.js';
 import { oneLine } from '../render/text.js';
 import type { Session } from '../session.js';

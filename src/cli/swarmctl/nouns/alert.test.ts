@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 
-import { AlertWorld, HOOK, withTarget } from '../../../manager/alerts/world.test-helper.js';
+import { AlertWorld, HOOK, withTarget } from '../../../features/alerts/manager/world.test-helper.js';
 
 describe('swarmctl alert', () => {
   it.each([

@@ -2,8 +2,8 @@ import { beforeEach, describe, expect, it } from 'vitest';
 
 import { Operator } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
-import { operatorService } from '../../../manager/operator-api/index.js';
-import { operatorWorld } from '../../../manager/operator-api/world.test-helper.js';
+import { operatorService } from '../../../features/operator/manager/index.js';
+import { operatorWorld } from '../../../features/operator/manager/world.test-helper.js';
 import { bindService } from '../../../rpc/index.js';
 import { TestWorld } from '../world.test-helper.js';
 

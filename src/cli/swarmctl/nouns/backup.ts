@@ -9,7 +9,7 @@ import {
   readBackup,
   writeBackup,
   type ReadBackup,
-} from '../../../manager/operator-api/index.js';
+} from '../../../features/operator/manager/index.js';
 import { SNAPSHOT_LISTS, TABLE_NAMES } from '../../../store/index.js';
 import type { BackupFiles, Noun } from '../program.js';
 import { ago, humanSize } from '../render/human.js';

@@ -2,8 +2,6 @@ import type { MessageInitShape } from '@bufbuild/protobuf';
 import { Option } from 'commander';
 
 import {
-  KEEP_IMAGES_ALLOWED,
-  KEEP_IMAGES_LABEL,
   onLatest,
   create,
   CAConfigSchema,
@@ -14,15 +12,15 @@ import {
   HealthCheckResponse_ServingStatus,
   NodeRole,
   OrchestrationConfigSchema,
-  parseKeepImages,
   TaskDefaultsSchema,
-  withLabels,
   type Cluster,
   type ClusterSpec,
   type KeyRotationSchema,
 } from '../../../api/index.js';
 import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
 import { formatUnlockKey } from '../../../ca/unlock-key.js';
+import { withLabels } from '../../../features/automation/model/index.js';
+import { KEEP_IMAGES_ALLOWED, KEEP_IMAGES_LABEL, parseKeepImages } from '../../../features/disks/model/index.js';
 import { clusterPage } from '../pages/cluster.js';
 import { managerAddresses } from '../pages/managers.js';
 import { listOption, repeatedOption, switchOptions, type BackupFiles, type Noun, type Program } from '../program.js';

@@ -1,13 +1,20 @@
-import { ServiceSchema, CRON_RUN_LABEL, type Service } from '../../../api/index.js';
+import { ServiceSchema, type Service } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
-import { askByLabel, isCronJob, readRuns, skippedTimes, type SkippedTimes } from '../../../manager/automation/index.js';
+import {
+  askByLabel,
+  isCronJob,
+  readRuns,
+  skippedTimes,
+  type SkippedTimes,
+} from '../../../features/automation/manager/index.js';
+import { CRON_RUN_LABEL } from '../../../features/automation/model/index.js';
 import type { Noun } from '../program.js';
 import { messageJson, renderJson } from '../render/json.js';
 import { resolveService } from '../resolve.js';
 import { followService } from '../service/follow.js';
 import { WAIT_OPTIONS } from '../service/options.js';
-import type { Session } from '../session.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
+import type { Session } from '../session.js';
 
 /** Adds `service run`. */
 export function addRunCommand(noun: Noun): void {

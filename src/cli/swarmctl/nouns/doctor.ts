@@ -9,18 +9,10 @@ import {
   type Finding,
 } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
-import { momentWords } from '../../../manager/explain-api/index.js';
-import {
-  checkPaths,
-  dismiss,
-  identified,
-  isPathFinding,
-  listedWith,
-  noPathCheck,
-  readFindings,
-  type PathReport,
-} from '../../../manager/findings/index.js';
-import { diagnose, hostnameOf } from '../../../manager/operator-api/index.js';
+import { momentWords } from '../../../features/explain/manager/index.js';
+import { dismiss, identified, listedWith, readFindings } from '../../../features/findings/manager/index.js';
+import { diagnose, hostnameOf } from '../../../features/operator/manager/index.js';
+import { checkPaths, isPathFinding, noPathCheck, type PathReport } from '../../../features/paths/manager/index.js';
 import { EXIT, ReportedFailure, type Noun } from '../program.js';
 import { humanSize } from '../render/human.js';
 import { messageJson, renderJson } from '../render/json.js';

@@ -1,18 +1,15 @@
 import { Option } from 'commander';
 
 import {
-  DRAIN_LABEL,
-  drainedNode,
-  movedFrom,
   NodeSpec_Availability,
   NodeStatus_State,
-  safelyDrainedNode,
   taskState,
   TaskState,
   type NodeSpec,
   type Task,
 } from '../../../api/index.js';
 import { Code, sleep, SwarmError } from '../../../base/index.js';
+import { DRAIN_LABEL, drainedNode, movedFrom, safelyDrainedNode } from '../../../features/rebalance/model/index.js';
 import { forEach } from '../each.js';
 import type { Noun } from '../program.js';
 import { resolveNode } from '../resolve.js';

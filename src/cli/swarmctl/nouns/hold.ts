@@ -1,12 +1,5 @@
-import {
-  onLatest,
-  create,
-  AnnotationsSchema,
-  ClusterSpecSchema,
-  HOLD_LABEL,
-  isHeld,
-  type Cluster,
-} from '../../../api/index.js';
+import { onLatest, create, AnnotationsSchema, ClusterSpecSchema, type Cluster } from '../../../api/index.js';
+import { HOLD_LABEL, isHeld } from '../../../features/automation/model/index.js';
 import type { Noun } from '../program.js';
 import type { Session } from '../session.js';
 

@@ -4,7 +4,6 @@ import { Option } from 'commander';
 import {
   onLatest,
   create,
-  activatedNode,
   AnnotationsSchema,
   NodeRole,
   NodeSchema,
@@ -14,6 +13,7 @@ import {
   NodeStatus_State,
   type NodeSpec,
 } from '../../../api/index.js';
+import { activatedNode } from '../../../features/rebalance/model/index.js';
 import { forEach } from '../each.js';
 import { nodeName } from '../names.js';
 import { managerStatusText, nodePage } from '../pages/node.js';

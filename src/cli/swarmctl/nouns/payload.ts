@@ -11,11 +11,11 @@ import {
   SecretSchema,
   SecretSpecSchema,
   msFromTimestamp,
-  VERSIONS_LABEL,
   type Annotations,
   type Config,
   type Secret,
 } from '../../../api/index.js';
+import { VERSIONS_LABEL } from '../../../features/automation/model/index.js';
 
 import { Code, errorText, SwarmError } from '../../../base/index.js';
 import {
@@ -23,7 +23,7 @@ import {
   ONLY_LABELS,
   payloadLabelWarning,
   unversionedText,
-} from '../../../manager/automation/index.js';
+} from '../../../features/automation/manager/index.js';
 import { forEach } from '../each.js';
 import { driverLines } from '../pages/driver.js';
 import { listOption, type Program } from '../program.js';

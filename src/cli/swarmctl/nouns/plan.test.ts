@@ -2,16 +2,10 @@ import { beforeEach, describe, expect, test } from 'vitest';
 
 import { create } from '@bufbuild/protobuf';
 
-import {
-  DRAIN_LABEL,
-  NodeSpec_Availability,
-  TaskSchema,
-  TaskState,
-  withServiceDefaults,
-  type Node,
-} from '../../../api/index.js';
+import { NodeSpec_Availability, TaskSchema, TaskState, withServiceDefaults, type Node } from '../../../api/index.js';
 import { serviceSpecToJson } from '../../../engine-api/convert/service.js';
 import { ApiVersion, printJson } from '../../../engine-api/index.js';
+import { DRAIN_LABEL } from '../../../features/rebalance/model/index.js';
 import { TestWorld, workerNode } from '../world.test-helper.js';
 
 let world: TestWorld;

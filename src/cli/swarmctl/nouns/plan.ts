@@ -1,14 +1,14 @@
 import { Option } from 'commander';
 
 import { PlanServiceResponseSchema, RebalanceResponseSchema, type RebalanceResponse } from '../../../api/index.js';
-import { planText } from '../../../manager/explain-api/index.js';
+import { planText } from '../../../features/explain/manager/index.js';
 import type { Noun } from '../program.js';
 import { resolveService } from '../resolve.js';
 import type { ServiceFlags } from '../service/flags.js';
 import { createOptions, serviceOptions, updateOptions } from '../service/options.js';
 import { lookUpReferences, withEnvironmentFiles } from '../service/references.js';
-import { newServiceSpec, withFlags } from '../service/spec.js';
 import { readSpecFile } from '../service/spec-file.js';
+import { newServiceSpec, withFlags } from '../service/spec.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { parseCount } from '../values/amounts.js';

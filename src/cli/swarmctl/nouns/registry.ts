@@ -1,7 +1,8 @@
 import { Option } from 'commander';
 
-import { RegistryLoginSchema, registryPrefix, TOKEN_USERNAME } from '../../../api/index.js';
+import { RegistryLoginSchema } from '../../../api/index.js';
 import { Code, decodeText, isSwarmError, SwarmError } from '../../../base/index.js';
+import { registryPrefix, TOKEN_USERNAME } from '../../../features/logins/model/index.js';
 import { forEach } from '../each.js';
 import type { Program } from '../program.js';
 import { ago } from '../render/human.js';

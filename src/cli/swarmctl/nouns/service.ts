@@ -2,7 +2,6 @@ import { equals } from '@bufbuild/protobuf';
 import { Option } from 'commander';
 
 import {
-  askOlderManagerWarnings,
   nameServerWarnings,
   onLatest,
   create,
@@ -13,16 +12,12 @@ import {
   UpdateServiceRequest_Rollback,
   type Service,
   type ServiceSpec,
-  type Aim,
 } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
-import {
-  isCronJob,
-  labelWarnings,
-  orderWarnings,
-  surroundingsOf,
-  tasksWithRuns,
-} from '../../../manager/automation/index.js';
+import { isCronJob, labelWarnings, surroundingsOf, tasksWithRuns } from '../../../features/automation/manager/index.js';
+import { orderWarnings } from '../../../features/start-order/model/index.js';
+import { askOlderManagerWarnings } from '../../../specs/older-managers.js';
+import type { Aim } from '../../../specs/service-progress.js';
 import { forEach } from '../each.js';
 import { networkNames } from '../names.js';
 import { cronLines, nextRunText } from '../pages/cron.js';
@@ -35,8 +30,8 @@ import { messageJson, renderJson } from '../render/json.js';
 import { renderPage } from '../render/page.js';
 import type { Column } from '../render/table.js';
 import { resolveService } from '../resolve.js';
-import { followService } from '../service/follow.js';
 import type { ServiceFlags } from '../service/flags.js';
+import { followService } from '../service/follow.js';
 import { createOptions, serviceOptions, updateOptions, WAIT_OPTIONS } from '../service/options.js';
 import { lookUpReferences, withEnvironmentFiles } from '../service/references.js';
 import { newServiceSpec, withFlags, withReplicas } from '../service/spec.js';

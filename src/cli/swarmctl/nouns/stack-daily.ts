@@ -1,16 +1,8 @@
 import { Option } from 'commander';
 
-import {
-  hasEndedItself,
-  isTerminal,
-  stackOf,
-  tasksByReplica,
-  TaskState,
-  taskState,
-  type Service,
-  type Task,
-} from '../../../api/index.js';
+import { isTerminal, stackOf, TaskState, taskState, type Service, type Task } from '../../../api/index.js';
 import { Code, SwarmError, type Random } from '../../../base/index.js';
+import { hasEndedItself, tasksByReplica } from '../../../specs/service-progress.js';
 import { forEach } from '../each.js';
 import { runCommand } from '../one-off/run-command.js';
 import { repeatedOption, type Noun } from '../program.js';

@@ -10,8 +10,9 @@ import {
   TaskState,
 } from '../../../api/index.js';
 import { parseJson, printJson, type HttpRequest } from '../../../engine-api/index.js';
+import { putDataRecord } from '../../../features/data/model/index.js';
 import { SeededRandom } from '../../../sim/index.js';
-import { by, putDataRecord } from '../../../store/index.js';
+import { by } from '../../../store/index.js';
 import type { World } from '../program.js';
 import { TestWorld, workerNode } from '../world.test-helper.js';
 

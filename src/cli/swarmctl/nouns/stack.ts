@@ -1,14 +1,11 @@
 import { Option } from 'commander';
 
 import {
-  deployedBy,
-  isFinished,
   Deployment_Origin,
   Deployment_State,
   HIDDEN,
   msFromTimestamp,
   timestampFromMs,
-  STACK_ROLLBACK_LABEL,
   type Deployment,
   type Service,
 } from '../../../api/index.js';
@@ -26,7 +23,9 @@ import {
   type RestorePlan,
   type Stack,
   type StackRevision,
-} from '../../../manager/automation/index.js';
+} from '../../../features/automation/manager/index.js';
+import { STACK_ROLLBACK_LABEL } from '../../../features/automation/model/index.js';
+import { deployedBy, isFinished } from '../../../features/deployments/model/index.js';
 import type { DeployWorld } from '../compose/deploy-project.js';
 import { historyText, restoreText } from '../pages/stack.js';
 import type { Program } from '../program.js';

@@ -1,19 +1,9 @@
 import { Option } from 'commander';
 
-import {
-  GRANT_FLAGS,
-  GRANT_LISTS,
-  granted,
-  minuteText,
-  msFromTimestamp,
-  USER_ROLES,
-  UserSchema,
-  type GrantList,
-  type User,
-  type UserChange,
-} from '../../../api/index.js';
+import { minuteText, msFromTimestamp, UserSchema, type User, type UserChange } from '../../../api/index.js';
 import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
 import { shellWord } from '../../../dashboard/model/text.js';
+import { GRANT_FLAGS, GRANT_LISTS, granted, USER_ROLES, type GrantList } from '../../../features/users/model/index.js';
 import { forEach } from '../each.js';
 import { listOption, type BackupFiles, type Program } from '../program.js';
 import type { Column } from '../render/table.js';

@@ -7,7 +7,6 @@ import {
   create,
   Mount_Type,
   NodeDescriptionSchema,
-  oneOffOf,
   RestartPolicy_RestartCondition,
   ServiceSchema,
   TaskSchema,
@@ -15,6 +14,7 @@ import {
   type ContainerSpecSchema,
   type Service,
 } from '../../../api/index.js';
+import { oneOffOf } from '../../../features/automation/model/index.js';
 import { commandSpec, type CommandWish } from './command-spec.js';
 
 const WISH: CommandWish = { args: [], entrypoint: undefined, env: [], user: undefined, dir: undefined, tty: false };

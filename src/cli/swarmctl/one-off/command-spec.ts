@@ -1,20 +1,10 @@
 import {
-  CLIENT_IP_LABEL,
   containerOfSpec,
   create,
-  DATA_LABEL,
   HealthConfigSchema,
   LABEL_PREFIX,
-  localVolumeSources,
   Mount_Type,
-  ONE_OFF_OF_LABEL,
-  oneOffPrefix,
-  pinOf,
   PlacementSchema,
-  PUBLISH_LABEL,
-  staysWithData,
-  volumeInSlot,
-  withServiceValues,
   type ContainerSpec,
   type Placement,
   type Service,
@@ -22,7 +12,17 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
-import { byLastUse } from '../../../store/index.js';
+import { ONE_OFF_OF_LABEL, oneOffPrefix } from '../../../features/automation/model/index.js';
+import {
+  byLastUse,
+  DATA_LABEL,
+  localVolumeSources,
+  pinOf,
+  staysWithData,
+  volumeInSlot,
+  withServiceValues,
+} from '../../../features/data/model/index.js';
+import { CLIENT_IP_LABEL, PUBLISH_LABEL } from '../../../features/ports/model/index.js';
 import { singleRun } from './job.js';
 
 /** What the user wants to differ from the service. */

@@ -1,5 +1,4 @@
 import {
-  ALERTS_LABEL,
   create,
   DriverSchema,
   isComplete,
@@ -15,6 +14,7 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, NEVER, sleep, SwarmError } from '../../../base/index.js';
+import { ALERTS_LABEL } from '../../../features/alerts/model/index.js';
 import { patiently } from '../service/follow.js';
 import type { Session } from '../session.js';
 

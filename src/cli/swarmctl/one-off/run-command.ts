@@ -1,20 +1,20 @@
 import {
-  hasAbility,
   hasFailed,
   isComplete,
   isPaused,
   LogStream,
-  ONE_OFF_ABILITY,
   taskReason,
   taskState,
   TaskState,
-  updateWait,
   type Service,
   type Task,
 } from '../../../api/index.js';
 import { canceled, Code, errorText, LinkedController, newId, SwarmError, type Random } from '../../../base/index.js';
-import { tasksWithRuns } from '../../../manager/automation/index.js';
+import { tasksWithRuns } from '../../../features/automation/manager/index.js';
+import { ONE_OFF_ABILITY } from '../../../features/automation/model/index.js';
+import { updateWait } from '../../../features/start-order/model/index.js';
 import { openTask } from '../../../rpc/index.js';
+import { hasAbility } from '../../../specs/abilities.js';
 import { nodeName } from '../names.js';
 import { CommandExit } from '../program.js';
 import { oneLine } from '../render/text.js';

@@ -1,11 +1,6 @@
-import {
-  ExternalCA_CAProtocol,
-  HOLD_LABEL,
-  KEEP_IMAGES_LABEL,
-  keepImagesMs,
-  type Cluster,
-  type Node,
-} from '../../../api/index.js';
+import { ExternalCA_CAProtocol, type Cluster, type Node } from '../../../api/index.js';
+import { HOLD_LABEL } from '../../../features/automation/model/index.js';
+import { KEEP_IMAGES_LABEL, keepImagesMs } from '../../../features/disks/model/index.js';
 import { ago, humanDuration } from '../render/human.js';
 import { entry, section, type PageLine } from '../render/page.js';
 import { driverLines } from './driver.js';

@@ -7,7 +7,7 @@ import {
   type CronRun,
   type CronSurroundings,
   type SkippedTimes,
-} from '../../../manager/automation/index.js';
+} from '../../../features/automation/manager/index.js';
 import { until } from '../render/human.js';
 import { entry, section, type PageLine } from '../render/page.js';
 

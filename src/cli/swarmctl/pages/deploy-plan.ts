@@ -1,5 +1,5 @@
 import { PlannedStep_Action, PlannedStep_Kind, type PlannedStep, type StackPlan } from '../../../api/index.js';
-import { planText } from '../../../manager/explain-api/index.js';
+import { planText } from '../../../features/explain/manager/index.js';
 import { compareTexts } from './task-order.js';
 
 const { NETWORK, SECRET, CONFIG, SERVICE } = PlannedStep_Kind;

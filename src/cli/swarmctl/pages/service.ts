@@ -7,7 +7,6 @@ import {
   UpdateConfig_FailureAction,
   UpdateConfig_UpdateOrder,
   UpdateStatus_UpdateState,
-  automaticChange,
   serviceNetworks,
   type ContainerSpec,
   type PortConfig,
@@ -17,10 +16,11 @@ import {
   type TaskSpec,
   type UpdateConfig,
 } from '../../../api/index.js';
-import { isCronJob, labelMistakes, serviceProblem } from '../../../manager/automation/index.js';
+import { isCronJob, labelMistakes, serviceProblem } from '../../../features/automation/manager/index.js';
+import { automaticChange } from '../../../features/automation/model/index.js';
+import type { Names } from '../names.js';
 import { ago, humanCpus, humanDuration, humanSize } from '../render/human.js';
 import { entry, pairs, section, type PageLine } from '../render/page.js';
-import type { Names } from '../names.js';
 import { driverLines } from './driver.js';
 import { modeName, replicasText, type Counts } from './replicas.js';
 

@@ -5,8 +5,8 @@ import {
   type Names,
   type RestorePlan,
   type StackRevision,
-} from '../../../manager/automation/index.js';
-import { changesText, diffSpecs } from '../../../manager/explain-api/index.js';
+} from '../../../features/automation/manager/index.js';
+import { changesText, diffSpecs } from '../../../features/explain/manager/index.js';
 
 /** What a revision changed, in one line: `web: task.container.image "nginx:1" -> "nginx:2"; cache: new`. */
 export function historyText(before: StackRevision | undefined, revision: StackRevision): string {

@@ -1,12 +1,6 @@
-import {
-  PortConfig_Protocol,
-  privateAddressOf,
-  taskState,
-  taskStateName,
-  TaskState,
-  type Task,
-} from '../../../api/index.js';
+import { PortConfig_Protocol, taskState, taskStateName, TaskState, type Task } from '../../../api/index.js';
 import { joinHostPort } from '../../../base/index.js';
+import { privateAddressOf } from '../../../features/ports/model/index.js';
 import { nodeNames, type Names } from '../names.js';
 import { ago } from '../render/human.js';
 import type { Column } from '../render/table.js';

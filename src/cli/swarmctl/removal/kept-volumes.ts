@@ -1,15 +1,6 @@
-import {
-  containerOfSpec,
-  localVolumesOf,
-  Mount_Type,
-  mountsVolume,
-  sourcesWith,
-  type DataVolume,
-  type Service,
-  type Task,
-} from '../../../api/index.js';
+import { containerOfSpec, Mount_Type, type DataVolume, type Service, type Task } from '../../../api/index.js';
 import { Code, isSwarmError } from '../../../base/index.js';
-import { byLastUse } from '../../../store/index.js';
+import { byLastUse, localVolumesOf, mountsVolume, sourcesWith } from '../../../features/data/model/index.js';
 import { nodeNames } from '../names.js';
 import type { Session } from '../session.js';
 

@@ -1,15 +1,7 @@
-import {
-  CRON_OF_LABEL,
-  isOnNode,
-  NAMESPACE_LABEL,
-  nodeTrouble,
-  oneOffOf,
-  stackOf,
-  type Annotations,
-  type Service,
-  type Task,
-} from '../../../api/index.js';
+import { NAMESPACE_LABEL, stackOf, type Annotations, type Service, type Task } from '../../../api/index.js';
 import { Code, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
+import { CRON_OF_LABEL, oneOffOf } from '../../../features/automation/model/index.js';
+import { isOnNode, nodeTrouble } from '../../../features/data/model/index.js';
 import { forEach } from '../each.js';
 import { nodeName } from '../names.js';
 import { oneLine } from '../render/text.js';

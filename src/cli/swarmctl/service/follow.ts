@@ -1,12 +1,6 @@
-import {
-  judgeProgress,
-  UpdateStatus_UpdateState,
-  type Aim,
-  type Progress,
-  type Service,
-  type ServiceView,
-} from '../../../api/index.js';
+import { UpdateStatus_UpdateState, type Service } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
+import { judgeProgress, type Aim, type Progress, type ServiceView } from '../../../specs/service-progress.js';
 import type { Session } from '../session.js';
 import { ProgressView } from './progress-view.js';
 

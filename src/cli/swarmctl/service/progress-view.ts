@@ -1,4 +1,4 @@
-import type { Progress } from '../../../api/index.js';
+import type { Progress } from '../../../specs/service-progress.js';
 import { fit, oneLine } from '../render/text.js';
 import type { Terminal } from '../terminal.js';
 

@@ -1,9 +1,6 @@
 import {
   create,
   DeclaredStackSchema,
-  DEPLOYMENT_KIND,
-  deploymentResourceName,
-  deploymentsIn,
   encodedLength,
   StackItemSchema,
   type Acceptance,
@@ -14,6 +11,7 @@ import {
   type StackPlan,
 } from '../../../api/index.js';
 import { Code, isSwarmError, SwarmError, type Random } from '../../../base/index.js';
+import { DEPLOYMENT_KIND, deploymentResourceName, deploymentsIn } from '../../../features/deployments/model/index.js';
 import { patiently } from '../service/follow.js';
 import type { Session } from '../session.js';
 

@@ -3,16 +3,14 @@ import {
   Deployment_Origin,
   Deployment_State,
   DeploymentSchema,
-  isFinished,
   NAMESPACE_LABEL,
   PortConfig_Protocol,
-  standingOf,
-  wayBackCommand,
   type DeployedService,
   type Deployment,
   type Service,
 } from '../../../api/index.js';
 import { Code, errorText, sleep, SwarmError } from '../../../base/index.js';
+import { isFinished, standingOf, wayBackCommand } from '../../../features/deployments/model/index.js';
 import { messageJson, renderJson } from '../render/json.js';
 import { oneLine } from '../render/text.js';
 import { patiently } from '../service/follow.js';

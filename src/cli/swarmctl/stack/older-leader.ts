@@ -13,8 +13,14 @@ import {
   type StackItem,
 } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, Pace, SwarmError, type Random } from '../../../base/index.js';
-import { deployedService } from '../../../manager/automation/index.js';
-import { itemName, itemsToWrite, judgeDeployment, planStack, wishFor } from '../../../manager/deployments/index.js';
+import { deployedService } from '../../../features/automation/manager/index.js';
+import {
+  itemName,
+  itemsToWrite,
+  judgeDeployment,
+  planStack,
+  wishFor,
+} from '../../../features/deployments/manager/index.js';
 import { rehearse } from '../../../manager/rehearsal.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { resolveService } from '../resolve.js';

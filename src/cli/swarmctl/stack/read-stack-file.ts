@@ -3,15 +3,15 @@ import {
   Control,
   create,
   isSwarmImage,
-  PUBLISH_LABEL,
   StackItemSchema,
-  unknownNameWarnings,
   type NetworkAttachmentConfig,
   type Service,
   type ServiceSpec,
   type StackItem,
 } from '../../../api/index.js';
 import { Code, SILENT_LOGGER, SwarmError, type Random } from '../../../base/index.js';
+import { PUBLISH_LABEL } from '../../../features/ports/model/index.js';
+import { unknownNameWarnings } from '../../../features/start-order/model/index.js';
 import { controlService } from '../../../manager/control-api/index.js';
 import { createClient, LocalChannel, type RpcClient } from '../../../rpc/index.js';
 import type { RunDocker } from '../compose/docker-command.js';

@@ -1,5 +1,5 @@
 import { PlannedStep_Action, PlannedStep_Kind, PlanServiceResponseSchema, type StackPlan } from '../../../api/index.js';
-import { refusalOf } from '../../../manager/deployments/index.js';
+import { refusalOf } from '../../../features/deployments/manager/index.js';
 import { deployPlanText, inOrder } from '../pages/deploy-plan.js';
 import { messageJson, renderJson } from '../render/json.js';
 import type { Session } from '../session.js';

@@ -1,5 +1,6 @@
-import { deployedBy, isInTheWay, type Deployment, type DeploymentOrder } from '../../../api/index.js';
+import type { Deployment, DeploymentOrder } from '../../../api/index.js';
 import { Code, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
+import { deployedBy, isInTheWay } from '../../../features/deployments/model/index.js';
 import { ago } from '../render/human.js';
 import { oneLine } from '../render/text.js';
 import type { Session } from '../session.js';

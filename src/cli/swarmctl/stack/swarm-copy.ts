@@ -1,4 +1,5 @@
-import { create, DATA_KIND, NAMESPACE_LABEL, StoreSnapshotSchema, type StoreSnapshot } from '../../../api/index.js';
+import { create, NAMESPACE_LABEL, StoreSnapshotSchema, type StoreSnapshot } from '../../../api/index.js';
+import { DATA_KIND } from '../../../features/data/model/index.js';
 import { MemoryStore } from '../../../store/index.js';
 import type { Session } from '../session.js';
 

@@ -1,4 +1,4 @@
-import { AFTER_LABEL } from '../../../api/index.js';
+import { AFTER_LABEL } from '../../../features/start-order/model/index.js';
 import { badValue } from '../usage-error.js';
 
 /** Parses `key=value` labels, and trims blanks around both. */

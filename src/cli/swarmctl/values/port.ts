@@ -1,12 +1,11 @@
 import {
   create,
-  parsePrivatePorts,
   PortConfig_Protocol,
   PortConfigSchema,
-  PUBLISH_LABEL,
   type PortConfig,
   type PortConfig_PublishMode,
 } from '../../../api/index.js';
+import { parsePrivatePorts, PUBLISH_LABEL } from '../../../features/ports/model/index.js';
 import { badValue } from '../usage-error.js';
 
 const PROTOCOLS: ReadonlyMap<string, PortConfig_Protocol> = new Map([

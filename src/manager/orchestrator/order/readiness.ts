@@ -1,27 +1,29 @@
 import {
-  CRON_LABEL,
   effectiveRestart,
   hasFailed,
   hasRolledItselfBack,
-  imageOfSpec,
   isComplete,
   isJob,
   isPaused,
   isUpdating,
   NodeSpec_Availability,
   RestartPolicy_RestartCondition,
-  staysComplete,
   TaskState,
+  type Service,
+  type Task,
+} from '../../../api/index.js';
+import { CRON_LABEL } from '../../../features/automation/model/index.js';
+import { imageOfSpec } from '../../../features/logins/model/index.js';
+import {
+  staysComplete,
   updateWait,
   upstreamOf,
   waitFor,
-  type DirtyCheck,
   type Obstacle,
-  type Service,
-  type Task,
   type Upstream,
   type Wait,
-} from '../../../api/index.js';
+} from '../../../features/start-order/model/index.js';
+import type { DirtyCheck } from '../../../specs/task-dirty.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { jobSlotState } from '../job-progress.js';
 import { isPerNode, jobIteration, replicas } from '../mode.js';

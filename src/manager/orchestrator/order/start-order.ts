@@ -1,33 +1,19 @@
+import { isJob, stackOf, TaskState, type Service, type ServiceSpec, type Task } from '../../../api/index.js';
+import type { Instant, Pace, Random } from '../../../base/index.js';
+import type { Quiet } from '../../../features/deployments/model/index.js';
 import {
   afterNames,
   asCopyOf,
   DEPLOYMENT_WAIT,
   isCleared,
-  isJob,
-  isOfPresentVersion,
   isSameWait,
-  sameEndpointSpec,
-  sameTaskSpec,
-  stackOf,
-  TaskState,
   taskWait,
   updateWait,
   waitOf,
-  type DirtyCheck,
-  type Service,
-  type ServiceSpec,
-  type Task,
   type Wait,
-} from '../../../api/index.js';
-import type { Instant, Pace, Random } from '../../../base/index.js';
-import {
-  by,
-  type Batch,
-  type ObjectEvent,
-  type Quiet,
-  type ReadTransaction,
-  type WriteTransaction,
-} from '../../../store/index.js';
+} from '../../../features/start-order/model/index.js';
+import { isOfPresentVersion, sameEndpointSpec, sameTaskSpec, type DirtyCheck } from '../../../specs/task-dirty.js';
+import { by, type Batch, type ObjectEvent, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import type { DelayedStarts } from '../delayed-starts.js';
 import { jobIteration } from '../mode.js';
 import { isRunnable, startedState } from '../task.js';

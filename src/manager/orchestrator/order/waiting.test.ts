@@ -1,28 +1,32 @@
 import { describe, expect, it } from 'vitest';
 
 import {
-  AFTER_LABEL,
-  automaticChange,
-  changedByItself,
   create,
-  DEPLOYMENT_WAIT,
   fromBinary,
-  isCleared,
-  madeByItself,
   ServiceSchema,
   TaskSchema,
-  taskWait,
   toBinary,
   UpdateConfig_FailureAction,
   UpdateStatus_UpdateState,
-  updateWait,
-  waitFor,
-  waitInVain,
-  type AutomaticCause,
   type Service,
   type ServiceSpec,
   type UpdateStatus,
 } from '../../../api/index.js';
+import {
+  automaticChange,
+  changedByItself,
+  madeByItself,
+  type AutomaticCause,
+} from '../../../features/automation/model/index.js';
+import {
+  AFTER_LABEL,
+  DEPLOYMENT_WAIT,
+  isCleared,
+  taskWait,
+  updateWait,
+  waitFor,
+  waitInVain,
+} from '../../../features/start-order/model/index.js';
 import { withVerdict } from '../update-status.js';
 import { asWaiting, withoutWait, withWait } from './waiting.js';
 

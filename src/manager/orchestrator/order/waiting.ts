@@ -2,22 +2,24 @@ import {
   AnnotationsSchema,
   create,
   effectiveUpdate,
-  incumbents,
   isJob,
-  isSameWait,
-  sameProgram,
   TaskState,
   UpdateConfig_FailureAction,
   UpdateStatus_UpdateState,
+  type Service,
+  type Task,
+} from '../../../api/index.js';
+import {
+  incumbents,
+  isSameWait,
   updateWait,
   waitedWords,
   waitNote,
   WAITS_LABEL,
   withMessage,
-  type Service,
-  type Task,
   type Wait,
-} from '../../../api/index.js';
+} from '../../../features/start-order/model/index.js';
+import { sameProgram } from '../../../specs/task-dirty.js';
 import { isUp } from '../task.js';
 import { IN_PROGRESS, rolledBack, startedStatus } from '../update-status.js';
 

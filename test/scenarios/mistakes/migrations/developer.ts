@@ -1,17 +1,15 @@
 import {
-  activatedNode,
-  drainedNode,
-  safelyDrainedNode,
   UpdateServiceRequest_Rollback,
   type NodeSpec,
   type Service,
   type ServiceSpec,
 } from '../../../../src/api/index.js';
 import { NEVER } from '../../../../src/base/index.js';
+import { activatedNode, drainedNode, safelyDrainedNode } from '../../../../src/features/rebalance/model/index.js';
 import { STACK_SECRET } from '../apps.js';
 import { changeService, putSecret } from '../commands.js';
-import type { UserDeps } from '../user.js';
 import type { Journal } from '../journal.js';
+import type { UserDeps } from '../user.js';
 import { containerOf } from '../versions.js';
 import { PARTS, specOf, type Part, type Shop } from './shop.js';
 

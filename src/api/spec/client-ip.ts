@@ -1,8 +1,0 @@
-import { CLIENT_IP_LABEL } from '../labels.js';
-import type { TaskSpec } from '../messages.js';
-import { containerLabelsOf } from './label-values.js';
-
-/** Whether the routing mesh should show the task the addresses of its clients. */
-export function keepsClientIp(spec: TaskSpec | undefined): boolean {
-  return containerLabelsOf(spec)[CLIENT_IP_LABEL]?.trim().toLowerCase() === 'keep';
-}

@@ -1,0 +1,140 @@
+import type { Finding } from '../../../api/index.js';
+import {
+  errorText,
+  instantOf,
+  runTogether,
+  sleep,
+  within,
+  type Component,
+  type Instant,
+  type Random,
+} from '../../../base/index.js';
+import type { BoundService } from '../../../rpc/index.js';
+import { Courier, type CourierDeps, type Tries } from './courier.js';
+import { memoryKeeper, ResourceKeeper, type KeeperDeps } from './ledger-keeper.js';
+import { targetsOf, type StoredTarget } from './records.js';
+import { SenderChoice, type ChoiceDeps } from './sender-choice.js';
+import { alertServices } from './services.js';
+import { deliveryFindings, leaderlessFinding, sightOf } from './sight.js';
+
+const LOOK_PERIOD_MS = 5_000;
+
+/** The list waits for managers that do not answer, but only for seconds. */
+const LIST_TIMEOUT_MS = 30_000;
+
+/** Then having no leader is a problem, which is sent like any other: after a minute in all. */
+const LEADERLESS_MS = 30_000;
+
+export interface AlertsDeps extends CourierDeps, KeeperDeps, ChoiceDeps {
+  readonly random: Random;
+  readonly findings: (signal: AbortSignal) => Promise<readonly Finding[]>;
+}
+
+/** Of one target: for the problems of the swarm, and for what this manager says about itself. */
+type Couriers = Readonly<Record<'swarm' | 'own', Courier>>;
+
+/** Tells the targets when problems begin and end. It runs on every manager, and is idle without targets. */
+export class Alerts implements Component {
+  /** Requests of this manager to receivers. */
+  readonly tries: Tries = { delivered: 0, failed: 0 };
+  readonly #deps: AlertsDeps;
+  readonly #choice: SenderChoice;
+  readonly #couriers = new Map<string, Couriers>();
+  /** Nobody waits for these, so that a slow receiver delays no other. */
+  readonly #deliveries = new Set<Promise<void>>();
+  #leaderlessSince: Instant | undefined;
+  #wasChosen = false;
+
+  constructor(deps: AlertsDeps) {
+    this.#deps = { ...deps, log: deps.log.child({ module: 'alerts' }) };
+    this.#choice = new SenderChoice(deps);
+  }
+
+  services(): readonly BoundService[] {
+    return alertServices({
+      ...this.#deps,
+      test: (target, signal) => this.#couriersOf(target).swarm.test(target, signal),
+    });
+  }
+
+  /** One for each target whose last delivery failed. */
+  findings(): readonly Finding[] {
+    return this.#deps.store.view(deliveryFindings);
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    try {
+      await runTogether(signal, [
+        (inner) => this.#repeat(() => this.#lookAtSwarm(inner), inner),
+        (inner) => this.#repeat(() => this.#lookForLeader(inner), inner),
+      ]);
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    } finally {
+      await Promise.all(this.#deliveries);
+    }
+  }
+
+  async #repeat(look: () => Promise<void> | void, signal: AbortSignal): Promise<void> {
+    const { store, clock, log } = this.#deps;
+    for (;;) {
+      while (store.view(targetsOf).length === 0) {
+        this.#leaderlessSince = undefined;
+        using changes = store.watch({ tables: ['secret'], commits: false });
+        await changes.next(signal);
+      }
+      try {
+        await look();
+      } catch (error) {
+        signal.throwIfAborted();
+        log.warn({ error: errorText(error) }, 'no list of problems for alerts; trying again');
+      }
+      await sleep(clock, LOOK_PERIOD_MS, signal);
+    }
+  }
+
+  async #lookAtSwarm(signal: AbortSignal): Promise<void> {
+    const { group, clock, findings } = this.#deps;
+    // What a manager sees without a leader is out of date as soon as there is one.
+    const list = group.status().hasLostQuorum ? undefined : await within(clock, LIST_TIMEOUT_MS, signal, findings);
+    const isChosen = list !== undefined && (await this.#choice.isSelf(signal));
+    // A new sender leaves the old one a period to record its last message.
+    this.#show('swarm', list ?? [], isChosen && this.#wasChosen, signal);
+    this.#wasChosen = isChosen;
+  }
+
+  #lookForLeader(signal: AbortSignal): void {
+    const { group, store, clock, nodeId } = this.#deps;
+    const since = group.status().leaderId === 0n ? (this.#leaderlessSince ?? instantOf(clock)) : undefined;
+    this.#leaderlessSince = since;
+    const isLong = since !== undefined && clock.monotonicMs() - since.monotonicMs >= LEADERLESS_MS;
+    this.#show('own', isLong ? [store.view((tx) => leaderlessFinding(tx, nodeId, since.nowMs))] : [], true, signal);
+  }
+
+  #show(to: keyof Couriers, findings: readonly Finding[], isSender: boolean, signal: AbortSignal): void {
+    const { store, clock, log } = this.#deps;
+    const targets = store.view(targetsOf);
+    for (const id of this.#couriers.keys()) if (!targets.some((target) => target.id === id)) this.#couriers.delete(id);
+    for (const target of targets) {
+      const sight = store.view((tx) => sightOf(tx, target, findings, instantOf(clock)));
+      const courier = this.#couriersOf(target)[to];
+      const delivery: Promise<void> = courier
+        .look(target, sight, isSender, signal)
+        .catch((error: unknown) => {
+          if (!signal.aborted)
+            log.error({ alert: target.name, error: errorText(error) }, 'alert not prepared; trying again');
+        })
+        .finally(() => this.#deliveries.delete(delivery));
+      this.#deliveries.add(delivery);
+    }
+  }
+
+  #couriersOf(target: StoredTarget): Couriers {
+    const couriers = this.#couriers.get(target.id) ?? {
+      swarm: new Courier(new ResourceKeeper(target, this.#deps), this.tries, this.#deps),
+      own: new Courier(memoryKeeper(), this.tries, this.#deps),
+    };
+    this.#couriers.set(target.id, couriers);
+    return couriers;
+  }
+}

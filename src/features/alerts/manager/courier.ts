@@ -1,0 +1,109 @@
+import { AlertEntrySchema, create, timestampFromMs, type AlertEntry } from '../../../api/index.js';
+import { backOffMs, type BackOffPolicy, type Logger } from '../../../base/index.js';
+import type { Store } from '../../../store/index.js';
+import { decide, timesOf, type Sight, type Times } from './decide.js';
+import type { LedgerKeeper } from './ledger-keeper.js';
+import { afterDelivery, afterFailure, isPending } from './ledger.js';
+import { noticesOf } from './message.js';
+import { post, type PostDeps } from './post.js';
+import { targetNamed, type StoredTarget } from './records.js';
+
+/** ntfy allows one request in five seconds. */
+const RETRY: BackOffPolicy = { factorMs: 5_000, maxMs: 60_000 };
+
+export interface CourierDeps extends PostDeps {
+  readonly store: Store;
+  readonly log: Logger;
+}
+
+export interface Tries {
+  delivered: number;
+  failed: number;
+}
+
+/** Keeps one ledger up to date, and delivers what is pending in it. */
+export class Courier {
+  readonly #keeper: LedgerKeeper;
+  readonly #tries: Tries;
+  readonly #deps: CourierDeps;
+  #seen: Times = new Map();
+  #missed: Times = new Map();
+  #isBusy = false;
+  /** Holds for one version of the target: a corrected one is tried at once. */
+  #retry: { readonly version: bigint; readonly failures: number; readonly atMs: number } | undefined;
+
+  constructor(keeper: LedgerKeeper, tries: Tries, deps: CourierDeps) {
+    this.#keeper = keeper;
+    this.#tries = tries;
+    this.#deps = deps;
+  }
+
+  /**
+   * Managers that do not send count how long problems last, so that changing leaders cannot put a message off. They do
+   * not count absence: a new leader must first hear from the nodes.
+   */
+  async look(target: StoredTarget, sight: Sight, isSender: boolean, signal: AbortSignal): Promise<void> {
+    this.#seen = timesOf(sight.wanted, this.#seen, sight.at);
+    this.#missed = new Map([...this.#missed].filter(([id]) => isSender && !sight.present.has(id)));
+    if (this.#isBusy) return;
+    this.#isBusy = true;
+    try {
+      if (isSender) this.#decide(sight);
+      await this.#keeper.save(signal);
+      if (isSender && !sight.isMuted) await this.#deliver(target, signal);
+    } finally {
+      this.#isBusy = false;
+    }
+  }
+
+  /** Resolves with what went wrong; empty if the receiver took the message. */
+  async test(target: StoredTarget, signal: AbortSignal): Promise<string> {
+    const since = timestampFromMs(this.#deps.clock.nowMs());
+    const what = `alerts for ${target.name} arrive here`;
+    const entry = create(AlertEntrySchema, { id: 'test', severity: 'note', what, why: 'nothing is wrong', since });
+    const error = await post(target, [{ state: 'test', entry }], this.#deps, signal);
+    if (error === '') this.#retry = undefined;
+    await this.#record(target, [], error, signal);
+    return error;
+  }
+
+  #decide(sight: Sight): void {
+    const { ledger } = this.#keeper;
+    const { entries, missed } = decide(ledger.entries, sight, { seen: this.#seen, missed: this.#missed });
+    this.#missed = missed;
+    this.#keeper.ledger = { ...ledger, entries };
+  }
+
+  async #deliver(target: StoredTarget, signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#deps;
+    const { name, version } = target;
+    const pending = this.#keeper.ledger.entries.filter(isPending);
+    const retry = this.#retry?.version === version ? this.#retry : undefined;
+    const isEarly = retry !== undefined && clock.monotonicMs() < retry.atMs;
+    if (pending.length === 0 || isEarly || !this.#isCurrent(target)) return;
+    const beganMs = clock.monotonicMs();
+    const error = await post(target, noticesOf(pending), this.#deps, signal);
+    const failures = (retry?.failures ?? 0) + 1;
+    this.#retry = error === '' ? undefined : { version, failures, atMs: beganMs + backOffMs(failures, RETRY) };
+    if (error === '') log.info({ alert: name, problems: pending.length }, 'alert sent');
+    else if (failures === 1) log.warn({ alert: name, error }, 'alert not delivered; trying again');
+    await this.#record(target, pending, error, signal);
+  }
+
+  async #record(target: StoredTarget, sent: readonly AlertEntry[], error: string, signal: AbortSignal): Promise<void> {
+    this.#tries[error === '' ? 'delivered' : 'failed']++;
+    if (this.#stored(target)?.url !== target.url) return;
+    const { ledger } = this.#keeper;
+    const nowMs = this.#deps.clock.nowMs();
+    this.#keeper.ledger = error === '' ? afterDelivery(ledger, sent, nowMs) : afterFailure(ledger, error, nowMs);
+    await this.#keeper.save(signal);
+  }
+
+  #isCurrent(target: StoredTarget): boolean {
+    return this.#stored(target)?.version === target.version;
+  }
+
+  #stored({ name }: StoredTarget): StoredTarget | undefined {
+    return this.#deps.store.view((tx) => targetNamed(tx, name));
+  }
+}

@@ -1,0 +1,107 @@
+import {
+  AlertEntrySchema,
+  create,
+  timestampFromMs,
+  withoutHealthReport,
+  type AlertEntry,
+  type Finding,
+} from '../../../api/index.js';
+import type { Instant } from '../../../base/index.js';
+import { SEVERITIES } from './target.js';
+
+/** Restarts and elections are over sooner, and wake nobody. */
+const FIRE_AFTER_MS = 30_000;
+
+/** A problem that comes back sooner is still the same. */
+const CLEAR_AFTER_MS = 60_000;
+
+/** How long a message waits for others that are nearly due. */
+const GATHER_MS = 10_000;
+
+/** For each severity, so that warnings never crowd out a critical problem. One more entry stands for the rest. */
+const ENTRIES_MAX = 50;
+
+/** Of each text. With the above, a ledger stays under 200 KiB. */
+const TEXT_BYTES_MAX = 500;
+
+/** Since when each id has been in some state, on the monotonic clock. */
+export type Times = ReadonlyMap<string, number>;
+
+/** The list of findings at one moment, for one target. */
+export interface Sight {
+  /** The problems that the target wants to hear of. */
+  readonly wanted: readonly Finding[];
+  /** Ids of all problems. One that has become less severe, or exempt, has not ended. */
+  readonly present: ReadonlySet<string>;
+  readonly isMuted: boolean;
+  readonly at: Instant;
+}
+
+/** Keeps the times of these objects only. New ones begin now. */
+export function timesOf(objects: readonly { readonly id: string }[], before: Times, at: Instant): Times {
+  return new Map(objects.map(({ id }) => [id, before.get(id) ?? at.monotonicMs]));
+}
+
+/** Adds entries for problems that have lasted, and ends those whose problems have stayed away. */
+export function decide(
+  entries: readonly AlertEntry[],
+  sight: Sight,
+  times: { readonly seen: Times; readonly missed: Times },
+): { readonly entries: AlertEntry[]; readonly missed: Times } {
+  const { at, present } = sight;
+  const known = new Set(entries.map(({ id }) => id));
+  const unknown = sight.wanted.filter(({ id }) => !known.has(id));
+  const begun = withinLimit(due(unknown, times.seen, FIRE_AFTER_MS, at), entries);
+  const rests = new Set(unknown.map(({ severity }) => restId(severity)));
+  const absent = entries.filter(({ id }) => !present.has(id) && !rests.has(id));
+  const missed = timesOf(absent, times.missed, at);
+  const ending = absent.filter(({ ended }) => ended === undefined);
+  const over = new Set(due(ending, missed, CLEAR_AFTER_MS, at));
+  const kept = entries.map((entry) => {
+    const missedMs = missed.get(entry.id);
+    if (missedMs === undefined) return { ...entry, ended: undefined };
+    return over.has(entry) ? { ...entry, ended: wholeTime(at.nowMs - (at.monotonicMs - missedMs)) } : entry;
+  });
+  const added = sight.isMuted ? [] : begun.filter(({ id }) => !known.has(id)).map(entryOf);
+  return { entries: [...kept, ...added], missed };
+}
+
+function due<T extends { readonly id: string }>(all: readonly T[], times: Times, afterMs: number, at: Instant): T[] {
+  const lateMs = ({ id }: T): number => at.monotonicMs - (times.get(id) ?? at.monotonicMs) - afterMs;
+  const isOneNear = all.some((each) => lateMs(each) < 0 && lateMs(each) >= -GATHER_MS);
+  if (isOneNear && all.every((each) => lateMs(each) < GATHER_MS)) return [];
+  return all.filter((each) => lateMs(each) >= 0);
+}
+
+function withinLimit(findings: readonly Finding[], entries: readonly AlertEntry[]): readonly Finding[] {
+  return SEVERITIES.flatMap((severity) => {
+    const id = restId(severity);
+    const taken = entries.filter((entry) => entry.severity === severity && entry.id !== id).length;
+    const room = Math.max(0, ENTRIES_MAX - taken);
+    const own = findings.filter((finding) => finding.severity === severity);
+    const next = own[room];
+    if (next === undefined) return own;
+    const what = `more than ${ENTRIES_MAX} problems of this severity`;
+    const why = `there are ${taken + own.length}, and the rest get no messages of their own`;
+    return [{ ...next, id, what, why, action: 'swarmctl cluster doctor' }, ...own.slice(0, room)];
+  });
+}
+
+function restId(severity: string): string {
+  return `more:${severity}`;
+}
+
+function entryOf({ id, severity, what, why, action, sinceMs }: Finding): AlertEntry {
+  const texts = { what: shortLine(what), why: shortLine(withoutHealthReport(why)), action: shortLine(action) };
+  return create(AlertEntrySchema, { id, severity, ...texts, since: wholeTime(sinceMs) });
+}
+
+function wholeTime(ms: number): ReturnType<typeof timestampFromMs> {
+  return timestampFromMs(Math.round(ms));
+}
+
+function shortLine(text: string): string {
+  const line = text.replace(/[\s\p{Cc}\p{Cs}]+/gu, ' ').trim();
+  const { read } = new TextEncoder().encodeInto(line, new Uint8Array(TEXT_BYTES_MAX));
+  return read === line.length ? line : `${line.slice(0, read)}…`;
+}

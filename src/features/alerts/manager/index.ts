@@ -1,0 +1,3 @@
+export { Alerts, type AlertsDeps } from './alerts.js';
+export type { HttpPost, HttpPoster } from './post.js';
+export { alertReadings, managerAlerts } from './manager-alerts.js';

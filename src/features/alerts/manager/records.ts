@@ -1,0 +1,98 @@
+import { AnySchema, type Any } from '@bufbuild/protobuf/wkt';
+
+import {
+  AlertLedgerSchema,
+  create,
+  fromBinary,
+  ResourceSchema,
+  toBinary,
+  type AlertLedger,
+  type Resource,
+} from '../../../api/index.js';
+import type { Random } from '../../../base/index.js';
+import {
+  by,
+  putInternalSecret,
+  putResource,
+  removeResource,
+  type ReadTransaction,
+  type WriteTransaction,
+} from '../../../store/index.js';
+import type { Target } from './target.js';
+
+export const ALERT_KIND = 'com.swarmkit.alert';
+export const ALERT_EXTENSION = { annotations: { name: ALERT_KIND }, description: 'What was sent, for swarmctl alert' };
+const KIND = { name: ALERT_KIND, description: ALERT_EXTENSION.description };
+
+/** Of a target's secret and of its ledger. No secret of a user has a slash in its name. */
+const NAME_PREFIX = `${ALERT_KIND}/`;
+const MUTE_NAME = `${ALERT_KIND}.mute`;
+
+export interface StoredTarget extends Target {
+  /** Of its secret. */
+  readonly id: string;
+  readonly version: bigint;
+}
+
+export function recordName({ name }: Target): string {
+  return NAME_PREFIX + name;
+}
+
+/** Sorted by name. */
+export function targetsOf(tx: ReadTransaction): readonly StoredTarget[] {
+  return tx
+    .find('secret', by.namePrefix(NAME_PREFIX))
+    .map(({ id, meta, spec }) => ({
+      id,
+      version: meta?.version?.index ?? 0n,
+      name: spec?.annotations?.name.slice(NAME_PREFIX.length) ?? '',
+      url: new TextDecoder().decode(spec?.data),
+      format: spec?.annotations?.labels['format'] ?? '',
+      minSeverity: spec?.annotations?.labels['min'] ?? '',
+    }))
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+export function targetNamed(tx: ReadTransaction, name: string): StoredTarget | undefined {
+  return targetsOf(tx).find((target) => target.name.toLowerCase() === name.toLowerCase());
+}
+
+export function putTarget(tx: WriteTransaction, target: Target, ledger: AlertLedger, random: Random): void {
+  const name = recordName(target);
+  putInternalSecret(tx, random, { name, labels: { format: target.format, min: target.minSeverity }, text: target.url });
+  putResource(tx, random, KIND, create(ResourceSchema, { annotations: { name }, payload: payloadOf(ledger) }));
+}
+
+export function removeTarget(tx: WriteTransaction, target: StoredTarget): void {
+  tx.remove('secret', target.id);
+  removeResource(tx, recordName(target));
+}
+
+export function ledgerResource(tx: ReadTransaction, target: Target): Resource | undefined {
+  return tx.find('resource', by.name(recordName(target)))[0];
+}
+
+/** Users can remove and overwrite resources. The ledger is empty then, and lasting problems are sent again. */
+export function ledgerOf(tx: ReadTransaction, target: Target): AlertLedger {
+  try {
+    return fromBinary(AlertLedgerSchema, ledgerResource(tx, target)?.payload?.value ?? new Uint8Array());
+  } catch {
+    return create(AlertLedgerSchema);
+  }
+}
+
+export function payloadOf(ledger: AlertLedger): Any {
+  return create(AnySchema, { typeUrl: AlertLedgerSchema.typeName, value: toBinary(AlertLedgerSchema, ledger) });
+}
+
+/** Undefined unless alerts are muted now. */
+export function mutedUntilMs(tx: ReadTransaction, nowMs: number): number | undefined {
+  const untilMs = Date.parse(tx.find('resource', by.name(MUTE_NAME))[0]?.annotations?.labels['until'] ?? '');
+  return untilMs > nowMs ? untilMs : undefined;
+}
+
+export function putMute(tx: WriteTransaction, untilMs: number | undefined, random: Random): void {
+  if (untilMs === undefined) return removeResource(tx, MUTE_NAME);
+  const annotations = { name: MUTE_NAME, labels: { until: new Date(untilMs).toISOString() } };
+  putResource(tx, random, KIND, create(ResourceSchema, { annotations }));
+}

@@ -1,0 +1,58 @@
+import { AlertSender } from '../../../api/index.js';
+import { Code, isSwarmError, within, type Clock } from '../../../base/index.js';
+import type { GroupMember, RaftGroup } from '../../../consensus/group/index.js';
+import { createClient, type RpcNetwork, type TlsIdentitySource } from '../../../rpc/index.js';
+
+/** Generous, because two managers send if one takes the other for gone. */
+const ASK_TIMEOUT_MS = 5_000;
+
+type Answer = 'able' | 'unable' | 'away';
+
+export interface ChoiceDeps {
+  readonly nodeId: string;
+  readonly group: Pick<RaftGroup, 'status'>;
+  readonly network: Pick<RpcNetwork, 'dial'>;
+  readonly identity: TlsIdentitySource;
+  readonly clock: Clock;
+}
+
+/** The leader sends. If it is stock or an earlier release, the manager with the lowest node id that can does. */
+export class SenderChoice {
+  readonly #deps: ChoiceDeps;
+  /** A leader runs the same program for its whole term. */
+  #leader: { readonly term: bigint; readonly answer: Answer } | undefined;
+
+  constructor(deps: ChoiceDeps) {
+    this.#deps = deps;
+  }
+
+  async isSelf(signal: AbortSignal): Promise<boolean> {
+    const { nodeId, group } = this.#deps;
+    const { isLeading, leaderId, term, members } = group.status();
+    const leader = members.find(({ raftId }) => raftId === leaderId);
+    if (leader === undefined || leader.nodeId === nodeId) return isLeading;
+    if (this.#leader?.term !== term || this.#leader.answer === 'away') {
+      this.#leader = { term, answer: await this.#ask(leader, signal) };
+    }
+    if (this.#leader.answer !== 'unable') return false;
+    const lower = members.filter((member) => member !== leader && member.nodeId < nodeId);
+    const answers = await Promise.all(lower.map((member) => this.#ask(member, signal)));
+    return !answers.includes('able');
+  }
+
+  async #ask({ addr }: GroupMember, signal: AbortSignal): Promise<Answer> {
+    const { network, identity, clock } = this.#deps;
+    const channel = network.dial(addr, { kind: 'mutual', identity });
+    try {
+      const { hasLeader } = await within(clock, ASK_TIMEOUT_MS, signal, (limited) =>
+        createClient(AlertSender, channel).checkSender({}, { signal: limited }),
+      );
+      return hasLeader ? 'able' : 'away';
+    } catch (error) {
+      signal.throwIfAborted();
+      return isSwarmError(error, Code.UNIMPLEMENTED) ? 'unable' : 'away';
+    } finally {
+      channel.close();
+    }
+  }
+}

@@ -1,0 +1,59 @@
+import { msFromTimestamp, type Finding } from '../../../api/index.js';
+import type { Instant } from '../../../base/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import { ALERTS_LABEL, wantsAlerts } from '../model/index.js';
+import type { Sight } from './decide.js';
+import { ledgerOf, mutedUntilMs, targetsOf } from './records.js';
+import { hostOf, type Target } from './target.js';
+
+/** A target hears of the failures of other targets, but not of its own. */
+export function sightOf(tx: ReadTransaction, target: Target, findings: readonly Finding[], at: Instant): Sight {
+  const problems = findings.filter(({ id, severity }) => severity !== 'note' && id !== failureId(target));
+  const isSevere = ({ severity }: Finding): boolean => severity === 'critical' || target.minSeverity !== 'critical';
+  const isExempt = ({ serviceId = '' }: Finding): boolean =>
+    wantsAlerts(tx.get('service', serviceId)?.spec?.annotations?.labels[ALERTS_LABEL]) === false;
+  return {
+    wanted: problems.filter((finding) => isSevere(finding) && !isExempt(finding)),
+    present: new Set(problems.flatMap(({ id, covers = [] }) => [id, ...covers])),
+    isMuted: mutedUntilMs(tx, at.nowMs) !== undefined,
+    at,
+  };
+}
+
+export function deliveryFindings(tx: ReadTransaction): readonly Finding[] {
+  return targetsOf(tx).flatMap((target): readonly Finding[] => {
+    const { name } = target;
+    const { lastError, failingSince } = ledgerOf(tx, target);
+    if (lastError === '') return [];
+    return [
+      {
+        id: failureId(target),
+        severity: 'warning',
+        code: 'alert-undelivered',
+        subject: name,
+        what: `alerts for ${name} do not reach ${hostOf(target)}`,
+        why: lastError,
+        action: `try again: swarmctl alert test ${name}; or correct the URL: swarmctl alert add ${name} --url-file FILE`,
+        sinceMs: msFromTimestamp(failingSince),
+      },
+    ];
+  });
+}
+
+export function leaderlessFinding(tx: ReadTransaction, nodeId: string, sinceMs: number): Finding {
+  const name = tx.get('node', nodeId)?.description?.hostname ?? nodeId;
+  return {
+    id: `leaderless:${nodeId}`,
+    severity: 'critical',
+    code: 'no-leader',
+    subject: name,
+    what: `manager ${name} finds no leader`,
+    why: 'too few managers run, or this one is cut off; without a leader tasks go on, but none is replaced',
+    action: `on ${name}: swarmctl cluster doctor`,
+    sinceMs,
+  };
+}
+
+function failureId({ name }: Target): string {
+  return `alert:${name}`;
+}

@@ -1,0 +1,2 @@
+export * from './alerts-label.js';
+export * from './labels.js';

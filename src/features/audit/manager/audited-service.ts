@@ -1,0 +1,134 @@
+import type { DescMethod } from '@bufbuild/protobuf';
+
+import { Control, Images, masked, Users, type Acceptance } from '../../../api/index.js';
+import { Code, isSwarmError, relay } from '../../../base/index.js';
+import { mapHandlers, type AnyHandler, type BoundService } from '../../../rpc/index.js';
+import type { Store } from '../../../store/index.js';
+import { resultOf, SOCKET_USER, TOKENS_READ, type AuditLog, type Deed } from './audit-log.js';
+import { objectName } from './object-name.js';
+import { isInspection, subjectOf } from './subject.js';
+
+/** Every other method is logged, so a new one is too. */
+const ONLY_READS = /^(Get(?!UnlockKey)|List|Read|Check|Examine|Explain|Plan|Compare|Watch|Subscribe)/;
+
+/** Whose calls are logged. */
+export interface Auditee extends Pick<Deed, 'user' | 'address'> {
+  /** Undefined for clients of a socket. */
+  readonly role?: string | undefined;
+}
+
+type Outcome = { readonly reply?: unknown } | { readonly error: unknown };
+
+const SOCKET: Auditee = { user: SOCKET_USER, address: '' };
+
+/** Logs the changes, execs and refusals of a client of the control socket's services. */
+export function auditedService(
+  bound: BoundService,
+  audit: AuditLog,
+  store: Pick<Store, 'view'>,
+  { user, address, role }: Auditee = SOCKET,
+): BoundService {
+  return mapHandlers(bound, (handler, method) => {
+    const deedOf = (request: unknown): Deed => {
+      const { action, objects } = subjectOf(method, request as object);
+      const object = store.view((tx) => objects.map((id) => objectName(tx, id)).join(' '));
+      return { user, address, action, object: masked(object) };
+    };
+    const ifRefused = (request: unknown) => (outcome: Outcome) => {
+      if (!('error' in outcome) || !isSwarmError(outcome.error, Code.PERMISSION_DENIED)) return;
+      audit.refused(deedOf(request), outcome.error.message);
+    };
+    if ((role ?? 'admin') === 'admin' && readsTokens(method)) {
+      return (request, context) => {
+        audit.once({ user, address, action: TOKENS_READ, object: '' }, 'ok');
+        return handler(request, context);
+      };
+    }
+    // The archive of an image follows its offer, which is logged.
+    if (role === 'view' || ONLY_READS.test(method.name) || method === Images.method.pushImage) {
+      return role === undefined ? handler : withEntry(checked(handler, method), method, ifRefused);
+    }
+    const inner = role === undefined ? handler : checked(handler, method, () => audit.requireWritten());
+    const logged = withEntry(inner, method, (request) => {
+      if (isInspection(method, request as object)) return ifRefused(request);
+      const end = audit.begin(deedOf(request));
+      return (outcome) => end(resultIn(outcome));
+    });
+    // Adding the first user switches the log on.
+    return (request, context) => (audit.isOn || bound.service === Users ? logged : handler)(request, context);
+  });
+}
+
+function readsTokens(method: DescMethod): boolean {
+  return method === Control.method.listClusters || method === Control.method.getCluster;
+}
+
+function resultIn(outcome: Outcome): string {
+  if ('error' in outcome) return resultOf(outcome.error);
+  const isBusy = (outcome.reply as Partial<Acceptance> | undefined)?.outcome?.case === 'busy';
+  return isBusy ? 'failed: another deployment runs' : 'ok';
+}
+
+function takesStream({ methodKind }: DescMethod): boolean {
+  return methodKind === 'client_streaming' || methodKind === 'bidi_streaming';
+}
+
+function givesStream({ methodKind }: DescMethod): boolean {
+  return methodKind === 'server_streaming' || methodKind === 'bidi_streaming';
+}
+
+/** Runs the handler only when the first request has come, and `check` has passed after that. */
+function checked(handler: AnyHandler, method: DescMethod, check?: () => Promise<void>): AnyHandler {
+  return (input, context) => {
+    const call = async (): Promise<unknown> => {
+      const requests = takesStream(method) ? await begun(input as AsyncIterable<unknown>) : input;
+      await check?.();
+      return handler(requests, context);
+    };
+    if (!givesStream(method)) return call();
+    return relay({ open: () => call() as Promise<AsyncIterable<unknown>>, pass: (reply) => reply });
+  };
+}
+
+/** The same items, once the first is there. */
+async function begun<T>(items: AsyncIterable<T>): Promise<AsyncIterable<T>> {
+  const rest = items[Symbol.asyncIterator]();
+  const first = await rest.next();
+  return (async function* () {
+    if (first.done === true) return;
+    yield first.value;
+    yield* { [Symbol.asyncIterator]: () => rest };
+  })();
+}
+
+function withEntry(
+  handler: AnyHandler,
+  method: DescMethod,
+  begin: (request: unknown) => (outcome: Outcome) => void,
+): AnyHandler {
+  return (input, context) => {
+    let end: ((outcome: Outcome) => void) | undefined;
+    const noted = (request: unknown): unknown => {
+      end ??= begin(request);
+      return request;
+    };
+    const call = (): unknown =>
+      handler(
+        takesStream(method) ? relay({ open: () => input as AsyncIterable<unknown>, pass: noted }) : noted(input),
+        context,
+      );
+    if (givesStream(method)) {
+      return relay({
+        open: () => call() as AsyncIterable<unknown>,
+        pass: (reply) => reply,
+        ended: (how) => end?.(typeof how === 'string' ? {} : how),
+      });
+    }
+    const answer = Promise.resolve(call());
+    answer.then(
+      (reply) => end?.({ reply }),
+      (error: unknown) => end?.({ error }),
+    );
+    return answer;
+  };
+}

@@ -1,0 +1,15 @@
+import type { ReadTransaction } from '../../../store/index.js';
+
+const WITH_SPEC = ['service', 'network', 'secret', 'config', 'volume', 'cluster'] as const;
+
+/** The name of the object with this id, which says more once the object is gone. Any other text stays as it is. */
+export function objectName(tx: ReadTransaction, id: string): string {
+  const task = tx.get('task', id);
+  if (task !== undefined) return `${task.serviceAnnotations?.name}.${task.slot || task.nodeId}.${id}`;
+  const names = [
+    tx.get('node', id)?.description?.hostname,
+    tx.get('resource', id)?.annotations?.name,
+    ...WITH_SPEC.map((table) => tx.get(table, id)?.spec?.annotations?.name),
+  ];
+  return names.find(Boolean) ?? id;
+}

@@ -1,0 +1,58 @@
+import { create, onLatest, ServiceSpecSchema, type Explain, type Service } from '../../../api/index.js';
+import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
+import type { RpcClient } from '../../../rpc/index.js';
+import { withLabels } from '../model/index.js';
+import type { ControlAccess } from './stacks/read-stacks.js';
+
+interface Access extends ControlAccess {
+  readonly explain: RpcClient<typeof Explain>;
+}
+
+/** A request in the form of a label, which our managers fulfil and never store. */
+interface Wish {
+  readonly label: string;
+  readonly value: string;
+}
+
+/**
+ * Asks the leader to fulfil a wish. Returns the service after that.
+ * @param check throws if the service cannot have the wish.
+ * @throws SwarmError if the leader is a stock manager. If it has stored the label, that is removed again,
+ * because a stored wish means nothing in later requests.
+ */
+export async function askByLabel(
+  { control, explain, call }: Access,
+  find: () => Promise<Service>,
+  { label, value }: Wish,
+  check: (service: Service) => void = () => undefined,
+): Promise<Service> {
+  const isStored = ({ spec }: Service): boolean => spec?.annotations?.labels[label] !== undefined;
+  const send = (wanted: string | undefined): Promise<Service> =>
+    onLatest(find, async (present) => {
+      check(present);
+      const spec = withLabels(present.spec ?? create(ServiceSpecSchema), { [label]: wanted });
+      const version = present.meta?.version === undefined ? {} : { serviceVersion: present.meta.version };
+      const request = { serviceId: present.id, ...version, spec };
+      return (await control.updateService(request, call)).service ?? present;
+    });
+  const service = await find();
+  if (await isLeaderStock({ explain, call })) throw stockLeader();
+  if (isStored(service)) await send(undefined);
+  const changed = await send(value);
+  if (!isStored(changed)) return changed;
+  await send(undefined);
+  throw stockLeader();
+}
+
+/** Asked first, because a stock manager takes the wish for an update, and forgets the previous spec. */
+export async function isLeaderStock({ explain, call }: Omit<Access, 'control'>): Promise<boolean> {
+  return explain.explainTask({}, call).then(
+    () => false,
+    (error: unknown) => isSwarmError(error, Code.UNIMPLEMENTED),
+  );
+}
+
+function stockLeader(): SwarmError {
+  const text = 'the leader is a stock manager, which cannot do this: try again when one of ours leads';
+  return new SwarmError(Code.FAILED_PRECONDITION, text);
+}

@@ -1,0 +1,48 @@
+export type { ActKind } from './acts.js';
+export { askByLabel, isLeaderStock } from './ask-by-label.js';
+export { Automation } from './automation.js';
+export { cronFindings } from './cron/cron-findings.js';
+export { nextRun, type CronSurroundings } from './cron/cron-next.js';
+export { CRON_RECORD_KIND, skippedTimes, type SkippedTimes } from './cron/cron-record.js';
+export { cronRun, type CronRun } from './cron/cron-state.js';
+export { labelFindings, labelMistakes, labelWarnings } from './label-warnings.js';
+export { REQUEST_LABELS } from './labels.js';
+export { runOf, runsOf } from './cron/cron-run.js';
+export { cronSettings, isCronJob, NAME_LENGTH_MAX, scheduleProblem } from './cron/cron-settings.js';
+export { nextTime } from './cron/schedule-times.js';
+export { serviceProblem } from './problems.js';
+export { readRuns, surroundingsOf, tasksWithRuns } from './cron/read-cron.js';
+export {
+  noRevisions,
+  presentRevision,
+  readStack,
+  readStacks,
+  rollbackTarget,
+  type Stack,
+} from './stacks/read-stacks.js';
+export { referencedIds, referencesOf, withReferences, type Names } from './references.js';
+export { runResult } from './cron/run-result.js';
+export { defaultTarget, isTooLargeToRecord, planRestore, type RestorePlan } from './stacks/stack-restore.js';
+export {
+  asRemembered,
+  markRevision,
+  nameOf,
+  rememberedServices,
+  REVISION_KIND,
+  revisionsOf,
+  servicesIn,
+  sortedRevisions,
+  type StackRevision,
+} from './stacks/stack-revision.js';
+export { deployedService } from './stacks/deployment-records.js';
+export { finishWriting, startWriting } from './stacks/whole-deployments.js';
+export { digestOf } from './stacks/stack-deployments.js';
+export { runningMs } from './stacks/stack-health.js';
+export { haveSameMeaning } from './stacks/same-meaning.js';
+export { stackSettings } from './stacks/stack-settings.js';
+export { stackFindings } from './stacks/stack-findings.js';
+export { EMPTY_DATA_WARNING, payloadFindings, payloadLabelWarning } from './payloads/payload-findings.js';
+export { MANAGERS_LABELS, ONLY_LABELS, unversionedText } from './payloads/payload-versions.js';
+export { recordOf } from './cron/cron-record.js';
+export { scheduledSinceMs } from './cron/cron-state.js';
+export { cronProblem } from './problems.js';

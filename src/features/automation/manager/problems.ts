@@ -1,0 +1,63 @@
+import type { ServiceSpec } from '../../../api/index.js';
+import { isSwarmError, type SwarmError } from '../../../base/index.js';
+import { LABEL_RULES, usesLabel } from '../../../specs/label-rules.js';
+import { cronSettings } from './cron/cron-settings.js';
+import { versionsKept, type PayloadSpec } from './payloads/payload-versions.js';
+import { stackWishes } from './stacks/stack-settings.js';
+
+/** Parse the labels of a service. They throw if one is invalid. */
+const SERVICE_PARSERS = [cronSettings, stackWishes];
+const RULE_PARSERS = LABEL_RULES.map((rule) => (spec: ServiceSpec | undefined) => usesLabel(rule, spec));
+
+/**
+ * Rejects a service with invalid labels. Labels that are stored like this already are accepted, because every later
+ * command of a user would fail otherwise: a manager that does not know them let them in, and they have no effect.
+ */
+export function checkService(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
+  for (const parse of SERVICE_PARSERS) checkNew(parse, spec, stored);
+}
+
+/** The same for the labels that have a rule. Some are the container's, so every service is checked. */
+export function checkLabelRules(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
+  for (const parse of RULE_PARSERS) checkNew(parse, spec, stored);
+}
+
+/** The same for a secret or config. */
+export function checkPayload(spec: PayloadSpec, stored: PayloadSpec | undefined): void {
+  checkNew(versionsKept, spec, stored);
+}
+
+function checkNew<T>(parse: (spec: T | undefined) => unknown, spec: T, stored: T | undefined): void {
+  const refusal = refusalOf(parse, spec);
+  if (refusal !== undefined && refusal.message !== refusalOf(parse, stored)?.message) throw refusal;
+}
+
+/** Why labels of a service have no effect: a manager that does not know them accepted invalid ones. */
+export function serviceProblem(spec: ServiceSpec | undefined): string | undefined {
+  return SERVICE_PARSERS.map((parse) => refusalOf(parse, spec)?.message).find((problem) => problem !== undefined);
+}
+
+/** The same for a secret or config. */
+export function payloadProblem(spec: PayloadSpec | undefined): string | undefined {
+  return refusalOf(versionsKept, spec)?.message;
+}
+
+/** Why labels that have a rule have no effect. */
+export function ruleProblems(spec: ServiceSpec | undefined): readonly string[] {
+  return RULE_PARSERS.flatMap((parse) => refusalOf(parse, spec)?.message ?? []);
+}
+
+/** Why a cron job is off. */
+export function cronProblem(spec: ServiceSpec | undefined): string | undefined {
+  return refusalOf(cronSettings, spec)?.message;
+}
+
+function refusalOf<T>(parse: (spec: T | undefined) => unknown, spec: T | undefined): SwarmError | undefined {
+  try {
+    parse(spec);
+    return undefined;
+  } catch (error) {
+    if (isSwarmError(error)) return error;
+    throw error;
+  }
+}

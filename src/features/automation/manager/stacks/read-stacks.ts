@@ -1,0 +1,78 @@
+import { stackOf, type Control, type Deployment, type Service } from '../../../../api/index.js';
+import { Code, SwarmError } from '../../../../base/index.js';
+import type { CallOptions, RpcClient } from '../../../../rpc/index.js';
+import { DEPLOYMENT_KIND, deploymentsIn } from '../../../deployments/model/index.js';
+import type { Names } from '../references.js';
+import { defaultTarget } from './stack-restore.js';
+import { isPresent, REVISION_KIND, sortedRevisions, type StackRevision } from './stack-revision.js';
+
+/** How a client, such as swarmctl or the dashboard, reaches a manager. */
+export interface ControlAccess {
+  readonly control: RpcClient<typeof Control>;
+  readonly call: CallOptions;
+}
+
+/** A stack, put together from its services and revisions. */
+export interface Stack {
+  readonly name: string;
+  readonly services: readonly Service[];
+  readonly revisions: readonly StackRevision[];
+  /** Oldest first. */
+  readonly deployments: readonly Deployment[];
+  readonly names: Names;
+}
+
+export async function readStack(access: ControlAccess, name: string): Promise<Stack> {
+  const stack = (await readStacks(access)).find((each) => each.name === name);
+  if (stack === undefined) throw new SwarmError(Code.NOT_FOUND, `stack ${name} not found`);
+  return stack;
+}
+
+export async function readStacks({ control, call }: ControlAccess): Promise<readonly Stack[]> {
+  const [{ services }, { resources }, recorded, { secrets }, { configs }] = await Promise.all([
+    control.listServices({}, call),
+    control.listResources({ filters: { kind: REVISION_KIND } }, call),
+    control.listResources({ filters: { kind: DEPLOYMENT_KIND } }, call),
+    control.listSecrets({}, call),
+    control.listConfigs({}, call),
+  ]);
+  const objects = new Map([...secrets, ...configs].map((object) => [object.id, object]));
+  const names = { get: (_table: string, id: string) => objects.get(id) } as Names;
+  const byStack = Map.groupBy(services, ({ spec }) => stackOf(spec) ?? '');
+  byStack.delete('');
+  const deployments = Map.groupBy(deploymentsIn(recorded.resources), ({ stack }) => stack);
+  return [...byStack]
+    .map(([name, members]) => ({
+      name,
+      services: members,
+      revisions: sortedRevisions(resources, name),
+      deployments: deployments.get(name) ?? [],
+      names,
+    }))
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+export function noRevisions(name: string): SwarmError {
+  const label = 'com.swarmkit.stack.revisions="10"';
+  const text = `stack ${name} has no revisions: deploy it with swarmctl stack deploy, or give one of its services the label ${label}`;
+  return new SwarmError(Code.NOT_FOUND, text);
+}
+
+export function presentRevision({ revisions, names, services }: Stack): StackRevision | undefined {
+  return revisions.findLast((revision) => isPresent(names, revision, services));
+}
+
+/** The revision with this number, or else the newest good one before the present. @throws SwarmError without one. */
+export function rollbackTarget({ name, services, revisions, names }: Stack, number: number | undefined): StackRevision {
+  if (revisions.length === 0) throw noRevisions(name);
+  const target =
+    number === undefined
+      ? defaultTarget(names, revisions, services)
+      : revisions.find((revision) => revision.number === number);
+  if (target === undefined) {
+    const known = revisions.map((revision) => `${revision.number} (${revision.state})`).join(', ');
+    const what = number === undefined ? 'no earlier good revision' : `no revision ${number}`;
+    throw new SwarmError(Code.NOT_FOUND, `stack ${name} has ${what}: there are ${known}; choose one with --to`);
+  }
+  return target;
+}

@@ -1,0 +1,132 @@
+import { hash } from 'node:crypto';
+
+import {
+  create,
+  createdMs,
+  hasRolledItselfBack,
+  isComplete,
+  isJob,
+  isPaused,
+  isUpdating,
+  msFromTimestamp,
+  ServiceSpecSchema,
+  statusMs,
+  TaskState,
+  taskState,
+  UpdateStatus_UpdateState,
+  type Service,
+  type ServiceSpec,
+  type Task,
+  type TaskSpec,
+} from '../../../../api/index.js';
+import { by, type ReadTransaction } from '../../../../store/index.js';
+import { staysComplete } from '../../../start-order/model/index.js';
+
+/** How long every task of a revision must have run before it is good: six times SwarmKit's time to monitor an update. */
+export const STEADY_MS = 30_000;
+
+/** A task that fails later in its life says little about its spec. A single failure may be a reboot of its node. */
+const EARLY_MS = 120_000;
+const EARLY_AGAIN_MS = 600_000;
+
+/** A service has recovered when the next task has run this many times as long as the failed one. */
+const RECOVERY_FACTOR = 2;
+
+/** The start of the service's last update, if that has failed. It tells one failure from the next. */
+export function failedUpdateMs(service: Service): number | undefined {
+  const hasFailed = service.updateStatus?.state === UpdateStatus_UpdateState.PAUSED || hasRolledItselfBack(service);
+  return hasFailed ? msFromTimestamp(service.updateStatus?.startedAt) : undefined;
+}
+
+/** For how long the service has run as declared: -1 if it does not, infinity if it needs no tasks. */
+export function runningMs(tx: ReadTransaction, service: Service, nowMs: number): number {
+  if (isJob(service)) return Infinity;
+  if (isUpdating(service) || isPaused(service)) return -1;
+  const mode = service.spec?.mode;
+  const all = tx.find('task', by.service(service.id));
+  const tasks = all.filter(isWanted);
+  // Such as a migration that ends well and is not restarted.
+  const done = all.filter((task) => isComplete(task) && taskDigest(task.spec) === taskDigest(service.spec?.task));
+  const filled = new Set([...tasks, ...done].map(({ slot }) => slot));
+  if (mode?.case === 'replicated' && filled.size < Number(mode.value.replicas)) return -1;
+  if (tasks.some((task) => taskState(task) !== TaskState.RUNNING)) return -1;
+  return tasks.reduce((least, task) => Math.min(least, lifeMs(task, nowMs)), Infinity);
+}
+
+/**
+ * If the history shows that this spec of the service crashes: how long its tasks must run to prove otherwise.
+ * @param service may come from a revision.
+ */
+export function recoveryMs(tx: ReadTransaction, service: Service, nowMs: number): number | undefined {
+  const tasks = tx.find('task', by.service(service.id));
+  if (isJob(service) || !tasks.some((task) => taskState(task) === TaskState.FAILED)) return undefined;
+  const digest = taskDigest(service.spec?.task);
+  const slots = [...Map.groupBy(tasks, ({ slot, nodeId }) => (slot === 0n ? nodeId : slot)).values()];
+  // A global service keeps the history of nodes that it has left.
+  const counted = service.spec?.mode.case === 'global' ? slots.filter((slot) => slot.some(isWanted)) : slots;
+  const times = counted.flatMap((slot) => slotRecoveryMs(service, slot, digest, nowMs) ?? []);
+  const allowed = service.spec?.update?.maxFailureRatio ?? 0;
+  return Math.fround(times.length / counted.length) > allowed ? times.reduce((a, b) => Math.max(a, b), 0) : undefined;
+}
+
+function slotRecoveryMs(service: Service, slot: readonly Task[], digest: string, nowMs: number): number | undefined {
+  const tasks = slot.toSorted((a, b) => createdMs(a) - createdMs(b));
+  const hasSpec = (task: Task): boolean => taskDigest(task.spec) === digest;
+  const failures = tasks.filter((task, index) => hasFailedByItself(task, tasks[index + 1]) && hasSpec(task));
+  const failed = failures.at(-1);
+  const isRepeated = failures.filter((task) => lifeMs(task, nowMs) < EARLY_AGAIN_MS).length > 1;
+  if (failed === undefined || lifeMs(failed, nowMs) >= (isRepeated ? EARLY_AGAIN_MS : EARLY_MS)) return undefined;
+  const at = tasks.indexOf(failed);
+  const neededMs = Math.max(STEADY_MS, RECOVERY_FACTOR * lifeMs(failed, nowMs));
+  const isProof = (task: Task): boolean => staysComplete(service, task) || lifeMs(task, nowMs) >= neededMs;
+  return tasks.slice(at + 1).some((task) => hasSpec(task) && isProof(task)) ? undefined : neededMs;
+}
+
+/** A task that fails after it was replaced had been told to stop, or had lost its node. */
+function hasFailedByItself(task: Task, next: Task | undefined): boolean {
+  if (taskState(task) !== TaskState.FAILED || task.desiredState === TaskState.REMOVE) return false;
+  return next === undefined || createdMs(next) >= statusMs(task);
+}
+
+/** A task that has ended no longer tells when it began to run, so its creation counts. */
+function lifeMs(task: Task, nowMs: number): number {
+  const state = taskState(task);
+  if (state < TaskState.RUNNING) return 0;
+  // If the clock was set back, nothing may wait for it to catch up.
+  return Math.abs(state === TaskState.RUNNING ? nowMs - statusMs(task) : endedMs(task) - createdMs(task));
+}
+
+/** A report may wait long for a leader, so the node's own time counts if it is plausible. */
+function endedMs(task: Task): number {
+  const ownMs = msFromTimestamp(task.status?.timestamp);
+  return ownMs >= createdMs(task) ? Math.min(ownMs, statusMs(task)) : statusMs(task);
+}
+
+function isWanted({ desiredState }: Task): boolean {
+  return desiredState <= TaskState.RUNNING;
+}
+
+const TASK_DIGESTS = new WeakMap<TaskSpec, string>();
+
+/** Identifies what a task runs, wherever it does. */
+export function taskDigest(task: TaskSpec | undefined): string {
+  if (task === undefined) return '';
+  const digest =
+    TASK_DIGESTS.get(task) ??
+    specDigest({ ...create(ServiceSpecSchema), task: { ...task, placement: undefined, forceUpdate: 0n } });
+  TASK_DIGESTS.set(task, digest);
+  return digest;
+}
+
+/** Fields that change while the spec means the same, and the name that every message has. */
+const NOT_IN_DIGEST: ReadonlySet<string> = new Set(['secretName', 'configName', 'pullOptions', '$typeName']);
+
+export function specDigest(spec: ServiceSpec): string {
+  const text = JSON.stringify(spec, (key, value: unknown) => {
+    if (NOT_IN_DIGEST.has(key)) return undefined;
+    if (typeof value === 'bigint') return String(value);
+    if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+    return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));
+  });
+  return hash('sha256', text, 'base64url').slice(0, 12);
+}

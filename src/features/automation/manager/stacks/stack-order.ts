@@ -1,0 +1,37 @@
+import type { Service, ServiceSpec } from '../../../../api/index.js';
+import { sameProgram } from '../../../../specs/task-dirty.js';
+import { by, type ReadTransaction } from '../../../../store/index.js';
+import { afterNames, isCleared } from '../../../start-order/model/index.js';
+import { madeByItself, type AutomaticCause } from '../../model/index.js';
+import { withDataOf } from '../payloads/payload-fallback.js';
+
+/** Ends the reason if the service has to wait all the same. A leader of 0.9.0 goes by these words. */
+const NOT_EXEMPT = '; the start order applies';
+
+interface Rollback {
+  readonly reason: string;
+  readonly target: { readonly hasRun: boolean };
+}
+
+export function isWaiting(tx: ReadTransaction, service: Service): boolean {
+  return !isCleared(service, () => tx.find('task', by.service(service.id)));
+}
+
+/** A rollback exempts a service from its start order. That must not start code that has never run. */
+export function causeFor(
+  tx: ReadTransaction,
+  now: Service,
+  spec: ServiceSpec,
+  { reason, target }: Rollback,
+): AutomaticCause {
+  if (afterNames(spec).length === 0) return { kind: 'rollback', isExempt: true, reason };
+  const keepsCode = isWaiting(tx, now) && sameProgram(withDataOf(tx, now.spec as ServiceSpec, spec).task, spec.task);
+  const isExempt = target.hasRun && !keepsCode;
+  return { kind: 'rollback', isExempt, reason: isExempt ? reason : reason + NOT_EXEMPT };
+}
+
+/** The same for a service that the rollback creates. */
+export function withCause(service: Service, { reason, target }: Rollback): Service {
+  const isExempt = afterNames(service.spec).length > 0 && target.hasRun;
+  return isExempt ? madeByItself(service, { kind: 'rollback', isExempt, reason }) : service;
+}

@@ -1,0 +1,138 @@
+import {
+  hasRolledItselfBack,
+  isPaused,
+  PortConfig_PublishMode,
+  type Service,
+  type ServiceSpec,
+} from '../../../../api/index.js';
+import type { ReadTransaction } from '../../../../store/index.js';
+import { publishedPorts } from '../../../ports/model/index.js';
+import { withDataOf, withDueData } from '../payloads/payload-fallback.js';
+import { isCrashing } from './stack-deployments.js';
+import { recoveryMs, runningMs, STEADY_MS } from './stack-health.js';
+import type { Member, StackRecord } from './stack-record.js';
+import { planRestore, type RestorePlan } from './stack-restore.js';
+import {
+  asRemembered,
+  isSameService,
+  nameOf,
+  servicesIn,
+  type RevisionMark,
+  type StackRevision,
+} from './stack-revision.js';
+
+/** A stack at one moment. Its record is up to date. */
+export interface StackView {
+  readonly tx: ReadTransaction;
+  readonly services: readonly Service[];
+  readonly revisions: readonly StackRevision[];
+  /** The newest revision, if the services are as in it. */
+  readonly present: StackRevision | undefined;
+  readonly record: StackRecord;
+  readonly nowMs: number;
+}
+
+/** What to do about a failed update. */
+export type Remedy =
+  | { readonly kind: 'wait' | 'none' }
+  | { readonly kind: 'refuse'; readonly why: string }
+  | { readonly kind: 'go-back'; readonly target: StackRevision; readonly plan: RestorePlan };
+
+export function remedyFor(view: StackView, failed: Member): Remedy {
+  const { tx, record, nowMs } = view;
+  const { number, by } = failed.changedIn;
+  const names = new Set(record.members.filter(({ changedIn }) => changedIn.number === number).map(({ name }) => name));
+  const services = view.services.filter((each) => names.has(nameOf(each)));
+  const service = services.find((each) => nameOf(each) === failed.name);
+  if (service?.spec === undefined) return { kind: 'none' };
+  if (by === 'rollback') return { kind: 'refuse', why: 'that update was a rollback of the stack already' };
+  // Somebody has chosen a revision since.
+  if (view.present?.from !== undefined && record.last.by === 'rollback') return { kind: 'none' };
+  if (withDueData(tx, service.spec) !== service.spec) return { kind: 'wait' };
+  if (services.length === names.size && services.every((each) => hasRolledItselfBack(each) && !isBroken(view, each))) {
+    return { kind: services.every((each) => runningMs(tx, each, nowMs) >= STEADY_MS) ? 'none' : 'wait' };
+  }
+  for (const target of candidates(view.revisions)) {
+    const plan = partOf(view, target, names, by === 'data');
+    // A service that is back already may only crash because another one is broken.
+    const mendsCause = plan.changed.some(({ now }) => isBroken(view, now));
+    const changed = new Set([...plan.changed.map(({ now }) => now), ...plan.created].map(nameOf));
+    const restored = servicesIn(target).filter((each) => (mendsCause ? changed : names).has(nameOf(each)));
+    // The task history also knows of crashes while an earlier release led.
+    if (restored.some((each) => isCrashing(record, each) || recoveryMs(tx, each, nowMs) !== undefined)) continue;
+    if (isBroken(view, service) && !mendsCause) break;
+    return changed.size === 0 ? { kind: 'none' } : { kind: 'go-back', target, plan };
+  }
+  return { kind: 'refuse', why: 'no earlier revision with that service has stayed healthy' };
+}
+
+/** Good revisions, newest first, without those that a rollback has left behind. */
+function candidates(revisions: readonly StackRevision[]): readonly StackRevision[] {
+  const isLeft = ({ number }: StackRevision): boolean =>
+    revisions.some((later) => later.number > number && (later.from ?? Infinity) < number);
+  return revisions.filter((revision) => revision.state === 'good' && !isLeft(revision)).reverse();
+}
+
+/** The part of a rollback that concerns these services, or only their secrets and configs. */
+function partOf(
+  { tx, services }: StackView,
+  target: StackRevision,
+  names: ReadonlySet<string>,
+  isData: boolean,
+): RestorePlan {
+  const { changed, created, kept } = planRestore(tx, target, services);
+  const onlyData = (earlier: Service, now: Service): Service => ({
+    ...earlier,
+    spec: withDataOf(tx, now.spec as ServiceSpec, earlier.spec),
+  });
+  return {
+    changed: changed
+      .filter(({ now }) => names.has(nameOf(now)))
+      .map(({ earlier, now }) => ({ earlier: isData ? asRemembered(tx, onlyData(earlier, now)) : earlier, now }))
+      .filter(({ earlier, now }) => !isSameService(tx, earlier, now)),
+    created: created.filter((service) => names.has(nameOf(service))),
+    kept,
+  };
+}
+
+/** Whether a rollback changes nothing but secrets and configs. */
+export function isOnlyData(tx: ReadTransaction, { changed, created }: RestorePlan): boolean {
+  const isSameOtherwise = ({ earlier, now }: RestorePlan['changed'][number]): boolean =>
+    isSameService(tx, earlier, { ...now, spec: withDataOf(tx, now.spec as ServiceSpec, earlier.spec) });
+  return created.length === 0 && changed.every(isSameOtherwise);
+}
+
+/** The mark that the present revision deserves; undefined if it keeps the one it has. */
+export function markFor(view: StackView): RevisionMark | undefined {
+  const { tx, services, record, present, nowMs } = view;
+  if (services.some((service) => isBroken(view, service)) || shareAPort(services)) return 'failed';
+  // Tasks that are missing without a crash have lost their node, which is not the revision's fault.
+  if (present?.state === 'good' || record.members.some(isOpen)) return undefined;
+  const leastMs = Math.min(...services.map((service) => runningMs(tx, service, nowMs)));
+  if (leastMs < 0) return undefined;
+  return leastMs >= STEADY_MS && !services.some((service) => hasLostAllNodes(view, service)) ? 'good' : 'ran';
+}
+
+/** Whether an update of the service has failed, and nothing was decided about it yet. */
+export function isOpen({ failure }: Member): boolean {
+  return failure?.isHandled === false;
+}
+
+function isBroken({ record }: StackView, service: Service): boolean {
+  return isPaused(service) || isCrashing(record, service);
+}
+
+/** A service may roll itself back to a port that another one has taken. No rollback could restore that state. */
+function shareAPort(services: readonly Service[]): boolean {
+  const keys = services.flatMap(({ spec }) => (spec ? [...publishedPorts(spec, PortConfig_PublishMode.INGRESS)] : []));
+  return new Set(keys).size < keys.length;
+}
+
+/** A global service that was changed and now fits no node has no task that could show the mistake. */
+function hasLostAllNodes({ tx, revisions, nowMs }: StackView, service: Service): boolean {
+  if (service.spec?.mode.case !== 'global' || runningMs(tx, service, nowMs) !== Infinity) return false;
+  const good = revisions.findLast(({ state }) => state === 'good');
+  const earlier = good && servicesIn(good).find((each) => nameOf(each) === nameOf(service));
+  const constraints = ({ spec }: Service): string => spec?.task?.placement?.constraints.join() ?? '';
+  return earlier !== undefined && constraints(earlier) !== constraints(service);
+}

@@ -1,0 +1,64 @@
+import { stackOf, type Service, type ServiceSpec } from '../../../../api/index.js';
+import { Code, SwarmError } from '../../../../base/index.js';
+import type { WriteTransaction } from '../../../../store/index.js';
+import { servicesOfStack } from '../../../deployments/model/index.js';
+import { STACK_ROLLBACK_REASON } from '../../../start-order/model/index.js';
+import { withLabels, STACK_ROLLBACK_LABEL } from '../../model/index.js';
+import { wrongLabel } from '../labels.js';
+import { defaultTarget, restoreStack, type Restore, type RestoreDeps } from './stack-restore.js';
+import { revisionsOf, type StackRevision } from './stack-revision.js';
+
+const PREVIOUS = 'previous';
+
+/** The spec of a stack's service as stored: without requests for a rollback. */
+export function withoutRollback(spec: ServiceSpec): ServiceSpec {
+  const wish = spec.annotations?.labels[STACK_ROLLBACK_LABEL];
+  return wish === undefined ? spec : withLabels(spec, { [STACK_ROLLBACK_LABEL]: undefined });
+}
+
+/** Rolls the stack back if the request asks for it. */
+export function goBackIfWanted(
+  tx: WriteTransaction,
+  requested: ServiceSpec | undefined,
+  before: Service | undefined,
+  deps: RestoreDeps,
+): void {
+  const wish = requested?.annotations?.labels[STACK_ROLLBACK_LABEL];
+  const stack = stackOf(requested);
+  // A manager that does not know the label has stored it. It is then in every request and means nothing.
+  if (wish === undefined || wish === before?.spec?.annotations?.labels[STACK_ROLLBACK_LABEL]) return;
+  if (stack === undefined) return;
+  if (wish !== PREVIOUS && !/^[1-9]\d{0,8}$/.test(wish)) {
+    throw wrongLabel(STACK_ROLLBACK_LABEL, wish, `must be the number of a revision, or ${PREVIOUS}`);
+  }
+  goBack(tx, { stack, wish, before }, deps);
+}
+
+/** @param wish the number of a revision, or `previous`. */
+export function goBack(
+  tx: WriteTransaction,
+  { stack, wish, ...rest }: Pick<Restore, 'stack' | 'before' | 'makeRoom'> & { readonly wish: string },
+  deps: RestoreDeps,
+): StackRevision {
+  const revisions = revisionsOf(tx, stack);
+  const target =
+    wish === PREVIOUS
+      ? defaultTarget(tx, revisions, servicesOfStack(tx, stack))
+      : revisions.find(({ number }) => number === Number(wish));
+  if (target === undefined) {
+    const problem = wish === PREVIOUS ? 'there is no earlier good revision' : 'there is no such revision';
+    throw new SwarmError(
+      Code.NOT_FOUND,
+      `label ${STACK_ROLLBACK_LABEL}=${wish}: ${problem}; ${listed(stack, revisions)}`,
+    );
+  }
+  const reason = `somebody took stack ${stack} ${STACK_ROLLBACK_REASON} ${target.number}`;
+  restoreStack(tx, { stack, target, reason, ...rest }, deps);
+  return target;
+}
+
+function listed(stack: string, revisions: readonly StackRevision[]): string {
+  if (revisions.length === 0)
+    return `stack ${stack} has none: one of its services needs com.swarmkit.stack.revisions="10"`;
+  return `stack ${stack} has ${revisions.map(({ number, state }) => `${number} (${state})`).join(', ')}`;
+}

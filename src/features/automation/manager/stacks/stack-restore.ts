@@ -1,0 +1,244 @@
+import {
+  create,
+  isJob,
+  ServiceSchema,
+  VersionSchema,
+  type ContainerSpec_PullOptions,
+  type Deployment,
+  type Service,
+  type ServiceSpec,
+} from '../../../../api/index.js';
+import { Code, newId, SwarmError, type Random } from '../../../../base/index.js';
+import { by, TRANSACTION_CHANGES_MAX, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
+import { areTwins, DATA_KIND, dataRecordIn } from '../../../data/model/index.js';
+import { servicesOfStack } from '../../../deployments/model/index.js';
+import { keepingWayBack } from '../../../start-order/model/index.js';
+import { changedByItself, withLabels } from '../../model/index.js';
+import { REQUEST_LABELS } from '../labels.js';
+import { asFallback } from '../payloads/payload-fallback.js';
+import { referencedIds, withPresentNames, type Names } from '../references.js';
+import { failedUpdateMs } from './stack-health.js';
+import { causeFor, withCause } from './stack-order.js';
+import {
+  isPresent,
+  isSameService,
+  markRevision,
+  nameOf,
+  recordRevision,
+  revisionsOf,
+  servicesIn,
+  type StackRevision,
+} from './stack-revision.js';
+
+/** Number of changes in a transaction besides services: the old and the new revision, and their kind or the stack's record. */
+const OTHER_CHANGES = 3;
+
+/** What a rollback needs from the Control service and from the rules for single services. */
+export interface RestoreDeps {
+  readonly random: Random;
+  /** Rejects a spec if its networks, ports, secrets or configs are gone or taken. */
+  readonly check: (tx: ReadTransaction, spec: ServiceSpec, serviceId: string) => void;
+  /** Adds what managers write into a spec. */
+  readonly prepare: (spec: ServiceSpec, old: Service | undefined) => ServiceSpec;
+}
+
+/** What a rollback to a revision changes. */
+export interface RestorePlan {
+  readonly changed: readonly { readonly earlier: Service; readonly now: Service }[];
+  readonly created: readonly Service[];
+  /** Services that are not in the revision. They are kept. */
+  readonly kept: readonly Service[];
+}
+
+/** Compares a revision with the current services. Jobs are left unchanged, because a changed job would run again. */
+export function planRestore(tx: Names, revision: StackRevision, services: readonly Service[]): RestorePlan {
+  const now = new Map(services.map((service) => [nameOf(service), service]));
+  const wanted = servicesIn(revision).filter((service) => !isJob(service));
+  const names = new Set(servicesIn(revision).map(nameOf));
+  return {
+    changed: wanted.flatMap((service) => {
+      const present = now.get(nameOf(service));
+      return present === undefined || isSameService(tx, service, present) ? [] : [{ earlier: service, now: present }];
+    }),
+    created: wanted.filter((service) => !now.has(nameOf(service))),
+    kept: services.filter((service) => !names.has(nameOf(service))),
+  };
+}
+
+/** The revision to which a stack is rolled back by default: the newest one that ran before the current one. */
+export function defaultTarget(
+  tx: Names,
+  revisions: readonly StackRevision[],
+  services: readonly Service[],
+): StackRevision | undefined {
+  const newest = revisions.at(-1);
+  let before = newest === undefined || !isPresent(tx, newest, services) ? Infinity : newest.number;
+  // After a rollback from 5 to 3, the next rollback leads to 2.
+  for (let at = newest; at !== undefined && at.number === before && at.from !== undefined; ) {
+    const { from } = at;
+    before = from;
+    at = revisions.find(({ number }) => number === from);
+  }
+  return revisions.findLast(
+    (revision) => revision.number < before && revision.hasRun && !isPresent(tx, revision, services),
+  );
+}
+
+/** What a rollback needs to undo the last deployment. A service that stayed could hold a port or a volume of the old one. */
+export function wayBackOf(
+  tx: Names,
+  revisions: readonly StackRevision[],
+  services: readonly Service[],
+): Pick<Deployment, 'wayBack' | 'wayBackPrunes'> {
+  const target = defaultTarget(tx, revisions, services);
+  const kept = target === undefined ? [] : planRestore(tx, target, services).kept;
+  return { wayBack: target?.number ?? 0, wayBackPrunes: kept.some((service) => !isJob(service)) };
+}
+
+/** A rollback takes one transaction. With more services, that has no room for the record of a deployment. */
+const RECORDED_SERVICES_MAX = 180;
+
+export function isTooLargeToRecord({ changed, created, kept }: RestorePlan): boolean {
+  return changed.length + created.length + kept.length > RECORDED_SERVICES_MAX;
+}
+
+/** A refusal that trying again does not change. */
+export class CannotGoBack extends SwarmError {
+  constructor(message: string) {
+    super(Code.FAILED_PRECONDITION, message);
+  }
+}
+
+export interface Restore {
+  readonly stack: string;
+  readonly target: StackRevision;
+  readonly reason: string;
+  /** The service whose update asks for this, as it was before that update. */
+  readonly before?: Service | undefined;
+  /** What takes a failed deployment back. Without it, the whole stack goes back. */
+  readonly failure?: RestorePlan;
+  /** Removes services, before those of the revision need their ports and volumes. */
+  readonly makeRoom?: ((target: StackRevision) => void) | undefined;
+}
+
+/** Rolls a stack back in one transaction. @throws CannotGoBack if it cannot be restored completely. */
+export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: RestoreDeps): void {
+  const { stack, target, before, failure } = wanted;
+  const services = servicesOfStack(tx, stack);
+  const { changed, created } = failure ?? planRestore(tx, target, services);
+  if (changed.length + created.length + OTHER_CHANGES > TRANSACTION_CHANGES_MAX) {
+    const most = TRANSACTION_CHANGES_MAX - OTHER_CHANGES;
+    throw impossible(stack, target, `${changed.length + created.length} services would change, and ${most} may`);
+  }
+  const newest = revisionsOf(tx, stack).at(-1);
+  if (newest === undefined || !isPresent(tx, newest, services)) {
+    recordRevision(tx, deps.random, { stack, services, state: failure === undefined ? 'new' : 'failed' });
+  } else if (failure !== undefined) markRevision(tx, newest, 'failed');
+  wanted.makeRoom?.(target);
+  const specOf = ({ spec }: Service, now?: Service): ServiceSpec =>
+    failure === undefined
+      ? withPresentNames(tx, spec as ServiceSpec)
+      : asFallback(tx, spec as ServiceSpec, now?.spec, {
+          innocent: referencedIds(now?.previousSpec ?? now?.spec),
+          isCause: now !== undefined && failedUpdateMs(now) !== undefined,
+        });
+  for (const { earlier, now } of changed) {
+    if (earlier.spec?.mode.case !== now.spec?.mode.case) {
+      throw impossible(stack, target, `service ${nameOf(now)} has another mode now: remove it first`);
+    }
+    const prepared = deps.prepare(withCredentials(specOf(earlier, now), now), now);
+    const spec = withStoredRequests(prepared, now);
+    // An object that is written twice in a transaction already has its new version, which the next change uses for its
+    // own spec. Two specs with the same version would count as one.
+    const old = before?.id === now.id ? before : now;
+    const next = changedByItself(
+      old,
+      spec,
+      causeFor(tx, old, spec, wanted),
+      old.spec && asFallback(tx, old.spec, spec),
+    );
+    const restored = keepingWayBack(old, next, () => tx.find('task', by.service(old.id)));
+    tx.update('service', now.meta === undefined ? restored : { ...restored, meta: now.meta });
+  }
+  const made = created.map((earlier) => {
+    if (tx.find('service', by.name(nameOf(earlier))).length > 0) {
+      throw impossible(stack, target, `service ${nameOf(earlier)} belongs to something else now`);
+    }
+    const spec = deps.prepare(specOf(earlier), undefined);
+    const service = create(ServiceSchema, { id: newId(deps.random), spec, specVersion: create(VersionSchema) });
+    tx.create('service', withCause(service, wanted));
+    return service;
+  });
+  // Services may have exchanged their ports, so all of them must exist before any is checked.
+  for (const { id } of [...changed.map(({ now }) => now), ...made]) checkRestored(tx, id, { stack, target }, deps);
+  const after = servicesOfStack(tx, stack);
+  checkNoTwins(tx, made, after, wanted);
+  const left = failure && planRestore(tx, target, after);
+  const isWhole = left === undefined || left.changed.length + left.created.length === 0;
+  recordRevision(tx, deps.random, { stack, services: after, ...(isWhole && { from: target.number }) });
+}
+
+function checkRestored(
+  tx: ReadTransaction,
+  id: string,
+  { stack, target }: { readonly stack: string; readonly target: StackRevision },
+  { check }: RestoreDeps,
+): void {
+  const service = tx.get('service', id);
+  if (service?.spec === undefined) return;
+  try {
+    check(tx, service.spec, id);
+  } catch (error) {
+    const text = error instanceof Error ? error.message : String(error);
+    throw impossible(stack, target, `service ${nameOf(service)}: ${text}`);
+  }
+}
+
+/** A database that comes back under its old name must not write beside the one with the new name. */
+function checkNoTwins(
+  tx: ReadTransaction,
+  made: readonly Service[],
+  services: readonly Service[],
+  { stack, target }: Restore,
+): void {
+  if (made.length === 0) return;
+  const names = new Set(servicesIn(target).map(nameOf));
+  const kept = services.filter((service) => !names.has(nameOf(service)));
+  for (const { volume } of tx.find('resource', by.resourceKind(DATA_KIND)).map(dataRecordIn)) {
+    for (const service of made) {
+      const twin = kept.find((other) => areTwins(service, other, volume));
+      if (twin === undefined) continue;
+      const remedy = `swarmctl stack rollback ${stack} --to ${target.number} --prune removes ${nameOf(twin)} first`;
+      throw impossible(
+        stack,
+        target,
+        `${nameOf(service)} would write to volume ${volume} beside ${nameOf(twin)}: ${remedy}`,
+      );
+    }
+  }
+}
+
+function impossible(stack: string, { number }: StackRevision, why: string): SwarmError {
+  return new CannotGoBack(`stack ${stack} cannot go back to revision ${number}: ${why}`);
+}
+
+/** Revisions contain no registry credentials, so the current ones are kept. */
+function withCredentials(spec: ServiceSpec, now: Service): ServiceSpec {
+  const pullOptions = credentialsOf(now);
+  if (pullOptions === undefined || spec.task?.runtime.case !== 'container') return spec;
+  const value = { ...spec.task.runtime.value, pullOptions };
+  return { ...spec, task: { ...spec.task, runtime: { case: 'container', value } } };
+}
+
+/**
+ * Somebody who has read the service may still update it after this change. Labels that they have read must not become
+ * requests then.
+ */
+function withStoredRequests(spec: ServiceSpec, now: Service): ServiceSpec {
+  const labels = now.spec?.annotations?.labels ?? {};
+  return withLabels(spec, Object.fromEntries(REQUEST_LABELS.map((label) => [label, labels[label]])));
+}
+
+function credentialsOf({ spec }: Service): ContainerSpec_PullOptions | undefined {
+  return spec?.task?.runtime.case === 'container' ? spec.task.runtime.value.pullOptions : undefined;
+}

@@ -1,0 +1,205 @@
+import { deflateRawSync, inflateRawSync } from 'node:zlib';
+
+import { equals } from '@bufbuild/protobuf';
+
+import {
+  create,
+  fromBinary,
+  NAMESPACE_LABEL,
+  toBinary,
+  AnnotationsSchema,
+  ResourceSchema,
+  ServiceSchema,
+  ServiceSpecSchema,
+  StoreSnapshotSchema,
+  type Resource,
+  type Service,
+  type ServiceSpec,
+} from '../../../../api/index.js';
+import { newId, type Random } from '../../../../base/index.js';
+import { by, declareKind, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
+import { unpinned } from '../../../data/model/index.js';
+import {
+  asByPerson,
+  withLabels,
+  CRON_SINCE_LABEL,
+  FALLBACK_LABEL,
+  STACK_FROM_LABEL,
+  STACK_NUMBER_LABEL,
+  STACK_STATE_LABEL,
+  STACK_UNPROVEN_LABEL,
+} from '../../model/index.js';
+import { REQUEST_LABELS } from '../labels.js';
+import { withPresentNames, type Names } from '../references.js';
+
+/** Kind of the resources that hold revisions. Stock managers replicate them, too. */
+export const REVISION_KIND = 'com.swarmkit.stack.revision';
+
+/** Maximum size of all revisions of one stack: they are part of snapshots, and every manager keeps them in memory. */
+export const REVISIONS_BYTES_MAX = 256 * 2 ** 10;
+
+/** Maximum unpacked size of a revision. A larger one is damaged, because no stack can be that large. */
+const UNPACKED_BYTES_MAX = 64 * 2 ** 20;
+
+/** `new` until every service has run steadily. Only the state of the present revision changes. */
+export type RevisionState = 'new' | 'good' | 'failed';
+
+export type RevisionMark = 'ran' | 'good' | 'failed';
+
+/** All services of a stack at one point in time. */
+export interface StackRevision {
+  readonly resource: Resource;
+  readonly number: number;
+  readonly state: RevisionState;
+  /** Whether all of it has run, however briefly, and it has not failed. */
+  readonly hasRun: boolean;
+  /** The revision to which the stack was rolled back, if this is the result of a rollback. */
+  readonly from: number | undefined;
+  readonly bytes: number;
+}
+
+/** The existing revisions of a stack, oldest first. */
+export function revisionsOf(tx: ReadTransaction, stack: string): readonly StackRevision[] {
+  return sortedRevisions(tx.find('resource', by.resourceKind(REVISION_KIND)), stack);
+}
+
+/** The same from a list of resources. */
+export function sortedRevisions(resources: readonly Resource[], stack: string): readonly StackRevision[] {
+  return resources
+    .filter(({ kind, annotations }) => kind === REVISION_KIND && annotations?.labels[NAMESPACE_LABEL] === stack)
+    .map(revisionFrom)
+    .filter(({ number }) => Number.isSafeInteger(number) && number > 0)
+    .sort((a, b) => a.number - b.number);
+}
+
+function revisionFrom(resource: Resource): StackRevision {
+  const labels = resource.annotations?.labels ?? {};
+  const state = labels[STACK_STATE_LABEL];
+  const from = labels[STACK_FROM_LABEL];
+  return {
+    resource,
+    number: Number(labels[STACK_NUMBER_LABEL] ?? 0),
+    state: (state === 'good' && labels[STACK_UNPROVEN_LABEL] === undefined) || state === 'failed' ? state : 'new',
+    hasRun: state === 'good',
+    from: from === undefined ? undefined : Number(from),
+    bytes: resource.payload?.value.length ?? 0,
+  };
+}
+
+/** Cache of unpacked revisions: the payload of a resource never changes. */
+const UNPACKED = new WeakMap<Uint8Array, readonly Service[]>();
+
+/** The services of a revision, by name. Each has only its spec, its version and the status of its update. */
+export function servicesIn({ resource }: Pick<StackRevision, 'resource'>): readonly Service[] {
+  const packed = resource.payload?.value ?? new Uint8Array();
+  const known = UNPACKED.get(packed);
+  if (known !== undefined) return known;
+  const services = unpacked(packed);
+  UNPACKED.set(packed, services);
+  return services;
+}
+
+/** The services in all revisions of all stacks. */
+export function rememberedServices(tx: ReadTransaction): readonly Service[] {
+  return tx.find('resource', by.resourceKind(REVISION_KIND)).flatMap((resource) => servicesIn({ resource }));
+}
+
+/** Users may create resources of any kind, so the payload may be something else. */
+function unpacked(packed: Uint8Array): readonly Service[] {
+  try {
+    const bytes = inflateRawSync(packed, { maxOutputLength: UNPACKED_BYTES_MAX });
+    return fromBinary(StoreSnapshotSchema, bytes).services;
+  } catch {
+    return [];
+  }
+}
+
+/** Labels that say nothing about the service: notes of managers, and requests that a manager without support for them has stored. */
+const NOT_REMEMBERED = Object.fromEntries(
+  [CRON_SINCE_LABEL, FALLBACK_LABEL, ...REQUEST_LABELS].map((label) => [label, undefined]),
+);
+
+/** The service as a revision stores it, without registry credentials: they expire, and are confidential. */
+export function asRemembered(tx: Names, service: Service): Service {
+  const spec = withoutCredentials(unpinned(service.spec ?? create(ServiceSpecSchema)));
+  const remembered = withPresentNames(tx, withLabels(asByPerson(spec), NOT_REMEMBERED));
+  return {
+    ...create(ServiceSchema, { id: service.id }),
+    spec: remembered,
+    ...(service.updateStatus === undefined ? {} : { updateStatus: service.updateStatus }),
+  };
+}
+
+function withoutCredentials(spec: ServiceSpec): ServiceSpec {
+  if (spec.task?.runtime.case !== 'container') return spec;
+  const { pullOptions: _, ...container } = spec.task.runtime.value;
+  return { ...spec, task: { ...spec.task, runtime: { case: 'container', value: container } } };
+}
+
+/** Whether the stack is currently as in the revision. */
+export function isPresent(tx: Names, revision: StackRevision, services: readonly Service[]): boolean {
+  const then = servicesIn(revision);
+  if (then.length !== services.length) return false;
+  const now = new Map(services.map((service) => [nameOf(service), service]));
+  return then.every((service) => {
+    const present = now.get(nameOf(service));
+    return present !== undefined && isSameService(tx, service, present);
+  });
+}
+
+/** Whether a remembered service equals a current one. Names of old data may have changed in between. */
+export function isSameService(tx: Names, then: Service, now: Service): boolean {
+  const [left, right] = [then.spec, asRemembered(tx, now).spec];
+  return left !== undefined && right !== undefined && equals(ServiceSpecSchema, withPresentNames(tx, left), right);
+}
+
+/** Stores the current state of the stack as its newest revision, unless that alone would be too large. */
+export function recordRevision(
+  tx: WriteTransaction,
+  random: Random,
+  wanted: {
+    readonly stack: string;
+    readonly services: readonly Service[];
+    readonly state?: RevisionState;
+    readonly from?: number;
+  },
+): StackRevision {
+  const { stack, services, state = 'new', from } = wanted;
+  declareKind(tx, random, REVISION_KIND, 'Earlier states of stacks, for swarmctl stack');
+  const number = (revisionsOf(tx, stack).at(-1)?.number ?? 0) + 1;
+  const remembered = services
+    .map((service) => asRemembered(tx, service))
+    .sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
+  const value = deflateRawSync(toBinary(StoreSnapshotSchema, { ...create(StoreSnapshotSchema), services: remembered }));
+  const resource = create(ResourceSchema, {
+    id: newId(random),
+    kind: REVISION_KIND,
+    annotations: {
+      name: `${REVISION_KIND}/${stack}/${number}`,
+      labels: {
+        [NAMESPACE_LABEL]: stack,
+        [STACK_NUMBER_LABEL]: String(number),
+        [STACK_STATE_LABEL]: state,
+        ...(from === undefined ? {} : { [STACK_FROM_LABEL]: String(from) }),
+      },
+    },
+    payload: { typeUrl: 'docker.swarmkit.v1.StoreSnapshot+deflate', value: new Uint8Array(value) },
+  });
+  if (value.length <= REVISIONS_BYTES_MAX) tx.create('resource', resource);
+  return revisionFrom(tx.get('resource', resource.id) ?? resource);
+}
+
+export function markRevision(tx: WriteTransaction, { resource }: StackRevision, mark: RevisionMark): void {
+  const annotations = resource.annotations ?? create(AnnotationsSchema);
+  const { [STACK_UNPROVEN_LABEL]: unproven, ...labels } = annotations.labels;
+  // Stored as `good`, so that earlier releases can choose the revision.
+  labels[STACK_STATE_LABEL] = mark === 'ran' ? 'good' : mark;
+  if (mark === 'ran') labels[STACK_UNPROVEN_LABEL] = 'true';
+  if (labels[STACK_STATE_LABEL] === annotations.labels[STACK_STATE_LABEL] && labels[STACK_UNPROVEN_LABEL] === unproven)
+    return;
+  tx.update('resource', { ...resource, annotations: { ...annotations, labels } });
+}
+
+export function nameOf({ spec }: Service): string {
+  return spec?.annotations?.name ?? '';
+}

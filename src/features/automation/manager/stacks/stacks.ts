@@ -1,0 +1,183 @@
+import { Deployment_Origin, Deployment_State, stackOf, TaskState, taskState } from '../../../../api/index.js';
+import { errorText, type Component, type Pace } from '../../../../base/index.js';
+import {
+  by,
+  isTooLarge,
+  runReconciler,
+  type ObjectEvent,
+  type ReadTransaction,
+  type Reconciler,
+  type TableName,
+} from '../../../../store/index.js';
+import {
+  cameWhole,
+  DEPLOYMENT_KIND,
+  deploymentIn,
+  deploymentsOf,
+  isFinished,
+  Quiet,
+  QUIET_MS,
+  removeDeployment,
+  servicesOfStack,
+} from '../../../deployments/model/index.js';
+import { isHeld } from '../../model/index.js';
+import type { Acts, AutomationDeps } from '../acts.js';
+import { hasOwnLabels } from '../labels.js';
+import { recordResource, STACK_RECORD_KIND } from './stack-record.js';
+import { CannotGoBack, type RestoreDeps } from './stack-restore.js';
+import { REVISION_KIND, revisionsOf } from './stack-revision.js';
+import { DEPLOYED_SETTINGS, stackSettings } from './stack-settings.js';
+import { giveUp, judge, note, remember, takeBack, type Look } from './stack-steps.js';
+
+/** How often to look at the tasks of a stack that is not good. Less often in a large swarm, where looks cost more. */
+const LOOK_MS = 5_000;
+const LOOK_MS_PER_TASK = 0.5;
+const LOOK_MS_MAX = 60_000;
+
+/** Failed tasks are looked at together, as thousands may fail at a time. */
+const CRASH_LOOK_MS = 1_000;
+
+/** Records revisions of stacks, determines which ones are good, and takes failed deployments back. */
+export class StackRevisions implements Component {
+  constructor(
+    private readonly deps: AutomationDeps & RestoreDeps,
+    private readonly acts: Acts,
+  ) {}
+
+  run(signal: AbortSignal): Promise<void> {
+    return runReconciler((tx) => new StackWork(this.deps, this.acts, tx), this.deps, signal);
+  }
+}
+
+class StackWork implements Reconciler {
+  readonly tables: readonly TableName[] = ['service', 'task', 'secret', 'config', 'cluster', 'resource'];
+  /** When to look at each stack that has or wants revisions. Infinity: when something happens to it. */
+  readonly #dueMs = new Map<string, number>();
+  readonly #quiet: Quiet;
+
+  constructor(
+    private readonly deps: AutomationDeps & RestoreDeps,
+    private readonly acts: Acts,
+    tx: ReadTransaction,
+  ) {
+    this.#quiet = new Quiet(deps.clock.monotonicMs(), QUIET_MS.deployment);
+    for (const { spec } of tx.find('service', by.all()))
+      this.#lookAt(stackOf(spec), 0, hasOwnLabels(spec?.annotations));
+    for (const kind of [REVISION_KIND, STACK_RECORD_KIND, DEPLOYMENT_KIND]) {
+      for (const resource of tx.find('resource', by.resourceKind(kind))) this.#lookAt(stackOf(resource), 0, true);
+    }
+  }
+
+  #lookAt(stack: string | undefined, atMs: number, mayBeNew = false): void {
+    if (stack === undefined || !(mayBeNew || this.#dueMs.has(stack))) return;
+    this.#dueMs.set(stack, Math.min(atMs, this.#dueMs.get(stack) ?? Infinity));
+  }
+
+  readonly filter = (event: ObjectEvent): boolean => {
+    if (event.table === 'task') return this.#dueMs.size > 0 && taskState(event.object) === TaskState.FAILED;
+    if (event.table === 'resource') return event.kind !== 'remove' && hasNewState(event);
+    // The swarm removes old data by itself, which is no deployment.
+    if (event.table !== 'service') return event.kind !== 'remove';
+    if (event.kind !== 'update') return stackOf(event.object.spec) !== undefined;
+    const { object, oldObject } = event;
+    if ((stackOf(object.spec) ?? stackOf(oldObject.spec)) === undefined) return false;
+    return object.spec !== oldObject.spec || object.updateStatus !== oldObject.updateStatus;
+  };
+
+  observe(event: ObjectEvent): void {
+    const monotonicMs = this.deps.clock.monotonicMs();
+    this.#quiet.observe(event, monotonicMs);
+    if (event.table === 'cluster') {
+      for (const stack of this.#dueMs.keys()) this.#lookAt(stack, 0);
+    } else if (event.table === 'resource') {
+      this.#lookAt(stackOf(event.object), 0, true);
+    } else if (event.table === 'task') {
+      this.#lookAt(stackOf({ annotations: event.object.serviceAnnotations }), monotonicMs + CRASH_LOOK_MS);
+    } else if (event.table === 'service') {
+      this.#lookAt(stackOf(event.object.spec), 0, hasOwnLabels(event.object.spec?.annotations));
+      if (event.kind === 'update') this.#lookAt(stackOf(event.oldObject.spec), 0);
+    }
+  }
+
+  async act(pace: Pace): Promise<number | undefined> {
+    for (const [stack, dueMs] of this.#dueMs) {
+      if (dueMs > this.deps.clock.monotonicMs()) continue;
+      const nextMs = await this.#follow(stack);
+      if (nextMs === undefined) this.#dueMs.delete(stack);
+      else this.#dueMs.set(stack, nextMs);
+      if (pace.isDue()) await pace.rest();
+    }
+    const wakeAtMs = Math.min(...this.#dueMs.values());
+    return wakeAtMs === Infinity ? undefined : wakeAtMs;
+  }
+
+  /** Does what is due for a stack. Returns when to look again; undefined if nothing is kept about it. */
+  async #follow(stack: string): Promise<number | undefined> {
+    const { store, clock, log } = this.deps;
+    const services = store.view((tx) => servicesOfStack(tx, stack));
+    const deployments = store.view((tx) => deploymentsOf(tx, stack));
+    if (deployments.at(-1)?.state === Deployment_State.WRITING) return Infinity;
+    const isDeployed = services.length > 0 && deployments.some(({ origin }) => origin === Deployment_Origin.DEPLOY);
+    const settings = stackSettings(services) ?? (isDeployed ? DEPLOYED_SETTINGS : undefined);
+    const look = settings && { stack, settings, nowMs: clock.nowMs(), deps: this.deps };
+    const noted = look && (await store.update((tx) => note(tx, look)));
+    const tasks = store.view((tx) => tx.count('task'));
+    const soonMs = clock.monotonicMs() + Math.min(LOOK_MS_MAX, Math.max(LOOK_MS, tasks * LOOK_MS_PER_TASK));
+    if (store.view((tx) => isHeld(tx.find('cluster', by.all())[0]))) return soonMs;
+    const newest = store.view((tx) => deploymentsOf(tx, stack).at(-1));
+    const whole = look !== undefined && newest !== undefined && cameWhole(newest) ? newest : undefined;
+    // Its verdict comes first, and names the cause.
+    if (whole?.origin === Deployment_Origin.DEPLOY && !isFinished(whole)) return soonMs;
+    const quietAtMs = whole === undefined ? this.#quiet.untilStackMs(stack) : 0;
+    if (quietAtMs > clock.monotonicMs()) return Math.min(quietAtMs, soonMs);
+    if (look === undefined || noted === undefined) return this.#forget(stack, services.length === 0);
+    // The event of this update is still on its way, and will end the quiet time.
+    if (noted.isUpdated) return soonMs;
+    let wentBack = false;
+    for (const name of noted.failed) if (await this.#goBack(look, name)) wentBack = true;
+    if (wentBack) return soonMs;
+    const recorded = await store.update((tx) => remember(tx, look));
+    if (recorded === 'too large') {
+      log.warn({ stack }, 'a stack has no revisions: even one needs too much room');
+      return noted.failed.length === 0 ? Infinity : soonMs;
+    }
+    if (recorded === 'new') this.acts.done('stack-revision', { stack });
+    return (await store.update((tx) => judge(tx, look))) ? Infinity : soonMs;
+  }
+
+  /** A stack that only lost its labels keeps its revisions. */
+  async #forget(stack: string, isGone: boolean): Promise<number | undefined> {
+    const { store } = this.deps;
+    const [record, revisions] = store.view((tx) => [recordResource(tx, stack), revisionsOf(tx, stack)] as const);
+    await store.batch((batch) => {
+      for (const deployment of batch.update((tx) => deploymentsOf(tx, stack))) {
+        batch.update((tx) => removeDeployment(tx, deployment));
+      }
+      for (const resource of [record, ...(isGone ? revisions.map((revision) => revision.resource) : [])]) {
+        if (resource !== undefined) batch.update((tx) => tx.remove('resource', resource.id));
+      }
+    });
+    return isGone || revisions.length === 0 ? undefined : Infinity;
+  }
+
+  async #goBack(look: Look, name: string): Promise<boolean> {
+    const { store, log } = this.deps;
+    try {
+      const revision = await store.update((tx) => takeBack(tx, look, name));
+      if (revision !== undefined) this.acts.done('stack-rollback', { stack: look.stack, revision });
+      return revision !== undefined;
+    } catch (error) {
+      if (!(error instanceof CannotGoBack) && !isTooLarge(error)) throw error;
+      const reason = errorText(error);
+      await store.update((tx) => giveUp(tx, look, name, reason));
+      log.warn({ stack: look.stack, reason }, 'a failed stack cannot go back by itself');
+      return false;
+    }
+  }
+}
+
+/** Whether a deployment has begun, has been written, or has ended. */
+function hasNewState(event: ObjectEvent & { readonly table: 'resource' }): boolean {
+  const before = event.kind === 'update' ? deploymentIn(event.oldObject)?.state : undefined;
+  return deploymentIn(event.object)?.state !== before;
+}

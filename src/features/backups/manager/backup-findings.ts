@@ -1,0 +1,157 @@
+import { createdMs, msFromTimestamp, taskReason, type Finding, type Service } from '../../../api/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import {
+  cronProblem,
+  cronRun,
+  cronSettings,
+  nextTime,
+  recordOf,
+  runsOf,
+  scheduledSinceMs,
+  type CronRun,
+} from '../../automation/manager/index.js';
+import { isHeld } from '../../automation/model/index.js';
+import { isPerSlot, volumeInSlot, volumePattern } from '../../data/model/index.js';
+import {
+  backedUpBy,
+  BACKUP_LABEL,
+  backupFailureOf,
+  backupsBy,
+  volumeMountsOf,
+  type EndedBackup,
+} from '../model/index.js';
+
+/** How long a backup may be late without a task at work. It covers an election, a reboot and the pull of the image. */
+const LATE_MS = 5 * 60_000;
+
+/** A run that works is slow, not stuck, for this long, or for this many times as long as the last good one took. */
+const SLOW = { ms: 3_600_000, factor: 2 };
+
+/** The volumes of a service with a volume for each slot are reported up to this slot. */
+const SLOTS_MAX = 20n;
+
+type Problem = Omit<Finding, 'id' | 'severity' | 'subject' | 'serviceId'>;
+
+interface Job {
+  readonly service: Service;
+  readonly name: string;
+  readonly volume: string;
+  readonly succeeded: EndedBackup | undefined;
+}
+
+/** At most one finding for each backup job, in place of those of a cron job, and one for each volume that lacks its job. */
+export function backupFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
+  const services = tx.find('service', by.all());
+  const covered = new Set<string>();
+  const findings: Finding[] = [];
+  const report = (service: Service, key: string, problem: Problem): void => {
+    const subject = service.spec?.annotations?.name ?? '';
+    findings.push({ id: `backup:${key}`, severity: 'warning', subject, serviceId: service.id, ...problem });
+  };
+  for (const service of services) {
+    const volume = backedUpBy(service);
+    if (volume === undefined) continue;
+    covered.add(volume);
+    const { succeeded, failed } = backupsBy(tx, service);
+    const job = { service, name: service.spec?.annotations?.name ?? '', volume, succeeded };
+    const problem = failed === undefined ? overdue(tx, job, nowMs) : failure(job, stateOf(tx, failed.run));
+    if (problem !== undefined) report(service, job.name, problem);
+  }
+  for (const service of services) {
+    for (const { volume, schedule } of wishesOf(service)) {
+      if (!covered.has(volume)) report(service, volume, missing(service, volume, schedule));
+      covered.add(volume);
+    }
+  }
+  return findings;
+}
+
+function failure(job: Job, { name, failure: task, stopped, endedMs = 0 }: CronRun): Problem {
+  const known = stopped === undefined ? backupFailureOf(task) : undefined;
+  const cause = stopped ?? known?.why ?? (task === undefined ? 'its task lost its node' : taskReason(task));
+  const look = `see swarmctl service logs ${name}, then: swarmctl data backup ${job.volume}`;
+  return {
+    code: 'backup-failed',
+    what: `the last backup of volume ${job.volume} ${stopped === undefined ? 'failed' : 'was stopped'}`,
+    why: `${cause}; ${lastSuccess(job)}`,
+    action: known === undefined ? look : `${known.remedy}; ${look}`,
+    sinceMs: endedMs,
+    ...(task && { taskId: task.id }),
+  };
+}
+
+/** Judges by the clock alone, so that it holds whatever kept the run from starting or ending. */
+function overdue(tx: ReadTransaction, job: Job, nowMs: number): Problem | undefined {
+  const { service, succeeded } = job;
+  // Wrong labels have a finding of their own.
+  const settings = cronProblem(service.spec) === undefined ? cronSettings(service.spec) : undefined;
+  // The removal of a run moves the start of the schedule to that run's time, which still counts.
+  const fromMs = Math.max(succeeded?.endedMs ?? 0, createdMs(service), scheduledSinceMs(service) - 1);
+  const dueMs = settings && nextTime(settings.schedule, settings.zone, fromMs);
+  if (dueMs === undefined || nowMs < dueMs + LATE_MS) return undefined;
+  const runs = runsOf(tx, job.name).map((run) => stateOf(tx, run));
+  const [run] = runs.filter(({ state }) => state === 'running').sort((a, b) => a.createdMs - b.createdMs);
+  const usualMs = succeeded === undefined ? 0 : succeeded.endedMs - succeeded.startedMs;
+  // A run that began late must not end the finding before it has succeeded.
+  const isSlow = run?.isAlive === true && run.unplaced === undefined && run.createdMs < dueMs + LATE_MS;
+  if (isSlow && nowMs < dueMs + Math.max(SLOW.ms, SLOW.factor * usualMs)) return undefined;
+  const { why, action } = obstacle(tx, job, run);
+  return {
+    code: 'backup-overdue',
+    what: `the backup of volume ${job.volume} is overdue`,
+    why: `${why}; ${lastSuccess(job)}`,
+    action,
+    sinceMs: dueMs,
+  };
+}
+
+function obstacle(tx: ReadTransaction, job: Job, run: CronRun | undefined): Pick<Problem, 'why' | 'action'> {
+  const now = `swarmctl data backup ${job.volume}`;
+  if (run?.unplaced !== undefined) {
+    const why = `its run finds no node: ${taskReason(run.unplaced)}`;
+    const restore = `if the node is lost: swarmctl data restore ${job.volume} --as NEW --node NODE`;
+    return { why, action: `see swarmctl task why ${run.unplaced.id}; ${restore}` };
+  }
+  if (run !== undefined) {
+    const action = `see swarmctl service logs ${run.name}; if it is stuck: swarmctl service rm ${run.name}, then ${now}`;
+    return { why: `run ${run.name} has not ended`, action };
+  }
+  if (isHeld(tx.find('cluster', by.all())[0])) {
+    return { why: 'the swarm is on hold', action: `swarmctl cluster release, or: ${now}` };
+  }
+  const skipped = recordOf(tx, job.service.id)?.skipped.at(-1);
+  const isCause = skipped !== undefined && skipped.lastMs > (job.succeeded?.endedMs ?? 0);
+  return { why: isCause ? skipped.text : 'no run has started', action: now };
+}
+
+/** The volumes whose label reached the swarm: `docker stack deploy` passes it on, and makes no job of it. */
+function wishesOf({ id, spec }: Service): readonly { readonly volume: string; readonly schedule: string }[] {
+  return volumeMountsOf(spec?.task).flatMap(({ source, volumeOptions }) => {
+    const schedule = volumeOptions?.labels[BACKUP_LABEL];
+    if (schedule === undefined) return [];
+    const pattern = volumePattern(source, id, spec?.annotations) ?? source;
+    const replicas = isPerSlot(pattern) && spec?.mode.case === 'replicated' ? spec.mode.value.replicas : 1n;
+    const length = Number(replicas < SLOTS_MAX ? replicas : SLOTS_MAX);
+    return Array.from({ length }, (_, at) => ({ volume: volumeInSlot(pattern, BigInt(at + 1)), schedule }));
+  });
+}
+
+function missing({ meta }: Service, volume: string, schedule: string): Problem {
+  const quoted = /^[\w*/,@ -]+$/.test(schedule) ? `'${schedule}'` : 'SCHEDULE';
+  return {
+    code: 'backup-missing',
+    what: `volume ${volume} asks for backups, and gets none`,
+    why: `only swarmctl stack deploy makes a job of the label ${BACKUP_LABEL}`,
+    action: `swarmctl data backup ${volume} --schedule ${quoted} --secret SECRET`,
+    sinceMs: msFromTimestamp(meta?.updatedAt),
+  };
+}
+
+function stateOf(tx: ReadTransaction, run: Service): CronRun {
+  return cronRun(run, tx.find('task', by.service(run.id)));
+}
+
+function lastSuccess({ succeeded }: Job): string {
+  if (succeeded === undefined) return 'this job has not backed it up yet';
+  return `the last good one is of ${new Date(succeeded.endedMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+}

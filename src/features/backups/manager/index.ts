@@ -1,0 +1,1 @@
+export { backupFindings } from './backup-findings.js';

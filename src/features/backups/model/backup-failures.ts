@@ -1,0 +1,97 @@
+import type { Task } from '../../../api/index.js';
+import { BACKUP_CHANGING_LABEL } from './labels.js';
+
+/** The end of the name of a file that is still being written. No backup holds it. */
+export const PARTIAL_SUFFIX = '.swarmkit-partial';
+
+export interface BackupFailure {
+  /** Above those of restic and below those of a shell. Stored jobs use them, so they never change. */
+  readonly exitCode: number;
+  readonly why: string;
+  readonly remedy: string;
+}
+
+/** How the script of a backup job can fail. */
+export const BACKUP_FAILURES = {
+  secret: {
+    exitCode: 101,
+    why: 'the secret with the repository cannot be used',
+    remedy: 'write RESTIC_REPOSITORY and RESTIC_PASSWORD as lines of NAME=value in UTF-8',
+  },
+  password: {
+    exitCode: 102,
+    why: 'the password does not open the repository',
+    remedy: 'correct RESTIC_PASSWORD in the secret',
+  },
+  unreachable: {
+    exitCode: 103,
+    why: 'the repository does not answer, or refuses access',
+    remedy: 'check RESTIC_REPOSITORY and the keys in the secret, and that the node reaches it',
+  },
+  unmounted: {
+    exitCode: 104,
+    why: 'the repository is a path inside the container, and would vanish with it',
+    remedy: 'name a remote repository, or mount that path in the job',
+  },
+  noRepository: {
+    exitCode: 105,
+    why: 'there is no repository at that address',
+    remedy: 'check RESTIC_REPOSITORY in the secret; the first backup creates it',
+  },
+  empty: {
+    exitCode: 106,
+    why: 'the volume holds no data, so nothing was stored',
+    remedy: 'check what should fill it',
+  },
+  database: {
+    exitCode: 107,
+    why: 'the volume holds the files of a running database, and a copy of them may not start',
+    remedy: 'write a dump to another volume, and back up that one',
+  },
+  halfRestored: {
+    exitCode: 108,
+    why: 'the volume is from a restore that did not finish',
+    remedy: 'restore again under a new name, or remove its file .swarmkit-restoring to accept it',
+  },
+  unreadable: {
+    exitCode: 109,
+    why: 'some files could not be read, so the snapshot is unfinished',
+    remedy: "check the node's disk, and the job's user",
+  },
+  changing: {
+    exitCode: 110,
+    why: 'files changed during each of three passes, so the snapshot is unfinished',
+    remedy: `write them as NAME${PARTIAL_SUFFIX} and rename them, or accept it with the volume's label ${BACKUP_CHANGING_LABEL}=allow`,
+  },
+  notStored: {
+    exitCode: 111,
+    why: 'the repository did not take the snapshot',
+    remedy: 'check its room, and that the keys may write and delete',
+  },
+  notExpired: {
+    exitCode: 112,
+    why: 'the snapshot is stored, but old ones could not be removed',
+    remedy: 'check that the keys may delete, and run restic check',
+  },
+  occupied: {
+    exitCode: 113,
+    why: 'the node has a volume of that name with files in it, and a restore never overwrites',
+    remedy: 'choose another name with --as',
+  },
+  notRestored: {
+    exitCode: 114,
+    why: 'the files could not be written or verified',
+    remedy: "check the node's room, or try another snapshot",
+  },
+  image: {
+    exitCode: 115,
+    why: "the job's image has no restic 0.18 or later",
+    remedy: 'name another image',
+  },
+} as const satisfies Readonly<Record<string, BackupFailure>>;
+
+/** Undefined if the task did not end with one of the script's codes. */
+export function backupFailureOf(task: Task | undefined): BackupFailure | undefined {
+  const code = task?.status?.runtimeStatus.value?.exitCode;
+  return Object.values(BACKUP_FAILURES).find(({ exitCode }) => exitCode === code);
+}

@@ -1,0 +1,104 @@
+import {
+  create,
+  createdMs,
+  isComplete,
+  msFromTimestamp,
+  ResourceSchema,
+  statusMs,
+  TaskState,
+  type Service,
+} from '../../../api/index.js';
+import type { Random } from '../../../base/index.js';
+import { by, putResource, removeResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { CRON_OF_LABEL, CRON_STOPPED_LABEL } from '../../automation/model/index.js';
+import { backedUpBy, volumeMountsOf } from './backup-job.js';
+
+const KIND = { name: 'com.swarmkit.backup.record', description: 'The last successful run of each backup job' };
+
+/** A run of a backup job that has ended. */
+export interface EndedBackup {
+  readonly startedMs: number;
+  readonly endedMs: number;
+}
+
+export interface LastBackup {
+  /** The name of the backup job. */
+  readonly job: string;
+  /** When the last backup that succeeded has ended; undefined if none has. */
+  readonly succeededMs: number | undefined;
+  /** Whether the last run that has ended has failed, or was stopped. */
+  readonly hasFailed: boolean;
+}
+
+/** How the backups of a volume are doing; undefined if no job backs it up. Of several jobs, the most recent counts. */
+export function lastBackupOf(tx: ReadTransaction, volume: string): LastBackup | undefined {
+  return tx
+    .find('service', by.all())
+    .filter((service) => backedUpBy(service) === volume)
+    .map((job) => {
+      const { succeeded, failed } = backupsBy(tx, job);
+      return {
+        job: job.spec?.annotations?.name ?? '',
+        succeededMs: succeeded?.endedMs,
+        hasFailed: failed !== undefined,
+      };
+    })
+    .sort((a, b) => (b.succeededMs ?? 0) - (a.succeededMs ?? 0) || (a.job < b.job ? -1 : 1))[0];
+}
+
+/** The last run that has backed up the job's present volume, and the last that has failed since. */
+export function backupsBy(
+  tx: ReadTransaction,
+  job: Service,
+): { readonly succeeded: EndedBackup | undefined; readonly failed: (EndedBackup & { run: Service }) | undefined } {
+  const name = job.spec?.annotations?.name ?? '';
+  const volume = backedUpBy(job);
+  const runs = tx
+    .find('service', by.namePrefix(`${name}-`))
+    .filter(({ spec }) => spec?.annotations?.labels[CRON_OF_LABEL] === name)
+    .filter(({ spec }) => volumeMountsOf(spec?.task).some(({ source }) => source === volume))
+    .flatMap((run) => endOf(tx, run) ?? []);
+  const succeeded = newest([...runs.filter(({ isGood }) => isGood), ...recorded(tx, job)]);
+  return { succeeded, failed: newest(runs.filter((run) => !run.isGood && run.endedMs > (succeeded?.endedMs ?? 0))) };
+}
+
+/** Keeps the last success of a backup job, because its run and that run's tasks will be removed. */
+export function recordBackup(tx: WriteTransaction, random: Random, job: Service): void {
+  const volume = backedUpBy(job);
+  const last = volume === undefined ? undefined : backupsBy(tx, job).succeeded;
+  if (volume === undefined || last === undefined || last.endedMs === recorded(tx, job)[0]?.endedMs) return;
+  const labels = { volume, startedMs: `${last.startedMs}`, endedMs: `${last.endedMs}` };
+  putResource(tx, random, KIND, create(ResourceSchema, { annotations: { name: recordName(job.id), labels } }));
+}
+
+export function removeBackupRecord(tx: WriteTransaction, jobId: string): void {
+  removeResource(tx, recordName(jobId));
+}
+
+function recordName(jobId: string): string {
+  return `${KIND.name}/${jobId}`;
+}
+
+/** Users can overwrite resources, so the labels may be anything. */
+function recorded(tx: ReadTransaction, job: Service): readonly EndedBackup[] {
+  const labels = tx.find('resource', by.name(recordName(job.id)))[0]?.annotations?.labels ?? {};
+  const [startedMs, endedMs] = [Number(labels['startedMs']), Number(labels['endedMs'])];
+  const areTimes = [startedMs, endedMs].every((ms) => !Number.isNaN(new Date(ms).getTime()));
+  return areTimes && labels['volume'] === backedUpBy(job) ? [{ startedMs, endedMs }] : [];
+}
+
+function endOf(tx: ReadTransaction, run: Service): (EndedBackup & { run: Service; isGood: boolean }) | undefined {
+  const tasks = tx.find('task', by.service(run.id));
+  const good = tasks.find(isComplete);
+  const start = { run, startedMs: createdMs(run), isGood: good !== undefined };
+  if (good !== undefined) return { ...start, endedMs: statusMs(good) };
+  if (run.spec?.annotations?.labels[CRON_STOPPED_LABEL] !== undefined) {
+    return { ...start, endedMs: msFromTimestamp(run.meta?.updatedAt) };
+  }
+  const hasEnded = tasks.length > 0 && tasks.every(({ desiredState }) => desiredState > TaskState.COMPLETE);
+  return hasEnded ? { ...start, endedMs: Math.max(...tasks.map(statusMs)) } : undefined;
+}
+
+function newest<T extends EndedBackup>(runs: readonly T[]): T | undefined {
+  return runs.toSorted((a, b) => b.endedMs - a.endedMs)[0];
+}

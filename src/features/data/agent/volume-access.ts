@@ -1,0 +1,155 @@
+import type { MessageInitShape } from '@bufbuild/protobuf';
+
+import type { Executor, FetchWatcher, LocalVolumes, Measurement } from '../../../agent/exec/index.js';
+import { pullFailure, type VolumeAccess, type VolumeReportSchema } from '../../../api/index.js';
+import { canceled, Code, Handoff, SwarmError } from '../../../base/index.js';
+import { inputData, type SentPart, type TunnelPart } from '../../../rpc/index.js';
+import type { TunnelHandler } from '../../tunnels/agent/tunnels.js';
+import { isVolumeName } from '../model/index.js';
+import { checkAlone, IncomingVolume, readVolume, type Progress } from './volume-copy.js';
+import type { VolumeSights } from './volume-sights.js';
+
+/** Progress between two reports. The leader takes a long silence for a stall, and this can be 2,048 small files. */
+const REPORT_BYTES = 2 ** 20;
+
+type Report = MessageInitShape<typeof VolumeReportSchema>;
+
+interface Work {
+  readonly volumes: LocalVolumes;
+  readonly images: Executor['images'];
+  readonly sights: VolumeSights;
+  readonly fetching: FetchWatcher;
+  readonly input: AsyncIterable<TunnelPart>;
+  readonly send: (part: SentPart) => Promise<void>;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Serves the tunnels of moves. Those of one volume take turns: the clean-up must not overtake an aborted copy.
+ * @param fetching enters an image that arrives in the list of those that the node may remove again.
+ */
+export function volumeAccess(
+  executor: Executor,
+  sights: VolumeSights | undefined,
+  fetching: FetchWatcher,
+): TunnelHandler<VolumeAccess> {
+  const turns = new Map<string, Promise<unknown>>();
+  return async function* (start, input, signal) {
+    const { volume } = start;
+    const { localVolumes: volumes, images } = executor;
+    if (volumes === undefined || sights === undefined)
+      throw new SwarmError(Code.FAILED_PRECONDITION, 'it runs processes, and has no volumes');
+    if (!isVolumeName(volume)) throw new SwarmError(Code.INVALID_ARGUMENT, 'volume: must be a name, not a path');
+    yield { case: 'ready', value: {} };
+    if (start.action.case === 'measure') {
+      yield { case: 'volumeReport', value: reportOf(await volumes.measure(volume, signal)) };
+      return;
+    }
+    const output = new Handoff<SentPart>();
+    const send = async (part: SentPart): Promise<void> => {
+      if (!(await output.put(part))) throw canceled('the tunnel');
+    };
+    const working = Promise.resolve(turns.get(volume)).then(() =>
+      serve(start, { volumes, images, sights, fetching, input, send, signal }),
+    );
+    const turn = Promise.allSettled([working]).then(() => output.close());
+    turns.set(volume, turn);
+    try {
+      yield* output;
+      await working;
+    } finally {
+      await turn;
+      if (turns.get(volume) === turn) turns.delete(volume);
+    }
+  };
+}
+
+async function serve({ volume, action, image }: VolumeAccess, work: Work): Promise<void> {
+  const { volumes, input, signal } = work;
+  signal.throwIfAborted();
+  const incoming = new IncomingVolume(volume, volumes, progressOf(work), signal);
+  switch (action.case) {
+    case 'settle':
+      await incoming.settle(action.value);
+      return reportState(volume, work);
+    case 'inspect':
+      return reportState(volume, work);
+    case 'stamp':
+      return report(work, { sight: await work.sights.take(volume, signal, action.value.movedTo) });
+    case 'send':
+      return sendVolume(volume, work);
+    case 'receive':
+      return report(work, { digest: await incoming.receive(action.value, inputData(input)) });
+    case 'findImage':
+      return report(work, { exists: await hasImage(action.value, work) });
+    case 'sendImage':
+      for await (const value of work.images?.save(action.value, signal) ?? []) await work.send({ case: 'data', value });
+      return;
+    case 'receiveImage':
+      return receiveImage(image, work);
+    case 'pullImage':
+      return report(work, await pullImage(image, action.value, work));
+    case 'measure':
+      return;
+    case undefined:
+      throw new SwarmError(Code.FAILED_PRECONDITION, 'its swarmd is too old for this: upgrade it');
+  }
+}
+
+async function reportState(name: string, work: Work): Promise<void> {
+  const volume = await work.volumes.inspect(name, work.signal);
+  await report(work, { ...volume, exists: volume !== undefined, canCheck: true });
+}
+
+function reportOf({ volume, sizes, unreadable = '', remapsUsers, ...room }: Measurement): Report {
+  const numbers = Object.entries({ ...sizes, ...room }).map(([key, value]) => [key, BigInt(value)] as const);
+  return { ...volume, exists: volume !== undefined, unreadable, remapsUsers, ...Object.fromEntries(numbers) };
+}
+
+async function sendVolume(name: string, work: Work): Promise<void> {
+  // The engine would make an empty one.
+  if ((await work.volumes.inspect(name, work.signal))?.isPlain !== true) {
+    throw new SwarmError(Code.NOT_FOUND, `volume ${name} is gone`);
+  }
+  await using volume = await work.volumes.open(name, work.signal);
+  await checkAlone(volume, name);
+  await report(work, { digest: await readVolume(volume, (value) => work.send({ case: 'data', value })) });
+  await inputData(work.input).next();
+  await checkAlone(volume, name);
+}
+
+/** A leader of release 0.9.0 does not tell the name. */
+async function receiveImage(name: string, { images, fetching, input, signal }: Work): Promise<void> {
+  if (images === undefined) return;
+  const load = (): Promise<void> => images.load(inputData(input), signal);
+  await (name === '' ? load() : fetching(name, load, signal));
+}
+
+/** An executor without images of its own needs none. */
+async function hasImage(name: string, { images, signal }: Work): Promise<boolean> {
+  return (await images?.has(name, signal)) ?? true;
+}
+
+async function pullImage(name: string, registryAuth: string, work: Work): Promise<Report> {
+  const { images, signal } = work;
+  try {
+    await images?.pull(name, registryAuth, signal);
+  } catch (error) {
+    signal.throwIfAborted();
+    return { pullError: pullFailure(error, registryAuth) };
+  }
+  return { exists: await hasImage(name, work) };
+}
+
+function progressOf(work: Work): Progress {
+  let last = { step: '', bytes: 0 };
+  return async (step, bytes) => {
+    if (step === last.step && bytes < last.bytes + REPORT_BYTES) return;
+    last = { step, bytes };
+    await report(work, { step, bytes: BigInt(bytes) });
+  };
+}
+
+function report({ send }: Work, value: Report): Promise<void> {
+  return send({ case: 'volumeReport', value });
+}

@@ -1,0 +1,144 @@
+import type { LocalVolume, LocalVolumes, OpenVolume } from '../../../agent/exec/index.js';
+import type { VolumeCopy } from '../../../api/index.js';
+import { Code, SwarmError } from '../../../base/index.js';
+import { DATA_MOVE_LABEL } from '../model/index.js';
+
+/** Tells how many bytes a step has read. */
+export type Progress = (step: string, bytes: number) => Promise<void>;
+
+/**
+ * One volume on the target of a move. Engines cannot rename volumes, so two others make the copy a transaction that
+ * survives a crash at any point: the mark exists until the copy is kept or undone, and the spare holds what the copy
+ * replaces. The spare is whole before the mark is made. All three carry the id of the move.
+ */
+export class IncomingVolume {
+  readonly #mark: string;
+  readonly #spare: string;
+
+  constructor(
+    private readonly name: string,
+    private readonly volumes: LocalVolumes,
+    private readonly progress: Progress,
+    private readonly signal: AbortSignal,
+  ) {
+    this.#mark = `${name}.swarmkit-incomplete`;
+    this.#spare = `${name}.swarmkit-replaced`;
+  }
+
+  /** Returns the digest of the archive, once the copy has been read back and equals it. */
+  async receive({ moveId, labels, replace }: VolumeCopy, archive: AsyncIterable<Uint8Array>): Promise<string> {
+    const { name, volumes, signal } = this;
+    const old = await volumes.inspect(name, signal);
+    if (old === undefined) await this.#create(this.#mark, {}, moveId);
+    else if (replace && old.isPlain) await this.#putAside(old, moveId);
+    else throw new SwarmError(Code.ALREADY_EXISTS, `volume ${name} exists already`);
+    await this.#create(name, labels, moveId);
+    return this.#fill(name, archive);
+  }
+
+  /** Keeps the copy if this move made it. Otherwise removes it, and brings back what it has replaced. */
+  async settle(keptMoveId: string): Promise<void> {
+    const { volumes, signal } = this;
+    const [mark, spare] = [await volumes.inspect(this.#mark, signal), await volumes.inspect(this.#spare, signal)];
+    const moveId = moveOf(mark ?? spare);
+    if (moveId === undefined) return;
+    const isKept = moveId === keptMoveId && moveOf(await volumes.inspect(this.name, signal)) === moveId;
+    if (!isKept) await this.#undo(moveId, mark !== undefined, spare);
+    if (mark !== undefined) await volumes.remove(this.#mark, signal);
+    if (spare !== undefined) await volumes.remove(this.#spare, signal);
+  }
+
+  async #putAside(old: LocalVolume, moveId: string): Promise<void> {
+    const { name, volumes, signal } = this;
+    await this.#create(this.#spare, old.labels, moveId);
+    await this.#copy(name, this.#spare);
+    for (const user of old.users) if (user.isTask) await volumes.removeContainer(user.name, signal);
+    await this.#create(this.#mark, {}, moveId);
+    await volumes.remove(name, signal);
+  }
+
+  async #undo(moveId: string, isMarked: boolean, spare: LocalVolume | undefined): Promise<void> {
+    const { name, volumes, signal } = this;
+    const present = await volumes.inspect(name, signal);
+    // The restored files get another id, so that nobody takes them for the copy.
+    const undoId = `${moveId}.undone`;
+    if (present !== undefined && moveOf(present) !== moveId && moveOf(present) !== undoId) {
+      // This is the original, or somebody has made the volume anew.
+      if (!isMarked || spare === undefined || (await this.#digest(name)) === (await this.#digest(this.#spare))) return;
+      throw refusal(`volume ${name} differs from ${this.#spare}, its content before a failed move: remove one of them`);
+    }
+    const [user] = present?.users ?? [];
+    if (user !== undefined)
+      throw refusal(`container ${user.name} mounts the half copy of ${name}: remove the container`);
+    if (present !== undefined) await volumes.remove(name, signal);
+    if (spare === undefined) return;
+    await this.#create(name, spare.labels, undoId);
+    await this.#copy(this.#spare, name);
+  }
+
+  async #create(name: string, labels: LocalVolume['labels'], moveId: string): Promise<void> {
+    await this.volumes.create(name, { ...labels, [DATA_MOVE_LABEL]: moveId }, this.signal);
+    if (moveOf(await this.volumes.inspect(name, this.signal)) !== moveId)
+      throw refusal(`volume ${name} exists already`);
+  }
+
+  async #copy(from: string, to: string): Promise<void> {
+    await using source = await this.volumes.open(from, this.signal);
+    let digest = '';
+    const archive = async function* (): AsyncGenerator<Uint8Array, void, undefined> {
+      digest = yield* source.read();
+    };
+    const copied = await this.#fill(to, this.#counted(`copying ${from} to ${to}`, archive()));
+    await checkAlone(source, from);
+    if (copied !== digest) throw new SwarmError(Code.DATA_LOSS, `the copy ${to} differs from volume ${from}`);
+  }
+
+  async *#counted(step: string, archive: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
+    let bytes = 0;
+    for await (const data of archive) {
+      bytes += data.length;
+      await this.progress(step, bytes);
+      yield data;
+    }
+  }
+
+  async #fill(name: string, archive: AsyncIterable<Uint8Array>): Promise<string> {
+    await using target = await this.volumes.open(name, this.signal);
+    await target.write(archive);
+    const digest = await this.#readBack(target, name);
+    await checkAlone(target, name);
+    return digest;
+  }
+
+  async #digest(name: string): Promise<string> {
+    await using volume = await this.volumes.open(name, this.signal);
+    return await this.#readBack(volume, name);
+  }
+
+  #readBack(volume: OpenVolume, name: string): Promise<string> {
+    let bytes = 0;
+    return readVolume(volume, (data) => this.progress(`comparing ${name}`, (bytes += data.length)));
+  }
+}
+
+/** Passes the archive on piece by piece, and returns its digest. */
+export async function readVolume(volume: OpenVolume, take: (data: Uint8Array) => Promise<void>): Promise<string> {
+  const archive = volume.read();
+  for (let next = await archive.next(); ; next = await archive.next()) {
+    if (next.done === true) return next.value;
+    await take(next.value);
+  }
+}
+
+export async function checkAlone(volume: OpenVolume, name: string): Promise<void> {
+  const user = await volume.otherUser();
+  if (user !== undefined) throw refusal(`container ${user} has used volume ${name} during the move`);
+}
+
+function moveOf(volume: LocalVolume | undefined): string | undefined {
+  return volume?.labels[DATA_MOVE_LABEL];
+}
+
+function refusal(text: string): SwarmError {
+  return new SwarmError(Code.FAILED_PRECONDITION, text);
+}

@@ -1,0 +1,57 @@
+import { RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
+import { TemporaryError } from '../../../agent/exec/index.js';
+import { VolumeChecks, type Task, type VolumeSight } from '../../../api/index.js';
+import { aborted, backOffMs, Code, errorText, isSwarmError, sleep, type Clock } from '../../../base/index.js';
+import { createClient, type RpcChannel } from '../../../rpc/index.js';
+import { localVolumesOf } from '../model/index.js';
+import type { VolumeSights } from './volume-sights.js';
+
+/** Added to the worker's own delay between attempts. */
+const BACK_OFF = { baseMs: -250, factorMs: 250, maxMs: 4_000 };
+
+/** Holds a task back until the leader has agreed that it may use what this node has under the names of its volumes. */
+export class VolumeGate {
+  #channel: RpcChannel | undefined;
+
+  constructor(private readonly deps: { readonly sights: VolumeSights | undefined; readonly clock: Clock }) {}
+
+  /** Runs as long as a session. */
+  async run(channel: RpcChannel, signal: AbortSignal): Promise<void> {
+    this.#channel = channel;
+    await aborted(signal);
+    if (this.#channel === channel) this.#channel = undefined;
+    signal.throwIfAborted();
+  }
+
+  /**
+   * What has to succeed before the task is prepared, which would create a missing volume, and again before it starts,
+   * when its container keeps the volume from being removed. Undefined for tasks without local volumes.
+   */
+  stepFor(task: Task): ((signal: AbortSignal) => Promise<void>) | undefined {
+    const { sights, clock } = this.deps;
+    const volumes = localVolumesOf(task);
+    if (sights === undefined || volumes.length === 0) return undefined;
+    let refusals = 0;
+    return async (signal) => {
+      const waitMs = backOffMs(refusals, BACK_OFF);
+      if (waitMs > 0) await sleep(clock, waitMs, signal);
+      const obstacle = await this.#obstacle(task, sights, signal).catch((error: unknown) =>
+        // Stock and older leaders check nothing.
+        isSwarmError(error, Code.UNIMPLEMENTED) ? '' : `cannot check its volume ${volumes[0]} yet: ${errorText(error)}`,
+      );
+      refusals = obstacle === '' ? 0 : refusals + 1;
+      if (obstacle !== '') throw new TemporaryError(obstacle);
+    };
+  }
+
+  async #obstacle({ id: taskId }: Task, seer: VolumeSights, signal: AbortSignal): Promise<string> {
+    if (this.#channel === undefined) throw new TemporaryError('the node has no connection to a manager');
+    const leader = createClient(VolumeChecks, this.#channel);
+    const sights: VolumeSight[] = [];
+    for (;;) {
+      const answer = await leader.checkVolumes({ taskId, sights }, { signal, timeoutMs: RPC_TIMEOUT_MS });
+      if (answer.unseenVolumes.length === 0) return answer.obstacle;
+      for (const volume of answer.unseenVolumes) sights.push(await seer.take(volume, signal));
+    }
+  }
+}

@@ -1,0 +1,40 @@
+import type { Stamp, StampedVolume, VolumeStamps } from '../../../agent/exec/index.js';
+import { create, VolumeSightSchema, type VolumeSight } from '../../../api/index.js';
+import { errorText, newId, type Logger, type Random } from '../../../base/index.js';
+
+/** Looks at this node's volumes for the leader, and gives each a stamp by which it can be known again. */
+export class VolumeSights {
+  /** Two callers must not give one volume different stamps. */
+  #lastTurn: Promise<unknown> = Promise.resolve();
+
+  constructor(
+    private readonly stamps: VolumeStamps,
+    private readonly deps: { readonly random: Random; readonly log: Logger },
+  ) {}
+
+  /** @param movedTo replaces what the stamp says about a newer copy. */
+  async take(volume: string, signal: AbortSignal, movedTo?: string): Promise<VolumeSight> {
+    const turn = this.#lastTurn.then(() => this.#stamped(volume, movedTo, signal));
+    this.#lastTurn = turn.catch(() => undefined);
+    const { exists, stamp } = await turn;
+    const users = exists ? await this.stamps.usersOf(volume, signal) : [];
+    const runningTasks = users.flatMap(({ name, isTask, isRunning }) => (isTask && isRunning ? name : []));
+    return create(VolumeSightSchema, { volume, exists, runningTasks, ...(stamp && { stamp }) });
+  }
+
+  async #stamped(volume: string, movedTo: string | undefined, signal: AbortSignal): Promise<StampedVolume> {
+    const found = await this.stamps.read(volume, signal);
+    const old = found.stamp;
+    if (old === undefined || (old.id !== '' && (movedTo ?? old.movedTo) === old.movedTo)) return found;
+    const stamp: Stamp = { id: old.id || newId(this.deps.random), movedTo: movedTo ?? old.movedTo };
+    try {
+      await this.stamps.write(volume, stamp, signal);
+      return { ...found, stamp };
+    } catch (error) {
+      if (signal.aborted || old.id !== '' || stamp.movedTo !== '') throw error;
+      // A full disk must not keep a task from starting.
+      this.deps.log.warn({ volume, error: errorText(error) }, 'cannot stamp a volume, will retry at its next start');
+      return found;
+    }
+  }
+}

@@ -1,0 +1,70 @@
+import { create, DataRecordSchema, type AssignDataRequest, type VolumeSight } from '../../../api/index.js';
+import { Code, isSwarmError } from '../../../base/index.js';
+import { byLastUse, dataRecord, homeName, tasksOfVolume } from '../model/index.js';
+import { judged } from './checks.js';
+import type { DataDeps } from './deps.js';
+import { assigned, writeRecords } from './records.js';
+import { RemoteVolume } from './remote-volume.js';
+import { checkAssignment, checkNoStrayTask } from './rules.js';
+import { evict } from './users.js';
+
+/** Declares that volumes are on a node, and sends their tasks there. Returns the consequences. */
+export async function assign(wish: AssignDataRequest, deps: DataDeps, signal: AbortSignal): Promise<string[]> {
+  const { nodeId } = wish;
+  const volumes = [...new Set(wish.volumes)];
+  deps.store.view((tx) => checkAssignment(tx, wish));
+  const consequences: string[] = [];
+  for (const volume of volumes)
+    consequences.push(await consequenceOf(new RemoteVolume(volume, nodeId, deps, signal), deps));
+  if (wish.dryRun) return consequences;
+  const sights = new Map<string, VolumeSight | undefined>();
+  for (const volume of volumes) {
+    const target = new RemoteVolume(volume, nodeId, deps, signal);
+    sights.set(volume, await target.stampIfAble(wish.keepOutdated ? undefined : ''));
+  }
+  signal.throwIfAborted();
+  await deps.store.batch((batch) => {
+    const records = batch.update((tx) => {
+      checkAssignment(tx, wish);
+      return volumes.map((volume) => {
+        const used = byLastUse(tasksOfVolume(tx, volume)).map((task) => task.nodeId);
+        const record = assigned(dataRecord(tx, volume) ?? create(DataRecordSchema, { volume }), nodeId, used);
+        const [accepted, sight] = [{ ...record, isNew: true }, sights.get(volume)];
+        return sight === undefined ? accepted : judged(accepted, sight);
+      });
+    });
+    // First, so that the successors get the new pin. No scheduler decides in between.
+    evict(batch, volumes, nodeId, deps);
+    writeRecords(batch, records, deps);
+  });
+  deps.log.info({ volumes, 'node.id': nodeId }, 'assigned volumes');
+  return consequences;
+}
+
+/** Also has the node remove a half copy. It may have one that no record knows of, if it has joined anew. */
+async function consequenceOf(target: RemoteVolume, { store }: DataDeps): Promise<string> {
+  const { volume, nodeId, nodeName } = target;
+  const record = store.view((tx) => dataRecord(tx, volume));
+  const canLook = await target.ask({ case: 'inspect', value: true }).then(
+    () => true,
+    (error: unknown) => {
+      if (isSwarmError(error, Code.FAILED_PRECONDITION) && record?.unsettledNodeIds.includes(nodeId) !== true)
+        return false;
+      throw error;
+    },
+  );
+  const home =
+    record &&
+    homeName(
+      record,
+      store.view((tx) => tx.get('node', record.nodeId)),
+    );
+  const left = home === undefined || home === nodeName ? '' : ` Nothing is copied from ${home}.`;
+  if (!canLook) return `Tasks will use the volume ${volume} of ${nodeName}, or an EMPTY one if it has none.${left}`;
+  const state = await target.settle(record);
+  store.view((tx) => checkNoStrayTask(tx, target, state));
+  if (!state.exists) return `${nodeName} has no volume ${volume}: tasks will start on an EMPTY one.${left}`;
+  const isGivenUp = Boolean((await target.stampIfAble())?.stamp?.movedTo);
+  const which = isGivenUp || record?.earlierNodeIds.includes(nodeId) === true ? 'OLDER copy of' : 'volume';
+  return `Tasks will use the ${which} ${volume} that ${nodeName} has.${left}`;
+}

@@ -1,0 +1,148 @@
+import {
+  create,
+  Data,
+  isPaused,
+  MoveDataResponseSchema,
+  type MoveDataRequest,
+  type MoveDataResponse,
+} from '../../../api/index.js';
+import {
+  canceled,
+  Code,
+  LinkedController,
+  runTogether,
+  sleep,
+  SwarmError,
+  WakeUp,
+  type Component,
+} from '../../../base/index.js';
+import { bindService, type BoundService } from '../../../rpc/index.js';
+import { removeResource } from '../../../store/index.js';
+import { dataResourceName, nodeTrouble } from '../model/index.js';
+import { assign } from './assign.js';
+import { volumeChecksService } from './checks.js';
+import { VolumeClaims } from './claims.js';
+import type { DataDeps } from './deps.js';
+import { DataKeeper } from './keeper.js';
+import { DataListing } from './listing.js';
+import { Move } from './move.js';
+import type { Tell } from './remote-volume.js';
+import { checkForgetting, planMove } from './rules.js';
+import { Stamper } from './stamper.js';
+import { servicesOf } from './users.js';
+
+/** Time between two messages about the same step. */
+const PROGRESS_PERIOD_MS = 500;
+
+/** Time for the target to find a new leader. */
+const CONNECT_MS = 15_000;
+
+/** The Data service, and the keeper of its records. */
+export class DataServer implements Component {
+  readonly #deps: DataDeps;
+  readonly #claims = new VolumeClaims();
+  readonly #listing: DataListing;
+  readonly #moves = new Set<LinkedController>();
+
+  constructor(deps: DataDeps) {
+    this.#deps = { ...deps, log: deps.log.child({ module: 'data' }) };
+    this.#listing = new DataListing(this.#deps);
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    try {
+      await runTogether(signal, [
+        (inner) => new DataKeeper(this.#deps, this.#claims).run(inner),
+        (inner) => new Stamper(this.#deps, this.#claims).run(inner),
+        (inner) => this.#listing.run(inner),
+      ]);
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    } finally {
+      for (const move of this.#moves) move.abort(new SwarmError(Code.ABORTED, 'the leader has changed'));
+    }
+  }
+
+  /** For agents. */
+  checks(): BoundService {
+    return volumeChecksService(this.#deps);
+  }
+
+  service(): BoundService {
+    const { store } = this.#deps;
+    return bindService(Data, {
+      listData: async (request, { signal }) => ({ volumes: await this.#listing.list(request, signal) }),
+      moveData: (wish, { signal }) => this.#follow(wish, signal),
+      assignData: async (wish, { signal }) => {
+        using _ = this.#claims.claim(wish.volumes);
+        return { consequences: await assign(wish, this.#deps, signal) };
+      },
+      forgetData: async ({ volume }) => {
+        using _ = this.#claims.claim([volume]);
+        await store.update((tx) => {
+          checkForgetting(tx, volume);
+          removeResource(tx, dataResourceName(volume));
+        });
+        return {};
+      },
+    });
+  }
+
+  /** The move does not wait for a caller who stops reading, because its services are down meanwhile. */
+  async *#follow(wish: MoveDataRequest, signal: AbortSignal): AsyncGenerator<MoveDataResponse, void, undefined> {
+    const { clock, store } = this.#deps;
+    using life = new LinkedController(signal);
+    const wakeUp = new WakeUp();
+    const untold = new Map<string, bigint>();
+    const state = { step: '', isOver: false };
+    const moving = this.#move(wish, life, (step, bytes = 0n) => {
+      untold.set(step, bytes);
+      if (step !== state.step) wakeUp.notify();
+      state.step = step;
+    });
+    const over = Promise.allSettled([moving]).then(() => {
+      state.isOver = true;
+      wakeUp.notify();
+    });
+    try {
+      while (!state.isOver) {
+        await wakeUp.waitUntil(clock, clock.monotonicMs() + PROGRESS_PERIOD_MS, signal);
+        const steps = [...untold];
+        untold.clear();
+        for (const [step, bytes] of steps) yield create(MoveDataResponseSchema, { step, bytes });
+      }
+      const volumes = [...new Set([...wish.volumes, ...(await moving)])];
+      const serviceIds = store
+        .view((tx) => servicesOf(tx, volumes))
+        .filter((service) => service.spec?.mode.case === 'replicated' && !isPaused(service))
+        .map(({ id }) => id);
+      yield create(MoveDataResponseSchema, { volumes, serviceIds });
+    } finally {
+      life.abort(canceled('the move'));
+      await over;
+    }
+  }
+
+  async #untilConnected(nodeId: string, signal: AbortSignal): Promise<void> {
+    const { clock, store } = this.#deps;
+    for (let waitedMs = 0; waitedMs < CONNECT_MS; waitedMs += PROGRESS_PERIOD_MS) {
+      if (nodeTrouble(store.view((tx) => tx.get('node', nodeId))) !== 'not connected') return;
+      await sleep(clock, PROGRESS_PERIOD_MS, signal);
+    }
+  }
+
+  /** Returns the volumes that it has copied. */
+  async #move(wish: MoveDataRequest, life: LinkedController, tell: Tell): Promise<readonly string[]> {
+    await this.#untilConnected(wish.nodeId, life.signal);
+    const records = this.#deps.store.view((tx) => planMove(tx, wish, this.#deps.obstacleOn));
+    const volumes = records.map(({ volume }) => volume);
+    using _ = this.#claims.claim(volumes);
+    this.#moves.add(life);
+    try {
+      if (records.length > 0) await new Move(wish, records, { ...this.#deps, tell }, life).run();
+      return volumes;
+    } finally {
+      this.#moves.delete(life);
+    }
+  }
+}

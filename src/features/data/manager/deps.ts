@@ -1,0 +1,16 @@
+import type { Task } from '../../../api/index.js';
+import type { Clock, Logger, Random } from '../../../base/index.js';
+import type { TunnelOpener } from '../../../rpc/index.js';
+import type { Store } from '../../../store/index.js';
+
+export interface DataDeps {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly tunnels: TunnelOpener;
+  /** Why the node would refuse the task even if it had its volumes. */
+  readonly obstacleOn: (nodeId: string, task: Task) => string | undefined;
+  /** The `X-Registry-Auth` header from the swarm's login for an image, if it has one. */
+  readonly loginFor: (image: string, signal: AbortSignal) => Promise<string | undefined>;
+}

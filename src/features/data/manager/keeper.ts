@@ -1,0 +1,134 @@
+import { isDeepStrictEqual } from 'node:util';
+
+import { NodeStatus_State, TaskState } from '../../../api/index.js';
+import { errorText, runTogether, type Component, type Pace } from '../../../base/index.js';
+import {
+  by,
+  runReconciler,
+  type Batch,
+  type ObjectEvent,
+  type ReadTransaction,
+  type Reconciler,
+} from '../../../store/index.js';
+import {
+  DATA_KIND,
+  dataRecord,
+  dataRecords,
+  isPerSlot,
+  localVolumesOf,
+  mountsVolume,
+  putDataRecord,
+  recordVolume,
+  staysWithData,
+  volumePatterns,
+} from '../model/index.js';
+import type { VolumeClaims } from './claims.js';
+import type { DataDeps } from './deps.js';
+import { keepOptionVolumes } from './option-volumes.js';
+import { abandoned, settled } from './records.js';
+import { RemoteVolume } from './remote-volume.js';
+import { hasLocalVolumes, repin } from './users.js';
+import { Visits } from './visits.js';
+
+/** For a node that cannot clean up, such as while a container mounts the half copy. */
+const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 30_000, perLaneMax: 4 };
+
+/** Records the volumes of labelled services, keeps the pins, and cleans up after moves that no command drives any more. */
+export class DataKeeper implements Component {
+  constructor(
+    private readonly deps: DataDeps,
+    private readonly claims: VolumeClaims,
+  ) {}
+
+  run(signal: AbortSignal): Promise<void> {
+    const settling = new Visits(RETRIES, {
+      ...this.deps,
+      claims: this.claims,
+      visit: (nodeId, volume, inner) => this.#settle(nodeId, volume, inner),
+      complaint: 'cannot clean up, will retry',
+    });
+    return runTogether(signal, [
+      (inner) =>
+        runReconciler((tx) => this.#begin(tx, settling), { ...this.deps, wakeUp: this.claims.released }, inner),
+      (inner) => settling.run(inner),
+    ]);
+  }
+
+  #begin(tx: ReadTransaction, settling: Visits): Reconciler {
+    const all = new Set(
+      tx.find('service', by.all()).flatMap((service) => (hasLocalVolumes(service) ? service.id : [])),
+    );
+    let dirty = new Set(all);
+    return {
+      tables: ['service', 'resource', 'node'],
+      filter: concerns,
+      observe: ({ table, kind, object }) => {
+        if (table === 'resource') dirty = new Set(all);
+        if (table !== 'service') return;
+        for (const ids of [all, dirty]) ids[kind === 'remove' ? 'delete' : 'add'](object.id);
+      },
+      act: async (pace) => {
+        const serviceIds = dirty;
+        dirty = new Set();
+        await this.deps.store.batch((batch) => this.#keep(batch, serviceIds, pace));
+        for (const { volume, unsettledNodeIds } of this.deps.store.view(dataRecords)) {
+          for (const nodeId of unsettledNodeIds) settling.plan(nodeId, volume);
+        }
+        return undefined;
+      },
+    };
+  }
+
+  async #keep(batch: Batch, serviceIds: ReadonlySet<string>, pace: Pace): Promise<void> {
+    const { random, log } = this.deps;
+    for (const record of batch.update(dataRecords)) {
+      if (record.movingTo === '' || this.claims.has(record.volume)) continue;
+      batch.update((tx) => putDataRecord(tx, random, abandoned(record)));
+      log.warn({ volume: record.volume, 'node.id': record.nodeId }, 'abandoned a move: the volume stays on its node');
+    }
+    for (const id of serviceIds) {
+      for (const volume of batch.update((tx) => stayingVolumes(tx, id)))
+        batch.update((tx) => recordVolume(tx, random, volume));
+      keepOptionVolumes(batch, id, this.deps);
+      repin(batch, id);
+      if (pace.isDue()) await pace.rest();
+    }
+  }
+
+  async #settle(nodeId: string, volume: string, signal: AbortSignal): Promise<void> {
+    const { store, random } = this.deps;
+    const [record, node] = store.view((tx) => [dataRecord(tx, volume), tx.get('node', nodeId)] as const);
+    if (record?.unsettledNodeIds.includes(nodeId) !== true) return;
+    if (node !== undefined && node.status?.state !== NodeStatus_State.READY) return;
+    // Another change of the record leads to another attempt.
+    const write = (next: typeof record): Promise<void> =>
+      store.update((tx) => {
+        if (isDeepStrictEqual(dataRecord(tx, volume), record)) putDataRecord(tx, random, next);
+      });
+    try {
+      if (node !== undefined) await new RemoteVolume(volume, nodeId, this.deps, signal).confirm(record);
+    } catch (error) {
+      if (!signal.aborted && record.settleError === '') await write({ ...record, settleError: errorText(error) });
+      throw error;
+    }
+    await write(settled(record, nodeId));
+  }
+}
+
+function concerns(event: ObjectEvent): boolean {
+  if (event.table === 'service') return hasLocalVolumes(event.object);
+  if (event.table === 'resource') return event.object.kind === DATA_KIND;
+  if (event.table !== 'node' || event.kind !== 'update') return event.kind === 'remove';
+  return event.object.status?.state !== event.oldObject.status?.state;
+}
+
+function stayingVolumes(tx: ReadTransaction, serviceId: string): ReadonlySet<string> {
+  const service = tx.get('service', serviceId);
+  if (service === undefined || !staysWithData(service.spec)) return new Set();
+  const ofTasks = tx
+    .find('task', by.service(serviceId))
+    .filter(({ desiredState }) => desiredState < TaskState.REMOVE)
+    .flatMap(localVolumesOf);
+  const shared = volumePatterns(service).filter((pattern) => !isPerSlot(pattern));
+  return new Set([...shared, ...ofTasks.filter((volume) => mountsVolume(service, volume))]);
+}

@@ -1,0 +1,49 @@
+import { create, DataRecordSchema } from '../../../api/index.js';
+import { removeResource, type Batch, type ReadTransaction } from '../../../store/index.js';
+import {
+  dataRecord,
+  dataRecords,
+  dataResourceName,
+  isMoving,
+  isOnEachNode,
+  mountsVolume,
+  putDataRecord,
+  sourcesWithOptions,
+} from '../model/index.js';
+import type { DataDeps } from './deps.js';
+import { withCompanions } from './rules.js';
+import { evict, isFollower } from './users.js';
+
+/**
+ * Keeps the records of a service's volumes with driver options. One that turns out to be meant for each node loses its
+ * record. A tmpfs or a bound directory follows the volumes that are mounted with it, and so do its other users.
+ */
+export function keepOptionVolumes(batch: Batch, serviceId: string, deps: DataDeps): void {
+  for (const volume of batch.update((tx) => recordedWithOptions(tx, serviceId))) {
+    if (batch.update((tx) => isOnEachNode(tx, volume))) {
+      batch.update((tx) => removeResource(tx, dataResourceName(volume)));
+      continue;
+    }
+    const nodeId = batch.update((tx) => nodeToFollow(tx, volume));
+    if (nodeId === undefined) continue;
+    batch.update((tx) => putDataRecord(tx, deps.random, create(DataRecordSchema, { volume, nodeId, isNew: true })));
+    evict(batch, [volume], nodeId, deps);
+  }
+}
+
+function recordedWithOptions(tx: ReadTransaction, serviceId: string): readonly string[] {
+  const service = tx.get('service', serviceId);
+  const task = service?.spec?.task;
+  if (service === undefined || sourcesWithOptions(task).length === 0) return [];
+  return dataRecords(tx).flatMap((record) =>
+    mountsVolume(service, record.volume) && !isMoving(record) ? record.volume : [],
+  );
+}
+
+/** Undefined unless the volume is a follower, and all lasting volumes around it are on one other node. */
+function nodeToFollow(tx: ReadTransaction, volume: string): string | undefined {
+  if (!isFollower(tx, volume)) return undefined;
+  const lasting = withCompanions(tx, [volume]).filter((other) => !isFollower(tx, other));
+  const [nodeId, ...others] = new Set(lasting.flatMap((other) => dataRecord(tx, other)?.nodeId ?? []));
+  return others.length === 0 && nodeId !== dataRecord(tx, volume)?.nodeId ? nodeId : undefined;
+}

@@ -1,0 +1,50 @@
+import type { DataRecord } from '../../../api/index.js';
+import { by, type Batch } from '../../../store/index.js';
+import { putDataRecord } from '../model/index.js';
+import type { DataDeps } from './deps.js';
+import { hasLocalVolumes, repin } from './users.js';
+
+/** Number of earlier nodes that a record remembers. */
+const EARLIER_MAX = 8;
+
+/** Writes records in one transaction, and the pins with them as far as it has room. */
+export function writeRecords(batch: Batch, records: readonly DataRecord[], { random }: DataDeps): void {
+  const services = batch.update((tx) => {
+    for (const record of records) putDataRecord(tx, random, record);
+    return tx.find('service', by.all()).filter(hasLocalVolumes);
+  });
+  for (const { id } of services) repin(batch, id);
+}
+
+/** The volume stays. Both nodes may have something to clean up. */
+export function abandoned(record: DataRecord): DataRecord {
+  const { movingTo, nodeId, earlierNodeIds } = record;
+  const unsettledNodeIds = [...new Set([...record.unsettledNodeIds, movingTo, nodeId])];
+  // An outdated copy that the target brings back has lost its stamp.
+  return { ...record, movingTo: '', unsettledNodeIds, untoldNodeIds: earlierNodeIds };
+}
+
+/** The copy is whole, and counts from now on. */
+export function switched(record: DataRecord, moveId: string): DataRecord {
+  const { movingTo } = record;
+  const moved = assigned(record, movingTo);
+  return { ...moved, moveId, arriving: true, unsettledNodeIds: [...moved.unsettledNodeIds, movingTo] };
+}
+
+/** @param others more nodes whose volume of this name no longer counts. */
+export function assigned(record: DataRecord, nodeId: string, others: readonly string[] = []): DataRecord {
+  const earlier = new Set([record.nodeId, ...others, ...record.earlierNodeIds]);
+  const earlierNodeIds = [...earlier].filter((id) => id !== nodeId && id !== '').slice(0, EARLIER_MAX);
+  const unchecked = { check: undefined, isNew: false, untoldNodeIds: earlierNodeIds };
+  return settled({ ...record, ...unchecked, nodeId, movingTo: '', earlierNodeIds }, nodeId);
+}
+
+export function settled(record: DataRecord, nodeId: string): DataRecord {
+  const unsettledNodeIds = record.unsettledNodeIds.filter((id) => id !== nodeId);
+  return { ...record, unsettledNodeIds, settleError: '', arriving: record.arriving && nodeId !== record.nodeId };
+}
+
+/** The other nodes that may have a half copy. */
+export function nodesWithLeftovers({ unsettledNodeIds, nodeId }: DataRecord): readonly string[] {
+  return unsettledNodeIds.filter((id) => id !== nodeId);
+}

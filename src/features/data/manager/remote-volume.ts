@@ -1,0 +1,131 @@
+import type { MessageInitShape } from '@bufbuild/protobuf';
+
+import {
+  create,
+  VolumeReportSchema,
+  type DataRecord,
+  type VolumeAccessSchema,
+  type VolumeReport,
+  type VolumeSight,
+} from '../../../api/index.js';
+import { Code, isSwarmError, SwarmError, toSwarmError } from '../../../base/index.js';
+import { openTunnel, type Tunnel } from '../../../rpc/index.js';
+import { DATA_MOVE_LABEL } from '../model/index.js';
+import type { DataDeps } from './deps.js';
+import { nodeName, refusal } from './rules.js';
+
+type Action = NonNullable<MessageInitShape<typeof VolumeAccessSchema>['action']>;
+
+/** Tells what is being done, and how far it is. */
+export type Tell = (step: string, bytes?: bigint) => void;
+
+/** Where an archive goes. */
+interface Inlet {
+  readonly to: RemoteVolume;
+  readonly action: Action;
+  readonly image?: string;
+  readonly step: string;
+  readonly filter?: ((archive: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>) | undefined;
+}
+
+/** A volume on a node, as the leader reaches it. Errors name the node. */
+export class RemoteVolume {
+  readonly nodeName: string;
+
+  constructor(
+    readonly volume: string,
+    readonly nodeId: string,
+    private readonly deps: Pick<DataDeps, 'tunnels' | 'store'>,
+    private readonly signal: AbortSignal,
+  ) {
+    this.nodeName = deps.store.view((tx) => nodeName(tx, nodeId));
+  }
+
+  /** The state of the volume, after the node has cleaned up as the record says. */
+  settle(record: DataRecord | undefined): Promise<VolumeReport> {
+    // Nothing is ever undone where tasks may have written.
+    const isInUse = record?.nodeId === this.nodeId && !record.arriving;
+    return this.ask(isInUse ? { case: 'inspect', value: true } : { case: 'settle', value: record?.moveId ?? '' });
+  }
+
+  /** Settles, and fails if the copy that the record waits for is not there. */
+  async confirm(record: DataRecord): Promise<void> {
+    const { labels } = await this.settle(record);
+    if (!record.arriving || record.nodeId !== this.nodeId || labels[DATA_MOVE_LABEL] === record.moveId) return;
+    const remedy = `go back to the source with swarmctl data assign ${this.volume} --node NODE`;
+    throw refusal(`the copy of ${this.volume} was removed from ${this.nodeName}: ${remedy}`);
+  }
+
+  /**
+   * What the node has, after it has given the volume a stamp.
+   * @param movedTo the name of the node whose copy counts; empty if this one does.
+   */
+  async stamp(movedTo?: string): Promise<VolumeSight> {
+    const { sight } = await this.ask({ case: 'stamp', value: movedTo === undefined ? {} : { movedTo } });
+    if (sight === undefined) throw refusal(`${this.nodeName} has not said what it has`);
+    return sight;
+  }
+
+  /** The same, but undefined for a node that runs stock Docker or an older swarmd. */
+  stampIfAble(movedTo?: string): Promise<VolumeSight | undefined> {
+    return this.stamp(movedTo).catch((error: unknown) => {
+      if (isSwarmError(error, Code.FAILED_PRECONDITION)) return undefined;
+      throw error;
+    });
+  }
+
+  async ask(action: Action, image = ''): Promise<VolumeReport> {
+    using tunnel = await this.open(action, image);
+    return await this.result(tunnel);
+  }
+
+  open(action: Action, image = ''): Promise<Tunnel> {
+    const kind = { case: 'volume', value: { volume: this.volume, action, image } } as const;
+    return openTunnel(this.deps.tunnels, { nodeId: this.nodeId, kind }, this.signal).catch((error) => this.fail(error));
+  }
+
+  /** Waits for the end of the tunnel, and returns its last report. */
+  async result(tunnel: Tunnel, tell?: Tell): Promise<VolumeReport> {
+    let last = create(VolumeReportSchema);
+    try {
+      for await (const part of tunnel.output) {
+        if (part.case !== 'volumeReport') continue;
+        last = part.value;
+        if (last.step !== '') tell?.(`${last.step} on ${this.nodeName}`, last.bytes);
+      }
+    } catch (error) {
+      this.fail(error);
+    }
+    return last;
+  }
+
+  /** Sends the output of one tunnel into one to another node, up to its end or its report. Returns both digests. */
+  async pour(source: Tunnel, into: Inlet, tell: Tell): Promise<readonly [string, string]> {
+    using target = await into.to.open(into.action, into.image);
+    // A loop over the output would close the tunnel.
+    const parts = source.output[Symbol.asyncIterator]();
+    const nextPart = () => parts.next().catch((error) => this.fail(error));
+    let [digest, bytes] = ['', 0];
+    async function* data(): AsyncGenerator<Uint8Array, void, undefined> {
+      for (let next = await nextPart(); next.done !== true; next = await nextPart()) {
+        const part = next.value;
+        if (part.case === 'volumeReport') digest = part.value.digest;
+        if (part.case !== 'data') return;
+        bytes += part.value.length;
+        tell(into.step, BigInt(bytes));
+        yield part.value;
+      }
+    }
+    target.feed(into.filter?.(data()) ?? data());
+    const copy = await into.to.result(target, tell);
+    return [digest, copy.digest];
+  }
+
+  private fail(cause: unknown): never {
+    this.signal.throwIfAborted();
+    const { code, message, details } = toSwarmError(cause);
+    if (details['node'] !== undefined) throw cause;
+    const text = message.includes(`node ${this.nodeName} `) ? message : `${this.nodeName}: ${message}`;
+    throw new SwarmError(code, text, { cause, details: { node: this.nodeId } });
+  }
+}

@@ -1,0 +1,251 @@
+import {
+  taskIdIn,
+  TaskState,
+  type DataRecord,
+  type MoveDataRequest,
+  type Service,
+  type Task,
+  type VolumeReport,
+} from '../../../api/index.js';
+import { Code, SwarmError } from '../../../base/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import {
+  DATA_LABEL,
+  dataRecord,
+  dataRecords,
+  homeName,
+  isMoving,
+  isOnEachNode,
+  isOnNode,
+  isPerSlot,
+  isVolumeName,
+  localVolumesOf,
+  nodeTrouble,
+  slotOfVolume,
+  staysWithData,
+  volumeInSlot,
+  volumePatterns,
+} from '../model/index.js';
+import type { DataDeps } from './deps.js';
+import { nodesWithLeftovers } from './records.js';
+import { isFollower, isWanted, liveTasksOf, serviceName, servicesOf, withPresentPlacement } from './users.js';
+
+/** Each volume of a move keeps a tunnel open until all are copied, and a node has 32. */
+const VOLUMES_MAX = 24;
+
+const TIED =
+  '. In a Compose project, a bind mount or a port with an address adds that constraint: remove it, and deploy again';
+
+interface Wish {
+  readonly volumes: readonly string[];
+  readonly nodeId: string;
+}
+
+/** A node of a move, and what it has. */
+interface End {
+  readonly name: string;
+  readonly state: VolumeReport;
+}
+
+/** The records of the volumes to copy: the named ones and their companions, unless they are on the node already. */
+export function planMove(tx: ReadTransaction, wish: Wish, obstacleOn: DataDeps['obstacleOn']): readonly DataRecord[] {
+  const to = checkWish(tx, wish);
+  const group = whatMovesWith(tx, wish.volumes).map((volume) => requiredRecord(tx, volume));
+  const busy = group.find(isMoving);
+  if (busy !== undefined) throw beingMoved(busy.volume);
+  const records = group.filter(({ nodeId }) => nodeId !== wish.nodeId);
+  if (records.length > VOLUMES_MAX)
+    throw refusal(`${records.length} volumes would move at once, and ${VOLUMES_MAX} may`);
+  for (const record of records) {
+    checkSource(tx, record, to);
+    for (const task of liveTasksOf(tx, [record.volume]).filter(isWanted)) {
+      checkUser(tx, task, record);
+      const obstacle = obstacleOn(wish.nodeId, withPresentPlacement(tx, task));
+      if (obstacle === undefined) continue;
+      throw refusal(
+        `service ${nameOf(task)} could not run on ${to}: ${obstacle}${obstacle.includes('node.id==') ? TIED : ''}`,
+      );
+    }
+  }
+  return records;
+}
+
+/** Refuses to part volumes that a task mounts together: the user must name each one that is given up. */
+export function checkAssignment(tx: ReadTransaction, wish: Wish): void {
+  const to = checkWish(tx, wish);
+  const records = whatMovesWith(tx, wish.volumes).flatMap((volume) => dataRecord(tx, volume) ?? []);
+  const moving = records.find(({ movingTo }) => movingTo !== '');
+  if (moving !== undefined) throw beingMoved(moving.volume);
+  const left = records.flatMap(({ volume, nodeId }) =>
+    nodeId === wish.nodeId || wish.volumes.includes(volume) ? [] : volume,
+  );
+  if (left.length > 0) {
+    const command = `swarmctl data assign ${[...wish.volumes, ...left].join(' ')} --node ${to}`;
+    throw refusal(`tasks mount ${left.join(' and ')} too, so name them all: ${command}`);
+  }
+  for (const task of liveTasksOf(tx, wish.volumes)) if (task.nodeId !== wish.nodeId) checkNoJob(task);
+}
+
+/** After a restore or a rejoin, a machine may still run the tasks of the node that it was. Nothing would stop them. */
+export function checkNoStrayTask(
+  tx: ReadTransaction,
+  { volume, nodeId }: Pick<DataRecord, 'volume' | 'nodeId'>,
+  { users }: VolumeReport,
+): void {
+  const isOwn = (name: string): boolean => tx.get('task', taskIdIn(name))?.nodeId === nodeId;
+  const stray = users.find(({ name, isTask, isRunning }) => isTask && isRunning && !isOwn(name));
+  if (stray === undefined) return;
+  throw refusal(
+    `container ${stray.name} still uses volume ${volume} on ${nodeName(tx, nodeId)}, and is no task of that node: ` +
+      'stop it there with docker stop, or two tasks would share the files',
+  );
+}
+
+export function checkForgetting(tx: ReadTransaction, volume: string): void {
+  const record = requiredRecord(tx, volume);
+  if (record.movingTo !== '') throw beingMoved(volume);
+  const keeper = servicesOf(tx, [volume]).find((service) => staysWithData(service.spec) && needs(tx, service, volume));
+  if (keeper !== undefined) {
+    throw refusal(
+      `service ${serviceName(keeper)} stays with volume ${volume}: first remove it, or its label ${DATA_LABEL}`,
+    );
+  }
+  const waiting = record.arriving ? record.unsettledNodeIds : nodesWithLeftovers(record);
+  const nodeId = waiting.find((id) => tx.get('node', id) !== undefined);
+  if (nodeId === undefined) return;
+  throw refusal(
+    `${nodeName(tx, nodeId)} has yet to clean up after a move of ${volume}: bring it back, or remove the node`,
+  );
+}
+
+/** Refuses a move by what the two engines have. */
+export function checkEnds(volume: string, from: End, to: End): void {
+  const assign = `swarmctl data assign ${volume} --node ${to.name}`;
+  if (!from.state.exists)
+    throw refusal(`${from.name} has no volume ${volume}, so there is nothing to copy: use ${assign}`);
+  const special = [from, to].find(({ state }) => state.exists && !state.isPlain);
+  if (special !== undefined) {
+    throw refusal(
+      `volume ${volume} has a driver or options on ${special.name}: copy its files yourself, then use ${assign}`,
+    );
+  }
+  const writer = from.state.users.find(({ isTask, isRunning }) => isRunning && !isTask);
+  if (writer !== undefined)
+    throw refusal(`container ${writer.name} uses volume ${volume} on ${from.name}: stop it first`);
+  const holder = to.state.users.find(({ isTask, isRunning }) => isRunning || !isTask);
+  if (holder !== undefined)
+    throw refusal(`container ${holder.name} mounts volume ${volume} on ${to.name}: remove it first`);
+}
+
+/** Only volumes that the user has named are replaced. */
+export function checkReplacement({ volumes, replace }: MoveDataRequest, existing: readonly string[], to: string): void {
+  if (existing.every((volume) => replace && volumes.includes(volume))) return;
+  throw new SwarmError(
+    Code.ALREADY_EXISTS,
+    `${to} has ${existing.join(' and ')} already. To delete those files and put the present ones in their place: ` +
+      `swarmctl data move ${[...new Set([...volumes, ...existing])].join(' ')} --to ${to} --replace`,
+  );
+}
+
+export function nodeName(tx: ReadTransaction, nodeId: string): string {
+  return tx.get('node', nodeId)?.description?.hostname || nodeId;
+}
+
+export function beingMoved(volume: string): SwarmError {
+  return refusal(`volume ${volume} is being moved: wait until that has ended (swarmctl data ls)`);
+}
+
+export function refusal(text: string): SwarmError {
+  return new SwarmError(Code.FAILED_PRECONDITION, text);
+}
+
+/** Returns the name of the node. */
+function checkWish(tx: ReadTransaction, { volumes, nodeId }: Wish): string {
+  if (volumes.length === 0 || volumes.length > VOLUMES_MAX) {
+    throw new SwarmError(Code.INVALID_ARGUMENT, `volumes: name 1 to ${VOLUMES_MAX}`);
+  }
+  const wrong = volumes.find((volume) => !isVolumeName(volume));
+  if (wrong !== undefined) {
+    throw new SwarmError(
+      Code.INVALID_ARGUMENT,
+      `volume ${JSON.stringify(wrong)}: must be a name such as shop_pg, not a path`,
+    );
+  }
+  const trouble = nodeTrouble(tx.get('node', nodeId));
+  if (trouble === 'removed') throw new SwarmError(Code.NOT_FOUND, `node ${nodeId} not found`);
+  if (trouble === 'down') throw refusal(`node ${nodeName(tx, nodeId)} is down: bring it back, or choose another`);
+  return nodeName(tx, nodeId);
+}
+
+function requiredRecord(tx: ReadTransaction, volume: string): DataRecord {
+  const record = dataRecord(tx, volume);
+  if (record !== undefined) return record;
+  const user = servicesOf(tx, [volume]).find(({ spec }) => !staysWithData(spec));
+  const similar = dataRecords(tx).find((each) => each.volume.toLowerCase().endsWith(volume.toLowerCase()));
+  const hint = similar === undefined ? 'swarmctl data ls lists the known ones' : `did you mean ${similar.volume}?`;
+  const remedy = user === undefined ? hint : `give service ${serviceName(user)} the label ${DATA_LABEL}=stay`;
+  throw new SwarmError(Code.NOT_FOUND, `the swarm does not know the node of volume ${volume}: ${remedy}`);
+}
+
+/** A follower that the user has not named follows by itself. */
+function whatMovesWith(tx: ReadTransaction, volumes: readonly string[]): readonly string[] {
+  return withCompanions(tx, volumes).filter((volume) => volumes.includes(volume) || !isFollower(tx, volume));
+}
+
+/** The volumes, and all that are mounted together with one of them, directly or by way of others. */
+export function withCompanions(tx: ReadTransaction, volumes: readonly string[]): readonly string[] {
+  const group = new Set(volumes);
+  const recorded = dataRecords(tx).map(({ volume }) => volume);
+  for (const volume of group) {
+    // A task that has yet to get a node may mount volumes that do not exist.
+    const ofTasks = liveTasksOf(tx, [volume]).filter(isWanted).filter(isOnNode).flatMap(localVolumesOf);
+    const ofServices = servicesOf(tx, [volume]).flatMap((service) => companionsIn(service, volume, recorded));
+    for (const other of [...ofTasks, ...ofServices]) if (!isOnEachNode(tx, other)) group.add(other);
+  }
+  return [...group];
+}
+
+function companionsIn(service: Service, volume: string, recorded: readonly string[]): readonly string[] {
+  const patterns = volumePatterns(service);
+  const slot = patterns.map((pattern) => slotOfVolume(pattern, volume)).find((found) => found !== undefined);
+  const names = patterns.flatMap((pattern) => {
+    if (!isPerSlot(pattern)) return pattern;
+    if (typeof slot === 'bigint') return volumeInSlot(pattern, slot);
+    return recorded.filter((other) => slotOfVolume(pattern, other) !== undefined);
+  });
+  // With the label, a volume without a record has never been used.
+  return staysWithData(service.spec) ? names.filter((name) => recorded.includes(name)) : names;
+}
+
+/** The volume of a slot that was scaled away is not needed. */
+function needs(tx: ReadTransaction, service: Service, volume: string): boolean {
+  return volumePatterns(service).includes(volume) || liveTasksOf(tx, [volume]).length > 0;
+}
+
+function checkSource(tx: ReadTransaction, record: DataRecord, to: string): void {
+  const node = tx.get('node', record.nodeId);
+  const trouble = nodeTrouble(node);
+  if (trouble !== 'down' && trouble !== 'removed') return;
+  throw refusal(
+    `volume ${record.volume} is on ${homeName(record, node)}, which is ${trouble}, so it cannot be copied. ` +
+      `To go on with what ${to} has: swarmctl data assign ${record.volume} --node ${to}`,
+  );
+}
+
+function checkUser(tx: ReadTransaction, task: Task, { volume, nodeId }: DataRecord): void {
+  checkNoJob(task);
+  if (!isOnNode(task) || task.nodeId === nodeId) return;
+  throw refusal(
+    `service ${nameOf(task)} uses a volume ${volume} on ${nodeName(tx, task.nodeId)}, not that on ` +
+      `${nodeName(tx, nodeId)}: first say which one counts, with swarmctl data assign ${volume} --node NODE`,
+  );
+}
+
+function checkNoJob(task: Task): void {
+  if (task.jobIteration === undefined || !isOnNode(task) || task.desiredState !== TaskState.COMPLETE) return;
+  throw refusal(`job ${nameOf(task)} is at work on the volume: wait until it has ended, or remove it`);
+}
+
+function nameOf({ serviceAnnotations }: Task): string {
+  return serviceAnnotations?.name ?? '';
+}

@@ -1,0 +1,49 @@
+import { Code, SwarmError, type Clock, type LinkedController, type Timer } from '../../../base/index.js';
+import type { Tell } from './remote-volume.js';
+
+/** The default limit. A node reports no progress while it flushes its disk, or removes a volume that it replaces. */
+const STALL_MS = 5 * 60_000;
+
+/** Timers cannot wait for weeks. */
+const WAIT_MS_MAX = 3_600_000;
+
+/** Aborts a move whose copy makes no progress, because its services are down meanwhile. */
+export class StallWatch implements Disposable {
+  readonly #limitMs: number;
+  #last: { readonly step: string; readonly atMs: number };
+  #timer: Timer | undefined;
+
+  /** @param limitMs 0 for the default. */
+  constructor(
+    limitMs: number,
+    private readonly deps: { readonly clock: Clock; readonly tell: Tell },
+    private readonly life: Pick<LinkedController, 'abort'>,
+  ) {
+    this.#limitMs = limitMs || STALL_MS;
+    this.#last = { step: 'the copy', atMs: deps.clock.monotonicMs() };
+    this.#look();
+  }
+
+  /** Passes progress on, and takes note of it. */
+  readonly tell: Tell = (step, bytes) => {
+    this.#last = { step, atMs: this.deps.clock.monotonicMs() };
+    this.deps.tell(step, bytes);
+  };
+
+  [Symbol.dispose](): void {
+    this.#timer?.cancel();
+  }
+
+  #look(): void {
+    const { clock } = this.deps;
+    const leftMs = this.#last.atMs + this.#limitMs - clock.monotonicMs();
+    if (leftMs > 0) {
+      this.#timer = clock.setTimer(Math.min(leftMs, WAIT_MS_MAX), () => this.#look());
+      return;
+    }
+    const text =
+      `${this.#last.step} has made no progress for ${this.#limitMs / 1_000} seconds: ` +
+      'check the disks and engines of both nodes, or allow more time with --stall-timeout';
+    this.life.abort(new SwarmError(Code.DEADLINE_EXCEEDED, text));
+  }
+}

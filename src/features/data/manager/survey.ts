@@ -1,0 +1,157 @@
+import { NodeStatus_State, type DataRecord, type VolumeReport } from '../../../api/index.js';
+import { aborted, Code, errorText, isSwarmError, within } from '../../../base/index.js';
+import { isMoving } from '../model/index.js';
+import { checkHome } from './checks.js';
+import type { DataDeps } from './deps.js';
+import { RemoteVolume } from './remote-volume.js';
+
+/** How long a listing waits for the nodes. Later answers serve the next one. */
+const WAIT_MS = 2_000;
+
+/** Asking whether a volume exists costs little, so it is repeated after this time at the latest. */
+const PRESENCE_AGE_MS_MAX = 30_000;
+
+/** Time for a node to say whether it has a volume, and to look at all its files. */
+const ANSWER_MS = { inspect: 15_000, measure: 15 * 60_000 };
+
+/** A size holds at least this many times as long as it took to measure, so that listings keep no disk busy. */
+const REST_FACTOR = 20;
+
+/** What the node of a volume has last said about it. */
+export interface Sight {
+  /** Undefined until the node has answered. */
+  readonly exists?: boolean | undefined;
+  readonly size?: { readonly bytes: bigint; readonly atMs: number } | undefined;
+  /** Why there is no size, or no newer one. */
+  readonly note: string;
+}
+
+/** Times are on the monotonic clock. An `error` is empty if the node has answered. */
+interface Entry {
+  presence?: { readonly atMs: number; readonly exists: boolean | undefined; readonly error: string };
+  measurement?:
+    | { readonly atMs: number; readonly restMs: number; readonly size: Sight['size']; readonly error: string }
+    | undefined;
+  inspecting?: Promise<void> | undefined;
+  measuring?: Promise<void> | undefined;
+}
+
+/** Asks nodes about their volumes when somebody lists them. A node gets one quick and one slow question at a time. */
+export class VolumeSurvey {
+  #entries = new Map<string, Entry>();
+  /** The last piece of work in each queue. */
+  readonly #queues = new Map<string, Promise<void>>();
+  /** Set while this manager leads. Measurements outlast the call that has asked for them. */
+  #life: AbortSignal | undefined;
+
+  constructor(private readonly deps: DataDeps) {}
+
+  async run(signal: AbortSignal): Promise<void> {
+    this.#life = signal;
+    await aborted(signal);
+    this.#life = undefined;
+    await Promise.all(this.#queues.values());
+    this.#entries.clear();
+  }
+
+  sightOf(record: DataRecord): Sight {
+    const entry = this.#entries.get(keyOf(record)) ?? {};
+    const note = this.#obstacleTo(record) || noteOf(entry);
+    return { exists: entry.presence?.exists, size: entry.measurement?.size, note };
+  }
+
+  /** Renews what is older than `ageMsMax`, and waits briefly for that. `records` must be all of them. */
+  async refresh(records: readonly DataRecord[], ageMsMax: number, signal: AbortSignal): Promise<void> {
+    const known = this.#entries;
+    const listed = records.map((record) => [record, known.get(keyOf(record)) ?? {}] as const);
+    this.#entries = new Map(listed.map(([record, entry]) => [keyOf(record), entry]));
+    const answers = Promise.all(listed.map(([record, entry]) => this.#renew(record, entry, ageMsMax)));
+    await within(this.deps.clock, WAIT_MS, signal, () => answers).catch((error: unknown) => {
+      if (!isSwarmError(error, Code.DEADLINE_EXCEEDED)) throw error;
+    });
+  }
+
+  #obstacleTo(record: DataRecord): string {
+    if (isMoving(record)) return 'it is being moved';
+    const state = this.deps.store.view((tx) => tx.get('node', record.nodeId))?.status?.state;
+    return state === NodeStatus_State.READY ? '' : 'its node cannot be reached';
+  }
+
+  async #renew(record: DataRecord, entry: Entry, ageMsMax: number): Promise<void> {
+    const ageMs = (answer?: { readonly atMs: number }) => this.deps.clock.monotonicMs() - (answer?.atMs ?? -Infinity);
+    if (this.#obstacleTo(record) !== '') return;
+    if (ageMs(entry.presence) >= Math.min(ageMsMax, PRESENCE_AGE_MS_MAX)) {
+      entry.inspecting ??= this.#enqueue(`inspect ${record.nodeId}`, (life) => this.#inspect(record, entry, life));
+      await entry.inspecting;
+    }
+    const { presence, measurement } = entry;
+    if (presence?.exists !== true || presence.error !== '') return;
+    if (ageMs(measurement) < Math.max(ageMsMax, measurement?.restMs ?? 0)) return;
+    entry.measuring ??= this.#enqueue(`measure ${record.nodeId}`, (life) => this.#measure(record, entry, life));
+    await entry.measuring;
+  }
+
+  async #inspect(record: DataRecord, entry: Entry, life: AbortSignal): Promise<void> {
+    const { report, error } = await this.#ask(record, 'inspect', life);
+    entry.presence = { atMs: this.deps.clock.monotonicMs(), exists: (report ?? entry.presence)?.exists, error };
+    if (report?.exists === false) entry.measurement = undefined;
+    entry.inspecting = undefined;
+  }
+
+  async #measure(record: DataRecord, entry: Entry, life: AbortSignal): Promise<void> {
+    const { clock } = this.deps;
+    const startMs = clock.monotonicMs();
+    const { report, error } = await this.#ask(record, 'measure', life);
+    const [atMs, bytes] = [clock.monotonicMs(), report?.sizeBytes];
+    // The report may name a file that it could not read, which is not for the eyes of every viewer.
+    const outcome =
+      bytes === undefined
+        ? { size: entry.measurement?.size, error: error || 'its node cannot read all of its files' }
+        : { size: { bytes, atMs: clock.nowMs() }, error };
+    entry.measurement = { atMs, restMs: REST_FACTOR * (atMs - startMs), ...outcome };
+    entry.measuring = undefined;
+  }
+
+  async #ask(
+    record: DataRecord,
+    question: keyof typeof ANSWER_MS,
+    life: AbortSignal,
+  ): Promise<{ readonly report?: VolumeReport; readonly error: string }> {
+    const ask = async (signal: AbortSignal): Promise<VolumeReport> => {
+      const home = new RemoteVolume(record.volume, record.nodeId, this.deps, signal);
+      const report = await home.ask({ case: question, value: true });
+      // Without a task that starts, nothing else would notice that this is not the recorded volume.
+      if (question === 'inspect' && report.canCheck) await checkHome(record, this.deps, signal);
+      return report;
+    };
+    try {
+      return { report: await within(this.deps.clock, ANSWER_MS[question], life, ask), error: '' };
+    } catch (error) {
+      return { error: errorText(error) };
+    }
+  }
+
+  /** `work` must not throw. Nothing is queued while this manager does not lead. */
+  #enqueue(queue: string, work: (life: AbortSignal) => Promise<void>): Promise<void> | undefined {
+    const life = this.#life;
+    if (life === undefined) return undefined;
+    const done: Promise<void> = Promise.resolve(this.#queues.get(queue)).then(async () => {
+      if (!life.aborted) await work(life);
+      if (this.#queues.get(queue) === done) this.#queues.delete(queue);
+    });
+    this.#queues.set(queue, done);
+    return done;
+  }
+}
+
+function noteOf({ presence, measurement, inspecting, measuring }: Entry): string {
+  if (presence === undefined || inspecting !== undefined) return 'its node has not answered yet';
+  if (presence.error !== '') return presence.error;
+  if (presence.exists === false) return 'its node has no such volume';
+  return measuring !== undefined || measurement === undefined ? 'it is being measured' : measurement.error;
+}
+
+/** What was seen no longer counts after a move, an assignment, or the first task. */
+function keyOf({ volume, nodeId, moveId, isNew }: DataRecord): string {
+  return [volume, nodeId, moveId, isNew].join(' ');
+}

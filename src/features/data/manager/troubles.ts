@@ -1,0 +1,95 @@
+import { VolumeTrouble, type DataRecord, type Finding, type Task } from '../../../api/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { lastBackupOf } from '../../backups/model/index.js';
+import { checkOf, dataOfTask, homeName, nodeTrouble, rejoinedAs } from '../model/index.js';
+import { nodeName, withCompanions } from './rules.js';
+import { servicesOf } from './users.js';
+
+type Trouble = Pick<Finding, 'code' | 'what' | 'why' | 'action'>;
+
+/** Why no task may start on the volume that the record's node has, and the ways on. */
+export function troubleText(tx: ReadTransaction, record: DataRecord): string | undefined {
+  const trouble = volumeTrouble(tx, record);
+  return trouble && `${trouble.what}; ${trouble.action}`;
+}
+
+/** A volume that no service mounts may have been removed on purpose. */
+export function troubleFinding(tx: ReadTransaction, record: DataRecord, nowMs: number): Finding | undefined {
+  const { volume, nodeId } = record;
+  const trouble = volumeTrouble(tx, record) ?? rejoined(tx, record);
+  if (trouble === undefined || servicesOf(tx, [volume]).length === 0) return undefined;
+  return { ...trouble, id: `data-volume:${volume}`, severity: 'critical', subject: volume, sinceMs: nowMs, nodeId };
+}
+
+/** What to do for a task that waits because of one of its volumes. Correcting its service would not help. */
+export function dataRemedy(tx: ReadTransaction, task: Task): string | undefined {
+  for (const record of dataOfTask(tx, task)) {
+    const remedy = (volumeTrouble(tx, record) ?? rejoined(tx, record))?.action ?? nodeRemedy(tx, record);
+    if (remedy !== undefined) return remedy;
+  }
+  return undefined;
+}
+
+function volumeTrouble(tx: ReadTransaction, record: DataRecord): Trouble | undefined {
+  const { trouble = VolumeTrouble.NONE, movedTo = '' } = checkOf(record) ?? {};
+  if (trouble === VolumeTrouble.NONE) return undefined;
+  const { volume } = record;
+  const home = homeName(record, tx.get('node', record.nodeId));
+  const accept = `swarmctl data assign ${volume} --node ${home}`;
+  if (trouble === VolumeTrouble.OUTDATED) {
+    return {
+      code: 'data-outdated',
+      what: `volume ${volume} on ${home} is outdated, because its data have moved to ${movedTo}`,
+      why: 'the swarm does not know of that move, as after a restore of its backup; no task starts on the old files',
+      action: `to go on with the newer files: ${assignment(tx, volume, movedTo)}; to go back to the old ones: ${accept}`,
+    };
+  }
+  const isMissing = trouble === VolumeTrouble.MISSING;
+  const own = isMissing
+    ? `to begin with an empty volume: ${accept}`
+    : `to go on with the files that it has now: ${accept}`;
+  return {
+    code: isMissing ? 'data-missing' : 'data-made-anew',
+    what: `volume ${volume} was removed from ${home}${isMissing ? '' : ' and made anew'}`,
+    why: 'its files are not there any more, and no task starts without them unless you say so',
+    action: [...backups(tx, volume, home), ...otherCopies(tx, record, home), own].join('; '),
+  };
+}
+
+function backups(tx: ReadTransaction, volume: string, home: string): readonly string[] {
+  if (lastBackupOf(tx, volume)?.succeededMs === undefined) return [];
+  return [`to restore its backup: swarmctl data restore ${volume} --as ${volume}2 --node ${home}`];
+}
+
+function otherCopies(tx: ReadTransaction, { volume, earlierNodeIds }: DataRecord, home: string): readonly string[] {
+  const earlier = earlierNodeIds.find((id) => nodeTrouble(tx.get('node', id)) === undefined);
+  if (earlier === undefined || nodeName(tx, earlier) === home) return [];
+  const name = nodeName(tx, earlier);
+  return [`if ${name} still has its older copy, to go back to that: ${assignment(tx, volume, name)}`];
+}
+
+function rejoined(tx: ReadTransaction, record: DataRecord): Trouble | undefined {
+  const name = rejoinedAs(record, tx.get('node', record.nodeId), () => tx.find('node', by.all()));
+  if (name === undefined) return undefined;
+  return {
+    code: 'data-node-rejoined',
+    what: `volume ${record.volume} is on an earlier node named ${name}`,
+    why: `${name} has joined the swarm anew, and may be another machine; the volume's tasks wait for the earlier node`,
+    action: `to go on with what ${name} has: ${assignment(tx, record.volume, name)}`,
+  };
+}
+
+function nodeRemedy(tx: ReadTransaction, record: DataRecord): string | undefined {
+  const node = tx.get('node', record.nodeId);
+  const [trouble, home] = [nodeTrouble(node), homeName(record, node)];
+  if (trouble === 'drained' || trouble === 'paused') {
+    return `swarmctl node activate ${home}, or take the data elsewhere: swarmctl data move ${record.volume} --to NODE`;
+  }
+  if (trouble !== 'down' && trouble !== 'removed') return undefined;
+  return `bring ${home} back; to go on with what another node has: ${assignment(tx, record.volume, 'NODE')}`;
+}
+
+/** Volumes that a task mounts together change their node together. */
+function assignment(tx: ReadTransaction, volume: string, node: string): string {
+  return `swarmctl data assign ${withCompanions(tx, [volume]).join(' ')} --node ${node}`;
+}

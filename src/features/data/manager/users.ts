@@ -1,0 +1,134 @@
+import {
+  AnnotationsSchema,
+  create,
+  EndpointSchema,
+  inheritReads,
+  TaskSchema,
+  taskState,
+  TaskState,
+  TaskStatusSchema,
+  timestampFromMs,
+  type Service,
+  type Task,
+} from '../../../api/index.js';
+import { newId } from '../../../base/index.js';
+import { by, type Batch, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { MOVE_LABEL, MOVE_REASON_LABEL } from '../../rebalance/model/index.js';
+import {
+  isOnNode,
+  localVolumesOf,
+  localVolumeSources,
+  mountsVolume,
+  pinFor,
+  pinned,
+  pinnedTask,
+  pinOf,
+  storageIn,
+  type VolumeStorage,
+} from '../model/index.js';
+import type { DataDeps } from './deps.js';
+
+export function servicesOf(tx: ReadTransaction, volumes: readonly string[]): readonly Service[] {
+  return tx.find('service', by.all()).filter((service) => volumes.some((volume) => mountsVolume(service, volume)));
+}
+
+/** Whether services mount the volume, and all of them declare it so. */
+export function isDeclaredAs(tx: ReadTransaction, volume: string, storage: VolumeStorage): boolean {
+  const users = servicesOf(tx, [volume]);
+  return users.length > 0 && users.every((service) => storageIn(service, volume) === storage);
+}
+
+/** Whether the volume changes its node together with those that are mounted with it, and nothing is copied. */
+export function isFollower(tx: ReadTransaction, volume: string): boolean {
+  return isDeclaredAs(tx, volume, 'memory') || isDeclaredAs(tx, volume, 'bound');
+}
+
+export function serviceName({ spec }: Service): string {
+  return spec?.annotations?.name ?? '';
+}
+
+/** The tasks that mount one of the volumes and have not ended, whatever has become of their service. */
+export function liveTasksOf(tx: ReadTransaction, volumes: readonly string[]): readonly Task[] {
+  return tx
+    .find('task', by.all())
+    .filter(
+      (task) => taskState(task) <= TaskState.RUNNING && localVolumesOf(task).some((own) => volumes.includes(own)),
+    );
+}
+
+export function isWanted(task: Task): boolean {
+  return task.desiredState <= TaskState.COMPLETE;
+}
+
+/** Stops the tasks that use the volumes on other nodes than this. Each gets a successor, whatever its restart policy. */
+export function evict(batch: Batch, volumes: readonly string[], nodeId: string, deps: DataDeps): void {
+  for (const task of batch.update((tx) => liveTasksOf(tx, volumes))) {
+    if (!isWanted(task) || !isOnNode(task) || task.nodeId === nodeId) continue;
+    batch.update((tx) => {
+      tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN });
+      const mode = tx.get('service', task.serviceId)?.spec?.mode.case;
+      const isPerNode = mode === 'global' || mode === 'globalJob';
+      const slot = tx.find('task', isPerNode ? by.node(task.nodeId) : by.slot(task.serviceId, task.slot));
+      if (mode === undefined || slot.some((mate) => mate.serviceId === task.serviceId && isWanted(mate))) return;
+      tx.create('task', { ...successorOf(withPresentPlacement(tx, task), deps), nodeId: isPerNode ? task.nodeId : '' });
+    });
+  }
+}
+
+/** A change of the constraints leaves a task alone if its node still fits. The next node must fit the new ones. */
+export function withPresentPlacement(tx: ReadTransaction, task: Task): Task {
+  const placement = tx.get('service', task.serviceId)?.spec?.task?.placement;
+  return { ...task, spec: task.spec && { ...task.spec, placement } };
+}
+
+/** Its orchestrator starts it. It has the same spec, so that a move continues no paused or waiting update. */
+function successorOf(old: Task, { random, clock }: DataDeps): Task {
+  const { serviceId, slot, spec, specVersion, serviceAnnotations, logDriver, jobIteration } = old;
+  // Labels may say that the task waits for another service.
+  const { [MOVE_LABEL]: _, ...labels } = old.annotations?.labels ?? {};
+  const status = { state: TaskState.NEW, timestamp: timestampFromMs(clock.nowMs()), message: 'created' };
+  return {
+    ...create(TaskSchema, { id: newId(random), serviceId, slot, desiredState: TaskState.READY }),
+    spec,
+    specVersion,
+    serviceAnnotations,
+    logDriver,
+    jobIteration,
+    annotations: create(AnnotationsSchema, { labels: { ...labels, [MOVE_REASON_LABEL]: 'data' } }),
+    status: create(TaskStatusSchema, status),
+    endpoint: { ...create(EndpointSchema), spec: old.endpoint?.spec },
+  };
+}
+
+/** Whether records may concern the service, now or after a rollback. */
+export function hasLocalVolumes({ spec, previousSpec }: Service): boolean {
+  return [spec, previousSpec].some((each) => localVolumeSources(each?.task).length > 0 || pinOf(each?.task) !== '');
+}
+
+/** Brings the pins of a service in line with the records. A stock scheduler reads those of the waiting tasks. */
+export function repin(batch: Batch, serviceId: string): void {
+  const service = batch.update((tx) => repinSpecs(tx, serviceId));
+  if (service?.spec === undefined) return;
+  const { spec } = service;
+  for (const task of batch.update((tx) => tx.find('task', by.service(serviceId)))) {
+    const own = task.spec;
+    if (task.nodeId !== '' || !isWanted(task) || own === undefined) continue;
+    batch.update((tx) => {
+      const nodeId = pinFor(tx, { id: serviceId, spec: { ...spec, task: own } });
+      if (nodeId !== pinOf(own)) tx.update('task', { ...task, spec: pinnedTask(own, nodeId) });
+    });
+  }
+}
+
+/** The specs keep their versions, so no task is replaced and no job runs again. */
+function repinSpecs(tx: WriteTransaction, id: string): Service | undefined {
+  const service = tx.get('service', id);
+  if (service?.spec === undefined) return undefined;
+  const [spec = service.spec, previousSpec] = [service.spec, service.previousSpec].map(
+    (each) => each && pinned(each, pinFor(tx, { id, spec: each })),
+  );
+  if (spec === service.spec && previousSpec === service.previousSpec) return service;
+  inheritReads(service.spec, spec);
+  tx.update('service', { ...service, spec, previousSpec });
+  return service;
+}

@@ -1,0 +1,36 @@
+import { errorText, RetryByKey, type RetryByKeyOptions } from '../../../base/index.js';
+import type { VolumeClaims } from './claims.js';
+import type { DataDeps } from './deps.js';
+
+export interface VisitsDeps extends Pick<DataDeps, 'clock' | 'log'> {
+  readonly claims: VolumeClaims;
+  readonly visit: (nodeId: string, volume: string, signal: AbortSignal) => Promise<void>;
+  /** The log's message after a failure. */
+  readonly complaint: string;
+}
+
+/** The leader's own work on volumes of nodes. It is retried, gives way to commands, and no node holds up another. */
+export class Visits {
+  /** A key is a node's id and a volume. */
+  readonly #queue: RetryByKey;
+
+  constructor(retries: RetryByKeyOptions, { clock, log, claims, visit, complaint }: VisitsDeps) {
+    this.#queue = new RetryByKey(retries, {
+      clock,
+      laneOf: (key) => key.split(' ')[0] ?? '',
+      work: (key, signal) => {
+        const [nodeId = '', volume = ''] = key.split(' ');
+        return claims.whileFree(volume, signal, (inner) => visit(nodeId, volume, inner));
+      },
+      onFailure: (key, _attempts, error) => log.debug({ key, error: errorText(error) }, complaint),
+    });
+  }
+
+  plan(nodeId: string, volume: string): void {
+    this.#queue.push(`${nodeId} ${volume}`);
+  }
+
+  run(signal: AbortSignal): Promise<void> {
+    return this.#queue.run(signal);
+  }
+}

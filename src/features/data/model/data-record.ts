@@ -1,0 +1,92 @@
+import {
+  create,
+  DataRecordSchema,
+  fromBinary,
+  NodeSpec_Availability,
+  NodeStatus_State,
+  ResourceSchema,
+  TaskState,
+  taskState,
+  toBinary,
+  type DataRecord,
+  type Node,
+  type Resource,
+  type Task,
+  type VolumeCheck,
+} from '../../../api/index.js';
+import { MOVE_REASON_LABEL } from '../../rebalance/model/index.js';
+
+/** Kind of the resources that say on which node a local volume is. */
+export const DATA_KIND = 'com.swarmkit.data';
+
+/** Names of resources ignore the case, and those of volumes do not. */
+export function dataResourceName(volume: string): string {
+  return `${DATA_KIND}/${volume.replace(/[A-Z]/g, '^$&')}`;
+}
+
+/** Without an id. */
+export function dataResource(record: DataRecord): Resource {
+  const payload = { typeUrl: DataRecordSchema.typeName, value: toBinary(DataRecordSchema, record) };
+  return create(ResourceSchema, { kind: DATA_KIND, annotations: { name: dataResourceName(record.volume) }, payload });
+}
+
+/** Users can overwrite resources. The node of such a volume is unknown, so its tasks wait until it is assigned. */
+export function dataRecordIn({ annotations, payload }: Resource): DataRecord {
+  const volume = (annotations?.name ?? '').slice(DATA_KIND.length + 1).replaceAll('^', '');
+  try {
+    return { ...fromBinary(DataRecordSchema, payload?.value ?? new Uint8Array()), volume };
+  } catch {
+    return create(DataRecordSchema, { volume });
+  }
+}
+
+/** Whether no task may use the volume because of a move. */
+export function isMoving({ movingTo, arriving }: DataRecord): boolean {
+  return movingTo !== '' || arriving;
+}
+
+/** What the record's present node has last seen; undefined if it has not looked since the volume came there. */
+export function checkOf({ check, nodeId, moveId }: DataRecord): VolumeCheck | undefined {
+  return check?.nodeId === nodeId && check.moveId === moveId ? check : undefined;
+}
+
+/** The name of the record's node, if that node is gone and a ready one has the same name. */
+export function rejoinedAs(
+  record: DataRecord,
+  home: Node | undefined,
+  nodes: () => Iterable<Node>,
+): string | undefined {
+  const trouble = nodeTrouble(home);
+  if (trouble !== 'down' && trouble !== 'removed') return undefined;
+  const name = homeName(record, home);
+  for (const { description, status } of nodes()) {
+    if (description?.hostname === name && status?.state === NodeStatus_State.READY) return name;
+  }
+  return undefined;
+}
+
+/** The name of the record's node, which may have been removed. */
+export function homeName({ hostname, nodeId }: DataRecord, node: Node | undefined): string {
+  return node?.description?.hostname || hostname || nodeId || 'an unknown node';
+}
+
+/** Why no task can start on the node; undefined if one can. */
+export function nodeTrouble(
+  node: Node | undefined,
+): 'removed' | 'down' | 'not connected' | 'drained' | 'paused' | undefined {
+  if (node === undefined) return 'removed';
+  if (node.status?.state === NodeStatus_State.DOWN) return 'down';
+  if (node.status?.state !== NodeStatus_State.READY) return 'not connected';
+  if (node.spec?.availability === NodeSpec_Availability.DRAIN) return 'drained';
+  return node.spec?.availability === NodeSpec_Availability.PAUSE ? 'paused' : undefined;
+}
+
+/** Whether a node has the task, and has not reported its end. */
+export function isOnNode(task: Task): boolean {
+  return taskState(task) >= TaskState.ASSIGNED && taskState(task) <= TaskState.RUNNING;
+}
+
+/** Whether the task replaces one that was stopped because its volume changes the node. That is no restart. */
+export function followsData(task: Task): boolean {
+  return task.annotations?.labels[MOVE_REASON_LABEL] === 'data';
+}

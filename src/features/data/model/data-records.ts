@@ -1,0 +1,115 @@
+import {
+  create,
+  createdMs,
+  DataRecordSchema,
+  taskState,
+  TaskState,
+  type DataRecord,
+  type Service,
+  type Task,
+} from '../../../api/index.js';
+import type { Random } from '../../../base/index.js';
+import { by, putResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { CRON_LABEL, CRON_OF_LABEL } from '../../automation/model/index.js';
+import { DATA_KIND, dataRecordIn, dataResource, dataResourceName, isOnNode } from './data-record.js';
+import {
+  isPerSlot,
+  localVolumesOf,
+  mountsVolume,
+  slotOfVolume,
+  sourcesWith,
+  staysWithData,
+  storageIn,
+  volumePatterns,
+} from './local-volumes.js';
+
+const KIND = { name: DATA_KIND, description: 'The nodes of local volumes, for swarmctl data' };
+
+export function dataRecord(tx: ReadTransaction, volume: string): DataRecord | undefined {
+  const [resource] = tx.find('resource', by.name(dataResourceName(volume)));
+  return resource && dataRecordIn(resource);
+}
+
+/** Sorted by volume. */
+export function dataRecords(tx: ReadTransaction): readonly DataRecord[] {
+  const records = tx.find('resource', by.resourceKind(DATA_KIND)).map(dataRecordIn);
+  return records.sort((a, b) => (a.volume < b.volume ? -1 : 1));
+}
+
+/** The records that bind a task to a node. */
+export function dataOfTask(tx: ReadTransaction, task: Task): readonly DataRecord[] {
+  return localVolumesOf(task).flatMap((volume) => dataRecord(tx, volume) ?? []);
+}
+
+export function putDataRecord(tx: WriteTransaction, random: Random, record: DataRecord): void {
+  const hostname = tx.get('node', record.nodeId)?.description?.hostname ?? record.hostname;
+  putResource(tx, random, KIND, dataResource({ ...record, hostname }));
+}
+
+/** Gives a volume its first record: the node of its last task, else `firstNodeId`, if there is one. */
+export function recordVolume(tx: WriteTransaction, random: Random, volume: string, firstNodeId?: string): void {
+  if (dataRecord(tx, volume) !== undefined || isOnEachNode(tx, volume)) return;
+  const nodeId = byLastUse(tasksOfVolume(tx, volume))[0]?.nodeId ?? firstNodeId;
+  if (nodeId !== undefined) putDataRecord(tx, random, create(DataRecordSchema, { volume, nodeId, isNew: true }));
+}
+
+/**
+ * Whether a volume with driver options is used as one per node, such as a cache in a tmpfs, or a directory on which each
+ * node mounts a NAS. It then gets no record, unless a service has nothing else to stay with.
+ */
+export function isOnEachNode(tx: ReadTransaction, volume: string): boolean {
+  const users = tx.find('service', by.all()).filter((service) => mountsVolume(service, volume));
+  const needsRecord = (service: Service): boolean =>
+    storageIn(service, volume) === 'plain' ||
+    (staysWithData(service.spec) && sourcesWith(service.spec?.task, 'plain').length === 0);
+  if (users.some(needsRecord)) return false;
+  if (users.some(isSpread)) return true;
+  if (dataRecord(tx, volume) !== undefined) return false;
+  const nodeIds = [
+    ...tasksOfVolume(tx, volume).filter((task) => isOnNode(task) && task.desiredState <= TaskState.COMPLETE),
+    ...users.flatMap(volumePatterns).flatMap((pattern) => dataRecord(tx, pattern) ?? []),
+  ].map(({ nodeId }) => nodeId);
+  return new Set(nodeIds).size > 1;
+}
+
+function isSpread({ spec }: Service): boolean {
+  const { maxReplicas = 0n, preferences = [] } = spec?.task?.placement ?? {};
+  const isGlobal = spec?.mode.case === 'global' || spec?.mode.case === 'globalJob';
+  return !staysWithData(spec) && (isGlobal || maxReplicas > 0n || preferences.length > 0);
+}
+
+/** The tasks in any state that mount the volume, of the services that still do. */
+export function tasksOfVolume(tx: ReadTransaction, volume: string): readonly Task[] {
+  return tx
+    .find('service', by.all())
+    .filter((service) => mountsVolume(service, volume))
+    .flatMap(({ id }) => tx.find('task', by.service(id)))
+    .filter((task) => localVolumesOf(task).includes(volume));
+}
+
+/** The tasks that may have written on their node or are about to: those that should run, then the newest. */
+export function byLastUse(tasks: readonly Task[]): readonly Task[] {
+  const rank = (task: Task): number => Number(isOnNode(task) && task.desiredState <= TaskState.COMPLETE);
+  return tasks.filter(mayHaveRun).sort((a, b) => rank(b) - rank(a) || createdMs(b) - createdMs(a));
+}
+
+function mayHaveRun(task: Task): boolean {
+  if (task.nodeId === '' || taskState(task) < TaskState.ASSIGNED) return false;
+  const { runtimeStatus } = task.status ?? {};
+  // The constraint enforcer also rejects tasks that run.
+  return taskState(task) !== TaskState.REJECTED || (runtimeStatus?.value?.containerId ?? '') !== '';
+}
+
+/** The one node that has the data of all tasks of the service; empty if there is none, or it takes no pin. */
+export function pinFor(tx: ReadTransaction, service: Pick<Service, 'id' | 'spec'>): string {
+  const { mode, annotations } = service.spec ?? {};
+  const isCron = (annotations?.labels[CRON_LABEL] ?? annotations?.labels[CRON_OF_LABEL]) !== undefined;
+  if (isCron || (mode?.case !== 'replicated' && mode?.case !== 'replicatedJob')) return '';
+  const records = volumePatterns(service).flatMap((pattern) => {
+    if (!isPerSlot(pattern)) return dataRecord(tx, pattern) ?? [];
+    const ofSlots = dataRecords(tx).filter(({ volume }) => slotOfVolume(pattern, volume) !== undefined);
+    return mode.case === 'replicated' && ofSlots.length >= mode.value.replicas ? ofSlots : [];
+  });
+  const [nodeId = '', ...others] = new Set(records.map((record) => record.nodeId));
+  return others.length === 0 ? nodeId : '';
+}

@@ -1,0 +1,152 @@
+import {
+  Mount_Type,
+  type Annotations,
+  type Service,
+  type ServiceSpec,
+  type Task,
+  type TaskSpec,
+} from '../../../api/index.js';
+import { DATA_LABEL } from './labels.js';
+
+/** Stands for the slot in a volume pattern. */
+const SLOT = '{{.Task.Slot}}';
+
+const ACTION = /\{\{-?\s*(.*?)\s*-?\}\}/g;
+const SERVICE_LABEL = /^(?:index\s+\.Service\.Labels\s+"([^"\\]*)"|\.Service\.Labels\.(\w+))$/;
+const NONE: readonly string[] = [];
+const ANY_SERVICE = { name: 'service', labels: {} };
+
+/** Types of file systems that several machines mount at once, as `mount -t` names them. */
+const NETWORK_TYPE =
+  /^(nfs4?|cifs|smb3|smbfs|ceph|glusterfs|lustre|beegfs|gpfs|gfs2|ocfs2|afs|9p|virtiofs|davfs|fuse\..+)$/;
+
+/** Whether the service asks that its tasks stay with their local volumes. */
+export function staysWithData(spec: ServiceSpec | undefined): boolean {
+  return spec?.annotations?.labels[DATA_LABEL]?.trim().toLowerCase() === 'stay';
+}
+
+/** Source: the local driver of Docker Engine. */
+export function isVolumeName(name: string): boolean {
+  return /^[a-zA-Z0-9][\w.-]*$/.test(name);
+}
+
+/**
+ * Where the files of a volume are.
+ * - `plain`: in the engine's directory, without driver options. Only these can be copied to another node.
+ * - `memory`: in a tmpfs of the node, for as long as a container mounts it.
+ * - `fixed`: on a device of the node, or under a quota.
+ * - `bound`: in a directory of the node, where every node may have mounted the same network file system.
+ * - `shared`: on a network file system, or with a driver that decides for itself.
+ */
+export type VolumeStorage = 'plain' | 'memory' | 'fixed' | 'bound' | 'shared';
+
+export function volumeStorage(driver = '', options: Readonly<Record<string, string>> = {}): VolumeStorage {
+  if (driver !== '' && driver !== 'local') return 'shared';
+  if (Object.keys(options).length === 0) return 'plain';
+  const { type = '', o = '' } = options;
+  if (NETWORK_TYPE.test(type) || /(^|,)addr=/.test(o)) return 'shared';
+  if (/(^|,)r?bind(,|$)/.test(o)) return 'bound';
+  return type === 'tmpfs' || type === 'ramfs' ? 'memory' : 'fixed';
+}
+
+/** The names, as written, of the mounted volumes whose files lie on the node. */
+export function localVolumeSources(spec: TaskSpec | undefined): readonly string[] {
+  if (spec?.runtime.case !== 'container' || spec.runtime.value.mounts.length === 0) return NONE;
+  const plain = sourcesWith(spec, 'plain');
+  // Replicas with volumes of their own are meant for several nodes. What else they mount by one name, each node has.
+  const isSpread = plain.some(isPerSlot);
+  const others = sourcesWithOptions(spec).filter(
+    (source) => volumePattern(source, 'id', ANY_SERVICE) !== undefined && (isPerSlot(source) || !isSpread),
+  );
+  return [...plain, ...others];
+}
+
+/** The same for those with driver options. */
+export function sourcesWithOptions(spec: TaskSpec | undefined): readonly string[] {
+  return (['memory', 'fixed', 'bound'] as const).flatMap((storage) => sourcesWith(spec, storage));
+}
+
+/** The names, as written, of the mounted volumes of one kind. */
+export function sourcesWith(spec: TaskSpec | undefined, storage: VolumeStorage): readonly string[] {
+  if (spec?.runtime.case !== 'container') return NONE;
+  return spec.runtime.value.mounts.flatMap(({ type, source, volumeOptions }) => {
+    const { name, options } = volumeOptions?.driverConfig ?? {};
+    return type === Mount_Type.VOLUME && source !== '' && volumeStorage(name, options) === storage ? source : [];
+  });
+}
+
+/** How a service declares a volume; undefined if it does not mount it, or as shared storage. */
+export function storageIn({ id, spec }: Pick<Service, 'id' | 'spec'>, volume: string): VolumeStorage | undefined {
+  return (['plain', 'fixed', 'bound', 'memory'] as const).find((storage) =>
+    sourcesWith(spec?.task, storage).some((source) => {
+      const pattern = volumePattern(source, id, spec?.annotations);
+      return pattern !== undefined && slotOfVolume(pattern, volume) !== undefined;
+    }),
+  );
+}
+
+/** A source with every template expanded but the slot. Undefined if it depends on more than service and slot. */
+export function volumePattern(
+  source: string,
+  serviceId: string,
+  service: Pick<Annotations, 'name' | 'labels'> | undefined,
+): string | undefined {
+  const pattern = withServiceValues(source, serviceId, service);
+  return isVolumeName(volumeInSlot(pattern, 1n)) ? pattern : undefined;
+}
+
+/** Expands the templates in a text that depend only on the service, and gives that of the slot its one spelling. */
+export function withServiceValues(
+  text: string,
+  serviceId: string,
+  service: Pick<Annotations, 'name' | 'labels'> | undefined,
+): string {
+  return text.replace(ACTION, (whole, action: string) => {
+    if (action === '.Task.Slot') return SLOT;
+    if (action === '.Service.ID') return serviceId;
+    if (action === '.Service.Name') return service?.name ?? '';
+    const label = SERVICE_LABEL.exec(action);
+    return (label && service?.labels[label[1] ?? label[2] ?? '']) ?? whole;
+  });
+}
+
+export function mountsLocalVolumes({ spec }: Pick<Service, 'spec'>): boolean {
+  return localVolumeSources(spec?.task).length > 0;
+}
+
+export function volumePatterns({ id, spec }: Pick<Service, 'id' | 'spec'>): readonly string[] {
+  return localVolumeSources(spec?.task).flatMap((source) => volumePattern(source, id, spec?.annotations) ?? []);
+}
+
+export function isPerSlot(sourceOrPattern: string): boolean {
+  return sourceOrPattern.includes('.Task.Slot');
+}
+
+export function volumeInSlot(pattern: string, slot: bigint): string {
+  return pattern.replaceAll(SLOT, `${slot}`);
+}
+
+/** The slot that mounts the volume by this pattern; undefined if none does. */
+export function slotOfVolume(pattern: string, volume: string): bigint | 'all' | undefined {
+  if (!isPerSlot(pattern)) return pattern === volume ? 'all' : undefined;
+  const [start = '', ...rest] = pattern.split(SLOT);
+  const digits = (volume.length - start.length - rest.join('').length) / rest.length;
+  const slot = volume.slice(start.length, start.length + digits);
+  return /^[1-9]\d*$/.test(slot) && volumeInSlot(pattern, BigInt(slot)) === volume ? BigInt(slot) : undefined;
+}
+
+export function mountsVolume(service: Pick<Service, 'id' | 'spec'>, volume: string): boolean {
+  return volumePatterns(service).some((pattern) => slotOfVolume(pattern, volume) !== undefined);
+}
+
+/** The task's local volumes whose names are the same on every node. */
+export function localVolumesOf({ spec, serviceId, serviceAnnotations, slot }: Task): readonly string[] {
+  const sources = localVolumeSources(spec);
+  if (sources.length === 0) return NONE;
+  const names = sources.flatMap((source) => {
+    const pattern = volumePattern(source, serviceId, serviceAnnotations);
+    // Agents expand slot 0 to the node's id.
+    return pattern === undefined || (slot === 0n && isPerSlot(pattern)) ? [] : volumeInSlot(pattern, slot);
+  });
+  return [...new Set(names)];
+}

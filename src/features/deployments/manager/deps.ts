@@ -1,0 +1,53 @@
+import type {
+  DeployedService,
+  PlannedStep_Action,
+  PlanServiceResponse,
+  ServiceSpec,
+  StoreSnapshot,
+  Task,
+} from '../../../api/index.js';
+import type { ChangeContext } from '../../../manager/control-api/index.js';
+import type { Objects, ReadTransaction, Store } from '../../../store/index.js';
+
+export type NamedTable = 'service' | 'network' | 'secret' | 'config';
+
+/** What a user's role allows. Each method returns, or throws the refusal. */
+export interface Permits {
+  /** @param old undefined for a new object. */
+  change<T extends NamedTable>(table: T, old: Objects[T] | undefined, spec: Objects[T]['spec']): void;
+  removal(serviceId: string): void;
+  rollback(revision: number): void;
+}
+
+/** Undefined if everything is allowed. Throws if the user may not deploy the stack at all. */
+export type PermitsOf = (tx: ReadTransaction, user: string, stack: string) => Permits | undefined;
+
+/** Who makes the changes of a deployment. */
+export interface Writer {
+  readonly stack: string;
+  readonly context: ChangeContext;
+  readonly permits: Permits | undefined;
+}
+
+/** What came of one of them. */
+export interface Outcome {
+  readonly action: PlannedStep_Action;
+  readonly detail?: string;
+  /** For the record, if the item is about a service. */
+  readonly member?: DeployedService;
+}
+
+/** A copy of a swarm, in which changes can be tried one after the other. */
+export interface Rehearsal {
+  readonly store: Store;
+  readonly context: ChangeContext;
+  /** Plans a change of a service. Its tasks find the nodes as the changes planned before leave them. */
+  plan(serviceId: string, spec: ServiceSpec): Promise<PlanServiceResponse>;
+  /** Places the planned tasks that found no node, now that later changes may have made room. Returns those that fit. */
+  placeWaiting(): Promise<readonly Task[]>;
+}
+
+export type Rehearse = (
+  swarm: StoreSnapshot,
+  successorOf: NonNullable<ChangeContext['successorOf']>,
+) => Promise<Rehearsal>;

@@ -1,0 +1,87 @@
+import {
+  create,
+  NAMESPACE_LABEL,
+  StackItemSchema,
+  stackOf,
+  type DeclaredStack,
+  type Service,
+  type ServiceSpec,
+  type StackItem,
+} from '../../../api/index.js';
+import { Code, SwarmError } from '../../../base/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import { nameOf, runOf } from '../../automation/manager/index.js';
+import { afterNames, namesMeant } from '../../start-order/model/index.js';
+import { servicesOfStack } from '../model/index.js';
+
+/** The changes of a deployment in the order in which they are made. Each finds what it refers to. */
+export function itemsToWrite(tx: ReadTransaction, stack: string, declared: DeclaredStack): readonly StackItem[] {
+  const { items, prune, spared } = declared;
+  checkItems(stack, items);
+  const ofKind = (...kinds: readonly string[]): readonly StackItem[] =>
+    items
+      .filter(({ object }) => kinds.includes(object.case ?? ''))
+      .sort((a, b) => (itemName(a) < itemName(b) ? -1 : 1));
+  const removals = (prune ? undeclared(tx, stack, items).filter((name) => !spared.includes(name)) : []).map(removalOf);
+  return [
+    ...ofKind('removal'),
+    ...removals,
+    ...ofKind('network', 'secret', 'config'),
+    ...inStartOrder(ofKind('service')),
+  ];
+}
+
+/** Names of the stack's services that no item is about. Runs of cron jobs are no part of a file. */
+export function undeclared(tx: ReadTransaction, stack: string, items: readonly StackItem[]): readonly string[] {
+  const named = new Set(items.filter(({ object }) => ['service', 'removal'].includes(object.case ?? '')).map(itemName));
+  return servicesOfStack(tx, stack)
+    .filter((service) => runOf(service) === undefined && !named.has(nameOf(service)))
+    .map(nameOf);
+}
+
+export function removalOf(name: string): StackItem {
+  return create(StackItemSchema, { object: { case: 'removal', value: name } });
+}
+
+export function itemName({ object }: StackItem): string {
+  return object.case === 'removal' ? object.value : (object.value?.annotations?.name ?? '');
+}
+
+/** Finds the spec that the items give a stored service. */
+export function successorsIn(items: readonly StackItem[]): (service: Service) => ServiceSpec | undefined {
+  const specs = new Map(
+    items.flatMap((item) => (item.object.case === 'service' ? [[itemName(item), item.object.value]] : [])),
+  );
+  return (service) => specs.get(nameOf(service));
+}
+
+function checkItems(stack: string, items: readonly StackItem[]): void {
+  if (stack === '') throw new SwarmError(Code.INVALID_ARGUMENT, 'stack: must not be empty');
+  const seen = new Set<string>();
+  for (const item of items) {
+    const { object } = item;
+    if (object.case === undefined) throw new SwarmError(Code.INVALID_ARGUMENT, 'declared.items: one has no object');
+    const what = `${object.case === 'removal' ? 'service' : object.case} ${itemName(item)}`;
+    if (seen.has(what.toLowerCase())) throw new SwarmError(Code.INVALID_ARGUMENT, `${what} is declared twice`);
+    seen.add(what.toLowerCase());
+    if (object.case !== 'removal' && stackOf(object.value) !== stack) {
+      throw new SwarmError(Code.INVALID_ARGUMENT, `${what}: it needs the label ${NAMESPACE_LABEL}=${stack}`);
+    }
+  }
+}
+
+/** What a service starts after comes before it. So two services can exchange their places without a cycle in between. */
+function inStartOrder(services: readonly StackItem[]): readonly StackItem[] {
+  const byName = new Map(services.map((item) => [itemName(item), item]));
+  const ordered: StackItem[] = [];
+  const add = (name: string): void => {
+    const item = byName.get(name);
+    if (item?.object.case !== 'service') return;
+    byName.delete(name);
+    const spec = item.object.value;
+    for (const upstream of afterNames(spec).flatMap((given) => namesMeant(spec, given))) add(upstream);
+    ordered.push(item);
+  };
+  for (const item of services) add(itemName(item));
+  return ordered;
+}

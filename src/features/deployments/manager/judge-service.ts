@@ -1,0 +1,224 @@
+import {
+  containerOfSpec,
+  createdMs,
+  DeployedService_Change,
+  DeployedService_State,
+  hasRolledItselfBack,
+  isComplete,
+  msFromDuration,
+  msFromTimestamp,
+  NodeStatus_State,
+  statusMs,
+  TaskState,
+  taskState,
+  UpdateConfig_FailureAction,
+  UpdateStatus_UpdateState,
+  type DeployedService,
+  type Node,
+  type Service,
+  type Task,
+} from '../../../api/index.js';
+import {
+  desiredTasks,
+  hasEndedItself,
+  isStopping,
+  judgeProgress,
+  tasksByReplica,
+  type Aim,
+  type Progress,
+} from '../../../specs/service-progress.js';
+import { DirtyCheck, isOfPresentVersion } from '../../../specs/task-dirty.js';
+import { digestOf } from '../../automation/manager/index.js';
+import { waitOf } from '../../start-order/model/index.js';
+
+const { WORKING, WAITING, STALLED, DONE, FAILED, HELD_BACK, OVERTAKEN } = DeployedService_State;
+
+/** Ends of one replica after which a deployment has failed. Some programs crash until their database is ready. */
+const ENDS_MAX = 6;
+
+/** How long a task without a health check must have run. Programs often crash just after their start. */
+const STEADY_MS = 3_000;
+
+/** How long after its return a node has told what became of its tasks meanwhile. */
+const REPORT_MS = 500;
+
+/** A task that has no ports and addresses after this time will not get them by itself. */
+const ALLOCATION_MS = 15_000;
+
+/** The swarm at one moment. */
+export interface Sight {
+  readonly serviceOf: (id: string) => Service | undefined;
+  readonly tasksOf: (serviceId: string) => readonly Task[];
+  readonly nodes: ReadonlyMap<string, Node>;
+  readonly nowMs: number;
+}
+
+export interface Course {
+  readonly startedMs: number;
+  /** Whether a failed update rolls the whole stack back. */
+  readonly goesBack: boolean;
+}
+
+/** The tasks of a service, sorted by what they say about the deployment. */
+interface Tasks {
+  readonly all: readonly Task[];
+  /** Of the deployed version, and not ended. */
+  readonly current: readonly Task[];
+  /** They were made for this deployment, and have ended by themselves although they should not. */
+  readonly ended: readonly Task[];
+  readonly hasStopping: boolean;
+  readonly hasUnheard: boolean;
+  readonly isSteady: (task: Task) => boolean;
+}
+
+/** How far a service of a deployment is. */
+export function judgeService(member: DeployedService, sight: Sight, course: Course): DeployedService {
+  if (member.change === DeployedService_Change.REMOVED) return judgeRemoval(member, sight);
+  const service = sight.serviceOf(member.serviceId);
+  if (service === undefined) return { ...member, state: OVERTAKEN, reason: 'it was removed' };
+  const isOwn = digestOf(service) === member.digest;
+  if (!isOwn && !hasRolledItselfBack(service)) return { ...member, state: OVERTAKEN, reason: 'it was changed again' };
+  const tasks = sortTasks(member, service, isOwn, sight, course);
+  const view = { service: withoutSpareMonitoring(service, course), tasks: tasks.all, nodes: [...sight.nodes.values()] };
+  const progress = judgeProgress(view, aimOf(member, service, isOwn));
+  const steady = tasks.all.filter((task) => tasks.isSteady(task) && task.desiredState <= TaskState.COMPLETE);
+  const running = tasks.current.filter(tasks.isSteady).length;
+  const counted = {
+    ...member,
+    ...mostEnds(member, tasksByReplica(service, tasks.ended)),
+    summary: isOwn ? summaryOf(progress, member) : `old version ${progress.headline}`,
+    wanted: desiredTasks(view),
+    running,
+    runningOld: steady.length - running,
+  };
+  if (!isOwn && tasks.all.some((task) => lacksAllocation(task, sight))) {
+    const reason = 'its update failed, and its old version cannot start: another service may have its port now';
+    return { ...counted, state: FAILED, reason };
+  }
+  return { ...counted, ...verdictOf(counted, service, tasks, progress) };
+}
+
+/** A rollback to the deployed spec is no failure if a user has asked for it, or if it came before the deployment. */
+function aimOf({ isJob, change }: DeployedService, service: Service, isOwn: boolean): Aim {
+  if (isJob) return 'end';
+  const isFailure = hasRolledItselfBack(service) && change !== DeployedService_Change.UNCHANGED;
+  return isOwn && !isFailure ? 'rollback' : 'forward';
+}
+
+function lacksAllocation(task: Task, { nowMs }: Sight): boolean {
+  const isNew = taskState(task) === TaskState.NEW && task.desiredState <= TaskState.RUNNING;
+  return isNew && nowMs - createdMs(task) >= ALLOCATION_MS;
+}
+
+function judgeRemoval(member: DeployedService, sight: Sight): DeployedService {
+  const { tasksOf, nodes } = sight;
+  const isLeft = (task: Task): boolean =>
+    isStopping({ ...task, desiredState: TaskState.REMOVE }, nodes.get(task.nodeId)) || isUnheard(task, sight);
+  const isGone = !tasksOf(member.serviceId).some(isLeft);
+  return { ...member, state: isGone ? DONE : WORKING, summary: isGone ? 'removed' : 'stopping' };
+}
+
+/** A new leader has only old news of a task until its node has reported. It may have crashed, or not have stopped. */
+function isUnheard(task: Task, { nodes, nowMs }: Pick<Sight, 'nodes' | 'nowMs'>): boolean {
+  const node = nodes.get(task.nodeId);
+  if (node === undefined || taskState(task) > TaskState.RUNNING) return false;
+  const isJustBack = Math.abs(nowMs - msFromTimestamp(node.meta?.updatedAt)) < REPORT_MS;
+  return node.status?.state === NodeStatus_State.UNKNOWN || isJustBack;
+}
+
+function sortTasks(
+  { isJob, change }: DeployedService,
+  service: Service,
+  isOwn: boolean,
+  { tasksOf, nodes, nowMs }: Sight,
+  { startedMs }: Course,
+): Tasks {
+  const run = service.jobStatus?.jobIteration?.index ?? 0n;
+  const all = tasksOf(service.id).filter((task) => !isJob || (task.jobIteration?.index ?? 0n) === run);
+  const check = new DirtyCheck();
+  // After the service has rolled itself back, the tasks that differ from it are the deployed ones.
+  const deployed = all.filter((task) => check.isDirty(service, task, nodes.get(task.nodeId)) !== isOwn);
+  const isWritten = isOwn && change !== DeployedService_Change.UNCHANGED;
+  const isNew = (task: Task): boolean =>
+    createdMs(task) >= startedMs || (isWritten && isOfPresentVersion(service, task));
+  return {
+    all,
+    current: deployed.filter((task) => task.desiredState <= TaskState.COMPLETE && taskState(task) <= TaskState.RUNNING),
+    ended: deployed.filter((task) => hasEndedItself(task) && isNew(task) && !(isJob && isComplete(task))),
+    hasStopping: all.some((task) => isStopping(task, nodes.get(task.nodeId))),
+    hasUnheard: all.some((task) => isUnheard(task, { nodes, nowMs })),
+    // If the clock was set back, nothing may wait for it to catch up.
+    isSteady: (task) =>
+      taskState(task) === TaskState.RUNNING && (hasHealthCheck(task) || Math.abs(nowMs - statusMs(task)) >= STEADY_MS),
+  };
+}
+
+/** Healthy tasks need not sit out the default time for monitoring, unless a failure in it would undo the update. */
+function withoutSpareMonitoring(service: Service, { goesBack }: Course): Service {
+  const { task: spec, update } = service.spec ?? {};
+  const isWanted =
+    (msFromDuration(update?.monitor) ?? 0) > 0 || update?.failureAction === UpdateConfig_FailureAction.ROLLBACK;
+  const isSpare = service.updateStatus?.state === UpdateStatus_UpdateState.UPDATING && hasHealthCheck({ spec });
+  return isSpare && !isWanted && !goesBack && waitOf(service, []) === undefined
+    ? { ...service, updateStatus: undefined }
+    : service;
+}
+
+function hasHealthCheck({ spec }: Pick<Task, 'spec'>): boolean {
+  const healthcheck = containerOfSpec(spec)?.healthcheck;
+  return healthcheck !== undefined && healthcheck.test.length > 0 && healthcheck.test[0] !== 'NONE';
+}
+
+/** The task history is shorter than the number of ends that counts, so the record remembers them. */
+function mostEnds(
+  known: DeployedService,
+  ended: ReadonlyMap<string, readonly Task[]>,
+): Pick<DeployedService, 'endedSlot' | 'endedTaskIds'> {
+  let most = { endedSlot: known.endedSlot, endedTaskIds: known.endedTaskIds };
+  for (const [slot, tasks] of ended) {
+    const ids = new Set([
+      ...(slot === known.endedSlot ? known.endedTaskIds : []),
+      ...tasks.map(({ id }) => id).reverse(),
+    ]);
+    const isMost = slot === most.endedSlot || ids.size > most.endedTaskIds.length;
+    if (isMost) most = { endedSlot: slot, endedTaskIds: [...ids].slice(-ENDS_MAX) };
+  }
+  return most;
+}
+
+/** "0/2 running" alone would look like an outage while the old tasks serve. */
+function summaryOf({ state, headline }: Progress, { isJob, change }: DeployedService): string {
+  if (state === 'settled') return isJob ? 'completed' : headline;
+  return isJob || change !== DeployedService_Change.UPDATED ? headline : `new version ${headline}`;
+}
+
+function verdictOf(
+  { endedTaskIds }: DeployedService,
+  service: Service,
+  { all, current, ended, hasStopping, hasUnheard, isSteady }: Tasks,
+  progress: Progress,
+): Pick<DeployedService, 'state' | 'reason'> {
+  const wait = waitOf(service, all);
+  if (wait !== undefined) {
+    const states = { waiting: WAITING, blocked: FAILED, failed: HELD_BACK } as const;
+    return { state: states[wait.state], reason: wait.text };
+  }
+  if (progress.state === 'settled' && current.every(isSteady) && !hasUnheard) return { state: DONE, reason: '' };
+  const last = ended.find(({ id }) => id === endedTaskIds.at(-1));
+  const failure = progress.failure ?? (endedTaskIds.length >= ENDS_MAX ? loopFailure(service, last) : undefined);
+  const details = progress.reasons.join('; ');
+  if (failure !== undefined) {
+    const error = last?.status?.err || details;
+    return { state: FAILED, reason: error === '' ? failure : `${failure} (${error})` };
+  }
+  const isStuck = (task: Task): boolean => taskState(task) <= TaskState.READY && Boolean(task.status?.err);
+  return { state: current.some(isStuck) && !hasStopping ? STALLED : WORKING, reason: details };
+}
+
+/** With a limit of attempts, the restart policy decides. */
+function loopFailure({ spec }: Service, last: Task | undefined): string | undefined {
+  if ((spec?.task?.restart?.maxAttempts ?? 0n) > 0n) return undefined;
+  return last !== undefined && isComplete(last)
+    ? 'it ends and is restarted again and again: give it restart: "no" if it should run once'
+    : 'its tasks fail again and again';
+}

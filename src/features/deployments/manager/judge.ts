@@ -1,0 +1,45 @@
+import {
+  DeployedService_State,
+  Deployment_State,
+  msFromTimestamp,
+  timestampFromMs,
+  type DeployedService,
+  type Deployment,
+} from '../../../api/index.js';
+import { stackSettings } from '../../automation/manager/index.js';
+import { judgeService, type Sight } from './judge-service.js';
+
+const { WORKING, WAITING, DONE, FAILED, HELD_BACK, OVERTAKEN } = DeployedService_State;
+
+/** How long a deployment goes on after a failure, so that its record tells what became of the other services. */
+const AFTERMATH_MS = 5_000;
+
+/** The record of a running deployment as it should be now. It has succeeded if all its services are done at once. */
+export function judgeDeployment(deployment: Deployment, sight: Sight): Deployment {
+  const { nowMs } = sight;
+  const present = deployment.services.flatMap(({ serviceId }) => sight.serviceOf(serviceId) ?? []);
+  const course = {
+    startedMs: msFromTimestamp(deployment.startedAt),
+    goesBack: stackSettings(present)?.goesBack === true,
+  };
+  const services = deployment.services.map((member) => judgeService(member, sight, course));
+  const inState = (...states: readonly DeployedService_State[]): readonly DeployedService[] =>
+    services.filter(({ state }) => states.includes(state));
+  const ended = (state: Deployment_State, causes: readonly DeployedService[]): Deployment => ({
+    ...deployment,
+    services,
+    state,
+    reason: causes.map(({ name, reason }) => `${name}: ${reason}`).join('; '),
+    endedAt: timestampFromMs(nowMs),
+  });
+  if (inState(OVERTAKEN).length > 0) return ended(Deployment_State.OVERTAKEN, inState(OVERTAKEN));
+  if (inState(DONE).length === services.length) return ended(Deployment_State.SUCCEEDED, []);
+  if (inState(FAILED, HELD_BACK).length === 0) return { ...deployment, services, failedAt: undefined };
+  const failedAt = deployment.failedAt ?? timestampFromMs(nowMs);
+  // A service may still be held back from an earlier deployment, so that alone ends nothing at once.
+  const causes = inState(FAILED);
+  const isClear = causes.length > 0 && inState(WORKING, WAITING).length === 0;
+  if (!isClear && Math.abs(nowMs - msFromTimestamp(failedAt)) < AFTERMATH_MS)
+    return { ...deployment, services, failedAt };
+  return ended(Deployment_State.FAILED, causes.length > 0 ? causes : inState(HELD_BACK));
+}

@@ -1,0 +1,58 @@
+import {
+  DeployedService_Change,
+  DeployedService_State,
+  isJob,
+  PlannedStep_Action,
+  type DeclaredStack,
+  type PlannedStep,
+  type StoreSnapshot,
+} from '../../../api/index.js';
+import { Code, SwarmError } from '../../../base/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { nameOf } from '../../automation/manager/index.js';
+import { upstreamOf, waitOf } from '../../start-order/model/index.js';
+import { deploymentsOf, isInTheWay } from '../model/index.js';
+import { itemName, itemsToWrite, undeclared } from './items.js';
+
+const { CREATED, UPDATED } = DeployedService_Change;
+
+// A service that is not in the file stays without --prune. If it still waits for a job that the file replaces, it starts
+// after that version of the job, and its code may then run without its own migration.
+
+/** The plan's warning about such a service, or nothing. A file with only the corrected job may well mean it. */
+export function leftWaiting(name: string, { services, tasks }: StoreSnapshot, steps: readonly PlannedStep[]): string {
+  const own = services.find((service) => nameOf(service) === name);
+  const wait =
+    own &&
+    waitOf(
+      own,
+      tasks.filter(({ serviceId }) => serviceId === own.id),
+    );
+  const job = services.find((service) => nameOf(service) === wait?.service && isJob(service));
+  const isReplaced = steps.some((step) => step.name === wait?.service && step.action === PlannedStep_Action.UPDATE);
+  return job !== undefined && isReplaced
+    ? `it waits for job ${nameOf(job)}, and will start after this version of it`
+    : '';
+}
+
+/** Refuses to leave such a service behind from a deployment that still runs. */
+export function checkTakeOver(tx: ReadTransaction, stack: string, declared: DeclaredStack): void {
+  const running = deploymentsOf(tx, stack).findLast(isInTheWay);
+  if (running === undefined) return;
+  const items = itemsToWrite(tx, stack, declared);
+  const left = new Set(undeclared(tx, stack, items));
+  const written = new Set(items.filter(({ object }) => object.case === 'service').map(itemName));
+  const unfinished = running.services.filter(({ state }) => state !== DeployedService_State.DONE);
+  const replaced = new Set(unfinished.filter((one) => one.isJob && written.has(one.name)).map(({ name }) => name));
+  for (const { name, serviceId, change } of unfinished) {
+    const own = [CREATED, UPDATED].includes(change) && left.has(name) ? tx.get('service', serviceId) : undefined;
+    if (own === undefined) continue;
+    const job = upstreamOf(own, (one) => tx.find('service', by.name(one))[0]).find((one) => replaced.has(one.name));
+    if (job === undefined) continue;
+    throw new SwarmError(
+      Code.FAILED_PRECONDITION,
+      `nothing was changed: ${name} is not in the file, and would start after another version of job ${job.name} ` +
+        'than it was deployed with: add --prune, which removes it, or deploy without --take-over',
+    );
+  }
+}

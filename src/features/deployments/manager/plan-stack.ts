@@ -1,0 +1,115 @@
+import {
+  create,
+  DataRecordSchema,
+  PlannedStep_Action,
+  PlannedStep_Kind,
+  PlannedStepSchema,
+  StackPlanSchema,
+  type DeclaredStack,
+  type PlannedStep,
+  type StackItem,
+  type StackPlan,
+  type StoreSnapshot,
+} from '../../../api/index.js';
+import { Code, errorText, isSwarmError, LONG_STEP, SwarmError, type Pace } from '../../../base/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { DATA_KIND, dataRecordIn, dataResource } from '../../data/model/index.js';
+import type { PermitsOf, Rehearsal, Rehearse, Writer } from './deps.js';
+import { itemName, itemsToWrite, successorsIn, undeclared } from './items.js';
+import { leftWaiting } from './left-waiting.js';
+import { rivalWriters } from './renames.js';
+import { withStranded } from './stranded.js';
+import { writeItem } from './write-item.js';
+import { wishFor } from './write-service.js';
+
+const { SERVICE, NETWORK, SECRET, CONFIG } = PlannedStep_Kind;
+const { KEEP, NONE, REFUSE } = PlannedStep_Action;
+
+const KINDS = { service: SERVICE, removal: SERVICE, network: NETWORK, secret: SECRET, config: CONFIG } as const;
+
+export interface StackWish {
+  readonly stack: string;
+  readonly user: string;
+  readonly declared: DeclaredStack;
+  /** Ids of nodes by volume. */
+  readonly claims?: Readonly<Record<string, string>>;
+}
+
+/** Deploys the stack into a copy of the swarm, and tells what came of each change. */
+export async function planStack(
+  swarm: StoreSnapshot,
+  { stack, user, declared, claims = {} }: StackWish,
+  { rehearse, permitsOf, pace }: { readonly rehearse: Rehearse; readonly permitsOf: PermitsOf; readonly pace: Pace },
+): Promise<StackPlan> {
+  const rehearsal = await rehearse(withClaims(swarm, claims), successorsIn(declared.items));
+  const { store, context } = rehearsal;
+  const writerIn = (tx: ReadTransaction): Writer => ({ stack, context, permits: permitsOf(tx, user, stack) });
+  store.view(writerIn);
+  const items = store.view((tx) => itemsToWrite(tx, stack, declared));
+  const steps: PlannedStep[] = [];
+  for (const item of items) {
+    // Every service would be refused for what it then lacks.
+    if (item.object.case === 'service' && steps.some(({ kind, action }) => kind !== SERVICE && action === REFUSE))
+      break;
+    steps.push(await planItem(item, rehearsal, writerIn));
+    if (pace.isDue(LONG_STEP)) await pace.rest();
+  }
+  const placedLate = await rehearsal.placeWaiting();
+  return store.view((tx) => {
+    const kept = undeclared(tx, stack, items).map((name) =>
+      create(PlannedStepSchema, { name, action: KEEP, detail: leftWaiting(name, swarm, steps) }),
+    );
+    const obstacles = rivalWriters({
+      stack,
+      before: swarm.services,
+      after: tx.find('service', by.all()),
+      written: new Set(items.filter(({ object }) => object.case === 'service').map(itemName)),
+      recordedVolumes: tx.find('resource', by.resourceKind(DATA_KIND)).map((one) => dataRecordIn(one).volume),
+    });
+    return create(StackPlanSchema, {
+      steps: [...withStranded(steps, swarm, placedLate), ...kept],
+      obstacles: [...obstacles],
+    });
+  });
+}
+
+async function planItem(
+  item: StackItem,
+  rehearsal: Rehearsal,
+  writerIn: (tx: ReadTransaction) => Writer,
+): Promise<PlannedStep> {
+  const { store } = rehearsal;
+  const { object } = item;
+  const step = create(PlannedStepSchema, { kind: KINDS[object.case ?? 'service'], name: itemName(item) });
+  try {
+    const wish = object.case === 'service' ? store.view((tx) => wishFor(tx, object.value, writerIn(tx))) : undefined;
+    const plan = wish && (await rehearsal.plan(wish.serviceId, wish.spec));
+    const { action, detail = '' } = await store.update((tx) => writeItem(tx, item, writerIn(tx)));
+    return { ...step, action, detail, plan };
+  } catch (error) {
+    if (!isSwarmError(error) || error.code === Code.CANCELED) throw error;
+    return { ...step, action: REFUSE, detail: errorText(error) };
+  }
+}
+
+function withClaims(swarm: StoreSnapshot, claims: Readonly<Record<string, string>>): StoreSnapshot {
+  const recorded = new Set(swarm.resources.flatMap((one) => (one.kind === DATA_KIND ? dataRecordIn(one).volume : [])));
+  const records = Object.entries(claims)
+    .filter(([volume]) => !recorded.has(volume))
+    .map(([volume, nodeId]) => ({ ...dataResource(create(DataRecordSchema, { volume, nodeId })), id: volume }));
+  return { ...swarm, resources: [...swarm.resources, ...records] };
+}
+
+/** Why the plan must not be carried out; undefined if it may. */
+export function refusalOf({ steps, obstacles }: StackPlan): SwarmError | undefined {
+  const refused = steps
+    .filter(({ action }) => action === REFUSE)
+    .map(({ kind, name, detail }) => `${PlannedStep_Kind[kind].toLowerCase()} ${name}: ${detail}`);
+  const stranded = steps.flatMap(({ name, action, stranded }) => (stranded > 0 && action !== NONE ? name : [])).sort();
+  const remedy = 'correct what the plan says about the nodes, or stop them yourself first';
+  const loss = `running tasks of ${stranded.join(', ')} would stop, and no node can take their replacements: ${remedy}`;
+  const reasons = [...refused, ...obstacles, ...(stranded.length > 0 ? [loss] : [])];
+  return reasons.length === 0
+    ? undefined
+    : new SwarmError(Code.FAILED_PRECONDITION, `nothing was changed: ${reasons.join('. ')}`);
+}

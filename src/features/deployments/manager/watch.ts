@@ -1,0 +1,169 @@
+import { equals } from '@bufbuild/protobuf';
+
+import { Deployment_State, DeploymentSchema, timestampFromMs, type Deployment } from '../../../api/index.js';
+import { Code, errorText, isSwarmError, type Logger, type Pace } from '../../../base/index.js';
+import {
+  by,
+  type ObjectEvent,
+  type ReadTransaction,
+  type Reconciler,
+  type Store,
+  type TableName,
+  type WriteTransaction,
+} from '../../../store/index.js';
+import { markRevision, revisionsOf, runningMs } from '../../automation/manager/index.js';
+import {
+  allDeployments,
+  cameWhole,
+  deploymentIn,
+  deploymentsOf,
+  isFinished,
+  putDeployment,
+  servicesOfStack,
+} from '../model/index.js';
+import { judgeDeployment } from './judge.js';
+import { spareParts, writeNextPart, type WriteDeps } from './parts.js';
+
+/** Time between two looks at a deployment. It grows with its age, and with the tasks that a look reads. */
+const LOOK_MS_MIN = 100;
+const LOOK_MS_MAX = 5_000;
+const LOOK_MS_PER_MS = 0.05;
+const LOOK_MS_PER_TASK = 0.5;
+
+/** A part may have half a megabyte, so others get a turn before the next one. */
+const PART_PAUSE_MS = 1;
+
+export interface WatchDeps extends WriteDeps {
+  readonly store: Store;
+  readonly log: Logger;
+  /** Ids of the orders whose parts are still being stored. */
+  readonly arriving: ReadonlySet<string>;
+}
+
+interface Followed {
+  readonly stack: string;
+  readonly number: number;
+  readonly sinceMs: number;
+  dueMs: number;
+}
+
+/** Finishes the writing of large deployments, and keeps the records of running ones up to date until they end. */
+export class DeploymentWatch implements Reconciler {
+  readonly tables: readonly TableName[] = ['resource'];
+  readonly #followed = new Map<string, Followed>();
+
+  constructor(
+    private readonly deps: WatchDeps,
+    tx: ReadTransaction,
+  ) {
+    for (const deployment of allDeployments(tx)) this.#follow(deployment);
+  }
+
+  readonly filter = (event: ObjectEvent): boolean =>
+    event.table === 'resource' && deploymentIn(event.object) !== undefined;
+
+  observe(event: ObjectEvent): void {
+    const deployment = event.table === 'resource' ? deploymentIn(event.object) : undefined;
+    if (deployment !== undefined) this.#follow(deployment);
+  }
+
+  #follow(deployment: Deployment): void {
+    const { stack, number } = deployment;
+    const [key, sinceMs] = [`${number} ${stack}`, this.deps.clock.monotonicMs()];
+    if (isFinished(deployment) || this.#followed.has(key)) return;
+    this.#followed.set(key, { stack, number, sinceMs, dueMs: sinceMs + LOOK_MS_MIN });
+  }
+
+  async act(pace: Pace): Promise<number | undefined> {
+    const { clock } = this.deps;
+    for (const [key, followed] of this.#followed) {
+      if (followed.dueMs > clock.monotonicMs()) continue;
+      const pauseMs = await this.#look(followed);
+      if (pauseMs === undefined) this.#followed.delete(key);
+      else followed.dueMs = clock.monotonicMs() + pauseMs;
+      if (pace.isDue()) await pace.rest();
+    }
+    await this.#removeSpareParts();
+    if (this.#followed.size === 0) return undefined;
+    return [...this.#followed.values()].reduce((ms, { dueMs }) => Math.min(ms, dueMs), Infinity);
+  }
+
+  /** Returns the pause before the next look; undefined if the deployment has ended. */
+  async #look(followed: Followed): Promise<number | undefined> {
+    const { store, clock, log } = this.deps;
+    if (store.view((tx) => recordOf(tx, followed))?.state === Deployment_State.WRITING) {
+      await this.#write(followed);
+      return PART_PAUSE_MS;
+    }
+    const deployment = await store.update((tx) => this.#judge(tx, followed));
+    if (deployment === undefined) return undefined;
+    const { stack, state, services } = deployment;
+    if (isFinished(deployment)) {
+      log.info({ stack, result: Deployment_State[state].toLowerCase() }, 'a deployment has ended');
+      return undefined;
+    }
+    const ageMs = Math.min(LOOK_MS_MAX, (clock.monotonicMs() - followed.sinceMs) * LOOK_MS_PER_MS);
+    return Math.max(LOOK_MS_MIN, ageMs, services.reduce((sum, { wanted }) => sum + wanted, 0) * LOOK_MS_PER_TASK);
+  }
+
+  #judge(tx: WriteTransaction, followed: Followed): Deployment | undefined {
+    const stored = recordOf(tx, followed);
+    if (stored?.state !== Deployment_State.RUNNING) return undefined;
+    const judged = judgeDeployment(stored, {
+      serviceOf: (id) => tx.get('service', id),
+      tasksOf: (id) => tx.find('task', by.service(id)),
+      nodes: new Map(tx.find('node', by.all()).map((node) => [node.id, node])),
+      nowMs: this.deps.clock.nowMs(),
+    });
+    if (!equals(DeploymentSchema, stored, judged)) putDeployment(tx, this.deps.random, judged);
+    if (judged.state === Deployment_State.SUCCEEDED && cameWhole(judged)) {
+      const revision = revisionsOf(tx, judged.stack).find(({ number }) => number === judged.revision);
+      if (revision?.hasRun === false && doOthersRun(tx, judged, this.deps.clock.nowMs()))
+        markRevision(tx, revision, 'ran');
+    }
+    return judged;
+  }
+
+  async #write(followed: Followed): Promise<void> {
+    const { store, random, clock } = this.deps;
+    const whileWriting = (change: (tx: WriteTransaction, deployment: Deployment) => void): Promise<void> =>
+      store.update((tx) => {
+        const deployment = recordOf(tx, followed);
+        if (deployment?.state === Deployment_State.WRITING) change(tx, deployment);
+      });
+    try {
+      await whileWriting((tx, deployment) => writeNextPart(tx, deployment, this.deps));
+    } catch (error) {
+      // Without the leadership the next change fails too, and the next leader goes on.
+      if (!isSwarmError(error) || error.code === Code.UNAVAILABLE || error.code === Code.RESOURCE_EXHAUSTED)
+        throw error;
+      const reason = `it is only written in part, because the swarm has changed since its check: ${errorText(error)}`;
+      const endedAt = timestampFromMs(clock.nowMs());
+      await whileWriting((tx, one) =>
+        putDeployment(tx, random, { ...one, state: Deployment_State.FAILED, reason, endedAt }),
+      );
+    }
+  }
+
+  async #removeSpareParts(): Promise<void> {
+    const { store, arriving } = this.deps;
+    if (store.view((tx) => spareParts(tx, arriving)).length === 0) return;
+    await store.batch((batch) => {
+      const spare = batch.update((tx) => {
+        const writing = allDeployments(tx).filter(({ state }) => state === Deployment_State.WRITING);
+        return spareParts(tx, new Set([...arriving, ...writing.map(({ order }) => order?.id ?? '')]));
+      });
+      for (const { id } of spare) batch.update((tx) => tx.remove('secret', id));
+    });
+  }
+}
+
+/** A revision also has the services that its deployment has left alone. A rollback to one that has run never waits. */
+function doOthersRun(tx: ReadTransaction, { stack, services }: Deployment, nowMs: number): boolean {
+  const members = new Set(services.map(({ serviceId }) => serviceId));
+  return servicesOfStack(tx, stack).every((service) => members.has(service.id) || runningMs(tx, service, nowMs) >= 0);
+}
+
+function recordOf(tx: ReadTransaction, { stack, number }: Followed): Deployment | undefined {
+  return deploymentsOf(tx, stack).find((deployment) => deployment.number === number);
+}

@@ -1,0 +1,92 @@
+import { isDeepStrictEqual } from 'node:util';
+
+import {
+  create,
+  DeployedService_Change,
+  PlannedStep_Action,
+  stackOf,
+  unlessInternal,
+  VersionSchema,
+  type Config,
+  type ConfigSpec,
+  type NetworkSpec,
+  type Secret,
+  type SecretSpec,
+  type StackItem,
+} from '../../../api/index.js';
+import { createNetwork, createPayload, removeService, updatePayload } from '../../../manager/control-api/index.js';
+import { by, type WriteTransaction } from '../../../store/index.js';
+import {
+  deployedService,
+  EMPTY_DATA_WARNING,
+  MANAGERS_LABELS,
+  payloadLabelWarning,
+} from '../../automation/manager/index.js';
+import type { Outcome, Writer } from './deps.js';
+import { writeService } from './write-service.js';
+
+const { NONE, CREATE, UPDATE, REMOVE } = PlannedStep_Action;
+
+/** Makes one change of a deployment, by the rules of the Control service. Plans make it too, on a copy of the swarm. */
+export function writeItem(tx: WriteTransaction, { object }: StackItem, writer: Writer): Outcome {
+  switch (object.case) {
+    case 'network':
+      return writeNetwork(tx, object.value, writer);
+    case 'secret':
+    case 'config':
+      return writePayload(tx, object.case, object.value, writer);
+    case 'service':
+      return writeService(tx, object.value, writer);
+    case 'removal':
+      return remove(tx, object.value, writer);
+    case undefined:
+      return { action: NONE };
+  }
+}
+
+/** Networks cannot change. */
+function writeNetwork(tx: WriteTransaction, spec: NetworkSpec, { stack, context, permits }: Writer): Outcome {
+  const [old] = tx.find('network', by.name(spec.annotations?.name ?? ''));
+  if (old !== undefined && stackOf(old.spec) === stack) return { action: NONE };
+  permits?.change('network', undefined, spec);
+  createNetwork(tx, context, spec);
+  return { action: CREATE };
+}
+
+function writePayload(
+  tx: WriteTransaction,
+  table: 'secret' | 'config',
+  given: SecretSpec | ConfigSpec,
+  { context, permits }: Writer,
+): Outcome {
+  const name = by.name(given.annotations?.name ?? '');
+  const old = table === 'secret' ? unlessInternal(tx.find(table, name)[0]) : tx.find(table, name)[0];
+  permits?.change(table, old, given);
+  if (old === undefined) {
+    return warned({ action: CREATE }, payloadLabelWarning(createPayload(tx, context, table, given).spec));
+  }
+  const version = old.meta?.version ?? create(VersionSchema);
+  const written = updatePayload(tx, context, table, { old, given, version });
+  const isEmpty = given.data.length === 0 && !('driver' in given && given.driver !== undefined);
+  const warning = isEmpty ? EMPTY_DATA_WARNING : payloadLabelWarning(written.spec);
+  if (written.id !== old.id) return warned({ action: UPDATE, detail: 'new data' }, warning);
+  const isSame = isDeepStrictEqual(usersLabels(old), usersLabels(written));
+  return warned(isSame ? { action: NONE } : { action: UPDATE, detail: 'new labels' }, warning);
+}
+
+function warned(outcome: Outcome, warning: string | undefined): Outcome {
+  if (warning === undefined) return outcome;
+  return { ...outcome, detail: `${outcome.detail === undefined ? '' : `${outcome.detail}; `}warning: ${warning}` };
+}
+
+function usersLabels({ spec }: Secret | Config): ReadonlyMap<string, string> {
+  return new Map(Object.entries(spec?.annotations?.labels ?? {}).filter(([label]) => !MANAGERS_LABELS.includes(label)));
+}
+
+function remove(tx: WriteTransaction, name: string, { stack, context, permits }: Writer): Outcome {
+  const [service] = tx.find('service', by.name(name));
+  if (service === undefined || stackOf(service.spec) !== stack) return { action: NONE };
+  permits?.removal(service.id);
+  removeService(tx, context, service);
+  return { action: REMOVE, member: deployedService(service, DeployedService_Change.REMOVED) };
+}

@@ -1,0 +1,116 @@
+import { equals } from '@bufbuild/protobuf';
+
+import {
+  DeployedService_Change,
+  hasFailed,
+  hasRolledItselfBack,
+  isComplete,
+  isJob,
+  isPaused,
+  PlannedStep_Action,
+  ServiceSpecSchema,
+  stackOf,
+  TaskState,
+  taskState,
+  type NetworkAttachmentConfig,
+  type Service,
+  type ServiceSpec,
+  type Task,
+} from '../../../api/index.js';
+import { Code, SwarmError } from '../../../base/index.js';
+import { asksForPlan, reviewService, storeService } from '../../../manager/control-api/index.js';
+import { hasEndedItself, tasksByReplica } from '../../../specs/service-progress.js';
+import { sameTaskSpec } from '../../../specs/task-dirty.js';
+import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { deployedService, REQUEST_LABELS, withReferences } from '../../automation/manager/index.js';
+import { asByPerson } from '../../automation/model/index.js';
+import { PLAN_LABEL } from '../../explain/model/index.js';
+import type { Outcome, Writer } from './deps.js';
+
+const { UNCHANGED, CREATED, UPDATED, REPEATED } = DeployedService_Change;
+
+/** The update or creation that a declared service stands for. An empty id means a new service. */
+export function wishFor(
+  tx: ReadTransaction,
+  declared: ServiceSpec,
+  { stack, permits }: Omit<Writer, 'context'>,
+): { readonly serviceId: string; readonly spec: ServiceSpec } {
+  if (asksForPlan(declared)) {
+    throw new SwarmError(Code.FAILED_PRECONDITION, `label ${PLAN_LABEL}: remove it, and use --plan to see the plan`);
+  }
+  const [found] = tx.find('service', by.name(declared.annotations?.name ?? ''));
+  const old = found !== undefined && stackOf(found.spec) === stack ? found : undefined;
+  const spec = forced(withIds(tx, declared), old?.spec?.task?.forceUpdate ?? 0n);
+  permits?.change('service', old, spec);
+  return { serviceId: old?.id ?? '', spec };
+}
+
+/** Leaves a service alone that is as declared and well. So it keeps its previous spec, and no change is reported. */
+export function writeService(tx: WriteTransaction, declared: ServiceSpec, writer: Writer): Outcome {
+  const { context } = writer;
+  const { serviceId, spec } = wishFor(tx, declared, writer);
+  const review = reviewService(tx, context, { serviceId, spec, rollback: false });
+  const { before, after } = review;
+  if (before?.spec === undefined || after.spec === undefined) {
+    return {
+      action: PlannedStep_Action.CREATE,
+      member: deployedService(storeService(tx, context, spec, review), CREATED),
+    };
+  }
+  const tasks = tx.find('task', by.service(serviceId));
+  const needsForce = sameTaskSpec(before.spec.task, after.spec.task) && hasGivenUp(before, tasks);
+  const store = (change: DeployedService_Change): Outcome['member'] & object => {
+    const wish = { serviceId, spec: forced(spec, (spec.task?.forceUpdate ?? 0n) + 1n), rollback: false };
+    return deployedService(
+      storeService(tx, context, spec, needsForce ? reviewService(tx, context, wish) : review),
+      change,
+    );
+  };
+  const isRequest = REQUEST_LABELS.some((label) => spec.annotations?.labels[label] !== undefined);
+  if (isRequest || !equals(ServiceSpecSchema, asByPerson(before.spec), after.spec)) {
+    return { action: PlannedStep_Action.UPDATE, member: store(UPDATED) };
+  }
+  const action = PlannedStep_Action.NONE;
+  if (isJob(before)) return { action, detail: 'the job runs again', member: store(REPEATED) };
+  if (needsForce || isPaused(before))
+    return { action, detail: 'it has failed, and is tried again', member: store(REPEATED) };
+  // Its last update has failed, which holds back those who start after it.
+  if (hasRolledItselfBack(before)) return { action, member: store(UNCHANGED) };
+  const detail = hasCompleted(before, tasks) ? 'it has completed, and does not run again' : '';
+  return { action, detail, member: deployedService(before, UNCHANGED) };
+}
+
+/** Whether only new tasks give it another try. A service that still serves is not restarted for one bad replica. */
+function hasGivenUp(service: Service, tasks: readonly Task[]): boolean {
+  if (isJob(service)) return false;
+  const isRunning = (task: Task): boolean => taskState(task) === TaskState.RUNNING;
+  const isFailing = (replica: readonly Task[]): boolean => {
+    const ended = replica.find(hasEndedItself);
+    return ended !== undefined && hasFailed(ended) && !replica.some(isRunning);
+  };
+  return [...tasksByReplica(service, tasks).values()].some(isFailing) && (isPaused(service) || !tasks.some(isRunning));
+}
+
+function hasCompleted(service: Service, tasks: readonly Task[]): boolean {
+  const newest = [...tasksByReplica(service, tasks).values()].flatMap((replica) => replica.slice(0, 1));
+  return newest.length > 0 && newest.every((task) => hasEndedItself(task) && isComplete(task));
+}
+
+function forced(spec: ServiceSpec, forceUpdate: bigint): ServiceSpec {
+  return spec.task === undefined ? spec : { ...spec, task: { ...spec.task, forceUpdate } };
+}
+
+/** The client cannot know the ids of what the same deployment creates. */
+function withIds(tx: ReadTransaction, declared: ServiceSpec): ServiceSpec {
+  const spec = withReferences(declared, (table, reference) => {
+    const [found] = tx.find(table, by.name(reference.name));
+    return found === undefined ? reference : { ...reference, id: found.id };
+  });
+  const resolved = (networks: readonly NetworkAttachmentConfig[]): NetworkAttachmentConfig[] =>
+    networks.map((one) => ({
+      ...one,
+      target: (tx.get('network', one.target) ?? tx.find('network', by.name(one.target))[0])?.id ?? one.target,
+    }));
+  const task = spec.task && { ...spec.task, networks: resolved(spec.task.networks) };
+  return { ...spec, task, networks: resolved(spec.networks) };
+}

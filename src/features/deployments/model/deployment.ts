@@ -1,0 +1,112 @@
+import {
+  create,
+  DeployedService_Change,
+  DeployedService_State,
+  Deployment_Origin,
+  Deployment_State,
+  DeploymentSchema,
+  fromBinary,
+  NAMESPACE_LABEL,
+  ResourceSchema,
+  toBinary,
+  type DeployedService,
+  type Deployment,
+  type Resource,
+} from '../../../api/index.js';
+import { counted } from '../../../base/index.js';
+
+/** Kind of the resources that hold the records of deployments. */
+export const DEPLOYMENT_KIND = 'com.swarmkit.deployment';
+
+const { WORKING, WAITING, STALLED, DONE, HELD_BACK } = DeployedService_State;
+const { UNCHANGED, CREATED } = DeployedService_Change;
+
+const DECODED = new WeakMap<Resource, Deployment | undefined>();
+
+/** With an empty number, the prefix that all records of the stack have. */
+export function deploymentResourceName(stack: string, number: number | ''): string {
+  // Names of resources ignore the case.
+  return `${DEPLOYMENT_KIND}/${stack.replace(/[A-Z]/g, '^$&')}/${number}`;
+}
+
+/** Without an id. */
+export function deploymentResource(deployment: Deployment): Resource {
+  const { stack, number } = deployment;
+  return create(ResourceSchema, {
+    kind: DEPLOYMENT_KIND,
+    annotations: { name: deploymentResourceName(stack, number), labels: { [NAMESPACE_LABEL]: stack } },
+    payload: { typeUrl: DeploymentSchema.typeName, value: toBinary(DeploymentSchema, deployment) },
+  });
+}
+
+/** The deployments among these resources, oldest first. */
+export function deploymentsIn(resources: readonly Resource[]): readonly Deployment[] {
+  return resources.flatMap((resource) => deploymentIn(resource) ?? []).sort((a, b) => a.number - b.number);
+}
+
+/** Undefined for other resources. Clients of the control socket can also overwrite one with anything. */
+export function deploymentIn(resource: Resource): Deployment | undefined {
+  if (resource.kind !== DEPLOYMENT_KIND) return undefined;
+  if (!DECODED.has(resource)) DECODED.set(resource, decoded(resource));
+  return DECODED.get(resource);
+}
+
+function decoded({ payload, annotations }: Resource): Deployment | undefined {
+  try {
+    const deployment = fromBinary(DeploymentSchema, payload?.value ?? new Uint8Array());
+    return annotations?.name === deploymentResourceName(deployment.stack, deployment.number) ? deployment : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+export function isFinished({ state }: Deployment): boolean {
+  return state !== Deployment_State.RUNNING && state !== Deployment_State.WRITING;
+}
+
+/** Whether it came in one piece, so that nobody has to guess where it ends. */
+export function cameWhole({ origin }: Deployment): boolean {
+  return origin !== Deployment_Origin.UPDATES && origin !== Deployment_Origin.NEW_DATA;
+}
+
+/** Whether the next deployment of the stack has to wait. One that only waits for a correction is not in its way. */
+export function isInTheWay(deployment: Deployment): boolean {
+  if (deployment.state === Deployment_State.WRITING) return true;
+  const has = (wanted: DeployedService_State): boolean => deployment.services.some(({ state }) => state === wanted);
+  const isStalled = has(STALLED) && !has(WORKING);
+  return cameWhole(deployment) && !isFinished(deployment) && !isStalled;
+}
+
+/** Whether the service should have running tasks, and has none of any version. */
+export function runsNothing({ isJob, state, wanted, running, runningOld }: DeployedService): boolean {
+  return !isJob && state !== DONE && wanted > 0 && running + runningOld === 0;
+}
+
+/** Who made the deployment, such as `ci` or `ann@laptop`. Empty if that is unknown. */
+export function deployedBy({ origin, user, order }: Deployment): string {
+  if (origin === Deployment_Origin.AUTOMATIC_ROLLBACK || origin === Deployment_Origin.NEW_DATA) return 'the swarm';
+  return user || (order?.account ?? '');
+}
+
+/** The command that undoes the deployment; undefined if nothing ran before it. */
+export function wayBackCommand(
+  { stack, wayBack, wayBackPrunes }: Deployment,
+  program = 'swarmctl',
+): string | undefined {
+  return wayBack === 0
+    ? undefined
+    : `${program} stack rollback ${stack} --to ${wayBack}${wayBackPrunes ? ' --prune' : ''}`;
+}
+
+/** What runs of a service, as the end of a sentence that begins with its name. Undefined if it needs no tasks. */
+export function standingOf(member: DeployedService): string | undefined {
+  const { isJob, change, state, wanted, running, runningOld } = member;
+  if (isJob || wanted === 0 || (state === DONE && running === 0)) return undefined;
+  if (state === DONE) return change === UNCHANGED ? 'runs unchanged' : 'runs the new version';
+  const future = { [WORKING]: '; its tasks go on starting', [WAITING]: '; it goes on when what it waits for is ready' };
+  const next = state === WORKING || state === WAITING ? future[state] : '';
+  if (runsNothing(member)) return `${change === CREATED ? 'does not run' : 'is DOWN: no task runs'}${next}`;
+  if (running === 0 && state === HELD_BACK) return 'keeps its old version';
+  if (running === 0 && runningOld >= wanted) return `runs its old version${next}`;
+  return `has ${counted(running, 'task')} of the new version and ${runningOld} of the old one, and needs ${wanted}${next}`;
+}

@@ -1,0 +1,3 @@
+export * from './deployment.js';
+export * from './deployments.js';
+export * from './quiet.js';

@@ -1,0 +1,3 @@
+export const DEVICES_LABEL = 'com.swarmkit.devices';
+export const GPUS_LABEL = 'com.swarmkit.gpus';
+export const PRIVILEGED_LABEL = 'com.swarmkit.privileged';

@@ -1,0 +1,114 @@
+import type { DiskSpace, Executor } from '../../../agent/exec/index.js';
+import { aborted, sleep, within, type Clock } from '../../../base/index.js';
+import { DISK_FREE_LABEL, DISK_LABEL } from '../model/index.js';
+
+const MIB = 2 ** 20;
+const GIB = 2 ** 30;
+
+/** Period between two looks, and the time-out of one. */
+export const DISK_PERIOD_MS = 5_000;
+
+/** A disk is full with less than this share and less than this amount free. It stays so until twice that is free. */
+const FREE_SHARE_MIN = 0.05;
+const FREE_BYTES_MIN = 2 * GIB;
+const FREE_INODES_MIN = 1_000;
+
+export interface DiskWatchDeps {
+  readonly executor: Pick<Executor, 'space' | 'imageSpace'>;
+  readonly clock: Clock;
+}
+
+/** Keeps the engine labels that tell managers of a full disk. */
+export class DiskWatch {
+  /** What the labels show; undefined while there is room. */
+  #full: DiskSpace | undefined;
+  /** Since when the labels are outdated. */
+  #outdatedSinceMs: number | undefined;
+
+  /** @param patienceMs how long new labels may wait at present. They need a new session, which ends all tunnels. */
+  constructor(
+    private readonly deps: DiskWatchDeps,
+    private readonly patienceMs: () => number,
+  ) {}
+
+  async labels(signal: AbortSignal): Promise<Readonly<Record<string, string>>> {
+    const due = await this.#due(signal);
+    if (due !== this.#full) [this.#full, this.#outdatedSinceMs] = [due, undefined];
+    return this.#full === undefined ? {} : { [DISK_LABEL]: 'full', [DISK_FREE_LABEL]: freeWords(this.#full) };
+  }
+
+  /** Calls `onChange` while the labels are outdated. */
+  async run(onChange: () => void, signal: AbortSignal): Promise<void> {
+    if (this.deps.executor.space === undefined) return aborted(signal);
+    for (;;) {
+      await sleep(this.deps.clock, DISK_PERIOD_MS, signal);
+      if ((await this.#due(signal)) !== this.#full) onChange();
+    }
+  }
+
+  /** What the labels must show now. */
+  async #due(signal: AbortSignal): Promise<DiskSpace | undefined> {
+    const latest = whileFull(await measureTightest(this.deps, signal), this.#full);
+    const nowMs = this.deps.clock.monotonicMs();
+    this.#outdatedSinceMs = latest === this.#full ? undefined : (this.#outdatedSinceMs ?? nowMs);
+    return nowMs - (this.#outdatedSinceMs ?? nowMs) >= this.patienceMs() ? latest : this.#full;
+  }
+}
+
+/** The disk on which the removal of images makes room. */
+export async function measureImages(
+  { executor, clock }: DiskWatchDeps,
+  signal: AbortSignal,
+): Promise<DiskSpace | undefined> {
+  return measure(async () => (await executor.imageSpace?.()) ?? executor.space?.(), clock, signal);
+}
+
+/** The disk that is nearest to being full. */
+async function measureTightest(
+  { executor, clock }: DiskWatchDeps,
+  signal: AbortSignal,
+): Promise<DiskSpace | undefined> {
+  const [data, images] = await Promise.all(
+    [executor.space, executor.imageSpace].map((one) => measure(one, clock, signal)),
+  );
+  return data !== undefined && images !== undefined && room(images) < room(data) ? images : data;
+}
+
+/** How many times the least amount is free. */
+function room(space: DiskSpace): number {
+  const times = (free: number, least: number): number => (least === 0 ? Infinity : free / least);
+  return Math.min(times(space.freeBytes, bytesMin(space)), times(space.freeInodes, inodesMin(space)));
+}
+
+/** Undefined if the disk does not tell. */
+async function measure(space: Executor['space'], clock: Clock, signal: AbortSignal): Promise<DiskSpace | undefined> {
+  return space && within(clock, DISK_PERIOD_MS, signal, space).catch(() => undefined);
+}
+
+/** Small changes keep what is shown, because each new label costs a session and a write to the log. */
+function whileFull(space: DiskSpace | undefined, shown: DiskSpace | undefined): DiskSpace | undefined {
+  if (space === undefined) return shown;
+  const factor = shown === undefined ? 1 : 2;
+  if (room(space) >= factor) return undefined;
+  if (shown === undefined || lacksBytes(space) !== lacksBytes(shown)) return space;
+  return lacksBytes(space) && Math.abs(space.freeBytes - shown.freeBytes) > bytesMin(space) / 2 ? space : shown;
+}
+
+function bytesMin({ totalBytes }: DiskSpace): number {
+  return Math.min(FREE_SHARE_MIN * totalBytes, FREE_BYTES_MIN);
+}
+
+function inodesMin({ totalInodes }: DiskSpace): number {
+  return Math.min(FREE_SHARE_MIN * totalInodes, FREE_INODES_MIN);
+}
+
+function lacksBytes(space: DiskSpace): boolean {
+  return space.freeBytes < 2 * bytesMin(space);
+}
+
+function freeWords(space: DiskSpace): string {
+  if (!lacksBytes(space)) return `${space.freeInodes} inodes`;
+  return space.freeBytes < GIB
+    ? `${Math.floor(space.freeBytes / MIB)} MiB`
+    : `${(space.freeBytes / GIB).toFixed(1)} GiB`;
+}

@@ -1,0 +1,161 @@
+import {
+  Cleanup,
+  CleanupOrderSchema,
+  create,
+  isTerminal,
+  ListKeptResponseSchema,
+  NodeStatus_State,
+  PruneResultSchema,
+  Prunes,
+  taskState,
+  type ListKeptRequest,
+  type ListKeptResponse,
+  type Node,
+  type PruneNodeRequest,
+  type PruneResult,
+  type Service,
+} from '../../../api/index.js';
+import { Code, newId, SwarmError, WakeUp, type Component, type Random } from '../../../base/index.js';
+import type { AgentRequests } from '../../../manager/agent-requests/index.js';
+import { bindService, callingNode, type BoundService } from '../../../rpc/index.js';
+import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
+import { isStockOrOlder } from '../../../specs/older-managers.js';
+import { by, runReconciler, type ReadTransaction, type Reconciler, type ReconcilerDeps } from '../../../store/index.js';
+import { isHeld } from '../../automation/model/index.js';
+import { ImageNames, keepImagesMs } from '../model/index.js';
+import { spared } from './spared.js';
+
+/** Time for an engine to remove many large images. */
+const PRUNE_MS = 30 * 60_000;
+/** Period between checks that a node which cleans up is still there. */
+const CHECK_MS = 1_000;
+
+export interface CleanupDeps extends Pick<ReconcilerDeps, 'store' | 'clock' | 'log'> {
+  readonly random: Random;
+  readonly agents: AgentRequests;
+  /** The services in all revisions of stacks. */
+  readonly remembered: (tx: ReadTransaction) => readonly Service[];
+}
+
+interface OpenOrder {
+  readonly nodeId: string;
+  readonly wakeUp: WakeUp;
+  result?: PruneResult | undefined;
+}
+
+/** Tells agents how long to keep images and which are needed, and passes on `node prune`. The agents decide the rest. */
+export class CleanupServer implements Component {
+  readonly #orders = new Map<string, OpenOrder>();
+  /** Many agents ask at about the same time. */
+  #needed: { readonly version: bigint; readonly names: ImageNames } | undefined;
+
+  constructor(private readonly deps: CleanupDeps) {}
+
+  services(): readonly BoundService[] {
+    const prunes = bindService(Prunes, {
+      listSpared: async (request, context) =>
+        this.deps.store.view((tx) =>
+          spared(tx, request, { nodeId: callingNode(context), needed: this.#neededNow(tx) }),
+        ),
+    });
+    const cleanup = bindService(Cleanup, {
+      pruneNode: (request, { signal }) => this.#prune(request, signal),
+      listKept: async (request) => this.deps.store.view((tx) => this.#kept(tx, request)),
+      reportPruned: async ({ orderId, result }, context) => {
+        const order = this.#orders.get(orderId);
+        if (order?.nodeId !== callingNode(context)) return {};
+        order.result = result;
+        order.wakeUp.notify();
+        return {};
+      },
+    });
+    return [cleanup, prunes];
+  }
+
+  /** Announces the setting whenever it changes. */
+  run(signal: AbortSignal): Promise<void> {
+    const { store, agents } = this.deps;
+    let announcedMs: number | undefined;
+    const reconciler: Reconciler = {
+      tables: ['cluster'],
+      observe: () => undefined,
+      act: async () => {
+        const [cluster] = store.view((tx) => tx.find('cluster', by.all()));
+        const keepMs = isHeld(cluster) ? 0 : keepImagesMs(cluster);
+        const value = create(CleanupOrderSchema, { order: { case: 'keepMs', value: BigInt(keepMs) } });
+        if (keepMs !== announcedMs) agents.announce('cleansUp', { case: 'cleanupOrder', value });
+        announcedMs = keepMs;
+        return undefined;
+      },
+    };
+    return runReconciler(() => reconciler, this.deps, signal);
+  }
+
+  #kept(tx: ReadTransaction, { images }: ListKeptRequest): ListKeptResponse {
+    const names = this.#neededNow(tx);
+    const [cluster] = tx.find('cluster', by.all());
+    return create(ListKeptResponseSchema, {
+      imageIds: images.filter((image) => names.has(image)).map(({ id }) => id),
+      keepMs: BigInt(keepImagesMs(cluster)),
+      held: isHeld(cluster),
+    });
+  }
+
+  #neededNow(tx: ReadTransaction): ImageNames {
+    const { version } = this.deps.store;
+    if (this.#needed?.version !== version) this.#needed = { version, names: this.#neededIn(tx) };
+    return this.#needed.names;
+  }
+
+  #neededIn(tx: ReadTransaction): ImageNames {
+    const services = tx.find('service', by.all());
+    // After two unfinished updates, tasks run an image that no spec names. Their replacements may need it elsewhere.
+    const behind = services
+      .filter(({ updateStatus }) => updateStatus !== undefined && updateStatus.completedAt === undefined)
+      .flatMap(({ id }) => tx.find('task', by.service(id)))
+      .filter((task) => !isTerminal(taskState(task)));
+    return new ImageNames([
+      ...[...services, ...this.deps.remembered(tx)].flatMap(({ spec, previousSpec }) => [
+        spec?.task,
+        previousSpec?.task,
+      ]),
+      ...behind.map(({ spec }) => spec),
+    ]);
+  }
+
+  async #prune({ nodeId, dryRun, foreign }: PruneNodeRequest, signal: AbortSignal): Promise<PruneResult> {
+    const { store, clock, random, agents } = this.deps;
+    const node = store.view((tx) => tx.get('node', nodeId));
+    if (node === undefined) throw new SwarmError(Code.NOT_FOUND, `node ${nodeId} not found`);
+    const listener = agents.listener(nodeId, 'cleansUp');
+    if (listener === undefined) return notAsked(node);
+    const id = newId(random);
+    const order: OpenOrder = { nodeId, wakeUp: new WakeUp() };
+    this.#orders.set(id, order);
+    try {
+      const value = create(CleanupOrderSchema, { order: { case: 'prune', value: { id, dryRun, foreign } } });
+      listener.requests.push({ request: { case: 'cleanupOrder', value } });
+      const untilMs = clock.monotonicMs() + PRUNE_MS;
+      while (order.result === undefined && clock.monotonicMs() < untilMs && this.#isUp(nodeId)) {
+        if (agents.listener(nodeId, 'cleansUp') !== listener) break;
+        await order.wakeUp.waitUntil(clock, clock.monotonicMs() + CHECK_MS, signal);
+      }
+      return order.result ?? create(PruneResultSchema, { errors: ['it did not report what it has done: try again'] });
+    } finally {
+      this.#orders.delete(id);
+    }
+  }
+
+  #isUp(nodeId: string): boolean {
+    return this.deps.store.view((tx) => tx.get('node', nodeId))?.status?.state === NodeStatus_State.READY;
+  }
+}
+
+function notAsked(node: Node): PruneResult {
+  const skip = (skipped: string): PruneResult => create(PruneResultSchema, { skipped });
+  if (node.status?.state === NodeStatus_State.DOWN) return skip('it is down');
+  if (isStockOrOlder(node)) return skip('it runs stock Docker or an older swarmd; run docker image prune --all there');
+  if (node.description !== undefined && !hasAbility(node, CONTAINERS_ABILITY))
+    return skip('it runs processes, and has no images');
+  return create(PruneResultSchema, { errors: ['it has no session with the leader at the moment: try again'] });
+}

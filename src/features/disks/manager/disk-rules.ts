@@ -1,0 +1,61 @@
+import { NodeStatus_State, type Node } from '../../../api/index.js';
+import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
+import { isStockOrOlder } from '../../../specs/older-managers.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import type { Diagnosis } from '../../operator/manager/index.js';
+import type { DiskUse } from '../../usage/manager/index.js';
+import { diskFullWords, isDiskFull, keepImagesMs, KEEP_IMAGES_DEFAULT } from '../model/index.js';
+
+/** Share of a disk in use that people should know of. */
+const FULL = 0.9;
+
+const BY_HAND = 'on that node: docker system prune';
+
+/** Disks that are nearly full, and those that keep tasks away. Both share a code, because one leads to the other. */
+export function diskDiagnoses(tx: ReadTransaction, disks: ReadonlyMap<string, DiskUse>): readonly Diagnosis[] {
+  const nodes = tx.find('node', by.all());
+  const keepsAll = keepImagesMs(tx.find('cluster', by.all())[0]) === 0;
+  const nearly = new Map(
+    fullDisks(disks, (id) => tx.get('node', id)?.description?.hostname).map((each) => [each.nodeId, each]),
+  );
+  return nodes.flatMap((node) => {
+    const isClosed = isDiskFull(node) && node.status?.state !== NodeStatus_State.DOWN;
+    const found = isClosed ? closedNode(node) : nearly.get(node.id);
+    return found === undefined ? [] : { ...found, action: remedy(node, found.subject, keepsAll) };
+  });
+}
+
+function closedNode(node: Node): Omit<Diagnosis, 'action'> {
+  const subject = node.description?.hostname || node.id;
+  const what = `node ${subject} gets no new tasks`;
+  return { severity: 'warning', code: 'node-disk-full', subject, what, why: diskFullWords(node), nodeId: node.id };
+}
+
+function remedy(node: Node, name: string, keepsAll: boolean): string {
+  if (isStockOrOlder(node)) return BY_HAND;
+  if (!hasAbility(node, CONTAINERS_ABILITY)) return 'make room on that node';
+  const now = `see what could go: swarmctl node prune ${name} --foreign --dry-run`;
+  return keepsAll
+    ? `${now}; to remove old images from now on: swarmctl cluster update --keep-images ${KEEP_IMAGES_DEFAULT}`
+    : now;
+}
+
+/** @param nameOf undefined for a node that was removed. */
+export function fullDisks(
+  disks: ReadonlyMap<string, DiskUse>,
+  nameOf: (nodeId: string) => string | undefined,
+): readonly Diagnosis[] {
+  return [...disks].flatMap(([nodeId, { usedBytes, totalBytes }]) => {
+    const subject = usedBytes > FULL * totalBytes ? nameOf(nodeId) : undefined;
+    if (subject === undefined) return [];
+    return {
+      severity: 'warning',
+      code: 'node-disk-full',
+      subject,
+      what: `the disk of node ${subject} is nearly full`,
+      why: 'without room, images cannot be pulled and tasks fail',
+      action: BY_HAND,
+      nodeId,
+    };
+  });
+}

@@ -1,0 +1,2 @@
+export { CleanupServer } from './cleanup-server.js';
+export { diskDiagnoses, fullDisks } from './disk-rules.js';

@@ -1,0 +1,108 @@
+import {
+  createdMs,
+  effectiveRestart,
+  RestartPolicy_RestartCondition,
+  taskState,
+  TaskState,
+  UpdateStatus_UpdateState,
+  type Service,
+  type Task,
+} from '../../../api/index.js';
+import { by } from '../../../store/index.js';
+import { mayRunOnce, RESTART_LABEL, staysComplete } from '../../start-order/model/index.js';
+import type { Reason, TaskFacts } from './facts.js';
+import { missingImage } from './failures.js';
+import { unwantedReason } from './stopping.js';
+import { nodeWords, statusWords } from './words.js';
+
+/** Why a task ended, and what happened to its slot. */
+export function endedReasons(facts: TaskFacts): readonly Reason[] {
+  return [endReason(facts), ...missingImage(facts.tx, facts.task), ...afterwards(facts)];
+}
+
+function endReason(facts: TaskFacts): Reason {
+  const { task, node } = facts;
+  const where = task.nodeId === '' ? '' : ` on ${nodeWords(node, task.nodeId)}`;
+  const said = statusWords(task);
+  switch (taskState(task)) {
+    case TaskState.COMPLETE:
+      return { kind: 'completed', text: `it ran to its end${where}${said}` };
+    case TaskState.FAILED:
+      return { kind: 'failed', text: `it failed${where}${exitWords(task)}${said}` };
+    case TaskState.REJECTED:
+      return { kind: 'rejected', text: `it could not be run${where}${said}` };
+    case TaskState.ORPHANED:
+      return { kind: 'orphaned', text: `${nodeWords(node, task.nodeId)} was unreachable for too long${said}` };
+    case TaskState.REMOVE:
+      return { kind: 'removed', text: `it is being removed${said}` };
+    default:
+      return unwantedReason(facts);
+  }
+}
+
+function exitWords(task: Task): string {
+  const runtime = task.status?.runtimeStatus;
+  return runtime?.case === 'container' && runtime.value.exitCode !== 0
+    ? ` with exit code ${runtime.value.exitCode}`
+    : '';
+}
+
+function afterwards(facts: TaskFacts): readonly Reason[] {
+  const { task, service, mates } = facts;
+  if (task.serviceId === '') return [];
+  const replacement = mates
+    .filter((mate) => createdMs(mate) > createdMs(task))
+    .sort((a, b) => createdMs(a) - createdMs(b))[0];
+  if (replacement !== undefined) {
+    return [
+      { kind: 'replaced', text: `task ${replacement.id} took its place and is ${TaskState[taskState(replacement)]}` },
+    ];
+  }
+  if (service === undefined) return [{ kind: 'service-removed', text: 'its service was removed' }];
+  if (task.desiredState === TaskState.REMOVE) return [unwantedReason(facts)];
+  return notReplaced(facts, service);
+}
+
+function notReplaced(facts: TaskFacts, service: Service): readonly Reason[] {
+  const { task } = facts;
+  const job = jobReason(facts, service);
+  if (job !== undefined) return [job];
+  const policy = policyReason(facts, service);
+  if (policy !== undefined) return [policy];
+  const status = service.updateStatus;
+  if (status?.state === UpdateStatus_UpdateState.PAUSED || status?.state === UpdateStatus_UpdateState.ROLLBACK_PAUSED) {
+    return [{ kind: 'update-paused', text: `${status.message}: its service is left as it is` }];
+  }
+  if (task.desiredState > TaskState.COMPLETE) return [];
+  return [{ kind: 'restart', text: 'its orchestrator is about to replace it' }];
+}
+
+function jobReason({ task, tx }: TaskFacts, service: Service): Reason | undefined {
+  const mode = service.spec?.mode;
+  if (mode?.case !== 'replicatedJob') return undefined;
+  if (taskState(task) !== TaskState.COMPLETE) return undefined;
+  const run = service.jobStatus?.jobIteration?.index;
+  const completed = tx
+    .find('task', by.service(service.id))
+    .filter((each) => taskState(each) === TaskState.COMPLETE && each.jobIteration?.index === run).length;
+  const atOnce = mode.value.maxConcurrent === 0n ? '' : `, at most ${mode.value.maxConcurrent} at once`;
+  return { kind: 'job', text: `${completed} of ${mode.value.totalCompletions} tasks of the job are complete${atOnce}` };
+}
+
+function policyReason({ task, mates }: TaskFacts, service: Service): Reason | undefined {
+  const policy = effectiveRestart(service.spec?.task?.restart);
+  const complete = taskState(task) === TaskState.COMPLETE;
+  if (policy.condition === RestartPolicy_RestartCondition.NONE) {
+    return { kind: 'restart-policy', text: 'its service does not restart tasks (restart condition none)' };
+  }
+  if (policy.condition === RestartPolicy_RestartCondition.ON_FAILURE && complete) {
+    return { kind: 'restart-policy', text: 'its service restarts tasks only when they fail' };
+  }
+  if (staysComplete(service, task) && mayRunOnce(service)) {
+    return { kind: 'restart-policy', text: `it ended by itself with 0, so it runs once (label ${RESTART_LABEL})` };
+  }
+  // There were at least this many restarts: older tasks may have been deleted.
+  const attempts = mates.filter((mate) => mate.specVersion?.index === task.specVersion?.index).length;
+  if (policy.maxAttempts === 0n || BigInt(attempts) < policy.maxAttempts) return undefined;
+  return { kind: 'restart-policy', text: `its service restarts a task at most ${policy.maxAttempts} times` };
+}

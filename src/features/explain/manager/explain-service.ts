@@ -1,0 +1,115 @@
+import { timingSafeEqual } from 'node:crypto';
+
+import {
+  create,
+  Explain,
+  PlanServiceResponseSchema,
+  taskState,
+  unlessInternal,
+  type NodeVerdict,
+  type PlanServiceResponse,
+} from '../../../api/index.js';
+import { Code, Pace, SwarmError } from '../../../base/index.js';
+import { bindService, type BoundService } from '../../../rpc/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import type { ExplainDeps, ServiceWish } from './deps.js';
+import { explainTask, type Verdict } from './explain-task.js';
+import { withStartOrder } from './plan-order.js';
+import { completePlan, draftPlan, type ServicePlan, type Trial } from './plan-service.js';
+import { planText } from './plan-text.js';
+import { rebalanceHandler } from './rebalance.js';
+
+/** Explains why tasks wait, plans changes, and spreads tasks. Only the leader can answer. Never writes specs. */
+export class ExplainServer {
+  readonly #deps: ExplainDeps;
+
+  constructor(deps: ExplainDeps) {
+    this.#deps = deps;
+  }
+
+  service(): BoundService {
+    return bindService(Explain, {
+      explainTask: async ({ taskId }) => this.#explainTask(taskId),
+      planService: ({ serviceId, spec, rollback }, { signal }) => this.plan({ serviceId, spec, rollback }, signal),
+      compareSecret: async ({ secretId, data }) => ({ same: this.#hasData(secretId, data) }),
+      rebalance: rebalanceHandler(this.#deps),
+    });
+  }
+
+  /** A scheduler for {@link plan} that remembers where earlier plans placed their tasks. */
+  trial(signal: AbortSignal): Promise<Trial> {
+    return this.#deps.scheduler.trial(signal);
+  }
+
+  /** Plans the change without making it. */
+  async plan(wish: ServiceWish, signal: AbortSignal, trial?: Trial): Promise<PlanServiceResponse> {
+    const { store, scheduler, clock, review, keepingOrder, warningsOf } = this.#deps;
+    const storeVersion = store.version;
+    const change = store.view((tx) => review(tx, wish));
+    const draft = store.view((tx) => draftPlan({ tx, ...change, keepingOrder }));
+    const plan = await completePlan(draft, trial ?? (await scheduler.trial(signal)), new Pace(clock, signal));
+    const warnings = [...warningsOf(change.after.spec)];
+    return store.view((tx) => withStartOrder(tx, change.after, { ...planMessage(tx, plan, storeVersion), warnings }));
+  }
+
+  /** The plan as text, for clients that can only show an error. */
+  async planText(wish: ServiceWish, signal: AbortSignal): Promise<string> {
+    return planText(await this.plan(wish, signal));
+  }
+
+  /** The time that it takes reveals only the length of the data. */
+  #hasData(secretId: string, data: Uint8Array): boolean {
+    if (secretId === '') throw new SwarmError(Code.INVALID_ARGUMENT, 'secret_id: must not be empty');
+    const secret = this.#deps.store.view((tx) => unlessInternal(tx.get('secret', secretId)));
+    if (secret === undefined) throw new SwarmError(Code.NOT_FOUND, `secret ${secretId} not found`);
+    const present = secret.spec?.data ?? new Uint8Array();
+    return present.length === data.length && timingSafeEqual(present, data);
+  }
+
+  #explainTask(taskId: string): object {
+    if (taskId === '') throw new SwarmError(Code.INVALID_ARGUMENT, 'task_id: must not be empty');
+    const { store, scheduler, clock } = this.#deps;
+    return store.view((tx) => {
+      const task = tx.get('task', taskId);
+      if (task === undefined) throw new SwarmError(Code.NOT_FOUND, `task ${taskId} not found`);
+      const problems = this.#deps.networkProblemsOf(task.nodeId);
+      const { summary, reasons, verdicts } = explainTask(tx, scheduler, task, clock.nowMs(), problems);
+      return {
+        taskId,
+        state: taskState(task),
+        desiredState: task.desiredState,
+        summary,
+        reasons: reasons.map(({ kind, text }) => ({ kind, text })),
+        nodes: verdicts.map(verdictInit),
+      };
+    });
+  }
+}
+
+function verdictInit({ nodeId, hostname, refusal }: Verdict): Omit<NodeVerdict, '$typeName'> {
+  return {
+    nodeId,
+    hostname,
+    fits: refusal === undefined,
+    filter: refusal?.filter ?? '',
+    reason: refusal?.detail ?? '',
+  };
+}
+
+function planMessage(tx: ReadTransaction, plan: ServicePlan, storeVersion: bigint): PlanServiceResponse {
+  const hostnames = new Map(tx.find('node', by.all()).map(({ id, description }) => [id, description?.hostname ?? '']));
+  const hostname = (nodeId: string): string => hostnames.get(nodeId) ?? '';
+  return create(PlanServiceResponseSchema, {
+    changes: plan.changes.map(({ field, before, after }) => ({ field, before, after })),
+    slots: plan.slots.map(({ step, start }) => ({
+      slot: step.key,
+      wave: BigInt(step.wave),
+      stops: step.stops.map(({ id, nodeId }) => ({ taskId: id, nodeId, hostname: hostname(nodeId) })),
+      ...(start === undefined ? {} : { start: { ...start, hostname: hostname(start.nodeId) } }),
+    })),
+    kept: BigInt(plan.kept),
+    order: plan.order,
+    storeVersion,
+    refusals: plan.refusals.filter(({ refusal }) => refusal !== undefined).map(verdictInit),
+  });
+}

@@ -1,0 +1,58 @@
+import {
+  effectiveRestart,
+  msFromDuration,
+  msFromTimestamp,
+  taskState,
+  TaskState,
+  UpdateStatus_UpdateState,
+  type Task,
+} from '../../../api/index.js';
+import { movedFrom } from '../../rebalance/model/index.js';
+import { taskWait, updateWait } from '../../start-order/model/index.js';
+import type { Reason, TaskFacts } from './facts.js';
+import { momentWords, nodeWords } from './words.js';
+
+/** Why a task that could start is held at READY. */
+export function heldReasons(facts: TaskFacts): readonly Reason[] {
+  const { task, mates, service, tx, nowMs } = facts;
+  if (task.desiredState !== TaskState.READY) return [];
+  const wait = taskWait(task);
+  if (wait !== undefined) return [{ kind: 'start-order', text: `it ${wait.text}` }];
+  const reasons: Reason[] = [];
+  const startsAtMs = delayEndMs(task);
+  if (startsAtMs !== undefined && startsAtMs > nowMs && mates.some(hasEnded)) {
+    reasons.push({ kind: 'restart-delay', text: `the restart delay ends at ${momentWords(startsAtMs, nowMs)}` });
+  }
+  for (const mate of mates.filter(isStopping)) {
+    const where = nodeWords(tx.get('node', mate.nodeId), mate.nodeId);
+    reasons.push({ kind: 'predecessor', text: `task ${mate.id} on ${where} has to stop first` });
+  }
+  const from = movedFrom(task);
+  if (from !== undefined && reasons.length === 0) {
+    reasons.push({
+      kind: 'held',
+      text: `it starts when task ${from} has stopped, and that stops when this one is ready`,
+    });
+  }
+  const status = service && updateWait(service) === undefined ? service.updateStatus?.state : undefined;
+  if (status === UpdateStatus_UpdateState.UPDATING || status === UpdateStatus_UpdateState.ROLLBACK_STARTED) {
+    reasons.push({ kind: 'update', text: 'an update of its service is under way and lets it start in its turn' });
+  }
+  return reasons.length > 0 ? reasons : [{ kind: 'held', text: 'its orchestrator has not let it start yet' }];
+}
+
+function delayEndMs(task: Task): number | undefined {
+  const created = task.meta?.createdAt;
+  if (created === undefined) return undefined;
+  return msFromTimestamp(created) + (msFromDuration(effectiveRestart(task.spec?.restart).delay) ?? 0);
+}
+
+function hasEnded(task: Task): boolean {
+  return taskState(task) > TaskState.RUNNING;
+}
+
+/** Whether an agent may still be stopping the task. */
+function isStopping(task: Task): boolean {
+  const state = taskState(task);
+  return task.desiredState > TaskState.COMPLETE && state >= TaskState.ASSIGNED && state <= TaskState.RUNNING;
+}

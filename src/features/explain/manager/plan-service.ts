@@ -1,0 +1,136 @@
+import {
+  create,
+  EndpointSchema,
+  NetworkAttachmentSchema,
+  TaskSchema,
+  TaskState,
+  TaskStatusSchema,
+  serviceNetworks,
+  type Service,
+  type Task,
+} from '../../../api/index.js';
+import type { Pace } from '../../../base/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import type { Verdict } from './explain-task.js';
+import { stepsFor, type KeepingOrder, type PlanStep } from './plan-steps.js';
+import { diffSpecs, type FieldChange } from './spec-diff.js';
+
+/** Number of waves that are placed one after the other. All later waves are placed together. */
+const WAVES_MAX = 1000;
+
+/** A scheduler on a copy of the cluster. */
+export interface Trial {
+  remove(taskId: string): void;
+  place(
+    tasks: readonly Task[],
+    pace: Pace,
+  ): Promise<readonly { readonly task: Task; readonly nodeId: string | undefined; readonly error: string }[]>;
+  verdicts(task: Task): readonly Verdict[];
+}
+
+/** What would happen to one slot. */
+export interface PlannedSlot {
+  readonly step: PlanStep;
+  /** Where the new task would run; undefined when none starts. */
+  readonly start: { readonly nodeId: string; readonly error: string; readonly first: boolean } | undefined;
+}
+
+/** What a change of a service would do. */
+export interface ServicePlan {
+  readonly changes: readonly FieldChange[];
+  readonly slots: readonly PlannedSlot[];
+  readonly kept: number;
+  readonly order: string;
+  /** Verdicts of all nodes on the first task that fits none. */
+  readonly refusals: readonly Verdict[];
+}
+
+/** A service before and after a change, with the state to plan on. */
+export interface PlanInput {
+  readonly tx: ReadTransaction;
+  /** Undefined for a new service. */
+  readonly before: Service | undefined;
+  readonly after: Service;
+  readonly keepingOrder: KeepingOrder;
+}
+
+/** The part of a plan that needs no scheduler. The rest is done outside of the transaction. */
+export interface PlanDraft {
+  readonly changes: readonly FieldChange[];
+  readonly steps: ReturnType<typeof stepsFor>;
+  /** Creates the task that a step would start. */
+  readonly taskFor: (step: PlanStep, index: number) => Task;
+}
+
+/** Determines from the current state what would stop and start. */
+export function draftPlan({ tx, before, after, keepingOrder }: PlanInput): PlanDraft {
+  const changes = after.spec === undefined ? [] : diffSpecs(before?.spec, after.spec);
+  const template = templateOf(tx, after);
+  return {
+    changes,
+    steps: stepsFor(tx, after, keepingOrder),
+    taskFor: (step, index) => ({
+      ...template,
+      id: `plan-${after.id}-${index}`,
+      nodeId: step.nodeId,
+      slot: /^\d+$/.test(step.key) ? BigInt(step.key) : 0n,
+    }),
+  };
+}
+
+/** A task that waits for a node, as orchestrator and allocator would create it for the service. */
+function templateOf(tx: ReadTransaction, service: Service): Task {
+  const spec = service.spec?.task;
+  const networks = serviceNetworks(service.spec).map(({ target }) => {
+    const network = tx.get('network', target);
+    return create(NetworkAttachmentSchema, network === undefined ? {} : { network });
+  });
+  return {
+    ...create(TaskSchema, { serviceId: service.id, desiredState: TaskState.RUNNING }),
+    ...(spec === undefined ? {} : { spec }),
+    ...(service.specVersion === undefined ? {} : { specVersion: service.specVersion }),
+    serviceAnnotations: service.spec?.annotations,
+    networks,
+    status: create(TaskStatusSchema, { state: TaskState.PENDING }),
+    endpoint: { ...create(EndpointSchema), ports: service.spec?.endpoint?.ports ?? [] },
+  };
+}
+
+/** Runs the scheduler on the draft, wave by wave. */
+export async function completePlan(draft: PlanDraft, trial: Trial, pace: Pace): Promise<ServicePlan> {
+  const { steps, startFirst, kept, order } = draft.steps;
+  const slots: PlannedSlot[] = [];
+  let refusals: readonly Verdict[] = [];
+  for (const wave of wavesOf(steps)) {
+    const first = startFirst && (wave[0]?.wave ?? 0) > 0;
+    if (!first) stop(trial, wave);
+    const starting = wave.filter((step) => step.starts);
+    const tasks = starting.map((step, at) => draft.taskFor(step, slots.length + at));
+    const placed = await trial.place(tasks, pace);
+    if (first) stop(trial, wave);
+    const starts = new Map(starting.map((step, at) => [step, placed[at]]));
+    for (const step of wave) {
+      const start = starts.get(step);
+      slots.push({ step, start: start && { nodeId: start.nodeId ?? '', error: start.error, first } });
+      if (start !== undefined && start.nodeId === undefined && refusals.length === 0)
+        refusals = trial.verdicts(start.task);
+    }
+    if (pace.isDue()) await pace.rest();
+  }
+  return { changes: draft.changes, slots, kept, order, refusals };
+}
+
+function stop(trial: Trial, wave: readonly PlanStep[]): void {
+  for (const step of wave) for (const task of step.stops) trial.remove(task.id);
+}
+
+/** Groups steps by wave. Steps without a wave come first, as the orchestrator does them at once. */
+function wavesOf(steps: readonly PlanStep[]): readonly (readonly PlanStep[])[] {
+  const waves: PlanStep[][] = [];
+  for (const step of steps) {
+    const at = Math.min(step.wave, WAVES_MAX);
+    waves[at] ??= [];
+    waves[at].push(step);
+  }
+  return waves.filter((wave) => wave !== undefined);
+}

@@ -1,0 +1,190 @@
+import {
+  effectiveUpdate,
+  NodeSpec_Availability,
+  NodeStatus_State,
+  TaskState,
+  UpdateConfig_UpdateOrder,
+  type Node,
+  type Service,
+  type Task,
+} from '../../../api/index.js';
+import { DirtyCheck } from '../../../specs/task-dirty.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { holdsPrivatePort } from '../../ports/model/index.js';
+
+/** What happens to one slot, or to the node of a global service. */
+export interface PlanStep {
+  /** Number of the slot, or the id of the node. */
+  readonly key: string;
+  /** Node of the new task; empty when the scheduler chooses it. */
+  readonly nodeId: string;
+  readonly stops: readonly Task[];
+  readonly starts: boolean;
+  /** Its wave in the update, from 1; 0 for tasks that are new or only stop. */
+  readonly wave: number;
+}
+
+/** What the orchestrator would do for a service. */
+export interface Steps {
+  readonly steps: readonly PlanStep[];
+  /** Number of slots that do not change. */
+  readonly kept: number;
+  readonly startFirst: boolean;
+  readonly order: string;
+}
+
+/** Sorts slots as the orchestrator does: those that scaling down keeps come first. */
+export type KeepingOrder = (slots: Iterable<readonly [Task, ...Task[]]>) => readonly (readonly [Task, ...Task[]])[];
+
+/** The tasks of one slot that should run. */
+type Slot = readonly [Task, ...Task[]];
+
+/** Steps by which the orchestrator would get from the current tasks to the declared service. */
+export function stepsFor(tx: ReadTransaction, service: Service, keepingOrder: KeepingOrder): Steps {
+  const mode = service.spec?.mode;
+  const tasks = tx.find('task', by.service(service.id)).filter((task) => task.desiredState <= TaskState.COMPLETE);
+  switch (mode?.case) {
+    case 'replicated':
+      return replicatedSteps(tx, service, tasks.filter(isRunnable), Number(mode.value.replicas), keepingOrder);
+    case 'global':
+      return globalSteps(tx, service, tasks.filter(isRunnable));
+    case 'replicatedJob': {
+      const total = Number(mode.value.totalCompletions);
+      const atOnce = mode.value.maxConcurrent === 0n ? total : Math.min(total, Number(mode.value.maxConcurrent));
+      return jobSteps(
+        tasks,
+        Array.from({ length: atOnce }, (_, at) => ({ key: String(at), nodeId: '' })),
+      );
+    }
+    case 'globalJob':
+      return jobSteps(
+        tasks,
+        eligibleNodes(tx, service).map(({ id }) => ({ key: id, nodeId: id })),
+      );
+    case undefined:
+      return { steps: [], kept: 0, startFirst: false, order: '' };
+  }
+}
+
+function isRunnable(task: Task): boolean {
+  return task.desiredState <= TaskState.RUNNING;
+}
+
+function replicatedSteps(
+  tx: ReadTransaction,
+  service: Service,
+  tasks: readonly Task[],
+  replicas: number,
+  keepingOrder: KeepingOrder,
+): Steps {
+  const slots = slotsBy(tasks, (task) => String(task.slot));
+  const ordered = replicas < slots.size ? keepingOrder(slots.values()) : [...slots.values()];
+  const removed = ordered
+    .slice(replicas)
+    .map((slot) => ({ key: String(slot[0].slot), nodeId: '', stops: slot, starts: false, wave: 0 }));
+  const created = freeNumbers(slots, replicas - slots.size).map((key) => newStep(key, ''));
+  const updated = updateSteps(tx, service, ordered.slice(0, replicas), () => '');
+  return { ...updated, steps: [...removed, ...created, ...updated.steps] };
+}
+
+function freeNumbers(used: ReadonlyMap<string, Slot>, count: number): readonly string[] {
+  const free: string[] = [];
+  for (let number = 1; free.length < count; number += 1) if (!used.has(String(number))) free.push(String(number));
+  return free;
+}
+
+function globalSteps(tx: ReadTransaction, service: Service, tasks: readonly Task[]): Steps {
+  const slots = slotsBy(tasks, (task) => task.nodeId);
+  const nodes = new Map(eligibleNodes(tx, service).map((node) => [node.id, node]));
+  const removed = [...slots]
+    .filter(([nodeId]) => !nodes.has(nodeId) && isUnfit(tx.get('node', nodeId), service))
+    .map(([key, stops]) => ({ key, nodeId: key, stops, starts: false, wave: 0 }));
+  const created = [...nodes.keys()].filter((id) => !slots.has(id)).map((id) => newStep(id, id));
+  const staying = [...slots].filter(([nodeId]) => nodes.has(nodeId)).map(([, slot]) => slot);
+  const updated = updateSteps(tx, service, staying, (slot) => slot[0].nodeId);
+  return { ...updated, steps: [...removed, ...created, ...updated.steps] };
+}
+
+/** Whether a node must lose its tasks. A paused node keeps them. */
+function isUnfit(node: Node | undefined, service: Service): boolean {
+  return node === undefined || node.spec?.availability === NodeSpec_Availability.DRAIN || !fits(node, service);
+}
+
+function eligibleNodes(tx: ReadTransaction, service: Service): readonly Node[] {
+  return tx
+    .find('node', by.all())
+    .filter(
+      (node) =>
+        node.status?.state === NodeStatus_State.READY &&
+        (node.spec?.availability ?? NodeSpec_Availability.ACTIVE) === NodeSpec_Availability.ACTIVE &&
+        fits(node, service),
+    );
+}
+
+function fits(node: Node, service: Service): boolean {
+  return new DirtyCheck().fits(service, node);
+}
+
+/** An update of a job stops its tasks and starts a new run. */
+function jobSteps(tasks: readonly Task[], places: readonly { readonly key: string; readonly nodeId: string }[]): Steps {
+  const removed = tasks.map((task) => ({
+    key: task.slot === 0n ? task.nodeId : String(task.slot),
+    nodeId: '',
+    stops: [task],
+    starts: false,
+    wave: 0,
+  }));
+  const created = places.map(({ key, nodeId }) => newStep(key, nodeId));
+  return { steps: [...removed, ...created], kept: 0, startFirst: false, order: '' };
+}
+
+function newStep(key: string, nodeId: string): PlanStep {
+  return { key, nodeId, stops: [], starts: true, wave: 0 };
+}
+
+function updateSteps(
+  tx: ReadTransaction,
+  service: Service,
+  slots: readonly Slot[],
+  nodeOf: (slot: Slot) => string,
+): Steps {
+  const check = new DirtyCheck();
+  const dirty = slots.filter(
+    (slot) => slot.length > 1 || check.isDirty(service, slot[0], tx.get('node', slot[0].nodeId)),
+  );
+  const config = effectiveUpdate(service.spec?.update);
+  const parallelism = config.parallelism === 0n ? Math.max(1, dirty.length) : Number(config.parallelism);
+  const startFirst = config.order === UpdateConfig_UpdateOrder.START_FIRST && !holdsPrivatePort(service.spec?.task);
+  const steps = dirty.map((slot, at) => ({
+    key: slot[0].slot === 0n ? slot[0].nodeId : String(slot[0].slot),
+    nodeId: nodeOf(slot),
+    stops: slot,
+    starts: true,
+    wave: Math.floor(at / parallelism) + 1,
+  }));
+  return {
+    steps,
+    kept: slots.length - dirty.length,
+    startFirst,
+    order: orderWords(dirty.length, parallelism, startFirst),
+  };
+}
+
+function orderWords(dirty: number, parallelism: number, startFirst: boolean): string {
+  if (dirty === 0) return '';
+  const how = startFirst
+    ? 'each new task runs before the old one stops'
+    : 'each old task stops before the new one starts';
+  return `${dirty} ${dirty === 1 ? 'task is' : 'tasks are'} replaced, ${Math.min(parallelism, dirty)} at a time; ${how}`;
+}
+
+function slotsBy(tasks: readonly Task[], keyOf: (task: Task) => string): Map<string, Slot> {
+  const slots = new Map<string, [Task, ...Task[]]>();
+  for (const task of tasks) {
+    const key = keyOf(task);
+    const slot = slots.get(key);
+    if (slot === undefined) slots.set(key, [task]);
+    else slot.push(task);
+  }
+  return slots;
+}

@@ -1,0 +1,1 @@
+export const PLAN_LABEL = 'com.swarmkit.plan';

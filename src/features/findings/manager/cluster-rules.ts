@@ -1,0 +1,99 @@
+import {
+  msFromTimestamp,
+  NodeStatus_State,
+  TaskState,
+  taskState,
+  type Finding,
+  type Node,
+  type Task,
+} from '../../../api/index.js';
+import { lossesOf, olderManagers, olderManagersWords } from '../../../specs/older-managers.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { CRON_OF_LABEL, HOLD_LABEL } from '../../automation/model/index.js';
+import { loginLosses } from '../../logins/model/index.js';
+import { hasEnded } from './slots.js';
+
+/** After an election, the state of every node is unknown until it has found the new leader. */
+const UNKNOWN_MS = 10_000;
+
+/** A finding names at most this many services for each loss. */
+const NAMED_MAX = 10;
+
+export function holdFindings(tx: ReadTransaction): readonly Finding[] {
+  const [cluster] = tx.find('cluster', by.all());
+  const since = cluster?.spec?.annotations?.labels[HOLD_LABEL];
+  if (since === undefined) return [];
+  return [
+    {
+      id: 'hold',
+      severity: 'warning',
+      code: 'on-hold',
+      subject: '',
+      what: 'automation is on hold',
+      why: 'no cron job starts, no new secret or config is rolled out, no stack rolls back, and old images stay',
+      action: 'swarmctl cluster release',
+      sinceMs: Date.parse(since) || msFromTimestamp(cluster?.meta?.updatedAt),
+    },
+  ];
+}
+
+export function olderManagerFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
+  const managers = olderManagers(tx.find('node', by.all()));
+  if (managers.length === 0) return [];
+  const losses = tx
+    .find('service', by.all())
+    .filter(({ spec }) => spec?.annotations?.labels[CRON_OF_LABEL] === undefined)
+    .flatMap(({ spec }) =>
+      [...lossesOf(spec), ...loginLosses(tx, spec)].map((loss) => ({ loss, name: spec?.annotations?.name ?? '' })),
+    );
+  if (losses.length === 0) return [];
+  const lines = [...Map.groupBy(losses, ({ loss }) => loss)].map(([loss, services]) => {
+    const names = services.map(({ name }) => name).sort();
+    const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : '';
+    return `for ${names.slice(0, NAMED_MAX).join(', ')}${more}, ${loss}`;
+  });
+  return [
+    {
+      id: 'older-managers',
+      severity: 'warning',
+      code: 'older-managers',
+      subject: '',
+      what: olderManagersWords(managers),
+      why: `while such a manager leads: ${lines.sort().join('; ')}`,
+      action: `run this release of swarmd there, or: swarmctl node demote ${managers.join(' ')}`,
+      sinceMs: nowMs,
+    },
+  ];
+}
+
+export function nodeFindings(tx: ReadTransaction, node: Node, nowMs: number): readonly Finding[] {
+  const state = node.status?.state ?? NodeStatus_State.UNKNOWN;
+  if (state === NodeStatus_State.READY) return [];
+  const sinceMs = msFromTimestamp(node.meta?.updatedAt);
+  if (state === NodeStatus_State.UNKNOWN && nowMs - sinceMs < UNKNOWN_MS) return [];
+  const subject = node.description?.hostname || node.id;
+  return [
+    {
+      id: `node:${node.id}`,
+      severity: 'warning',
+      code: 'nodes-not-ready',
+      subject,
+      what: `node ${subject} is ${state === NodeStatus_State.DOWN ? 'down' : 'not ready'}`,
+      why: whereTasksWent(tx, node),
+      action: `see that its daemon runs and reaches its engine and a manager; if it is gone for good: swarmctl node rm --force ${node.id}`,
+      sinceMs,
+      nodeId: node.id,
+    },
+  ];
+}
+
+function whereTasksWent(tx: ReadTransaction, node: Node): string {
+  const left = tx.find('task', by.node(node.id)).filter((task) => !hasEnded(task));
+  if (left.length === 0) return 'it has no tasks, and gets none';
+  const runsElsewhere = (task: Task): boolean => task.nodeId !== node.id && taskState(task) === TaskState.RUNNING;
+  const moved = left.filter(
+    ({ serviceId, slot }) => slot > 0n && tx.find('task', by.slot(serviceId, slot)).some(runsElsewhere),
+  ).length;
+  if (left.length === 1) return `its task ${moved === 1 ? 'runs' : 'does not run'} elsewhere`;
+  return `${moved} of its ${left.length} tasks ${moved === 1 ? 'runs' : 'run'} elsewhere`;
+}

@@ -1,0 +1,216 @@
+import {
+  DeployedService_State,
+  Deployment_Origin,
+  Deployment_State,
+  hasRolledItselfBack,
+  isJob,
+  msFromTimestamp,
+  stackOf,
+  taskReason,
+  type DeployedService,
+  type Deployment,
+  type Finding,
+  type Service,
+} from '../../../api/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import { ALERTS_LABEL, wantsAlerts } from '../../alerts/model/index.js';
+import { digestOf, nameOf, revisionsOf } from '../../automation/manager/index.js';
+import { allDeployments, cameWhole, deployedBy, wayBackCommand } from '../../deployments/model/index.js';
+import { waitInVain } from '../../start-order/model/index.js';
+import type { Shortage } from './shortage.js';
+import { wasOrdered } from './way-back.js';
+
+const { FAILED, HELD_BACK } = DeployedService_State;
+
+/** An alert has 500 bytes for each text. */
+const NAMES_MAX = 4;
+
+/** The swarm as the other rules have judged it. */
+interface Judged {
+  readonly tx: ReadTransaction;
+  /** By id. */
+  readonly findings: Map<string, Finding>;
+  /** By the id of the service. */
+  readonly shortages: ReadonlyMap<string, Shortage>;
+}
+
+/** A service that made a deployment fail, and has not been mended. */
+interface Cause {
+  readonly member: DeployedService;
+  readonly service: Service;
+  readonly own: Finding | undefined;
+}
+
+/**
+ * Replaces the findings that a failed deployment has caused by one. That takes the id of the failed service's finding,
+ * so an alert that began before the deployment ended, or lasts beyond the next one, stays one alert.
+ */
+export function withDeployments(
+  tx: ReadTransaction,
+  found: readonly Finding[],
+  shortages: Judged['shortages'],
+): readonly Finding[] {
+  const judged = { tx, shortages, findings: new Map(found.map((finding) => [finding.id, finding])) };
+  for (const deployments of Map.groupBy(allDeployments(tx).filter(cameWhole), ({ stack }) => stack).values()) {
+    const failed = deployments.findLast((one) => wasOrdered(one) && one.state === Deployment_State.FAILED);
+    const newest = deployments.at(-1);
+    if (failed === undefined || newest === undefined) continue;
+    if (failed === newest) tellFailure(failed, judged);
+    else if (newest.origin !== Deployment_Origin.DEPLOY) tellUndone(failed, newest, judged);
+  }
+  return [...judged.findings.values()];
+}
+
+function tellFailure(deployment: Deployment, judged: Judged): void {
+  const { tx, findings } = judged;
+  const { stack, services } = deployment;
+  if (!services.some(({ state }) => state === FAILED || state === HELD_BACK)) {
+    findings.set(`deployment:${stack}`, writtenInPart(deployment));
+    return;
+  }
+  const [first, ...others] = causesOf(deployment, judged);
+  if (first === undefined) return;
+  const isAlerting = alerts(first.service);
+  const held = [...findings.values()].filter(
+    (finding) =>
+      onlyWaits(tx, finding, [first, ...others]) && (isAlerting || !alerts(tx.get('service', finding.serviceId ?? ''))),
+  );
+  const stuck = [findings.get(`stack:${stack}`)].find((finding) => finding?.code === 'stack-cannot-go-back');
+  const covered = [...others.flatMap(({ own }) => own ?? []), ...held, ...(stuck ? [stuck] : [])];
+  const finding = failure(deployment, { first, others, held, stuck }, judged);
+  const parts = [first.own, ...covered];
+  const event = parts.every((part) => part?.event !== undefined) ? first.own?.event : undefined;
+  for (const { id } of covered) findings.delete(id);
+  findings.set(finding.id, {
+    ...finding,
+    severity: parts.some((part) => part?.severity === 'critical') ? 'critical' : 'warning',
+    covers: covered.map(({ id }) => id),
+    ...(event !== undefined && { event }),
+  });
+}
+
+/** Those that want alerts come first, as the finding is exempt from alerts if its service is. */
+function causesOf(deployment: Deployment, { tx, findings, shortages }: Judged): readonly Cause[] {
+  const { stack, revision, services } = deployment;
+  const blamed = services.some(({ state }) => state === FAILED) ? FAILED : HELD_BACK;
+  // What happens to a service after that has another cause.
+  const hasRecovered =
+    revision > 0 && revisionsOf(tx, stack).some(({ number, state }) => number >= revision && state === 'good');
+  const causes = services.flatMap((member) => {
+    const service = member.state === blamed ? tx.get('service', member.serviceId) : undefined;
+    if (service === undefined) return [];
+    const own = findings.get(`service:${member.name}`);
+    const isBack = own?.code === 'update-rolled-back' && hasRolledItselfBack(service);
+    const isUnmended = digestOf(service) === member.digest && (isJob(service) || !hasRecovered);
+    return isBack || (isUnmended && (own !== undefined || shortages.has(service.id))) ? [{ member, service, own }] : [];
+  });
+  return causes.sort((a, b) => Number(alerts(b.service)) - Number(alerts(a.service)));
+}
+
+function onlyWaits(tx: ReadTransaction, finding: Finding, causes: readonly Cause[]): boolean {
+  const { code, serviceId = '', follows = [] } = finding;
+  if (causes.some(({ own }) => own === finding)) return false;
+  if (!causes.some(({ member }) => follows.includes(`service:${member.name}`))) return false;
+  const service = tx.get('service', serviceId);
+  if (code === 'update-rolled-back') return service !== undefined && waitInVain(service) !== undefined;
+  return code === 'order-failed' || code === 'order-waits';
+}
+
+interface Story {
+  readonly first: Cause;
+  readonly others: readonly Cause[];
+  readonly held: readonly Finding[];
+  /** Tells why the stack cannot go back by itself. */
+  readonly stuck: Finding | undefined;
+}
+
+/** The record's reasons quote errors as they are, so the error comes from the tasks, with its values hidden. */
+function failure(deployment: Deployment, story: Story, { tx, shortages }: Judged): Omit<Finding, 'severity'> {
+  const { stack } = deployment;
+  const { first, others, held, stuck } = story;
+  const { member, service, own } = first;
+  const task = tx.get('task', own?.taskId ?? member.endedTaskIds.at(-1) ?? '');
+  const down = [...shortages].flatMap(([id, { downSinceMs }]) => {
+    const short = downSinceMs === undefined ? undefined : tx.get('service', id);
+    return short !== undefined && stackOf(short.spec) === stack ? [nameOf(short)] : [];
+  });
+  const failed = `${member.isJob ? 'job ' : ''}${member.name} failed in the deployment of ${stack}`;
+  const look = task === undefined ? `swarmctl stack follow ${stack}` : `swarmctl service logs ${member.name}`;
+  const also = others.map((other) => other.member.name);
+  const waiting = held.map(({ subject }) => subject);
+  const why = [
+    own?.why ?? ((task && taskReason(task)) || 'its tasks do not run'),
+    also.length > 0 && `${listOf(also)} failed too`,
+    waiting.length > 0 && `${are(waiting)} held back`,
+    down.length === 0 && 'no service is down',
+    whoDeployed(deployment),
+    stuck && `the stack cannot go back by itself: ${stuck.why}`,
+  ];
+  const isOnlyDown = down.length === 1 && down[0] === member.name;
+  return {
+    id: `service:${member.name}`,
+    code: 'deployment-failed',
+    subject: member.name,
+    what: down.length === 0 ? failed : `${failed}, and ${isOnlyDown ? 'is' : are(down)} down`,
+    why: why.filter(Boolean).join('; '),
+    action: `see ${look}, correct it and deploy again${orBack(tx, deployment)}`,
+    sinceMs: Math.min(own?.sinceMs ?? Infinity, msFromTimestamp(deployment.failedAt ?? deployment.endedAt)),
+    serviceId: service.id,
+    stack,
+    ...(task && { taskId: task.id }),
+    ...(own?.follows && { follows: own.follows }),
+  };
+}
+
+function writtenInPart(deployment: Deployment): Finding {
+  const { stack, number, endedAt } = deployment;
+  return {
+    id: `deployment:${stack}`,
+    severity: 'warning',
+    code: 'deployment-failed',
+    subject: stack,
+    what: `the deployment of ${stack} was written only in part`,
+    why: `the swarm has changed since its check; ${whoDeployed(deployment)}`,
+    action: `see swarmctl stack follow ${stack}, and deploy again`,
+    sinceMs: msFromTimestamp(endedAt),
+    stack,
+    event: `${number} ${msFromTimestamp(endedAt)}`,
+  };
+}
+
+/** Jobs do not go back, so one that failed is still worth a note. */
+function tellUndone(failed: Deployment, rollback: Deployment, { tx, findings }: Judged): void {
+  for (const { name, serviceId, state, specVersion } of failed.services) {
+    const own = findings.get(`service:${name}`);
+    const isSameRun = (tx.get('service', serviceId)?.specVersion?.index ?? 0n) === specVersion;
+    if (state !== FAILED || own?.code !== 'job-failed' || !isSameRun) continue;
+    findings.set(own.id, { ...own, severity: 'note', why: `${own.why}; its deployment has been rolled back` });
+  }
+  const back = findings.get(`stack:${failed.stack}`);
+  if (back?.code !== 'stack-went-back' || rollback.number !== failed.number + 1) return;
+  findings.set(back.id, { ...back, why: `${back.why}; ${whoDeployed(failed)}` });
+}
+
+function whoDeployed(deployment: Deployment): string {
+  const [who, commit] = [deployedBy(deployment) || 'somebody', deployment.order?.commit];
+  if (deployment.origin === Deployment_Origin.ROLLBACK) return `it is a rollback by ${who}`;
+  return `${who} deployed ${commit ? `commit ${commit}` : 'it'}`;
+}
+
+function orBack(tx: ReadTransaction, deployment: Deployment): string {
+  const isKept = revisionsOf(tx, deployment.stack).some(({ number }) => number === deployment.wayBack);
+  return isKept ? `; or go back: ${wayBackCommand(deployment)}` : '';
+}
+
+function alerts(service: Service | undefined): boolean {
+  return wantsAlerts(service?.spec?.annotations?.labels[ALERTS_LABEL]) !== false;
+}
+
+function are(names: readonly string[]): string {
+  return `${listOf(names)} ${names.length === 1 ? 'is' : 'are'}`;
+}
+
+function listOf(names: readonly string[]): string {
+  const shown = names.toSorted().slice(0, NAMES_MAX).join(', ');
+  return names.length > NAMES_MAX ? `${shown} and ${names.length - NAMES_MAX} more` : shown;
+}

@@ -1,0 +1,42 @@
+import { SEVERITY_ORDER, type Finding } from '../../../api/index.js';
+import type { Diagnosis } from '../../operator/manager/index.js';
+
+/** Codes that are a later stage of another problem, and so keep its id. */
+const STAGE_OF: Readonly<Record<string, string>> = {
+  'quorum-lost': 'no-leader',
+  'certificate-expired': 'certificate-expires',
+  'root-expired': 'root-expires',
+};
+
+/** Gives the results of an examination their ids. Those without a start time begin now. */
+export function identified(diagnoses: readonly Diagnosis[], nowMs: number): readonly Finding[] {
+  const counts = new Map<string, number>();
+  return diagnoses.map(({ detail, ...diagnosis }) => {
+    const { code, subject, nodeId } = diagnosis;
+    const about = nodeId ?? subject.replace(/ \((.*)\)$/, '@$1');
+    const id = [STAGE_OF[code] ?? code, about, detail ?? ''].filter((part) => part !== '').join(':');
+    const count = (counts.get(id) ?? 0) + 1;
+    counts.set(id, count);
+    return { id: count === 1 ? id : `${id}:${count}`, sinceMs: nowMs, ...diagnosis };
+  });
+}
+
+/** The worst first, then the oldest, but no consequence before its cause. A finding that goes on keeps its start time. */
+export function listed(found: readonly Finding[], before: readonly Finding[]): readonly Finding[] {
+  const known = new Map(before.map(({ id, sinceMs }) => [id, sinceMs]));
+  const all = found.map((finding) => ({ ...finding, sinceMs: known.get(finding.id) ?? Math.floor(finding.sinceMs) }));
+  const starts = new Map(all.map(({ id, sinceMs }) => [id, sinceMs]));
+  const placeOf = ({ sinceMs, follows = [] }: Finding): number =>
+    follows.reduce((ms, id) => Math.max(ms, starts.get(id) ?? ms), sinceMs);
+  const depthOf = ({ follows = [] }: Finding): number => follows.length;
+  return all.sort((a, b) => worseFirst(a, b) || placeOf(a) - placeOf(b) || depthOf(a) - depthOf(b));
+}
+
+/** Adds findings to a manager's list. That keeps its order, because only the manager knows what follows from what. */
+export function listedWith(list: readonly Finding[], more: readonly Finding[]): readonly Finding[] {
+  return [...list, ...more].sort(worseFirst);
+}
+
+function worseFirst(a: Finding, b: Finding): number {
+  return SEVERITY_ORDER.indexOf(a.severity) - SEVERITY_ORDER.indexOf(b.severity);
+}

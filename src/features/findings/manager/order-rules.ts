@@ -1,0 +1,29 @@
+import { createdMs, msFromTimestamp, type Finding } from '../../../api/index.js';
+import { nameOf } from '../../automation/manager/index.js';
+import { AFTER_LABEL, taskWait, updateWait, waitOf } from '../../start-order/model/index.js';
+import type { ServiceFacts } from './shortage.js';
+
+/** When a wait becomes a warning. A slow deployment may still bring what is missing, and migrations may be long. */
+const PATIENCE_MS = { failed: 0, blocked: 60_000, waiting: 15 * 60_000 } as const;
+
+const ACTIONS = {
+  failed: 'correct what failed and update or deploy it',
+  blocked: `deploy what it waits for, or correct the label ${AFTER_LABEL}`,
+  waiting: 'if it takes too long, see swarmctl service ps for what it waits for',
+} as const;
+
+export function waitingInOrder({ service, tasks, nowMs }: ServiceFacts): Omit<Finding, 'id' | 'subject'> | undefined {
+  const wait = waitOf(service, tasks);
+  if (wait === undefined) return undefined;
+  const name = nameOf(service);
+  const held = tasks.find((task) => taskWait(task) !== undefined);
+  const sinceMs = held === undefined ? msFromTimestamp(service.updateStatus?.startedAt) : createdMs(held);
+  return {
+    code: wait.state === 'failed' ? 'order-failed' : 'order-waits',
+    severity: Math.max(0, nowMs - sinceMs) >= PATIENCE_MS[wait.state] ? 'warning' : 'note',
+    what: updateWait(service) === undefined ? `${name} has not started` : `${name} keeps its old tasks`,
+    why: `it ${wait.text}`,
+    action: `${ACTIONS[wait.state]}; ${name} then goes on by itself`,
+    sinceMs,
+  };
+}

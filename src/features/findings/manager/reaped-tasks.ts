@@ -1,0 +1,35 @@
+import { hasFailed, isComplete, TaskState, type Task } from '../../../api/index.js';
+import type { ObjectEvent } from '../../../store/index.js';
+import { slotKey } from './slots.js';
+
+/** For each service: enough to tell that some of its replicas crash. */
+const KEPT_MAX = 30;
+
+/** Remembers tasks that ended by themselves. With a low task history limit, the store drops them at once. */
+export class ReapedTasks {
+  readonly #ofService = new Map<string, readonly Task[]>();
+
+  concerns(event: ObjectEvent): boolean {
+    if (event.kind !== 'remove') return false;
+    if (event.table !== 'task') return this.#ofService.has(event.object.id);
+    return event.object.desiredState < TaskState.REMOVE && (hasFailed(event.object) || isComplete(event.object));
+  }
+
+  /** @param exists whether a service is still there. */
+  observe(event: ObjectEvent, exists: (serviceId: string) => boolean): void {
+    if (!this.concerns(event)) return;
+    if (event.table !== 'task') this.#ofService.delete(event.object.id);
+    else if (exists(event.object.serviceId)) {
+      const { serviceId } = event.object;
+      this.#ofService.set(serviceId, [...(this.#ofService.get(serviceId) ?? []), event.object].slice(-KEPT_MAX));
+    }
+  }
+
+  /** The stored tasks of a service, and the remembered ones of their slots. */
+  addedTo(serviceId: string, stored: readonly Task[]): readonly Task[] {
+    const reaped = this.#ofService.get(serviceId);
+    if (reaped === undefined) return stored;
+    const keys = new Set(stored.filter(({ desiredState }) => desiredState < TaskState.REMOVE).map(slotKey));
+    return [...stored, ...reaped.filter((task) => keys.has(slotKey(task)))];
+  }
+}

@@ -1,0 +1,76 @@
+import type { Finding, Service } from '../../../api/index.js';
+import type { Component, Pace } from '../../../base/index.js';
+import { jobIteration } from '../../../manager/orchestrator/index.js';
+import { DirtyCheck } from '../../../specs/task-dirty.js';
+import { by, runReconciler, type ReadTransaction, type Reconciler, type ReconcilerDeps } from '../../../store/index.js';
+import { cronFindings, isCronJob, labelFindings, runOf } from '../../automation/manager/index.js';
+import { oneOffOf } from '../../automation/model/index.js';
+import { ReapedTasks } from './reaped-tasks.js';
+import { judgeService } from './service-rules.js';
+import type { Shortage } from './shortage.js';
+import { slotsOf } from './slots.js';
+
+/** Applies the rules to all services. It skips those that were well and have not changed, which are nearly all. */
+export class ServiceFindings implements Component {
+  readonly #well = new Set<string>();
+  readonly #reaped = new ReapedTasks();
+  readonly #check = new DirtyCheck();
+  #shortages: ReadonlyMap<string, Shortage> = new Map();
+
+  constructor(private readonly deps: ReconcilerDeps) {}
+
+  /** Of the last look, by the id of the service. */
+  get shortages(): ReadonlyMap<string, Shortage> {
+    return this.#shortages;
+  }
+
+  run(signal: AbortSignal): Promise<void> {
+    const serviceIdOf = (object: { readonly id: string; readonly serviceId?: string }): string =>
+      object.serviceId ?? object.id;
+    const begin = (): Reconciler => {
+      this.#well.clear();
+      return {
+        tables: ['service', 'task'],
+        filter: (event) => this.#well.has(serviceIdOf(event.object)) || this.#reaped.concerns(event),
+        observe: (event) => {
+          this.#well.delete(serviceIdOf(event.object));
+          this.#reaped.observe(event, (id) => this.deps.store.view((tx) => tx.get('service', id)) !== undefined);
+        },
+        act: async () => undefined,
+      };
+    };
+    return runReconciler(begin, this.deps, signal);
+  }
+
+  async look(pace: Pace): Promise<readonly Finding[]> {
+    const { store } = this.deps;
+    const findings: Finding[] = [];
+    const shortages = new Map<string, Shortage>();
+    for (const { id } of store.view((tx) => tx.find('service', by.all()))) {
+      if (this.#well.has(id)) continue;
+      store.view((tx) => {
+        const service = tx.get('service', id);
+        if (service !== undefined) findings.push(...this.#of(tx, service, shortages));
+      });
+      if (pace.isDue()) await pace.rest();
+    }
+    this.#shortages = shortages;
+    return findings;
+  }
+
+  #of(tx: ReadTransaction, service: Service, shortages: Map<string, Shortage>): readonly Finding[] {
+    if (service.pendingDelete || (runOf(service) ?? oneOffOf(service.spec?.annotations)) !== undefined) return [];
+    const nowMs = this.deps.clock.nowMs();
+    const iteration = jobIteration(service);
+    const tasks = this.#reaped
+      .addedTo(service.id, tx.find('task', by.service(service.id)))
+      .filter((task) => iteration === undefined || (task.jobIteration?.index ?? 0n) === iteration);
+    const facts = { tx, service, tasks, slots: slotsOf(tasks), check: this.#check, nowMs };
+    const { finding, shortage, isFinal } = judgeService(facts, this.#shortages.get(service.id));
+    if (shortage !== undefined) shortages.set(service.id, shortage);
+    const findings = [...(finding === undefined ? [] : [finding]), ...labelFindings(service)];
+    if (isCronJob(service)) return [...findings, ...cronFindings(tx, service, nowMs)];
+    if (isFinal && findings.length === 0) this.#well.add(service.id);
+    return findings;
+  }
+}

@@ -1,0 +1,276 @@
+import {
+  createdMs,
+  hasFailed,
+  hasRolledItselfBack,
+  isComplete,
+  isJob,
+  msFromTimestamp,
+  statusMs,
+  taskReason,
+  TaskState,
+  taskState,
+  UpdateStatus_UpdateState,
+  type Finding,
+  type Task,
+} from '../../../api/index.js';
+import { isPerNode } from '../../../manager/orchestrator/index.js';
+import { lackWords, needsOf } from '../../../specs/abilities.js';
+import { sameProgram } from '../../../specs/task-dirty.js';
+import { by } from '../../../store/index.js';
+import { nameOf } from '../../automation/manager/index.js';
+import { automaticChange } from '../../automation/model/index.js';
+import { dataRemedy } from '../../data/manager/index.js';
+import {
+  failedWait,
+  incumbents,
+  taskWait,
+  updateWait,
+  upstreamOf,
+  waitInVain,
+  waitOf,
+} from '../../start-order/model/index.js';
+import { waitingInOrder } from './order-rules.js';
+import { isReplica, shortageOf, type ServiceFacts, type Shortage } from './shortage.js';
+import { hasEnded, isWanted, latestFirst, RECENT_MS, slotKey, type Slot } from './slots.js';
+import { wayBackOf } from './way-back.js';
+
+/** How long a service may lack replicas, because starting takes time. */
+const LACK_MS = 60_000;
+/** The same if nothing runs at all, because users are already affected. */
+const OUTAGE_MS = 10_000;
+/** The same while tasks are starting, and none has failed: images are pulled, and health checks begin late. */
+const START_MS = 120_000;
+/** This many failures within this time are a problem, even if all tasks run now. */
+const FAILURES = 3;
+const FAILURES_WITHIN_MS = 15 * 60_000;
+
+/** A finding without what follows from its service. A warning by default. */
+type Trouble = Omit<Finding, 'id' | 'subject' | 'severity'> & Partial<Pick<Finding, 'severity'>>;
+
+type Cause = Pick<Finding, 'why' | 'action' | 'taskId'>;
+
+export interface ServiceVerdict {
+  /** The worst of its problems. They share one id, because one leads to the next. */
+  readonly finding: Finding | undefined;
+  readonly shortage: Shortage | undefined;
+  /** Whether the verdict holds until the service or one of its tasks changes. */
+  readonly isFinal: boolean;
+}
+
+export function judgeService(facts: ServiceFacts, before: Shortage | undefined): ServiceVerdict {
+  const { service, tasks, nowMs } = facts;
+  const isHeld = tasks.some((task) => taskWait(task) !== undefined);
+  const shortage = isJob(service) || isHeld ? undefined : shortageOf(facts, before);
+  const worst = isJob(service)
+    ? (failedJob(facts) ?? waitingJob(facts) ?? failing(facts) ?? waitingInOrder(facts) ?? withoutNode(facts))
+    : ((shortage && lacking(facts, shortage)) ??
+      pausedUpdate(facts) ??
+      waitingUpdate(facts) ??
+      failing(facts) ??
+      waitingInOrder(facts) ??
+      withoutNode(facts) ??
+      rolledBack(facts));
+  const subject = nameOf(service);
+  const isCalm = (task: Task): boolean => hasEnded(task) || (isWanted(task) && taskState(task) === TaskState.RUNNING);
+  const isQuiet = nowMs - changedMs(facts) >= LACK_MS && tasks.every(isCalm);
+  return {
+    finding: worst && {
+      id: `service:${subject}`,
+      severity: 'warning',
+      subject,
+      serviceId: service.id,
+      ...worst,
+      ...causes(facts),
+    },
+    shortage,
+    isFinal: worst === undefined && shortage === undefined && isQuiet,
+  };
+}
+
+/** A service that waits may have its problem from any of those that it starts after. */
+function causes({ tx, service, tasks }: ServiceFacts): Pick<Finding, 'follows'> {
+  if ((waitOf(service, tasks) ?? waitInVain(service)) === undefined) return {};
+  const upstream = upstreamOf(service, (name) => tx.find('service', by.name(name))[0]);
+  return { follows: upstream.map(({ name }) => `service:${name}`) };
+}
+
+function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceMs }: Shortage): Trouble | undefined {
+  const { service, slots, nowMs } = facts;
+  const isDown = downSinceMs !== undefined && nowMs - downSinceMs >= OUTAGE_MS;
+  const sinceMs = isDown ? downSinceMs : [...idleSinceMs.values()].reduce((a, b) => Math.min(a, b));
+  if (!isDown && nowMs - sinceMs < LACK_MS) return undefined;
+  const idle = [...idleSinceMs.keys()].map((key) => slots.get(key) ?? []);
+  if (nowMs - sinceMs < START_MS && idle.every((slot) => isStarting(slot, nowMs))) return undefined;
+  const tasks = latestFirst(idle.flat());
+  const tells = (task: Task): boolean => (isWanted(task) || isPresent(task, facts)) && taskReason(task) !== '';
+  const task = tasks.find(tells) ?? tasks.find(isWanted) ?? tasks[0];
+  const name = nameOf(service);
+  const cause = { sinceMs, ...withWait(withUpdate(causeIn(task, facts), facts), facts) };
+  return isDown
+    ? { ...cause, severity: 'critical', code: 'service-down', what: `${name} does not run` }
+    : { ...cause, code: 'service-lacks-tasks', what: `${name} runs ${working} of ${wanted} tasks` };
+}
+
+function isStarting(slot: Slot, nowMs: number): boolean {
+  if (slot.some((task) => (hasFailed(task) || isComplete(task)) && nowMs - statusMs(task) < RECENT_MS)) return false;
+  return slot.some((task) => isWanted(task) && taskState(task) >= TaskState.ASSIGNED && !task.status?.err);
+}
+
+function failing(facts: ServiceFacts): Trouble | undefined {
+  const { service, slots, nowMs } = facts;
+  const open = [...slots.values()].filter((slot) => slot.some((task) => isWanted(task) && !isComplete(task)));
+  const all = latestFirst(open.flatMap((slot) => sinceReplacement(slot, facts)).filter(hasFailed));
+  const lastMs = all[0] === undefined ? 0 : statusMs(all[0]);
+  const failures = all.filter((task) => lastMs - statusMs(task) < FAILURES_WITHIN_MS);
+  const first = failures.at(-1);
+  // A reboot ends many tasks, but each only once.
+  const isRepeated = new Set(failures.map(slotKey)).size < failures.length;
+  if (first === undefined || failures.length < FAILURES || !isRepeated) return undefined;
+  // Rare failures take longer to rule out, or the finding would come and go between them.
+  if (nowMs - lastMs >= Math.max(RECENT_MS, lastMs - statusMs(first))) return undefined;
+  const name = nameOf(service);
+  const what = `tasks of ${name} keep failing`;
+  return { code: 'service-failing', what, sinceMs: statusMs(first), ...withWait(causeIn(failures[0], facts), facts) };
+}
+
+/** A version that was replaced and is deployed again begins with a clean slate. */
+function sinceReplacement(slot: Slot, facts: ServiceFacts): Slot {
+  const replaced = slot.findIndex((task) => !isPresent(task, facts) && taskState(task) >= TaskState.RUNNING);
+  return (replaced < 0 ? slot : slot.slice(0, replaced)).filter((task) => isPresent(task, facts));
+}
+
+function pausedUpdate(facts: ServiceFacts): Trouble | undefined {
+  const { PAUSED, ROLLBACK_PAUSED } = UpdateStatus_UpdateState;
+  const state = facts.service.updateStatus?.state;
+  if ((state !== PAUSED && state !== ROLLBACK_PAUSED) || updateWait(facts.service) !== undefined) return undefined;
+  const name = nameOf(facts.service);
+  const kind = state === PAUSED ? 'update' : 'rollback';
+  const other =
+    state === PAUSED
+      ? `go back: ${wayBackOf(facts.tx, facts.service)}`
+      : `try again: swarmctl service update --force ${name}`;
+  const action = `correct the service and update it again, or ${other}`;
+  return { code: `${kind}-paused`, what: `the ${kind} of ${name} is paused`, action, ...updateFailure(facts) };
+}
+
+/** With `start-first` the old tasks go on, so no replica lacks. */
+function waitingUpdate(facts: ServiceFacts): Trouble | undefined {
+  const task = unplaced(facts);
+  if (task === undefined) return undefined;
+  const name = nameOf(facts.service);
+  const what = taskWait(task) === undefined ? `the update of ${name} finds no node` : `${name} finds no node`;
+  return { code: 'update-waits', what, sinceMs: createdMs(task), ...causeIn(task, facts) };
+}
+
+function rolledBack(facts: ServiceFacts): Trouble | undefined {
+  if (!hasRolledItselfBack(facts.service)) return undefined;
+  const { id, updateStatus } = facts.service;
+  return {
+    code: 'update-rolled-back',
+    what: `the update of ${nameOf(facts.service)} failed and was rolled back`,
+    action: 'correct the change and update the service again',
+    event: `${id} ${msFromTimestamp(updateStatus?.startedAt)}`,
+    ...updateFailure(facts),
+  };
+}
+
+function updateFailure({ service, tasks }: ServiceFacts): Pick<Finding, 'why' | 'sinceMs' | 'taskId'> {
+  const sinceMs = msFromTimestamp(service.updateStatus?.startedAt);
+  const why = failedWait(service);
+  if (why !== undefined) return { sinceMs, why };
+  const ended = tasks.filter((task) => hasFailed(task) || isComplete(task));
+  const first = latestFirst(ended).findLast((task) => createdMs(task) >= sinceMs);
+  if (first === undefined) return { sinceMs, why: 'a new task failed' };
+  return { sinceMs, why: `a new task failed: ${taskReason(first) || 'it ended'}`, taskId: first.id };
+}
+
+/** A global service gets no task that could tell why it does not run. It may be meant for nodes that come later. */
+function withoutNode(facts: ServiceFacts): Trouble | undefined {
+  const { service, tasks, slots, nowMs } = facts;
+  if (!isPerNode(service) || nowMs - changedMs(facts) < LACK_MS) return undefined;
+  if ([...slots.values()].some((slot) => isReplica(slot, facts))) return undefined;
+  const name = nameOf(service);
+  return {
+    code: 'service-without-node',
+    what: `${name} runs on no node`,
+    why: whyNoNode(facts),
+    action: `compare swarmctl service inspect ${name} with swarmctl node ls`,
+    sinceMs: tasks.reduce((ms, task) => Math.max(ms, statusMs(task)), changedMs(facts)),
+    event: `${service.id} ${service.specVersion?.index ?? 0n}`,
+  };
+}
+
+function whyNoNode({ tx, service, check }: ServiceFacts): string {
+  const spec = service.spec?.task;
+  for (const node of tx.find('node', by.all())) {
+    const lack = lackWords(needsOf(spec), node);
+    if (lack !== '' && check.placementFits(spec, node)) return `${node.description?.hostname || node.id} ${lack}`;
+  }
+  return spec?.placement?.constraints.length ? 'no active node meets its constraints' : 'no active node can take it';
+}
+
+function failedJob(facts: ServiceFacts): Trouble | undefined {
+  const { service, slots } = facts;
+  const givenUp = [...slots.values()].filter((slot) => !slot.some((task) => isWanted(task) || isComplete(task)));
+  const [last] = latestFirst(givenUp.flat().filter(hasFailed));
+  if (last === undefined) return undefined;
+  const name = nameOf(service);
+  const event = `${service.id} ${service.jobStatus?.jobIteration?.index ?? 0n}`;
+  return { code: 'job-failed', what: `job ${name} failed`, sinceMs: statusMs(last), event, ...causeIn(last, facts) };
+}
+
+function waitingJob(facts: ServiceFacts): Trouble | undefined {
+  const task = unplaced(facts);
+  // It may wait for the room that the job's other tasks take.
+  const isBusy = (other: Task): boolean =>
+    isWanted(other) && !hasEnded(other) && taskState(other) >= TaskState.ASSIGNED;
+  if (task === undefined || facts.tasks.some(isBusy)) return undefined;
+  const name = nameOf(facts.service);
+  return { code: 'job-waits', what: `job ${name} finds no node`, sinceMs: createdMs(task), ...causeIn(task, facts) };
+}
+
+function unplaced({ tasks, nowMs }: ServiceFacts): Task | undefined {
+  return tasks.find(
+    (task) => taskState(task) < TaskState.ASSIGNED && isWanted(task) && nowMs - createdMs(task) >= LACK_MS,
+  );
+}
+
+/** An unfinished update is the likely cause, and the user may not have made it. */
+function withUpdate(cause: Cause, { tx, service }: ServiceFacts): Cause {
+  const { PAUSED, UPDATING } = UpdateStatus_UpdateState;
+  const state = service.updateStatus?.state;
+  if ((state !== PAUSED && state !== UPDATING) || service.previousSpec === undefined) return cause;
+  if (updateWait(service) !== undefined) return cause;
+  const reason = automaticChange(service)?.reason;
+  return {
+    ...cause,
+    why: `${cause.why}; its update ${reason ? `(${reason}) ` : ''}is ${state === PAUSED ? 'paused' : 'under way'}`,
+    action: `${cause.action}; or go back: ${wayBackOf(tx, service)}`,
+  };
+}
+
+/** A service has one finding, and a worse problem must not hide the wait. */
+function withWait(cause: Cause, { service, tasks }: ServiceFacts): Cause {
+  const wait = waitOf(service, tasks);
+  return wait === undefined ? cause : { ...cause, why: `${cause.why}; it also ${wait.text}` };
+}
+
+function causeIn(task: Task | undefined, { tx, service }: ServiceFacts): Cause {
+  const name = nameOf(service);
+  if (task === undefined) return { why: 'it has no tasks', action: `swarmctl service update --force ${name}` };
+  const hasRun = taskState(task) === TaskState.FAILED || isComplete(task);
+  const look = hasRun ? `swarmctl service logs ${name}` : `swarmctl service ps ${name}`;
+  const why = taskReason(task) || (hasEnded(task) ? 'its task ended' : 'its tasks are still starting');
+  const remedy = hasEnded(task) ? undefined : dataRemedy(tx, task);
+  return { why, action: remedy ?? `see ${look}, then correct the service`, taskId: task.id };
+}
+
+/** What tasks of a replaced spec did says nothing about the service. While its update waits, the old spec runs. */
+function isPresent(task: Task, { tx, service, slots, check }: ServiceFacts): boolean {
+  if (updateWait(service) === undefined) return !check.isDirty(service, task, tx.get('node', task.nodeId));
+  return incumbents(slots.get(slotKey(task)) ?? []).some(({ spec }) => sameProgram(spec, task.spec));
+}
+
+function changedMs({ service }: ServiceFacts): number {
+  return msFromTimestamp(service.meta?.updatedAt);
+}

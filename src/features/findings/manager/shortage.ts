@@ -1,0 +1,110 @@
+import {
+  createdMs,
+  hasFailed,
+  isComplete,
+  msFromDuration,
+  msFromTimestamp,
+  NodeSpec_Availability,
+  NodeStatus_State,
+  statusMs,
+  TaskState,
+  taskState,
+  type Service,
+  type Task,
+} from '../../../api/index.js';
+import { sameTaskSpec, type DirtyCheck } from '../../../specs/task-dirty.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import { RECENT_MS, hasEnded, isWanted, type Slot } from './slots.js';
+
+/** After this many crashes in its slot, a task counts as running only once it has lasted for a while. */
+const CRASHES = 2;
+const STEADY_MS = 10_000;
+
+/** A service that ends well and waits this long for its restart works at intervals on purpose. */
+const INTERVAL_MS = 60_000;
+
+/** Stands for all replicas that have no task. */
+const MISSING = '';
+
+/** What the rules know about a service. */
+export interface ServiceFacts {
+  readonly tx: ReadTransaction;
+  readonly service: Service;
+  /** Of a job: only those of its present run. */
+  readonly tasks: readonly Task[];
+  readonly slots: ReadonlyMap<string, Slot>;
+  readonly check: DirtyCheck;
+  readonly nowMs: number;
+}
+
+/** The replicas that a service lacks. */
+export interface Shortage {
+  readonly wanted: number;
+  readonly working: number;
+  /** Since when nothing has worked in a slot. */
+  readonly idleSinceMs: ReadonlyMap<string, number>;
+  /** Since when nothing has worked in any slot. */
+  readonly downSinceMs: number | undefined;
+}
+
+/**
+ * Undefined if the service has all its replicas.
+ * @param before the last result. The store keeps only a few ended tasks, so it forgets when the crashes began.
+ */
+export function shortageOf(facts: ServiceFacts, before: Shortage | undefined): Shortage | undefined {
+  const { service, slots, nowMs } = facts;
+  const idleSinceMs = new Map<string, number>();
+  let working = 0;
+  for (const [key, slot] of slots) {
+    if (!isReplica(slot, facts)) continue;
+    if (slot.some((task) => serves(task, slot, facts)) || isResting(slot)) working++;
+    else idleSinceMs.set(key, before?.idleSinceMs.get(key) ?? Math.min(nowMs, idleSince(slot)));
+  }
+  const mode = service.spec?.mode;
+  const known = working + idleSinceMs.size;
+  const wanted = mode?.case === 'replicated' ? Number(mode.value.replicas) : known;
+  if (working >= wanted) return undefined;
+  if (known < wanted) idleSinceMs.set(MISSING, before?.idleSinceMs.get(MISSING) ?? nowMs);
+  const lastMs = [...idleSinceMs.values()].reduce((a, b) => Math.max(a, b));
+  return { wanted, working, idleSinceMs, downSinceMs: working > 0 ? undefined : (before?.downSinceMs ?? lastMs) };
+}
+
+/** Whether the service wants something to run there. Slots that it has given up keep their ended tasks for a while. */
+export function isReplica(slot: Slot, { tx, service, check }: ServiceFacts): boolean {
+  if (slot.some(isWanted)) return true;
+  const [newest] = slot;
+  if (newest === undefined || !(hasFailed(newest) || isComplete(newest))) return false;
+  if (newest.slot !== 0n) return true;
+  const node = tx.get('node', newest.nodeId);
+  const isGone =
+    node?.status?.state === NodeStatus_State.DOWN || node?.spec?.availability === NodeSpec_Availability.DRAIN;
+  return !isGone && check.fits(service, node);
+}
+
+function serves(task: Task, slot: Slot, { tx, nowMs }: ServiceFacts): boolean {
+  if (taskState(task) !== TaskState.RUNNING) return false;
+  // A task that is being stopped still works, unless its node is lost.
+  if (!isWanted(task) && tx.get('node', task.nodeId)?.status?.state !== NodeStatus_State.READY) return false;
+  if (nowMs - statusMs(task) >= STEADY_MS) return true;
+  const isCrash = (other: Task): boolean =>
+    (hasFailed(other) || isComplete(other)) &&
+    nowMs - statusMs(other) < RECENT_MS &&
+    sameTaskSpec(other.spec, task.spec);
+  return slot.filter(isCrash).length < CRASHES;
+}
+
+/** Whether the last task ended well, and the restart policy wants no other one yet. */
+function isResting(slot: Slot): boolean {
+  const [last, next] = [slot.find(hasEnded), slot.find(isWanted)];
+  if (last !== undefined && !isComplete(last)) return false;
+  if (next === undefined) return last !== undefined;
+  if ((msFromDuration(next.spec?.restart?.delay) ?? 0) < INTERVAL_MS) return false;
+  return next.desiredState === TaskState.READY;
+}
+
+function idleSince(slot: Slot): number {
+  // A task that was held back for its restart delay has been due only since its last change.
+  const dueMs = (task: Task): number =>
+    taskState(task) >= TaskState.READY ? msFromTimestamp(task.meta?.updatedAt) : createdMs(task);
+  return slot.reduce((ms, task) => Math.max(ms, hasEnded(task) ? statusMs(task) : dueMs(task)), 0);
+}

@@ -1,0 +1,30 @@
+import { stackOf, type Deployment, type Service } from '../../../api/index.js';
+import { sameProgram } from '../../../specs/task-dirty.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import { digestOf, nameOf, revisionsOf, servicesIn } from '../../automation/manager/index.js';
+import { deploymentsOf, wayBackCommand } from '../../deployments/model/index.js';
+
+/**
+ * The command that undoes the last change of a service. `service rollback` leaves the other services of a deployment on
+ * their new version, and after two bad attempts it leads to the first.
+ */
+export function wayBackOf(tx: ReadTransaction, service: Service): string {
+  const own = `swarmctl service rollback ${nameOf(service)}`;
+  const stack = stackOf(service.spec);
+  if (stack === undefined) return own;
+  const brought = deploymentsOf(tx, stack).findLast(
+    ({ wayBack, services }) =>
+      wayBack > 0 && services.some(({ serviceId, digest }) => serviceId === service.id && digest === digestOf(service)),
+  );
+  const target = revisionsOf(tx, stack).find(({ number }) => number === brought?.wayBack);
+  if (brought === undefined || target === undefined) return own;
+  const earlier = servicesIn(target).find((each) => nameOf(each) === nameOf(service));
+  if (earlier === undefined || sameProgram(earlier.spec?.task, service.spec?.task)) return own;
+  const isEnough = !wasOrdered(brought) && sameProgram(earlier.spec?.task, service.previousSpec?.task);
+  return isEnough ? own : (wayBackCommand(brought) ?? own);
+}
+
+/** Whether swarmctl or the dashboard has asked for the deployment as a whole. */
+export function wasOrdered({ order }: Deployment): boolean {
+  return order !== undefined;
+}

@@ -1,0 +1,71 @@
+import {
+  create,
+  ListFindingsResponseSchema,
+  msFromTimestamp,
+  timestampFromMs,
+  type Finding,
+  type ListedFinding,
+  type ListFindingsResponse,
+  type Operator,
+} from '../../../api/index.js';
+import { Code, isSwarmError } from '../../../base/index.js';
+import type { CallOptions, RpcClient } from '../../../rpc/index.js';
+
+/** Maximum number of findings in an answer. */
+const LISTED_MAX = 1_000;
+
+/** The worst findings, and one that counts the rest. */
+function shortened(findings: readonly Finding[]): readonly Finding[] {
+  const next = findings[LISTED_MAX];
+  if (next === undefined) return findings;
+  const more = {
+    id: 'more-findings',
+    severity: next.severity,
+    code: 'more-findings',
+    subject: '',
+    what: `there are ${findings.length} findings in all`,
+    why: `only ${LISTED_MAX} of them are listed`,
+    action: 'solve those first',
+    sinceMs: next.sinceMs,
+  };
+  return [...findings.slice(0, LISTED_MAX), more];
+}
+
+export function findingsResponse(findings: readonly Finding[]): ListFindingsResponse {
+  return create(ListFindingsResponseSchema, {
+    findings: shortened(findings).map(({ sinceMs, follows: _follows, covers: _covers, ...texts }) => ({
+      ...texts,
+      since: timestampFromMs(sinceMs),
+    })),
+  });
+}
+
+/** A manager's list. Undefined if it keeps none: it is a stock manager, or of an earlier release. */
+export async function readFindings(
+  operator: RpcClient<typeof Operator>,
+  call: CallOptions,
+  fresh = false,
+): Promise<readonly Finding[] | undefined> {
+  try {
+    return (await operator.listFindings({ fresh }, call)).findings.map(findingFrom);
+  } catch (error) {
+    if (isSwarmError(error, Code.UNIMPLEMENTED)) return undefined;
+    throw error;
+  }
+}
+
+export function findingFrom(listed: ListedFinding): Finding {
+  const { id, severity, code, subject, what, why, action, since, nodeId, serviceId, taskId, stack, event } = listed;
+  const optional = Object.entries({ nodeId, serviceId, taskId, stack, event }).filter(([, text]) => text !== '');
+  return {
+    id,
+    severity: severity === 'critical' || severity === 'note' ? severity : 'warning',
+    code,
+    subject,
+    what,
+    why,
+    action,
+    sinceMs: msFromTimestamp(since),
+    ...Object.fromEntries(optional),
+  };
+}

@@ -1,0 +1,46 @@
+import { create, ImagePartSchema, NodeRole, type ImagePart } from '../../../api/index.js';
+import { Code, errorText, SwarmError } from '../../../base/index.js';
+import {
+  callingNode,
+  openTunnel,
+  outputData,
+  type CallContext,
+  type Tunnel,
+  type TunnelOpener,
+} from '../../../rpc/index.js';
+import { by, type MemoryStore } from '../../../store/index.js';
+import { imageOfSpec } from '../../logins/model/index.js';
+
+export interface FetchDeps {
+  readonly store: Pick<MemoryStore, 'view'>;
+  readonly tunnels: TunnelOpener;
+}
+
+/** The archive of an image, for a node that has a task with it. */
+export async function* fetchImage(
+  name: string,
+  context: CallContext,
+  deps: FetchDeps,
+): AsyncGenerator<ImagePart, void, undefined> {
+  const tasks = deps.store.view((tx) => tx.find('task', by.node(callingNode(context))));
+  if (!tasks.some(({ spec }) => imageOfSpec(spec) === name)) {
+    throw new SwarmError(Code.PERMISSION_DENIED, 'name: must be the image of a task on this node');
+  }
+  using tunnel = await openSource(name, deps, context.signal);
+  for await (const data of outputData(tunnel)) yield create(ImagePartSchema, { data });
+}
+
+/** Workers are no source: they must not decide what other nodes run. */
+async function openSource(name: string, { store, tunnels }: FetchDeps, signal: AbortSignal): Promise<Tunnel> {
+  const managers = store.view((tx) => tx.find('node', by.all())).filter(({ role }) => role === NodeRole.MANAGER);
+  const refusals: string[] = [];
+  for (const { id, description } of managers) {
+    try {
+      return await openTunnel(tunnels, { nodeId: id, kind: { case: 'image', value: name } }, signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      refusals.push(`${description?.hostname ?? id}: ${errorText(error)}`);
+    }
+  }
+  throw new SwarmError(Code.NOT_FOUND, `no manager has it (${refusals.sort().join('; ')})`);
+}

@@ -1,0 +1,2 @@
+export { ImageServer } from './image-server.js';
+export { ImageSupply } from './image-supply.js';

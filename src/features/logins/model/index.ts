@@ -1,0 +1,3 @@
+export * from './registry-auth.js';
+export * from './registry-logins.js';
+export * from './registry-prefix.js';

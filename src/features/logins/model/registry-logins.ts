@@ -1,0 +1,64 @@
+import { msFromTimestamp, type Secret, type ServiceSpec } from '../../../api/index.js';
+import type { Random } from '../../../base/index.js';
+import { by, putInternalSecret, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { imageOfSpec, type RegistryCredentials } from './registry-auth.js';
+import { prefixesOf } from './registry-prefix.js';
+
+const NAME_PREFIX = 'com.swarmkit.registry/';
+
+/** Has either credentials or a helper; the other fields are empty. */
+export interface Login extends RegistryCredentials {
+  readonly prefix: string;
+  readonly helper: string;
+  /** Why the last run of the helper failed. */
+  readonly error: string;
+}
+
+export interface StoredLogin extends Login {
+  /** Of its secret. Each `registry login` gives a new one. */
+  readonly id: string;
+  /** When a user logged in. */
+  readonly createdAtMs: number;
+  /** Also changes with the error. */
+  readonly updatedAtMs: number;
+}
+
+/** Sorted by prefix. */
+export function loginsOf(tx: ReadTransaction): readonly StoredLogin[] {
+  return tx
+    .find('secret', by.namePrefix(NAME_PREFIX))
+    .map(loginIn)
+    .sort((a, b) => (a.prefix < b.prefix ? -1 : 1));
+}
+
+/** The login of the first of these prefixes that has one. */
+export function loginAt(tx: ReadTransaction, prefixes: readonly string[]): StoredLogin | undefined {
+  for (const prefix of prefixes) {
+    const [secret] = tx.find('secret', by.name(NAME_PREFIX + prefix));
+    if (secret !== undefined) return loginIn(secret);
+  }
+  return undefined;
+}
+
+export function loginForImage(tx: ReadTransaction, image: string): StoredLogin | undefined {
+  return loginAt(tx, prefixesOf(image));
+}
+
+/** What would happen to the service's pulls while a stock or older manager leads. */
+export function loginLosses(tx: ReadTransaction, spec: ServiceSpec | undefined): readonly string[] {
+  const login = loginForImage(tx, imageOfSpec(spec?.task));
+  return login === undefined ? [] : [`nodes pull without the login for ${login.prefix}`];
+}
+
+export function putLogin(tx: WriteTransaction, random: Random, login: Login): void {
+  const { prefix, username, password, helper, error } = login;
+  putInternalSecret(tx, random, { name: NAME_PREFIX + prefix, labels: { username, helper, error }, text: password });
+}
+
+function loginIn({ id, meta, spec }: Secret): StoredLogin {
+  const { username = '', helper = '', error = '' } = spec?.annotations?.labels ?? {};
+  const prefix = spec?.annotations?.name.slice(NAME_PREFIX.length) ?? '';
+  const password = new TextDecoder().decode(spec?.data);
+  const [createdAtMs, updatedAtMs] = [msFromTimestamp(meta?.createdAt), msFromTimestamp(meta?.updatedAt)];
+  return { id, prefix, username, password, helper, error, createdAtMs, updatedAtMs };
+}

@@ -1,0 +1,96 @@
+import {
+  create,
+  durationFromMs,
+  Health,
+  HealthCheckResponse_ServingStatus,
+  MemberExaminationSchema,
+  msFromTimestamp,
+  Operator,
+  type Examination,
+  type MemberExamination,
+} from '../../../api/index.js';
+import { Code, errorText, isSwarmError, SwarmError, within, type Clock } from '../../../base/index.js';
+import type { GroupMember } from '../../../consensus/group/index.js';
+import {
+  createClient,
+  type CallOptions,
+  type RpcChannel,
+  type RpcNetwork,
+  type TlsIdentitySource,
+} from '../../../rpc/index.js';
+
+/** Time-out for a member's response, for which an operator waits. All members are asked at the same time. */
+const ASK_TIMEOUT_MS = 2_000;
+
+export interface AskDeps {
+  readonly network: Pick<RpcNetwork, 'dial'>;
+  readonly identity: TlsIdentitySource;
+  readonly clock: Clock;
+}
+
+/** Asks a member for its state. A failure becomes part of the result; rejects only with the signal's reason. */
+export async function askMember(member: GroupMember, deps: AskDeps, signal: AbortSignal): Promise<MemberExamination> {
+  const channel = deps.network.dial(member.addr, { kind: 'mutual', identity: deps.identity });
+  const { raftId, nodeId, addr, program } = member;
+  const asked = { raftId, nodeId, addr };
+  try {
+    const answer = await askOurs(channel, deps, signal);
+    return create(MemberExaminationSchema, { ...asked, program: 'ours', ...answer });
+  } catch (error) {
+    signal.throwIfAborted();
+    if (isSwarmError(error, Code.UNIMPLEMENTED)) return await askStock(asked, channel, deps, signal);
+    return create(MemberExaminationSchema, { ...asked, program, error: errorText(error) });
+  } finally {
+    channel.close();
+  }
+}
+
+async function askOurs(
+  channel: RpcChannel,
+  deps: AskDeps,
+  signal: AbortSignal,
+): Promise<{ readonly examination: Examination } & Pick<MemberExamination, 'roundTrip' | 'clockDifference'>> {
+  const { clock } = deps;
+  // The first call also opens the connection, so only the second one measures the round trip.
+  await within(clock, ASK_TIMEOUT_MS, signal, (limited) =>
+    createClient(Operator, channel).examine({}, options(limited)),
+  );
+  const startMs = clock.monotonicMs();
+  const { self } = await within(clock, ASK_TIMEOUT_MS, signal, (limited) =>
+    createClient(Operator, channel).examine({}, options(limited)),
+  );
+  const roundTripMs = clock.monotonicMs() - startMs;
+  if (self === undefined) throw new SwarmError(Code.INTERNAL, 'its answer is empty');
+  const differenceMs = msFromTimestamp(self.now) + roundTripMs / 2 - clock.nowMs();
+  return {
+    examination: self,
+    roundTrip: durationFromMs(roundTripMs),
+    clockDifference: durationFromMs(differenceMs),
+  };
+}
+
+/** A stock manager only reports whether its Raft service is available. The call also measures the round trip. */
+async function askStock(
+  asked: Pick<MemberExamination, 'raftId' | 'nodeId' | 'addr'>,
+  channel: RpcChannel,
+  { clock }: AskDeps,
+  signal: AbortSignal,
+): Promise<MemberExamination> {
+  const known = { ...asked, program: 'stock' };
+  const startMs = clock.monotonicMs();
+  try {
+    const { status } = await within(clock, ASK_TIMEOUT_MS, signal, (limited) =>
+      createClient(Health, channel).check({ service: 'Raft' }, options(limited)),
+    );
+    const health = HealthCheckResponse_ServingStatus[status] ?? String(status);
+    const roundTrip = durationFromMs(clock.monotonicMs() - startMs);
+    return create(MemberExaminationSchema, { ...known, health, roundTrip });
+  } catch (error) {
+    signal.throwIfAborted();
+    return create(MemberExaminationSchema, { ...known, error: errorText(error) });
+  }
+}
+
+function options(signal: AbortSignal): CallOptions {
+  return { signal, timeoutMs: ASK_TIMEOUT_MS };
+}

@@ -1,0 +1,170 @@
+import {
+  minuteText,
+  msFromDuration,
+  msFromTimestamp,
+  type Examination,
+  type MemberExamination,
+} from '../../../api/index.js';
+import type { Diagnosis } from './diagnosis.js';
+
+const SECOND_MS = 1_000;
+const DAY_MS = 86_400_000;
+
+/** Above this difference between clocks, the times of tasks and logs are misleading. */
+const CLOCK_DIFFERENCE_MS_MAX = 500;
+
+/** Nodes renew after half to four fifths of the validity (SwarmKit). With less left than this, renewal has failed. */
+const CERTIFICATE_SHARE_MIN = 0.2;
+
+/** Leaves time to plan the rotation of a root. */
+const ROOT_WARNING_MS = 180 * DAY_MS;
+
+/** A good disk syncs within a few milliseconds. Above this, heartbeats begin to suffer. */
+const SYNC_MEDIAN_MS_MAX = 50;
+
+/** Elections take about a second, so a sync this long may cause one. */
+const SYNC_MAX_MS_MAX = 1_000;
+
+const FREE_BYTES_WARNING = 2n ** 30n;
+
+/** Less than what a snapshot and some segments of the log need. */
+const FREE_BYTES_CRITICAL = 128n * 2n ** 20n;
+
+/** An event loop that is blocked this long nearly misses heartbeats. */
+const LOOP_DELAY_MS_MAX = 500;
+
+/** What is known about a manager besides its own response. */
+export interface ManagerContext {
+  readonly nowMs: number;
+  readonly name: string;
+  /** Absent for the manager that was asked. */
+  readonly clockDifference: MemberExamination['clockDifference'];
+}
+
+type Draft = Omit<Diagnosis, 'subject'>;
+
+/** Finds what is wrong with one manager's certificates, clock, disk and keys. */
+export function diagnoseManager(said: Examination, context: ManagerContext): readonly Diagnosis[] {
+  const drafts = [
+    ...certificate(said, context),
+    ...root(said, context),
+    ...clock(context),
+    ...disk(said, context),
+    ...loop(said, context),
+    ...lock(said, context),
+  ];
+  return drafts.map((draft) => ({ ...draft, subject: context.name }));
+}
+
+function certificate(said: Examination, { nowMs, name }: ManagerContext): readonly Draft[] {
+  const expiresMs = msFromTimestamp(said.certificateExpires);
+  const beginsMs = msFromTimestamp(said.certificateBegins);
+  const leftMs = expiresMs - nowMs;
+  if (said.certificateExpires === undefined || leftMs > (expiresMs - beginsMs) * CERTIFICATE_SHARE_MIN) return [];
+  const isOver = leftMs <= 0;
+  return [
+    {
+      severity: isOver ? 'critical' : 'warning',
+      code: isOver ? 'certificate-expired' : 'certificate-expires',
+      what: `the certificate of manager ${name} ${isOver ? 'expired' : 'expires'} ${when(expiresMs)}`,
+      why: isOver
+        ? 'no other node accepts it any more'
+        : 'it should have been renewed by now, so renewing does not work',
+      action: isOver
+        ? 'check its clock; else, on that machine: docker swarm leave --force, and join again with docker swarm join'
+        : 'look for "renew" in its log, and check that a leader is there to sign',
+    },
+  ];
+}
+
+function root(said: Examination, { nowMs, name }: ManagerContext): readonly Draft[] {
+  const expiresMs = msFromTimestamp(said.rootExpires);
+  if (said.rootExpires === undefined || expiresMs - nowMs > ROOT_WARNING_MS) return [];
+  const isOver = expiresMs <= nowMs;
+  return [
+    {
+      severity: isOver ? 'critical' : 'warning',
+      code: isOver ? 'root-expired' : 'root-expires',
+      what: `the root CA that manager ${name} trusts ${isOver ? 'expired' : 'expires'} ${when(expiresMs)}`,
+      why: 'after that no certificate of the swarm is valid',
+      action: 'swarmctl cluster ca --rotate',
+    },
+  ];
+}
+
+function clock({ clockDifference, name }: ManagerContext): readonly Draft[] {
+  const differenceMs = msFromDuration(clockDifference) ?? 0;
+  if (Math.abs(differenceMs) <= CLOCK_DIFFERENCE_MS_MAX) return [];
+  const text = `${(Math.abs(differenceMs) / SECOND_MS).toFixed(1)} s ${differenceMs > 0 ? 'ahead' : 'behind'}`;
+  return [
+    {
+      severity: 'warning',
+      code: 'clock-difference',
+      what: `the clock of manager ${name} is ${text}`,
+      why: 'times of tasks and logs mislead, and by an hour or more certificates are refused',
+      action: 'on that machine: timedatectl set-ntp true',
+    },
+  ];
+}
+
+function disk(said: Examination, { name }: ManagerContext): readonly Draft[] {
+  const medianMs = msFromDuration(said.diskSyncMedian) ?? 0;
+  const maxMs = msFromDuration(said.diskSyncMax) ?? 0;
+  const drafts: Draft[] = [];
+  if (said.diskSyncs > 0n && (medianMs > SYNC_MEDIAN_MS_MAX || maxMs > SYNC_MAX_MS_MAX)) {
+    drafts.push({
+      severity: 'warning',
+      code: 'slow-disk',
+      what: `the disk of manager ${name} is slow: a sync takes ${milliseconds(medianMs)}, the worst ${milliseconds(maxMs)}`,
+      why: 'every change waits for it, and followers may take a waiting leader for dead',
+      action: 'give the state directory a disk of its own; watch it with iostat -x 1',
+    });
+  }
+  if (said.diskFreeBytes < FREE_BYTES_WARNING) {
+    drafts.push({
+      severity: said.diskFreeBytes < FREE_BYTES_CRITICAL ? 'critical' : 'warning',
+      code: 'disk-full',
+      what: `manager ${name} has ${said.diskFreeBytes / 2n ** 20n} MiB of disk left`,
+      why: 'a manager that cannot write stops',
+      action: 'make room where its state directory is: docker system prune, or a larger disk',
+    });
+  }
+  return drafts;
+}
+
+function loop(said: Examination, { name }: ManagerContext): readonly Draft[] {
+  const maxMs = msFromDuration(said.loopDelayMax) ?? 0;
+  if (maxMs <= LOOP_DELAY_MS_MAX) return [];
+  return [
+    {
+      severity: 'warning',
+      code: 'held-up',
+      what: `manager ${name} was held up for ${milliseconds(maxMs)}`,
+      why: 'it answers no calls meanwhile, and other managers may start an election',
+      action: 'look for what takes its CPU or memory: top, vmstat 1',
+    },
+  ];
+}
+
+function lock(said: Examination, { name }: ManagerContext): readonly Draft[] {
+  if (said.autolock === said.lockedAtRest) return [];
+  return [
+    {
+      severity: 'warning',
+      code: 'lock-differs',
+      what: `the swarm wants its managers ${said.autolock ? 'locked' : 'unlocked'}, and the keys of ${name} are ${said.lockedAtRest ? 'locked' : 'not'}`,
+      why: said.autolock
+        ? 'whoever reads its disk reads every secret'
+        : 'its next start asks for a key that may be lost',
+      action: 'it follows within seconds; if it does not, look for "encrypted anew" in its log',
+    },
+  ];
+}
+
+function when(ms: number): string {
+  return `on ${minuteText(ms)}`;
+}
+
+function milliseconds(ms: number): string {
+  return `${Math.round(ms)} ms`;
+}

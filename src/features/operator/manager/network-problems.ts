@@ -1,0 +1,67 @@
+import {
+  create,
+  msFromTimestamp,
+  NodeProblemsSchema,
+  type ExamineResponse,
+  type NodeProblem,
+  type NodeProblems,
+  type ProblemReport,
+} from '../../../api/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import type { Diagnosis } from './diagnosis.js';
+
+/** Maximum number of problems in an examination: enough to act on. */
+const LISTED_MAX = 50;
+
+/** Lists the first problem of every node before the second of any, so that one node cannot hide the others. */
+export function listProblems(tx: ReadTransaction, reports: ReadonlyMap<string, ProblemReport>): NodeProblems {
+  const listed = [...reports.keys()]
+    .sort()
+    .slice(0, LISTED_MAX)
+    .flatMap((nodeId) => reports.get(nodeId)?.problems.map((problem, rank) => ({ nodeId, problem, rank })) ?? [])
+    .sort((a, b) => a.rank - b.rank)
+    .slice(0, LISTED_MAX)
+    .map(({ nodeId, problem: { reason, remedy, since, taskIds } }) => {
+      const hostname = tx.get('node', nodeId)?.description?.hostname ?? '';
+      return { nodeId, hostname, reason, remedy, since, tasks: taskIds.length };
+    });
+  const total = [...reports.values()].reduce((sum, report) => sum + report.total, 0);
+  return create(NodeProblemsSchema, { listed, total: BigInt(total), nodes: reports.size });
+}
+
+/** The network problems that the leader knows. If two managers claim to lead, the newer term counts. */
+export function diagnoseNetworks({ self, members }: ExamineResponse): readonly Diagnosis[] {
+  const [leader] = [self, ...members.map(({ examination }) => examination)]
+    .flatMap((examination) => (examination?.role === 'leader' ? [examination] : []))
+    .sort((a, b) => Number(b.term - a.term));
+  if (leader?.networkProblems === undefined) return [];
+  const { listed, total, nodes } = leader.networkProblems;
+  const findings = listed.map(findingOf);
+  if (total > listed.length) {
+    findings.push({
+      severity: 'warning',
+      code: 'more-network-problems',
+      subject: '',
+      what: `${nodes === 1 ? '1 node has' : `${nodes} nodes have`} ${total} network problems in all`,
+      why: `only ${listed.length} of them are listed`,
+      action: "solve those first; the leader's metric swarm_node_network_problems names every node",
+    });
+  }
+  return findings;
+}
+
+function findingOf({ nodeId, hostname, reason, remedy, since, tasks }: NodeProblem): Diagnosis {
+  const name = hostname || nodeId;
+  const affected = tasks === 0 ? '' : ` that affects ${tasks} task${tasks === 1 ? '' : 's'}`;
+  return {
+    severity: 'warning',
+    code: 'network-problem',
+    subject: name,
+    what: `node ${name} has a network problem${affected}`,
+    why: reason,
+    action: remedy,
+    nodeId,
+    sinceMs: msFromTimestamp(since),
+    detail: msFromTimestamp(since).toFixed(0),
+  };
+}

@@ -1,0 +1,227 @@
+import {
+  CheckPathsResponseSchema,
+  create,
+  NodeStatus_State,
+  Paths,
+  ProbeOrderSchema,
+  type CheckPathsResponse,
+  type ExamineResponse,
+  type Finding,
+  type Node,
+  type ReportProbesRequest,
+} from '../../../api/index.js';
+import {
+  Code,
+  newId,
+  orAborted,
+  SwarmError,
+  WakeUp,
+  within,
+  type Component,
+  type Random,
+} from '../../../base/index.js';
+import type { AgentRequests } from '../../../manager/agent-requests/index.js';
+import { bindService, callingNode, type BoundService } from '../../../rpc/index.js';
+import { by, type ReconcilerDeps } from '../../../store/index.js';
+import { findingFrom, findingsResponse, identified, listed } from '../../findings/manager/index.js';
+import type { Fault } from './path-plan.js';
+import { lossFindings, pathFindings } from './path-rules.js';
+import { PathSurvey, type AskNode } from './path-survey.js';
+import { isWayFinding, wayCoverage, wayFindings, type WayAnswer } from './way-rules.js';
+
+/** Nodes in one check. In a larger swarm, a check without a fault passes the turn to the next ones. */
+const NODES_MAX = 250;
+const NAMES_MAX = 20;
+/** A node that needs longer for an answer is left out. */
+const ANSWER_TIMEOUT_MS = 4_000;
+/**
+ * These keep each message near 1,000 bytes or below. A larger one could hang on the very link that is looked for, and
+ * the node's session with it.
+ */
+const PROBES_AT_ONCE = 10;
+const ID_LETTERS = 6;
+/** The pause between checks while there is a finding. */
+const REPEAT_MS = 30_000;
+/** The pause between tests of all nodes' ways. Each starts about a dozen programs on a node. */
+const WAYS_PERIOD_MS = 15 * 60_000;
+const NO_ANSWER = 'no answer in time';
+
+interface PathChecksDeps extends Pick<ReconcilerDeps, 'store' | 'clock'> {
+  readonly random: Random;
+  readonly agents: Pick<AgentRequests, 'listener'>;
+}
+
+/**
+ * Checks the paths between nodes and the ways through them on request, and again until they are mended. The ways are
+ * also checked from time to time. Only the leader runs it.
+ */
+export class PathChecks implements Component {
+  findings: readonly Finding[] = [];
+  #faults: readonly Fault[] = [];
+  /** The next check begins with the node after this id. */
+  #lastId = '';
+  #isRunning = false;
+  /** Shared by all who wait for the next check. It has no result if the leadership ends. */
+  #next: PromiseWithResolvers<CheckPathsResponse | undefined> | undefined;
+  readonly #asked = new WakeUp();
+  /** By the ids of node and order. */
+  readonly #awaited = new Map<string, (answer: ReportProbesRequest) => void>();
+
+  constructor(private readonly deps: PathChecksDeps) {}
+
+  service(): BoundService {
+    return bindService(Paths, {
+      checkPaths: async (_request, { signal }) => {
+        const response = this.#isRunning ? await orAborted(this.#request(), signal) : undefined;
+        if (response === undefined) throw new SwarmError(Code.UNAVAILABLE, 'the leader is changing: try again');
+        return response;
+      },
+      reportProbes: async (answer, context) => {
+        this.#awaited.get(`${callingNode(context)} ${answer.orderId}`)?.(answer);
+        return {};
+      },
+    });
+  }
+
+  /** A follower copies the findings of its leader. If it becomes the leader, it goes on with them. */
+  follow({ self, members }: ExamineResponse): void {
+    const leader = members.find(({ raftId }) => raftId === self?.leaderId);
+    if (leader?.error !== '' || this.#isRunning) return;
+    [this.findings, this.#faults] = [leader.examination?.pathFindings.map(findingFrom) ?? [], []];
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock } = this.deps;
+    let callers = this.#next;
+    this.#isRunning = true;
+    try {
+      for (let waysAtMs = clock.monotonicMs() + WAYS_PERIOD_MS; ; ) {
+        const repeatAtMs = this.findings.some(isRepeated) ? clock.monotonicMs() + REPEAT_MS : Infinity;
+        await this.#asked.waitUntil(clock, Math.min(repeatAtMs, waysAtMs), signal);
+        [callers, this.#next] = [this.#next, undefined];
+        const isWanted = callers !== undefined || this.findings.some((one) => isRepeated(one) && !isWayFinding(one));
+        const paths = isWanted ? await this.#check(signal) : undefined;
+        const takesAll = callers !== undefined || clock.monotonicMs() >= waysAtMs;
+        if (takesAll) waysAtMs = clock.monotonicMs() + WAYS_PERIOD_MS;
+        const ways = await this.#checkWays(takesAll, signal);
+        const { findings } = findingsResponse(this.findings);
+        callers?.resolve(create(CheckPathsResponseSchema, { ...paths, ways, findings }));
+      }
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    } finally {
+      for (const waiting of [callers, this.#next]) waiting?.resolve(undefined);
+      [this.#isRunning, this.#next] = [false, undefined];
+    }
+  }
+
+  #request(): Promise<CheckPathsResponse | undefined> {
+    if (this.#next === undefined) this.#asked.notify();
+    return (this.#next ??= Promise.withResolvers()).promise;
+  }
+
+  async #check(signal: AbortSignal) {
+    const { store, clock, random } = this.deps;
+    const nodes = store
+      .view((tx) => tx.find('node', by.all()))
+      .map((node) => ({ id: node.id, name: node.description?.hostname || node.id, obstacle: this.#obstacleOf(node) }))
+      .sort((a, b) => Number(a.id <= this.#lastId) - Number(b.id <= this.#lastId) || (a.id < b.id ? -1 : 1));
+    if (nodes.length === 1) {
+      [this.findings, this.#faults] = [this.findings.filter(isWayFinding), []];
+      return { nodes: 1 };
+    }
+    const able = nodes.filter(({ obstacle }) => obstacle === undefined);
+    const later = new Set(able.splice(NODES_MAX));
+    const survey = new PathSurvey(newId(random).slice(0, ID_LETTERS), (...order) => this.#ask(order, signal));
+    const { faults, losses, checked, unchecked } = await survey.run(able, this.#faults);
+    const diagnoses = store.view((tx) => pathFindings(faults, tx.find('network', by.all())));
+    const found = identified([...diagnoses, ...lossFindings(losses)], clock.nowMs());
+    [this.findings, this.#faults] = [listed([...found, ...this.findings.filter(isWayFinding)], this.findings), faults];
+    if (later.size > 0 && diagnoses.length === 0) this.#lastId = able.at(-1)?.id ?? '';
+    const gaps = nodes.map((node) => ({
+      name: node.name,
+      reason: later.has(node)
+        ? `one check takes ${NODES_MAX} nodes; if it finds nothing, the next takes others`
+        : (node.obstacle ?? unchecked.get(node.id) ?? ''),
+    }));
+    return { nodes: nodes.length, checked, unchecked: byReason(gaps.filter(({ reason }) => reason !== '')) };
+  }
+
+  /** Asks all nodes, or those with a closed way. The findings of a node stay until it answers, is down or is gone. */
+  async #checkWays(takesAll: boolean, signal: AbortSignal) {
+    const { store, clock } = this.deps;
+    const closed = new Set(this.findings.flatMap(({ code, nodeId }) => (code === 'way-closed' ? [nodeId] : [])));
+    const nodes = store.view((tx) => tx.find('node', by.all()));
+    const answers = await Promise.all(
+      nodes.filter(({ id }) => takesAll || closed.has(id)).map((node) => this.#askWays(node, signal)),
+    );
+    const silent = new Set(nodes.filter(({ status }) => status?.state !== NodeStatus_State.DOWN).map(({ id }) => id));
+    for (const { id, answer } of answers) if (answer !== undefined) silent.delete(id);
+    const kept = this.findings.filter((one) => !isWayFinding(one) || silent.has(one.nodeId ?? ''));
+    this.findings = listed([...kept, ...identified(wayFindings(answers), clock.nowMs())], this.findings);
+    const { checked, gaps } = wayCoverage(answers);
+    return { checked, unchecked: byReason(gaps) };
+  }
+
+  async #askWays(node: Node, signal: AbortSignal): Promise<WayAnswer> {
+    const [{ id }, obstacle] = [node, this.#obstacleOf(node)];
+    const name = node.description?.hostname || id;
+    const answer = obstacle === undefined ? await this.#ask([id, 'ways', []], signal) : undefined;
+    if (answer === undefined) return { id, name, answer, obstacle: obstacle ?? NO_ANSWER };
+    return {
+      id,
+      name,
+      answer,
+      obstacle: answer.ways.length > 0 ? undefined : answer.obstacle || 'swarmd 0.9.0 or earlier',
+    };
+  }
+
+  #obstacleOf({ id, status }: Node): string | undefined {
+    const { agents } = this.deps;
+    if (status?.state === NodeStatus_State.DOWN) return 'down';
+    if (agents.listener(id, 'takesProbes') !== undefined) return undefined;
+    // Its fault stays while it connects again.
+    if (this.#faults.some(({ from, to }) => from.id === id || to.id === id)) return undefined;
+    if (status?.state !== NodeStatus_State.READY) return 'not ready';
+    if (agents.listener(id, 'reportsUsage') !== undefined) return 'swarmd 0.7.0 or earlier';
+    return 'stock Docker, or a swarmd that is old or not connected';
+  }
+
+  async #ask([nodeId, step, probes]: Parameters<AskNode>, signal: AbortSignal): ReturnType<AskNode> {
+    const { agents, clock, random } = this.deps;
+    const listener = agents.listener(nodeId, 'takesProbes');
+    if (listener === undefined) return undefined;
+    const id = newId(random);
+    const key = `${nodeId} ${id}`;
+    try {
+      for (let end = PROBES_AT_ONCE; ; end += PROBES_AT_ONCE) {
+        const hasMore = end < probes.length;
+        const value = create(ProbeOrderSchema, { id, step, probes: probes.slice(end - PROBES_AT_ONCE, end), hasMore });
+        const answer = new Promise<ReportProbesRequest>((resolve) => this.#awaited.set(key, resolve));
+        listener.requests.push({ request: { case: 'probeOrder', value } });
+        await within(clock, ANSWER_TIMEOUT_MS, signal, () => answer);
+        if (!hasMore) return await answer;
+      }
+    } catch {
+      signal.throwIfAborted();
+      return undefined;
+    } finally {
+      this.#awaited.delete(key);
+    }
+  }
+}
+
+/** Whether it is checked again until it ends. A firewall that is bypassed may stay so for good. */
+function isRepeated({ code }: Finding): boolean {
+  return code !== 'firewall-bypassed';
+}
+
+function byReason(gaps: readonly { readonly name: string; readonly reason: string }[]) {
+  return Array.from(
+    Map.groupBy(gaps, ({ reason }) => reason),
+    ([reason, all]) => {
+      const names = all.map(({ name }) => name).sort();
+      return { reason, names: names.slice(0, NAMES_MAX), total: names.length };
+    },
+  );
+}

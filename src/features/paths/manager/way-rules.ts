@@ -1,0 +1,75 @@
+import type { ReportProbesRequest, WayResult } from '../../../api/index.js';
+import type { Diagnosis } from '../../operator/manager/index.js';
+
+/** Of each code. That is enough to act on. */
+const FINDINGS_MAX = 50;
+const LETTERS_MAX = 400;
+
+/** What a node has said about the ways into and out of its networks. */
+export interface WayAnswer {
+  readonly id: string;
+  readonly name: string;
+  /** Why it has said nothing. */
+  readonly obstacle: string | undefined;
+  readonly answer: Pick<ReportProbesRequest, 'ways' | 'bypassesFirewall'> | undefined;
+}
+
+export function isWayFinding({ code }: Pick<Diagnosis, 'code'>): boolean {
+  return code === 'way-closed' || code === 'firewall-bypassed';
+}
+
+export function wayFindings(answers: readonly WayAnswer[]): readonly Diagnosis[] {
+  const closed = answers.flatMap((node) =>
+    waysOf(node).flatMap((result) => (result.state === 'closed' ? closedWay(node, result) : [])),
+  );
+  const bypassed = answers.filter(({ answer }) => answer?.bypassesFirewall === true).map(bypassedFirewall);
+  return [...closed.slice(0, FINDINGS_MAX), ...bypassed.slice(0, FINDINGS_MAX)];
+}
+
+/** The number of ways with a verdict, and the nodes that have others. Each node has two ways. */
+export function wayCoverage(answers: readonly WayAnswer[]) {
+  const checked = answers.flatMap(waysOf).filter(({ state }) => state === 'open' || state === 'closed').length;
+  const gaps = answers.flatMap((node) => gapsOf(node).map((reason) => ({ name: node.name, reason })));
+  return { checked, gaps };
+}
+
+function gapsOf(node: WayAnswer): readonly string[] {
+  if (node.obstacle !== undefined) return [node.obstacle.slice(0, LETTERS_MAX)];
+  const unknown = waysOf(node).filter(({ state }) => state !== 'open' && state !== 'closed');
+  return Array.from(
+    Map.groupBy(unknown, ({ reason }) => reason.slice(0, LETTERS_MAX)),
+    ([reason, [first, second]]) => (second === undefined ? `the way ${first?.way}: ${reason}` : reason),
+  );
+}
+
+function waysOf({ answer }: WayAnswer): readonly WayResult[] {
+  return ['in', 'out'].flatMap((wanted) => answer?.ways.find(({ way }) => way === wanted) ?? []);
+}
+
+function closedWay({ id, name }: WayAnswer, { way, reason, remedy }: WayResult): Diagnosis {
+  return {
+    severity: 'warning',
+    code: 'way-closed',
+    subject: name,
+    nodeId: id,
+    detail: way,
+    what:
+      way === 'in'
+        ? `requests from other machines do not reach the published ports of node ${name}`
+        : `requests from containers on node ${name} do not reach the outside`,
+    why: reason.slice(0, LETTERS_MAX),
+    action: `on ${name}, ${remedy.slice(0, LETTERS_MAX)}`,
+  };
+}
+
+function bypassedFirewall({ id, name }: WayAnswer): Diagnosis {
+  return {
+    severity: 'note',
+    code: 'firewall-bypassed',
+    subject: name,
+    nodeId: id,
+    what: `published ports on node ${name} are open in spite of its rules in FORWARD`,
+    why: 'its engine does not use iptables, but swarmd lets published ports pass there all the same',
+    action: `to filter them, run \`iptables -N DOCKER-USER\` on ${name}, and put your rules or a jump to them into that chain`,
+  };
+}

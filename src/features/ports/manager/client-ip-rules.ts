@@ -1,0 +1,35 @@
+import { isInMesh, NodeStatus_State, type Finding } from '../../../api/index.js';
+import { isStockOrOlder } from '../../../specs/older-managers.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { nameOf } from '../../automation/manager/index.js';
+import { keepsClientIp } from '../model/index.js';
+
+const NAMED_MAX = 10;
+
+/** Names the nodes that rewrite the addresses of clients, although a service wants them. */
+export function clientIpFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
+  const nodes = tx
+    .find('node', by.all())
+    .filter((node) => node.status?.state !== NodeStatus_State.DOWN && isStockOrOlder(node) && isInMesh(node));
+  const services =
+    nodes.length === 0 ? [] : tx.find('service', by.all()).filter(({ spec }) => keepsClientIp(spec?.task));
+  if (services.length === 0) return [];
+  const names = listOf(nodes.map(({ id, description }) => description?.hostname || id));
+  return [
+    {
+      id: 'client-ip',
+      severity: 'note',
+      code: 'client-ip-lost',
+      subject: '',
+      what: `${listOf(services.map(nameOf))} cannot see the addresses of clients that connect through ${names}`,
+      why: 'stock Docker and older releases of swarmd replace the address with their own',
+      action: 'send clients to the other nodes, or run this release of swarmd there',
+      sinceMs: nowMs,
+    },
+  ];
+}
+
+function listOf(names: readonly string[]): string {
+  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : '';
+  return `${names.toSorted().slice(0, NAMED_MAX).join(', ')}${more}`;
+}

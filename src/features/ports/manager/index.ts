@@ -1,0 +1,1 @@
+export { clientIpFindings } from './client-ip-rules.js';

@@ -1,0 +1,5 @@
+export * from './client-ip.js';
+export * from './labels.js';
+export * from './port-keys.js';
+export * from './port-rules.js';
+export * from './private-ports.js';

@@ -1,0 +1,34 @@
+import { needsIngress, UpdateConfig_UpdateOrder, wrongLabel, type ServiceSpec } from '../../../api/index.js';
+import { keepsClientIp } from './client-ip.js';
+import { CLIENT_IP_LABEL, PUBLISH_LABEL } from './labels.js';
+import { holdsPrivatePort, parsePrivatePorts } from './private-ports.js';
+
+export function checkPrivatePorts(value: string, { endpoint }: ServiceSpec): void {
+  const parsed = parsePrivatePorts(value);
+  if ('problem' in parsed)
+    throw wrongLabel(PUBLISH_LABEL, value, parsed.problem, '127.0.0.1:8080:80,10.8.0.0/24:9100:9100/udp');
+  const clash = (port: string, remedy: string): Error =>
+    wrongLabel(PUBLISH_LABEL, value, `${port} is also under "ports" (--publish), for all addresses: ${remedy}`, '');
+  for (const open of endpoint?.ports ?? []) {
+    for (const { protocol, targetPort, publishedPort } of parsed.ports) {
+      if (protocol !== open.protocol) continue;
+      if (targetPort === open.targetPort) throw clash(`target port ${targetPort}`, 'remove it there');
+      if (publishedPort !== 0 && publishedPort === open.publishedPort) {
+        throw clash(`published port ${publishedPort}`, 'choose another');
+      }
+    }
+  }
+}
+
+export function checkClientIp(value: string, spec: ServiceSpec): void {
+  if (!keepsClientIp(spec.task)) throw wrongLabel(CLIENT_IP_LABEL, value, 'the only value is keep', 'keep');
+  if (needsIngress(spec)) return;
+  const remedy = 'add one under "ports" (--publish), or remove the label; ports in host mode keep the address anyway';
+  throw wrongLabel(CLIENT_IP_LABEL, value, `the service has no port in the routing mesh: ${remedy}`, '');
+}
+
+export function privatePortWarnings(spec: ServiceSpec | undefined): readonly string[] {
+  const startsFirst = [spec?.update?.order, spec?.rollback?.order].includes(UpdateConfig_UpdateOrder.START_FIRST);
+  if (!startsFirst || !holdsPrivatePort(spec?.task)) return [];
+  return [`with label ${PUBLISH_LABEL}, old tasks stop first, as new ones need their ports: remove start-first`];
+}

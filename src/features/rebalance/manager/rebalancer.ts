@@ -1,0 +1,195 @@
+import { NodeSpec_Availability, NodeStatus_State, type Node, type Service, type Task } from '../../../api/index.js';
+import {
+  instantOf,
+  WakeUp,
+  type Clock,
+  type Component,
+  type Instant,
+  type Logger,
+  type Pace,
+  type Random,
+} from '../../../base/index.js';
+import {
+  by,
+  runReconciler,
+  type ObjectEvent,
+  type ReadTransaction,
+  type Reconciler,
+  type Store,
+} from '../../../store/index.js';
+import { movedFrom } from '../model/index.js';
+import { immovableReason, isReplacement, movesOnJoin } from './move-rules.js';
+import { Moves } from './moves.js';
+import { isLive, planSpread, type SpreadMove } from './spread.js';
+
+/** How long a node must be ready before tasks move to it, so that nodes that come and go get none. */
+const JOIN_SETTLE_MS = 30_000;
+
+/** What the rebalancer needs from the scheduler: whether a node would accept one more such task. */
+export interface Placement {
+  fitOf(task: Task): (nodeId: string) => boolean;
+}
+
+export interface RebalancerDeps {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly placement: Placement;
+}
+
+export interface RebalanceWish {
+  /** Maximum number of moves at the same time; 0: as the service's update config says. */
+  readonly budget: number;
+}
+
+/**
+ * Moves tasks safely between nodes: away from nodes to drain, and to spread a service better. It creates the new task
+ * first, and stops the old one when the new one runs or is ready to. The store holds the whole state of the moves, so a
+ * new leader continues them. Only requests to spread a service are lost.
+ */
+export class Rebalancer implements Component {
+  readonly #deps: RebalancerDeps;
+  readonly #wakeUp = new WakeUp();
+  readonly #wishes = new Map<string, RebalanceWish>();
+  readonly #readyNodes = new Set<string>();
+  #spreadAtMs: number | undefined;
+  #moves: Moves;
+
+  constructor(deps: RebalancerDeps) {
+    this.#deps = { ...deps, log: deps.log.child({ module: 'rebalancer' }) };
+    this.#moves = new Moves(this.#deps);
+  }
+
+  /** Starts to spread the service's tasks evenly. Returns at once. */
+  request(serviceId: string, wish: RebalanceWish): void {
+    this.#wishes.set(serviceId, wish);
+    this.#wakeUp.notify();
+  }
+
+  /** Why the service's tasks cannot be moved now; undefined when they can. */
+  obstacle(service: Service): string | undefined {
+    return immovableReason(service);
+  }
+
+  /** The moves that would spread the service evenly. Calls `fits` again for each move. */
+  plan(
+    tx: ReadTransaction,
+    service: Service,
+    fits: (nodeId: string) => boolean,
+  ): Generator<SpreadMove, void, undefined> {
+    const tasks = tx.find('task', by.service(service.id)).filter((task) => isLive(task) && task.nodeId !== '');
+    const leaving = new Set(tasks.filter(isReplacement).map(movedFrom));
+    const counted = tasks
+      .filter((task) => !leaving.has(task.id))
+      .map((task) => ({ task, movable: this.#moves.isMovable(tx, task, service) }));
+    return planSpread(service, tx.find('node', by.all()), counted, fits);
+  }
+
+  run(signal: AbortSignal): Promise<void> {
+    this.#wishes.clear();
+    this.#spreadAtMs = undefined;
+    return runReconciler((tx) => this.#begin(tx), { ...this.#deps, wakeUp: this.#wakeUp }, signal);
+  }
+
+  #begin(tx: ReadTransaction): Reconciler {
+    this.#moves = new Moves(this.#deps);
+    this.#readyNodes.clear();
+    for (const node of tx.find('node', by.all())) {
+      this.#moves.observeNode(node);
+      if (isReady(node)) this.#readyNodes.add(node.id);
+    }
+    const now = instantOf(this.#deps.clock);
+    for (const task of tx.find('task', by.all())) this.#moves.observeTask(task, now);
+    return {
+      tables: ['task', 'node', 'service', 'cluster'],
+      filter: (event) => this.#concerns(event),
+      observe: (event) => this.#observe(event),
+      act: (pace) => this.#act(pace),
+    };
+  }
+
+  #concerns(event: ObjectEvent): boolean {
+    switch (event.table) {
+      case 'node':
+        return true;
+      case 'task':
+        return this.#moves.concerns(event.object);
+      case 'service':
+      case 'cluster':
+        return this.#moves.isBusy || this.#wishes.size > 0;
+      default:
+        return false;
+    }
+  }
+
+  #observe(event: ObjectEvent): void {
+    if (event.table === 'task') this.#moves.observeTask(event.object, instantOf(this.#deps.clock));
+    if (event.table !== 'node') return;
+    const node = event.object;
+    if (event.kind === 'remove') {
+      this.#moves.forgetNode(node.id);
+      this.#readyNodes.delete(node.id);
+      return;
+    }
+    this.#moves.observeNode(node);
+    if (!isReady(node)) this.#readyNodes.delete(node.id);
+    else if (!this.#readyNodes.has(node.id)) {
+      this.#readyNodes.add(node.id);
+      this.#spreadAtMs = this.#deps.clock.monotonicMs() + JOIN_SETTLE_MS;
+    }
+  }
+
+  /** Takes all steps that are possible now. Returns when to check again even if nothing changes. */
+  async #act(pace: Pace): Promise<number | undefined> {
+    const { store, clock } = this.#deps;
+    const now = instantOf(clock);
+    this.#wishAfterJoin(now.monotonicMs);
+    if (this.#moves.isBusy || this.#wishes.size > 0) {
+      await store.batch(async (batch) => {
+        await this.#moves.advance(batch, now, pace);
+        for (const [serviceId, wish] of this.#wishes) {
+          const goesOn = batch.update((tx) => this.#spread(tx, serviceId, wish, now));
+          if (!goesOn) this.#wishes.delete(serviceId);
+          if (pace.isDue()) await pace.rest();
+        }
+      });
+    }
+    const times = [this.#spreadAtMs, this.#moves.wakeAtMs(now)].filter((time) => time !== undefined);
+    return times.length === 0 ? undefined : Math.min(...times);
+  }
+
+  #wishAfterJoin(monotonicMs: number): void {
+    if (this.#spreadAtMs === undefined || this.#spreadAtMs > monotonicMs) return;
+    this.#spreadAtMs = undefined;
+    this.#deps.store.view((tx) => {
+      const [cluster] = tx.find('cluster', by.all());
+      for (const service of tx.find('service', by.all())) {
+        if (movesOnJoin(service, cluster) && !this.#wishes.has(service.id)) this.#wishes.set(service.id, { budget: 0 });
+      }
+    });
+  }
+
+  /** Starts as many moves of the service as are allowed. Returns whether more may follow. */
+  #spread(tx: Parameters<Moves['begin']>[0], serviceId: string, wish: RebalanceWish, now: Instant): boolean {
+    const service = tx.get('service', serviceId);
+    if (service === undefined || service.spec?.mode.case !== 'replicated') return false;
+    if (immovableReason(service) !== undefined) return service.updateStatus !== undefined;
+    const underWay = this.#moves.ofService(serviceId);
+    // Some new tasks have no node yet, so it is unknown how the tasks will be spread after their moves.
+    if (underWay.some((replacement) => replacement.nodeId === '')) return true;
+    let begun = 0;
+    const sample = tx.find('task', by.service(serviceId))[0];
+    if (sample === undefined) return false;
+    for (const move of this.plan(tx, service, this.#deps.placement.fitOf(sample))) {
+      if (!this.#moves.begin(tx, move.task, service, { reason: 'rebalance', budget: wish.budget, now })) break;
+      begun += 1;
+    }
+    return begun + underWay.length > 0;
+  }
+}
+
+/** Whether the node accepts new tasks. */
+function isReady(node: Node): boolean {
+  return node.status?.state === NodeStatus_State.READY && node.spec?.availability === NodeSpec_Availability.ACTIVE;
+}

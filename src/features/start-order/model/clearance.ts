@@ -1,0 +1,67 @@
+import { create, createdMs, EndpointSchema, isJob, TaskState, type Service, type Task } from '../../../api/index.js';
+import { isOfPresentVersion, sameProgram } from '../../../specs/task-dirty.js';
+import { automaticChange } from '../../automation/model/index.js';
+import { afterNames } from './after.js';
+import { WAITS_LABEL } from './labels.js';
+import { updateWait } from './wait.js';
+
+/** Part of the reason that every rollback of a stack gives. A leader of 0.9.0 goes by these words. */
+export const STACK_ROLLBACK_REASON = 'back to revision';
+
+/** Whether tasks of the service's present spec may start without a wait: it has none, or has been through it. */
+export function isCleared(service: Service, tasksOf: () => readonly Task[]): boolean {
+  if (afterNames(service.spec).length === 0) return true;
+  if (service.updateStatus !== undefined) return updateWait(service) === undefined;
+  if (bringsNoNewCode(service)) return true;
+  const tasks = tasksOf();
+  if (tasks.some((task) => wasCleared(task) && isOfPresentVersion(service, task))) return true;
+  if (isJob(service)) return false;
+  const specs = new Set(incumbents(tasks).map(({ spec }) => spec));
+  return [...specs].some((spec) => sameProgram(service.spec?.task, spec));
+}
+
+/** The tasks that show what a service runs now: those that should run, else the last one that did. */
+export function incumbents(tasks: readonly Task[]): readonly Task[] {
+  const cleared = tasks.filter(wasCleared);
+  const wanted = cleared.filter(({ desiredState }) => desiredState <= TaskState.COMPLETE);
+  return wanted.length > 0 ? wanted : cleared.sort((a, b) => createdMs(a) - createdMs(b)).slice(-1);
+}
+
+/** Rollbacks never wait, so a spec that still waits must never become the previous one. */
+export function keepingWayBack(old: Service, next: Service, tasksOf: () => readonly Task[]): Service {
+  if (isCleared(old, tasksOf)) return next;
+  return { ...next, previousSpec: old.previousSpec, previousSpecVersion: old.previousSpecVersion };
+}
+
+/** The new task with the code of an old one. */
+export function asCopyOf(old: Task, made: Task, service: Service): Task {
+  const { previousSpec, previousSpecVersion } = service;
+  // The old task may have outlived changes of constraints and registry passwords.
+  const [spec, specVersion] = sameProgram(previousSpec?.task, old.spec)
+    ? [previousSpec?.task, previousSpecVersion]
+    : [old.spec, old.specVersion];
+  return {
+    ...made,
+    // The present constraints have chosen the node of a global service.
+    spec: spec && service.spec?.mode.case === 'global' ? { ...spec, placement: made.spec?.placement } : spec,
+    specVersion,
+    serviceAnnotations: old.serviceAnnotations,
+    logDriver: old.logDriver,
+    endpoint: { ...create(EndpointSchema), spec: old.endpoint?.spec },
+  };
+}
+
+function wasCleared({ annotations, desiredState }: Task): boolean {
+  // A stock leader starts a waiting task, and leaves its label.
+  if (desiredState === TaskState.RUNNING || desiredState === TaskState.COMPLETE) return true;
+  return desiredState < TaskState.REMOVE && annotations?.labels[WAITS_LABEL] === undefined;
+}
+
+/** A rollback of the stack, or new data for the previous spec with no change by a user in between. */
+function bringsNoNewCode(service: Service): boolean {
+  const change = automaticChange(service);
+  if (change === undefined) return false;
+  if (change.kind === 'rollback') return change.isExempt;
+  const before = automaticChange({ ...service, spec: service.previousSpec, specVersion: service.previousSpecVersion });
+  return change.knownFrom === before?.knownFrom;
+}

@@ -1,0 +1,129 @@
+import type { ManagerConnection } from '../../../agent/session.js';
+import { Tunnels, type TunnelOffer, type TunnelStart } from '../../../api/index.js';
+import {
+  canceled,
+  Code,
+  errorText,
+  Handoff,
+  LinkedController,
+  orAborted,
+  SwarmError,
+  toSwarmError,
+  type Clock,
+  type Logger,
+} from '../../../base/index.js';
+import { createClient, TunnelOutbox, type RpcChannel, type SentPart, type TunnelPart } from '../../../rpc/index.js';
+
+/** Callers take these for a leader without tunnels, and for a lost one. */
+const LEADER_CODES: readonly Code[] = [Code.UNIMPLEMENTED, Code.UNAVAILABLE];
+
+/** How long open tunnels may hold a new session back. A forgotten shell must not hide a full disk for long. */
+const PATIENCE_MS = 5 * 60_000;
+
+/** The same for tunnels to a volume. Its tasks are stopped while it moves, and a second copy would double that time. */
+const VOLUME_PATIENCE_MS = 6 * 3_600_000;
+
+/** A move or a copy opens several tunnels in a row, so the last one counts for this long after its end. */
+const GAP_MS = 10_000;
+
+/**
+ * Serves one kind of tunnel. It yields `ready` first: only then does input come. What it throws, the caller gets. The
+ * signal aborts when the tunnel ends.
+ */
+export type TunnelHandler<Start> = (
+  start: Start,
+  input: AsyncIterable<TunnelPart>,
+  signal: AbortSignal,
+) => AsyncIterable<SentPart>;
+
+type Kind = Exclude<TunnelStart['kind'], { readonly case: undefined }>;
+
+export type TunnelHandlers = { readonly [One in Kind as One['case']]?: TunnelHandler<One['value']> };
+
+export interface AgentTunnelsDeps {
+  readonly connection: Pick<ManagerConnection, 'channel' | 'dialAgain'>;
+  readonly handlers: TunnelHandlers;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** The tunnels of one session. */
+export class AgentTunnels {
+  readonly #deps: AgentTunnelsDeps;
+  readonly #open = new Map<string, LinkedController>();
+  /** The ids of the open tunnels that lead to a volume. */
+  readonly #toVolumes = new Set<string>();
+  #lastEndMs = -Infinity;
+  #own: RpcChannel | undefined;
+
+  constructor(deps: AgentTunnelsDeps) {
+    this.#deps = deps;
+  }
+
+  /** How long a change that needs a new session should wait for the tunnels, in all. */
+  get patienceMs(): number {
+    if (this.#toVolumes.size > 0) return VOLUME_PATIENCE_MS;
+    return this.#open.size > 0 || this.#deps.clock.monotonicMs() - this.#lastEndMs < GAP_MS ? PATIENCE_MS : 0;
+  }
+
+  /** Joins a tunnel and serves it to its end. Never throws. */
+  async take({ tunnelId, isWithdrawn }: TunnelOffer, signal: AbortSignal): Promise<void> {
+    if (isWithdrawn) return this.#open.get(tunnelId)?.abort(canceled('the tunnel'));
+    using life = new LinkedController(signal);
+    this.#open.set(tunnelId, life);
+    const [input, output] = [new Handoff<TunnelPart>(), new TunnelOutbox()];
+    let serving: Promise<void> | undefined;
+    try {
+      const { channel, dialAgain } = this.#deps.connection;
+      this.#own ??= dialAgain?.();
+      void output.put({ case: 'join', value: tunnelId });
+      for await (const { part } of createClient(Tunnels, this.#own ?? channel).join(output, { signal: life.signal })) {
+        if (part.case === 'start') {
+          if (part.value.kind.case === 'volume') this.#toVolumes.add(tunnelId);
+          serving ??= this.#serve(part.value, input, output, life.signal);
+        } else await orAborted(input.put(part), life.signal);
+      }
+    } catch (error) {
+      this.#deps.log.debug({ error: errorText(error) }, 'a tunnel ended');
+    }
+    life.abort(canceled('the tunnel'));
+    this.#open.delete(tunnelId);
+    this.#toVolumes.delete(tunnelId);
+    this.#lastEndMs = this.#deps.clock.monotonicMs();
+    input.close();
+    output.close();
+    await serving;
+  }
+
+  /** Ends all tunnels. */
+  close(): void {
+    for (const life of this.#open.values()) life.abort(canceled('the session'));
+    this.#own?.close();
+  }
+
+  async #serve(
+    { kind }: TunnelStart,
+    input: Handoff<TunnelPart>,
+    output: TunnelOutbox,
+    signal: AbortSignal,
+  ): Promise<void> {
+    // Engines send archives in small pieces, and nobody waits for a single one.
+    if (kind.case !== 'task' || kind.value.action.case === 'readArchive') output.gather();
+    let outcome = {};
+    try {
+      const handler = kind.case && (this.#deps.handlers[kind.case] as TunnelHandler<unknown> | undefined);
+      if (handler === undefined) {
+        throw new SwarmError(
+          Code.FAILED_PRECONDITION,
+          'the node cannot do this: its swarmd is older, or has no engine',
+        );
+      }
+      for await (const part of handler(kind.value, input, signal)) if (!(await output.put(part))) return;
+    } catch (error) {
+      const { code, message } = toSwarmError(error);
+      outcome = { code: LEADER_CODES.includes(code) ? Code.FAILED_PRECONDITION : code, error: message };
+    }
+    input.close();
+    await output.put({ case: 'outcome', value: outcome });
+  }
+}

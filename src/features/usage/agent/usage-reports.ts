@@ -1,0 +1,119 @@
+import { callWithin, RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
+import type { Executor, TaskSample, UsageSample } from '../../../agent/exec/index.js';
+import {
+  create,
+  MachineUsageSchema,
+  msFromDuration,
+  ReportUsageRequestSchema,
+  TaskUsageSchema,
+  Usage,
+  type ReportUsageRequest,
+  type UsageDemand,
+} from '../../../api/index.js';
+import { errorText, WakeUp, type Clock, type Logger, type Random } from '../../../base/index.js';
+import { createClient, type RpcChannel } from '../../../rpc/index.js';
+
+/** Time between the first two measurements, in milliseconds. CPU usage is the difference between two measurements. */
+const FIRST_MS = 1_000;
+
+/** The least pause after a slow measurement, unless the period is shorter. */
+const REST_MS = 5_000;
+
+const NANO_CPUS_PER_CPU = 1e9;
+
+export interface UsageReportDeps {
+  readonly executor: Pick<Executor, 'usage'>;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+}
+
+interface Measurement {
+  readonly sample: UsageSample;
+  readonly atMs: number;
+}
+
+/** Measures this node and its tasks as often as the leader asks. */
+export class UsageReports {
+  readonly #deps: UsageReportDeps;
+  readonly #changed = new WakeUp();
+  /** Undefined while the leader wants no reports. Times are on the clock's `monotonicMs` scale. */
+  #schedule: { readonly periodMs: number; dueMs: number; hasBegun: boolean } | undefined;
+  #last: Measurement | undefined;
+
+  constructor(deps: UsageReportDeps) {
+    this.#deps = deps;
+  }
+
+  demand({ period, spread }: UsageDemand): void {
+    const { clock, random } = this.#deps;
+    const periodMs = msFromDuration(period) ?? 0;
+    const dueMs = clock.monotonicMs() + random.float() * (msFromDuration(spread) ?? 0);
+    this.#schedule = periodMs > 0 ? { periodMs, dueMs, hasBegun: false } : undefined;
+    this.#changed.notify();
+  }
+
+  async run(channel: RpcChannel, signal: AbortSignal): Promise<never> {
+    const { clock, log } = this.#deps;
+    for (;;) {
+      const schedule = this.#schedule;
+      if (schedule === undefined) this.#last = undefined;
+      if (schedule === undefined || clock.monotonicMs() < schedule.dueMs) {
+        await this.#changed.waitUntil(clock, schedule?.dueMs, signal);
+        continue;
+      }
+      const { periodMs, hasBegun } = schedule;
+      const startMs = clock.monotonicMs();
+      try {
+        await this.#report(channel, !hasBegun, signal);
+      } catch (error) {
+        signal.throwIfAborted();
+        log.debug({ error: errorText(error) }, 'cannot report what this node uses; trying again');
+      }
+      const waitMs = hasBegun ? Math.max(REST_MS, startMs + periodMs - clock.monotonicMs()) : FIRST_MS;
+      schedule.dueMs = clock.monotonicMs() + Math.min(waitMs, periodMs);
+      schedule.hasBegun = true;
+    }
+  }
+
+  async #report(channel: RpcChannel, isPast: boolean, signal: AbortSignal): Promise<void> {
+    const { executor, clock } = this.#deps;
+    const sample = await executor.usage?.(signal);
+    const [last, next] = [this.#last, sample && { sample, atMs: clock.monotonicMs() }];
+    this.#last = next;
+    if (last === undefined || next === undefined) return;
+    const report = { ...usageBetween(last, next), isPast };
+    const client = createClient(Usage, channel);
+    await callWithin(clock, RPC_TIMEOUT_MS, signal, (options) => client.reportUsage(report, options));
+  }
+}
+
+/** The usage between two measurements. A task that started in between has used all its processor time in it. */
+function usageBetween(last: Measurement, next: Measurement): ReportUsageRequest {
+  const elapsedMs = Math.max(1, next.atMs - last.atMs);
+  const nanoCpus = (before: TaskSample | undefined, now: TaskSample): bigint =>
+    BigInt(Math.round((Math.max(0, now.cpuMs - (before?.cpuMs ?? 0)) / elapsedMs) * NANO_CPUS_PER_CPU));
+  const [before, machine] = [last.sample.machine, next.sample.machine];
+  const tasks = [...next.sample.tasks].map(([taskId, now]) =>
+    create(TaskUsageSchema, {
+      taskId,
+      nanoCpus: nanoCpus(last.sample.tasks.get(taskId), now),
+      memoryBytes: BigInt(now.memoryBytes),
+    }),
+  );
+  if (before === undefined || machine === undefined) return create(ReportUsageRequestSchema, { tasks });
+  const nanoCpusTotal = BigInt(machine.processors * NANO_CPUS_PER_CPU);
+  const busy = nanoCpus(before, machine);
+  return create(ReportUsageRequestSchema, {
+    tasks,
+    machine: create(MachineUsageSchema, {
+      // The kernel counts in clock ticks, so the result for a busy machine may exceed its capacity.
+      nanoCpus: busy < nanoCpusTotal ? busy : nanoCpusTotal,
+      nanoCpusTotal,
+      memoryBytes: BigInt(machine.memoryBytes),
+      memoryBytesTotal: BigInt(machine.memoryBytesTotal),
+      diskBytes: BigInt(machine.diskBytes),
+      diskBytesTotal: BigInt(machine.diskBytesTotal),
+    }),
+  });
+}

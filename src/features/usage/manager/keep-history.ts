@@ -1,0 +1,55 @@
+import { durationFromMs, Usage } from '../../../api/index.js';
+import { Code, errorText, isSwarmError, sleep, type Clock, type Logger } from '../../../base/index.js';
+import { createClient, type RpcChannel } from '../../../rpc/index.js';
+import { MINUTE_MS } from './hour.js';
+import type { UsageHistory } from './usage-history.js';
+
+/** Time until the first step, by which agents have reported, and after a step that brought no minute. */
+const RETRY_MS = 10_000;
+
+/** A follower asks this long after the leader's minute has ended. */
+const COPY_DELAY_MS = 1_000;
+const COPY_TIMEOUT_MS = 5_000;
+
+/** Calls in a row: one for each minute of an hour. */
+const COPIES_MAX = 60;
+
+export interface KeepingDeps {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly leader: {
+    find(
+      signal: AbortSignal,
+    ): Promise<{ readonly kind: 'self' } | { readonly kind: 'other'; readonly channel: RpcChannel }>;
+  };
+}
+
+/** Ends each minute on the leader, and copies it on followers. So the next leader knows the hour before it. */
+export async function keepHistory(history: UsageHistory, deps: KeepingDeps, signal: AbortSignal): Promise<never> {
+  let waitMs = RETRY_MS;
+  for (;;) {
+    await sleep(deps.clock, waitMs, signal);
+    try {
+      const leader = await deps.leader.find(signal);
+      if (leader.kind === 'self') history.closeMinute();
+      else await copy(history, leader.channel, signal);
+      const restMs = MINUTE_MS - (history.ageMs ?? MINUTE_MS);
+      waitMs = restMs > 0 ? restMs + (leader.kind === 'self' ? 0 : COPY_DELAY_MS) : RETRY_MS;
+    } catch (error) {
+      signal.throwIfAborted();
+      deps.log.debug({ error: errorText(error) }, 'cannot copy the history of usage from the leader; trying again');
+      waitMs = isSwarmError(error, Code.UNIMPLEMENTED) ? MINUTE_MS : RETRY_MS;
+    }
+  }
+}
+
+async function copy(history: UsageHistory, channel: RpcChannel, signal: AbortSignal): Promise<void> {
+  const client = createClient(Usage, channel);
+  for (let calls = 0; calls < COPIES_MAX; calls++) {
+    const { ageMs } = history;
+    const known = ageMs === undefined ? {} : { knownAge: durationFromMs(ageMs) };
+    const part = await client.copyUsageHistory(known, { signal, timeoutMs: COPY_TIMEOUT_MS });
+    history.takeCopy(part);
+    if (!part.hasMore) return;
+  }
+}

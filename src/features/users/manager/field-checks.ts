@@ -1,0 +1,182 @@
+import {
+  isPredefinedNetwork,
+  Mount_Type,
+  OVERLAY_DRIVER,
+  PortConfig_PublishMode,
+  type Annotations,
+  type ContainerSpec,
+  type Driver,
+  type Mount,
+  type NetworkAttachmentConfig,
+  type PortConfig,
+  type TaskSpec,
+} from '../../../api/index.js';
+import { VERSION_OF_LABEL } from '../../automation/model/index.js';
+import { parsePrivatePorts, PUBLISH_LABEL } from '../../ports/model/index.js';
+import { granted } from '../model/index.js';
+import { hasPorts } from './grant.js';
+import { labelProblem } from './label-rules.js';
+import { isOwn, isOwnName, otherStacks, type Asker } from './ownership.js';
+import { FOR_ADMINS, notGranted } from './refusal.js';
+
+export interface Scope extends Asker {
+  /** Of the object whose spec is judged; for a cron run, of its job. */
+  readonly name: string;
+  readonly stack: string;
+  /** Of the object as it is stored. */
+  readonly stored: Annotations | undefined;
+}
+
+export type Problem = string | undefined;
+
+/** Where a port without a number ends up. Sources: SwarmKit's allocator; Linux's default. */
+const ANY_MESH_PORT = '30000-32767';
+const ANY_HOST_PORT = '32768-60999';
+
+/** Templates that yield only the characters of a name. Others can compute any text. */
+const PLAIN_TEMPLATE = /\{\{\s*\.(?:Task\.(?:Slot|ID)|Service\.ID|Node\.(?:ID|Hostname))\s*\}\}/g;
+const NAME_TEMPLATE = /\{\{\s*\.(?:Service|Task)\.Name\s*\}\}/g;
+
+interface Drivers {
+  readonly names: readonly string[];
+  readonly options: readonly string[];
+}
+
+/** With other drivers the engine, as root, opens the sockets and files that the options name. */
+export const LOG_DRIVERS: Drivers = {
+  names: ['', 'json-file', 'local', 'journald', 'none'],
+  options: [
+    'max-size',
+    'max-file',
+    'compress',
+    'mode',
+    'max-buffer-size',
+    'tag',
+    'labels',
+    'labels-regex',
+    'env',
+    'env-regex',
+  ],
+};
+/** The options of `local` can mount any path of the host. */
+export const VOLUME_DRIVERS: Drivers = { names: ['', 'local'], options: [] };
+export const NETWORK_DRIVERS: Drivers = {
+  names: [OVERLAY_DRIVER],
+  options: ['encrypted', 'com.docker.network.driver.mtu'],
+};
+export const ADDRESS_DRIVERS: Drivers = { names: ['', 'default'], options: [] };
+
+export function driverProblem(driver: Driver | undefined, { names, options }: Drivers): Problem {
+  if (!names.includes(driver?.name ?? ''))
+    return `a driver other than ${names.filter(Boolean).join(', ')} is ${FOR_ADMINS}`;
+  const option = Object.keys(driver?.options ?? {}).find((key) => !options.includes(key));
+  return option === undefined ? undefined : `the option ${option} is ${FOR_ADMINS}`;
+}
+
+export function mountTypeProblem({ type }: Mount): Problem {
+  const isAllowed = [Mount_Type.VOLUME, Mount_Type.TMPFS, Mount_Type.CLUSTER].includes(type);
+  return isAllowed ? undefined : 'a bind mount is only for the role admin; use a volume or a config';
+}
+
+export function mountSourceProblem({ type, source }: Mount, scope: Scope): Problem {
+  if (source === '' || granted(scope.user, 'volumes').includes(source)) return undefined;
+  if (type === Mount_Type.CLUSTER) return notGranted(scope.user, 'volumes', source);
+  if (type !== Mount_Type.VOLUME) return undefined;
+  const parts = partsAroundTemplates(source, scope);
+  const isPlain = parts.every((part) => /^[\w.-]*$/.test(part));
+  if (isPlain && isOwnName(scope, parts[0] ?? '', parts.length > 1)) return undefined;
+  if (!source.includes('{{')) return notGranted(scope.user, 'volumes', source);
+  return `the template could name a volume of another stack; write it like ${scope.stack}_data-{{.Task.Slot}}`;
+}
+
+export function portProblem(
+  { publishedPort, publishMode }: Pick<PortConfig, 'publishedPort' | 'publishMode'>,
+  { user }: Scope,
+): Problem {
+  const any = publishMode === PortConfig_PublishMode.HOST ? ANY_HOST_PORT : ANY_MESH_PORT;
+  const range = publishedPort === 0 ? any : `${publishedPort}`;
+  if (hasPorts(user, range)) return undefined;
+  return `${publishedPort === 0 ? 'without a number it may become any, and ' : ''}${notGranted(user, 'ports', range)}`;
+}
+
+export function containerLabelProblem({ labels }: ContainerSpec, scope: Scope): Problem {
+  const value = labels[PUBLISH_LABEL];
+  const parsed = value === undefined ? { ports: [] } : parsePrivatePorts(value);
+  const problem =
+    'problem' in parsed
+      ? parsed.problem
+      : parsed.ports
+          .map((port) => portProblem({ ...port, publishMode: PortConfig_PublishMode.HOST }, scope))
+          .find(Boolean);
+  return problem === undefined ? labelProblem(labels) : `${PUBLISH_LABEL}: ${problem}`;
+}
+
+export function networkProblem({ target }: NetworkAttachmentConfig, { user, facts }: Scope): Problem {
+  const network = facts.get('network', target);
+  if (network?.spec?.annotations === undefined) return `network ${target} does not exist`;
+  const { annotations } = network.spec;
+  if (isPredefinedNetwork(network)) return `the network ${annotations.name} is ${FOR_ADMINS}`;
+  const isAllowed = isOwn(user, annotations) || granted(user, 'networks').includes(annotations.name);
+  return isAllowed ? undefined : notGranted(user, 'networks', annotations.name);
+}
+
+/** An alias takes the connections for that name. `docker stack deploy` always adds the service's short name. */
+export function aliasProblem({ target, aliases }: NetworkAttachmentConfig, scope: Scope): Problem {
+  if (!isShared(target, scope)) return undefined;
+  const short = scope.name.slice(scope.stack.length + 1);
+  if (aliases.includes(short) && isNameOfOthers(short, scope)) {
+    return `on a shared network, ${short} is the name of somebody else's service; rename this one`;
+  }
+  const alias = aliases.find((each) => each !== short && (!isOwnName(scope, each) || isNameOfOthers(each, scope)));
+  if (alias === undefined) return undefined;
+  return `on a shared network, the alias ${alias} must begin with ${scope.stack}_ and be no other service's name`;
+}
+
+/** Engines also resolve the hostnames of containers. */
+export function hostnameProblem({ runtime, networks }: TaskSpec, scope: Scope): Problem {
+  const hostname = runtime.case === 'container' ? runtime.value.hostname : '';
+  if (hostname === '' || !networks.some(({ target }) => isShared(target, scope))) return undefined;
+  const parts = partsAroundTemplates(hostname, scope);
+  if (parts.some((part) => part.includes('{{'))) {
+    return `on a shared network, the template could yield the name of somebody else's service; write the hostname like {{.Service.Name}}-{{.Task.Slot}}`;
+  }
+  return isNameOfOthers(parts[0] ?? '', scope) || couldBeNameOfOthers(parts, scope)
+    ? `on a shared network, the hostname ${hostname} is the name of somebody else's service; choose another`
+    : undefined;
+}
+
+/** The text between the templates whose results the user cannot choose. */
+function partsAroundTemplates(text: string, { name }: Scope): readonly string[] {
+  return text.replace(NAME_TEMPLATE, () => name).split(PLAIN_TEMPLATE);
+}
+
+/** Of those templates, only the slot yields what people write into names: a number. */
+function couldBeNameOfOthers(parts: readonly string[], { user, facts }: Scope): boolean {
+  if (parts.length === 1) return false;
+  const withoutDigits = (text = ''): string => text.toLowerCase().replaceAll(/\d+/g, '0');
+  const shape = withoutDigits(parts.join('0'));
+  return facts
+    .all('service')
+    .some(({ spec }) => withoutDigits(spec?.annotations?.name) === shape && !isOwn(user, spec?.annotations));
+}
+
+function isShared(networkId: string, { user, facts }: Scope): boolean {
+  return !isOwn(user, facts.get('network', networkId)?.spec?.annotations);
+}
+
+function isNameOfOthers(name: string, scope: Scope): boolean {
+  const service = scope.facts.named('service', name);
+  if (service !== undefined) return !isOwn(scope.user, service.spec?.annotations);
+  return otherStacks(scope).some((stack) => name.toLowerCase().startsWith(`${stack.toLowerCase()}_`));
+}
+
+/** Both count: if the id is of old data, or unknown, the leader goes by the name. */
+export function payloadProblem(table: 'secret' | 'config', id: string, name: string, { user, facts }: Scope): Problem {
+  const meant = [facts.get(table, id), facts.named(table, name)].flatMap((each) => each?.spec?.annotations ?? []);
+  if (meant.length === 0) return `${table} ${name} does not exist`;
+  const foreign = meant
+    .filter((annotations) => !isOwn(user, annotations))
+    .map((annotations) => annotations.labels[VERSION_OF_LABEL] ?? annotations.name)
+    .find((each) => !granted(user, `${table}s`).includes(each));
+  return foreign === undefined ? undefined : notGranted(user, `${table}s`, foreign);
+}

@@ -1,0 +1,99 @@
+import { create, UserGrantSchema, type UpdateUserRequest, type User } from '../../../api/index.js';
+import { Code, SwarmError } from '../../../base/index.js';
+import { SOCKET_USER } from '../../audit/manager/index.js';
+import {
+  GRANT_FLAGS,
+  GRANT_LISTS,
+  granted,
+  hasRole,
+  USER_ROLES,
+  type GrantList,
+  type UserRole,
+} from '../model/index.js';
+
+const USER_NAME = /^[a-z0-9][\w.@-]{0,63}$/i;
+export const OBJECT_NAME = /^[a-z0-9][\w.-]{0,254}$/i;
+const PORT_MAX = 65_535;
+
+/** Each request of the user searches these lists. */
+const LIST_LENGTH_MAX = 256;
+
+export function checkUserName(name: string): void {
+  if (name.toLowerCase() === SOCKET_USER) throw invalid(`name ${name}: the audit log uses it; choose another`);
+  if (USER_NAME.test(name)) return;
+  throw invalid(`name ${JSON.stringify(name)}: must be up to 64 letters, digits and . _ @ -, such as ci`);
+}
+
+/** @throws SwarmError InvalidArgument that names the flag. */
+export function changedUser(old: User, change: Pick<UpdateUserRequest, 'role' | 'add' | 'remove'>): User {
+  const role = change.role || old.role;
+  if (!USER_ROLES.includes(role as UserRole)) throw invalid(`--role: must be one of ${USER_ROLES.join(', ')}`);
+  const grant = create(UserGrantSchema);
+  for (const list of GRANT_LISTS) {
+    const [flag, present] = [`--${GRANT_FLAGS[list]}`, granted(old, list)];
+    const [added = [], removed = []] = [change.add, change.remove].map((each) =>
+      each?.[list].map((text) => itemOf(list, text)),
+    );
+    const absent = removed.find((item) => !present.includes(item));
+    if (absent !== undefined) throw invalid(`${flag}-rm ${absent}: ${old.name} has ${present.join(', ') || 'none'}`);
+    if (role === 'deploy') grant[list] = [...new Set([...present.filter((item) => !removed.includes(item)), ...added])];
+    else if (added.length > 0)
+      throw invalid(`${flag}: only for --role deploy; the role ${role} covers the whole swarm`);
+    if (grant[list].length > LIST_LENGTH_MAX) throw invalid(`${flag}: at most ${LIST_LENGTH_MAX} are allowed`);
+  }
+  if (role === 'deploy' && grant.stacks.length === 0) {
+    throw invalid(
+      `the role deploy needs a stack: add --stack${old.role === '' ? '' : '-add'} NAME, or use --role view`,
+    );
+  }
+  return { ...old, role, grant };
+}
+
+function itemOf(list: GrantList, given: string): string {
+  const text = given.trim();
+  const where = `--${GRANT_FLAGS[list]} ${JSON.stringify(given)}`;
+  if (list === 'ports') {
+    const [first, last] = rangeOf(text);
+    if (first >= 1 && first <= last && last <= PORT_MAX) return first === last ? `${first}` : `${first}-${last}`;
+    throw invalid(`${where}: must be a port or a range from 1 to ${PORT_MAX}, such as 8000-8099, without a protocol`);
+  }
+  if (!OBJECT_NAME.test(text)) throw invalid(`${where}: must be a whole name, of letters, digits and . _ -`);
+  if (list === 'networks' && ['host', 'bridge'].includes(text)) {
+    throw invalid(`${where}: the networks of the machines are for the role admin; name an overlay network`);
+  }
+  return text;
+}
+
+function rangeOf(text: string): readonly [number, number] {
+  const [, first, last = first] = /^(\d+)(?:\s*-\s*(\d+))?$/.exec(text) ?? [];
+  return [Number(first), Number(last)];
+}
+
+export function hasPorts(user: User, range: string): boolean {
+  const [first, last] = rangeOf(range);
+  return granted(user, 'ports')
+    .map(rangeOf)
+    .some(([from, to]) => from <= first && last <= to);
+}
+
+/** Volumes have only their name to tell their stack, and `shop_eu_data` could be of `shop` or of `shop_eu`. */
+export function checkApart(stacks: readonly string[], others: readonly string[]): void {
+  for (const stack of stacks) {
+    const other = others.find((each) => each.startsWith(`${stack}_`) || stack.startsWith(`${each}_`));
+    if (other === undefined) continue;
+    throw invalid(
+      `--stack ${stack}: its volumes cannot be told from those of stack ${other}; use - instead of _ in the longer name`,
+    );
+  }
+}
+
+/** Whether the same certificate may still do all that it could. */
+export function keepsRights(before: User, now: User): boolean {
+  if (now.fingerprint !== before.fingerprint || !hasRole(now, before.role as UserRole)) return false;
+  const isKept = (list: GrantList): boolean => granted(before, list).every((item) => granted(now, list).includes(item));
+  return now.role === 'admin' || GRANT_LISTS.every(isKept);
+}
+
+function invalid(text: string): SwarmError {
+  return new SwarmError(Code.INVALID_ARGUMENT, text);
+}

@@ -1,0 +1,34 @@
+import { expect, test } from 'vitest';
+
+import { create, ServiceSchema, UserSchema } from '../../../api/index.js';
+import { NEVER } from '../../../base/index.js';
+import { SimClock } from '../../../sim/index.js';
+import { MemoryStore } from '../../../store/index.js';
+import { Guard } from './guard.js';
+import { judgeNew } from './judge.js';
+
+test('a follower asks the leader only for the objects on which a refusal depends', async () => {
+  const inStack = (stack: string) =>
+    create(ServiceSchema, {
+      id: stack,
+      spec: { annotations: { name: `${stack}_web`, labels: { 'com.docker.stack.namespace': stack } } },
+    });
+  let asked = 0;
+  // Any other call would fail.
+  const control = {
+    listServices: async () => {
+      asked++;
+      return { services: [inStack('shop'), inStack('blog')] };
+    },
+  };
+  const user = create(UserSchema, { name: 'ci', role: 'deploy', grant: { stacks: ['shop'] } });
+  const store = new MemoryStore({}, { clock: new SimClock() });
+  const guard = new Guard({ user, signal: NEVER }, { control: control as never, store });
+  const call = { signal: NEVER };
+  const foreign = guard.allow((asker) => judgeNew(asker, 'service', inStack('blog').spec), call);
+  await expect(foreign).rejects.toThrow('stack blog is not granted');
+  expect(asked).toBe(0);
+  await guard.allowService('shop', call);
+  await expect(guard.allowService('blog', call)).rejects.toThrow('stack blog is not granted');
+  expect(asked).toBe(2);
+});

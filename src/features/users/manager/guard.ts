@@ -1,0 +1,114 @@
+import type { Annotations, Control, User } from '../../../api/index.js';
+import type { CallOptions, RpcClient } from '../../../rpc/index.js';
+import type { Objects, Store } from '../../../store/index.js';
+import { REVISION_KIND } from '../../automation/manager/index.js';
+import { granted, hasRole } from '../model/index.js';
+import { judgeStored, judgeTask } from './judge.js';
+import { factsIn, isOwn, ownerOf, type Asker, type Facts, type JudgedTable, type NamedTable } from './ownership.js';
+import type { Pass } from './passes.js';
+import { needsRole, notGranted, refusal } from './refusal.js';
+
+interface Swarm {
+  readonly control: RpcClient<typeof Control>;
+  readonly store: Pick<Store, 'view'>;
+}
+
+/** Decides for one user with the role view or deploy. */
+export class Guard {
+  constructor(
+    readonly pass: Pass,
+    readonly swarm: Swarm,
+  ) {}
+
+  get user(): User {
+    return this.pass.user;
+  }
+
+  /**
+   * A follower may not yet have what the client has just created. So a refusal counts only with the leader's objects,
+   * of those tables that it depends on.
+   */
+  async allow(judge: (asker: Asker) => void, call: CallOptions): Promise<void> {
+    const { user, signal } = this.pass;
+    const { control, store } = this.swarm;
+    if (!hasRole(user, 'deploy')) throw needsRole(user, 'changing or entering anything', 'deploy');
+    const lists: Lists = {};
+    for (;;) {
+      const read = new Set<JudgedTable>();
+      try {
+        store.view((tx) => judge({ user, facts: withLists(factsIn(tx), lists, read) }));
+        break;
+      } catch (error) {
+        const doubtful = [...read].filter((table) => table in LEADERS_LISTS && !(table in lists));
+        if (doubtful.length === 0) throw error;
+        const fetched = doubtful.map(async (table) => [table, await LEADERS_LISTS[table]?.(control, call)]);
+        Object.assign(lists, Object.fromEntries(await Promise.all(fetched)));
+      }
+    }
+    signal.throwIfAborted();
+  }
+
+  allowStack(name: string): void {
+    if (!granted(this.user, 'stacks').includes(name)) throw refusal(this.user, notGranted(this.user, 'stacks', name));
+  }
+
+  allowService(id: string, call: CallOptions): Promise<void> {
+    return this.allow((asker) => judgeStored(asker, 'service', id), call);
+  }
+
+  allowTask(id: string, call: CallOptions): Promise<void> {
+    return this.allow((asker) => judgeTask(asker, id), call);
+  }
+
+  owns(annotations: Annotations | undefined): boolean {
+    const { user } = this;
+    return (
+      user.role === 'deploy' &&
+      isOwn(
+        user,
+        this.swarm.store.view((tx) => ownerOf(factsIn(tx), annotations)),
+      )
+    );
+  }
+
+  ownsStack(name = ''): boolean {
+    return this.user.role === 'deploy' && granted(this.user, 'stacks').includes(name);
+  }
+
+  ownsService(id: string): boolean {
+    return this.owns(this.swarm.store.view((tx) => tx.get('service', id))?.spec?.annotations);
+  }
+}
+
+type Lists = { readonly [T in JudgedTable]?: readonly Objects[T][] };
+
+const LEADERS_LISTS: {
+  readonly [T in JudgedTable]?: (control: Swarm['control'], call: CallOptions) => Promise<readonly Objects[T][]>;
+} = {
+  service: async (control, call) => (await control.listServices({}, call)).services,
+  network: async (control, call) => (await control.listNetworks({}, call)).networks,
+  secret: async (control, call) => (await control.listSecrets({}, call)).secrets,
+  config: async (control, call) => (await control.listConfigs({}, call)).configs,
+  resource: async (control, call) =>
+    (await control.listResources({ filters: { kind: REVISION_KIND } }, call)).resources,
+};
+
+/** The leader's objects where there is a list, and else the local ones. Notes in `read` which tables were asked. */
+function withLists(local: Facts, lists: Lists, read: Set<JudgedTable>): Facts {
+  const listOf = <T extends JudgedTable>(table: T): readonly Objects[T][] | undefined => {
+    read.add(table);
+    return lists[table];
+  };
+  return {
+    all: (table) => listOf(table) ?? local.all(table),
+    get: ((table: JudgedTable, id: string) => {
+      const list = listOf(table);
+      return list === undefined ? local.get(table, id) : list.find((object) => object.id === id);
+    }) as Facts['get'],
+    named: <T extends NamedTable>(table: T, name: string) => {
+      const list = listOf(table);
+      if (list === undefined) return local.named(table, name);
+      return list.find(({ spec }) => spec?.annotations?.name.toLowerCase() === name.toLowerCase());
+    },
+  };
+}

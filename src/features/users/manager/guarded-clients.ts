@@ -1,0 +1,189 @@
+import type { DescMethod, DescService, MessageInitShape, MessageShape } from '@bufbuild/protobuf';
+
+import {
+  Control,
+  create,
+  masked,
+  ServiceSpecSchema,
+  textMask,
+  Tunnels,
+  UpdateServiceRequest_Rollback,
+  UpdateServiceRequestSchema,
+  type Annotations,
+  type Explain,
+  type Logs,
+  type Service,
+  type Task,
+} from '../../../api/index.js';
+import { relay } from '../../../base/index.js';
+import type { CallOptions, RpcClient } from '../../../rpc/index.js';
+import type { Guard } from './guard.js';
+import { hiddenCluster, hiddenNode, hiddenOnce, hiddenService, hiddenTask } from './hidden-from-users.js';
+import { withStoredLogin } from './hidden-logins.js';
+import { judgeNew, judgePayloadUpdate, judgeServiceUpdate, judgeStored } from './judge.js';
+import type { Asker } from './ownership.js';
+import { needsRole } from './refusal.js';
+import { shownResource } from './shown-resources.js';
+
+type ControlClient = RpcClient<typeof Control>;
+type Methods = (typeof Control)['method'];
+type Call = (request: MessageInitShape<DescMethod['input']>, options: CallOptions) => Promise<unknown>;
+
+const CHANGES: { readonly [M in keyof Methods]?: (asker: Asker, request: MessageShape<Methods[M]['input']>) => void } =
+  {
+    createService: (asker, { spec }) => judgeNew(asker, 'service', spec),
+    updateService: judgeServiceUpdate,
+    removeService: (asker, { serviceId }) => judgeStored(asker, 'service', serviceId),
+    createNetwork: (asker, { spec }) => judgeNew(asker, 'network', spec),
+    removeNetwork: (asker, { networkId }) => judgeStored(asker, 'network', networkId),
+    createSecret: (asker, { spec }) => judgeNew(asker, 'secret', spec),
+    updateSecret: (asker, { secretId, spec }) => judgePayloadUpdate(asker, 'secret', secretId, spec),
+    removeSecret: (asker, { secretId }) => judgeStored(asker, 'secret', secretId),
+    createConfig: (asker, { spec }) => judgeNew(asker, 'config', spec),
+    updateConfig: (asker, { configId, spec }) => judgePayloadUpdate(asker, 'config', configId, spec),
+    removeConfig: (asker, { configId }) => judgeStored(asker, 'config', configId),
+  };
+
+/**
+ * The Control service for a user. Changes are judged here, after names are resolved and specs converted, so the
+ * spelling of a request does not matter. Calls that are not listed are refused.
+ */
+export function guardedControl(guard: Guard): ControlClient {
+  const changes = Object.entries(CHANGES).map(([name, judge]): [string, Call] => [
+    name,
+    async (given, options) => {
+      const request = create<DescMethod['input']>(Control.method[name as keyof Methods].input, given);
+      await guard.allow((asker) => judge(asker, request as never), options);
+      return (guard.swarm.control[name as keyof Methods] as Call)(request, options);
+    },
+  ]);
+  return { ...refusingClient(Control, guard), ...reads(guard), ...Object.fromEntries(changes) };
+}
+
+function reads(guard: Guard): Partial<ControlClient> {
+  const { control, store } = guard.swarm;
+  const shown = <T extends { readonly spec?: { readonly annotations?: Annotations | undefined } | undefined }>(
+    object: T,
+  ): T => (guard.owns(object.spec?.annotations) ? object : masked(object));
+  const service = (each: Service): Service =>
+    guard.owns(each.spec?.annotations) ? each : hiddenOnce(store, 'service', each, hiddenService);
+  const task = (each: Task): Task =>
+    guard.ownsService(each.serviceId) ? each : hiddenOnce(store, 'task', each, hiddenTask);
+  return {
+    getNode: changing(control.getNode, ({ node }) => ({ node: node && hiddenNode(node) })),
+    listNodes: changing(control.listNodes, ({ nodes }) => ({ nodes: nodes.map(hiddenNode) })),
+    listServiceStatuses: control.listServiceStatuses,
+    listClusters: changing(control.listClusters, ({ clusters }) => ({ clusters: clusters.map(hiddenCluster) })),
+    getService: async (request, options) => {
+      const reply = await control.getService(request, options);
+      const one = reply.service;
+      if (one === undefined || guard.owns(one.spec?.annotations)) return reply;
+      return { ...reply, service: request.insertDefaults === true ? hiddenService(one) : service(one) };
+    },
+    listServices: changing(control.listServices, ({ services }) => ({ services: services.map(service) })),
+    getTask: changing(control.getTask, (reply) => ({ task: reply.task && task(reply.task) })),
+    listTasks: changing(control.listTasks, ({ tasks }) => ({ tasks: tasks.map(task) })),
+    getNetwork: changing(control.getNetwork, ({ network }) => ({ network: network && shown(network) })),
+    listNetworks: changing(control.listNetworks, ({ networks }) => ({ networks: networks.map(shown) })),
+    getSecret: changing(control.getSecret, ({ secret }) => ({ secret: secret && shown(secret) })),
+    listSecrets: changing(control.listSecrets, ({ secrets }) => ({ secrets: secrets.map(shown) })),
+    getConfig: changing(control.getConfig, ({ config }) => ({ config: config && shown(config) })),
+    listConfigs: changing(control.listConfigs, ({ configs }) => ({ configs: configs.map(shown) })),
+    getVolume: changing(control.getVolume, masked),
+    listVolumes: changing(control.listVolumes, masked),
+    getResource: changing(control.getResource, (reply) => {
+      const resource = reply.resource && shownResource(guard, reply.resource);
+      if (resource === undefined) throw needsRole(guard.user, 'reading this resource', 'admin');
+      return { resource };
+    }),
+    listResources: changing(control.listResources, ({ resources }) => ({
+      resources: resources.flatMap((resource) => shownResource(guard, resource) ?? []),
+    })),
+  };
+}
+
+function changing<I, O>(
+  call: (request: I, options: CallOptions) => Promise<O>,
+  change: (reply: O) => Partial<NoInfer<O>>,
+): typeof call {
+  return async (request, options) => {
+    const reply = await call(request, options);
+    return { ...reply, ...change(reply) };
+  };
+}
+
+/** A plan shows what a spec changes, so it needs the right to make that change. */
+export function guardedExplain(explain: RpcClient<typeof Explain>, guard: Guard): Partial<RpcClient<typeof Explain>> {
+  return {
+    explainTask: async (request, options) => {
+      const answer = await explain.explainTask(request, options);
+      const { task } = await guard.swarm.control.getTask({ taskId: answer.taskId }, options);
+      if (guard.ownsService(task?.serviceId ?? '')) return answer;
+      const mask = textMask(task, task?.spec);
+      return {
+        ...answer,
+        summary: mask(answer.summary),
+        reasons: answer.reasons.map((reason) => ({ ...reason, text: mask(reason.text) })),
+        nodes: answer.nodes.map((node) => ({ ...node, reason: mask(node.reason) })),
+      };
+    },
+    compareSecret: async (request, options) => {
+      await guard.allow((asker) => judgeStored(asker, 'secret', request.secretId ?? ''), options);
+      return explain.compareSecret(request, options);
+    },
+    planService: async ({ serviceId = '', spec: given, rollback = false }, options) => {
+      const spec = withStoredLogin(guard, create(ServiceSpecSchema, given), serviceId);
+      const { PREVIOUS, NONE } = UpdateServiceRequest_Rollback;
+      const update = create(UpdateServiceRequestSchema, { serviceId, spec, rollback: rollback ? PREVIOUS : NONE });
+      await guard.allow(
+        (asker) => (serviceId === '' ? judgeNew(asker, 'service', spec) : judgeServiceUpdate(asker, update)),
+        options,
+      );
+      return explain.planService({ serviceId, spec, rollback }, options);
+    },
+  };
+}
+
+/** Log drivers put variables into the attributes of each line. */
+export function guardedLogs(logs: RpcClient<typeof Logs>, guard: Guard): RpcClient<typeof Logs> {
+  return {
+    subscribeLogs: (request, options) =>
+      relay({
+        open: () => logs.subscribeLogs(request, options),
+        pass: (reply) => ({
+          ...reply,
+          messages: reply.messages.map((line) =>
+            line.attrs.length === 0 || guard.ownsService(line.context?.serviceId ?? '') ? line : { ...line, attrs: [] },
+          ),
+        }),
+      }),
+  };
+}
+
+/** Opens tunnels only into the user's own tasks. */
+export function guardedTunnels(tunnels: RpcClient<typeof Tunnels>, guard: Guard): RpcClient<typeof Tunnels> {
+  return {
+    ...refusingClient(Tunnels, guard),
+    async *open(requests, options) {
+      const rest = requests[Symbol.asyncIterator]();
+      const first = await rest.next();
+      const kind = first.done !== true && first.value.part?.case === 'start' ? first.value.part.value.kind : undefined;
+      if (kind?.case !== 'task') throw needsRole(guard.user, 'a tunnel to a node', 'admin');
+      await guard.allowTask(kind.value.taskId ?? '', options);
+      async function* all(): typeof requests {
+        yield first.value;
+        yield* { [Symbol.asyncIterator]: () => rest };
+      }
+      yield* tunnels.open(all(), options);
+    },
+  };
+}
+
+export function refusingClient<S extends DescService>(service: S, guard: Guard): RpcClient<S> {
+  const refuse = (name: string) => (): never => {
+    throw needsRole(guard.user, name, 'admin');
+  };
+  return Object.fromEntries(
+    service.methods.map(({ name, localName }) => [localName, refuse(name)]),
+  ) as unknown as RpcClient<S>;
+}

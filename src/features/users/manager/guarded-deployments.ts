@@ -1,0 +1,81 @@
+import type { MessageInitShape } from '@bufbuild/protobuf';
+
+import { create, DeclaredStackSchema, Deployments, PlannedStep_Action, textMask } from '../../../api/index.js';
+import { relay } from '../../../base/index.js';
+import { mapHandlers, type BoundService, type RpcClient } from '../../../rpc/index.js';
+import { hasRole } from '../model/index.js';
+import type { Guard } from './guard.js';
+import { withStoredLogins } from './hidden-logins.js';
+import { needsRole } from './refusal.js';
+
+type Client = RpcClient<typeof Deployments>;
+
+/** Is told why the plan for a stack has refused a step. A client then sends no deployment that could be logged. */
+export type PlanRefused = (stack: string, reason: string) => void;
+
+/** Passes on the calls of a user with the role deploy for its own stacks. The leader judges each change. */
+export function guardedDeployments(client: Client, guard: Guard, planRefused: PlanRefused): Client {
+  return {
+    planStack: async (requests, options) => {
+      const all = await checked(requests, guard);
+      if (all.some(({ claims }) => Object.keys(claims ?? {}).length > 0)) {
+        throw needsRole(guard.user, 'assigning a volume to a node', 'admin');
+      }
+      const plan = await client.planStack(streamOf(all), options);
+      const refused = plan.steps.find(({ action }) => action === PlannedStep_Action.REFUSE);
+      if (refused !== undefined) planRefused(all[0]?.stack ?? '', textMask(all)(refused.detail));
+      return plan;
+    },
+    deployStack: async (requests, options) => client.deployStack(streamOf(await checked(requests, guard)), options),
+    rollbackStack: async (request, options) => {
+      allow(guard, request.stack);
+      return client.rollbackStack({ ...request, user: guard.user.name }, options);
+    },
+  };
+}
+
+/** Puts an admin's name into the requests for deployments. Other services stay as they are. */
+export function inNameOf(user: string, bound: BoundService): BoundService {
+  if (bound.service !== Deployments) return bound;
+  const named = (request: unknown): object => ({ ...(request as object), user });
+  return mapHandlers(
+    bound,
+    (handler, { methodKind }) =>
+      (input, context) =>
+        handler(
+          methodKind === 'unary' ? named(input) : relay({ open: () => input as AsyncIterable<unknown>, pass: named }),
+          context,
+        ),
+  );
+}
+
+interface Part {
+  readonly stack?: string | undefined;
+  readonly declared?: MessageInitShape<typeof DeclaredStackSchema> | undefined;
+}
+
+/** Each part has up to 4 MiB, and waits in memory until all are checked. */
+const PARTS_MAX = 64;
+
+/** Reads the whole request, so that the leader gets nothing of one that is refused. */
+async function checked<T extends Part>(requests: AsyncIterable<T>, guard: Guard): Promise<readonly T[]> {
+  const all: T[] = [];
+  for await (const request of requests) {
+    // Only the first message has to name the stack.
+    if (all.length === 0 || request.stack) allow(guard, request.stack);
+    if (all.length === PARTS_MAX) throw needsRole(guard.user, `a stack in more than ${PARTS_MAX} parts`, 'admin');
+    const declared = withStoredLogins(guard, create(DeclaredStackSchema, request.declared));
+    all.push({ ...request, declared, user: guard.user.name });
+  }
+  if (all.length === 0) allow(guard, '');
+  return all;
+}
+
+function allow(guard: Guard, stack = ''): void {
+  if (!hasRole(guard.user, 'deploy')) throw needsRole(guard.user, `deploying ${stack}`, 'deploy');
+  guard.allowStack(stack);
+}
+
+async function* streamOf<T>(items: readonly T[]): AsyncGenerator<T, void, undefined> {
+  yield* items;
+}

@@ -1,0 +1,49 @@
+import type { DescService } from '@bufbuild/protobuf';
+
+import { Control, Data, Deployments, Explain, Health, Logs, Tunnels, Usage } from '../../../api/index.js';
+import {
+  createClient,
+  mapHandlers,
+  type BoundService,
+  type CallOptions,
+  type RpcChannel,
+  type RpcClient,
+} from '../../../rpc/index.js';
+import { actionOf } from '../../audit/manager/index.js';
+import type { Guard } from './guard.js';
+import { guardedControl, guardedExplain, guardedLogs, guardedTunnels } from './guarded-clients.js';
+import { guardedDeployments, type PlanRefused } from './guarded-deployments.js';
+import { withHiddenLogins } from './hidden-logins.js';
+import { needsRole } from './refusal.js';
+
+type Calls = Readonly<Record<string, ((request: unknown, options: CallOptions) => unknown) | undefined>>;
+
+/**
+ * The control socket's services for a user with the role view or deploy. Calls that are not listed are refused, and
+ * none passes on the user's metadata.
+ */
+export function guardedServices(
+  offered: readonly BoundService[],
+  guard: Guard,
+  { channel, planRefused }: { readonly channel: RpcChannel; readonly planRefused: PlanRefused },
+): readonly BoundService[] {
+  const entry = <S extends DescService>(service: S, choose: (all: RpcClient<S>) => Partial<RpcClient<S>>) =>
+    [service as DescService, choose(createClient(service, channel)) as Calls] as const;
+  const allowed = new Map([
+    entry(Control, () => withHiddenLogins(guardedControl(guard), guard)),
+    entry(Logs, (all) => guardedLogs(all, guard)),
+    entry(Tunnels, (all) => guardedTunnels(all, guard)),
+    entry(Explain, (all) => guardedExplain(all, guard)),
+    entry(Deployments, (all) => guardedDeployments(all, guard, planRefused)),
+    entry(Data, ({ listData }) => ({ listData })),
+    entry(Usage, ({ readUsage, readUsageHistory }) => ({ readUsage, readUsageHistory })),
+    entry(Health, ({ check }) => ({ check })),
+  ]);
+  return offered.map((bound) =>
+    mapHandlers(bound, (_handler, method) => (request, { signal }) => {
+      const call = allowed.get(bound.service)?.[method.localName];
+      if (call === undefined) throw needsRole(guard.user, actionOf(method), 'admin');
+      return call(request, { signal });
+    }),
+  );
+}

@@ -1,0 +1,99 @@
+import {
+  ContainerSpec_PullOptionsSchema,
+  create,
+  HIDDEN,
+  ServiceSpecSchema,
+  type ContainerSpec,
+  type Control,
+  type DeclaredStack,
+  type Service,
+  type ServiceSpec,
+  type Task,
+  type TaskSpec,
+} from '../../../api/index.js';
+import type { CallOptions, RpcClient } from '../../../rpc/index.js';
+import { by } from '../../../store/index.js';
+import type { Guard } from './guard.js';
+
+type ControlClient = RpcClient<typeof Control>;
+
+/** The fields in which replies of the Control service hold specs of tasks. */
+interface Reply {
+  readonly service?: Service;
+  readonly services?: readonly Service[];
+  readonly task?: Task;
+  readonly tasks?: readonly Task[];
+}
+
+/**
+ * A service of the user may hold the registry login of the admin who deployed it, which the Engine API never shows. So
+ * replies hide it, and a spec that comes back gets it again.
+ */
+export function withHiddenLogins(control: ControlClient, guard: Guard): ControlClient {
+  const calls = Object.entries({
+    ...control,
+    createService: (request, options) =>
+      control.createService({ spec: withStoredLogin(guard, create(ServiceSpecSchema, request.spec)) }, options),
+    updateService: (request, options) => {
+      const spec = withStoredLogin(guard, create(ServiceSpecSchema, request.spec), request.serviceId);
+      return control.updateService({ ...request, spec }, options);
+    },
+  } satisfies ControlClient) as [string, (request: never, options: CallOptions) => Promise<Reply>][];
+  return Object.fromEntries(
+    calls.map(([name, call]) => [
+      name,
+      async (request: never, options: CallOptions) => hiddenIn(await call(request, options)),
+    ]),
+  ) as unknown as ControlClient;
+}
+
+/** Takes the login from the user's service with this id or name, or else from one with the same image. */
+export function withStoredLogin(guard: Guard, spec: ServiceSpec, serviceId = ''): ServiceSpec {
+  const container = containerOf(spec.task);
+  if (container?.pullOptions?.registryAuth !== HIDDEN) return spec;
+  const own = guard.swarm.store
+    .view((tx) => tx.find('service', by.all()))
+    .filter((service) => guard.owns(service.spec?.annotations));
+  const source =
+    own.find(({ id, spec: stored }) => id === serviceId || stored?.annotations?.name === spec.annotations?.name) ??
+    own.find((service) => containerOf(service.spec?.task)?.image === container.image);
+  return { ...spec, task: withLogin(spec.task, containerOf(source?.spec?.task)?.pullOptions?.registryAuth ?? '') };
+}
+
+export function withStoredLogins(guard: Guard, declared: DeclaredStack): DeclaredStack {
+  const items = declared.items.map(({ object, ...item }) => ({
+    ...item,
+    object: object.case === 'service' ? { ...object, value: withStoredLogin(guard, object.value) } : object,
+  }));
+  return { ...declared, items };
+}
+
+function hiddenIn(reply: Reply): Reply {
+  const inSpec = (spec: ServiceSpec | undefined) => spec && { ...spec, task: withLogin(spec.task, HIDDEN) };
+  const inService = (one: Service): Service => ({
+    ...one,
+    spec: inSpec(one.spec),
+    previousSpec: inSpec(one.previousSpec),
+  });
+  const inTask = (one: Task): Task => ({ ...one, spec: withLogin(one.spec, HIDDEN) });
+  const { service, services, task, tasks } = reply;
+  return {
+    ...reply,
+    ...(service && { service: inService(service) }),
+    ...(services && { services: services.map(inService) }),
+    ...(task && { task: inTask(task) }),
+    ...(tasks && { tasks: tasks.map(inTask) }),
+  };
+}
+
+/** Replaces the login, if there is one. */
+function withLogin(spec: TaskSpec | undefined, registryAuth: string): TaskSpec | undefined {
+  const container = containerOf(spec);
+  if (spec === undefined || !container?.pullOptions?.registryAuth) return spec;
+  const pullOptions = create(ContainerSpec_PullOptionsSchema, { registryAuth });
+  return { ...spec, runtime: { case: 'container', value: { ...container, pullOptions } } };
+}
+
+function containerOf(spec: TaskSpec | undefined): ContainerSpec | undefined {
+  return spec?.runtime.case === 'container' ? spec.runtime.value : undefined;
+}

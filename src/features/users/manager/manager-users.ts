@@ -1,0 +1,220 @@
+import {
+  Audit,
+  Control,
+  create,
+  UserAccess,
+  UserChangeSchema,
+  Users,
+  type CheckUserRequest,
+  type Finding,
+  type ReadAuditRequest,
+  type UserChange,
+} from '../../../api/index.js';
+import {
+  aborted,
+  canceled,
+  isUnspecifiedHost,
+  joinHostPort,
+  splitHostPort,
+  type Component,
+  type Disk,
+  type Logger,
+} from '../../../base/index.js';
+import type { CertifiedKey } from '../../../ca/index.js';
+import { bindService, createClient, type BoundService, type PeerIdentity, type RpcClient } from '../../../rpc/index.js';
+import { auditedService, AuditLog, newest, objectName, readLog, SOCKET_USER } from '../../audit/manager/index.js';
+import { askManagers, type AskDeps } from './ask-managers.js';
+import { Guard } from './guard.js';
+import { inNameOf } from './guarded-deployments.js';
+import { guardedServices } from './guarded-services.js';
+import { Passes, type Pass } from './passes.js';
+import { hasUserCa, recordName, USER_KIND, userCa, usersIn } from './records.js';
+import { addUser, noSuchUser, renewUser, updateUser, type ChangeDeps } from './user-changes.js';
+import { userFindings } from './user-findings.js';
+
+/** How long a change of a user waits for a manager that may be down. */
+const SPREAD_TIMEOUT_MS = 5_000;
+
+/** A manager may have to search all of its files. */
+const READ_TIMEOUT_MS = 20_000;
+
+export interface ManagerUsersDeps extends AskDeps, ChangeDeps {
+  readonly stateDir: string;
+  readonly disk: Disk;
+  readonly log: Logger;
+  /** `host:port` on which this program serves users. */
+  readonly usersAddr?: string | undefined;
+  /** What this manager offers to its own machine, without the audit log. */
+  readonly offered: () => readonly BoundService[];
+}
+
+/** A client that asks the Engine API for the control socket's services. */
+export interface ControlClient {
+  /** Undefined for clients of `--engine-api`. */
+  readonly pass: Pass | undefined;
+  readonly address: string;
+}
+
+interface ControlOffer {
+  readonly services: readonly BoundService[];
+  /** As whom the calls act. */
+  readonly peer: PeerIdentity;
+  /** Aborts when the connection has to end. */
+  readonly signal: AbortSignal;
+}
+
+type Change = Pick<CheckUserRequest, 'version' | 'removedId'>;
+
+/** What each manager has for users: their admission, the audit log, and the services behind `swarmctl user`. */
+export class ManagerUsers implements Component {
+  readonly passes: Passes;
+  readonly audit: AuditLog;
+  readonly #deps: ManagerUsersDeps;
+  readonly #life = new AbortController();
+
+  constructor(deps: ManagerUsersDeps) {
+    this.#deps = deps;
+    this.passes = new Passes(deps);
+    this.audit = new AuditLog(deps.stateDir, { ...deps, isOn: () => deps.store.view(hasUserCa) });
+  }
+
+  /** Undefined before the first user. */
+  ca(): CertifiedKey | undefined {
+    return this.#deps.store.view(userCa);
+  }
+
+  guard(pass: Pass): Guard {
+    return new Guard(pass, { control: this.#control(), store: this.#deps.store });
+  }
+
+  /** The services that this client may use. */
+  controlFor({ pass, address }: ControlClient): ControlOffer {
+    const { store, security } = this.#deps;
+    const auditee = { user: pass?.user.name ?? SOCKET_USER, address, role: pass?.user.role };
+    return {
+      services: this.#servicesFor(pass, address).map((bound) => auditedService(bound, this.audit, store, auditee)),
+      peer: security.current().peer,
+      signal: (pass ?? this.#life).signal,
+    };
+  }
+
+  nameOf(id: string): string {
+    return this.#deps.store.view((tx) => objectName(tx, id));
+  }
+
+  findings(): readonly Finding[] {
+    return this.#deps.store.view((tx) => userFindings(tx, this.#deps.clock.nowMs()));
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    await aborted(signal);
+    this.#life.abort(canceled('the manager'));
+    this.passes[Symbol.dispose]();
+    await this.audit.close();
+  }
+
+  services(): readonly BoundService[] {
+    const deps = this.#deps;
+    const spread = (change: UserChange, signal: AbortSignal): Promise<UserChange> =>
+      this.#spread(change, { version: deps.store.version, removedId: '' }, signal);
+    return [
+      bindService(Users, {
+        addUser: async (request, { signal }) => spread(await addUser(request, deps), signal),
+        updateUser: async (request, { signal }) => spread(await updateUser(request, deps), signal),
+        renewUser: async (request, { signal }) => spread(await renewUser(request, deps), signal),
+      }),
+      bindService(UserAccess, {
+        listUsers: async (_request, { signal }) => {
+          const { resources } = await this.#control().listResources({ filters: { kind: USER_KIND.name } }, { signal });
+          return { users: usersIn(resources) };
+        },
+        removeUser: ({ name }, { signal }) => this.#remove(name, signal),
+        checkUser: async (change, { signal }) => {
+          await this.#applied(change, signal);
+          this.passes.review();
+          return { address: deps.usersAddr ?? '' };
+        },
+      }),
+      bindService(Audit, {
+        readAudit: (request, { signal }) =>
+          request.askMembers ? this.#readAll(request, signal) : this.#read(request, signal),
+      }),
+    ];
+  }
+
+  #servicesFor(pass: Pass | undefined, address: string): readonly BoundService[] {
+    const offered = this.#deps.offered();
+    if (pass === undefined) return offered;
+    const { name: user, role } = pass.user;
+    if (role === 'admin') return offered.map((bound) => inNameOf(user, bound));
+    return guardedServices(offered, this.guard(pass), {
+      channel: this.#deps.connect(),
+      planRefused: (object, reason) => this.audit.refused({ user, address, action: 'stack plan', object }, reason),
+    });
+  }
+
+  /** Reaches a leader of any program. */
+  #control(): RpcClient<typeof Control> {
+    return createClient(Control, this.#deps.connect());
+  }
+
+  async #remove(name: string, signal: AbortSignal): Promise<UserChange> {
+    const control = this.#control();
+    const [record] = (await control.listResources({ filters: { names: [recordName(name)] } }, { signal })).resources;
+    if (record === undefined) throw noSuchUser(name);
+    await control.removeResource({ resourceId: record.id }, { signal });
+    const change = { version: record.meta?.version?.index ?? 0n, removedId: record.id };
+    return this.#spread(create(UserChangeSchema), change, signal);
+  }
+
+  async #spread(done: UserChange, change: Change, signal: AbortSignal): Promise<UserChange> {
+    const { answers, warnings } = await askManagers(
+      this.#deps,
+      {
+        timeoutMs: SPREAD_TIMEOUT_MS,
+        ifSilent: 'it may go by the earlier rights for a minute',
+        ask: async (channel, call, { addr }) => {
+          const { address } = await createClient(UserAccess, channel).checkUser(change, call);
+          if (address === '') return [];
+          const { host, port } = splitHostPort(address);
+          return [joinHostPort(isUnspecifiedHost(host) ? splitHostPort(addr).host : host, port)];
+        },
+      },
+      signal,
+    );
+    return { ...done, addresses: answers.flat().sort(), warnings: [...done.warnings, ...warnings] };
+  }
+
+  async #applied({ version, removedId }: Change, signal: AbortSignal): Promise<void> {
+    const { store } = this.#deps;
+    using commits = store.watch({ tables: ['resource'] });
+    while (store.version < version || store.view((tx) => tx.get('resource', removedId))) await commits.next(signal);
+  }
+
+  async #read(request: ReadAuditRequest, signal: AbortSignal) {
+    const failure = await this.audit.flush();
+    const warnings = failure === undefined ? [] : [`cannot write its audit log: ${failure}`];
+    return { ...(await readLog(this.#deps, request, signal)), warnings };
+  }
+
+  async #readAll(request: ReadAuditRequest, signal: AbortSignal) {
+    if (!this.audit.isOn) return { warnings: ['the audit log begins with the first user: swarmctl user add'] };
+    const { answers, warnings } = await askManagers(
+      this.#deps,
+      {
+        timeoutMs: READ_TIMEOUT_MS,
+        ifSilent: 'its entries are missing',
+        ask: async (channel, call, { name }) => {
+          const own = await createClient(Audit, channel).readAudit({ ...request, askMembers: false }, call);
+          return {
+            entries: own.entries.map((entry) => ({ ...entry, manager: name })),
+            hasMore: own.hasMore,
+            warnings: own.warnings.map((text) => `manager ${name} ${text}`),
+          };
+        },
+      },
+      signal,
+    );
+    return { ...newest(answers), warnings: [...warnings, ...answers.flatMap((answer) => answer.warnings)] };
+  }
+}

@@ -1,0 +1,68 @@
+import { stackOf, type Annotations, type User } from '../../../api/index.js';
+import { by, type Objects, type ReadTransaction } from '../../../store/index.js';
+import { CRON_OF_LABEL, oneOffOf } from '../../automation/model/index.js';
+import { granted } from '../model/index.js';
+import { notGranted } from './refusal.js';
+
+export type NamedTable = 'service' | 'network' | 'secret' | 'config';
+export type JudgedTable = NamedTable | 'task' | 'resource';
+
+/** The objects that a decision depends on. */
+export interface Facts {
+  readonly get: ReadTransaction['get'];
+  all<T extends JudgedTable>(table: T): readonly Objects[T][];
+  /** Ignores the case, as the store does. */
+  named<T extends NamedTable>(table: T, name: string): Objects[T] | undefined;
+}
+
+export interface Asker {
+  readonly user: User;
+  readonly facts: Facts;
+}
+
+export function factsIn(tx: ReadTransaction): Facts {
+  return {
+    get: (table, id) => tx.get(table, id),
+    all: (table) => tx.find(table, by.all()),
+    named: (table, name) => tx.find(table, by.name(name))[0],
+  };
+}
+
+export function isOwn(user: User, annotations: Annotations | undefined): boolean {
+  const stack = stackOf({ annotations }) ?? '';
+  return granted(user, 'stacks').includes(stack) && annotations?.name.startsWith(`${stack}_`) === true;
+}
+
+/** A run of a cron job and a one-off command have no stack label, and belong where their service does. */
+export function ownerOf(facts: Facts, annotations: Annotations | undefined): Annotations | undefined {
+  const service = oneOffOf(annotations);
+  if (service !== undefined) return facts.named('service', service)?.spec?.annotations;
+  const job = annotations?.labels[CRON_OF_LABEL];
+  if (job === undefined || stackOf({ annotations }) !== undefined || !annotations?.name.startsWith(`${job}-`))
+    return annotations;
+  return facts.named('service', job)?.spec?.annotations;
+}
+
+export function whyNotOwn(user: User, annotations: Annotations | undefined): string | undefined {
+  if (isOwn(user, annotations)) return undefined;
+  const [stack, stacks] = [stackOf({ annotations }), granted(user, 'stacks')];
+  if (stack !== undefined)
+    return stacks.includes(stack) ? `its name must begin with ${stack}_` : notGranted(user, 'stacks', stack);
+  const [example = 'STACK'] = stacks;
+  return `it is in no stack: it needs the label com.docker.stack.namespace=${example} and a name that begins with ${example}_, as docker stack deploy gives them`;
+}
+
+export function otherStacks({ user, facts }: Asker): readonly string[] {
+  const stacks = new Set(facts.all('service').flatMap(({ spec }) => stackOf(spec) ?? []));
+  return [...stacks].filter((stack) => !granted(user, 'stacks').includes(stack));
+}
+
+/** Whether a name is in the user's stacks, and not also in one such as `shop_eu`. `isOpen`: any text may follow. */
+export function isOwnName(asker: Asker, name: string, isOpen = false): boolean {
+  const stack = granted(asker.user, 'stacks').find((each) => name.startsWith(`${each}_`));
+  if (stack === undefined) return false;
+  if (!isOpen && !name.includes('_', stack.length + 1)) return true;
+  return !otherStacks(asker).some(
+    (other) => other.length > stack.length && (name.startsWith(`${other}_`) || (isOpen && other.startsWith(name))),
+  );
+}

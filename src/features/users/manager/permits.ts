@@ -1,0 +1,29 @@
+import { create, UpdateServiceRequestSchema, type Service } from '../../../api/index.js';
+import { Code, SwarmError } from '../../../base/index.js';
+import type { Objects, ReadTransaction } from '../../../store/index.js';
+import { granted, hasRole } from '../model/index.js';
+import { judgeNew, judgePayloadUpdate, judgeRollbackTo, judgeServiceUpdate, judgeStored } from './judge.js';
+import { factsIn, type NamedTable } from './ownership.js';
+import { userNamed } from './records.js';
+import { needsRole, notGranted, refusal } from './refusal.js';
+
+/** Judges the changes of a user's deployment within its transaction. Undefined for the sockets and for admins. */
+export function permitsOf(tx: ReadTransaction, name: string, stack: string) {
+  if (name === '') return undefined;
+  const user = userNamed(tx, name);
+  if (user === undefined) throw new SwarmError(Code.PERMISSION_DENIED, `user ${name} has been removed`);
+  if (hasRole(user, 'admin')) return undefined;
+  if (!hasRole(user, 'deploy')) throw needsRole(user, 'a deployment', 'deploy');
+  if (!granted(user, 'stacks').includes(stack)) throw refusal(user, notGranted(user, 'stacks', stack));
+  const asker = { user, facts: factsIn(tx) };
+  return {
+    change<T extends NamedTable>(table: T, old: Objects[T] | undefined, spec: Objects[T]['spec']): void {
+      if (old === undefined) return judgeNew(asker, table, spec);
+      if (table === 'secret' || table === 'config') return judgePayloadUpdate(asker, table, old.id, spec);
+      const request = create(UpdateServiceRequestSchema, { serviceId: old.id });
+      judgeServiceUpdate(asker, { ...request, spec: spec as Service['spec'] });
+    },
+    removal: (serviceId: string): void => void judgeStored(asker, 'service', serviceId),
+    rollback: (revision: number): void => judgeRollbackTo(asker, stack, String(revision)),
+  };
+}

@@ -1,0 +1,26 @@
+import type { User } from '../../../api/index.js';
+import { Code, SwarmError } from '../../../base/index.js';
+import { GRANT_FLAGS, type GrantList, type UserRole } from '../model/index.js';
+import { OBJECT_NAME } from './grant.js';
+
+export const FOR_ADMINS = 'only for the role admin; leave it out, or let an admin deploy this';
+
+export function refusal({ name, role }: User, problem: string): SwarmError {
+  return new SwarmError(Code.PERMISSION_DENIED, `user ${name} (role ${role}): ${problem}`);
+}
+
+export function needsRole(user: User, what: string, role: UserRole): SwarmError {
+  const flags = `--role ${role}${role === 'deploy' ? ' --stack-add STACK' : ''}`;
+  return refusal(user, `${what} needs the role ${role}; ${remedy(user, flags)}`);
+}
+
+/** An admin will paste the command, so it quotes nothing but a plain name. */
+export function notGranted(user: User, list: GrantList, item: string): string {
+  const flag = GRANT_FLAGS[list];
+  const flags = `--${flag}-add ${OBJECT_NAME.test(item) ? item : 'NAME'}`;
+  return `${list.slice(0, -1)} ${item} is not granted; ${remedy(user, flags)}`;
+}
+
+function remedy({ name }: User, flags: string): string {
+  return `an admin can run: swarmctl user update ${name} ${flags}`;
+}

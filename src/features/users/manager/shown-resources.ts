@@ -1,0 +1,59 @@
+import {
+  HIDDEN,
+  NAMESPACE_LABEL,
+  textMask,
+  type DeployedService,
+  type Deployment,
+  type Resource,
+  type Service,
+  type Task,
+} from '../../../api/index.js';
+import { by } from '../../../store/index.js';
+import { CRON_RECORD_KIND, REVISION_KIND } from '../../automation/manager/index.js';
+import { DATA_KIND } from '../../data/model/index.js';
+import { deploymentIn, deploymentResource } from '../../deployments/model/index.js';
+import type { Guard } from './guard.js';
+
+/** A resource as a user with the role view or deploy may see it. Undefined for all kinds that are not named here. */
+export function shownResource(guard: Guard, resource: Resource): Resource | undefined {
+  const { kind, annotations } = resource;
+  if (kind === DATA_KIND || kind === CRON_RECORD_KIND) return resource;
+  // A revision holds specs, with the values of their variables.
+  if (kind === REVISION_KIND) return guard.ownsStack(annotations?.labels[NAMESPACE_LABEL]) ? resource : undefined;
+  const deployment = deploymentIn(resource);
+  if (deployment === undefined) return undefined;
+  if (guard.ownsStack(deployment.stack)) return resource;
+  const hidden = guard.swarm.store.view((tx) =>
+    hiddenDeployment(
+      { serviceOf: (id) => tx.get('service', id), tasksOf: (id) => tx.find('task', by.service(id)) },
+      deployment,
+    ),
+  );
+  return { ...resource, payload: deploymentResource(hidden).payload };
+}
+
+interface Quoted {
+  readonly serviceOf: (id: string) => Service | undefined;
+  readonly tasksOf: (serviceId: string) => readonly Task[];
+}
+
+/** Reasons quote the errors of tasks, and those may quote their specs. */
+export function hiddenDeployment(swarm: Quoted, deployment: Deployment): Deployment {
+  const masks = new Map(deployment.services.map((one) => [one, maskOf(swarm, one)]));
+  return {
+    ...deployment,
+    reason: [...masks.values()].reduce((text, mask) => mask(text), deployment.reason),
+    services: [...masks].map(([one, mask]) => ({ ...one, reason: mask(one.reason) })),
+  };
+}
+
+/** Once the task that a reason may quote is gone, nobody knows what to hide, and so all of it is hidden. */
+function maskOf(swarm: Quoted, { serviceId, reason, endedTaskIds }: DeployedService): (text: string) => string {
+  if (reason === '') return (text) => text;
+  const [service, tasks, quoted] = [swarm.serviceOf(serviceId), swarm.tasksOf(serviceId), endedTaskIds.at(-1)];
+  if (service === undefined || (quoted !== undefined && !tasks.some(({ id }) => id === quoted))) {
+    return (text) => text && HIDDEN;
+  }
+  const specs = new Set(tasks.map(({ spec }) => spec));
+  return textMask([service, ...specs], service.spec?.task);
+}

@@ -1,0 +1,29 @@
+import type { User } from '../../../api/index.js';
+
+/** Each role may do all that the ones before it may. */
+export const USER_ROLES = ['view', 'deploy', 'admin'] as const;
+
+export type UserRole = (typeof USER_ROLES)[number];
+
+/** The lists of a grant, and their flags in swarmctl. */
+export const GRANT_FLAGS = {
+  stacks: 'stack',
+  ports: 'ports',
+  networks: 'network',
+  secrets: 'secret',
+  configs: 'config',
+  volumes: 'volume',
+} as const;
+
+export type GrantList = keyof typeof GRANT_FLAGS;
+
+export const GRANT_LISTS = Object.keys(GRANT_FLAGS) as readonly GrantList[];
+
+/** A role that this release does not know allows nothing. */
+export function hasRole({ role }: User, needed: UserRole): boolean {
+  return USER_ROLES.indexOf(role as UserRole) >= USER_ROLES.indexOf(needed);
+}
+
+export function granted({ grant }: User, list: GrantList): readonly string[] {
+  return grant?.[list] ?? [];
+}

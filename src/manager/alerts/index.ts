@@ -1,2 +1,0 @@
-export { Alerts, type AlertsDeps } from './alerts.js';
-export type { HttpPost, HttpPoster } from './post.js';

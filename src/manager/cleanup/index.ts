@@ -1,1 +1,0 @@
-export { CleanupServer } from './cleanup-server.js';

@@ -1,1 +1,0 @@
-export { ImageServer } from './image-server.js';

@@ -1,0 +1,90 @@
+import { ABILITY_LABEL_PREFIX, containerLabelsOf, type Node, type TaskSpec } from '../api/index.js';
+import { rightsOf } from '../features/devices/model/index.js';
+import { keepsClientIp, privatePortsOf } from '../features/ports/model/index.js';
+
+/** What every agent announces: its program knows the labels of this release, also when it leads. */
+export const LABELS_ABILITY = 'labels';
+/** What every agent after 0.9.0 announces: its program knows the label `com.swarmkit.restart`. */
+export const RUN_ONCE_ABILITY = 'run-once';
+/** What every agent announces that runs tasks on a Docker Engine. */
+export const CONTAINERS_ABILITY = 'containers';
+export const GPUS_ABILITY = 'gpus';
+export const PRIVILEGED_ABILITY = 'privileged';
+
+/** An ability that a task needs of its node. */
+export interface Need {
+  /** The node announces it as the engine label `com.swarmkit.can.NAME=true`. */
+  readonly ability: string;
+  /** Follows the name of a node without it, such as `does not allow GPUs`. */
+  readonly lack: string;
+  /** What helps on a node that runs this release and containers. */
+  readonly remedy: string;
+}
+
+/** Each finds needs in the labels of a container. None throws. */
+const NEEDS: readonly ((spec: TaskSpec) => readonly Need[])[] = [portNeeds, rightsNeeds];
+
+const NONE: readonly Need[] = [];
+const ofSpecs = new WeakMap<TaskSpec, readonly Need[]>();
+
+export function needsOf(spec: TaskSpec | undefined): readonly Need[] {
+  if (spec === undefined) return NONE;
+  let needs = ofSpecs.get(spec);
+  if (needs === undefined) {
+    needs = Object.keys(containerLabelsOf(spec)).length === 0 ? NONE : NEEDS.flatMap((find) => find(spec));
+    // Only a frozen spec is certain to stay the same.
+    if (Object.isFrozen(spec)) ofSpecs.set(spec, needs);
+  }
+  return needs;
+}
+
+/** The engine labels that announce the abilities. */
+export function abilityLabels(abilities: readonly string[]): Record<string, string> {
+  return Object.fromEntries(abilities.map((ability) => [ABILITY_LABEL_PREFIX + ability, 'true']));
+}
+
+export function hasAbility(node: Pick<Node, 'description'>, ability: string): boolean {
+  return node.description?.engine?.labels[ABILITY_LABEL_PREFIX + ability] === 'true';
+}
+
+export function meetsNeeds(needs: readonly Need[], node: Node): boolean {
+  return needs.every(({ ability }) => hasAbility(node, ability));
+}
+
+/** What the node lacks and what to do, to follow its name. Empty if it lacks nothing. */
+export function lackWords(needs: readonly Need[], node: Pick<Node, 'description'>): string {
+  const unmet = needs.filter(({ ability }) => !hasAbility(node, ability));
+  if (unmet.length === 0) return '';
+  const lacks = unmet.map(({ lack }) => lack).join(' and ');
+  if (!hasAbility(node, LABELS_ABILITY)) return `${lacks}: it runs stock Docker or an older swarmd`;
+  if (!hasAbility(node, CONTAINERS_ABILITY)) return `${lacks}: it runs processes; start swarmd with --executor docker`;
+  return unmet.map(({ lack, remedy }) => `${lack}: ${remedy}`).join('; ');
+}
+
+export function deviceAbility(hostPath: string): string {
+  return `device.${hostPath.slice('/dev/'.length)}`;
+}
+
+/** The needs that the flags of a node decide about. */
+export function rightsNeeds(spec: TaskSpec | undefined): readonly Need[] {
+  const { devices, gpus, privileged } = rightsOf(spec);
+  const need = (ability: string, what: string, flag: string): Need => ({
+    ability,
+    lack: `does not allow ${what}`,
+    remedy: `start swarmd with ${flag}`,
+  });
+  return [
+    ...devices.map(({ hostPath }) =>
+      need(deviceAbility(hostPath), hostPath, `--allow-device ${hostPath}, and see that the device exists`),
+    ),
+    ...(gpus === 0 ? [] : [need(GPUS_ABILITY, 'GPUs', '--allow-gpus, and see that nvidia-smi -L lists a card')]),
+    ...(privileged ? [need(PRIVILEGED_ABILITY, 'privileged tasks', '--allow-privileged')] : []),
+  ];
+}
+
+function portNeeds(spec: TaskSpec): readonly Need[] {
+  return [
+    ...(privatePortsOf(spec).length > 0 ? ['cannot publish a port on one address'] : []),
+    ...(keepsClientIp(spec) ? ['cannot keep the addresses of clients'] : []),
+  ].map((lack) => ({ ability: CONTAINERS_ABILITY, lack, remedy: 'start swarmd with --executor docker' }));
+}

@@ -1,0 +1,238 @@
+import {
+  createdMs,
+  hasFailed,
+  isComplete,
+  isTerminal,
+  isUpdating,
+  nodeMatches,
+  NodeSpec_Availability,
+  NodeStatus_State,
+  parseConstraints,
+  TaskState,
+  taskState,
+  UpdateStatus_UpdateState,
+  type Node,
+  type Service,
+  type Task,
+} from '../api/index.js';
+import { counted } from '../base/index.js';
+import { failedWait, staysComplete, taskWait, waitOf } from '../features/start-order/model/index.js';
+import { meetsNeeds, needsOf } from './abilities.js';
+import { DirtyCheck } from './task-dirty.js';
+
+/** The objects that determine the progress of a service. */
+export interface ServiceView {
+  readonly service: Service;
+  readonly tasks: readonly Task[];
+  readonly nodes: readonly Node[];
+}
+
+export interface Progress {
+  /** `settled`: as declared. `failed`: will not settle without a change. */
+  readonly state: 'working' | 'settled' | 'failed';
+  readonly name: string;
+  /** Number of running tasks, and states of the others. */
+  readonly headline: string;
+  /** Why tasks do not run, most frequent reason first. */
+  readonly reasons: readonly string[];
+  /** The reason, if the state is `failed`. */
+  readonly failure?: string;
+}
+
+/** Number of reasons shown. The others are only counted. */
+const REASONS_SHOWN_MAX = 3;
+
+/** Whether the user updated the service, rolled it back, or waits for a job to end. */
+export type Aim = 'forward' | 'rollback' | 'end';
+
+interface Slot {
+  /** Tasks of the current spec that should run, newest first. */
+  readonly current: readonly Task[];
+  /** The last task that ended by itself. */
+  readonly ended: Task | undefined;
+  /** The last task of the current spec that failed. */
+  readonly failed: Task | undefined;
+}
+
+/** Determines the progress of a service. Pure: depends only on its arguments. */
+export function judgeProgress(view: ServiceView, aim: Aim): Progress {
+  const { service, tasks } = view;
+  const nodes = new Map(view.nodes.map((node) => [node.id, node]));
+  const check = new DirtyCheck();
+  const dirty = (task: Task): boolean => check.isDirty(service, task, nodes.get(task.nodeId));
+  const slots = slotsOf(view, dirty);
+  const wantedNodes = nodesOfGlobal(view);
+  const desired = wantedNodes?.size ?? declaredTasks(service);
+  const running = count(slots, ({ current }) => current.some(isRunning));
+  const completed = count(slots, ({ current, ended }) => current.length === 0 && isDone(ended, service, wantedNodes));
+  const outdated = tasks.filter((task) => isWanted(task) && dirty(task)).length;
+  const stopping = tasks.filter((task) => isStopping(task, nodes.get(task.nodeId))).length;
+  const waiting = slots.flatMap(({ current }) => (current.some(isRunning) ? [] : current.slice(0, 1)));
+  const headline = headlineOf(service, { running, desired, completed, outdated, stopping, waiting });
+  const wait = waitOf(service, tasks);
+  const reasons = [...(wait === undefined || wait.state === 'failed' ? [] : [wait.text]), ...reasonsOf(slots)];
+  const name = service.spec?.annotations?.name ?? service.id;
+  const failure =
+    updateFailure(service, aim) ??
+    (wait?.state === 'failed' ? wait.text : undefined) ??
+    endFailure(slots, desired, running + completed);
+  if (failure !== undefined) return { state: 'failed', name, headline, reasons, failure };
+  const live = count(slots, ({ current }) => current.length > 0);
+  const isThere = running + completed === desired && live <= desired && outdated === 0 && stopping === 0;
+  const isSettled = isThere && !isUpdating(service) && (aim !== 'end' || running === 0);
+  return { state: isSettled ? 'settled' : 'working', name, headline, reasons };
+}
+
+/** Number of tasks that should run, or complete. */
+export function desiredTasks(view: ServiceView): number {
+  return nodesOfGlobal(view)?.size ?? declaredTasks(view.service);
+}
+
+function declaredTasks({ spec }: Service): number {
+  if (spec?.mode.case === 'replicated') return Number(spec.mode.value.replicas);
+  return spec?.mode.case === 'replicatedJob' ? Number(spec.mode.value.totalCompletions) : 0;
+}
+
+/** The ids of the nodes that should have a task; undefined if the service has replicas. */
+function nodesOfGlobal({ service, nodes }: ServiceView): ReadonlySet<string> | undefined {
+  const mode = service.spec?.mode.case;
+  if (mode === 'replicated' || mode === 'replicatedJob') return undefined;
+  const constraints = parseConstraints(service.spec?.task?.placement?.constraints ?? []);
+  const needs = needsOf(service.spec?.task);
+  const wanted = nodes.filter(
+    (node) =>
+      node.status?.state === NodeStatus_State.READY &&
+      node.spec?.availability === NodeSpec_Availability.ACTIVE &&
+      nodeMatches(constraints, node) &&
+      meetsNeeds(needs, node),
+  );
+  return new Set(wanted.map(({ id }) => id));
+}
+
+/** Whether the task has completed a wanted slot, and is not about to be restarted. */
+function isDone(task: Task | undefined, service: Service, wantedNodes: ReadonlySet<string> | undefined): boolean {
+  if (task === undefined || !isComplete(task) || wantedNodes?.has(task.nodeId) === false) return false;
+  return task.desiredState > TaskState.COMPLETE || staysComplete(service, task);
+}
+
+function slotsOf({ service, tasks }: ServiceView, dirty: (task: Task) => boolean): readonly Slot[] {
+  return [...tasksByReplica(service, tasks).values()].map((inSlot) => {
+    // The same spec may have run before. What came of it then does not count once another one has had its turn.
+    const at = inSlot.findIndex(dirty);
+    const latest = at < 0 ? inSlot : inSlot.slice(0, at);
+    const isTaken = inSlot.some((task) => isWanted(task) && dirty(task));
+    return {
+      current: inSlot.filter((task) => isWanted(task) && !dirty(task)),
+      ended: isTaken ? undefined : latest.find(hasEndedItself),
+      failed: latest.find(hasFailed),
+    };
+  });
+}
+
+/** The tasks of one service by their slot, or by their node if they have none. Newest first. */
+export function tasksByReplica({ spec }: Service, tasks: readonly Task[]): ReadonlyMap<string, readonly Task[]> {
+  const sorted = tasks.toSorted((a, b) => Number(a.slot - b.slot) || createdMs(b) - createdMs(a));
+  // The slots of a replicated job count from 0, and its next attempt may run on another node.
+  const hasSlots = spec?.mode.case === 'replicatedJob';
+  return Map.groupBy(sorted, (task) => (task.slot === 0n && !hasSlots ? task.nodeId : task.slot.toString()));
+}
+
+function headlineOf(
+  service: Service,
+  counts: {
+    readonly running: number;
+    readonly desired: number;
+    readonly completed: number;
+    readonly outdated: number;
+    readonly stopping: number;
+    readonly waiting: readonly Task[];
+  },
+): string {
+  const { running, desired, completed, outdated, stopping, waiting } = counts;
+  const pending = waiting.filter((task) => taskState(task) <= TaskState.PENDING).length;
+  const parts = [
+    ...(completed > 0 ? [`${completed} completed`] : []),
+    ...(pending > 0 ? [`${pending} pending`] : []),
+    ...(waiting.length > pending ? [`${waiting.length - pending} starting`] : []),
+    ...(outdated > 0 ? [`${outdated} to be replaced`] : []),
+    ...(stopping > 0 ? [`${stopping} stopping`] : []),
+  ];
+  const phase = isUpdating(service)
+    ? service.updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_STARTED
+      ? ', rolling back'
+      : ', updating'
+    : '';
+  return `${running}/${desired} running${phase}${parts.length === 0 ? '' : `: ${parts.join(', ')}`}`;
+}
+
+/** Why tasks are pending, or why their predecessors failed. */
+function reasonsOf(slots: readonly Slot[]): readonly string[] {
+  const counts = new Map<string, number>();
+  for (const { current, failed } of slots) {
+    if (current.some(isRunning)) continue;
+    const [waiting] = current;
+    const error = waiting?.status?.err ?? '';
+    if (waiting !== undefined && error !== '' && error !== taskWait(waiting)?.text) add(counts, `pending: ${error}`);
+    else if (failed !== undefined) add(counts, `failed: ${errorOf(failed)}`);
+  }
+  const sorted = [...counts].sort(([, a], [, b]) => b - a);
+  const shown = sorted.slice(0, REASONS_SHOWN_MAX).map(([text, tasks]) => `${counted(tasks, 'task')} ${text}`);
+  const hidden = sorted.length - shown.length;
+  return hidden > 0 ? [...shown, `and ${counted(hidden, 'other reason')}`] : shown;
+}
+
+/** Why an update ended early; undefined if it did not. */
+function updateFailure(service: Service, aim: Aim): string | undefined {
+  const { updateStatus } = service;
+  const cause = failedWait(service);
+  switch (updateStatus?.state) {
+    case UpdateStatus_UpdateState.PAUSED:
+    case UpdateStatus_UpdateState.ROLLBACK_PAUSED:
+      return updateStatus.message;
+    case UpdateStatus_UpdateState.ROLLBACK_COMPLETED:
+      return aim === 'rollback' ? undefined : `the update was rolled back${cause === undefined ? '' : `: ${cause}`}`;
+    default:
+      return undefined;
+  }
+}
+
+/** Set if the service cannot settle, because tasks failed and the restart policy does not restart them. */
+function endFailure(slots: readonly Slot[], desired: number, done: number): string | undefined {
+  const dead = slots.filter(({ current, ended }) => current.length === 0 && ended !== undefined && !isComplete(ended));
+  if (dead.length === 0 || done + dead.length < desired) return undefined;
+  return `${counted(dead.length, 'task')} failed and will not be restarted`;
+}
+
+/** Should run or complete, and has not ended. */
+function isWanted(task: Task): boolean {
+  return task.desiredState <= TaskState.COMPLETE && !isTerminal(taskState(task));
+}
+
+function isRunning(task: Task): boolean {
+  return taskState(task) === TaskState.RUNNING && task.desiredState <= TaskState.COMPLETE;
+}
+
+/** Ended without being stopped or removed. */
+export function hasEndedItself(task: Task): boolean {
+  return (isComplete(task) || hasFailed(task)) && task.desiredState <= TaskState.SHUTDOWN;
+}
+
+/** Should stop but still runs, on a node that can report it. */
+export function isStopping(task: Task, node: Node | undefined): boolean {
+  const state = taskState(task);
+  const isOnNode = state >= TaskState.ASSIGNED && !isTerminal(state);
+  return isOnNode && task.desiredState > TaskState.COMPLETE && node?.status?.state === NodeStatus_State.READY;
+}
+
+function errorOf({ status }: Task): string {
+  const error = status?.err ?? '';
+  return error === '' ? (status?.message ?? '') : error;
+}
+
+function count<T>(items: readonly T[], matches: (item: T) => boolean): number {
+  return items.filter(matches).length;
+}
+
+function add(counts: Map<string, number>, text: string): void {
+  counts.set(text, (counts.get(text) ?? 0) + 1);
+}

@@ -1,0 +1,173 @@
+import { createRegistry, equals } from '@bufbuild/protobuf';
+
+import {
+  EndpointSpecSchema,
+  nodeMatches,
+  parseConstraints,
+  PlacementSchema,
+  TaskSpecSchema,
+  TaskState,
+  taskState,
+  type Constraint,
+  type EndpointSpec,
+  type Node,
+  type Placement,
+  type Service,
+  type Task,
+  type TaskSpec,
+} from '../api/index.js';
+import { isSwarmError } from '../base/index.js';
+import { pinnedTask, pinOf, withoutPins } from '../features/data/model/index.js';
+import { meetsNeeds, needsOf } from './abilities.js';
+
+/** How a task's spec differs from its service's. */
+interface SpecDifference {
+  readonly equal: boolean;
+  readonly equalButPlacement: boolean;
+  readonly equalButPullOptions: boolean;
+}
+
+/** Also compares fields of newer versions. */
+const STRICT = { registry: createRegistry(), unknown: true };
+
+const EQUAL: SpecDifference = { equal: true, equalButPlacement: false, equalButPullOptions: true };
+
+/**
+ * Tells which tasks no longer match their service. The tasks of one version share one spec object, so each pair of
+ * specs is compared only once.
+ */
+export class DirtyCheck {
+  readonly #differences = new WeakMap<TaskSpec, WeakMap<TaskSpec, SpecDifference>>();
+  readonly #constraints = new WeakMap<Placement, readonly Constraint[]>();
+
+  /**
+   * Whether the task must be replaced to match its service. A task with the service's spec version never is. Any other
+   * must have the same endpoint spec, and may differ in only one of these:
+   * - the placement, if its node satisfies the new one;
+   * - the pull options, if its image has been pulled.
+   */
+  isDirty(service: Service, task: Task, node: Node | undefined): boolean {
+    if (isOfPresentVersion(service, task)) return false;
+    const difference = this.#difference(service.spec?.task, task.spec);
+    const specMatches =
+      (imagePulled(task) ? difference.equalButPullOptions : difference.equal) ||
+      (difference.equalButPlacement && this.fits(service, node));
+    return !specMatches || !sameEndpoint(service.spec?.endpoint, task);
+  }
+
+  /** Whether the service's constraints allow the node, and the node has the abilities that its tasks need. */
+  fits(service: Service, node: Node | undefined): boolean {
+    const spec = service.spec?.task;
+    return node !== undefined && this.placementFits(spec, node) && meetsNeeds(needsOf(spec), node);
+  }
+
+  /** Whether the constraints of a spec allow the node. */
+  placementFits(spec: TaskSpec | undefined, node: Node): boolean {
+    const placement = spec?.placement;
+    if (placement === undefined || placement.constraints.length === 0) return true;
+    const constraints = this.#constraints.get(placement) ?? parseOrNone(withoutPins(placement.constraints));
+    this.#constraints.set(placement, constraints);
+    return nodeMatches(constraints, node);
+  }
+
+  #difference(wanted: TaskSpec | undefined, actual: TaskSpec | undefined): SpecDifference {
+    if (wanted === actual) return EQUAL;
+    if (wanted === undefined || actual === undefined) {
+      return { equal: false, equalButPlacement: false, equalButPullOptions: false };
+    }
+    const known = this.#differences.get(wanted) ?? new WeakMap<TaskSpec, SpecDifference>();
+    this.#differences.set(wanted, known);
+    const difference = known.get(actual) ?? compare(wanted, actual);
+    known.set(actual, difference);
+    return difference;
+  }
+}
+
+/** Whether two task specs are equal but for the pin. Cheap for the same object, as in tasks of one service. */
+export function sameTaskSpec(one: TaskSpec | undefined, other: TaskSpec | undefined): boolean {
+  if (one === undefined || other === undefined) return one === other;
+  if (pinOf(one) !== pinOf(other)) return sameTaskSpec(pinnedTask(one, ''), pinnedTask(other, ''));
+  return one === other || equals(TaskSpecSchema, one, other, STRICT);
+}
+
+/** Whether two specs run the same, on whichever node and with whichever registry password. */
+export function sameProgram(one: TaskSpec | undefined, other: TaskSpec | undefined): boolean {
+  if (one === undefined || other === undefined) return one === other;
+  return one === other || compare({ ...one, placement: other.placement }, other).equalButPullOptions;
+}
+
+export function sameEndpointSpec(one: EndpointSpec | undefined, other: EndpointSpec | undefined): boolean {
+  if (one === undefined || other === undefined) return one === other;
+  return one === other || equals(EndpointSpecSchema, one, other, STRICT);
+}
+
+function compare(given: TaskSpec, actual: TaskSpec): SpecDifference {
+  if (pinOf(given) !== '' || pinOf(actual) !== '') return compare(pinnedTask(given, ''), pinnedTask(actual, ''));
+  if (equals(TaskSpecSchema, given, actual, STRICT)) return EQUAL;
+  const wanted = withNamesOf(actual, given);
+  if (wanted !== given && equals(TaskSpecSchema, wanted, actual, STRICT)) return EQUAL;
+  return {
+    equal: false,
+    equalButPlacement:
+      !samePlacement(wanted.placement, actual.placement) &&
+      equals(TaskSpecSchema, { ...wanted, placement: actual.placement }, actual, STRICT),
+    equalButPullOptions: equals(TaskSpecSchema, withPullOptionsOf(actual, wanted), actual, STRICT),
+  };
+}
+
+/**
+ * The wanted spec with the actual names of secrets and configs. A renamed one has the same data, and containers do not
+ * see the name.
+ */
+function withNamesOf(actual: TaskSpec, wanted: TaskSpec): TaskSpec {
+  if (actual.runtime.case !== 'container' || wanted.runtime.case !== 'container') return wanted;
+  const [now, before] = [wanted.runtime.value, actual.runtime.value];
+  if (now.secrets.length + now.configs.length === 0) return wanted;
+  const secretNames = new Map(before.secrets.map(({ secretId, secretName }) => [secretId, secretName]));
+  const configNames = new Map(before.configs.map(({ configId, configName }) => [configId, configName]));
+  const value = {
+    ...now,
+    secrets: now.secrets.map((each) => ({ ...each, secretName: secretNames.get(each.secretId) ?? each.secretName })),
+    configs: now.configs.map((each) => ({ ...each, configName: configNames.get(each.configId) ?? each.configName })),
+  };
+  return { ...wanted, runtime: { case: 'container', value } };
+}
+
+function samePlacement(left: Placement | undefined, right: Placement | undefined): boolean {
+  if (left === undefined || right === undefined) return left === right;
+  return equals(PlacementSchema, left, right, STRICT);
+}
+
+function withPullOptionsOf(actual: TaskSpec, wanted: TaskSpec): TaskSpec {
+  if (actual.runtime.case !== 'container' || wanted.runtime.case !== 'container') return wanted;
+  const value = { ...wanted.runtime.value, pullOptions: actual.runtime.value.pullOptions };
+  return { ...wanted, runtime: { case: 'container', value } };
+}
+
+/** Whether the task was created for the service's present spec. */
+export function isOfPresentVersion(service: Service, task: Task): boolean {
+  return (
+    service.specVersion !== undefined &&
+    task.specVersion !== undefined &&
+    service.specVersion.index === task.specVersion.index
+  );
+}
+
+function imagePulled(task: Task): boolean {
+  const state = taskState(task);
+  return task.desiredState <= TaskState.RUNNING && state >= TaskState.READY && state <= TaskState.RUNNING;
+}
+
+function sameEndpoint(wanted: EndpointSpec | undefined, task: Task): boolean {
+  return task.endpoint === undefined || sameEndpointSpec(wanted, task.endpoint.spec);
+}
+
+// Constraints were validated with the service. One of another version that does not parse is ignored, as in SwarmKit.
+function parseOrNone(expressions: readonly string[]): readonly Constraint[] {
+  try {
+    return parseConstraints(expressions);
+  } catch (error) {
+    if (isSwarmError(error)) return [];
+    throw error;
+  }
+}
