@@ -22,7 +22,7 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const problems = [
     ...globSync(PAGES, { cwd: root }).flatMap((page) => problemsOf(page, read(page), known)),
     ...sources.flatMap((file) => unlistedIn(file, read(file))),
-    ...labelProblems(),
+    ...labelProblems([...(await import('../src/features/index.ts')).LABELS.keys()]),
     ...(read(REFERENCE) === reference ? [] : [`${REFERENCE}: out of date: run "npm run docs:write"`]),
   ];
   for (const problem of problems) process.stderr.write(`${problem}\n`);

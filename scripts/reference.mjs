@@ -1,9 +1,7 @@
 // Generates docs/reference/settings.md, and finds labels and variables of the sources that it lacks.
-import * as constants from '../src/api/labels.ts';
+import { LABEL_PREFIX } from '../src/api/labels.ts';
 import { LABELS, TASK_VARIABLES, VARIABLES } from './reference-entries.mjs';
 
-const { LABEL_PREFIX, ...NAMED } = constants;
-const LABELS_FILE = 'src/api/labels.ts';
 const ENTRIES_FILE = 'scripts/reference-entries.mjs';
 
 /** Resource kinds, type URLs and driver options have the prefix too. */
@@ -19,22 +17,24 @@ const VARIABLE_USES = [
 
 /** What a source file names and the reference would lack, each as one line of text. */
 export function unlistedIn(file, text) {
-  const labels = file === LABELS_FILE ? [] : captures(text.replace(NOT_LABELS, ''), /'(com\.swarmkit\.[\w.-]+)'/g);
+  const labels = captures(text.replace(NOT_LABELS, ''), /'(com\.swarmkit\.[\w.-]+)'/g).filter(
+    (label) => !(file.endsWith('/labels.ts') && Object.hasOwn(LABELS, label.slice(LABEL_PREFIX.length))),
+  );
   const variables = VARIABLE_USES.flatMap((use) => captures(text, use))
     .map((name) => name.toUpperCase())
     .filter((name) => !(name in VARIABLES || name in TASK_VARIABLES));
   return [
-    ...labels.map((label) => `${file}: take the label ${label} from ${LABELS_FILE}`),
+    ...labels.map((label) => `${file}: name the label ${label} in the labels.ts of its feature, and describe it`),
     ...variables.map((name) => `${file}: describe the variable ${name} in ${ENTRIES_FILE}`),
   ];
 }
 
-/** Labels without a description, and descriptions without a label. */
-export function labelProblems(labels = Object.values(NAMED)) {
+/** Labels of the features' descriptors without a description, and descriptions without such a label. */
+export function labelProblems(labels) {
   const described = Object.keys(LABELS).map((name) => LABEL_PREFIX + name);
   return [
     ...labels.filter((label) => !described.includes(label)).map((label) => `describe the label ${label}`),
-    ...described.filter((label) => !labels.includes(label)).map((label) => `there is no label ${label}`),
+    ...described.filter((label) => !labels.includes(label)).map((label) => `no label ${label} is in a feature.ts`),
   ].map((problem) => `${ENTRIES_FILE}: ${problem}`);
 }
 

@@ -1,4 +1,4 @@
-// Every label of our own. docs/reference/settings.md says what each one means, and who sets it.
+// The labels of ours that belong to no feature. docs/reference/settings.md says what each one means.
 
 export const LABEL_PREFIX = 'com.swarmkit.';
 export const ATTACHMENT_LABEL_PREFIX = 'com.swarmkit.attachment.';

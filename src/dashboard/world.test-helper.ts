@@ -18,7 +18,7 @@ import { SILENT_LOGGER, type Clock, type Random } from '../base/index.js';
 import { LONE_LEADER_STATUS } from '../consensus/group/index.js';
 import { Automation } from '../features/automation/manager/index.js';
 import { checkStored, controlService } from '../manager/control-api/index.js';
-import { createDeployments } from '../manager/manager-services.js';
+import { createDeployments } from '../manager/feature-parts.js';
 import { createPlanning, type Planning } from '../manager/planning.js';
 import { WatchServer } from '../manager/watch-api/index.js';
 import { LocalChannel } from '../rpc/index.js';

@@ -20,11 +20,10 @@ import type { RaftGroup } from '../consensus/group/index.js';
 import type { Aead } from '../consensus/log/index.js';
 import { RaftNode, type RaftNodeOptions, type RaftStart } from '../consensus/member/index.js';
 import { joinGroup, PeerTransport } from '../consensus/transport/index.js';
-import { alertReadings, type HttpPoster } from '../features/alerts/manager/index.js';
+import type { HttpPoster } from '../features/alerts/manager/index.js';
 import { findingReadings, type FindingsWatch } from '../features/findings/manager/index.js';
 import type { CredentialHelpers } from '../features/logins/model/index.js';
 import { DiskMeter, type DashboardLink } from '../features/operator/manager/index.js';
-import { usageReadings } from '../features/usage/manager/index.js';
 import type { ManagerUsers } from '../features/users/manager/index.js';
 import type { CsiPlugins, RpcChannel, RpcNetwork } from '../rpc/index.js';
 import { MemoryStore, type GiveWay, type Store } from '../store/index.js';
@@ -124,7 +123,7 @@ export interface Serving {
   readonly connect: () => RpcChannel;
   readonly listenAddr: string;
   readonly advertiseAddr: string;
-  readonly logins: Pick<ManagerServices['logins'], 'authFor'>;
+  readonly logins: Pick<ManagerServices['features']['logins'], 'authFor'>;
   /** Current values of all metrics. */
   readonly readings: () => readonly Reading[];
 }
@@ -204,10 +203,10 @@ export class Manager implements Component {
       group: raft,
       meter,
       networkProblems,
-      disks: () => services.usage.disks(),
-      paths: () => services.paths,
+      disks: () => services.features.usage.disks(),
+      paths: () => services.features.paths,
       localServices: () => services.local,
-      otherFindings: () => [...services.alerts.findings(), ...services.users.findings(), ...services.paths.findings],
+      otherFindings: () => services.features.parts.flatMap((part) => part.findings?.() ?? []),
     });
     const services: ManagerServices = createServices({
       ...this.#deps,
@@ -298,10 +297,10 @@ export class Manager implements Component {
         new KekWatcher({ clusterId: security.peer.clusterId }, { store, keyFiles, clock, log, rekeyed }).run(inner),
       (inner) => this.#ownAddress(raft, duplicates).run(inner),
       (inner) => new RemovalCheck({ ...this.#deps, identity: security, group: raft }).run(inner),
-      (inner) => services.usage.run(inner),
       (inner) => parts.findings.run(inner),
-      (inner) => services.alerts.run(inner),
-      (inner) => services.users.run(inner),
+      ...services.features.parts.flatMap(({ onEveryManager: part }) =>
+        part ? (inner: AbortSignal) => part.run(inner) : [],
+      ),
       (inner) => dataKey.follow((dek, stopped) => raft.rotateKey(dek, stopped), inner),
       async (inner) => {
         await readiness.wait(inner);
@@ -329,15 +328,14 @@ export class Manager implements Component {
       const { proposalsWaiting } = raft.figures();
       return [
         ...metrics.readings({ group: raft.status(), proposalsWaiting, ...services.figures() }, store),
-        ...usageReadings(services.usage.look(), store),
         ...(findings.latest === undefined ? [] : findingReadings(findings.latest)),
-        ...alertReadings(services.alerts),
+        ...services.features.parts.flatMap((part) => part.readings?.() ?? []),
         ...problemReadings(services.networkProblems(), store),
       ];
     };
     const connect = (): RpcChannel => listeners.connect();
     this.#serving = {
-      users: services.users,
+      users: services.features.users,
       store,
       group: raft,
       channel,
@@ -345,7 +343,7 @@ export class Manager implements Component {
       listenAddr,
       advertiseAddr,
       readings,
-      logins: services.logins,
+      logins: services.features.logins,
     };
     this.#deps.log.info({ 'listen.addr': listenAddr, 'advertise.addr': advertiseAddr }, 'manager is ready');
     this.#ready.resolve();

@@ -21,7 +21,7 @@ import { Allocator } from '../../src/manager/allocator/index.js';
 import { newCluster } from '../../src/manager/cluster-objects.js';
 import { checkStored, controlService } from '../../src/manager/control-api/index.js';
 import { Dispatcher } from '../../src/manager/dispatcher/index.js';
-import { createDeployments, createTunnels } from '../../src/manager/manager-services.js';
+import { createDeployments, createTunnels } from '../../src/manager/feature-parts.js';
 import { createOrchestrators } from '../../src/manager/orchestrator/index.js';
 import { createPlanning } from '../../src/manager/planning.js';
 import { LocalChannel, type BoundService, type PeerIdentity } from '../../src/rpc/index.js';

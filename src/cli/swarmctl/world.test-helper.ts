@@ -21,7 +21,7 @@ import { LONE_LEADER_STATUS, type GroupMember } from '../../consensus/group/inde
 import { Automation } from '../../features/automation/manager/index.js';
 import { checkStored, controlService } from '../../manager/control-api/index.js';
 import { HealthServer } from '../../manager/health/index.js';
-import { createDeployments } from '../../manager/manager-services.js';
+import { createDeployments } from '../../manager/feature-parts.js';
 import { createPlanning, type Planning } from '../../manager/planning.js';
 import { bindService, LocalChannel, type BoundService, type RpcChannel } from '../../rpc/index.js';
 import { SIM_BACKUP_CRYPTO } from '../../sim/backup-crypto.js';

@@ -2,12 +2,11 @@ import type { DescMessage } from '@bufbuild/protobuf';
 import { describe, expect, test } from 'vitest';
 
 import { ConfigSpecSchema, NetworkSpecSchema, SecretSpecSchema, ServiceSpecSchema } from '../../api/index.js';
-import * as labels from '../../api/labels.js';
 import { ACTION_TARGETS } from '../../dashboard/actions.js';
 import { plantMarkers } from '../../dashboard/marked-swarm.test-helper.js';
 import { ROUTES } from '../../dashboard/routes.js';
+import { LABELS } from '../../features/index.js';
 import { FIELD_RULES, innerSchema } from '../../features/users/manager/field-rules.js';
-import { LABEL_DECISIONS } from '../../features/users/manager/label-rules.js';
 import { USER_ROLES } from '../../features/users/model/index.js';
 import { roleOfRoute, ROUTE_ROLES } from './route-roles.js';
 import { inStack, UserWorld } from './world.test-helper.js';
@@ -135,12 +134,10 @@ describe('for the role deploy', () => {
     }
   });
 
-  test('every label of ours has a rule, which holds on services and on containers', async () => {
-    const ours = Object.values(labels).filter((label) => label !== labels.LABEL_PREFIX);
-    expect(Object.values(LABEL_DECISIONS).flat().sort()).toEqual(ours.sort());
+  test('the rule of each label holds on services and on containers', async () => {
     await using world = await UserWorld.start();
-    for (const label of [...ours, 'com.swarmkit.new', ' COM.swarmkit.privileged']) {
-      if (LABEL_DECISIONS.checked.includes(label)) continue;
+    for (const label of [...LABELS.keys(), 'com.swarmkit.new', ' COM.swarmkit.privileged']) {
+      if (LABELS.get(label)?.deploy === 'checked') continue;
       for (const [outer, Labels] of [
         [{ [label]: 'x' }, {}],
         [{}, { [label]: 'x' }],
@@ -151,7 +148,7 @@ describe('for the role deploy', () => {
           TaskTemplate: { ContainerSpec: { Image: 'a', Labels } },
         };
         const { status } = await world.ask('deploy', 'POST /services/create', spec);
-        expect(status !== 403, label).toBe(LABEL_DECISIONS.free.includes(label));
+        expect(status !== 403, label).toBe(LABELS.get(label)?.deploy === 'free');
       }
     }
   });

@@ -2,7 +2,7 @@ import { Control } from '../../api/index.js';
 import { Code, isSwarmError } from '../../base/index.js';
 import { lostLeadership, type RaftGroup } from '../../consensus/group/index.js';
 import { mapHandlers, type AnyHandler, type BoundService } from '../../rpc/index.js';
-import { LINEARIZABLE_READS } from './served-services.js';
+import { LINEARIZABLE } from './served-services.js';
 
 /** Codes of refusals that may be due to the present objects, such as "update out of sequence". */
 const REFUSALS: readonly Code[] = [
@@ -22,11 +22,10 @@ type Leadership = Pick<RaftGroup, 'isLeading' | 'readBarrier'>;
  * unchanged.
  */
 export function withReadBarrier(bound: BoundService, group: Leadership): BoundService {
-  const isRead = LINEARIZABLE_READS.get(bound.service);
-  if (isRead === undefined) return bound;
-  return mapHandlers(bound, (handler, { localName, methodKind }) => {
-    if (methodKind !== 'unary') return handler;
-    if (isRead(localName)) {
+  if (!bound.service.methods.some((method) => LINEARIZABLE.has(method))) return bound;
+  return mapHandlers(bound, (handler, method) => {
+    if (method.methodKind !== 'unary') return handler;
+    if (LINEARIZABLE.has(method)) {
       return async (request, context) => {
         await group.readBarrier(context.signal);
         return await handler(request, context);

@@ -1,3 +1,2 @@
-export { Alerts, type AlertsDeps } from './alerts.js';
 export type { HttpPost, HttpPoster } from './post.js';
 export { alertReadings, managerAlerts } from './manager-alerts.js';

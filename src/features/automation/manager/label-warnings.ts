@@ -106,7 +106,7 @@ function idleDeadline(labels: Readonly<Record<string, string>>): string | undefi
 }
 
 function unknown(label: string): string | undefined {
-  if (isServiceLabel(label) || ruleOf(label) !== undefined) return undefined;
+  if (isServiceLabel(label)) return undefined;
   if (label === VERSIONS_LABEL || label === VERSION_LABEL) {
     return `label ${label} has no effect on a service: put ${VERSIONS_LABEL} on the secret or config`;
   }

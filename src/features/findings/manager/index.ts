@@ -3,5 +3,4 @@ export { dismiss } from './dismissals.js';
 export { FindingsWatch } from './findings-watch.js';
 export { identified, listed, listedWith } from './listing.js';
 export { findingReadings } from './readings.js';
-export { findingsResponse, readFindings } from './wire.js';
-export { findingFrom } from './wire.js';
+export { findingFrom, findingsResponse, readFindings } from './wire.js';

@@ -1,0 +1,37 @@
+import type { DescMethod, DescService } from '@bufbuild/protobuf';
+
+import type { ServiceSpec } from '../api/index.js';
+
+/** What the rest of the program must know about one of our additions to SwarmKit. */
+export interface Feature {
+  readonly labels?: Readonly<Record<string, Label>>;
+  /** A function, because describing services takes time that only a manager needs to spend. */
+  readonly services?: () => readonly LeaderService[];
+}
+
+export interface Label {
+  /**
+   * What the role deploy may do with it. `checked`: the guard judges the value. `unchanged`: only send back the stored
+   * value, because it ties an object to another. `admin`: nothing.
+   */
+  readonly deploy: 'free' | 'checked' | 'unchanged' | 'admin';
+  /** Where it belongs in a service. Labels that change the container belong to that, so a change replaces the tasks. */
+  readonly place?: 'service' | 'container';
+  /** A right value for error messages, if users set the label and it has no check that names one. */
+  readonly example?: string;
+  /** Throws `wrongLabel` for a wrong value. Returns false for one that asks for nothing. */
+  readonly check?: (value: string, spec: ServiceSpec) => unknown;
+  /** What happens to the service while a stock or older manager leads. Absent if nothing does. */
+  readonly loss?: string;
+}
+
+/** A service whose calls a follower forwards to the leader. */
+export interface LeaderService {
+  readonly service: DescService;
+  /** Their results include everything that was acknowledged before the call, and they may be repeated. */
+  readonly reads?: readonly DescMethod[];
+  /** Changes that need such a view too, and are never repeated. */
+  readonly freshChanges?: readonly DescMethod[];
+  /** Other calls that do no harm if they happen twice. */
+  readonly repeatable?: readonly DescMethod[];
+}

@@ -1,0 +1,6 @@
+import { Paths } from '../../api/index.js';
+import type { Feature } from '../feature.js';
+
+export const paths: Feature = {
+  services: () => [{ service: Paths, repeatable: Paths.methods }],
+};

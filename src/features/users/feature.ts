@@ -1,0 +1,6 @@
+import { Users } from '../../api/index.js';
+import type { Feature } from '../feature.js';
+
+export const users: Feature = {
+  services: () => [{ service: Users }],
+};

@@ -1,0 +1,122 @@
+import type { Finding, SecretDrivers, TaskSpec } from '../api/index.js';
+import type { Clock, Component, Logger, Random } from '../base/index.js';
+import type { SecurityConfig } from '../ca/index.js';
+import type { RaftGroup } from '../consensus/group/index.js';
+import { alertReadings, managerAlerts } from '../features/alerts/manager/index.js';
+import { Automation, rememberedServices } from '../features/automation/manager/index.js';
+import { DataServer } from '../features/data/manager/index.js';
+import { DeploymentServer, type DeploymentDeps } from '../features/deployments/manager/index.js';
+import { CleanupServer } from '../features/disks/manager/index.js';
+import type { ExplainDeps } from '../features/explain/manager/index.js';
+import { ImageServer } from '../features/images/manager/index.js';
+import { LoginKeeper, registryServices } from '../features/logins/manager/index.js';
+import { PathChecks } from '../features/paths/manager/index.js';
+import { TunnelServer } from '../features/tunnels/manager/index.js';
+import { usageReadings, UsageServer } from '../features/usage/manager/index.js';
+import { ManagerUsers, permitsOf, type ManagerUsersDeps } from '../features/users/manager/index.js';
+import { LocalChannel, type BoundService } from '../rpc/index.js';
+import type { MemoryStore } from '../store/index.js';
+import type { AgentRequests } from './agent-requests/index.js';
+import { checkStored } from './control-api/index.js';
+import type { LeaderConnection } from './leader-proxy/index.js';
+import type { Reading } from './metrics/index.js';
+import { createPlanning } from './planning.js';
+import { rehearse } from './rehearsal.js';
+
+export type FeatureDeps = Parameters<typeof managerAlerts>[0] &
+  Parameters<typeof registryServices>[0] &
+  Omit<ManagerUsersDeps, 'connect' | 'offered'> & {
+    readonly store: MemoryStore;
+    readonly clock: Clock;
+    readonly random: Random;
+    readonly log: Logger;
+    readonly group: RaftGroup;
+    readonly leader: LeaderConnection;
+    readonly security: SecurityConfig;
+    readonly checkTemplate: (spec: TaskSpec) => string | undefined;
+    readonly secretDrivers?: SecretDrivers;
+  };
+
+/** What features need of SwarmKit's parts. The functions may be called once all parts are built. */
+interface Core extends Pick<ExplainDeps, 'networkProblemsOf'> {
+  readonly agents: AgentRequests;
+  readonly local: () => readonly BoundService[];
+}
+
+/** What a feature adds to a manager. */
+interface FeaturePart {
+  readonly services: readonly BoundService[];
+  readonly onLeader?: readonly Component[];
+  readonly onEveryManager?: Component;
+  /** Those that the part keeps in memory. `FindingsWatch` reads the others from the store. */
+  readonly findings?: () => readonly Finding[];
+  readonly readings?: () => readonly Reading[];
+}
+
+/** Builds the features' parts on a manager. Those that SwarmKit's parts call are also returned by name. */
+export function createFeatures(deps: FeatureDeps, { agents, local, networkProblemsOf }: Core) {
+  const { store, clock, random, log, group, security, checkTemplate, secretDrivers } = deps;
+  const base = { store, clock, random, log };
+  const logins = new LoginKeeper(deps);
+  const automation = new Automation({ ...base, check: checkStored });
+  const planning = createPlanning({ ...base, checkTemplate, automation, networkProblemsOf });
+  const deployments = createDeployments({
+    ...base,
+    ...(secretDrivers && { secretDrivers }),
+    checkTemplate,
+    automation,
+    readBarrier: (signal) => group.readBarrier(signal),
+  });
+  const tunnels = createTunnels(deps, agents);
+  const loginFor = logins.authFor.bind(logins);
+  const data = new DataServer({ ...base, tunnels: tunnels.opener, obstacleOn: planning.obstacleOn, loginFor });
+  const images = new ImageServer({ ...base, agents, tunnels: tunnels.opener });
+  const usage = new UsageServer({ ...base, agents, leader: deps.leader });
+  const paths = new PathChecks({ ...base, agents });
+  const cleanup = new CleanupServer({ ...base, agents, remembered: rememberedServices });
+  const alerts = managerAlerts(deps, local);
+  const connect = (): LocalChannel => new LocalChannel(local(), () => security.peer, { clock });
+  const users = new ManagerUsers({ ...deps, connect, offered: local });
+  const parts: readonly FeaturePart[] = [
+    { services: [planning.explain.service()], onLeader: [...planning.components, ...automation.components] },
+    { services: [deployments.service()], onLeader: [deployments] },
+    { services: [data.service(), data.checks()], onLeader: [data] },
+    { services: registryServices(deps), onLeader: [logins] },
+    { services: [tunnels.service(), images.service()] },
+    { services: [usage.service()], onEveryManager: usage, readings: () => usageReadings(usage.look(), store) },
+    {
+      services: alerts.services(),
+      onEveryManager: alerts,
+      findings: () => alerts.findings(),
+      readings: () => alertReadings(alerts),
+    },
+    { services: users.services(), onEveryManager: users, findings: () => users.findings() },
+    { services: [paths.service()], onLeader: [paths], findings: () => paths.findings },
+    { services: cleanup.services(), onLeader: [cleanup] },
+  ];
+  return { parts, logins, automation, planning, usage, paths, users };
+}
+
+export type Features = ReturnType<typeof createFeatures>;
+
+export function createDeployments(deps: Omit<DeploymentDeps, 'rehearse' | 'permitsOf'>): DeploymentServer {
+  return new DeploymentServer({
+    ...deps,
+    permitsOf,
+    rehearse: (swarm, successorOf, signal) => rehearse(swarm, { ...deps, successorOf }, signal),
+  });
+}
+
+export function createTunnels(
+  { store, clock, random }: Pick<FeatureDeps, 'store' | 'clock' | 'random'>,
+  agents: AgentRequests,
+): TunnelServer {
+  return new TunnelServer({
+    clock,
+    random,
+    node: (id) => store.view((tx) => tx.get('node', id)),
+    task: (id) => store.view((tx) => tx.get('task', id)),
+    offer: (nodeId, value) =>
+      agents.listener(nodeId, 'takesTunnels')?.requests.push({ request: { case: 'tunnelOffer', value } }) === true,
+  });
+}
