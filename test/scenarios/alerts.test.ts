@@ -74,7 +74,7 @@ describe('alerts in a cluster', () => {
 
   it('come from the lowest reachable id under a leader that knows none', async () => {
     const { world, cluster } = await withTarget(2);
-    cluster.program = earlierProgram('0.6.0');
+    cluster.program = earlierProgram('0.5.0');
     const earlier = cluster.addPeerManager();
     await cluster.step(5_000);
     await handOver(cluster, earlier);

@@ -137,10 +137,10 @@ describe('doctor says why it has not checked', () => {
       Object.assign(worker.executor, { usage: () => Promise.reject(new Error('unknown')), ...executor });
       return worker;
     };
-    const [lost] = [add({}), add({}), add({}, earlierProgram('0.7.0'))];
+    const [lost] = [add({}), add({}), add({}, earlierProgram('0.5.0'))];
     add({ paths: { probe: (_step, _probes, signal) => aborted(signal).then(() => ({})) } });
     // Without usage to report, it listens for no requests, like a stock agent.
-    cluster.program = earlierProgram('0.7.0');
+    cluster.program = earlierProgram('0.5.0');
     cluster.addWorker();
     await cluster.step(5_000);
     expect((await run('cluster doctor')).out).toContain('The swarm is well. Some paths were not checked');
@@ -157,7 +157,7 @@ describe('doctor says why it has not checked', () => {
   });
 
   it('under a leader that does not know the call', async () => {
-    const { cluster, run } = await swarm(2, earlierProgram('0.7.0'));
+    const { cluster, run } = await swarm(2, earlierProgram('0.5.0'));
     cluster.program = PRESENT;
     const follower = cluster.addPeerManager();
     await cluster.step(10_000);

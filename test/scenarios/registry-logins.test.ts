@@ -154,7 +154,7 @@ describe('a login with a password', () => {
 
   it('warns of a manager that knows no logins', async () => {
     const { cluster, login, service, after } = await begin();
-    cluster.program = earlierProgram('0.8.0');
+    cluster.program = earlierProgram('0.5.0');
     cluster.addPeerManager();
     await cluster.step(5_000);
     expect((await login('a.org', 'x')).err).toContain('while m2 leads: it is a stock engine or an earlier swarmd');

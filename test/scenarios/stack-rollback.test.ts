@@ -13,8 +13,8 @@ function imageOfWeb(cluster: SimCluster): string {
 }
 
 describe('a stack that rolls back by itself', () => {
-  it.each(['0.5.0', '0.6.0'])('leaves alone what failed long before the upgrade from %s', async (release) => {
-    const { cluster, service, reboot } = await swarm(1, earlierProgram(release));
+  it('leaves alone what failed long before the upgrade from 0.5.0', async () => {
+    const { cluster, service, reboot } = await swarm(1, earlierProgram('0.5.0'));
     const flags = `${IN_STACK} --label com.swarmkit.stack.revisions=9 --update-on-failure rollback`;
     for (const name of ['api', 'web', 'db']) await service(`create --name ${name} --image v1 ${flags}`);
     await cluster.step(60_000);

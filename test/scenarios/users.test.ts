@@ -107,7 +107,7 @@ it('removes a user while an earlier release leads', async () => {
   // With the longer log, only the old manager can be elected.
   await run('user add ann --role view --out ann');
   cluster.crash(old, 'process');
-  old.program = earlierProgram('0.8.0');
+  old.program = earlierProgram('0.5.0');
   for (const machine of [old, ours]) cluster.start(machine);
   await cluster.step(30_000);
   const pass = admit(ours);
