@@ -7,16 +7,20 @@ import { FILES_MAX, ownNetwork } from './test/support/own-network.js';
 import { SlowestFirst } from './test/support/slowest-first.js';
 
 const canUnshare = process.getuid?.() === 0 && existsSync('/usr/bin/unshare');
+/** `npm test` has just built, so unit tests can take the built modules, which run faster. */
+const isBuilt = process.env['SWARMKIT_BUILT'] === '1';
 
 export default defineConfig({
   test: {
     sequence: { sequencer: SlowestFirst },
     projects: [
       {
+        plugins: isBuilt ? [builtCode()] : [],
         test: {
           name: 'unit',
+          server: { deps: { external: [BUILT] } },
           include: ['{src,scripts,test/dialogues,test/scenarios,test/soak}/**/*.test.ts'],
-          setupFiles: ['test/support/property-seed.ts'],
+          setupFiles: ['test/support/property-seed.ts', 'test/support/equal-bytes.ts'],
           // Simulations take long where other programs are busy.
           testTimeout: 180_000,
           // Modules have no state of their own, and loading them for each file takes longer than most tests.
@@ -30,6 +34,7 @@ export default defineConfig({
           name: 'e2e',
           server: { deps: { external: [BUILT] } },
           include: ['test/*.e2e.test.ts'],
+          tags: [{ name: 'long' }],
           globalSetup: ['test/support/global-setup.ts'],
           testTimeout: 180_000,
           hookTimeout: 180_000,

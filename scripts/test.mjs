@@ -1,4 +1,5 @@
-// Runs all tests that this machine supports: `npm test`, or `npm test -- unit|e2e [vitest options]`.
+// Runs the tests that this machine supports: `npm test`, or `npm test -- unit|e2e [vitest options]`.
+// Without options, it leaves the slow variants of end-to-end tests to `npm run test:all`.
 // Slow groups run only when they are named: `npm run test:kernel`, `npm run test:machine` and `npm run test:soak`.
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -13,14 +14,17 @@ const NODE = [`${root}node_modules/.bin/node`].find((path) => existsSync(path)) 
 const DEFAULT_PROJECTS = ['unit', 'e2e'];
 /** Durations in minutes, measured on two cores. The user sees them at the start. */
 const MINUTES = { unit: 10, e2e: 25, kernel: 15, machine: 9, soak: 32 };
+const SHORT_MINUTES = 22;
 const SLOWEST_SHOWN = 10;
 const SKIPPED = ['pending', 'skipped', 'todo'];
-/** The only end-to-end tests that CI may skip: no machine has both kernels. */
+/** CI may skip these end-to-end tests, because no machine has both kernels. */
 const FOR_ONE_KERNEL = / on a kernel with(out)? ESP$/;
 
 const given = process.argv.slice(2);
 const projects = Object.hasOwn(MINUTES, given[0]) ? [given.shift()] : DEFAULT_PROJECTS;
-const minutes = projects.reduce((sum, project) => sum + MINUTES[project], 0);
+const isShort = process.argv.length === 2;
+if (given[0] === 'all') given.shift();
+const minutes = isShort ? SHORT_MINUTES : projects.reduce((sum, project) => sum + MINUTES[project], 0);
 process.stdout.write(`${projects.join(' and ')} tests: up to ${minutes} minutes on two cores\n`);
 if (projects.some((project) => ['e2e', 'machine', 'soak'].includes(project))) await installSystemPackages();
 if (projects.includes('e2e')) await installCondaPrograms();
@@ -49,13 +53,14 @@ async function runTests() {
 async function vitest(project, directory) {
   const report = `${directory}.json`;
   const options = ['--project', project, '--reporter=default', '--reporter=json', `--outputFile.json=${report}`];
+  if (isShort && project === 'e2e') options.push('--tags-filter=!long');
   const { status } = await runChild(
     NODE,
     [`${root}node_modules/vitest/vitest.mjs`, 'run', '--passWithNoTests', ...options, ...given],
     {
       cwd: root,
       stdio: ['ignore', 'inherit', 'inherit'],
-      env: { ...process.env, SWARMKIT_E2E_DIR: directory, TMPDIR: directory },
+      env: { ...process.env, SWARMKIT_BUILT: '1', SWARMKIT_E2E_DIR: directory, TMPDIR: directory },
     },
   );
   const files = existsSync(report) ? JSON.parse(readFileSync(report, 'utf8')).testResults : [];
@@ -65,7 +70,7 @@ async function vitest(project, directory) {
     : [...files, { name: `vitest itself, ${project} (see above)`, status: 'failed', assertionResults: [] }];
 }
 
-/** Prints the slowest files, and the totals as the last line. In CI, a skipped end-to-end test is a failure. */
+/** Prints the slowest files, and the totals as the last line. In CI, an end-to-end test that cannot run is a failure. */
 function summarize(files) {
   const slowest = files.filter(({ endTime }) => endTime > 0).sort((a, b) => secondsOf(b) - secondsOf(a));
   process.stdout.write('\nslowest files, in seconds:\n');
@@ -76,9 +81,11 @@ function summarize(files) {
   for (const file of broken) process.stdout.write(`failed to run: ${file.name}\n`);
   for (const { fullName } of testsThat(['failed'], files)) process.stdout.write(`failed: ${fullName}\n`);
   const notRun = process.env.CI === 'true' ? testsThat(SKIPPED, files.filter(isEndToEnd)) : [];
-  const allowed = notRun.filter(({ title }) => FOR_ONE_KERNEL.test(title));
-  for (const { fullName } of allowed) process.stdout.write(`skipped on this kernel: ${fullName}\n`);
-  const skippedInCi = notRun.filter((test) => !allowed.includes(test));
+  const long = isShort ? testsThat(SKIPPED, files).filter(({ tags }) => tags.includes('long')) : [];
+  if (long.length > 0) process.stdout.write(`skipped: ${long.length} slow variants, which npm run test:all runs too\n`);
+  const otherKernel = notRun.filter(({ title }) => FOR_ONE_KERNEL.test(title));
+  for (const { fullName } of otherKernel) process.stdout.write(`skipped on this kernel: ${fullName}\n`);
+  const skippedInCi = notRun.filter((test) => !otherKernel.includes(test) && !long.includes(test));
   for (const { fullName } of skippedInCi) process.stdout.write(`skipped, which CI does not allow: ${fullName}\n`);
   const passed = testsThat(['passed'], files).length;
   const failed = testsThat(['failed'], files).length + broken.length + skippedInCi.length;

@@ -8,6 +8,7 @@ import { ORDER_CASE, PROCESS_CASES } from './support/compose-judge/process-cases
 import { fileOf, homeWith, TriedProject, type Setting } from './support/compose-judge/project.js';
 import { words, type CommandResult } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
+import { IN_FULL_RUN } from './support/long-tests.js';
 import { addSwarmd, MACHINES, startMachine, type OurMachine } from './support/machines.js';
 import { eventually } from './support/probes.js';
 import { COMPOSE_5, NEWEST_PLUGINS, requires } from './support/requirements.js';
@@ -16,11 +17,6 @@ import { COMPOSE_5, NEWEST_PLUGINS, requires } from './support/requirements.js';
 const LONG = { timeout: 420_000 };
 
 const CASES = { ...PROCESS_CASES, ...FILE_CASES, ...NETWORK_CASES, 'order and restarts': ORDER_CASE };
-
-const VERSIONS = [
-  { version: 'of Debian', path: `${NEWEST_PLUGINS}/docker-compose` },
-  { version: '5', path: COMPOSE_5 },
-];
 
 it('has a case for every key of a Compose file that we take', () => {
   expect(keysMissingFrom([fileOf([...Object.values(CASES), GPU_CASE])])).toEqual([]);
@@ -37,7 +33,10 @@ requires({ ...MACHINES, newestClients: true, compose5: true })('a project under 
     await host.docker.ok(words(`swarm init --advertise-addr ${host.address}`));
   });
 
-  describe.each(VERSIONS)('with Compose $version', ({ path }) => {
+  describe('with Compose of Debian', IN_FULL_RUN, () => compare(`${NEWEST_PLUGINS}/docker-compose`));
+  describe('with Compose 5', () => compare(COMPOSE_5));
+
+  function compare(path: string): void {
     let [judge, ours] = [] as unknown as [TriedProject, TriedProject];
     let printed: string;
 
@@ -105,7 +104,7 @@ requires({ ...MACHINES, newestClients: true, compose5: true })('a project under 
       }
       expect(outputOf(await waiting.deploy('--plan'), 0).match(/no suitable node.*GPUs/g)).toHaveLength(2);
     });
-  });
+  }
 });
 
 function outputOf({ code, stdout, stderr }: CommandResult, wanted: number): string {

@@ -8,6 +8,7 @@ import { changeProjectWithVolumes } from './support/compose-volumes.js';
 import { runCommand, words, type CommandResult } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import { Laptop } from './support/laptop.js';
+import { IN_FULL_RUN } from './support/long-tests.js';
 import { addSwarmd, MACHINES, startMachine, type OurMachine } from './support/machines.js';
 import { importPostgres } from './support/postgres-image.js';
 import { eventually } from './support/probes.js';
@@ -19,6 +20,8 @@ import { SWARMCTL, swarmctl } from './support/swarmctl.js';
 
 /** A deployment builds, copies and replaces tasks, beside other test files. */
 const LONG = { timeout: 420_000 };
+
+const LONG_IN_FULL_RUN = { ...LONG, ...IN_FULL_RUN };
 
 const LONG_CALL = { timeoutMs: LONG.timeout / 2 };
 
@@ -178,8 +181,10 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
     return counts;
   }
 
-  it('comes after one that keeps its files through changes, and is refused one that would stop it', LONG, () =>
-    changeProjectWithVolumes({ hosts, folder: lab.makeDirectory(), run: (args) => inProject(SWARMCTL, args) }),
+  it(
+    'comes after one that keeps its files through changes, and is refused one that would stop it',
+    LONG_IN_FULL_RUN,
+    () => changeProjectWithVolumes({ hosts, folder: lab.makeDirectory(), run: (args) => inProject(SWARMCTL, args) }),
   );
 
   it('is refused while docker compose has it', LONG, async () => {
@@ -345,7 +350,7 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
   const control = (args: string): Promise<string> => swarmctl(hosts[0].swarmd, words(args), LONG_CALL);
   const doctor = async (): Promise<string> => (await inProject(SWARMCTL, 'cluster doctor')).stdout;
 
-  it('backs up its dump, and reports a wrong password until it is corrected', LONG, async () => {
+  it('backs up its dump, and reports a wrong password until it is corrected', LONG_IN_FULL_RUN, async () => {
     await importRestic(
       lab.makeDirectory(),
       hosts.map(({ engine }) => engine),
@@ -368,7 +373,7 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
     await eventually(async () => expect(await doctor()).not.toContain('shop_dumps'));
   });
 
-  it('has its files and rows again on another node, after theirs was destroyed', LONG, async () => {
+  it('has its files and rows again on another node, after theirs was destroyed', LONG_IN_FULL_RUN, async () => {
     const files = await inVolume(hosts[2], 'shop_dumps', LISTING);
     await runCommand('ip', words(`-n ${hosts[2].name} link set eth0 down`));
     await Promise.all([hosts[2].swarmd.kill(), hosts[2].dockerd.kill()]);
@@ -389,7 +394,7 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
     await answers(hosts[0], `shop 2\n${ROWS}`);
   });
 
-  it('restores a chosen backup without the job, and schedules backups by command', LONG, async () => {
+  it('restores a chosen backup without the job, and schedules backups by command', LONG_IN_FULL_RUN, async () => {
     await hosts[0].docker.ok(words('service rm shop_dumps-backup'));
     await expect(control('data snapshots shop_dumps')).rejects.toThrow('add --secret NAME');
     expect(await inProject('docker', 'secret create keys restic.env')).toMatchObject({ code: 0 });

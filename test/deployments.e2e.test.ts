@@ -6,6 +6,7 @@ import { beforeAll, expect, it } from 'vitest';
 
 import { runCommand, words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
+import { IN_FULL_RUN } from './support/long-tests.js';
 import { MACHINES, startMachine } from './support/machines.js';
 import { eventually } from './support/probes.js';
 import { NEWEST_CLI, NEWEST_PLUGINS, requires } from './support/requirements.js';
@@ -145,7 +146,10 @@ requires({ ...MACHINES, newestClients: true })('deployments with real programs',
     expect(history.at(-1)).toMatchObject({ deployment: 'succeeded', commit: commit.slice(0, 12) });
   });
 
-  it('writes a stack that exceeds one transaction, and none of it if its last service is wrong', LONG, async () => {
+  it('writes a stack that exceeds one transaction, and none of it if its last service is wrong', {
+    ...LONG,
+    ...IN_FULL_RUN,
+  }, async () => {
     const folder = lab.makeDirectory();
     const write = (labels: object): Promise<void> => {
       const idle = { image: 'busybox', network_mode: 'host', deploy: { replicas: 0 } };

@@ -2,6 +2,7 @@ import { beforeAll, expect, it } from 'vitest';
 
 import { words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
+import { IN_FULL_RUN } from './support/long-tests.js';
 import { requires } from './support/requirements.js';
 import { swarmctl } from './support/swarmctl.js';
 import { BRISK, converged, runningTasks, type TaskLine } from './support/swarm.js';
@@ -190,7 +191,7 @@ e2e('the migration of three stock managers to ours, and back', () => {
     before = identities(await converged(docker, 'app', 4, STOCK_ELECTION));
   });
 
-  it('works in the other direction', async () => {
+  it('works in the other direction', IN_FULL_RUN, async () => {
     for (const [at, to] of stock.entries()) {
       const from = ours.at(2 - at);
       if (from === undefined) throw new Error('there is none');
