@@ -38,7 +38,7 @@ export const LABELS = {
   versions: [
     'secret, config',
     USER,
-    'lets its [data change](automation.md#changed-secrets-and-configs); the number of versions to keep',
+    'lets its [content change](automation.md#changed-secrets-and-configs); the number of versions to keep',
   ],
   alerts: ['service', USER, '`off`: send no [alerts](alerts.md) about it'],
   publish: [
@@ -106,7 +106,7 @@ export const LABELS = {
   'one-off.of': ['job of a one-off command', '`swarmctl stack run`', 'the service that it runs beside'],
   'cron.time': ['cron run', MANAGERS, 'its scheduled time, or `by hand`'],
   'cron.stopped': ['cron run', MANAGERS, 'why it was stopped'],
-  version: ['secret, config', MANAGERS, 'the version number of its data'],
+  version: ['secret, config', MANAGERS, 'the version number of its content'],
   'version.of': ['secret, config', MANAGERS, 'the original name of an old version'],
   ignored: ['secret, config', MANAGERS, 'what had no effect in the last request'],
   waits: ['task', MANAGERS, 'what a first task waits for'],
@@ -124,7 +124,7 @@ export const LABELS = {
   'stack.from': ['revision', MANAGERS, 'the revision that it restored'],
   'stack.unproven': ['revision', MANAGERS, 'it has run, but not long enough to count as good'],
   'attachment.': ['container', '`swarmd`', 'marks a standalone container with the id of its network attachment'],
-  dns: ['container', '`swarmd` up to 0.5.0', 'its original DNS servers, separated by commas'],
+  dns: ['container', 'older releases of `swarmd`', 'its original DNS servers, separated by commas'],
 };
 
 /** Variables that the programs read: which programs, and what for. */

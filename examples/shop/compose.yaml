@@ -1,6 +1,6 @@
 # In this folder, on a manager:   sudo swarmctl stack deploy shop
 # Add an order and list all:      curl --data tea http://127.0.0.1:8080/
-# With nightly backups:           write restic.env as in docs/reference/volume-backups.md, and add --profile backup
+# With nightly backups:           write restic.env as in docs/operate/volume-backups.md, and add --profile backup
 x-app: &app
   build: app
   environment:

@@ -1,3 +1,4 @@
+// The dashboard reads the swarm only through this file, which applies the rules of src/api/hidden-values.ts.
 import {
   create,
   masked,
