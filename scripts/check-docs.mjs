@@ -1,5 +1,6 @@
 // Checks the documentation: all relative links, anchors and named files must exist, and so must all commands and flags
-// of our programs that appear in code. The reference must be complete and up to date; --write generates it first.
+// of our programs that appear in code, and all pages that the sources name. The list of labels, variables and flags
+// must be complete and up to date; --write generates it first.
 import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
 import { registerHooks } from 'node:module';
 import { dirname, join } from 'node:path/posix';
@@ -8,9 +9,14 @@ import { fileURLToPath } from 'node:url';
 import { labelProblems, referencePage, unlistedIn } from './reference.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
-const PAGES = ['*.md', '{bench,docs,examples,testdata}/**/*.md'];
+const PAGES = ['*.md', '{bench,docs,examples,src,testdata}/**/*.md'];
 const REFERENCE = 'docs/reference/settings.md';
 const SOURCES = ['src/**/*.{ts,tsx}', 'bin/*'];
+const NAMERS = ['{bench,examples,proto,scripts,src,test}/**/*.{ts,tsx,mjs,sh,proto,yml,yaml}', 'bin/*', 'Dockerfile'];
+const UPGRADING = 'docs/operate/upgrade.md';
+const PAGE = /(?<![\w/.-])(?:docs|bench)\/[\w/-]+\.md(?:#[\w-]+)?/g;
+/** Neither a part of an address, nor the tag of an image. */
+const RELEASE = /(?<![\d.:])0\.\d+\.\d+(?!\.?\d)/g;
 const FILE = /(?<![\w/.$@-])(?:bench|bin|docs|examples|proto|scripts|src|test|testdata)\/[\w/.*{},-]*/g;
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
@@ -19,10 +25,12 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const reference = referencePage(known.programs);
   if (isWriting) writeFileSync(`${root}${REFERENCE}`, reference);
   const sources = globSync(SOURCES, { cwd: root }).filter((file) => !file.includes('.test'));
+  const namers = globSync(NAMERS, { cwd: root }).filter((file) => !file.includes('.test.'));
   const problems = [
     ...globSync(PAGES, { cwd: root }).flatMap((page) => problemsOf(page, read(page), known)),
     ...sources.flatMap((file) => unlistedIn(file, read(file))),
     ...labelProblems([...(await import('../src/features/index.ts')).LABELS.keys()]),
+    ...namers.flatMap((file) => deadEndsIn(file, read(file))),
     ...(read(REFERENCE) === reference ? [] : [`${REFERENCE}: out of date: run "npm run docs:write"`]),
   ];
   for (const problem of problems) process.stderr.write(`${problem}\n`);
@@ -44,11 +52,32 @@ export function problemsOf(page, text, known) {
     ...filesIn([...spans, ...blocks.map(([, , , code]) => code)])
       .filter((file) => !exists(file))
       .map((file) => `there is no ${file}`),
+    ...strayReleases(page, text),
     ...blocks.flatMap(([, , , code]) => problemsOfCompose(code)),
     ...spans.flatMap((span) => strangeFlags(span, known.programs)),
     ...[...spans, ...lines].flatMap((line) => commandsIn(line).flatMap((words) => problemsOfCommand(words, known))),
   ];
   return [...new Set(problems)].map((problem) => `${page}: ${problem}`);
+}
+
+/**
+ * Finds the messages and comments of a source file that name a page or a heading which is not there. A heading is
+ * written as an anchor, or in double quotes in the same line as its page.
+ */
+export function deadEndsIn(file, text) {
+  const links = text.split('\n').flatMap((line) => {
+    const headings = [...line.matchAll(/"([A-Z][a-z][^"]*)"/g)].map(([, heading]) => anchorOf(heading));
+    return (line.match(PAGE) ?? []).flatMap((page) =>
+      headings.length === 0 || page.includes('#') ? page : headings.map((heading) => `${page}#${heading}`),
+    );
+  });
+  return links.filter((link) => !leadsSomewhere('.', link)).map((link) => `${file}: there is no ${link}`);
+}
+
+function strayReleases(page, text) {
+  const isManual = page === 'README.md' || page.startsWith('docs/');
+  const releases = isManual && page !== UPGRADING ? (text.match(RELEASE) ?? []) : [];
+  return releases.map((release) => `the release number ${release} belongs in ${UPGRADING}: write "an older release"`);
 }
 
 function problemsOfCompose(code) {
@@ -67,16 +96,20 @@ function leadsSomewhere(page, link) {
 function anchorsOf(text) {
   const anchors = new Set();
   for (const [, heading] of text.replace(/^( *)```[\s\S]*?^\1```/gm, '').matchAll(/^#+ +(.+)$/gm)) {
-    const anchor = heading
-      .replace(/\[([^\]]*)\]\([^)]*\)/g, '$1')
-      .toLowerCase()
-      .replace(/[^\p{L}\p{N} _-]/gu, '')
-      .replaceAll(' ', '-');
+    const anchor = anchorOf(heading);
     let unique = anchor;
     for (let count = 1; anchors.has(unique); count++) unique = `${anchor}-${count}`;
     anchors.add(unique);
   }
   return anchors;
+}
+
+function anchorOf(heading) {
+  return heading
+    .replace(/\[([^\]]*)\]\([^)]*\)/g, '$1')
+    .toLowerCase()
+    .replace(/[^\p{L}\p{N} _-]/gu, '')
+    .replaceAll(' ', '-');
 }
 
 function filesIn(codes) {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 
-import { problemsOf } from './check-docs.mjs';
+import { deadEndsIn, problemsOf } from './check-docs.mjs';
 
 const option = (long: string, required = false) => ({ long, short: undefined, required });
 const create = { names: ['create'], options: [option('--name', true)], commands: [] };
@@ -36,4 +36,21 @@ it.each([
   ['a script', '`npm run gone`', 'there is no "npm run gone"'],
 ])('finds %s that is not there', (_kind, text, problem) => {
   expect(check(text)).toEqual([`docs/internals/testing.md: ${problem}`]);
+});
+
+it('allows release numbers only on the page about upgrading', () => {
+  const text = 'Since 0.5.0. Not 10.0.5.1, 0.0.0.0, nft 1.0.6 or restic/restic:0.18.1.';
+  expect(check(text)).toEqual([expect.stringContaining('the release number 0.5.0 belongs in docs/operate/upgrade.md')]);
+  expect(problemsOf('docs/operate/upgrade.md', text, known)).toEqual([]);
+});
+
+it.each([
+  ['see docs/internals/testing.md', undefined],
+  ['see docs/internals/testing.md#when-a-test-fails', undefined],
+  ['as docs/internals/testing.md says ("When a test fails"), run "npm test"', undefined],
+  ['see docs/gone.md', 'docs/gone.md'],
+  ['see docs/internals/testing.md#gone', 'docs/internals/testing.md#gone'],
+  ['see "Long gone" in docs/internals/testing.md', 'docs/internals/testing.md#long-gone'],
+])('follows the message: %s', (message, missing) => {
+  expect(deadEndsIn('src/a.ts', message)).toEqual(missing === undefined ? [] : [`src/a.ts: there is no ${missing}`]);
 });
