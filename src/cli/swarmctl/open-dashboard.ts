@@ -1,7 +1,7 @@
 import { canceled, SILENT_LOGGER, type Clock, type Random } from '../../base/index.js';
 import { Dashboard, type Manager } from '../../dashboard/index.js';
 import { HttpServer } from '../../platform/http-server.js';
-import { pageFile } from '../page-file.js';
+import { openPage } from '../page-file.js';
 import type { OpenDashboard } from './program.js';
 
 /** Serves the dashboard on loopback. It needs no TLS, because nothing leaves the machine. */
@@ -20,7 +20,7 @@ export async function openDashboard(
       linkHint: 'press Enter where swarmctl dashboard runs, or start it again',
       ...(socket === undefined ? {} : { socket }),
     },
-    { ...deps, manager: () => manager, pageFile, log: SILENT_LOGGER },
+    { ...deps, manager: () => manager, pageFile: openPage(), log: SILENT_LOGGER },
   );
   const server = await HttpServer.listen({ kind: 'tcp', host: '127.0.0.1', port }, dashboard);
   const stop = new AbortController();

@@ -15,7 +15,7 @@ import { Dashboard, managerAt, withSocket, type Grant, type Manager } from '../.
 import type { DashboardLink } from '../../features/operator/manager/index.js';
 import type { Node, NodeDeps } from '../../node/index.js';
 import { HttpServer, type ServerTls } from '../../platform/index.js';
-import { pageFile } from '../page-file.js';
+import { openPage } from '../page-file.js';
 import { PRODUCT_VERSION } from '../product.js';
 import { blameOn } from './flag-error.js';
 
@@ -60,7 +60,7 @@ export async function serveDashboard(
       linkHint: withSocket('swarmctl dashboard link NAME on this manager', isPrivate ? flags.socket : undefined),
       ...(flags.socket === undefined ? {} : { socket: flags.socket }),
     },
-    { ...deps, pageFile, manager: managerOf(node), users: () => node()?.users() },
+    { ...deps, pageFile: openPage(), manager: managerOf(node), users: () => node()?.users() },
   );
   const address = { kind: 'tcp', host: host === '' ? '::' : host, port } as const;
   const server = await HttpServer.listen(address, dashboard, undefined, tls === undefined ? {} : { tls }).catch(

@@ -1,12 +1,13 @@
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
 import { mkdir, open, readFile, truncate, writeFile } from 'node:fs/promises';
+import { basename, dirname } from 'node:path';
 
 import { Code, errorText, orAborted, SwarmError, within, type Clock, type Logger } from '../../base/index.js';
 import type { NetworkService } from '../../overlay/index.js';
 import { lockHolder } from '../disk-lock.js';
+import { HeldFiles } from '../held-files.js';
 import { OWN_NODE } from '../network/tools.js';
 import { Channel } from './channel.js';
 import { driverName, processFiles, serviceOf, type Owner, type OwnerCalls, type ProcessCalls } from './protocol.js';
@@ -32,14 +33,18 @@ export class NetworkProcess {
   readonly driver: string;
   readonly #owner: Owner;
   readonly #files = processFiles();
+  readonly #programFiles: HeldFiles;
 
-  /** @param program the bundled program. Its text changes with any of its code. */
+  /** @param program the bundled program. Its text changes with any of its code, and its parts share its name. */
   constructor(
     private readonly program: string,
     stateDir: string,
     private readonly deps: { readonly clock: Clock; readonly log: Logger },
   ) {
-    const hash = createHash('sha256').update(`${program} ${process.version}`).update(readFileSync(program));
+    const stem = basename(program, '.cjs');
+    this.#programFiles = new HeldFiles(dirname(program), (name) => name.startsWith(stem) && name.endsWith('.cjs'));
+    const text = this.#programFiles.read(basename(program));
+    const hash = createHash('sha256').update(`${program} ${process.version}`).update(text);
     this.#owner = { stateDir, build: hash.digest('hex').slice(0, 12) };
     this.driver = driverName(stateDir);
   }
@@ -105,7 +110,9 @@ export class NetworkProcess {
     const error = await this.#takeErrors();
     if (error !== '') this.deps.log.warn({ error }, 'the last network process has left an error');
     await using errors = await open(this.#files.errors, 'a');
-    const child = spawn(OWN_NODE, [...NODE_FLAGS, this.program, stateDir, build], {
+    // The network process of a build that was installed meanwhile may not understand this swarmd.
+    await using lent = await this.#programFiles.lend(`${this.#files.directory}/program`);
+    const child = spawn(OWN_NODE, [...NODE_FLAGS, `${lent.directory}/${basename(this.program)}`, stateDir, build], {
       argv0: 'swarmd-network',
       cwd: '/',
       env: { MALLOC_ARENA_MAX: '1' },
