@@ -1,11 +1,12 @@
-import { existsSync } from 'node:fs';
+import { existsSync, realpathSync } from 'node:fs';
 
 import { Command, Option } from 'commander';
 
 import { NEVER } from '../../../base/index.js';
 import { setUp, undo } from './change.js';
 import { refused, thisHost, type Host } from './host.js';
-import { lastChoice } from './installed.js';
+import { lastChoice, programIn } from './installed.js';
+import { otherCopy } from './other-copies.js';
 import { dependentSteps, serviceFlags, shellText, stepsTo, STOP_ENGINE, wantedUnits, type Choice } from './plan.js';
 import { checkEngine, survey, surveyFiles } from './survey.js';
 import { API_SOCKET, ENGINE_SOCKET, type SocketAccess, type Units } from './units.js';
@@ -68,8 +69,11 @@ export function setupCommand(program: string, checks: CommandLineChecks): Comman
       const change = { from: await survey(choice?.executor === 'docker', host), to, program };
       const signal = interruption();
       await (choice === undefined ? undo(change, host) : setUp(change, host, signal));
-      if (choice === undefined) host.say(UNDONE);
-      else host.say(given.upgrade === true ? UPGRADED : NEXT[choice.executor]);
+      if (choice === undefined) return host.say(UNDONE);
+      const earlier = programIn(change.from.units.service ?? '');
+      const advice = otherCopy({ program, earlier, path: process.env['PATH'] ?? '' }, realPath);
+      if (advice !== undefined) host.say(advice);
+      host.say(given.upgrade === true ? UPGRADED : NEXT[choice.executor]);
     });
 }
 
@@ -107,6 +111,10 @@ function interruption(): AbortSignal {
   }
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined);
   return controller.signal;
+}
+
+function realPath(path: string): string | undefined {
+  return existsSync(path) ? realpathSync(path) : undefined;
 }
 
 function hasSystemd(): boolean {

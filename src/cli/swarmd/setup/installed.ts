@@ -24,9 +24,19 @@ export function warnOfEarlierUnit(host: Pick<Host, 'read'>, log: Pick<Logger, 'w
   if (missing !== '') log.warn({ missing }, 'an earlier version wrote swarmd.service: run "swarmd setup --upgrade"');
 }
 
-function choiceIn(unit: string): Choice | undefined {
+/** The swarmd that a unit starts. */
+export function programIn(unit: string): string | undefined {
+  return startOf(unit).words[0];
+}
+
+function startOf(unit: string): { readonly line: string; readonly words: readonly string[] } {
   const line = parseProperties(unit)('ExecStart').at(-1) ?? '';
-  const [program = '', ...args] = wordsOf(line).map((word) => word.replaceAll(/([%$])\1/g, '$1'));
+  return { line, words: wordsOf(line).map((word) => word.replaceAll(/([%$])\1/g, '$1')) };
+}
+
+function choiceIn(unit: string): Choice | undefined {
+  const { line, words } = startOf(unit);
+  const [program = '', ...args] = words;
   const executor = args[1] === 'docker' ? 'docker' : 'process';
   const flags = args.slice(serviceFlags({ executor, flags: [] }).length);
   return commandLine([program, ...serviceFlags({ executor, flags })]) === line ? { executor, flags } : undefined;
