@@ -11,9 +11,12 @@ const target = `${root}dist/programs/dashboard`;
 /** Limit for the gzipped page, because people also open it over slow connections when something is wrong. */
 const PACKED_BYTES_MAX = 100_000;
 
+const TERMINAL_STYLES = fileURLToPath(import.meta.resolve('@xterm/xterm/css/xterm.css'));
+
+/** Returns the modules that are in the page. */
 export async function bundlePage() {
-  await bundleScript({ page: `${source}/main.tsx` });
-  await bundleScript({ terminal: `${source}/terminal.ts` });
+  const page = await bundleScript({ page: `${source}/main.tsx` });
+  const terminal = await bundleScript({ terminal: `${source}/terminal.ts` });
   for (const name of ['index.html', 'terminal.html', 'icon.svg'])
     copyFileSync(`${source}/${name}`, `${target}/${name}`);
   writeFileSync(`${target}/page.css`, styles());
@@ -24,6 +27,7 @@ export async function bundlePage() {
   if (bytes > PACKED_BYTES_MAX) {
     throw new Error(`the page of the dashboard has ${bytes} bytes gzipped: at most ${PACKED_BYTES_MAX} are allowed`);
   }
+  return [...page, ...terminal, TERMINAL_STYLES];
 }
 
 async function bundleScript(input) {
@@ -34,14 +38,14 @@ async function bundleScript(input) {
     resolve: { extensionAlias: { '.js': ['.ts', '.tsx', '.js'] } },
     transform: { jsx: { runtime: 'automatic', importSource: 'preact' }, target: 'es2022' },
   });
-  await bundle.write({ dir: target, format: 'esm', minify: true });
+  const { output } = await bundle.write({ dir: target, format: 'esm', minify: true });
   await bundle.close();
+  return output.flatMap(({ moduleIds }) => moduleIds);
 }
 
 function terminalStyles() {
   const own = ['styles/base.css', 'styles/controls.css', 'terminal.css'].map((name) => `${source}/${name}`);
-  const xterm = new URL(import.meta.resolve('@xterm/xterm/css/xterm.css'));
-  return [xterm, ...own].map((path) => readFileSync(path, 'utf8')).join('\n');
+  return [TERMINAL_STYLES, ...own].map((path) => readFileSync(path, 'utf8')).join('\n');
 }
 
 /** All style sheets in one. The rules for narrow screens come last, because they override the others. */

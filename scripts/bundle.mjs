@@ -1,11 +1,12 @@
 // Bundles the programs with all their imports into a few files in dist/programs. Node.js needs 0.7 s to load the hundreds
 // of separate modules.
-import { spawnSync } from 'node:child_process';
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { rolldown } from 'rolldown';
 
 import { bundlePage } from './bundle-page.mjs';
+import { currentCommit } from './commit.mjs';
+import { LICENCES, licencesOf, withNode } from './package/licences.ts';
 
 const cwd = fileURLToPath(new URL('..', import.meta.url));
 const directory = `${cwd}dist/programs`;
@@ -18,6 +19,9 @@ const PROGRAMS = {
   'swarm-rafttool': 'rafttool',
 };
 
+const build = currentCommit();
+const bundledModules = new Set();
+
 rmSync(directory, { recursive: true, force: true });
 mkdirSync(directory);
 writeFileSync(`${directory}/simulation.js`, await inOneFile('dist/simulation.js', 'esm'));
@@ -27,7 +31,17 @@ for (const [name, module] of Object.entries(PROGRAMS)) {
   const run = `${launcher}\nexports.runProgram(__dirname + '/${first}', ${JSON.stringify(parts)});\n`;
   writeFileSync(`${directory}/${name}.cjs`, run);
 }
-await bundlePage();
+for (const module of await bundlePage()) bundledModules.add(module);
+writeFileSync(`${cwd}dist/${LICENCES}`, licences());
+
+/** npm installs no Node.js for other systems than Linux. */
+function licences() {
+  const libraries = licencesOf(bundledModules, cwd);
+  const [node] = globSync('node_modules/node-linux-*', { cwd });
+  if (node === undefined) return libraries;
+  const read = (name) => readFileSync(`${cwd}${node}/${name}`, 'utf8');
+  return withNode(libraries, { version: JSON.parse(read('package.json')).version, licence: read('LICENSE') });
+}
 
 /** The code of a module with all its imports. */
 async function inOneFile(input, format) {
@@ -76,34 +90,18 @@ async function bundle(input, output) {
     resolve: { mainFields: ['module', 'main'] },
     // Leaves out modules of Node.js that only unused code imports.
     treeshake: { moduleSideEffects: 'no-external' },
-    transform: { define: { SWARMKIT_BUILD: JSON.stringify(build()) } },
+    transform: { define: { SWARMKIT_BUILD: JSON.stringify(build) } },
   });
   // Functions and classes keep their names, for stack traces and profiles.
   const mangle = { toplevel: true, keepNames: { function: true, class: true } };
   const minify = { compress: true, mangle, codegen: { removeWhitespace: true } };
   const { output: files } = await bundled.generate({ minify, ...output });
   await bundled.close();
+  for (const { moduleIds } of files) for (const module of moduleIds) bundledModules.add(module);
   return files.map(({ fileName, isEntry, code }) => ({ fileName, isEntry, code: inAscii(code) }));
 }
 
 /** A single character outside of ASCII makes Node.js decode the whole file slowly, and doubles its size in memory. */
 function inAscii(code) {
   return code.replace(/[^\0-\x7f]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
-}
-
-/**
- * The current commit, with `.changed` if files differ from it. Empty without git, or if this directory belongs to
- * another repository.
- */
-function build() {
-  const commit = git('rev-parse', '--short=7', 'HEAD');
-  if (commit === undefined || git('rev-parse', '--show-cdup') !== '') return { commit: '', time: '' };
-  const changed = git('status', '--porcelain', '--untracked-files=no') === '' ? '' : '.changed';
-  return { commit: `${commit}${changed}`, time: git('log', '-1', '--format=%cI') };
-}
-
-/** The output of git; undefined if it fails. */
-function git(...args) {
-  const { status, stdout } = spawnSync('git', args, { cwd, encoding: 'utf8' });
-  return status === 0 ? stdout.trim() : undefined;
 }

@@ -1,6 +1,8 @@
 // Prepares a fresh clone: dependencies, generated code, build. Skips steps that are already done.
+// With --this-commit it also builds if only the commit has changed, because the programs name it as their version.
 import { existsSync, readdirSync, statSync } from 'node:fs';
 
+import { currentCommit } from './commit.mjs';
 import { installDependencies } from './dependencies.mjs';
 import { checkWritable, fail, hashOf, npm, readStamp, root, say, writeStamp } from './steps.mjs';
 
@@ -21,17 +23,21 @@ async function build() {
     'scripts/bundle.mjs',
     'scripts/bundle-page.mjs',
     'scripts/generate-codecs.ts',
+    'scripts/package/licences.ts',
     'tsconfig.json',
     'tsconfig.build.json',
     ...filesBelow('proto'),
     ...filesBelow('src').filter((file) => !file.startsWith('src/api/gen/') && !file.endsWith('.test.ts')),
   ]);
-  if (existsSync(`${root}dist`) && existsSync(`${root}src/api/gen`) && readStamp('build') === sources) return;
+  const isBuilt = existsSync(`${root}dist`) && existsSync(`${root}src/api/gen`) && readStamp('build') === sources;
+  const { commit } = currentCommit();
+  if (isBuilt && (!process.argv.includes('--this-commit') || readStamp('commit') === commit)) return;
   checkWritable();
   say('building (npm run build)');
   // An interrupted build leaves an empty stamp, so the next call builds again.
   writeStamp('build', '');
   await npm(['run', '--silent', 'build']);
+  writeStamp('commit', commit);
   writeStamp('build', sources);
 }
 

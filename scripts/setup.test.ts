@@ -53,7 +53,12 @@ function checkout(more: Readonly<Record<string, string>> = {}, name = 'setup-'):
     ...more,
     ...Object.fromEntries(
       ['buf.gen.yaml', 'package.json', 'tsconfig.json', 'tsconfig.build.json', 'proto/a', 'src/a']
-        .concat('scripts/bundle.mjs', 'scripts/bundle-page.mjs', 'scripts/generate-codecs.ts')
+        .concat(
+          'scripts/bundle.mjs',
+          'scripts/bundle-page.mjs',
+          'scripts/generate-codecs.ts',
+          'scripts/package/licences.ts',
+        )
         .map((name) => [name, '']),
     ),
   };
@@ -61,7 +66,7 @@ function checkout(more: Readonly<Record<string, string>> = {}, name = 'setup-'):
     mkdirSync(dirname(`${root}/${name}`), { recursive: true });
     writeFileSync(`${root}/${name}`, text, { mode: 0o755 });
   }
-  for (const name of ['setup.mjs', 'prepare.mjs', 'dependencies.mjs', 'steps.mjs', 'children.mjs']) {
+  for (const name of ['setup.mjs', 'prepare.mjs', 'dependencies.mjs', 'steps.mjs', 'children.mjs', 'commit.mjs']) {
     copyFileSync(fileURLToPath(new URL(name, import.meta.url)), `${root}/scripts/${name}`);
   }
   return root;

@@ -30,6 +30,7 @@ const END_TO_END_PACKAGES = [
   ['libfaketime', '/usr/share/doc/libfaketime'],
   ['chromium', '/usr/bin/chromium'],
   ['mmdebstrap', '/usr/bin/mmdebstrap'],
+  ['lintian', '/usr/bin/lintian'],
   ['patchelf', '/usr/bin/patchelf'],
   ['postgresql', '/usr/share/doc/postgresql'],
 ];

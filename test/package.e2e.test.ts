@@ -1,4 +1,4 @@
-import { copyFileSync, existsSync, globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 
 import { beforeAll, expect, it } from 'vitest';
 
@@ -49,6 +49,8 @@ requires({ cli: true })('the package', () => {
     expect((await run('swarmkit-ts', ['--help'])).stdout).toContain('--once');
     expect(existsSync(`${home}/node_modules/swarmkit-ts/src`)).toBe(false);
     expect(existsSync(`${home}/node_modules/swarmkit-ts/dist/programs/dashboard/page.js`)).toBe(true);
+    const licences = readFileSync(`${home}/node_modules/swarmkit-ts/dist/THIRD-PARTY-LICENSES`, 'utf8');
+    expect(licences).toMatch(/^preact [\d.]+$.*^Node\.js [\d.]+$/ms);
   });
 
   it('reports wrong usage of swarmd as of swarmctl', async () => {

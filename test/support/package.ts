@@ -12,6 +12,9 @@ const TIMEOUT_MS = 120_000;
 /** The Node.js program that npm installed for this machine. */
 export const [NODE = 'node'] = globSync(`${ROOT}node_modules/node-linux-*/bin/node`);
 
+/** This machine's architecture, as the packages for servers name it. */
+export const ARCHITECTURE = process.arch === 'x64' ? 'amd64' : process.arch;
+
 /** Runs npm in a directory that is also its home, so that it does not use the user's files. */
 export async function npm(directory: string, args: readonly string[]): Promise<void> {
   const env = { HOME: directory, npm_config_cache: `${directory}/cache`, npm_config_audit: 'false' };

@@ -55,6 +55,8 @@ export interface Requirements {
   readonly newestEngine?: boolean;
   /** systemd, and Docker's units. */
   readonly systemd?: boolean;
+  /** Debian's checker of packages, and dpkg. */
+  readonly lintian?: boolean;
   /** QEMU, Debian's kernel for it, and tcpdump. */
   readonly emulator?: boolean;
 }
@@ -81,6 +83,7 @@ const CLI_29 = '/var/cache/swarmkit-ts/docker-cli/bin/docker';
 export const COMPOSE_5 = '/var/cache/swarmkit-ts/docker-compose/bin/docker-compose';
 export const PEBBLE = '/usr/bin/pebble';
 export const BROWSER = '/usr/bin/chromium';
+const LINTIAN = '/usr/bin/lintian';
 const SYSTEMD = ['/lib/systemd/systemd', '/lib/systemd/system/docker.service'];
 const POSTGRES = '/usr/share/doc/postgresql';
 /** `npm test` unpacks them on Debian. */
@@ -191,6 +194,7 @@ export function missing(requirements: Requirements): readonly string[] {
     reasons.push(`needs Docker Engine 28 or later in ${NEWEST_ENGINE}`);
   if (requirements.systemd === true && !SYSTEMD.every((path) => existsSync(path)))
     reasons.push('needs systemd and the units of Docker (Debian: systemd, docker.io)');
+  if (requirements.lintian === true && !isExecutable(LINTIAN)) reasons.push(`needs ${LINTIAN} (Debian: lintian)`);
   if (requirements.emulator === true && ![QEMU, TCPDUMP, KERNEL].every((path) => existsSync(path)))
     reasons.push(`needs Debian on x86-64 with qemu-system-x86, tcpdump and a kernel in ${KERNEL}`);
   return reasons;
