@@ -160,7 +160,6 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
     const [first, ...others] = managers as [Host, ...Host[]];
     callAt(first);
     await docker.ok(words(`swarm init --advertise-addr ${first.address} --availability drain`));
-    await docker.ok(words('swarm update --dispatcher-heartbeat 30s'));
     for (const other of others) await join(other.docker, 'manager', 'drain');
     await join(w1.docker, 'worker', 'active');
     await w1.docker.ok(words('create --name base --network none busybox true'));

@@ -75,7 +75,6 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('exec, attach an
       host('w1', { engine: 'machine' }),
     ]);
     await m1.cli.ok(['swarm', 'init', '--advertise-addr', m1.address]);
-    await m1.cli.ok(words('swarm update --dispatcher-heartbeat 30s'));
     for (const one of [m2, m3, w1]) {
       const token = await m1.cli.ok(['swarm', 'join-token', '--quiet', one === w1 ? 'worker' : 'manager']);
       await one.cli.ok(['swarm', 'join', '--token', token, `${m1.address}:2377`]);

@@ -81,8 +81,7 @@ requires({ ...MACHINES, registry: true })('registry logins', () => {
       const token = await first.ok(words(`swarm join-token --quiet ${role}`));
       await member.ok(words(`swarm join --token ${token} ${flags} ${network.address}:2377`), SLOW);
     };
-    // With rare heartbeats, a busy machine replaces no task.
-    await first.ok(words(`swarm init --availability drain --dispatcher-heartbeat 30s ${at(2377)}`));
+    await first.ok(words(`swarm init --availability drain ${at(2377)}`));
     await join(lab.cli(cli, m2), 'manager', `--availability drain ${at(2378)}`);
     await join(docker, 'manager', at(2379));
     await join(stock.docker, 'worker', '--availability pause');
@@ -134,6 +133,8 @@ requires({ ...MACHINES, registry: true })('registry logins', () => {
     const leader = await waitFor('the leader', async () =>
       managers.get((await nodes(docker)).find(({ ManagerStatus }) => ManagerStatus === 'Leader')?.Hostname ?? ''),
     );
+    // The next leader must not count a node as down that takes long to find it.
+    await docker.ok(words('swarm update --dispatcher-heartbeat 30s'));
     await leader.kill();
     await leader.start();
     await waitFor('the drain', () => docker.ok(words('node update --availability drain m3'), SLOW), SLOW);

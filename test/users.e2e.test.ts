@@ -60,8 +60,7 @@ requires(MACHINES)('users', () => {
     const first = lab.cli(newest, m1);
     const at = (port: number) =>
       `--availability drain --listen-addr ${network.address}:${port} --advertise-addr ${network.address}:${port}`;
-    // With rare heartbeats, a busy machine replaces no task.
-    await first.ok(words(`swarm init --dispatcher-heartbeat 30s ${at(2377)}`));
+    await first.ok(words(`swarm init ${at(2377)}`));
     const join = `swarm join --token ${await first.ok(words('swarm join-token -q manager'))} ${network.address}:2377`;
     await lab.cli(newest, m2).ok(words(`${join} ${at(2378)}`), SLOW);
     socket = lab.cli(newest, m3);
@@ -175,6 +174,8 @@ requires(MACHINES)('users', () => {
   });
 
   it('lose shells, streams and logins when they are removed under another leader', async () => {
+    // The next leader must not count m1 as down while it starts again.
+    await socket.ok(words('swarm update --dispatcher-heartbeat 30s'));
     await m1.stop();
     await waitFor('another leader', async () =>
       (await nodes(socket)).some(({ Hostname, ManagerStatus }) => ManagerStatus === 'Leader' && Hostname !== 'm1'),
