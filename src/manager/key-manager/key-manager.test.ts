@@ -2,7 +2,7 @@ import { create } from '@bufbuild/protobuf';
 import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
-import { ClusterSchema, EncryptionKeySchema, type EncryptionKey } from '../../api/index.js';
+import { ClusterSchema, EncryptionKeySchema, timestampFromMs, type EncryptionKey } from '../../api/index.js';
 import { Code, SILENT_LOGGER, SwarmError } from '../../base/index.js';
 import { SeededRandom, SimClock } from '../../sim/index.js';
 import { MemoryStore } from '../../store/index.js';
@@ -169,6 +169,40 @@ describe('KeyManager', () => {
     void manager().run(stopping.signal);
     await clock.advance(11 * HOUR_MS);
     expect(ring()).toBe(before);
+  });
+
+  /** Lets a new leader run for this time. Returns the number of its rotations. */
+  async function lead(ms: number): Promise<number> {
+    const term = new AbortController();
+    const run = manager().run(term.signal);
+    await clock.advance(0);
+    const before = ring().encryptionKeyLamportClock;
+    await clock.advance(ms);
+    term.abort(new Error('stop'));
+    await run;
+    return Number(ring().encryptionKeyLamportClock - before) / KEY_SUBSYSTEMS.length;
+  }
+
+  it('keeps the schedule while leaders change every five hours', async () => {
+    await createCluster();
+    const rotations = [];
+    for (let term = 0; term < 8; term++) rotations.push(await lead(5 * HOUR_MS));
+    expect(rotations).toEqual([0, 0, 1, 0, 1, 0, 0, 1]);
+  });
+
+  it('makes up for missed rotations with one, after nodes had ten minutes to connect', async () => {
+    await createCluster();
+    await clock.advance(100 * HOUR_MS);
+    expect(await lead(HOUR_MS / 6 - 1)).toBe(0);
+    expect(await lead(HOUR_MS / 6)).toBe(1);
+    expect(await lead(11 * HOUR_MS)).toBe(0);
+  });
+
+  it('waits no longer than 12 hours after a leader whose clock ran ahead', async () => {
+    await createCluster();
+    const keysRotatedAt = timestampFromMs(clock.nowMs() + 1_000 * HOUR_MS);
+    await store.update((tx) => tx.update('cluster', { ...tx.get('cluster', 'c1')!, keysRotatedAt }));
+    expect(await lead(12 * HOUR_MS)).toBe(1);
   });
 
   it('tries again where the keys could not be written', async () => {
