@@ -14,9 +14,11 @@ export function difference(wanted: readonly FoundItem[], found: readonly FoundIt
   const surplus = found.filter((item) => !keys.has(itemKey(item)));
   const emptied = new Set(namesOf([...changed, ...surplus], 'tunnel'));
   const goesWithTunnel = (item: FoundItem): boolean => 'tunnel' in item && emptied.has(item.tunnel);
+  // The kernel cannot overwrite an association.
+  const replaced = [...changed].filter((item) => item.kind === 'association' && present.has(itemKey(item)));
   return {
     put: known.filter((item) => changed.has(item) || goesWithTunnel(item)),
-    remove: surplus.filter((item) => !goesWithTunnel(item)),
+    remove: [...surplus.filter((item) => !goesWithTunnel(item)), ...replaced],
   };
 }
 
@@ -27,5 +29,6 @@ export function withOthers(first: readonly FoundItem[], second: readonly FoundIt
 }
 
 function matches(wanted: Item, found: FoundItem | undefined): boolean {
-  return found !== undefined && (wanted.kind === 'association' || isDeepStrictEqual(wanted, found));
+  if (found === undefined) return false;
+  return wanted.kind === 'association' ? !('isUnknown' in found) : isDeepStrictEqual(wanted, found);
 }

@@ -71,6 +71,18 @@ describe('encryption between nodes', () => {
     expect(without.join('\n')).not.toMatch(/0x00000007|10\.1\.0\.0/);
   });
 
+  it('replaces a state that has used half of its packet numbers, and no other', () => {
+    const stepsAfter = (sent: string): readonly string[] => {
+      const counter = `\tanti-replay context: seq 0x0, oseq ${sent}, bitmap 0x00000000\n`;
+      return xfrmSteps(difference(encryptionItems(DESIRED), xfrmItems(PRINTED_STATES + counter + PRINTED_POLICIES)));
+    };
+    expect(stepsAfter('0x7fffffff')).toEqual([]);
+    expect(stepsAfter('0x80000000')).toEqual([
+      `xfrm state delete src ${OWN} dst ${OTHER} proto esp spi 0x87b87ded`,
+      state(OWN, OTHER, '87b87ded', '257ebfbe35762a504505858f9f8f6f28'),
+    ]);
+  });
+
   it('accepts the new key before it is used, and sends with the next one after a rotation', () => {
     const rotated = [
       ...KEYS.filter(({ lamportTime }) => lamportTime !== 0x3971n),
