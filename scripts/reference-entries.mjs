@@ -75,6 +75,11 @@ export const LABELS = {
     '`swarmctl cluster update`',
     'how long nodes [keep unneeded images](disks.md): `168h`, or `forever`',
   ],
+  'network-options': [
+    'cluster',
+    '`swarmctl cluster update`',
+    'the [options that new overlay networks get](encryption.md), such as `encrypted`',
+  ],
   move: ['service', USER, '`start-first`, `stop-first` or `never`: overrides the update order when tasks are moved'],
   data: ['service', USER, '`stay`: its tasks [stay with their local volumes](volumes.md)'],
   backup: ['volume', USER, 'in a Compose project: the schedule of its [backups](volume-backups.md), as for a cron job'],

@@ -37,6 +37,7 @@ export * from './gen/swarmkit/v1/explain_pb.js';
 export * from './gen/swarmkit/v1/agent_requests_pb.js';
 export * from './gen/swarmkit/v1/heartbeats_pb.js';
 export * from './gen/swarmkit/v1/images_pb.js';
+export * from './gen/swarmkit/v1/network_options_pb.js';
 export * from './gen/swarmkit/v1/notes_pb.js';
 export * from './gen/swarmkit/v1/operator_pb.js';
 export * from './gen/swarmkit/v1/paths_pb.js';

@@ -63,6 +63,13 @@ export function mtuOf({ spec, driverState }: Network): number {
   return Number(driverState?.options[MTU_OPTION] ?? spec?.driverConfig?.options[MTU_OPTION]) || MTU;
 }
 
+/** Option for encrypted traffic between the nodes. Any value turns it on, even `false`. Source: Docker Engine. */
+export const ENCRYPTED_OPTION = 'encrypted';
+
+export function isEncryptedNetwork({ spec, driverState }: Network): boolean {
+  return ENCRYPTED_OPTION in { ...spec?.driverConfig?.options, ...driverState?.options };
+}
+
 /** Whether the service publishes a port in ingress mode. */
 export function needsIngress(spec: ServiceSpec | undefined): boolean {
   return spec?.endpoint?.ports.some(({ publishMode }) => publishMode === PortConfig_PublishMode.INGRESS) ?? false;

@@ -89,3 +89,11 @@ function unreadable(where: string, line: number | undefined, why: string): Swarm
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }
+
+const NAMED_MAX = 10;
+
+/** The first names in alphabetical order, and the number of the others. */
+export function listOf(names: readonly string[]): string {
+  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : '';
+  return `${names.toSorted().slice(0, NAMED_MAX).join(', ')}${more}`;
+}

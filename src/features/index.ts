@@ -6,6 +6,7 @@ import { data } from './data/feature.js';
 import { deployments } from './deployments/feature.js';
 import { devices } from './devices/feature.js';
 import { disks } from './disks/feature.js';
+import { encryption } from './encryption/feature.js';
 import { explain } from './explain/feature.js';
 import type { Feature, Label, LeaderService } from './feature.js';
 import { images } from './images/feature.js';
@@ -32,6 +33,7 @@ const FEATURES: readonly Feature[] = [
   ports,
   devices,
   disks,
+  encryption,
   deployments,
   images,
   logins,

@@ -1,4 +1,4 @@
-import { isIngressNetwork, mtuOf, VXLAN_IDS_OPTION, type Network } from '../api/index.js';
+import { isEncryptedNetwork, isIngressNetwork, mtuOf, VXLAN_IDS_OPTION, type Network } from '../api/index.js';
 import {
   Code,
   formatIp,
@@ -8,9 +8,6 @@ import {
   SwarmError,
   withoutPrefixLength,
 } from '../base/index.js';
-
-/** Option for encrypted traffic between the nodes. Source: Docker Engine. */
-const ENCRYPTED_OPTION = 'encrypted';
 
 /** Bytes that VXLAN adds to a packet, by the IP version of the nodes, and those that ESP adds. Source: Docker Engine. */
 const TUNNEL_BYTES = { 4: 50, 6: 70 } as const;
@@ -75,7 +72,7 @@ export function planOf(network: Network): OverlayPlan {
     subnets: [first, ...others],
     subnets6: spec?.ipv6Enabled === true ? subnets6Of(network) : [],
     outerMtu: mtuOf(network),
-    isEncrypted: ENCRYPTED_OPTION in options,
+    isEncrypted: isEncryptedNetwork(network),
     isIngress: isIngressNetwork(network),
     isInternal: spec?.internal ?? false,
   };

@@ -1,9 +1,17 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { create, NetworkSchema, PREDEFINED_NETWORK_LABEL, type Service } from '../../api/index.js';
+import {
+  ClusterSchema,
+  create,
+  isEncryptedNetwork,
+  NetworkSchema,
+  PREDEFINED_NETWORK_LABEL,
+  type Service,
+} from '../../api/index.js';
 import { NEVER } from '../../base/index.js';
 import type { Plan } from '../../dashboard/model/details.js';
 import { recordRevision } from '../../features/automation/manager/stacks/stack-revision.js';
+import { NETWORK_OPTIONS_LABEL } from '../../features/encryption/model/index.js';
 import { Guard } from '../../features/users/manager/index.js';
 import { SeededRandom } from '../../sim/index.js';
 import { by, MemoryStore } from '../../store/index.js';
@@ -150,6 +158,18 @@ describe('something new', () => {
       refusal(text),
     );
   });
+});
+
+test('encryption of the whole swarm cannot be avoided', async () => {
+  await using world = await UserWorld.start();
+  const { store } = world.swarm;
+  const annotations = { name: 'default', labels: { [NETWORK_OPTIONS_LABEL]: 'encrypted' } };
+  await store.update((tx) => tx.create('cluster', create(ClusterSchema, { id: 'c1', spec: { annotations } })));
+  for (const [Name, Options] of Object.entries({ shop_a: {}, shop_b: { encrypted: 'false' } })) {
+    await world.ask('deploy', 'POST /networks/create', { Name, Labels: SHOP, Driver: 'overlay', Options });
+    expect(store.view((tx) => tx.find('network', by.name(Name))).map(isEncryptedNetwork)).toEqual([true]);
+  }
+  expect(await world.ask('deploy', 'POST /swarm/update?version=1', { Labels: {} })).toMatchObject({ status: 403 });
 });
 
 test("an admin's bind mount cannot be kept, entered or brought back", async () => {

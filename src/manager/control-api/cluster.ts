@@ -24,6 +24,7 @@ import { redactedCluster } from './cluster-view.js';
 import { commit, written, type ControlContext, type Handlers } from './deps.js';
 import { missing, notFound } from './errors.js';
 import { commonChecks, commonChoices, firstChoice, passing } from './filters.js';
+import { changeIngress, withNetworkOptions } from './network-options.js';
 import { validateClusterSpec } from './validate-cluster.js';
 
 /** Subsystem of the key that locks managers. Source: SwarmKit. */
@@ -45,20 +46,23 @@ export function clusterHandlers(control: ControlContext): Handlers<'getCluster' 
       const clusters = await passing(control, signal, candidates, checks);
       return { clusters: clusters.map((cluster) => redactedCluster(noteRead(cluster))) };
     },
-    updateCluster: async ({ clusterId, clusterVersion, spec, rotation }, call) => {
+    updateCluster: async ({ clusterId, clusterVersion, spec, rotation, networkOptions }, call) => {
       if (clusterId === '' || clusterVersion === undefined) throw missing('cluster_id', 'cluster_version');
       validateClusterSpec(spec);
       for (let tries = 1; ; tries++) {
         const seen = control.store.view((tx) => requiredCluster(tx, clusterId)).rootCa ?? create(RootCASchema);
         const desired = await control.security.desiredRootCa(spec.caConfig, seen, call.signal);
-        const cluster = await commit(control, call, (tx) => {
+        const reply = await commit(control, call, (tx) => {
           const old = requiredCluster(tx, clusterId);
           if (!equals(RootCASchema, old.rootCa ?? create(RootCASchema), seen)) return undefined;
           const rootCa = withTokens(control, old, desired, rotation);
-          tx.update('cluster', updatedCluster(control, { ...old, rootCa }, spec, clusterVersion, rotation));
-          return redactedCluster(written(tx, 'cluster', clusterId));
+          const wanted = withNetworkOptions(tx, spec, old, networkOptions);
+          tx.update('cluster', updatedCluster(control, { ...old, rootCa }, wanted, clusterVersion, rotation));
+          const cluster = redactedCluster(written(tx, 'cluster', clusterId));
+          if (networkOptions === undefined) return { cluster };
+          return { cluster, ingress: changeIngress(tx, control, cluster, networkOptions) };
         });
-        if (cluster !== undefined) return { cluster };
+        if (reply !== undefined) return reply;
         if (tries === TRIES_MAX) {
           throw new SwarmError(Code.ABORTED, 'the root CA of the cluster changes too often: try again');
         }

@@ -4,10 +4,13 @@ import {
   create,
   addressUsageExtra,
   asksForAddressUsage,
+  DriverSchema,
   isIngressNetwork,
   isPredefinedNetwork,
   needsIngress,
+  networkDriverScope,
   NetworkSchema,
+  OVERLAY_DRIVER,
   TaskState,
   taskState,
   refersToNetwork,
@@ -15,6 +18,7 @@ import {
   type NetworkSpec,
 } from '../../api/index.js';
 import { Code, newId, SwarmError } from '../../base/index.js';
+import { defaultNetworkOptions, type NetworkOptions } from '../../features/encryption/model/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
 import { commit, written, type ChangeContext, type ControlContext, type Handlers } from './deps.js';
 import { alreadyExists, failedPrecondition, missing, notFound } from './errors.js';
@@ -80,12 +84,20 @@ function changingHandlers(control: ControlContext): Handlers<'createNetwork' | '
 
 export function createNetwork(tx: WriteTransaction, { random }: ChangeContext, spec: NetworkSpec | undefined): Network {
   validateNetworkSpec(spec);
-  const network = create(NetworkSchema, { id: newId(random), spec });
+  const defaults = defaultNetworkOptions(tx.find('cluster', by.all())[0]);
+  const network = create(NetworkSchema, { id: newId(random), spec: withDefaultOptions(spec, defaults) });
   const present = spec.ingress ? tx.find('network', by.all()).find(isIngressNetwork) : undefined;
   if (present !== undefined) throw alreadyExists(`ingress network (${present.id}) is already present`);
   checkName(tx, spec.annotations?.name ?? '');
   tx.create('network', network);
   return written(tx, 'network', network.id);
+}
+
+/** The network's own values win. None of them turns encryption off. */
+function withDefaultOptions(spec: NetworkSpec, defaults: NetworkOptions): NetworkSpec {
+  if (Object.keys(defaults).length === 0 || networkDriverScope(spec.driverConfig) !== 'global') return spec;
+  const driver = spec.driverConfig ?? create(DriverSchema, { name: OVERLAY_DRIVER });
+  return { ...spec, driverConfig: { ...driver, options: { ...defaults, ...driver.options } } };
 }
 
 function requiredNetwork(tx: ReadTransaction, networkId: string): Network {

@@ -1,8 +1,9 @@
 import { Code, errorText, SwarmError } from '../../base/index.js';
 import { itemsOf, namesOf, type Changes, type FoundItem, type ItemOf } from '../../overlay/index.js';
+import { espProbe } from './esp-support.js';
 import { chain, Table, type Rules } from './tables.js';
 import { runBatch, runTool } from './tools.js';
-import { trialStep, xfrmItems, xfrmSteps } from './xfrm.js';
+import { xfrmItems, xfrmSteps } from './xfrm.js';
 
 const NO_GUARD: Changes = { put: [], remove: [{ kind: 'guard', name: '' }] };
 
@@ -41,8 +42,7 @@ export class Encryption {
 
 async function checkKernel(version: 4 | 6): Promise<void> {
   try {
-    // The new namespace disappears with the command.
-    await runTool(undefined, ['unshare', '--net', 'ip', ...trialStep(version).split(' ')]);
+    await runTool(undefined, espProbe(version));
   } catch (cause) {
     const reason = `the kernel of this node has no ESP (modules esp${version}, xfrm_user): ${errorText(cause)}`;
     throw new SwarmError(Code.FAILED_PRECONDITION, reason, { cause });

@@ -1,10 +1,9 @@
+import { ENCRYPTED_OPTION, MTU_OPTION } from '../../../api/index.js';
 import { mapValues, picked, type Member, type Named, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** The key under which the stack file declares the network of the machine. */
 const HOST = 'swarmkit-host';
-
-const MTU_OPTION = 'com.docker.network.driver.mtu';
 
 export function translateNetworks({ networks, services }: Project, remarks: Remarks): Named<object> {
   const declared = mapValues(networks, (network, key) => {
@@ -15,7 +14,7 @@ export function translateNetworks({ networks, services }: Project, remarks: Rema
       remarks.refuse(`networks.${key}.driver`, `a ${driver} network needs settings on each node: ${remedy}`);
     }
     for (const option of Object.keys(driver_opts)) {
-      if (network.driver === 'overlay' || option === MTU_OPTION || option === 'encrypted') continue;
+      if (network.driver === 'overlay' || option === MTU_OPTION || option === ENCRYPTED_OPTION) continue;
       remarks.refuse(`networks.${key}.driver_opts.${option}`, 'the network becomes an overlay network: remove it');
     }
     // Plain containers can join every network that Compose makes.

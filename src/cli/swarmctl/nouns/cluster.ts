@@ -10,6 +10,7 @@ import {
   DispatcherConfigSchema,
   EncryptionConfigSchema,
   HealthCheckResponse_ServingStatus,
+  MTU_OPTION,
   NodeRole,
   OrchestrationConfigSchema,
   TaskDefaultsSchema,
@@ -38,6 +39,7 @@ import { addBackup } from './backup.js';
 import { addCaCommand, externalCasOf } from './cluster-ca.js';
 import { addDoctor } from './doctor.js';
 import { addHold } from './hold.js';
+import { setNetworkOptions, type NetworkOptionFlags } from './network-options.js';
 
 /** The name of every swarm's only cluster. */
 const DEFAULT_NAME = 'default';
@@ -47,7 +49,7 @@ const HEALTH_SERVICES = ['ControlAPI', 'Raft'] as const;
 
 const ROLES = { worker: 'worker', manager: 'manager' } as const;
 
-interface UpdateFlags {
+interface UpdateFlags extends NetworkOptionFlags {
   readonly taskhistory?: string;
   readonly keepImages?: string;
   readonly certexpiry?: string;
@@ -82,6 +84,11 @@ export function addClusterCommands(program: Program, files: BackupFiles): void {
         new Option('--heartbeatperiod <duration>', 'time between two heartbeats of an agent'),
         new Option('--log-driver <name>', 'log driver for services that set none'),
         listOption('--log-opt <list>', 'options of the log driver (key=value)'),
+        repeatedOption(
+          '--network-opt <option>',
+          `option for new overlay networks and an unused ingress: encrypted, or ${MTU_OPTION}=BYTES; may be repeated`,
+        ),
+        repeatedOption('--network-opt-rm <key>', 'remove such an option; may be repeated'),
         new Option('--rotate-join-token <role>', 'rotate a join token: worker or manager'),
         new Option('--rotate-unlock-key', 'rotate the unlock key'),
         ...switchOptions('autolock', 'lock managers: the unlock key is needed when one starts'),
@@ -170,6 +177,11 @@ async function update(session: Session, given: string | undefined, flags: Update
     managerJoinToken: role === 'manager',
     managerUnlockKey: flags.rotateUnlockKey === true,
   };
+  if (flags.networkOpt !== undefined || flags.networkOptRm !== undefined) {
+    // A wrong name must change nothing.
+    await find(session, given);
+    await setNetworkOptions(session, flags);
+  }
   const changed = await onLatest(
     () => find(session, given),
     (cluster) => change(session, cluster, withSettings(specOf(cluster), flags, externalCas), rotation),
@@ -193,6 +205,8 @@ const FLAG_NAMES: Readonly<Record<keyof UpdateFlags, string>> = {
   rotateUnlockKey: '--rotate-unlock-key',
   autolock: '--autolock',
   keepImages: '--keep-images',
+  networkOpt: '--network-opt',
+  networkOptRm: '--network-opt-rm',
 };
 
 /**

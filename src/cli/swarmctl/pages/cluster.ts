@@ -1,6 +1,7 @@
 import { ExternalCA_CAProtocol, type Cluster, type Node } from '../../../api/index.js';
 import { HOLD_LABEL } from '../../../features/automation/model/index.js';
 import { KEEP_IMAGES_LABEL, keepImagesMs } from '../../../features/disks/model/index.js';
+import { defaultNetworkOptions, optionTexts } from '../../../features/encryption/model/index.js';
 import { ago, humanDuration } from '../render/human.js';
 import { entry, section, type PageLine } from '../render/page.js';
 import { driverLines } from './driver.js';
@@ -55,6 +56,7 @@ export function clusterPage(
     ...entry(0, 'Address pools', cluster.defaultAddressPool.join(', ')),
     ...entry(0, 'Subnet size', cluster.subnetSize),
     ...entry(0, 'Data path port', cluster.VXLANUDPPort),
+    ...entry(0, 'Network options', optionTexts(defaultNetworkOptions(cluster)).join(', ') || 'none'),
     ...section(0, 'Default log driver', driverLines(1, spec?.taskDefaults?.logDriver)),
   ];
 }

@@ -4,6 +4,7 @@ import { by, type ReconcilerDeps } from '../../../store/index.js';
 import { payloadFindings, stackFindings } from '../../automation/manager/index.js';
 import { backupFindings } from '../../backups/manager/index.js';
 import { dataFindings } from '../../data/manager/index.js';
+import { encryptionFindings } from '../../encryption/manager/index.js';
 import { loginFindings } from '../../logins/manager/index.js';
 import type { Diagnosis } from '../../operator/manager/index.js';
 import { clientIpFindings } from '../../ports/manager/index.js';
@@ -106,6 +107,7 @@ export class FindingsWatch implements Component {
       ...backupFindings(tx, nowMs),
       ...dataFindings(tx, nowMs),
       ...clientIpFindings(tx, nowMs),
+      ...encryptionFindings(tx, nowMs),
       ...stackFindings(tx, nowMs),
       ...payloadFindings(tx, nowMs),
     ]);

@@ -1,10 +1,9 @@
 import { isInMesh, NodeStatus_State, type Finding } from '../../../api/index.js';
+import { listOf } from '../../../base/index.js';
 import { isStockOrOlder } from '../../../specs/older-managers.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { nameOf } from '../../automation/manager/index.js';
 import { keepsClientIp } from '../model/index.js';
-
-const NAMED_MAX = 10;
 
 /** Names the nodes that rewrite the addresses of clients, although a service wants them. */
 export function clientIpFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
@@ -27,9 +26,4 @@ export function clientIpFindings(tx: ReadTransaction, nowMs: number): readonly F
       sinceMs: nowMs,
     },
   ];
-}
-
-function listOf(names: readonly string[]): string {
-  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : '';
-  return `${names.toSorted().slice(0, NAMED_MAX).join(', ')}${more}`;
 }

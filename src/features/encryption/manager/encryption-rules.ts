@@ -1,0 +1,92 @@
+import {
+  isEncryptedNetwork,
+  isIngressNetwork,
+  networkDriverScope,
+  stackOf,
+  type Finding,
+  type Network,
+  type Node,
+} from '../../../api/index.js';
+import { listOf } from '../../../base/index.js';
+import { olderManagersWords } from '../../../specs/older-managers.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import {
+  encryptsByDefault,
+  INCOMPATIBLE_ENGINE_REMEDY,
+  managersWithoutNetworkOptions,
+  nodesWithIncompatibleEngine,
+} from '../model/index.js';
+
+type Fact = Pick<Finding, 'severity' | 'code' | 'what' | 'why' | 'action'>;
+
+/** Where a swarm that encrypts its new networks falls short. */
+export function encryptionFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
+  if (!encryptsByDefault(tx.find('cluster', by.all())[0])) return [];
+  const nodes = tx.find('node', by.all());
+  return [...incompatibleEngines(nodes), ...clearText(tx.find('network', by.all())), ...ignoringManagers(nodes)].map(
+    (fact) => ({ ...fact, id: fact.code, subject: '', sinceMs: nowMs }),
+  );
+}
+
+/** The overlay networks without encryption. */
+export function clearTextNetworks(networks: readonly Network[]): readonly Network[] {
+  return networks.filter(
+    (network) => networkDriverScope(network.spec?.driverConfig) === 'global' && !isEncryptedNetwork(network),
+  );
+}
+
+function incompatibleEngines(nodes: readonly Node[]): readonly Fact[] {
+  const names = nodesWithIncompatibleEngine(nodes);
+  if (names.length === 0) return [];
+  return [
+    {
+      severity: 'warning',
+      code: 'encryption-incompatible',
+      what: `no encrypted packet passes between ${listOf(names)} and other nodes`,
+      why: 'these versions of Docker number their keys differently from all others',
+      action: INCOMPATIBLE_ENGINE_REMEDY,
+    },
+  ];
+}
+
+function clearText(networks: readonly Network[]): readonly Fact[] {
+  const clear = clearTextNetworks(networks);
+  if (clear.length === 0) return [];
+  const others = clear.filter((network) => !isIngressNetwork(network));
+  const stacks = [...new Set(others.flatMap(({ spec }) => stackOf(spec) ?? []))];
+  const single = others.filter(({ spec }) => stackOf(spec) === undefined).map(nameOf);
+  const steps = [
+    stacks.length > 0 && `for stack ${listOf(stacks)}: docker stack rm STACK, which keeps volumes, and deploy it again`,
+    single.length > 0 &&
+      `for ${listOf(single)}: take its services off it, docker network rm NETWORK, and create it as before`,
+    others.length < clear.length &&
+      'while no service publishes a port through the routing mesh: swarmctl cluster update --network-opt encrypted',
+  ];
+  return [
+    {
+      severity: 'note',
+      code: 'clear-text',
+      what: `traffic between nodes is not encrypted in network ${listOf(clear.map(nameOf))}`,
+      why: 'networks cannot change, and these were created before encryption was turned on, or by a stock or older leader',
+      action: `create them again; ${steps.filter((step) => step !== false).join('; ')}`,
+    },
+  ];
+}
+
+function ignoringManagers(nodes: readonly Node[]): readonly Fact[] {
+  const names = managersWithoutNetworkOptions(nodes);
+  if (names.length === 0) return [];
+  return [
+    {
+      severity: 'note',
+      code: 'encryption-ignored',
+      what: olderManagersWords(names),
+      why: 'while such a manager leads, new networks are not encrypted unless they ask for it',
+      action: `run this release of swarmd there, or: swarmctl node demote ${names.join(' ')}`,
+    },
+  ];
+}
+
+function nameOf({ id, spec }: Network): string {
+  return spec?.annotations?.name ?? id;
+}

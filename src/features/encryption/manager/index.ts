@@ -1,0 +1,1 @@
+export { clearTextNetworks, encryptionFindings } from './encryption-rules.js';

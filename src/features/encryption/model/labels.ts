@@ -1,0 +1,1 @@
+export const NETWORK_OPTIONS_LABEL = 'com.swarmkit.network-options';

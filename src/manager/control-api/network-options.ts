@@ -1,0 +1,123 @@
+import {
+  create,
+  DriverSchema,
+  ENCRYPTED_OPTION,
+  IngressChangeSchema,
+  IPAMOptionsSchema,
+  isEncryptedNetwork,
+  isIngressNetwork,
+  mtuOf,
+  needsIngress,
+  NetworkSchema,
+  NetworkSpecSchema,
+  NodeStatus_State,
+  OVERLAY_DRIVER,
+  TaskState,
+  taskState,
+  wrongLabel,
+  type Cluster,
+  type ClusterSpec,
+  type IngressChange,
+  type Network,
+  type NetworkOptionsChange,
+  type NetworkSpec,
+} from '../../api/index.js';
+import { withLabels } from '../../features/automation/model/index.js';
+import {
+  defaultNetworkOptions,
+  INCOMPATIBLE_ENGINE_REMEDY,
+  NETWORK_OPTIONS_LABEL,
+  networkOptionsProblem,
+  nodesWithIncompatibleEngine,
+  optionTexts,
+  type NetworkOptions,
+} from '../../features/encryption/model/index.js';
+import { by, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
+import type { ChangeContext } from './deps.js';
+import { failedPrecondition, invalidArgument } from './errors.js';
+import { createNetwork } from './network.js';
+
+/** The requested spec with the default options of networks: the stored ones, after the change if there is one. */
+export function withNetworkOptions(
+  tx: ReadTransaction,
+  spec: ClusterSpec,
+  old: Cluster,
+  change: NetworkOptionsChange | undefined,
+): ClusterSpec {
+  const [given, stored] = [spec, old.spec].map((each) => each?.annotations?.labels[NETWORK_OPTIONS_LABEL]);
+  if (given !== undefined && given !== stored) {
+    throw wrongLabel(NETWORK_OPTIONS_LABEL, given, 'change it with swarmctl cluster update --network-opt', '');
+  }
+  if (change === undefined) return given === stored ? spec : withLabels(spec, { [NETWORK_OPTIONS_LABEL]: stored });
+  checkChange(tx, change);
+  const texts = optionTexts(changed(defaultNetworkOptions(old), change));
+  return withLabels(spec, { [NETWORK_OPTIONS_LABEL]: texts.length === 0 ? undefined : texts.join(',') });
+}
+
+/**
+ * Networks cannot change, so this replaces the ingress network, unless it is in use. One transaction does it: the swarm
+ * is never without one, and no other network can take its subnet.
+ */
+export function changeIngress(
+  tx: WriteTransaction,
+  context: ChangeContext,
+  cluster: Cluster,
+  change: NetworkOptionsChange,
+): IngressChange {
+  const old = tx.find('network', by.all()).find(isIngressNetwork);
+  if (old === undefined) return create(IngressChangeSchema);
+  const options = changed({ ...defaultNetworkOptions(cluster), ...old.spec?.driverConfig?.options }, change);
+  const next = create(NetworkSchema, { spec: successorSpec(old, options) });
+  if (isEncryptedNetwork(next) === isEncryptedNetwork(old) && mtuOf(next) === mtuOf(old)) {
+    return create(IngressChangeSchema);
+  }
+  const services = tx
+    .find('service', by.all())
+    .flatMap(({ spec }) => (needsIngress(spec) ? (spec?.annotations?.name ?? '') : []))
+    .sort();
+  const tasks = countLiveTasks(tx, old);
+  const replaced = services.length === 0 && tasks === 0;
+  if (replaced) {
+    tx.remove('network', old.id);
+    createNetwork(tx, context, next.spec);
+  }
+  return create(IngressChangeSchema, { name: old.spec?.annotations?.name ?? '', replaced, services, tasks });
+}
+
+function checkChange(tx: ReadTransaction, change: NetworkOptionsChange): void {
+  const problem = networkOptionsProblem(change);
+  if (problem !== undefined) throw invalidArgument(problem);
+  const nodes = ENCRYPTED_OPTION in change.set ? nodesWithIncompatibleEngine(tx.find('node', by.all())) : [];
+  if (nodes.length === 0) return;
+  throw failedPrecondition(
+    `cannot encrypt the swarm: no encrypted packet would pass between ${nodes.join(', ')} and other nodes; ${INCOMPATIBLE_ENGINE_REMEDY}`,
+  );
+}
+
+function changed(options: NetworkOptions, { set, remove }: NetworkOptionsChange): NetworkOptions {
+  return Object.fromEntries(Object.entries({ ...options, ...set }).filter(([key]) => !remove.includes(key)));
+}
+
+/** The same network with other options, and with the subnets that it was given. */
+function successorSpec({ spec = create(NetworkSpecSchema), ipam }: Network, options: NetworkOptions): NetworkSpec {
+  const driver = spec.ipam?.driver;
+  return {
+    ...spec,
+    ingress: true,
+    driverConfig: create(DriverSchema, { name: OVERLAY_DRIVER, options }),
+    ipam: create(IPAMOptionsSchema, {
+      // The first ingress network has a driver without a name, which no request may have.
+      ...(driver === undefined || driver.name === '' ? {} : { driver }),
+      configs: (ipam ?? spec.ipam)?.configs ?? [],
+    }),
+  };
+}
+
+/** Also counts tasks that are stopping: a stock engine that still has one keeps the old network until it restarts. */
+function countLiveTasks(tx: ReadTransaction, { id }: Network): number {
+  return tx
+    .find('task', by.all())
+    .filter((task) => taskState(task) <= TaskState.RUNNING && task.networks.some(({ network }) => network?.id === id))
+    .filter(({ nodeId }) => (tx.get('node', nodeId)?.status?.state ?? NodeStatus_State.DOWN) !== NodeStatus_State.DOWN)
+    .length;
+}
