@@ -1,6 +1,5 @@
-import { spawn } from 'node:child_process';
-
 import { Code, isSwarmError, SwarmError } from '../../base/index.js';
+import { Shells } from './shells.js';
 
 const TIMEOUT_MS = 20_000;
 
@@ -10,6 +9,8 @@ export const DIRECTORIES = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/
 /** Messages of the tools are always in English. */
 export const TOOL_ENVIRONMENT = { PATH: DIRECTORIES.join(':'), LC_ALL: 'C' };
 
+const SHELLS = new Shells({ env: TOOL_ENVIRONMENT, timeoutMs: TIMEOUT_MS });
+
 /** The Node.js of this process, even while an update has removed its file. */
 export const OWN_NODE = `/proc/${process.pid}/exe`;
 
@@ -17,22 +18,11 @@ export const OWN_NODE = `/proc/${process.pid}/exe`;
 export type Namespace = string | undefined;
 
 /** Runs a system tool and resolves to its output. Rejects with Internal and the first line of its error text. */
-export function runTool(namespace: Namespace, command: readonly string[], input = ''): Promise<string> {
-  const [program = '', ...args] = inNamespace(namespace, command);
-  return new Promise((resolve, reject) => {
-    const child = spawn(program, args, { env: TOOL_ENVIRONMENT, timeout: TIMEOUT_MS, killSignal: 'SIGKILL' });
-    let output = '';
-    let said = '';
-    child.on('error', reject);
-    child.stdout.setEncoding('utf8').on('data', (text: string) => (output += text));
-    child.stderr.setEncoding('utf8').on('data', (text: string) => (said += text));
-    child.stdin.on('error', () => undefined).end(input);
-    child.on('close', (code, signal) => {
-      const reason = said.trim().split('\n')[0] || `ended with ${signal ?? `exit code ${code}`}`;
-      if (code === 0) resolve(output);
-      else reject(new SwarmError(Code.INTERNAL, `${command[0]}: ${reason}`, { details: { said } }));
-    });
-  });
+export async function runTool(namespace: Namespace, command: readonly string[], input = ''): Promise<string> {
+  const { output, said, end } = await SHELLS.run(inNamespace(namespace, command), input);
+  if (end === 0) return output;
+  const reason = said.trim().split('\n')[0] || `ended with ${typeof end === 'number' ? `exit code ${end}` : end}`;
+  throw new SwarmError(Code.INTERNAL, `${command[0]}: ${reason}`, { details: { said } });
 }
 
 export function inNamespace(namespace: Namespace, command: readonly string[]): readonly string[] {
