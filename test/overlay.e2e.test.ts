@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 
-import { answerDatagrams, answerNames, askByDatagrams } from './support/datagrams.js';
+import { answerDatagrams, answerNames, askByDatagrams, startScript } from './support/datagrams.js';
 import { runCommand, words, type DockerCli } from './support/docker-cli.js';
 import { lostEchoes, startEcho } from './support/echoes.js';
 import { olderFor, startEngines, type PlacedEngine } from './support/engines.js';
@@ -28,6 +28,15 @@ const STOCK = 'stock';
 /** A shell command that prints a web server's response. */
 const fetching = (host: string, port = 80): string =>
   `printf 'GET / HTTP/1.0\\r\\n\\r\\n' | busybox nc -w 2 ${host} ${port}`;
+
+/** Ends each connection as a task does that is killed with unread data. */
+const RESETTING = `require('node:net')
+  .createServer((socket) => socket.on('data', () => socket.resetAndDestroy()))
+  .listen(9000, () => console.log('listening'))`;
+const FROM_ONE_PORT = `require('node:net')
+  .connect({ host: process.argv[1], port: 9000, localPort: 45454 })
+  .on('error', ({ code }) => console.log(code))
+  .write('?')`;
 
 requires({ root: true, dockerd: true, netns: true, cli: true })('networks between our agents and stock engines', () => {
   const lab = useLab();
@@ -222,7 +231,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('networks betwee
     expect(await fetched(from, to)).toContain('at-ours-2');
   });
 
-  it('forwards UDP clients that keep their port to the next task', async () => {
+  it('forwards clients that keep their port to the next task', async () => {
     const flags = ['--network', 'blue', '--publish', 'published=8090,target=9000,protocol=udp'];
     await create('echo', '--constraint', 'node.hostname==ours-2', ...flags, 'busybox', 'sleep', '1000');
     const { namespace } = workers.get('ours-1') as Worker;
@@ -236,6 +245,13 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('networks betwee
       await converged(docker, 'echo', 1);
       answerDatagrams(await netnsOf('ours-2', 'echo'), 9000, task);
       for (const client of clients) await client.waitForOutput(new RegExp(task));
+      await startScript('resets', await netnsOf('ours-2', 'echo'), RESETTING).waitForOutput(/listening/);
+      // A reset connection is remembered for a second.
+      if (task !== 'first') await delay(1_000);
+      const [from, to] = [await netnsOf('ours-1', 'at-ours-1'), await virtualAddressOf('echo')];
+      const client = startScript('connects', from, FROM_ONE_PORT, to);
+      await client.waitForOutput(/ECONN/);
+      expect(client.output).toContain('ECONNRESET');
     }
     await docker.ok(['service', 'rm', 'echo']);
   });

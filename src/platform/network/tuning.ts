@@ -21,6 +21,8 @@ const SETTINGS: Settings = {
   'netfilter/nf_conntrack_tcp_timeout_close_wait': HALF_CLOSED_S,
   // A client that repeats an unanswered SYN, or uses its port again, must not stay with a dead task.
   'netfilter/nf_conntrack_tcp_timeout_syn_sent': 2,
+  // Nor one that uses the port of a connection that was reset. The kernel's default is 10.
+  'netfilter/nf_conntrack_tcp_timeout_close': 1,
   // A packet outside the window would not be translated, and so reset its connection.
   'netfilter/nf_conntrack_tcp_be_liberal': 1,
 };
