@@ -8,6 +8,17 @@ const UNKNOWN = { kind: 'cable', name: 'c', isUnknown: true } as const;
 const TUNNEL = { kind: 'tunnel', name: 't', vni: 1, port: 1, source: '', mtu: 1, isEncrypted: false } as const;
 const ENTRY = { kind: 'neighbour', name: 'a dev t', tunnel: 't', mac: 'm' } as const;
 const SECRET = { kind: 'association', name: 'a', secret: 's' } as const;
+const LONE = {
+  kind: 'balancer',
+  name: '',
+  balancer: 'b',
+  isInternal: false,
+  services: [],
+  ports: [],
+  endpoints: [],
+} as const;
+const JOINED = { ...LONE, endpoints: ['a'] };
+const SERVING = { ...JOINED, services: [{ virtualAddress: 'v', backends: ['a'] }] };
 
 type Items = readonly FoundItem[];
 
@@ -20,6 +31,9 @@ it.each<[string, wanted: Items, found: Items, put: Items, remove: Items]>([
   ['does not compare secrets', [SECRET], [{ ...SECRET, secret: '' }], [], []],
   ['fills a replaced tunnel again', [TUNNEL, ENTRY], [{ ...TUNNEL, vni: 2 }, ENTRY], [TUNNEL, ENTRY], []],
   ['lets entries go with their tunnel', [], [TUNNEL, ENTRY], [], [TUNNEL]],
+  ['leaves the rules when an endpoint appears', [JOINED], [LONE], [], []],
+  ['writes them when it takes connections', [SERVING], [JOINED], [SERVING], []],
+  ['writes them when it is gone', [LONE], [JOINED], [LONE], []],
 ])('the difference %s', (_, wanted, found, put, remove) => {
   expect(difference(wanted, found)).toEqual({ put, remove });
 });

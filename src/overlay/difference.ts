@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 
-import { itemKey, namesOf, type FoundItem, type Item } from './items.js';
+import { itemKey, namesOf, type FoundItem, type Item, type ItemOf } from './items.js';
 import type { Changes } from './machine.js';
 
 /** The changes that turn the found items of a place into the wanted ones. A wanted item that is unknown stays. */
@@ -30,5 +30,13 @@ export function withOthers(first: readonly FoundItem[], second: readonly FoundIt
 
 function matches(wanted: Item, found: FoundItem | undefined): boolean {
   if (found === undefined) return false;
+  if (wanted.kind === 'balancer' && 'endpoints' in found) return balancesAs(wanted, found);
   return wanted.kind === 'association' ? !('isUnknown' in found) : isDeepStrictEqual(wanted, found);
+}
+
+/** A new endpoint has no balanced connections that the rules could reset, so they need it only once they send to it. */
+function balancesAs(wanted: ItemOf<'balancer'>, found: ItemOf<'balancer'>): boolean {
+  const existing = new Set(wanted.endpoints);
+  const hasLostNone = found.endpoints.every((address) => existing.has(address));
+  return hasLostNone && isDeepStrictEqual({ ...wanted, endpoints: found.endpoints }, found);
 }
