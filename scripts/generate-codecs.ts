@@ -10,7 +10,7 @@ import { WireType } from '@bufbuild/protobuf/wire';
 import { Edition, FeatureSet_FieldPresence, FileDescriptorSetSchema, isWrapperDesc } from '@bufbuild/protobuf/wkt';
 
 /** Packages that get code, with the types that they use. Messages of the others are rare. */
-const PACKAGES = ['docker.swarmkit.v1', 'swarmkit.v1'];
+const PACKAGES = ['docker.swarmkit.v1', 'swarmkit.v1', 'docker.engine.gossip'];
 
 /** Types that many messages contain, so that their encodings are kept. */
 const WRITTEN_ONCE = ['TaskSpec', 'Network', 'Annotations', 'Endpoint'];

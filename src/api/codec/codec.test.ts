@@ -16,7 +16,7 @@ import { Writer } from './writer.js';
 
 const { AnnotationsSchema, ConfigSchema, PortConfigSchema, ServiceSchema, TaskSchema, VersionSchema } = messages;
 
-const ALL = (Object.values(messages) as readonly unknown[]).filter(
+const ALL = ([...Object.values(messages), ...Object.values(messages.gossip)] as readonly unknown[]).filter(
   (value): value is DescMessage => (value as Partial<DescMessage>).kind === 'message',
 );
 const GENERATED = ALL.filter(({ typeName }) => codecOf(typeName) !== null);
