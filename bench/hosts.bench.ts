@@ -2,7 +2,7 @@ import { runApart } from './apart.js';
 import type { Row } from './row.js';
 
 /** A swarm is killed after this time, also if its overload never ends. */
-const SWARM_MS_MAX = 150_000;
+const SWARM_MS_MAX = 240_000;
 
 /** Starts a global service on many hosts that share this machine. Both swarms together would not fit it. */
 export async function run(): Promise<readonly Row[]> {

@@ -1,5 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 
+/** The unit of times in /proc. */
+const TICK_MS = 10;
+
 export function withDescendants(pids: readonly number[]): readonly number[] {
   const all = readdirSync('/proc').map(Number).filter(Number.isInteger);
   const children = Map.groupBy(all, (pid) => numberIn(pid, 'status', 'PPid'));
@@ -7,6 +10,15 @@ export function withDescendants(pids: readonly number[]): readonly number[] {
   // The set grows while the loop runs.
   for (const pid of found) for (const child of children.get(pid) ?? []) found.add(child);
   return [...found];
+}
+
+/** The processor time of these processes and of all their descendants, also of those that have ended. */
+export function processorMs(pids: readonly number[]): number {
+  // After the name come the state and ten other fields, and then the own times and those of ended children.
+  const ticks = withDescendants(pids).flatMap((pid) =>
+    textOf(`/proc/${pid}/stat`).replace(/.*\) /, '').split(' ').slice(11, 15),
+  );
+  return TICK_MS * ticks.reduce((sum, each) => sum + Number(each), 0);
 }
 
 /** A field of a file in /proc; 0 if the process has ended. */

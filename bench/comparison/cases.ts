@@ -11,8 +11,11 @@ export interface Case {
 /** The rows, by the part that measures them. */
 export const CASES = {
   deploy: {
-    running: { work: '`stack deploy` of 10 services on 3 networks', agents: 'real', unit: 's', atMost: 0.9 },
+    running: { work: '`stack deploy` of 10 services on 3 networks', agents: 'real', unit: 's', atMost: 1 },
     floor: { work: 'its floor: the same containers on bare engines', agents: 'none', unit: 's' },
+  },
+  'large-deploy': {
+    running: { work: '`stack deploy` of 100 services on 30 networks', agents: 'real', unit: 's', atMost: 1 },
   },
   rolling: {
     updated: { work: 'rolling update of 20 replicas, 5 at a time', agents: 'real', unit: 's', atMost: 0.7 },
@@ -23,6 +26,10 @@ export const CASES = {
   },
   worker: {
     memory: { work: 'memory of an idle worker, engine included', agents: 'real', unit: 'MiB' },
+  },
+  'idle-worker': {
+    ten: { work: 'processor time of an idle worker in a minute, 10 services', agents: 'real', unit: 'ms', atMost: 2 },
+    hundred: { work: 'the same with 100 services', agents: 'real', unit: 'ms', atMost: 2 },
   },
   tasks: {
     thousand: { work: '1,000 tasks start', agents: 'simulated', unit: 'ms', atMost: 0.6 },

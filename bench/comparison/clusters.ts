@@ -11,7 +11,7 @@ import { withDescendants } from '../processes.js';
 import { STOCK_NEEDS, stockVersion } from '../stock.js';
 
 export const PATIENCE = { timeoutMs: 240_000 };
-const POLL_MS = 50;
+export const POLL_MS = 50;
 
 /** A network namespace with an engine. */
 export interface Host {

@@ -1,8 +1,9 @@
 import { words } from '../../test/support/docker-cli.js';
 import { waitFor } from '../../test/support/wait.js';
 import { markVariable } from '../agent-messages.js';
+import { IS_QUICK } from '../quick.js';
 import type { RoundsOf } from './cases.js';
-import { PATIENCE, untilRunning, withClusters, type Cluster, type Host } from './clusters.js';
+import { PATIENCE, POLL_MS, untilRunning, withClusters, type Cluster, type Host } from './clusters.js';
 import { measureRounds, secondsFor } from './rounds.js';
 
 /** The networks of each service. Each has one task. */
@@ -37,25 +38,43 @@ export async function deploy(): Promise<RoundsOf<'deploy'>> {
   };
 }
 
-async function measureStack(cluster: Cluster, name: string): Promise<number> {
-  const { docker, hosts, image } = cluster;
-  const seconds = await secondsFor(async () => {
-    const stdin = stackFile(image, name);
-    await docker.ok(words(`stack deploy --resolve-image never --compose-file - ${name}`), { ...PATIENCE, stdin });
-    await untilRunning(cluster, name, Object.keys(SERVICES).length);
+export function largeDeploy(): Promise<RoundsOf<'large-deploy'>> {
+  return withClusters(['stock', 'ours'], async (clusters) => {
+    for (const cluster of clusters) await measureStack(cluster, 'warm-up');
+    return measureRounds(clusters, { rounds: 3 }, async (cluster, name) => ({
+      running: await measureStack(cluster, name, IS_QUICK ? 2 : 10),
+    }));
   });
+}
+
+/** Deploys so many copies of the ten services and their networks as one stack, and waits until all tasks run. */
+export async function deployStack(cluster: Cluster, name: string, copies: number, firstPort?: number): Promise<void> {
+  const stdin = stackFile(cluster.image, name, copies, firstPort);
+  const command = words(`stack deploy --resolve-image never --compose-file - ${name}`);
+  await cluster.docker.ok(command, { ...PATIENCE, stdin });
+  await untilRunning(cluster, name, copies * Object.keys(SERVICES).length, copies * POLL_MS);
+}
+
+async function measureStack(cluster: Cluster, name: string, copies = 1): Promise<number> {
+  const { docker, hosts } = cluster;
+  const seconds = await secondsFor(() => deployStack(cluster, name, copies));
   await docker.ok(['stack', 'rm', name], PATIENCE);
   for (const host of hosts) await waitFor(`the stack to leave ${host.name}`, () => isEmpty(host), PATIENCE);
   return seconds;
 }
 
-function stackFile(image: string, mark: string): string {
-  const service = { image, command: COMMAND, environment: [markVariable(mark)], stop_signal: 'SIGKILL' };
-  return JSON.stringify({
-    version: '3.8',
-    services: Object.fromEntries(Object.entries(SERVICES).map(([name, networks]) => [name, { ...service, networks }])),
-    networks: byName(NETWORKS),
+/** With `firstPort`, each service publishes a port. */
+function stackFile(image: string, mark: string, copies: number, firstPort: number | undefined): string {
+  const common = { image, command: COMMAND, environment: [markVariable(mark)], stop_signal: 'SIGKILL' };
+  const all = Array.from({ length: copies }, (_, copy) =>
+    Object.entries(SERVICES).map(([name, own]) => ({ name: name + copy, networks: own.map((one) => one + copy) })),
+  ).flat();
+  const services = all.map(({ name, networks }, at) => {
+    const ports = firstPort === undefined ? [] : [`${firstPort + at}:80`];
+    return [name, { ...common, networks, ports }] as const;
   });
+  const networks = byName(all.flatMap((service) => service.networks));
+  return JSON.stringify({ version: '3.8', services: Object.fromEntries(services), networks });
 }
 
 async function isEmpty({ dockerd: { engine } }: Host): Promise<boolean> {

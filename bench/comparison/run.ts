@@ -1,7 +1,8 @@
 /** run PART: measures one part of the comparison, and sends its rounds to the parent. */
 import { stopOnSignals } from '../child.js';
 import type { Part, RoundsOf } from './cases.js';
-import { deploy } from './deploy.js';
+import { deploy, largeDeploy } from './deploy.js';
+import { idleWorker } from './idle-worker.js';
 import { calls, failover, idle, services, startup, tasks } from './managers.js';
 import { network } from './network.js';
 import { rolling } from './rolling.js';
@@ -9,9 +10,11 @@ import { worker } from './worker.js';
 
 const PARTS: { readonly [P in Part]: () => Promise<RoundsOf<P>> } = {
   deploy,
+  'large-deploy': largeDeploy,
   rolling,
   network,
   worker,
+  'idle-worker': idleWorker,
   tasks,
   services,
   idle,
