@@ -11,12 +11,12 @@ describe('silence', () => {
       const { hosts, clock } = cluster;
       const before = hosts.sent.datagrams;
       await clock.advance(1_000);
-      expect((hosts.sent.datagrams - before) / size).toBeLessThan(20);
+      expect((hosts.sent.datagrams - before) / size).toBeLessThan(12);
       const told = new Set<number>();
       cluster.onChanged = (at) => told.add(at);
       const noticing = (): number => cluster.all.filter((gossip) => gossip.isSilent(cluster.at(1).name)).length;
       hosts.cut.add(hostOf(1));
-      await clock.advance(2_100);
+      await clock.advance(2_350);
       expect([noticing(), told.size]).toEqual([size - 1, size]);
       expect(cluster.views().map((view) => view.split(',').length)).toEqual([size]);
       told.clear();

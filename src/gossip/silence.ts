@@ -19,6 +19,8 @@ const DOUBT_AGAIN_TICKS = 5;
 /** Ticks without an answer before a connection is tried, in case only datagrams get lost. */
 const CONTACT_TICKS = 4;
 const SILENT_TICKS = 6;
+/** Ticks between the pings to neighbours that answer. They are most of an idle node's work. */
+const IDLE_PING_TICKS = 2;
 /** The ticks until the next ping and the next connection: a multiple of the ticks so far, up to a maximum. */
 const PING_BACK_OFF = { factor: 1 / 8, max: 4 };
 const CONTACT_BACK_OFF = { factor: 4, max: 240 };
@@ -67,6 +69,7 @@ export interface SilenceDeps {
 export class Silence {
   readonly #watches = new Map<string, Watch>();
   readonly #silent: Set<string>;
+  #ticks = 0;
 
   constructor(
     silent: readonly string[],
@@ -135,11 +138,14 @@ export class Silence {
     const { budget, members, onChanged } = this.deps;
     const ring = members.ring();
     const neighbours = this.#neighbours(ring);
+    // Behind a neighbour that does not answer, more may have failed.
+    const isDue = ++this.#ticks % IDLE_PING_TICKS === 0 || (this.#watches.size > 0 && budget.isCalm);
     const doubted: string[] = [];
     for (const { name, state } of ring) {
       const watch = this.#watches.get(name);
       if (watch === undefined) {
-        if (neighbours.has(name) || this.#silent.has(name) || (state === 'suspect' && budget.isCalm)) this.check(name);
+        const isInDoubt = this.#silent.has(name) || (state === 'suspect' && budget.isCalm);
+        if (isInDoubt || (isDue && neighbours.has(name))) this.check(name);
       } else if (this.#silent.has(name)) [watch.ticks, watch.isHeard] = [watch.ticks + 1, false];
       // A tick without a ping does not count against the member.
       else if (budget.hasReserve) {

@@ -176,10 +176,17 @@ export class Syncer {
     const answering = (): readonly Member[] => members.others().filter(({ name }) => !isSilent(name));
     for (const member of pick(answering(), 1, random))
       await exchanges.exchangeState(memberAddress(member), false, signal);
-    for (const id of tables.attachments.networks()) {
+    const left = new Set(tables.attachments.networks());
+    for (const id of left) {
       if (!budget.hasRoom) await sleep(clock, budget.tickMs, signal);
       const participants = answering().filter(({ name }) => tables.attachments.takesPart(id, name));
-      for (const member of pick(participants, 1, random)) await exchanges.send(member, tables.bulk([id], true), signal);
+      for (const member of pick(participants, 1, random)) {
+        // One connection serves all networks that the two share.
+        const shared = tables.attachments
+          .networks()
+          .filter((other) => tables.attachments.takesPart(other, member.name) && left.delete(other));
+        await exchanges.send(member, tables.bulk(shared, true), signal);
+      }
     }
   }
 

@@ -28,6 +28,8 @@ export interface WantedPlace {
   readonly place: Place;
   /** Undefined: too little is known, so the place stays as it is. */
   readonly items: readonly FoundItem[] | undefined;
+  /** Whether all published ports depend on the place. */
+  readonly isIngress?: boolean;
 }
 
 /** Whether decisions may depend on what this place holds. */

@@ -1,4 +1,5 @@
 import { canceled, LinkedController, WakeUp } from '../base/index.js';
+import { checkPeriods } from './check-periods.js';
 import type { WantedPlace } from './facts.js';
 import { placeKey, type Place } from './machine.js';
 import { Upkeep, type UpkeepDeps } from './upkeep.js';
@@ -35,8 +36,10 @@ export class Places {
     this.revision++;
     this.#wanted = new Map(places.map((wanted) => [placeKey(wanted.place), wanted]));
     for (const place of [...places.map((wanted) => wanted.place), ...leftovers]) this.#keep(place);
+    const periodOf = checkPeriods(places);
     for (const [key, { upkeep }] of this.#kept) {
-      upkeep.want(this.#wanted.get(key) ?? { place: upkeep.place, items: [] }, this.revision);
+      const wanted = this.#wanted.get(key) ?? { place: upkeep.place, items: [] };
+      upkeep.want(wanted, this.revision, periodOf(wanted));
     }
   }
 

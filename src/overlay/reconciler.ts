@@ -1,4 +1,5 @@
 import { runTogether, sleep, WakeUp, type Clock, type Logger, type Random } from '../base/index.js';
+import { CHECK_PERIOD_MS } from './check-periods.js';
 import { Conditions } from './conditions.js';
 import type { Endpoints } from './endpoints.js';
 import { isFact, type LocalEndpoint } from './facts.js';
@@ -7,7 +8,6 @@ import { ENCRYPTION, FENCE, HOST, networkPlace, type NetworkMachine, type Place 
 import type { Container, NodeSpec } from './node-spec.js';
 import { Places } from './places.js';
 import { gossipFailure, placeFailure, Problems, unpluggedFailures } from './problems.js';
-import { CHECK_PERIOD_MS } from './upkeep.js';
 import { wantedState, type Wanted } from './wanted.js';
 
 /** Period for noticing containers that have ended while the engine is away. */

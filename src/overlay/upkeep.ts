@@ -1,13 +1,10 @@
 import { backOffMs, errorText, sleep, WakeUp, type Clock, type Random } from '../base/index.js';
+import { CHECK_PERIOD_MS } from './check-periods.js';
 import { difference } from './difference.js';
 import type { WantedPlace } from './facts.js';
 import type { FoundItem } from './items.js';
 import type { Changes, NetworkMachine, Place } from './machine.js';
 
-/** Each place is read again at least this often, to repair what other programs have changed. */
-export const CHECK_PERIOD_MS = 60_000;
-/** A VPN's daemon may flush all IPsec entries when it restarts. */
-const ENCRYPTION_CHECK_PERIOD_MS = 10_000;
 const RETRY = { factorMs: 50, maxMs: 2_000 };
 
 export interface UpkeepDeps {
@@ -29,7 +26,9 @@ export class Upkeep {
   applied = 0;
   #wanted: WantedPlace;
   #revision = 0;
-  #readAtMs = -Infinity;
+  #periodMs = CHECK_PERIOD_MS;
+  /** When the place was last read, and after which share of the period it is read again. */
+  #reading = { lastMs: -Infinity, share: 1 };
   /** When the commands of the present change began, and the duration and end of those before. */
   #applyingSinceMs: number | undefined;
   #lastChange = { tookMs: 0, endMs: -Infinity };
@@ -61,15 +60,16 @@ export class Upkeep {
     return Math.max(endMs + factor * tookMs - nowMs, 0);
   }
 
-  want(wanted: WantedPlace, revision: number): void {
+  want(wanted: WantedPlace, revision: number, periodMs: number): void {
     this.#wanted = wanted;
+    this.#periodMs = periodMs;
     this.#revision = revision;
     this.#wakeUp.notify();
   }
 
   /** Has the place read again. */
   check(): void {
-    this.#readAtMs = -Infinity;
+    this.#reading.lastMs = -Infinity;
     this.#wakeUp.notify();
   }
 
@@ -90,6 +90,10 @@ export class Upkeep {
       onAttempt(this.place, hasChanged || this.failure !== before);
       if (failures > 0) await sleep(clock, backOffMs(failures, RETRY), signal);
     }
+  }
+
+  get #readAtMs(): number {
+    return this.#reading.lastMs + this.#reading.share * this.#periodMs;
   }
 
   async #attempt(signal: AbortSignal): Promise<boolean> {
@@ -125,7 +129,6 @@ export class Upkeep {
   /** Chance keeps the places from being read all at once. */
   #planReading(): void {
     const { clock, random } = this.deps;
-    const periodMs = this.place.kind === 'encryption' ? ENCRYPTION_CHECK_PERIOD_MS : CHECK_PERIOD_MS;
-    this.#readAtMs = clock.monotonicMs() + periodMs * (1 - random.float() / 4);
+    this.#reading = { lastMs: clock.monotonicMs(), share: 1 - random.float() / 4 };
   }
 }

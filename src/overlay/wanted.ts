@@ -36,7 +36,11 @@ export function wantedState(facts: Facts): Wanted {
     const { whole = [], lost = [] } = Object.groupBy(byNetwork.get(id) ?? [], ({ container, cable }) =>
       found === undefined || container === undefined || cables.has(cable) ? 'whole' : 'lost',
     );
-    places.push({ place, items: wantedNetwork(facts, network, whole, uplinks.get(id)) });
+    places.push({
+      place,
+      items: wantedNetwork(facts, network, whole, uplinks.get(id)),
+      isIngress: network.plan.isIngress,
+    });
     announcements.set(id, announcementsOf(facts, network, whole));
     plugged.push(...whole);
     unplugged.push(...lost.filter(({ isPresent }) => isPresent));

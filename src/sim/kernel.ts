@@ -59,6 +59,8 @@ export class SimKernel {
   isEngineAway = false;
   onChanged: (place: Place, what: 'put' | 'remove', item: ItemId) => void = () => undefined;
   lastPid = 0;
+  /** Counts the commands that have read or changed a place. */
+  commands = 0;
   readonly #places = new Map<string, { readonly place: Place; readonly entries: Map<string, KernelEntry> }>();
 
   /** `host`: where other machines reach it. `address`: what it has itself, which is another behind 1:1 NAT. */

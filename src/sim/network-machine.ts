@@ -120,6 +120,7 @@ export class SimNetworkMachine implements NetworkMachine, KernelProcess {
   #takeTime(): Promise<void> {
     const { clock, random } = this.deps;
     const { hangRate, commandMsMax } = this.kernel;
+    this.kernel.commands++;
     const maxMs = random.float() < hangRate ? HANG_MS_MAX : commandMsMax;
     return sleep(clock, 1 + random.float() * maxMs, NEVER);
   }

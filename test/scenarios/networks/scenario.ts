@@ -1,7 +1,7 @@
 import { NodeStatus_State, taskName, TaskState, taskState, UpdateStatus_UpdateState } from '../../../src/api/index.js';
 import { errorText } from '../../../src/base/index.js';
 import { placeKey, planOf } from '../../../src/overlay/index.js';
-import { CHECK_PERIOD_MS } from '../../../src/overlay/upkeep.js';
+import { CHECK_PERIOD_MS, checkPeriods } from '../../../src/overlay/check-periods.js';
 import { by } from '../../../src/store/index.js';
 import type { SeedOptions } from '../seed-run.test-helper.js';
 import { Faults } from './faults.js';
@@ -23,8 +23,8 @@ const AVOIDED_MS_MAX = 2_000;
 /** A new swarmd keeps what it finds for 30 s. */
 const TIDY_MS_MAX = 45_000;
 
-/** An idle node sends 18 datagrams a second, and now and then exchanges its state. They are counted for this long. */
-const IDLE_PER_SECOND_MAX = 21;
+/** An idle node sends 10 datagrams a second, and now and then exchanges its state. They are counted for this long. */
+const IDLE_PER_SECOND_MAX = 13;
 const COUNTED_MS = 2_000;
 
 /** The name of a network that fails for good on one node, and of its service. */
@@ -192,9 +192,17 @@ class Scenario {
       throw new Error('a network process outlives the swarm');
   }
 
-  /** Damage is found only when its place is read again. */
+  /** Damage is found only when its place is read again. Many places take turns. */
   #endMs(limitMs: number): number {
-    return Math.max(this.world.nowMs, this.#faults.damagedMs + CHECK_PERIOD_MS) + limitMs;
+    return Math.max(this.world.nowMs, this.#faults.damagedMs + this.#readAllMs()) + limitMs;
+  }
+
+  #readAllMs(): number {
+    const periods = this.world.hosts.flatMap(({ kernel }) => {
+      const places = kernel.places.map((place) => ({ place, items: [] }));
+      return places.map(checkPeriods(places));
+    });
+    return Math.max(CHECK_PERIOD_MS, ...periods);
   }
 
   #isJudged(service: string): boolean {
