@@ -1,3 +1,4 @@
+import type { World } from '../../src/cli/swarmctl/program.js';
 import { runCommand, type CommandOptions, type CommandResult } from './docker-cli.js';
 import { REPOSITORY } from './repository.js';
 import type { Swarmd } from './swarmd.js';
@@ -21,6 +22,9 @@ export async function swarmctl(
   return stdout;
 }
 
+/** Made once, because each adds listeners to this process's output. */
+let world: World | undefined;
+
 /** Runs a swarmctl command in this process. Use it for polling and repeated commands, as a new process starts slowly. */
 export async function swarmctlInside(args: readonly string[]): Promise<CommandResult> {
   // Import on demand, as loading takes time.
@@ -30,6 +34,8 @@ export async function swarmctlInside(args: readonly string[]): Promise<CommandRe
     import('../../src/cli/swarmctl/terminal.test-helper.js'),
   ]);
   const terminal = new FakeTerminal();
-  const code = await runSwarmctl(args, { ...processWorld(new AbortController().signal), terminal });
+  const { signal } = new AbortController();
+  world ??= processWorld(signal);
+  const code = await runSwarmctl(args, { ...world, signal, terminal });
   return { code, stdout: terminal.out, stderr: terminal.err };
 }
