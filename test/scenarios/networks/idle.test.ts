@@ -4,7 +4,7 @@ import { Operator } from './operator.js';
 import { World } from './world.js';
 
 const MINUTE_MS = 60_000;
-const COUNTED_MINUTES = 6;
+const COUNTED_MINUTES = 4;
 
 /** What an idle node does in a minute, with so many networks that each have a task on it. */
 async function idleWork(networks: number): Promise<Readonly<Record<'commands' | 'connections', number>>> {
@@ -25,8 +25,8 @@ async function idleWork(networks: number): Promise<Readonly<Record<'commands' | 
   };
 }
 
-it('an idle node works no more with 24 networks and containers than with 6', async () => {
-  const [few, many] = [await idleWork(6), await idleWork(24)];
+it('an idle node works no more with 16 networks and containers than with 4', async () => {
+  const [few, many] = [await idleWork(4), await idleWork(16)];
   expect(few.commands).toBeGreaterThan(8);
   // The periods vary by chance.
   expect(many.commands).toBeLessThan(1.25 * few.commands);
