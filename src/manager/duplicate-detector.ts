@@ -1,15 +1,13 @@
 import { Health } from '../api/index.js';
 import { Code, isSwarmError, newId, SwarmError, type Random } from '../base/index.js';
-import { createClient, type RpcChannel, type RpcNetwork, type TlsIdentitySource } from '../rpc/index.js';
+import { createClient, dialManager, type DialDeps, type RpcChannel } from '../rpc/index.js';
 import type { HealthServer } from './health/index.js';
 
 /** Time-out of one health check. If no process answers at the address, the start is delayed by this much. */
 const ASK_TIMEOUT_MS = 2_000;
 
-export interface DuplicateDetectorDeps {
+export interface DuplicateDetectorDeps extends DialDeps {
   readonly health: Pick<HealthServer, 'set'>;
-  readonly network: Pick<RpcNetwork, 'dial'>;
-  readonly identity: TlsIdentitySource;
   readonly random: Random;
 }
 
@@ -34,13 +32,9 @@ export class DuplicateDetector {
 
   /** @throws SwarmError FailedPrecondition when another process answers at this address as this node. */
   async refuse(addr: string, signal: AbortSignal): Promise<void> {
-    const channel = this.#deps.network.dial(addr, { kind: 'mutual', identity: this.#deps.identity });
-    try {
-      if ((await knows(channel, this.#node, signal)) !== true) return;
-      if ((await knows(channel, this.#run, signal)) === false) throw duplicateError(addr);
-    } finally {
-      channel.close();
-    }
+    using channel = dialManager(this.#deps, addr);
+    if ((await knows(channel, this.#node, signal)) !== true) return;
+    if ((await knows(channel, this.#run, signal)) === false) throw duplicateError(addr);
   }
 }
 

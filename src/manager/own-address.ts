@@ -14,7 +14,7 @@ import {
 } from '../base/index.js';
 import type { RaftGroup, RaftReceiver } from '../consensus/group/index.js';
 import { joinGroup } from '../consensus/transport/index.js';
-import { createClient, type RpcNetwork, type TlsIdentitySource } from '../rpc/index.js';
+import { createClient, dialManager, type RpcNetwork, type TlsIdentitySource } from '../rpc/index.js';
 import type { DuplicateDetector } from './duplicate-detector.js';
 
 const RETRY_MS = 2_000;
@@ -111,15 +111,12 @@ export class OwnAddress implements Component {
   }
 
   async #askFor(raftId: bigint, at: string, signal: AbortSignal): Promise<string | undefined> {
-    const { network, identity } = this.#deps;
-    const channel = network.dial(at, { kind: 'mutual', identity });
+    using channel = dialManager(this.#deps, at);
     try {
       return (await createClient(Raft, channel).resolveAddress({ raftId }, { signal, timeoutMs: ASK_MS })).addr;
     } catch {
       signal.throwIfAborted();
       return undefined;
-    } finally {
-      channel.close();
     }
   }
 

@@ -2,15 +2,13 @@ import { sleep, WakeUp, type Clock, type Component } from '../base/index.js';
 import type { RaftGroup } from '../consensus/group/index.js';
 import { removedFromGroup } from '../consensus/member/index.js';
 import { isRemovedFrom } from '../consensus/transport/index.js';
-import type { RpcNetwork, TlsIdentitySource } from '../rpc/index.js';
+import { dialManager, type DialDeps } from '../rpc/index.js';
 
 /** Pause between two checks. */
 const PERIOD_MS = 5_000;
 
-export interface RemovalCheckDeps {
+export interface RemovalCheckDeps extends DialDeps {
   readonly group: Pick<RaftGroup, 'status' | 'subscribe'>;
-  readonly network: RpcNetwork;
-  readonly identity: TlsIdentitySource;
   readonly clock: Clock;
   /** Addresses of other managers known to this node. */
   readonly managers: () => readonly string[];
@@ -40,15 +38,11 @@ export class RemovalCheck implements Component {
   }
 
   async #isRemoved(signal: AbortSignal): Promise<boolean> {
-    const { group, network, identity, managers } = this.#deps;
+    const { group, managers } = this.#deps;
     const { memberId } = group.status();
     const answers = managers().map(async (addr) => {
-      const channel = network.dial(addr, { kind: 'mutual', identity });
-      try {
-        return await isRemovedFrom(channel, memberId, signal);
-      } finally {
-        channel.close();
-      }
+      using channel = dialManager(this.#deps, addr);
+      return await isRemovedFrom(channel, memberId, signal);
     });
     return (await Promise.all(answers)).includes(true);
   }

@@ -1,6 +1,7 @@
 /** Calls between programs, without a transport: services, clients, channels, and who may call. */
 export * from './authorization.js';
 export * from './csi-plugins.js';
+export * from './dial-manager.js';
 export * from './forwarding.js';
 export * from './local-channel.js';
 export * from './message-queue.js';

@@ -9,7 +9,7 @@ import {
   type Clock,
   type Logger,
 } from '../../base/index.js';
-import { createClient, type RpcNetwork, type TlsIdentitySource } from '../../rpc/index.js';
+import { createClient, dialManager, type RpcNetwork, type TlsIdentitySource } from '../../rpc/index.js';
 import { RAFT_TEXTS } from '../group/index.js';
 
 /**
@@ -99,18 +99,14 @@ export async function joinGroup(
 async function askToJoin(
   addr: string,
   { selfAddr, timeoutMs = JOIN_TIMEOUT_MS, memberId }: Omit<JoinGroupOptions, 'addrs' | 'furtherAddrs'>,
-  { network, identity }: JoinGroupDeps,
+  deps: JoinGroupDeps,
   signal: AbortSignal,
 ): Promise<JoinedGroup> {
-  const channel = network.dial(addr, { kind: 'mutual', identity });
+  using channel = dialManager(deps, addr);
   const headers = new Map([memberId === undefined ? [NO_LOG_HEADER, 'true'] : [MEMBER_HEADER, memberId.toString()]]);
-  try {
-    const reply = await createClient(RaftMembership, channel).join({ addr: selfAddr }, { signal, timeoutMs, headers });
-    if (reply.raftId === 0n) throw new SwarmError(Code.INTERNAL, `manager ${addr} answered without a member id`);
-    return { raftId: reply.raftId, members: reply.members };
-  } finally {
-    channel.close();
-  }
+  const reply = await createClient(RaftMembership, channel).join({ addr: selfAddr }, { signal, timeoutMs, headers });
+  if (reply.raftId === 0n) throw new SwarmError(Code.INTERNAL, `manager ${addr} answered without a member id`);
+  return { raftId: reply.raftId, members: reply.members };
 }
 
 /** Error codes when a manager was unreachable, did not answer, or had no leader at that moment. */

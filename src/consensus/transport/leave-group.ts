@@ -1,6 +1,6 @@
 import { Control, NodeRole, RaftMembership, RaftMemberStatus_Reachability } from '../../api/index.js';
 import { Code, errorText, sleep, SwarmError } from '../../base/index.js';
-import { createClient, type RpcChannel } from '../../rpc/index.js';
+import { createClient, dialManager, type RpcChannel } from '../../rpc/index.js';
 import { RAFT_TEXTS } from '../group/index.js';
 import type { JoinGroupDeps } from './join-group.js';
 import { saysRemoved } from './removed-member.js';
@@ -29,7 +29,7 @@ export async function leaveGroup(
   for (;;) {
     const answers: string[] = [];
     for (const addr of addrs) {
-      const channel = network.dial(addr, { kind: 'mutual', identity });
+      using channel = dialManager({ network, identity }, addr);
       try {
         const leader = await leaderWithQuorum(channel, nodeId, signal);
         // A stock follower answers from its own state, which may be too old to have the member.
@@ -38,8 +38,6 @@ export async function leaveGroup(
       } catch (error) {
         if (signal.aborted || saysRemoved(error, nodeId) === 'node') throw error;
         answers.push(`${addr}: ${errorText(error).replace(RAFT_TEXTS.lostLeadership, 'it does not lead')}`);
-      } finally {
-        channel.close();
       }
     }
     if (clock.monotonicMs() >= endMs) throw new SwarmError(Code.UNAVAILABLE, answers.join('; ') || 'nobody leads');

@@ -12,6 +12,7 @@ import {
 } from '../../base/index.js';
 import {
   bindService,
+  dialManager,
   mapHandlers,
   type BoundService,
   type CallContext,
@@ -135,7 +136,7 @@ function splitJoinAddr(addr: string): { readonly host: string; readonly port: nu
 }
 
 async function checkReachable(addr: string, deps: MembershipDeps, signal: AbortSignal): Promise<void> {
-  const channel = deps.network.dial(addr, { kind: 'mutual', identity: deps.identity });
+  using channel = dialManager(deps, addr);
   try {
     await checkRaftHealth(channel, HEALTH_TIMEOUT_MS, signal);
   } catch (error) {
@@ -144,8 +145,6 @@ async function checkReachable(addr: string, deps: MembershipDeps, signal: AbortS
     // Unknown whatever the reason, as from Engine 20.10: our earlier releases would ask again after Unavailable.
     const where = failure.message.includes(addr) ? '' : ` (${addr})`;
     throw new SwarmError(Code.UNKNOWN, `${RAFT_TEXTS.joinerUnreachable}: ${failure.rpcText}${where}`, { cause: error });
-  } finally {
-    channel.close();
   }
 }
 

@@ -1,18 +1,16 @@
 import { AlertSender } from '../../../api/index.js';
 import { Code, isSwarmError, within, type Clock } from '../../../base/index.js';
 import type { GroupMember, RaftGroup } from '../../../consensus/group/index.js';
-import { createClient, type RpcNetwork, type TlsIdentitySource } from '../../../rpc/index.js';
+import { createClient, dialManager, type DialDeps } from '../../../rpc/index.js';
 
 /** Generous, because two managers send if one takes the other for gone. */
 const ASK_TIMEOUT_MS = 5_000;
 
 type Answer = 'able' | 'unable' | 'away';
 
-export interface ChoiceDeps {
+export interface ChoiceDeps extends DialDeps {
   readonly nodeId: string;
   readonly group: Pick<RaftGroup, 'status'>;
-  readonly network: Pick<RpcNetwork, 'dial'>;
-  readonly identity: TlsIdentitySource;
   readonly clock: Clock;
 }
 
@@ -41,18 +39,15 @@ export class SenderChoice {
   }
 
   async #ask({ addr }: GroupMember, signal: AbortSignal): Promise<Answer> {
-    const { network, identity, clock } = this.#deps;
-    const channel = network.dial(addr, { kind: 'mutual', identity });
+    using channel = dialManager(this.#deps, addr);
     try {
-      const { hasLeader } = await within(clock, ASK_TIMEOUT_MS, signal, (limited) =>
+      const { hasLeader } = await within(this.#deps.clock, ASK_TIMEOUT_MS, signal, (limited) =>
         createClient(AlertSender, channel).checkSender({}, { signal: limited }),
       );
       return hasLeader ? 'able' : 'away';
     } catch (error) {
       signal.throwIfAborted();
       return isSwarmError(error, Code.UNIMPLEMENTED) ? 'unable' : 'away';
-    } finally {
-      channel.close();
     }
   }
 }

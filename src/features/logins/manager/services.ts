@@ -11,6 +11,7 @@ import type { GroupMember, RaftGroup } from '../../../consensus/group/index.js';
 import {
   bindService,
   createClient,
+  dialManager,
   type BoundService,
   type RpcNetwork,
   type TlsIdentitySource,
@@ -117,7 +118,7 @@ async function checkAt(
   { network, security }: ServicesDeps,
   signal: AbortSignal,
 ): Promise<string> {
-  const channel = network.dial(addr, { kind: 'mutual', identity: security });
+  using channel = dialManager({ network, identity: security }, addr);
   const timeoutMs = ASK_TIMEOUT_MS + (helper === '' ? 0 : HELPER_TIMEOUT_MS);
   try {
     return (await createClient(LoginCheck, channel).checkLogin({ prefix, helper }, { signal, timeoutMs })).error;
@@ -126,7 +127,5 @@ async function checkAt(
     if (isSwarmError(error, Code.UNIMPLEMENTED))
       return 'it is a stock engine or an earlier swarmd; upgrade or demote it';
     return helper === '' ? '' : `it could not be asked: ${errorText(error)}`;
-  } finally {
-    channel.close();
   }
 }

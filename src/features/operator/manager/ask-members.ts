@@ -11,26 +11,18 @@ import {
 } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, SwarmError, within, type Clock } from '../../../base/index.js';
 import type { GroupMember } from '../../../consensus/group/index.js';
-import {
-  createClient,
-  type CallOptions,
-  type RpcChannel,
-  type RpcNetwork,
-  type TlsIdentitySource,
-} from '../../../rpc/index.js';
+import { createClient, dialManager, type CallOptions, type DialDeps, type RpcChannel } from '../../../rpc/index.js';
 
 /** Time-out for a member's response, for which an operator waits. All members are asked at the same time. */
 const ASK_TIMEOUT_MS = 2_000;
 
-export interface AskDeps {
-  readonly network: Pick<RpcNetwork, 'dial'>;
-  readonly identity: TlsIdentitySource;
+export interface AskDeps extends DialDeps {
   readonly clock: Clock;
 }
 
 /** Asks a member for its state. A failure becomes part of the result; rejects only with the signal's reason. */
 export async function askMember(member: GroupMember, deps: AskDeps, signal: AbortSignal): Promise<MemberExamination> {
-  const channel = deps.network.dial(member.addr, { kind: 'mutual', identity: deps.identity });
+  using channel = dialManager(deps, member.addr);
   const { raftId, nodeId, addr, program } = member;
   const asked = { raftId, nodeId, addr };
   try {
@@ -40,8 +32,6 @@ export async function askMember(member: GroupMember, deps: AskDeps, signal: Abor
     signal.throwIfAborted();
     if (isSwarmError(error, Code.UNIMPLEMENTED)) return await askStock(asked, channel, deps, signal);
     return create(MemberExaminationSchema, { ...asked, program, error: errorText(error) });
-  } finally {
-    channel.close();
   }
 }
 

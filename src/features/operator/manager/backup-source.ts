@@ -9,7 +9,7 @@ import {
 } from '../../../api/index.js';
 import { Code, errorText, SwarmError, WakeUp, within, type Clock, type Logger } from '../../../base/index.js';
 import type { RaftGroup } from '../../../consensus/group/index.js';
-import { createClient, type RpcNetwork, type TlsIdentitySource } from '../../../rpc/index.js';
+import { createClient, dialManager, type RpcNetwork, type TlsIdentitySource } from '../../../rpc/index.js';
 import type { ReplicatedStore } from '../../../store/index.js';
 import { encodePieces } from './backup-pieces.js';
 
@@ -94,7 +94,7 @@ async function askLeader(deps: BackupSourceDeps, signal: AbortSignal): Promise<b
   const { leaderId, members } = deps.group.status();
   const leader = members.find(({ raftId }) => raftId === leaderId);
   if (leader === undefined || leader.program === 'stock') return undefined;
-  const channel = deps.network.dial(leader.addr, { kind: 'mutual', identity: deps.identity });
+  using channel = dialManager(deps, leader.addr);
   try {
     const options = { signal, timeoutMs: ASK_TIMEOUT_MS };
     const { self } = await createClient(Operator, channel).examine({ askMembers: false }, options);
@@ -106,8 +106,6 @@ async function askLeader(deps: BackupSourceDeps, signal: AbortSignal): Promise<b
       'cannot ask the leader for its newest entry: the backup may miss the newest changes',
     );
     return undefined;
-  } finally {
-    channel.close();
   }
 }
 

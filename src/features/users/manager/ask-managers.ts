@@ -1,6 +1,13 @@
 import { Code, errorText, isSwarmError, within, type Clock } from '../../../base/index.js';
 import type { RaftGroup } from '../../../consensus/group/index.js';
-import type { CallOptions, RpcChannel, RpcNetwork, TlsIdentitySource } from '../../../rpc/index.js';
+import {
+  dialManager,
+  disposable,
+  type CallOptions,
+  type RpcChannel,
+  type RpcNetwork,
+  type TlsIdentitySource,
+} from '../../../rpc/index.js';
 import type { Store } from '../../../store/index.js';
 import { objectName } from '../../audit/manager/index.js';
 
@@ -31,7 +38,7 @@ export async function askManagers<T>(
   const warnings: string[] = [];
   const asked = members.map(async ({ raftId, nodeId, addr }) => {
     const name = store.view((tx) => objectName(tx, nodeId));
-    const channel = raftId === memberId ? connect() : network.dial(addr, { kind: 'mutual', identity: security });
+    using channel = raftId === memberId ? disposable(connect()) : dialManager({ network, identity: security }, addr);
     try {
       return [
         await within(clock, timeoutMs, signal, (inner) => ask(channel, { signal: inner, timeoutMs }, { name, addr })),
@@ -43,8 +50,6 @@ export async function askManagers<T>(
           : `manager ${name} does not answer, so ${ifSilent}: ${errorText(error)}`,
       );
       return [];
-    } finally {
-      channel.close();
     }
   });
   return { answers: (await Promise.all(asked)).flat(), warnings: warnings.sort() };
