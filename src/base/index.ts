@@ -14,6 +14,7 @@ export * from './code.js';
 export * from './component.js';
 export * from './disk.js';
 export * from './grouped.js';
+export * from './heap.js';
 export * from './host-port.js';
 export * from './id.js';
 export * from './ip.js';

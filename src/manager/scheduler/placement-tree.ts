@@ -1,6 +1,6 @@
 import { labelValue, type Task } from '../../api/index.js';
+import { Heap } from '../../base/index.js';
 import type { Pipeline } from './filters.js';
-import { Heap } from './heap.js';
 import { FAILURES_MAX, type NodeInfo } from './node-info.js';
 import type { Spread } from './requirements.js';
 

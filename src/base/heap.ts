@@ -18,6 +18,18 @@ export class Heap<T> {
     return this.#items[0];
   }
 
+  add(item: T): void {
+    const items = this.#items;
+    let index = items.length;
+    while (index > 0) {
+      const parent = (index - 1) >>> 1;
+      if (!this.#before(item, items[parent] as T)) break;
+      items[index] = items[parent] as T;
+      index = parent;
+    }
+    items[index] = item;
+  }
+
   /** Call this after the rank of the top item has fallen. */
   topChanged(): void {
     this.#sink(0);
