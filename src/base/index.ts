@@ -13,6 +13,7 @@ export * from './clock.js';
 export * from './code.js';
 export * from './component.js';
 export * from './disk.js';
+export * from './duration.js';
 export * from './grouped.js';
 export * from './heap.js';
 export * from './host-port.js';

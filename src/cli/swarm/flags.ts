@@ -38,9 +38,7 @@ function isOn(flag: string, text: string): boolean {
   throw new FatalError(`invalid value ${JSON.stringify(text)} for ${flag}: write true or false`);
 }
 
-/**
- * Parses a duration in Go's format. Returns milliseconds, which may be negative. @throws FatalError naming the flag.
- */
+/** Milliseconds, which may be negative, as in Go. @throws FatalError naming the flag. */
 export function durationMs(flag: string, text: string): number {
   const [, sign, plain = ''] = /^(-?)(.*)$/s.exec(text.trim()) ?? [];
   try {

@@ -109,12 +109,14 @@ describe('times', () => {
     ['2us5ns', 2_005n],
     ['.5s', 500_000_000n],
     ['2160h', 7_776_000_000_000_000n],
+    ['90d', 7_776_000_000_000_000n],
+    ['1.5d1s', 129_601_000_000_000n],
   ])('duration %s', (text, expected) => {
     expect(nsFromDuration(parseDuration('--flag', text))).toBe(expected);
   });
 
   test('durations without unit, negative or longer than fits are refused', () => {
-    refuses(parseDuration, ['', '10', '-1s', '1d', '1s2', 's', '1 s', '9999999999h']);
+    refuses(parseDuration, ['', '10', '-1s', '1w', '1s2', 's', '1 s', '9999999999h']);
   });
 
   const now = Date.UTC(2026, 0, 31, 12);

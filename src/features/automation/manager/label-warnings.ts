@@ -102,7 +102,7 @@ function idleDeadline(labels: Readonly<Record<string, string>>): string | undefi
   if (given === undefined) return undefined;
   if (labels[CRON_LABEL] === undefined) return `label ${CRON_DEADLINE_LABEL} has no effect without ${CRON_LABEL}`;
   if (parseDeadline(given) !== undefined) return undefined;
-  return `label ${CRON_DEADLINE_LABEL} has no effect: write whole hours, minutes or seconds, such as 1h30m or 90s`;
+  return `label ${CRON_DEADLINE_LABEL} has no effect: write whole days, hours, minutes or seconds, such as 1h30m or 7d`;
 }
 
 function unknown(label: string): string | undefined {

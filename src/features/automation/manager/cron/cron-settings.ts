@@ -1,5 +1,5 @@
 import type { Service, ServiceSpec } from '../../../../api/index.js';
-import { errorText } from '../../../../base/index.js';
+import { errorText, readDurationMs } from '../../../../base/index.js';
 import {
   CRON_DEADLINE_LABEL,
   CRON_LABEL,
@@ -65,12 +65,12 @@ export function cronSettings(spec: ServiceSpec | undefined): CronSettings | unde
 }
 
 /**
- * Milliseconds of a text such as `1h30m`; undefined for anything else. Earlier releases accept any value of the label,
- * so a wrong one only gives a warning.
+ * Milliseconds of a text such as `1h30m` or `7d`; undefined for anything else. Earlier releases accept any value of the
+ * label, so a wrong one only gives a warning, and a stored `500ms` must not begin to stop runs.
  */
 export function parseDeadline(text: string): number | undefined {
-  const [, hours = 0, minutes = 0, seconds = 0] = /^(?:(\d{1,6})h)?(?:(\d{1,6})m)?(?:(\d{1,8})s)?$/.exec(text) ?? [];
-  return (Number(hours) * 3600 + Number(minutes) * 60 + Number(seconds)) * 1000 || undefined;
+  const isWhole = /^(\d{1,6}d)?(\d{1,6}h)?(\d{1,6}m)?(\d{1,8}s)?$/.test(text);
+  return (isWhole && readDurationMs(text)) || undefined;
 }
 
 /** Why a text is no schedule; undefined if it is one. */
