@@ -1,11 +1,12 @@
-import { AgentRequests, type ProbeOrder } from '../api/index.js';
+import { AgentRequests } from '../api/index.js';
 import { aborted, Code, isSwarmError, runTogether, untilAborted } from '../base/index.js';
 import type { Cleaner } from '../features/disks/agent/index.js';
-import { takeImage, type ImageOffersDeps } from '../features/images/agent/image-offers.js';
-import { followProbeOrder, joinedOrder, type ProbeOrderDeps } from '../features/paths/agent/probe-orders.js';
+import { imageTaker, type ImageOffersDeps } from '../features/images/agent/image-offers.js';
+import { probeTaker, type ProbeOrderDeps } from '../features/paths/agent/probe-orders.js';
 import type { AgentTunnels } from '../features/tunnels/agent/tunnels.js';
 import { UsageReports, type UsageReportDeps } from '../features/usage/agent/usage-reports.js';
 import { createClient, type RpcChannel } from '../rpc/index.js';
+import type { RequestTaker } from './request-taker.js';
 
 export type ManagerRequestsDeps = UsageReportDeps &
   ImageOffersDeps &
@@ -20,16 +21,17 @@ export async function answerRequests(
   deps: ManagerRequestsDeps,
   signal: AbortSignal,
 ): Promise<void> {
-  const { usage, images, paths } = deps.executor;
-  const able = { reportsUsage: usage !== undefined, takesImages: images !== undefined };
-  if (!able.reportsUsage && !able.takesImages && paths === undefined && deps.tunnels === undefined)
-    return aborted(signal);
-  const reports = new UsageReports(deps);
+  const takers: readonly RequestTaker[] = [
+    deps.executor.usage && new UsageReports(deps),
+    deps.executor.images && imageTaker(channel, deps),
+    probeTaker(channel, deps),
+    deps.tunnels,
+    deps.cleaner,
+  ].filter((taker) => taker !== undefined);
   try {
     await runTogether(signal, [
-      (inner) => reports.run(channel, inner),
-      (inner) => deps.cleaner?.run(channel, inner) ?? aborted(inner),
-      (inner) => listen(channel, able, { ...deps, reports }, inner),
+      ...takers.map((taker) => (inner: AbortSignal) => taker.run?.(channel, inner) ?? aborted(inner)),
+      (inner) => listen(channel, takers, inner),
     ]);
   } catch (error) {
     if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
@@ -37,34 +39,19 @@ export async function answerRequests(
   }
 }
 
-async function listen(
-  channel: RpcChannel,
-  able: { readonly reportsUsage: boolean; readonly takesImages: boolean },
-  { reports, ...deps }: ManagerRequestsDeps & { readonly reports: UsageReports },
-  signal: AbortSignal,
-): Promise<void> {
-  let order: ProbeOrder | undefined;
+async function listen(channel: RpcChannel, takers: readonly RequestTaker[], signal: AbortSignal): Promise<void> {
   const running = new Set<Promise<void>>();
-  const start = (work: Promise<void>): void => {
-    const tracked = work.finally(() => running.delete(tracked));
-    running.add(tracked);
-  };
   try {
-    const requests = createClient(AgentRequests, channel).listen(
-      { ...able, takesProbes: true, takesTunnels: deps.tunnels !== undefined, cleansUp: deps.cleaner !== undefined },
-      { signal },
-    );
+    const able = Object.fromEntries(takers.map(({ takes }) => [takes.ability, true]));
+    const requests = createClient(AgentRequests, channel).listen(able, { signal });
     for await (const { request } of untilAborted(requests, signal)) {
-      if (request.case === 'usageDemand') reports.demand(request.value);
-      if (request.case === 'imageOffer') start(takeImage(channel, request.value, deps, signal));
-      if (request.case === 'tunnelOffer' && deps.tunnels) start(deps.tunnels.take(request.value, signal));
-      if (request.case === 'cleanupOrder') deps.cleaner?.take(request.value);
-      if (request.case !== 'probeOrder') continue;
-      order = joinedOrder(order, request.value);
-      start(followProbeOrder(channel, order, deps, signal));
+      if (request.case === undefined) continue;
+      const work = takers.find(({ takes }) => takes.kind === request.case)?.take(request.value, signal);
+      const tracked: Promise<void> = Promise.resolve(work).finally(() => running.delete(tracked));
+      running.add(tracked);
     }
   } finally {
-    deps.tunnels?.close();
+    for (const taker of takers) taker.endSession?.();
     await Promise.all(running);
   }
 }

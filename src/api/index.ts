@@ -1,5 +1,6 @@
 /** Messages of the protocol, and helpers that depend only on them. */
 export * from './address-usage.js';
+export * from './agent-request.js';
 export * from './attachment-labels.js';
 export * from './codec/index.js';
 export * from './control-route.js';

@@ -1,1 +1,2 @@
-export { AgentRequests, type Ability, type Listener } from './agent-requests.js';
+export { AgentRequests, type Listener } from './agent-requests.js';
+export { AwaitedReports } from './awaited-reports.js';

@@ -1,5 +1,6 @@
 import { callWithin, RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
 import { usedShare, type FetchWatcher, type StoredImage } from '../../../agent/exec/index.js';
+import type { RequestTaker } from '../../../agent/request-taker.js';
 import type { Worker } from '../../../agent/worker.js';
 import {
   Cleanup,
@@ -37,7 +38,8 @@ export interface CleanerDeps extends LedgerDeps, DiskWatchDeps {
 type Leader = RpcClient<typeof Cleanup>;
 
 /** Removes old images and containers of this node. Without an answer of the leader it removes nothing. */
-export class Cleaner {
+export class Cleaner implements RequestTaker<'cleanupOrder'> {
+  readonly takes = { kind: 'cleanupOrder', ability: 'cleansUp' } as const;
   readonly #ledger: Ledger;
   readonly #wakeUp = new WakeUp();
   readonly #orders: PruneOrder[] = [];

@@ -15,8 +15,8 @@ import {
   type PruneResult,
   type Service,
 } from '../../../api/index.js';
-import { Code, newId, SwarmError, WakeUp, type Component, type Random } from '../../../base/index.js';
-import type { AgentRequests } from '../../../manager/agent-requests/index.js';
+import { Code, newId, SwarmError, type Component, type Random } from '../../../base/index.js';
+import { AwaitedReports, type AgentRequests } from '../../../manager/agent-requests/index.js';
 import { bindService, callingNode, type BoundService } from '../../../rpc/index.js';
 import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
 import { isStockOrOlder } from '../../../specs/older-managers.js';
@@ -27,8 +27,6 @@ import { spared } from './spared.js';
 
 /** Time for an engine to remove many large images. */
 const PRUNE_MS = 30 * 60_000;
-/** Period between checks that a node which cleans up is still there. */
-const CHECK_MS = 1_000;
 
 export interface CleanupDeps extends Pick<ReconcilerDeps, 'store' | 'clock' | 'log'> {
   readonly random: Random;
@@ -37,15 +35,9 @@ export interface CleanupDeps extends Pick<ReconcilerDeps, 'store' | 'clock' | 'l
   readonly remembered: (tx: ReadTransaction) => readonly Service[];
 }
 
-interface OpenOrder {
-  readonly nodeId: string;
-  readonly wakeUp: WakeUp;
-  result?: PruneResult | undefined;
-}
-
 /** Tells agents how long to keep images and which are needed, and passes on `node prune`. The agents decide the rest. */
 export class CleanupServer implements Component {
-  readonly #orders = new Map<string, OpenOrder>();
+  readonly #results = new AwaitedReports<PruneResult | undefined>();
   /** Many agents ask at about the same time. */
   #needed: { readonly version: bigint; readonly names: ImageNames } | undefined;
 
@@ -62,10 +54,7 @@ export class CleanupServer implements Component {
       pruneNode: (request, { signal }) => this.#prune(request, signal),
       listKept: async (request) => this.deps.store.view((tx) => this.#kept(tx, request)),
       reportPruned: async ({ orderId, result }, context) => {
-        const order = this.#orders.get(orderId);
-        if (order?.nodeId !== callingNode(context)) return {};
-        order.result = result;
-        order.wakeUp.notify();
+        this.#results.take(callingNode(context), orderId, result);
         return {};
       },
     });
@@ -130,20 +119,11 @@ export class CleanupServer implements Component {
     const listener = agents.listener(nodeId, 'cleansUp');
     if (listener === undefined) return notAsked(node);
     const id = newId(random);
-    const order: OpenOrder = { nodeId, wakeUp: new WakeUp() };
-    this.#orders.set(id, order);
-    try {
-      const value = create(CleanupOrderSchema, { order: { case: 'prune', value: { id, dryRun, foreign } } });
-      listener.requests.push({ request: { case: 'cleanupOrder', value } });
-      const untilMs = clock.monotonicMs() + PRUNE_MS;
-      while (order.result === undefined && clock.monotonicMs() < untilMs && this.#isUp(nodeId)) {
-        if (agents.listener(nodeId, 'cleansUp') !== listener) break;
-        await order.wakeUp.waitUntil(clock, clock.monotonicMs() + CHECK_MS, signal);
-      }
-      return order.result ?? create(PruneResultSchema, { errors: ['it did not report what it has done: try again'] });
-    } finally {
-      this.#orders.delete(id);
-    }
+    const value = create(CleanupOrderSchema, { order: { case: 'prune', value: { id, dryRun, foreign } } });
+    const canStillCome = (): boolean => this.#isUp(nodeId) && agents.listener(nodeId, 'cleansUp') === listener;
+    const question = { id, request: { case: 'cleanupOrder', value }, timeoutMs: PRUNE_MS, canStillCome } as const;
+    const result = await this.#results.ask(listener, question, clock, signal);
+    return result ?? create(PruneResultSchema, { errors: ['it did not report what it has done: try again'] });
   }
 
   #isUp(nodeId: string): boolean {

@@ -1,5 +1,6 @@
 import { callWithin, RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
 import type { Executor, FetchWatcher } from '../../../agent/exec/index.js';
+import type { RequestTaker } from '../../../agent/request-taker.js';
 import { Images, type ImageOffer } from '../../../api/index.js';
 import { errorText, type Clock, type Logger } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
@@ -11,8 +12,15 @@ export interface ImageOffersDeps {
   readonly log: Logger;
 }
 
+export function imageTaker(channel: RpcChannel, deps: ImageOffersDeps): RequestTaker<'imageOffer'> {
+  return {
+    takes: { kind: 'imageOffer', ability: 'takesImages' },
+    take: (offer, signal) => takeImage(channel, offer, deps, signal),
+  };
+}
+
 /** Receives an image that a client offers to this node, unless the node has it. Never throws. */
-export async function takeImage(
+async function takeImage(
   channel: RpcChannel,
   offer: ImageOffer,
   { executor, cleaner, clock, log }: ImageOffersDeps,

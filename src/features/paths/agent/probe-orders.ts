@@ -1,5 +1,6 @@
 import { callWithin, RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
 import type { Executor, ProbeAnswer } from '../../../agent/exec/index.js';
+import type { RequestTaker } from '../../../agent/request-taker.js';
 import { Paths, type ProbeOrder } from '../../../api/index.js';
 import { errorText, within, type Clock, type Logger } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
@@ -10,8 +11,16 @@ export interface ProbeOrderDeps {
   readonly log: Logger;
 }
 
+export function probeTaker(channel: RpcChannel, deps: ProbeOrderDeps): RequestTaker<'probeOrder'> {
+  let order: ProbeOrder | undefined;
+  return {
+    takes: { kind: 'probeOrder', ability: 'takesProbes' },
+    take: (part, signal) => followProbeOrder(channel, (order = joinedOrder(order, part)), deps, signal),
+  };
+}
+
 /** Takes a step in the leader's check of the paths between nodes. Never throws. */
-export async function followProbeOrder(
+async function followProbeOrder(
   channel: RpcChannel,
   { id: orderId, step, probes, hasMore }: ProbeOrder,
   { executor, clock, log }: ProbeOrderDeps,

@@ -59,7 +59,7 @@ function swarmOf(length: number, loses: (nodeId: string, probe: PathProbe) => bo
   };
   const listener = (nodeId: string): Listener | undefined => {
     const push = ({ request }: { request: { value: ProbeOrder } }) => answer(nodeId, request.value);
-    return away.has(nodeId) ? undefined : ({ requests: { push } } as unknown as Listener);
+    return away.has(nodeId) ? undefined : ({ nodeId, requests: { push } } as unknown as Listener);
   };
   const checks: PathChecks = new PathChecks({ store, clock, random: new SeededRandom(1), agents: { listener } });
   const life = new AbortController();

@@ -10,17 +10,8 @@ import {
   type Node,
   type ReportProbesRequest,
 } from '../../../api/index.js';
-import {
-  Code,
-  newId,
-  orAborted,
-  SwarmError,
-  WakeUp,
-  within,
-  type Component,
-  type Random,
-} from '../../../base/index.js';
-import type { AgentRequests } from '../../../manager/agent-requests/index.js';
+import { Code, newId, orAborted, SwarmError, WakeUp, type Component, type Random } from '../../../base/index.js';
+import { AwaitedReports, type AgentRequests } from '../../../manager/agent-requests/index.js';
 import { bindService, callingNode, type BoundService } from '../../../rpc/index.js';
 import { by, type ReconcilerDeps } from '../../../store/index.js';
 import { findingFrom, findingsResponse, identified, listed } from '../../findings/manager/index.js';
@@ -64,8 +55,7 @@ export class PathChecks implements Component {
   /** Shared by all who wait for the next check. It has no result if the leadership ends. */
   #next: PromiseWithResolvers<CheckPathsResponse | undefined> | undefined;
   readonly #asked = new WakeUp();
-  /** By the ids of node and order. */
-  readonly #awaited = new Map<string, (answer: ReportProbesRequest) => void>();
+  readonly #answers = new AwaitedReports<ReportProbesRequest>();
 
   constructor(private readonly deps: PathChecksDeps) {}
 
@@ -77,7 +67,7 @@ export class PathChecks implements Component {
         return response;
       },
       reportProbes: async (answer, context) => {
-        this.#awaited.get(`${callingNode(context)} ${answer.orderId}`)?.(answer);
+        this.#answers.take(callingNode(context), answer.orderId, answer);
         return {};
       },
     });
@@ -192,21 +182,12 @@ export class PathChecks implements Component {
     const listener = agents.listener(nodeId, 'takesProbes');
     if (listener === undefined) return undefined;
     const id = newId(random);
-    const key = `${nodeId} ${id}`;
-    try {
-      for (let end = PROBES_AT_ONCE; ; end += PROBES_AT_ONCE) {
-        const hasMore = end < probes.length;
-        const value = create(ProbeOrderSchema, { id, step, probes: probes.slice(end - PROBES_AT_ONCE, end), hasMore });
-        const answer = new Promise<ReportProbesRequest>((resolve) => this.#awaited.set(key, resolve));
-        listener.requests.push({ request: { case: 'probeOrder', value } });
-        await within(clock, ANSWER_TIMEOUT_MS, signal, () => answer);
-        if (!hasMore) return await answer;
-      }
-    } catch {
-      signal.throwIfAborted();
-      return undefined;
-    } finally {
-      this.#awaited.delete(key);
+    for (let end = PROBES_AT_ONCE; ; end += PROBES_AT_ONCE) {
+      const hasMore = end < probes.length;
+      const value = create(ProbeOrderSchema, { id, step, probes: probes.slice(end - PROBES_AT_ONCE, end), hasMore });
+      const question = { id, request: { case: 'probeOrder', value }, timeoutMs: ANSWER_TIMEOUT_MS } as const;
+      const answer = await this.#answers.ask(listener, question, clock, signal);
+      if (answer === undefined || !hasMore) return answer;
     }
   }
 }

@@ -1,3 +1,4 @@
+import type { RequestTaker } from '../../../agent/request-taker.js';
 import type { ManagerConnection } from '../../../agent/session.js';
 import { Tunnels, type TunnelOffer, type TunnelStart } from '../../../api/index.js';
 import {
@@ -48,7 +49,8 @@ export interface AgentTunnelsDeps {
 }
 
 /** The tunnels of one session. */
-export class AgentTunnels {
+export class AgentTunnels implements RequestTaker<'tunnelOffer'> {
+  readonly takes = { kind: 'tunnelOffer', ability: 'takesTunnels' } as const;
   readonly #deps: AgentTunnelsDeps;
   readonly #open = new Map<string, LinkedController>();
   /** The ids of the open tunnels that lead to a volume. */
@@ -96,7 +98,7 @@ export class AgentTunnels {
   }
 
   /** Ends all tunnels. */
-  close(): void {
+  endSession(): void {
     for (const life of this.#open.values()) life.abort(canceled('the session'));
     this.#own?.close();
   }

@@ -1,5 +1,6 @@
 import { callWithin, RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
 import type { Executor, TaskSample, UsageSample } from '../../../agent/exec/index.js';
+import type { RequestTaker } from '../../../agent/request-taker.js';
 import {
   create,
   MachineUsageSchema,
@@ -34,7 +35,8 @@ interface Measurement {
 }
 
 /** Measures this node and its tasks as often as the leader asks. */
-export class UsageReports {
+export class UsageReports implements RequestTaker<'usageDemand'> {
+  readonly takes = { kind: 'usageDemand', ability: 'reportsUsage' } as const;
   readonly #deps: UsageReportDeps;
   readonly #changed = new WakeUp();
   /** Undefined while the leader wants no reports. Times are on the clock's `monotonicMs` scale. */
@@ -45,7 +47,7 @@ export class UsageReports {
     this.#deps = deps;
   }
 
-  demand({ period, spread }: UsageDemand): void {
+  take({ period, spread }: UsageDemand): void {
     const { clock, random } = this.#deps;
     const periodMs = msFromDuration(period) ?? 0;
     const dueMs = clock.monotonicMs() + random.float() * (msFromDuration(spread) ?? 0);
