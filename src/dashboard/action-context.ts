@@ -1,4 +1,4 @@
-import type { Node, Service } from '../api/index.js';
+import { needsNewerLeader, type Node, type Service } from '../api/index.js';
 import { Code, SwarmError } from '../base/index.js';
 import { callOf, isLeaderOurs, type Manager } from './manager.js';
 import type { MaskedManager } from './mask.js';
@@ -39,10 +39,6 @@ export function checkVersion(present: string, planned: string): void {
   throw new SwarmError(Code.ABORTED, 'somebody has changed it in the meantime: look at the new plan first');
 }
 
-export async function needOurLeader(context: ActionContext, lack: string): Promise<void> {
-  if (await isLeaderOurs(context)) return;
-  throw new SwarmError(
-    Code.FAILED_PRECONDITION,
-    `the leader is a stock engine, which ${lack}: try again when swarmd leads`,
-  );
+export async function needOurLeader(context: ActionContext, wish: string): Promise<void> {
+  if (!(await isLeaderOurs(context))) throw needsNewerLeader(wish);
 }

@@ -1,11 +1,12 @@
 import {
+  explainOlderLeader,
   UpdateServiceRequest_Rollback,
   type Node,
   type NodeSpec,
   type Service,
   type ServiceSpec,
 } from '../api/index.js';
-import { Code, isSwarmError, SwarmError } from '../base/index.js';
+import { Code, SwarmError } from '../base/index.js';
 import { activatedNode, drainedNode, safelyDrainedNode } from '../features/rebalance/model/index.js';
 import { checkVersion, serviceOf, versionOf, type ActionContext } from './action-context.js';
 import { planRun, startRun } from './cron-jobs.js';
@@ -144,16 +145,10 @@ async function planNode(action: NodeAction, context: ActionContext): Promise<Pla
 
 async function planRebalance(context: ActionContext): Promise<Plan> {
   const action = { kind: 'rebalance' } as const;
-  try {
-    const answer = await context.manager.explain.rebalance({ all: true, dryRun: true }, callOf(context));
-    const base = { title: titleOf(action, ''), command: ourCommand(action, '', context), warnings: answer.notes };
-    return { ...base, version: '', steps: rebalanceSteps(answer) };
-  } catch (error) {
-    if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
-    const text =
-      'the leader is a stock engine, which moves no tasks: docker service update --force NAME reschedules those of a service';
-    throw new SwarmError(Code.FAILED_PRECONDITION, text, { cause: error });
-  }
+  const explain = explainOlderLeader('move tasks', 'reschedule those of a service: docker service update --force NAME');
+  const answer = await context.manager.explain.rebalance({ all: true, dryRun: true }, callOf(context)).catch(explain);
+  const base = { title: titleOf(action, ''), command: ourCommand(action, '', context), warnings: answer.notes };
+  return { ...base, version: '', steps: rebalanceSteps(answer) };
 }
 
 function titleOf(action: SimpleAction, name: string): string {

@@ -92,7 +92,7 @@ export async function planRun(action: Run, context: ActionContext): Promise<Plan
       `service ${name} is not a cron job: it lacks the label ${CRON_LABEL}`,
     );
   }
-  await needOurLeader(context, 'starts no runs');
+  await needOurLeader(context, 'start runs');
   const { runs, tasks } = await surroundingsOf({ ...context.manager, call: callOf(context) }, [job]);
   const open = runs.filter((run) => cronRun(run, tasks).state === 'running');
   return {

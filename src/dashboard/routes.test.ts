@@ -89,5 +89,6 @@ test('with a stock leader, the pages work or say why not', async () => {
   expect(await get('/stack?id=shop')).toMatchObject({ note });
   expect(await get('/volumes')).toMatchObject([{ name: 'data' }]);
   expect(await get('/secrets')).toHaveLength(2);
-  expect([await plan(RUN), await plan(ROLLBACK)]).toEqual([{ error: note }, { error: note }]);
+  const error = expect.stringContaining('runs stock Docker or an older swarmd, which cannot');
+  expect([await plan(RUN), await plan(ROLLBACK)]).toEqual([{ error }, { error }]);
 });

@@ -104,7 +104,7 @@ export async function planStackRollback(
   { stack: name, revision, prune = false }: Rollback,
   context: ActionContext,
 ): Promise<Plan> {
-  await needOurLeader(context, 'cannot roll stacks back');
+  await needOurLeader(context, 'roll stacks back');
   return context.manager.unmasked(async ({ control }) => {
     const stack = await readStack({ control, call: callOf(context) }, name);
     const target = rollbackTarget(stack, revision);

@@ -1,6 +1,13 @@
 import type { MessageInitShape } from '@bufbuild/protobuf';
 
-import type { TaskAccessSchema, TunnelMessage, TunnelReady, Tunnels, TunnelStartSchema } from '../api/index.js';
+import {
+  needsNewerLeader,
+  type TaskAccessSchema,
+  type TunnelMessage,
+  type TunnelReady,
+  type Tunnels,
+  type TunnelStartSchema,
+} from '../api/index.js';
 import { canceled, Code, isSwarmError, LinkedController, SwarmError, untilAborted } from '../base/index.js';
 import type { RpcClient } from './rpc.js';
 import { TunnelOutbox } from './tunnel-outbox.js';
@@ -111,11 +118,8 @@ async function* partsOf(
 }
 
 function explained(cause: unknown): unknown {
-  if (isSwarmError(cause, Code.UNIMPLEMENTED)) {
-    const remedy = 'upgrade it, or use ssh NODE docker exec';
-    const text = `the leader or this manager is stock or older, and cannot reach into other nodes: ${remedy}`;
-    return new SwarmError(Code.FAILED_PRECONDITION, text, { cause });
-  }
+  if (isSwarmError(cause, Code.UNIMPLEMENTED))
+    return needsNewerLeader('reach into other nodes', 'use ssh NODE docker exec');
   if (!isSwarmError(cause, Code.UNAVAILABLE)) return cause;
   return new SwarmError(Code.UNAVAILABLE, `the connection to the leader was lost (${cause.message})`, { cause });
 }

@@ -1,4 +1,4 @@
-import { NodeRole, unlessWrong, type Node, type ServiceSpec } from '../api/index.js';
+import { NodeRole, STOCK_OR_OLDER, unlessWrong, type Node, type ServiceSpec } from '../api/index.js';
 import { hasAbility, LABELS_ABILITY } from './abilities.js';
 import { LABEL_RULES, usesLabel } from './label-rules.js';
 
@@ -24,7 +24,7 @@ export function lossesOf(spec: ServiceSpec | undefined): readonly string[] {
 
 export function olderManagersWords(names: readonly string[]): string {
   const who = names.length === 1 ? `manager ${names[0]} runs` : `managers ${names.join(', ')} run`;
-  return `${who} stock Docker or an older swarmd`;
+  return `${who} ${STOCK_OR_OLDER}`;
 }
 
 /** The warning for a deployment, if it needs one. `more` are losses that no label tells. */

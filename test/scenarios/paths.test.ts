@@ -150,7 +150,7 @@ describe('doctor says why it has not checked', () => {
     expect(paths.match(/(?<=not checked: ).*/g)?.sort()).toEqual([
       'm1, w3: swarmd runs no overlay networks there',
       'w2: down',
-      'w4: swarmd 0.7.0 or earlier',
+      'w4: an older swarmd; upgrade it',
       'w5: no answer in time',
       'w6: stock Docker, or a swarmd that is old or not connected',
     ]);
@@ -162,7 +162,7 @@ describe('doctor says why it has not checked', () => {
     const follower = cluster.addPeerManager();
     await cluster.step(10_000);
     const out = expect.stringContaining(
-      'are not checked: this manager or the leader runs stock Docker, or swarmd 0.7.0',
+      'are not checked: the leader or this manager runs stock Docker or an older swarmd',
     );
     expect(await run('cluster doctor', follower)).toMatchObject({ code: 0, out });
   });

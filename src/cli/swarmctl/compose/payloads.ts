@@ -54,7 +54,7 @@ export async function noteStoredPayloads(session: Session, project: Project, rem
     if (!secrets.some(({ spec }) => spec?.annotations?.name === name)) continue;
     const text =
       key in mounted
-        ? `releases up to 0.9.0 misread the name ${environment}: if the plan changes ${name}, its services get the true value for the first time`
+        ? `an older swarmctl misread the name ${environment}: if the plan changes ${name}, its services get the true value for the first time`
         : `no service here mounts it, but the swarm has it from an earlier deployment: run swarmctl secret rm ${name}`;
     remarks.note(`secrets.${key}`, text);
   }

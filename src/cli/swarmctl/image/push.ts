@@ -1,5 +1,6 @@
 import {
   create,
+  explainOlderLeader,
   OfferedNode_Answer,
   PushImageRequestSchema,
   type OfferedNode,
@@ -106,13 +107,9 @@ async function offered(
   { images, signal }: Session,
   request: Omit<OfferImageRequest, '$typeName' | '$unknown'>,
 ): Promise<OfferImageResponse> {
-  try {
-    return await images.offerImage(request, { signal, timeoutMs: OFFER_TIMEOUT_MS });
-  } catch (error) {
-    if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
-    const text = 'the leader is a stock engine, which passes no images on: this needs a swarmd that leads';
-    throw new SwarmError(Code.UNIMPLEMENTED, text, { cause: error });
-  }
+  return await images
+    .offerImage(request, { signal, timeoutMs: OFFER_TIMEOUT_MS })
+    .catch(explainOlderLeader('pass images on'));
 }
 
 /** The image archive without its lowest layers, which all nodes already have. */

@@ -2,6 +2,7 @@ import { Option } from 'commander';
 
 import {
   AlertTargetSchema,
+  explainOlderLeader,
   minuteText,
   msFromTimestamp,
   type AlertTarget,
@@ -38,6 +39,8 @@ interface AddFlags {
   readonly format?: string;
   readonly min?: string;
 }
+
+const explain = explainOlderLeader('set alerts');
 
 export function addAlertCommands(program: Program): void {
   const noun = program.noun('alert', 'Get a message when a problem begins, and when it ends');
@@ -133,13 +136,4 @@ async function atLeaderOrHere<T>(
     if (!isSwarmError(error) || !NO_ABLE_LEADER.includes(error.code)) throw error;
     return await call(alertSender).catch(explain);
   }
-}
-
-function explain(error: unknown): never {
-  if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
-  throw new SwarmError(
-    Code.FAILED_PRECONDITION,
-    'the leader or this manager is a stock engine or an earlier swarmd, and cannot set alerts: ' +
-      'upgrade it, or restart it so that another manager leads (swarmctl node ls shows the leader)',
-  );
 }

@@ -2,6 +2,7 @@ import { Option } from 'commander';
 
 import {
   DataVolumeSchema,
+  explainOlderLeader,
   msFromTimestamp,
   NodeStatus_State,
   type DataVolume,
@@ -52,6 +53,8 @@ interface AssignFlags {
   readonly node?: string;
   readonly yes?: boolean;
 }
+
+const explain = explainOlderLeader('keep track of local volumes');
 
 export function addDataCommands(program: Program): void {
   const noun = program.noun('data', 'Find, move and back up the local volumes that tasks stay with');
@@ -201,13 +204,4 @@ async function resolveTarget(session: Session, given: string): Promise<Node> {
   const { nodes } = await session.control.listNodes({ filters: { names: [given] } }, session.call);
   const [ready, ...others] = nodes.filter(({ status }) => status?.state === NodeStatus_State.READY);
   return ready !== undefined && others.length === 0 ? ready : resolveNode(session, given);
-}
-
-function explain(error: unknown): never {
-  if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
-  throw new SwarmError(
-    Code.FAILED_PRECONDITION,
-    'the leader or this manager is a stock engine or an earlier swarmd, and knows no local volumes: ' +
-      'upgrade it, or restart it so that another manager leads (swarmctl node ls shows the leader)',
-  );
 }

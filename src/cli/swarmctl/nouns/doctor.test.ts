@@ -81,7 +81,7 @@ describe('cluster doctor', () => {
       beta     10.0.0.2:2377  ours     follower   4     812        812      2/3, not node3  1.3 ms      -2400 ms  2.5 ms (19 ms)  20 GiB     11 ms  89 days
       node3    10.0.0.3:2377  ours     no answer
 
-      Paths between nodes are not checked: this manager or the leader runs stock Docker, or swarmd 0.7.0 or earlier.
+      Paths between nodes are not checked: the leader or this manager runs stock Docker or an older swarmd; upgrade it.
       Ways into and out of nodes are not checked: the same reason.
 
       WARNING: 3 managers, 2 reachable: losing one more stops the swarm, since 2020-01-01T00:00:00.000Z (0 s ago)

@@ -4,6 +4,7 @@ import {
   ExamineResponseSchema,
   msFromDuration,
   msFromTimestamp,
+  STOCK_OR_OLDER,
   type Examination,
   type ExamineResponse,
   type Finding,
@@ -93,7 +94,7 @@ export function addDoctor(noun: Noun): void {
       const { operator, control, call } = session;
       const findings = await readFindings(operator, call);
       if (findings === undefined) {
-        const text = 'this manager keeps no findings: use one with swarmd 0.7.0 or later, or swarmctl dashboard';
+        const text = `this manager runs ${STOCK_OR_OLDER}, which keeps no findings: upgrade it, or run swarmctl dashboard`;
         throw new SwarmError(Code.FAILED_PRECONDITION, text);
       }
       await dismiss(control, findings, id, call);

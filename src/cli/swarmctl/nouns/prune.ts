@@ -1,7 +1,6 @@
 import { Option } from 'commander';
 
-import { PruneResultSchema, type Node, type PruneResult } from '../../../api/index.js';
-import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
+import { explainOlderLeader, PruneResultSchema, type Node, type PruneResult } from '../../../api/index.js';
 import { nodeName } from '../names.js';
 import { compareTexts } from '../pages/task-order.js';
 import { ReportedFailure, type Noun } from '../program.js';
@@ -75,14 +74,9 @@ async function ask(
   { id }: Node,
   { dryRun = false, foreign = false }: PruneFlags,
 ): Promise<PruneResult> {
-  try {
-    return await session.cleanup.pruneNode({ nodeId: id, dryRun, foreign }, session.stream);
-  } catch (cause) {
-    if (!isSwarmError(cause, Code.UNIMPLEMENTED)) throw cause;
-    const text =
-      'this manager or the leader runs stock Docker or an older swarmd, which cannot prune: upgrade or demote it';
-    throw new SwarmError(Code.FAILED_PRECONDITION, text, { cause });
-  }
+  return await session.cleanup
+    .pruneNode({ nodeId: id, dryRun, foreign }, session.stream)
+    .catch(explainOlderLeader('prune'));
 }
 
 async function show(session: Session, name: string, result: PruneResult, { dryRun }: PruneFlags): Promise<void> {

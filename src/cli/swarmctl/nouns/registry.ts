@@ -1,7 +1,7 @@
 import { Option } from 'commander';
 
-import { RegistryLoginSchema } from '../../../api/index.js';
-import { Code, decodeText, isSwarmError, SwarmError } from '../../../base/index.js';
+import { explainOlderLeader, RegistryLoginSchema } from '../../../api/index.js';
+import { decodeText } from '../../../base/index.js';
 import { registryPrefix, TOKEN_USERNAME } from '../../../features/logins/model/index.js';
 import { forEach } from '../each.js';
 import type { Program } from '../program.js';
@@ -28,6 +28,8 @@ interface LoginFlags {
   readonly identityToken?: boolean;
   readonly helper?: string;
 }
+
+const explain = explainOlderLeader('keep registry logins');
 
 export function addRegistryCommands(program: Program): void {
   const noun = program.noun('registry', 'Keep the logins with which nodes pull images');
@@ -90,13 +92,4 @@ async function list(session: Session, _args: readonly string[], flags: { readonl
       lastError,
     ]);
   await session.printList({ schema: RegistryLoginSchema, objects, columns: COLUMNS, rows }, flags.quiet === true);
-}
-
-function explain(error: unknown): never {
-  if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
-  throw new SwarmError(
-    Code.FAILED_PRECONDITION,
-    'the leader or this manager is a stock engine or an earlier swarmd, and knows no registry logins: ' +
-      'upgrade it, or restart it so that another manager leads (swarmctl node ls shows the leader)',
-  );
 }

@@ -1,7 +1,12 @@
 import { Option } from 'commander';
 
-import { msFromDuration, ReadUsageResponseSchema, type ReadUsageResponse } from '../../../api/index.js';
-import { Code, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
+import {
+  explainOlderLeader,
+  msFromDuration,
+  ReadUsageResponseSchema,
+  type ReadUsageResponse,
+} from '../../../api/index.js';
+import { sleep } from '../../../base/index.js';
 import { nodeName } from '../names.js';
 import type { Noun } from '../program.js';
 import { humanSize } from '../render/human.js';
@@ -88,13 +93,7 @@ async function firstReports(session: Session): Promise<ReadUsageResponse> {
 }
 
 async function readUsage({ usage, call }: Session): Promise<ReadUsageResponse> {
-  try {
-    return await usage.readUsage({}, call);
-  } catch (error) {
-    if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
-    const text = 'the leader is a stock engine, which does not collect what nodes use: this needs a swarmd that leads';
-    throw new SwarmError(Code.UNIMPLEMENTED, text, { cause: error });
-  }
+  return await usage.readUsage({}, call).catch(explainOlderLeader('collect what nodes use'));
 }
 
 async function nodeRows({ control, call }: Session, usage: ReadUsageResponse): Promise<readonly (readonly string[])[]> {

@@ -1,7 +1,13 @@
 import { Option } from 'commander';
 
-import { minuteText, msFromTimestamp, UserSchema, type User, type UserChange } from '../../../api/index.js';
-import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
+import {
+  explainOlderLeader,
+  minuteText,
+  msFromTimestamp,
+  UserSchema,
+  type User,
+  type UserChange,
+} from '../../../api/index.js';
 import { shellWord } from '../../../dashboard/model/text.js';
 import { GRANT_FLAGS, GRANT_LISTS, granted, USER_ROLES, type GrantList } from '../../../features/users/model/index.js';
 import { forEach } from '../each.js';
@@ -33,6 +39,8 @@ type Suffix = '' | 'Add' | 'Rm';
 type Flags = { readonly role?: string; readonly out?: string } & {
   readonly [flag in `${(typeof GRANT_FLAGS)[GrantList]}${Suffix}`]?: string[];
 };
+
+export const explainNoUsers = explainOlderLeader('serve users or keep an audit log');
 
 export function addUserCommands(program: Program, files: BackupFiles): void {
   const noun = program.noun('user', 'Let others use the docker CLI and the dashboard, each with a role');
@@ -122,13 +130,4 @@ function rowOf(user: User, nowMs: number): readonly string[] {
     (each) => `${each} ${granted(user, each).join()}`,
   );
   return [user.name, user.role, nowMs < endMs ? minuteText(endMs) : 'expired', grant.join('; ')];
-}
-
-export function explainNoUsers(error: unknown): never {
-  if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
-  throw new SwarmError(
-    Code.FAILED_PRECONDITION,
-    'this manager or the leader is a stock engine or an earlier swarmd, which has no users and no audit log: ' +
-      'upgrade it, or let another manager lead and ask there',
-  );
 }

@@ -1,5 +1,12 @@
-import { create, onLatest, ServiceSpecSchema, type Explain, type Service } from '../../../api/index.js';
-import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
+import {
+  create,
+  needsNewerLeader,
+  onLatest,
+  ServiceSpecSchema,
+  type Explain,
+  type Service,
+} from '../../../api/index.js';
+import { Code, isSwarmError } from '../../../base/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
 import { withLabels } from '../model/index.js';
 import type { ControlAccess } from './stacks/read-stacks.js';
@@ -36,12 +43,12 @@ export async function askByLabel(
       return (await control.updateService(request, call)).service ?? present;
     });
   const service = await find();
-  if (await isLeaderStock({ explain, call })) throw stockLeader();
+  if (await isLeaderStock({ explain, call })) throw needsNewerLeader('do this');
   if (isStored(service)) await send(undefined);
   const changed = await send(value);
   if (!isStored(changed)) return changed;
   await send(undefined);
-  throw stockLeader();
+  throw needsNewerLeader('do this');
 }
 
 /** Asked first, because a stock manager takes the wish for an update, and forgets the previous spec. */
@@ -50,9 +57,4 @@ export async function isLeaderStock({ explain, call }: Omit<Access, 'control'>):
     () => false,
     (error: unknown) => isSwarmError(error, Code.UNIMPLEMENTED),
   );
-}
-
-function stockLeader(): SwarmError {
-  const text = 'the leader is a stock manager, which cannot do this: try again when one of ours leads';
-  return new SwarmError(Code.FAILED_PRECONDITION, text);
 }

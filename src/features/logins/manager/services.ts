@@ -3,6 +3,7 @@ import {
   LoginCheck,
   Registries,
   RegistryLoginSchema,
+  STOCK_OR_OLDER,
   timestampFromMs,
   type RegistryLogin,
 } from '../../../api/index.js';
@@ -124,8 +125,7 @@ async function checkAt(
     return (await createClient(LoginCheck, channel).checkLogin({ prefix, helper }, { signal, timeoutMs })).error;
   } catch (error) {
     signal.throwIfAborted();
-    if (isSwarmError(error, Code.UNIMPLEMENTED))
-      return 'it is a stock engine or an earlier swarmd; upgrade or demote it';
+    if (isSwarmError(error, Code.UNIMPLEMENTED)) return `it runs ${STOCK_OR_OLDER}; upgrade or demote it`;
     return helper === '' ? '' : `it could not be asked: ${errorText(error)}`;
   }
 }

@@ -139,7 +139,7 @@ it('counts no way as checked that a node has not decided', async () => {
     unchecked: [
       '0000: the way out: no route',
       '0001: stock Docker, or a swarmd that is old or not connected',
-      '0002: swarmd 0.9.0 or earlier',
+      '0002: an older swarmd; upgrade it',
     ],
   });
 });

@@ -35,6 +35,7 @@ const ID_LETTERS = 6;
 const REPEAT_MS = 30_000;
 /** The pause between tests of all nodes' ways. Each starts about a dozen programs on a node. */
 const WAYS_PERIOD_MS = 15 * 60_000;
+const OLDER = 'an older swarmd; upgrade it';
 const NO_ANSWER = 'no answer in time';
 
 interface PathChecksDeps extends Pick<ReconcilerDeps, 'store' | 'clock'> {
@@ -162,7 +163,7 @@ export class PathChecks implements Component {
       id,
       name,
       answer,
-      obstacle: answer.ways.length > 0 ? undefined : answer.obstacle || 'swarmd 0.9.0 or earlier',
+      obstacle: answer.ways.length > 0 ? undefined : answer.obstacle || OLDER,
     };
   }
 
@@ -173,7 +174,7 @@ export class PathChecks implements Component {
     // Its fault stays while it connects again.
     if (this.#faults.some(({ from, to }) => from.id === id || to.id === id)) return undefined;
     if (status?.state !== NodeStatus_State.READY) return 'not ready';
-    if (agents.listener(id, 'reportsUsage') !== undefined) return 'swarmd 0.7.0 or earlier';
+    if (agents.listener(id, 'reportsUsage') !== undefined) return OLDER;
     return 'stock Docker, or a swarmd that is old or not connected';
   }
 

@@ -1,4 +1,4 @@
-import type { Finding, Paths, UncheckedNodes } from '../../../api/index.js';
+import { STOCK_OR_OLDER, type Finding, type Paths, type UncheckedNodes } from '../../../api/index.js';
 import { Code, errorText, isSwarmError } from '../../../base/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
 import { findingFrom } from '../../findings/manager/index.js';
@@ -37,7 +37,7 @@ export async function checkPaths(paths: RpcClient<typeof Paths>, signal: AbortSi
       unchecked: unchecked.map(gapWords),
       ways:
         ways === undefined
-          ? noCheck(WAYS, 'the leader runs swarmd 0.9.0 or earlier')
+          ? noCheck(WAYS, 'the leader runs an older swarmd; upgrade it')
           : {
               checked: ways.checked,
               summary: `${WAYS}: ${ways.checked} of ${2 * nodes} checked.`,
@@ -48,9 +48,7 @@ export async function checkPaths(paths: RpcClient<typeof Paths>, signal: AbortSi
   } catch (error) {
     signal.throwIfAborted();
     const isUnknown = isSwarmError(error, Code.UNIMPLEMENTED);
-    return noPathCheck(
-      isUnknown ? 'this manager or the leader runs stock Docker, or swarmd 0.7.0 or earlier' : errorText(error),
-    );
+    return noPathCheck(isUnknown ? `the leader or this manager runs ${STOCK_OR_OLDER}; upgrade it` : errorText(error));
   }
 }
 
