@@ -15,8 +15,9 @@ import { confirm } from '../confirm.js';
 import { forEach } from '../each.js';
 import type { Program } from '../program.js';
 import { ago, humanSize } from '../render/human.js';
+import { redraw } from '../render/redraw.js';
 import type { Column } from '../render/table.js';
-import { fit, oneLine } from '../render/text.js';
+import { oneLine } from '../render/text.js';
 import { resolveNode } from '../resolve.js';
 import { followService } from '../service/follow.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
@@ -178,8 +179,8 @@ async function showSteps(session: Session, messages: AsyncIterable<MoveDataRespo
     const atMs = session.clock.monotonicMs();
     const isSame = step === shown.step;
     if (isSame && width === undefined && atMs - shown.atMs < LINE_PERIOD_MS) continue;
-    const line = oneLine(isSame && bytes > 0n ? `${step}: ${humanSize(bytes)}` : step);
-    await session.note(width === undefined ? line : (isSame ? '\u001b[1A\u001b[J' : '') + fit(line, width - 1));
+    const line = session.hinted(oneLine(isSame && bytes > 0n ? `${step}: ${humanSize(bytes)}` : step));
+    await session.terminal.writeError(redraw(isSame && width !== undefined ? 1 : 0, [line], width));
     shown = { step, atMs };
   }
   throw new SwarmError(Code.UNAVAILABLE, 'the leader has ended the call');

@@ -11,6 +11,7 @@ import { nodeName } from '../names.js';
 import type { Noun } from '../program.js';
 import { humanSize } from '../render/human.js';
 import { messageJson, renderJson } from '../render/json.js';
+import { redraw } from '../render/redraw.js';
 import type { Column } from '../render/table.js';
 import type { Session } from '../session.js';
 
@@ -66,16 +67,15 @@ function addTop(noun: Noun, description: string, columns: readonly Column[], row
     async (session, _args, { once }) => {
       const first = await firstReports(session);
       if (session.flags.json) return session.print(renderJson(messageJson(ReadUsageResponseSchema, first)));
-      const draw = async (usage: ReadUsageResponse): Promise<string> =>
-        session.table(columns, await rows(session, usage));
-      let text = await draw(first);
-      await session.print(text);
-      if (once === true || session.terminal.columns === undefined) return;
-      for (;;) {
+      for (let [usage, drawn] = [first, 0]; ; usage = await readUsage(session)) {
+        const lines = session
+          .table(columns, await rows(session, usage))
+          .split('\n')
+          .slice(0, -1);
+        await session.print(redraw(drawn, lines));
+        if (once === true || session.terminal.columns === undefined) return;
+        drawn = lines.length;
         await sleep(session.clock, PERIOD_MS, session.signal);
-        const back = `\u001b[${text.split('\n').length - 1}A\u001b[J`;
-        text = await draw(await readUsage(session));
-        await session.print(back + text);
       }
     },
   );

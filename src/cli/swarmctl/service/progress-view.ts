@@ -1,5 +1,6 @@
 import type { Progress } from '../../../specs/service-progress.js';
-import { fit, oneLine } from '../render/text.js';
+import { redraw } from '../render/redraw.js';
+import { oneLine } from '../render/text.js';
 import type { Terminal } from '../terminal.js';
 
 type Shown = Pick<Progress, 'name' | 'headline' | 'reasons'>;
@@ -27,16 +28,9 @@ export class ProgressView {
     const width = this.#terminal.errorColumns;
     const rows = blocks.flatMap((lines) => lines.map((line, at) => (at === 0 ? line : `  ${line}`)));
     const isDrawn = width !== undefined && width > 0 && rows.length <= ROWS_MAX;
-    if (!isDrawn) this.#drawnLines = 0;
-    await this.#terminal.writeError(isDrawn ? this.#redrawn(rows, width) : changed.join(''));
-  }
-
-  /** Cuts lines to the terminal's width: the next redraw needs each line to take exactly one row. */
-  #redrawn(lines: readonly string[], width: number): string {
-    const back = this.#drawnLines === 0 ? '' : `\u001b[${this.#drawnLines}A\u001b[J`;
-    this.#drawnLines = lines.length;
-    // Leave the last column free: some terminals wrap as soon as it is written.
-    return back + lines.map((line) => `${fit(line, width - 1)}\n`).join('');
+    const text = isDrawn ? redraw(this.#drawnLines, rows, width) : changed.join('');
+    this.#drawnLines = isDrawn ? rows.length : 0;
+    await this.#terminal.writeError(text);
   }
 }
 
