@@ -20,6 +20,7 @@ export * from './on-latest.js';
 export * from './plugin-runtime.js';
 export * from './problem-report.js';
 export * from './read-specs.js';
+export * from './record-kind.js';
 export * from './secret-drivers.js';
 export * from './service-networks.js';
 export * from './service-state.js';

@@ -1,7 +1,6 @@
-import { create, ResourceSchema, SecretSchema, type Resource } from '../api/index.js';
+import { create, ExtensionSchema, ResourceSchema, SecretSchema, type Resource } from '../api/index.js';
 import { newId, type Random } from '../base/index.js';
 import { by } from './by.js';
-import { declareKind } from './resource-kind.js';
 import type { WriteTransaction } from './store.js';
 
 /** Creates or replaces a secret that only managers see. Put a slash in its name: no secret of a user has one. */
@@ -33,4 +32,10 @@ export function putResource(
 
 export function removeResource(tx: WriteTransaction, name: string): void {
   for (const { id } of tx.find('resource', by.name(name))) tx.remove('resource', id);
+}
+
+/** Creates the extension that resources of this kind need, unless it exists. */
+export function declareKind(tx: WriteTransaction, random: Random, name: string, description: string): void {
+  if (tx.find('extension', by.name(name)).length > 0) return;
+  tx.create('extension', create(ExtensionSchema, { id: newId(random), annotations: { name }, description }));
 }

@@ -1,11 +1,11 @@
-import { AnySchema, type Any } from '@bufbuild/protobuf/wkt';
+import type { Any } from '@bufbuild/protobuf/wkt';
 
 import {
   AlertLedgerSchema,
   create,
-  fromBinary,
+  packed,
   ResourceSchema,
-  toBinary,
+  unpacked,
   type AlertLedger,
   type Resource,
 } from '../../../api/index.js';
@@ -74,15 +74,12 @@ export function ledgerResource(tx: ReadTransaction, target: Target): Resource | 
 
 /** Users can remove and overwrite resources. The ledger is empty then, and lasting problems are sent again. */
 export function ledgerOf(tx: ReadTransaction, target: Target): AlertLedger {
-  try {
-    return fromBinary(AlertLedgerSchema, ledgerResource(tx, target)?.payload?.value ?? new Uint8Array());
-  } catch {
-    return create(AlertLedgerSchema);
-  }
+  const resource = ledgerResource(tx, target);
+  return (resource && unpacked(AlertLedgerSchema, resource)) ?? create(AlertLedgerSchema);
 }
 
 export function payloadOf(ledger: AlertLedger): Any {
-  return create(AnySchema, { typeUrl: AlertLedgerSchema.typeName, value: toBinary(AlertLedgerSchema, ledger) });
+  return packed(AlertLedgerSchema, ledger);
 }
 
 /** Undefined unless alerts are muted now. */

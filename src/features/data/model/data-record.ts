@@ -1,13 +1,13 @@
 import {
   create,
   DataRecordSchema,
-  fromBinary,
   NodeSpec_Availability,
   NodeStatus_State,
-  ResourceSchema,
+  recordKind,
   TaskState,
   taskState,
-  toBinary,
+  unpacked,
+  withCaseKept,
   type DataRecord,
   type Node,
   type Resource,
@@ -19,25 +19,18 @@ import { MOVE_REASON_LABEL } from '../../rebalance/model/index.js';
 /** Kind of the resources that say on which node a local volume is. */
 export const DATA_KIND = 'com.swarmkit.data';
 
-/** Names of resources ignore the case, and those of volumes do not. */
 export function dataResourceName(volume: string): string {
-  return `${DATA_KIND}/${volume.replace(/[A-Z]/g, '^$&')}`;
+  return `${DATA_KIND}/${withCaseKept(volume)}`;
 }
 
-/** Without an id. */
-export function dataResource(record: DataRecord): Resource {
-  const payload = { typeUrl: DataRecordSchema.typeName, value: toBinary(DataRecordSchema, record) };
-  return create(ResourceSchema, { kind: DATA_KIND, annotations: { name: dataResourceName(record.volume) }, payload });
-}
+export const { resourceOf: dataResource } = recordKind(DATA_KIND, DataRecordSchema, ({ volume }) => ({
+  name: dataResourceName(volume),
+}));
 
 /** Users can overwrite resources. The node of such a volume is unknown, so its tasks wait until it is assigned. */
-export function dataRecordIn({ annotations, payload }: Resource): DataRecord {
-  const volume = (annotations?.name ?? '').slice(DATA_KIND.length + 1).replaceAll('^', '');
-  try {
-    return { ...fromBinary(DataRecordSchema, payload?.value ?? new Uint8Array()), volume };
-  } catch {
-    return create(DataRecordSchema, { volume });
-  }
+export function dataRecordIn(resource: Resource): DataRecord {
+  const volume = (resource.annotations?.name ?? '').slice(DATA_KIND.length + 1).replaceAll('^', '');
+  return { ...(unpacked(DataRecordSchema, resource) ?? create(DataRecordSchema)), volume };
 }
 
 /** Whether no task may use the volume because of a move. */

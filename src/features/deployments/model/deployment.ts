@@ -1,14 +1,12 @@
 import {
-  create,
   DeployedService_Change,
   DeployedService_State,
   Deployment_Origin,
   Deployment_State,
   DeploymentSchema,
-  fromBinary,
   NAMESPACE_LABEL,
-  ResourceSchema,
-  toBinary,
+  recordKind,
+  withCaseKept,
   type DeployedService,
   type Deployment,
   type Resource,
@@ -21,43 +19,20 @@ export const DEPLOYMENT_KIND = 'com.swarmkit.deployment';
 const { WORKING, WAITING, STALLED, DONE, HELD_BACK } = DeployedService_State;
 const { UNCHANGED, CREATED } = DeployedService_Change;
 
-const DECODED = new WeakMap<Resource, Deployment | undefined>();
+export const { resourceOf: deploymentResource, recordIn: deploymentIn } = recordKind(
+  DEPLOYMENT_KIND,
+  DeploymentSchema,
+  ({ stack, number }) => ({ name: deploymentResourceName(stack, number), labels: { [NAMESPACE_LABEL]: stack } }),
+);
 
 /** With an empty number, the prefix that all records of the stack have. */
 export function deploymentResourceName(stack: string, number: number | ''): string {
-  // Names of resources ignore the case.
-  return `${DEPLOYMENT_KIND}/${stack.replace(/[A-Z]/g, '^$&')}/${number}`;
-}
-
-/** Without an id. */
-export function deploymentResource(deployment: Deployment): Resource {
-  const { stack, number } = deployment;
-  return create(ResourceSchema, {
-    kind: DEPLOYMENT_KIND,
-    annotations: { name: deploymentResourceName(stack, number), labels: { [NAMESPACE_LABEL]: stack } },
-    payload: { typeUrl: DeploymentSchema.typeName, value: toBinary(DeploymentSchema, deployment) },
-  });
+  return `${DEPLOYMENT_KIND}/${withCaseKept(stack)}/${number}`;
 }
 
 /** The deployments among these resources, oldest first. */
 export function deploymentsIn(resources: readonly Resource[]): readonly Deployment[] {
   return resources.flatMap((resource) => deploymentIn(resource) ?? []).sort((a, b) => a.number - b.number);
-}
-
-/** Undefined for other resources. Clients of the control socket can also overwrite one with anything. */
-export function deploymentIn(resource: Resource): Deployment | undefined {
-  if (resource.kind !== DEPLOYMENT_KIND) return undefined;
-  if (!DECODED.has(resource)) DECODED.set(resource, decoded(resource));
-  return DECODED.get(resource);
-}
-
-function decoded({ payload, annotations }: Resource): Deployment | undefined {
-  try {
-    const deployment = fromBinary(DeploymentSchema, payload?.value ?? new Uint8Array());
-    return annotations?.name === deploymentResourceName(deployment.stack, deployment.number) ? deployment : undefined;
-  } catch {
-    return undefined;
-  }
 }
 
 export function isFinished({ state }: Deployment): boolean {

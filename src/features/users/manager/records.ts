@@ -1,12 +1,4 @@
-import {
-  create,
-  fromBinary,
-  ResourceSchema,
-  toBinary,
-  UserSchema,
-  type Resource,
-  type User,
-} from '../../../api/index.js';
+import { recordKind, UserSchema, type Resource, type User } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
 import type { CertifiedKey } from '../../../ca/index.js';
 import {
@@ -21,7 +13,9 @@ export const USER_KIND = { name: 'com.swarmkit.user', description: 'A user, for 
 
 const CA_NAME = 'com.swarmkit.users/ca';
 
-const DECODED = new WeakMap<Resource, User | undefined>();
+const { resourceOf, recordIn: userIn } = recordKind(USER_KIND.name, UserSchema, ({ name }) => ({
+  name: recordName(name),
+}));
 
 export function recordName(name: string): string {
   return `${USER_KIND.name}/${name}`;
@@ -40,24 +34,8 @@ export function usersIn(resources: readonly Resource[]): User[] {
   return resources.flatMap((resource) => userIn(resource) ?? []).sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-function userIn(resource: Resource): User | undefined {
-  if (!DECODED.has(resource)) DECODED.set(resource, decoded(resource));
-  return DECODED.get(resource);
-}
-
-/** Clients of the control socket can overwrite a resource with anything. */
-function decoded({ payload, annotations, kind }: Resource): User | undefined {
-  try {
-    const user = fromBinary(UserSchema, payload?.value ?? new Uint8Array());
-    return kind === USER_KIND.name && recordName(user.name) === annotations?.name ? user : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
 export function putUser(tx: WriteTransaction, random: Random, user: User): void {
-  const payload = { typeUrl: UserSchema.typeName, value: toBinary(UserSchema, user) };
-  putResource(tx, random, USER_KIND, create(ResourceSchema, { annotations: { name: recordName(user.name) }, payload }));
+  putResource(tx, random, USER_KIND, resourceOf(user));
 }
 
 /** The CA comes with the first user, and stays. */
