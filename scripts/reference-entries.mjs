@@ -96,6 +96,7 @@ export const LABELS = {
     'you, or `swarmctl node drain --wait`',
     'on a paused node: [move its tasks, then drain it](placement.md#drain-a-node-without-downtime)',
   ],
+  ssh: ['node', '`swarmctl node add`', 'how ssh reaches the machine, for the [test of the ports](node-add.md#ports)'],
   hold: ['cluster', '`swarmctl cluster hold`', 'all automation has been paused since this time'],
   plan: [
     'service',

@@ -11,6 +11,7 @@ import { explain } from './explain/feature.js';
 import type { Feature, Label, LeaderService } from './feature.js';
 import { images } from './images/feature.js';
 import { logins } from './logins/feature.js';
+import { machines } from './machines/feature.js';
 import { paths } from './paths/feature.js';
 import { ports } from './ports/feature.js';
 import { rebalance } from './rebalance/feature.js';
@@ -37,6 +38,7 @@ const FEATURES: readonly Feature[] = [
   deployments,
   images,
   logins,
+  machines,
   paths,
   tunnels,
   usage,

@@ -27,7 +27,7 @@ export async function runSwarmctl(args: readonly string[], world: World): Promis
 
 export function swarmctlProgram(world: World): Program {
   const program = new Program(world);
-  addNodeCommands(program);
+  addNodeCommands(program, world);
   addServiceCommands(program);
   addStackCommands(program, world);
   addTaskCommands(program);

@@ -18,6 +18,7 @@ import { normalizeSwitches } from './arguments.js';
 import type { DockerCommand, RunDocker } from './compose/docker-command.js';
 import { dockerHint } from './docker-hint.js';
 import type { ImageSource } from './image/image-source.js';
+import type { MachineTools } from './machines/machine.js';
 import { oneLine } from './render/text.js';
 import { Session, type GlobalFlags } from './session.js';
 import type { SocketProblem, Terminal } from './terminal.js';
@@ -62,6 +63,8 @@ export interface World {
   openDocker(): Promise<DockerCommand>;
   /** Who runs this program, and the git commit of a directory. Absent where there is no machine. */
   readonly describeClient?: (directory: string | undefined, signal: AbortSignal) => Promise<ClientFacts>;
+  /** ssh, packages and docker contexts. Absent where there is no machine. */
+  readonly openMachines?: () => Promise<MachineTools>;
   dial(path: string): RpcChannel;
   /** Connects to the manager behind a docker context. */
   dialContext(name: string): Promise<RpcChannel>;
@@ -275,6 +278,10 @@ class Tool extends Command {
   }
 }
 
+export function isContextName(name: string): boolean {
+  return CONTEXT_NAME.test(name);
+}
+
 export function errorLine(error: unknown): string {
   return `swarmctl: ${oneLine(errorText(error).replace(/^error: /, ''))}\n`;
 }
@@ -345,7 +352,7 @@ function contextOf(
     return undefined;
   }
   const context = given.context ?? (environment['SWARM_CONTEXT'] || undefined);
-  if (context === undefined || CONTEXT_NAME.test(context)) return context;
+  if (context === undefined || isContextName(context)) return context;
   const remedy = 'docker context ls lists them, and docker context create NAME --docker host=ssh://USER@HOST makes one';
   throw new UsageError(`context ${JSON.stringify(context)}: is not the name of a docker context: ${remedy}`);
 }

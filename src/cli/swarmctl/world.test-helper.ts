@@ -69,6 +69,7 @@ export class TestWorld {
   /** The docker command. */
   docker: World['docker'] = () => Promise.reject(new Error('there is no docker command here'));
   openDocker: World['openDocker'] = () => Promise.reject(new Error('there is no docker command here'));
+  openMachines: NonNullable<World['openMachines']> = () => Promise.reject(new Error('there is no ssh here'));
   openEngine: World['openEngine'] = () => {
     throw new Error('there is no engine here');
   };
@@ -147,6 +148,7 @@ export class TestWorld {
       web: this.web,
       openEngine: this.openEngine,
       openDocker: this.openDocker,
+      openMachines: this.openMachines,
       docker: (...call) => this.docker(...call),
       dial: (path) => {
         this.dialled.push(path);

@@ -63,26 +63,7 @@ export function addDoctor(noun: Noun): void {
       failureCode: CANNOT_ASK,
     },
     async (session) => {
-      const { operator, call, clock } = session;
-      const [response, kept] = await Promise.all([
-        operator.examine({ askMembers: true }, call),
-        readFindings(operator, call, true),
-      ]);
-      const known = kept ?? identified(diagnose(response, clock.nowMs()), clock.nowMs());
-      const { findings: probed, ...paths } = await pathReport(session, response);
-      const findings = probed
-        ? listedWith(
-            known.filter((one) => !isPathFinding(one)),
-            probed,
-          )
-        : known;
-      const isWell = findings.every(({ severity }) => severity === 'note');
-      await session.print(
-        session.flags.json
-          ? renderJson({ healthy: isWell, findings, paths, examination: messageJson(ExamineResponseSchema, response) })
-          : session.hinted(renderDiagnosis(session, response, findings, paths)),
-      );
-      if (!isWell) throw new ReportedFailure();
+      if (!isWell(await runDoctor(session))) throw new ReportedFailure();
     },
   );
   noun.command(
@@ -101,6 +82,38 @@ export function addDoctor(noun: Noun): void {
       await session.note('Dismissed. It comes back if it happens again.');
     },
   );
+}
+
+/** Examines the swarm, prints the report, and returns its findings. */
+export async function runDoctor(session: Session): Promise<readonly Finding[]> {
+  const { operator, call, clock } = session;
+  const [response, kept] = await Promise.all([
+    operator.examine({ askMembers: true }, call),
+    readFindings(operator, call, true),
+  ]);
+  const known = kept ?? identified(diagnose(response, clock.nowMs()), clock.nowMs());
+  const { findings: probed, ...paths } = await pathReport(session, response);
+  const findings = probed
+    ? listedWith(
+        known.filter((one) => !isPathFinding(one)),
+        probed,
+      )
+    : known;
+  await session.print(
+    session.flags.json
+      ? renderJson({
+          healthy: isWell(findings),
+          findings,
+          paths,
+          examination: messageJson(ExamineResponseSchema, response),
+        })
+      : session.hinted(renderDiagnosis(session, response, findings, paths)),
+  );
+  return findings;
+}
+
+function isWell(findings: readonly Finding[]): boolean {
+  return findings.every(({ severity }) => severity === 'note');
 }
 
 /** Does not wait for a leader. */

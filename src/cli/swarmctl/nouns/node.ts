@@ -19,7 +19,7 @@ import { nodeName } from '../names.js';
 import { managerStatusText, nodePage } from '../pages/node.js';
 import { compareTexts } from '../pages/task-order.js';
 import { tasksTable } from '../pages/tasks.js';
-import { listOption, type Noun, type Program } from '../program.js';
+import { listOption, type Noun, type Program, type World } from '../program.js';
 import { renderPage } from '../render/page.js';
 import type { Column } from '../render/table.js';
 import { resolveNode } from '../resolve.js';
@@ -27,6 +27,7 @@ import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { changeLabels, type LabelFlags } from '../values/pairs.js';
 import { addDrainCommand } from './drain.js';
+import { addMachineCommands } from './node-machines.js';
 import { addNodePrune } from './prune.js';
 import { addNodeTop } from './top.js';
 
@@ -51,9 +52,10 @@ function setting(change: Partial<NodeSpec>): (spec: NodeSpec) => NodeSpec {
   return (spec) => ({ ...spec, ...change });
 }
 
-export function addNodeCommands(program: Program): void {
+export function addNodeCommands(program: Program, world: World): void {
   const noun = program.noun('node', 'Nodes');
   addReaders(noun);
+  addMachineCommands(noun, world);
   for (const [command, description, change] of SETTERS) {
     noun.command({ usage: `${command} <nodes...>`, description }, (session, nodes) =>
       forEach(session, nodes, (given) => changeNode(session, given, change)),

@@ -1,0 +1,82 @@
+import { parseIp } from '../../../base/index.js';
+import type { Facts } from './machine.js';
+import { STATE_DIRECTORY } from './survey.js';
+
+/** The oldest engine that the tests use. */
+const ENGINE_MAJOR_MIN = 20;
+
+/** A machine tells its time in whole seconds. The doctor measures more exactly afterwards. */
+const CLOCK_DIFFERENCE_MS_MAX = 5_000;
+
+const PACKAGES_OF: Readonly<Record<string, string>> = { ip: 'iproute2', nft: 'nftables', nsenter: 'util-linux' };
+
+/** What keeps a machine from running swarmd. Each problem has its remedy. */
+export function machineProblems(facts: Facts): readonly string[] {
+  const tools = facts.missingPrograms.filter((name) => name !== 'docker').map((name) => PACKAGES_OF[name] ?? name);
+  const command = `${facts.hasDpkg ? 'apt-get' : 'dnf'} install ${tools.join(' ')}`;
+  return [
+    ...(facts.hasSystemd ? [] : ['systemd does not run it: choose a Linux with systemd, or start swarmd by hand']),
+    ...dockerProblems(facts),
+    ...(tools.length === 0 ? [] : [`programs for its networks are missing: install them, such as with "${command}"`]),
+  ];
+}
+
+function dockerProblems({ missingPrograms, docker, hasSocketUnit, savedNodeId }: Facts): readonly string[] {
+  if (missingPrograms.includes('docker')) {
+    return ['Docker is not installed: install the Docker Engine, such as the package docker.io or docker-ce'];
+  }
+  if (docker !== undefined) {
+    const isOld = Number.parseInt(docker.version, 10) < ENGINE_MAJOR_MIN;
+    return isOld ? [`Docker ${docker.version} is too old: upgrade it to 20.10 or later`] : [];
+  }
+  if (!hasSocketUnit) return ['Docker does not run: start it with "systemctl enable --now docker"'];
+  // A setup was cut off, and the next one completes it. A node must not be restarted without a look at the quorum.
+  return savedNodeId === undefined ? [] : ['its swarmd does not answer: see "journalctl --unit swarmd --unit docker"'];
+}
+
+export function isInSwarm({ docker }: Facts): boolean {
+  return (docker?.state ?? 'inactive') !== 'inactive';
+}
+
+/** @param nodeIds those of the swarm that it is to join; undefined if it is to begin one. */
+export function swarmProblems(facts: Facts, nodeIds: readonly string[] | undefined): readonly string[] {
+  const { docker, savedNodeId, hasSocketUnit } = facts;
+  if (docker === undefined || !isInSwarm(facts)) {
+    if (savedNodeId === undefined || hasSocketUnit || nodeIds?.includes(savedNodeId) === true) return [];
+    return [
+      `${STATE_DIRECTORY} holds a node of an earlier swarm: move that folder away, or run "swarmd setup" there to go on with it`,
+    ];
+  }
+  if (docker.state === 'locked') return ['it is a locked manager: run "docker swarm unlock" there'];
+  const isOurs = docker.swarmdVersion !== undefined;
+  if (nodeIds === undefined ? isOurs && docker.isManager : nodeIds.includes(docker.nodeId)) return [];
+  const leave = 'run "docker swarm leave --force" there, which ends its tasks';
+  if (docker.state === 'pending') return [`it is still trying to join a swarm: wait a minute, or ${leave}`];
+  const which = nodeIds === undefined ? 'a swarm already' : 'another swarm, or was removed from this one';
+  return [`${isOurs ? 'it' : 'its Docker Engine'} is in ${which}: if that is a mistake, ${leave}`];
+}
+
+/** @param reference the times of another clock before and after the machine told its own. */
+export function clockProblems(
+  { nowMs }: Facts,
+  reference: { readonly name: string; readonly fromMs: number; readonly toMs: number },
+): readonly string[] {
+  const [aheadMs, behindMs] = [nowMs - reference.toMs, reference.fromMs - nowMs];
+  if (Math.max(aheadMs, behindMs) <= CLOCK_DIFFERENCE_MS_MAX) return [];
+  const difference = `${Math.round(Math.max(aheadMs, behindMs) / 1_000)} s ${aheadMs > 0 ? 'ahead of' : 'behind'}`;
+  return [`its clock is ${difference} that of ${reference.name}: run "timedatectl set-ntp true" where it is wrong`];
+}
+
+export type AddressChoice = { readonly address: string } | { readonly problem: string };
+
+/** @param given an address, which may be one that is forwarded to the machine, or the name of a device. */
+export function chooseAddress({ addresses }: Facts, given: string | undefined): AddressChoice {
+  if (given !== undefined && parseIp(given) !== undefined) return { address: given };
+  const possible = addresses.filter(({ device }) => device === (given ?? device));
+  const ipv4 = possible.filter(({ address }) => parseIp(address)?.version === 4);
+  const [first, second] = ipv4.length > 0 ? ipv4 : possible;
+  if (first !== undefined && second === undefined) return { address: first.address };
+  const list = addresses.map(({ device, address }) => `${address} on ${device}`).join(', ') || 'none';
+  const what = first === undefined ? `no address${given === undefined ? '' : ` on ${given}`}` : 'several addresses';
+  return { problem: `it has ${what} (found: ${list}): name the one for the other nodes with --advertise-addr` };
+}

@@ -1,0 +1,124 @@
+import { Code, SwarmError } from '../../../base/index.js';
+import type { ProbePlan, ProbeResult } from './port-probe.js';
+import type { SshTarget } from './ssh-target.js';
+
+/** A server, reached as root. Each change is complete or can be made again. `ssh-machine.ts` has the real one. */
+export interface Machine extends AsyncDisposable {
+  readonly target: SshTarget;
+  /** Whether the user of the login may use Docker without sudo, as a docker context does. */
+  readonly mayUseDocker: boolean;
+  /** Waits for the changes of an interrupted command, which go on without it. */
+  look(): Promise<Facts>;
+  /** The address from which the machine reaches this one. Undefined without a route. */
+  sourceAddress(destination: string): Promise<string | undefined>;
+  canEncrypt(): Promise<boolean>;
+  /** Unpacks the package in a temporary folder. */
+  stage(file: PackageFile): Promise<Build>;
+  /** Removes that folder, also after an interrupt. Never throws. */
+  unstage(): Promise<void>;
+  /** Why the staged `swarmd setup` would refuse this machine. */
+  setupObstacle(): Promise<string | undefined>;
+  /** With `meanwhile`, it sends until that has ended, and hears by counting packets at ports that are in use. */
+  probe(plan: ProbePlan, meanwhile?: () => Promise<void>): Promise<ProbeResult>;
+  /** Installs the staged package. Restarts nothing. */
+  install(file: PackageFile): Promise<void>;
+  writeEngineConfig(text: string): Promise<void>;
+  /** Starts the installed swarmd. Returns the remarks of the setup. */
+  setUp(keepsFlags: boolean): Promise<readonly string[]>;
+  init(address: string): Promise<void>;
+  join(address: string, managers: readonly string[], token: string): Promise<void>;
+  /** On a manager: the nodes, as the leader sees them. Undefined if none answers. */
+  members(): Promise<readonly Member[] | undefined>;
+  /** On a manager: the key that unlocks managers; empty if they need none. */
+  unlockKey(): Promise<string>;
+  unlock(key: string): Promise<void>;
+  /** On a manager: the report of `swarmctl cluster doctor`. */
+  doctor(): Promise<string>;
+}
+
+export interface PackageFile {
+  /** For messages. */
+  readonly name: string;
+  readonly kind: 'deb' | 'tarball';
+  /** Undefined if the name does not tell. */
+  readonly architecture: string | undefined;
+  /** @throws SwarmError if the file differs from a checksum that lies beside it. */
+  open(): Promise<{ readonly path: string; readonly sha256: string }>;
+}
+
+/** The content of `build.json` in a package. */
+export interface Build {
+  readonly version: string;
+  readonly build: string;
+  readonly architecture: string;
+}
+
+export interface Facts {
+  readonly hostname: string;
+  /** As `uname -m` says it. */
+  readonly processor: string;
+  readonly nowMs: number;
+  readonly hasSystemd: boolean;
+  readonly hasDpkg: boolean;
+  /** Of docker and the programs that networks need. */
+  readonly missingPrograms: readonly string[];
+  /** Global addresses, without those of Docker's and the swarm's devices. */
+  readonly addresses: readonly { readonly device: string; readonly address: string }[];
+  /** Undefined if nothing answers at Docker's socket. */
+  readonly docker: DockerFacts | undefined;
+  /** The text of `daemon.json`; empty without the file. */
+  readonly engineConfig: string;
+  /** The command line of the running engine. */
+  readonly engineCommand: string;
+  /** Absent unless a package is installed completely. */
+  readonly installed: Build | undefined;
+  readonly isInDpkg: boolean;
+  /** The swarmd that systemd starts; undefined if the machine is not set up. */
+  readonly unitProgram: string | undefined;
+  readonly hasSocketUnit: boolean;
+  /** Whether the running swarmd was started from the files that are installed now. */
+  readonly runsInstalled: boolean;
+  /** The node whose state lies on the disk. */
+  readonly savedNodeId: string | undefined;
+  /** What its certificate says, also while it does not answer. */
+  readonly isSavedManager: boolean;
+  readonly hasStaged: boolean;
+}
+
+export interface DockerFacts {
+  readonly version: string;
+  readonly logDriver: string;
+  /** Undefined if the engine itself answers. */
+  readonly swarmdVersion: string | undefined;
+  /** `LocalNodeState` of the Engine API. */
+  readonly state: string;
+  readonly nodeId: string;
+  readonly isManager: boolean;
+}
+
+/** A node in the swarm's list. */
+export interface Member {
+  readonly id: string;
+  readonly name: string;
+  readonly isReady: boolean;
+  readonly manager: { readonly isReachable: boolean; readonly isLeader: boolean } | undefined;
+}
+
+/** What the commands need of the user's computer. */
+export interface MachineTools {
+  /** @throws SwarmError if ssh fails, or the user cannot become root. */
+  connect(target: SshTarget, mayAsk: boolean, signal: AbortSignal): Promise<Machine>;
+  /** The packages in a file or folder. Without one, those that belong to this program. */
+  packages(path: string | undefined): Promise<readonly PackageFile[]>;
+  /** The host of a docker context; undefined if there is none of this name. */
+  contextHost(name: string, signal: AbortSignal): Promise<string | undefined>;
+  createContext(name: string, host: string, signal: AbortSignal): Promise<void>;
+}
+
+export function refusal(text: string): SwarmError {
+  return new SwarmError(Code.FAILED_PRECONDITION, text);
+}
+
+export function buildText({ version, build }: Build): string {
+  return `${version} (build ${build})`;
+}

@@ -1,0 +1,105 @@
+import type { Machine } from './machine.js';
+import { portText, type Port, type ProbePlan, type ProbeResult } from './port-probe.js';
+
+const MANAGER_PORT: Port = { protocol: 'tcp', port: 2377 };
+const GOSSIP_PORT = 7946;
+
+/** A probe that has not arrived by then counts as lost. It was sent five times a second. */
+const WAIT_MS = 8_000;
+/** A node stops sending by then, even if nobody tells it to. */
+const PEER_WAIT_MS = 120_000;
+
+/** A node of the swarm that is up. */
+export interface Peer {
+  readonly name: string;
+  readonly host: string;
+  readonly managerPort: number | undefined;
+  readonly hasNetworks: boolean;
+  /** Present if ssh reaches it. Only then can it send probes, and tell of those by UDP. */
+  readonly machine?: Machine | undefined;
+}
+
+export interface Newcomer {
+  readonly address: string;
+  readonly isManager: boolean;
+  readonly dataPort: number;
+}
+
+/** Tests the ports between a machine with a staged package and the nodes. Returns what is in the way. */
+export async function portProblems(
+  machine: Machine,
+  own: Newcomer,
+  peers: readonly Peer[],
+): Promise<readonly string[]> {
+  const results = new Map<Peer | Newcomer, ProbeResult>();
+  const probeFrom = async (at: number): Promise<void> => {
+    const peer = peers[at];
+    if (peer === undefined) results.set(own, await machine.probe(ownPlan(own, peers)));
+    else if (peer.machine === undefined) await probeFrom(at + 1);
+    else results.set(peer, await peer.machine.probe(peerPlan(own, peer, at), () => probeFrom(at + 1)));
+  };
+  await probeFrom(0);
+  return judge(own, peers, results);
+}
+
+function inward({ isManager, dataPort }: Newcomer): readonly Port[] {
+  return [...(isManager ? [MANAGER_PORT] : []), { protocol: 'tcp', port: GOSSIP_PORT }, ...udpPorts(dataPort)];
+}
+
+function udpPorts(dataPort: number): readonly Port[] {
+  return [GOSSIP_PORT, dataPort].map((port) => ({ protocol: 'udp', port }));
+}
+
+function outward({ managerPort, hasNetworks, machine }: Peer, { dataPort }: Newcomer): readonly Port[] {
+  const tcp = [...(managerPort === undefined ? [] : [managerPort]), ...(hasNetworks ? [GOSSIP_PORT] : [])];
+  const udp = hasNetworks && machine !== undefined ? udpPorts(dataPort) : [];
+  return [...tcp.map((port): Port => ({ protocol: 'tcp', port })), ...udp];
+}
+
+function ownPlan(own: Newcomer, peers: readonly Peer[]): ProbePlan {
+  return {
+    name: 'new',
+    listen: inward(own),
+    send: peers.flatMap((peer) => outward(peer, own).map((port) => ({ ...port, host: peer.host }))),
+    expected: inward(own).length * peers.filter(({ machine }) => machine !== undefined).length,
+    waitMs: WAIT_MS,
+  };
+}
+
+function peerPlan(own: Newcomer, peer: Peer, at: number): ProbePlan {
+  return {
+    name: `peer${at}`,
+    listen: outward(peer, own).filter(({ protocol }) => protocol === 'udp'),
+    send: inward(own).map((port) => ({ ...port, host: own.address })),
+    expected: 0,
+    waitMs: PEER_WAIT_MS,
+  };
+}
+
+function judge(own: Newcomer, peers: readonly Peer[], results: ReadonlyMap<unknown, ProbeResult>): readonly string[] {
+  const { busy = [], heard = [], reached = [] } = results.get(own) ?? {};
+  const closedIn = (peer: Peer, at: number): readonly string[] =>
+    peer.machine === undefined
+      ? []
+      : inward(own)
+          .map(portText)
+          .filter((port) => !busy.includes(port) && !heard.includes(`peer${at} ${port}`));
+  const closedOut = (peer: Peer): readonly string[] =>
+    outward(peer, own)
+      .map(portText)
+      .filter((port) => !reached.includes(`${peer.host} ${port}`) && results.get(peer)?.heard.includes(port) !== true);
+  const grouped = (closed: typeof closedIn): readonly (readonly [ports: string, names: string])[] =>
+    [...Map.groupBy(peers, (peer, at) => closed(peer, at).join(', '))]
+      .filter(([ports]) => ports !== '')
+      .map(([ports, all]) => [ports, all.map(({ name, host }) => `${name} (${host})`).join(', ')]);
+  return [
+    ...(busy.length === 0 ? [] : [`another program listens at ${busy.join(', ')}: stop it (ss -lntup names it)`]),
+    ...grouped(closedIn).map(
+      ([ports, names]) =>
+        `${names} cannot reach ${ports} at ${own.address}: open that in the firewalls, or choose another address with --advertise-addr`,
+    ),
+    ...grouped(closedOut).map(
+      ([ports, names]) => `it cannot reach ${ports} at ${names}: open that to ${own.address} in the firewalls`,
+    ),
+  ];
+}

@@ -1,0 +1,133 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+
+import { Fleet, type FakeMachine } from './fleet.test-helper.js';
+
+const ALL = 'node upgrade w1 m1 m2 m3';
+const CHANGES = ['m2', 'm3', 'm1', 'w1'].flatMap((name) => [`${name} install`, `${name} restart`]);
+
+let fleet: Fleet;
+
+beforeEach(() => {
+  fleet = new Fleet();
+});
+
+/** Nodes that were set up from npm. Their names begin with the letter of their role. */
+function swarmOf(names: string): (name: string) => FakeMachine {
+  for (const name of names.split(' ')) {
+    Object.assign(fleet.add(name), { role: name.startsWith('m') ? 'manager' : 'worker', running: 'npm' });
+  }
+  return (name) => fleet.machines.get(name)!;
+}
+
+async function run(command: string, code = 0): Promise<string> {
+  const outcome = await fleet.run(command);
+  expect(outcome.code, outcome.err).toBe(code);
+  return outcome.err + outcome.out;
+}
+
+describe('node upgrade', () => {
+  it('takes followers, the leader and workers in this order, and has nothing to do the next time', async () => {
+    swarmOf('m1 m2 m3 w1');
+    expect(await run(ALL)).toMatch(/Upgraded 4 of 4.*the report of m/s);
+    expect(await run(ALL)).toContain('Nothing to do');
+    expect(fleet.changes).toEqual(CHANGES);
+  });
+
+  it.each(CHANGES.map((change, at) => [change, at + 1] as const))('goes on after "%s"', async (_change, count) => {
+    swarmOf('m1 m2 m3 w1');
+    fleet.changesMax = count;
+    expect(await run(ALL, 1)).toContain('run the same command again');
+    fleet.changesMax = Infinity;
+    await run(ALL);
+    expect(fleet.changes).toEqual(CHANGES);
+    expect([...fleet.machines.values()].filter(({ staged }) => staged !== undefined)).toEqual([]);
+  });
+
+  it('stops at the first machine that stays away, also when repeated, and can go back', async () => {
+    const machine = swarmOf('m1 m2 m3 w1');
+    await run(`${ALL} --package old`);
+    fleet.changes.length = 0;
+    machine('m2').failsWith = 'new';
+    for (const _ of [1, 2]) {
+      expect(await run(ALL, 1)).toMatch(
+        /m2 has not come back.*\n.*not touched: m3 m1 w1\n.*node upgrade m2 --package/s,
+      );
+    }
+    expect(fleet.changes).toEqual(['m2 install', 'm2 restart']);
+    expect(await run('node upgrade m2 --package old')).toContain('back with 1 (build old)');
+  });
+
+  it("names npm's swarmd as the way back", async () => {
+    swarmOf('m1 m2 m3 w1')('m2').failsWith = 'new';
+    expect(await run(ALL, 1)).toContain('sudo /usr/lib/node_modules/swarmkit-ts/bin/swarmd setup --upgrade');
+  });
+
+  it.each([
+    ['m1 m2 m3', 1],
+    ['m1 m2 m3 m4', 1],
+    ['m1 m2 m3 m4 m5', 0],
+  ])('with m3 away among %s, restarts m2 only if the quorum stays', async (names, code) => {
+    swarmOf(names)('m3').failsWith = 'npm';
+    expect(await run('node upgrade m2', code)).toMatch(code === 0 ? /back with/ : /lose its quorum.* not reach m3/);
+    expect(fleet.changes.length).toBe(code === 0 ? 2 : 0);
+  });
+
+  it('looks at the quorum again just before the restart', async () => {
+    const machine = swarmOf('m1 m2 m3');
+    const install = machine('m2').install.bind(machine('m2'));
+    machine('m2').install = () => ((machine('m3').failsWith = 'npm'), install());
+    await run('node upgrade m2', 1);
+    expect(fleet.changes).toEqual(['m2 install']);
+  });
+
+  it('begins with a manager that is down, even without a leader', async () => {
+    swarmOf('m1 m2')('m2').failsWith = 'npm';
+    await run('node upgrade m1 m2 --yes');
+    expect(fleet.changes).toEqual(['m2 install', 'm2 restart', 'm1 install', 'm1 restart']);
+  });
+
+  it.each(['m1', 'm1 m2'])('asks before it pauses the swarm of %s', async (names) => {
+    swarmOf(names);
+    expect(await run(`node upgrade ${names}`, 2)).toMatch(/accepts no changes.*confirm with --yes/s);
+    expect(fleet.changes).toEqual([]);
+    Object.assign(fleet.world.terminal, { isInputTyped: true, typed: ['y'] });
+    await run(`node upgrade ${names}`);
+  });
+
+  it('unlocks managers that come back locked', async () => {
+    swarmOf('m1 m2 m3');
+    fleet.unlockKey = 'SWMKEY-1-secret';
+    expect(await run('node upgrade m1 m2 m3')).not.toContain('SWMKEY');
+    expect(fleet.changes.slice(0, 4)).toEqual(['m2 install', 'm2 restart', 'm2 unlock', 'm3 install']);
+  });
+
+  it('skips stock nodes, and asks a stock manager about the swarm', async () => {
+    swarmOf('m1 w1')('m1').running = undefined;
+    expect(await run('node upgrade m1 w1')).toContain('m1: skipped: it runs stock Docker');
+    expect(fleet.changes).toEqual(['w1 install', 'w1 restart']);
+  });
+
+  it('takes the word of a worker if no manager can be asked', async () => {
+    swarmOf('m1 w1');
+    expect(await run('node upgrade w1')).toContain('w1: back with');
+  });
+
+  it('restarts no manager while no leader answers', async () => {
+    swarmOf('m1 m2')('m2').failsWith = 'npm';
+    expect(await run('node upgrade m1 --yes', 1)).toContain('m1 was not restarted: no leader answers');
+    expect(fleet.changes).toEqual([]);
+  });
+
+  it('checks all machines before it changes one', async () => {
+    const machine = swarmOf('m1 m2 m3 w1 w2');
+    fleet.add('empty');
+    machine('m3').facts = { processor: 'aarch64' };
+    machine('w1').facts = { hasSocketUnit: false };
+    machine('w2').facts = { docker: undefined, savedNodeId: 'foreign' };
+    expect(await run('node upgrade m1 m2 m3 w1 w2 empty', 1)).toMatch(
+      /4 reasons:\n.*m3: .*arm64.*\n.*w1: .*without Docker.*\n.*w2: .*same swarm.*\n.*empty: .*node add/,
+    );
+    expect(await run('node upgrade m1 unknown', 1)).toContain('unknown: ssh fails');
+    expect(fleet.changes).toEqual([]);
+  });
+});

@@ -1,0 +1,1 @@
+export const SSH_LABEL = 'com.swarmkit.ssh';
