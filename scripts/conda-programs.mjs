@@ -8,7 +8,7 @@ import { runChild } from './children.mjs';
 const PROGRAMS = [
   { name: 'traefik', version: '3.7', tests: 'the test of examples/https' },
   { name: 'restic', version: '0.18', tests: 'the tests of backups' },
-  { name: 'openssh', program: 'sshd', version: '10', tests: 'the test of examples/shop' },
+  { name: 'openssh', program: 'sshd', version: '10', tests: 'the tests that use ssh' },
   { name: 'docker-cli', program: 'docker', version: '29', tests: 'the tests with CLI 29' },
   { name: 'docker-compose', version: '5', tests: 'the comparison with Compose' },
 ];

@@ -17,6 +17,7 @@ const EMULATOR_PACKAGES = [
 ];
 const END_TO_END_PACKAGES = [
   ['systemd', '/lib/systemd/systemd'],
+  ['sudo', '/usr/bin/sudo'],
   ['curl', '/usr/bin/curl'],
   ['openssl', '/usr/bin/openssl'],
   ['e2fsprogs', '/sbin/mkfs.ext4'],

@@ -1,69 +1,48 @@
 import { readFileSync } from 'node:fs';
 
-import { beforeAll, beforeEach, expect, it } from 'vitest';
+import { beforeAll, expect, it } from 'vitest';
 
-import { useLab } from '../support/lab.js';
 import { ROOT } from '../support/package.js';
-import { requires } from '../support/requirements.js';
-import { startSwitch, SystemdMachine } from '../support/systemd-machine.js';
+import { onServers, useServers } from '../support/servers.js';
 
 const PAGE = readFileSync(`${ROOT}docs/start/tutorial.md`, 'utf8');
 const PATIENT = { timeout: 240_000, interval: 1_000 };
 
 /** A command with a here-document, or one line with its continuations. */
-const COMMAND = /^.*<<'EOF'\n[^]*?^EOF$|^(?:.*\\\n)*.+/gm;
+const COMMAND = /^.*<<'END'\n[^]*?^END$|^(?:.*\\\n)*.+/gm;
+/** It needs a registry. The checkout has had `npm ci`, and the laptop has made the packages. */
+const BUILD = 'npm ci && npm run package';
 
-interface Step {
-  readonly host: string;
-  readonly command: string;
-  /** What the command prints sooner or later, according to the comment after it. */
-  readonly output: string | undefined;
-}
-
-/** `npm ci` is left out: it needs a registry, and this checkout has had it. */
-function stepsOf(section: string): readonly Step[] {
-  return [...section.matchAll(/```sh\n(.*)\n([^]*?)```/g)].flatMap(([, first = '', block = '']) => {
-    const commands = (block.match(COMMAND) ?? []).filter((command) => command !== 'npm ci');
-    const hosts = first.replace('# on ', '').split(', ');
-    return hosts.flatMap((host) =>
-      commands.map((command) => ({ host, command, output: / # (.*)$/.exec(command)?.[1] })),
-    );
-  });
-}
-
-requires({ root: true, dockerd: true, netns: true, cli: true, systemd: true })('the tutorial', () => {
-  const lab = useLab();
-  const node1 = new SystemdMachine(lab, '198.51.100.1');
-  const node2 = new SystemdMachine(lab, '198.51.100.2');
-  const node3 = new SystemdMachine(lab, '198.51.100.3');
-  const machines = new Map(Object.entries({ node1, node2, node3 }));
+onServers('the tutorial', () => {
+  const servers = useServers(3);
+  const { laptop, nodes } = servers;
   const unread = PAGE.split('\n## ').slice(1);
-  let plugIn: (machine: SystemdMachine) => Promise<void>;
-  let token = '';
+  /** The commands so far that change the user's shell. */
+  let shell = `cd ${ROOT}`;
 
-  /** Runs the commands of the next section, and returns what they printed. */
+  const run = (command: string): Promise<string> => laptop.ok(`${shell}\nexec 2>&1\n${command}`);
+
+  /** Runs the commands of the next section, and returns what they printed. A comment is what one prints in the end. */
   async function follow(heading: string): Promise<string> {
     const section = unread.shift() ?? '';
     expect(section.split('\n')[0]).toBe(heading);
     const printed: string[] = [];
-    for (const { host, command, output } of stepsOf(section)) {
-      const machine = machines.get(host);
-      if (machine === undefined) throw new Error(`a block of "${heading}" names no machine: ${host}`);
-      const run = (): Promise<string> => machine.ok(`cd ${ROOT}; ${command.replace('TOKEN', token)}`);
-      if (output === undefined) printed.push(await run());
-      else await expect.poll(run, { ...PATIENT, message: command }).toBe(output);
-      if (command.includes('join-token')) token = printed.at(-1) ?? '';
+    for (const command of [...section.matchAll(/```sh\n([^]*?)```/g)].flatMap(([, all]) => all?.match(COMMAND) ?? [])) {
+      const output = / # (.*)$/.exec(command)?.[1];
+      if (/^(export|unset|cd) /.test(command)) shell += `\n${command}`;
+      else if (output !== undefined) await expectOutput(command, output);
+      else if (command !== BUILD) printed.push(await run(command));
     }
     return printed.join('\n');
   }
 
   async function expectOutput(script: string, output: string): Promise<void> {
-    await expect.poll(() => node2.ok(script), { ...PATIENT, message: script }).toBe(output);
+    await expect.poll(() => laptop.ok(`${shell}\n${script}`), { ...PATIENT, message: script }).toBe(output);
   }
 
-  async function expectApplication(version: string, nodes = [node1, node2, node3]): Promise<void> {
+  async function expectApplication(version: string, up = nodes): Promise<void> {
     await expectOutput("docker service ls --format '{{.Replicas}}'", '3/3');
-    for (const { address } of nodes) {
+    for (const { address } of up) {
       const requests = `for _ in 1 2 3 4 5 6; do curl http://${address}:8080 || echo failed; done`;
       await expectOutput(`${requests} | uniq`, `hello from ${version}`);
     }
@@ -75,34 +54,22 @@ requires({ root: true, dockerd: true, netns: true, cli: true, systemd: true })('
       'Ready:Leader Ready:Reachable Ready:Reachable',
     );
 
-  beforeEach(({ onTestFailed }) =>
-    onTestFailed(async () => {
-      for (const machine of machines.values()) await machine.showJournal();
-    }),
-  );
+  const onEach = (script: string): Promise<readonly string[]> => Promise.all(nodes.map((node) => node.ok(script)));
 
-  beforeAll(async () => {
-    plugIn = await startSwitch(lab);
-    for (const [name, machine] of machines) {
-      await machine.boot();
-      await plugIn(machine);
-      await machine.importImage('busybox');
-      await machine.prepareInstall();
-      await machine.write('/root/.curlrc', 'max-time = 10\n');
-      // The checkout is built already, so `npm pack` need not build it three times.
-      await machine.ok(`hostname ${name}; hostname >/etc/hostname; cd ${ROOT}; npm pkg set scripts.prepare=true`);
-    }
-  }, 600_000);
+  beforeAll(() => servers.start(), 600_000);
 
-  it('makes a swarm of three managers', async () => {
-    await follow('Install');
-    await follow('Create the swarm');
+  it('makes a swarm of three managers without Node.js', async () => {
+    expect(await run('ssh root@node1 "command -v node npm" || echo none')).toBe('none');
+    await follow('Prepare');
+    expect(await follow('Create the swarm')).toMatch(/(NOT encrypted|encrypting).*The swarm is well\.[^\n]*$/s);
     await expectThreeManagers();
   });
 
-  it('deploys a stack that answers on every node', async () => {
+  it('deploys a stack that answers on every node, and has limited logs', async () => {
     await follow('Deploy a stack');
     await expectApplication('v1');
+    const limit = `docker inspect --format '{{index .HostConfig.LogConfig.Config "max-size"}}' $(docker ps --quiet)`;
+    expect(await onEach(limit)).toEqual(['10m', '10m', '10m']);
   });
 
   it('previews an update, and makes it', async () => {
@@ -110,16 +77,28 @@ requires({ root: true, dockerd: true, netns: true, cli: true, systemd: true })('
     await expectApplication('v2');
   });
 
+  it('upgrades to a later build, and no request fails', async () => {
+    await servers.makePackages();
+    const [containers, builds] = [await onEach('docker ps --quiet'), await onEach('cat /opt/swarmkit-ts/build.json')];
+    const answers = await servers.countRequests(async () =>
+      expect(await follow('Upgrade the swarm')).toContain('Upgraded 3 of 3'),
+    );
+    process.stderr.write(`answers during the upgrade: ${JSON.stringify(answers)}\n`);
+    expect(answers).toEqual({ 'hello from v2': expect.any(Number) });
+    expect(await onEach('docker ps --quiet')).toEqual(containers);
+    expect(await onEach('cat /opt/swarmkit-ts/build.json')).not.toContain(builds[0]);
+    expect(await run('swarmctl node upgrade root@node1 root@node2 root@node3')).toContain('Nothing to do');
+  });
+
   it('replaces the task of a machine without power', async () => {
-    await node1.cutPower();
+    await nodes[0]!.cutPower();
     await follow('Lose a machine');
-    await expectApplication('v2', [node2, node3]);
-    expect((await node2.run('swarmctl cluster doctor')).stdout).toContain('losing one more');
+    await expectApplication('v2', nodes.slice(1));
+    expect(await run('swarmctl cluster doctor || true')).toContain('losing one more');
   });
 
   it('gives the machine a task again when it is back', async () => {
-    await node1.boot();
-    await plugIn(node1);
+    await servers.boot(nodes[0]!);
     await follow('Bring it back');
     await expectThreeManagers();
     await expectOutput(
@@ -131,7 +110,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true, systemd: true })('
   it('restores the lost swarm from its backup', async () => {
     await follow('Back up');
     await follow('Lose the swarm');
-    for (const machine of machines.values()) await machine.until('test -z "$(docker ps --quiet)"');
+    for (const node of nodes) await node.until('test -z "$(docker ps --quiet)"');
     await follow('Restore');
     await expectThreeManagers();
     await expectApplication('v2');
@@ -139,11 +118,9 @@ requires({ root: true, dockerd: true, netns: true, cli: true, systemd: true })('
 
   it('ends with plain Docker', async () => {
     await follow('Clean up');
-    for (const machine of machines.values()) {
-      expect(await machine.ok("docker info --format '{{.Swarm.LocalNodeState}} {{.ContainersRunning}}'")).toBe(
-        'inactive 0',
-      );
-    }
+    const state =
+      "docker info --format '{{.Swarm.LocalNodeState}} {{.ContainersRunning}}'; ls -A /opt | grep swarm || true";
+    expect(await onEach(state)).toEqual(['inactive 0', 'inactive 0', 'inactive 0']);
     expect(unread).toEqual([]);
   });
 });

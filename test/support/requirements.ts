@@ -43,6 +43,8 @@ export interface Requirements {
   readonly restic?: boolean;
   /** The server and the client of OpenSSH. */
   readonly ssh?: boolean;
+  /** The program sudo. */
+  readonly sudo?: boolean;
   /** The store etcd. */
   readonly etcd?: boolean;
   /** The store ZooKeeper. */
@@ -184,6 +186,7 @@ export function missing(requirements: Requirements): readonly string[] {
     reasons.push(`needs ${RESTIC} (npm test installs it if micromamba exists)`);
   if (requirements.ssh === true && !isExecutable(`${OPENSSH}/sshd`))
     reasons.push(`needs ${OPENSSH}/sshd (npm test installs it if micromamba exists)`);
+  if (requirements.sudo === true && !isExecutable('/usr/bin/sudo')) reasons.push('needs sudo (Debian: sudo)');
   if (requirements.etcd === true && !isExecutable(ETCD)) reasons.push(`needs ${ETCD} (Debian: etcd-server)`);
   if (requirements.zookeeper === true && !existsSync(ZOOKEEPER_JAR))
     reasons.push(`needs ${ZOOKEEPER_JAR} (Debian: zookeeper)`);
