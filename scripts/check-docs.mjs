@@ -3,7 +3,7 @@
 // must be complete and up to date; --write generates it first.
 import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
 import { registerHooks } from 'node:module';
-import { dirname, join } from 'node:path/posix';
+import { dirname, join, relative } from 'node:path/posix';
 import { fileURLToPath } from 'node:url';
 
 import { labelProblems, referencePage, unlistedIn } from './reference.mjs';
@@ -14,6 +14,7 @@ const REFERENCE = 'docs/reference/settings.md';
 const SOURCES = ['src/**/*.{ts,tsx}', 'bin/*'];
 const NAMERS = ['{bench,examples,proto,scripts,src,test}/**/*.{ts,tsx,mjs,sh,proto,yml,yaml}', 'bin/*', 'Dockerfile'];
 const UPGRADING = 'docs/operate/upgrade.md';
+const INDEX = 'docs/README.md';
 const PAGE = /(?<![\w/.-])(?:docs|bench)\/[\w/-]+\.md(?:#[\w-]+)?/g;
 /** Neither a part of an address, nor the tag of an image. */
 const RELEASE = /(?<![\d.:])0\.\d+\.\d+(?!\.?\d)/g;
@@ -28,6 +29,7 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const namers = globSync(NAMERS, { cwd: root }).filter((file) => !file.includes('.test.'));
   const problems = [
     ...globSync(PAGES, { cwd: root }).flatMap((page) => problemsOf(page, read(page), known)),
+    ...missingFrom(read(INDEX), globSync('docs/*/*.md', { cwd: root })),
     ...sources.flatMap((file) => unlistedIn(file, read(file))),
     ...labelProblems([...(await import('../src/features/index.ts')).LABELS.keys()]),
     ...namers.flatMap((file) => deadEndsIn(file, read(file))),
@@ -72,6 +74,11 @@ export function deadEndsIn(file, text) {
     );
   });
   return links.filter((link) => !leadsSomewhere('.', link)).map((link) => `${file}: there is no ${link}`);
+}
+
+export function missingFrom(index, pages) {
+  const missing = pages.filter((page) => !index.includes(`](${relative('docs', page)})`));
+  return missing.map((page) => `${INDEX}: add a link to ${page}`);
 }
 
 function strayReleases(page, text) {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 
-import { deadEndsIn, problemsOf } from './check-docs.mjs';
+import { deadEndsIn, missingFrom, problemsOf } from './check-docs.mjs';
 
 const option = (long: string, required = false) => ({ long, short: undefined, required });
 const create = { names: ['create'], options: [option('--name', true)], commands: [] };
@@ -53,4 +53,9 @@ it.each([
   ['see "Long gone" in docs/internals/testing.md', 'docs/internals/testing.md#long-gone'],
 ])('follows the message: %s', (message, missing) => {
   expect(deadEndsIn('src/a.ts', message)).toEqual(missing === undefined ? [] : [`src/a.ts: there is no ${missing}`]);
+});
+
+it('finds a page that the index lacks', () => {
+  const pages = ['docs/start/a.md', 'docs/deploy/a.md'];
+  expect(missingFrom('[a](start/a.md)', pages)).toEqual(['docs/README.md: add a link to docs/deploy/a.md']);
 });
