@@ -1,13 +1,16 @@
-import { readFileSync } from 'node:fs';
+import { cpSync, readFileSync } from 'node:fs';
 
 import { beforeAll, beforeEach, expect, it } from 'vitest';
 
 import { engineMajor, engineVersion } from '../support/engine-programs.js';
 import { useLab } from '../support/lab.js';
-import { ROOT } from '../support/package.js';
+import { ARCHITECTURE, NODE, ROOT } from '../support/package.js';
 import { requires } from '../support/requirements.js';
 import { SystemdMachine } from '../support/systemd-machine.js';
+import { installEarlier } from '../support/traffic/builds.js';
 
+const PAGE = 'docs/reference/packages.md';
+const HOME = '/opt/swarmkit-ts';
 const UNITS = '/etc/systemd/system';
 const CONFIG = '/etc/docker/daemon.json';
 
@@ -24,26 +27,35 @@ ExecStop=docker rm --force app
 WantedBy=multi-user.target
 `;
 
-/** The first shell block below a heading. `npm ci` is left out: it needs a registry, and this checkout has had it. */
-function linesOf(page: string, heading: string): readonly string[] {
-  const block = readFileSync(ROOT + page, 'utf8')
+/** What a user does first with a machine that is set up. */
+const FIRST_STEPS = `docker swarm init
+  docker service create --name web --replicas 2 --publish 8080:80 nginx:alpine`;
+
+/**
+ * The first shell block below a heading of the page on packages. `npm ci` is left out: it needs a registry, and this
+ * checkout has had it.
+ */
+function linesOf(heading: string): string {
+  const block = readFileSync(ROOT + PAGE, 'utf8')
     .split(`# ${heading}\n`)[1]
     ?.match(/```sh\n(.*?)\n```/s)?.[1];
-  if (block === undefined) throw new Error(`${page} has no commands below "${heading}"`);
-  return block.split('\n').filter((line) => !/^npm ci\s*(#|$)/.test(line));
+  if (block === undefined) throw new Error(`${PAGE} has no commands below "${heading}"`);
+  return block.replace(/^npm ci\n/m, '').replaceAll('amd64', ARCHITECTURE);
 }
 
-requires({ root: true, dockerd: true, netns: true, cli: true, systemd: true })('the life of a machine', () => {
+async function withNpm(machine: SystemdMachine, script: string): Promise<void> {
+  await machine.prepareInstall();
+  await machine.ok(script);
+  await machine.ok('systemctl stop registry');
+}
+
+const onSystemd = requires({ root: true, dockerd: true, netns: true, cli: true, systemd: true });
+
+onSystemd('the life of a machine', () => {
   const machine = new SystemdMachine(useLab());
   const page = (port: number): Promise<string> =>
     machine.until(`timeout 5 busybox wget -qO- http://${machine.address}:${port}`);
   const containers = (): Promise<string> => machine.ok('docker ps --quiet');
-
-  async function follow(lines: readonly string[]): Promise<void> {
-    await machine.prepareInstall();
-    for (const line of lines) await machine.ok(`cd ${ROOT}; ${line}`);
-    await machine.ok('systemctl stop registry');
-  }
 
   async function expectDocker(swarm: 'active' | 'inactive'): Promise<void> {
     expect((await machine.ok("docker ps --format '{{.Names}}'")).split('\n')).toContain('proxy');
@@ -72,9 +84,11 @@ requires({ root: true, dockerd: true, netns: true, cli: true, systemd: true })('
       systemctl enable --now app`);
   });
 
-  it('begins with the lines of the README', async () => {
+  it('begins with an installation by npm', async () => {
     expect(await machine.ok("docker version --format '{{.Server.Version}}'")).toContain(engineVersion());
-    await follow(linesOf('README.md', 'With Docker'));
+    await withNpm(machine, `cd ${ROOT}; ${linesOf('Install by npm')}`);
+    await machine.ok(`${FIRST_STEPS}
+      docker stack deploy --compose-file ${ROOT}examples/stack.yml shop`);
     expect(await machine.ok('systemctl cat swarmd')).toContain('ExecStart=/usr/local/lib/node_modules/swarmkit-ts/');
     await expectSwarm();
   });
@@ -98,7 +112,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true, systemd: true })('
     // A later version with another network program, without a second build.
     await machine.ok(`cd ${ROOT}; npm pkg set version=99.0.0 scripts.prepare=true
       echo >>dist/programs/swarmd-network.cjs`);
-    await follow(linesOf('docs/operate/upgrade.md', 'Upgrade'));
+    await withNpm(machine, `cd ${ROOT}; ${linesOf('Upgrade by npm')}`);
     await machine.until(`test ! -e /proc/${network}`);
     await expectSwarm();
     expect(await containers()).toBe(before);
@@ -154,5 +168,134 @@ requires({ root: true, dockerd: true, netns: true, cli: true, systemd: true })('
     expect(await machine.ok('swarmd setup --undo')).toContain('run "docker restart proxy"');
     await machine.ok('docker restart proxy');
     await expectDocker('inactive');
+  });
+});
+
+onSystemd('the life of the packages', () => {
+  const lab = useLab();
+  const machine = new SystemdMachine(lab);
+  /** The network process of the later build writes this file. */
+  const MARK = '/run/later-network-process';
+  const follow = (heading: string, build = 'first'): Promise<string> =>
+    machine.ok(`cd /tmp/${build}; ${linesOf(heading)}`);
+  const containers = (): Promise<string> => machine.ok('docker ps --quiet');
+  const daemons = (): Promise<string> => machine.ok('systemctl show --property MainPID swarmd docker');
+  const running = async (): Promise<readonly string[]> => [
+    await daemons(),
+    await machine.networkProcess(),
+    await containers(),
+  ];
+  /** Every file and link of ours in the places where programs are installed. */
+  const programFiles = (): Promise<string> =>
+    machine.ok(`find /opt/swarmkit-ts* /usr/bin /usr/share /usr/local/bin /usr/local/share \\
+      -name '*swarm*' -o -lname '${HOME}/*' 2>/dev/null | sort`);
+  let filesBefore = '';
+
+  async function expectSwarm(): Promise<void> {
+    await machine.until(`test "$(docker service ls --format '{{.Replicas}}')" = 2/2`);
+    expect(await machine.until(`timeout 5 busybox wget -qO- http://${machine.address}:8080`)).toBe('hello');
+  }
+
+  async function expectRefusal(script: string, text: string): Promise<void> {
+    const { code, stdout, stderr } = await machine.run(script);
+    expect([code === 0, stdout + stderr]).toEqual([false, expect.stringContaining(text)]);
+    await machine.ok('swarmctl node ls');
+  }
+
+  beforeEach(({ onTestFailed }) => onTestFailed(() => machine.showJournal()));
+
+  beforeAll(async () => {
+    await machine.boot();
+    await machine.importImage('nginx:alpine');
+    await machine.write('/etc/apt/apt.conf.d/yes', 'APT::Get::Assume-Yes "true";\n');
+    const pack = `${NODE} scripts/package/main.ts --arch ${ARCHITECTURE} --out`;
+    await machine.ok(`cd ${ROOT}; ${pack} /tmp/first
+      echo "require('node:fs').writeFileSync('${MARK}', '');" >>dist/programs/swarmd-network.cjs
+      ${pack} /tmp/later`);
+    filesBefore = await programFiles();
+  });
+
+  it('begins with a swarm that release 0.9.0 has set up from npm', async () => {
+    const release = (await installEarlier(lab, '0.9.0')).replace('/bin/swarmd', '');
+    for (const part of ['bin', 'dist', 'package.json']) {
+      cpSync(`${release}/${part}`, machine.path(`/tmp/release/${part}`), { recursive: true });
+    }
+    await withNpm(machine, `cd /tmp/release; ${linesOf('Install by npm')}`);
+    await machine.ok(FIRST_STEPS);
+    await expectSwarm();
+  });
+
+  it("changes to the .deb with its containers, and names npm's copy until it is removed", async () => {
+    const before = await running();
+    expect(await follow('Install the .deb')).toMatch(/nothing was restarted.*\n.*hides this package's in PATH/);
+    expect(await running()).toEqual(before);
+    expect(await follow('Move to the new build')).toMatch(/warning: \/usr\/local\/bin\/swarmd hides .*npm uninstall/);
+    await machine.ok('npm uninstall --global swarmkit-ts');
+    expect(await machine.ok('swarmd setup --upgrade')).not.toContain('npm');
+    expect(await machine.ok('readlink /proc/$(systemctl show --value --property MainPID swarmd)/exe')).toContain(HOME);
+    await expectSwarm();
+    expect(await containers()).toBe(before.at(-1));
+  });
+
+  it('installs a later build of the same version, and restarts nothing', async () => {
+    const [before, build] = [await running(), await machine.ok(`cat ${HOME}/build.json`)];
+    expect(await follow('Install the .deb', 'later')).toContain('1 upgraded, 0 newly installed, 0 to remove');
+    expect(await machine.ok(`cat ${HOME}/build.json`)).not.toBe(build);
+    expect(await running()).toEqual(before);
+  });
+
+  it('keeps the network process of its own build until the upgrade', async () => {
+    const [before, network] = [await containers(), await machine.networkProcess()];
+    await machine.ok(`kill -KILL ${network}`);
+    await machine.until(`grep -ls ^swarmd-network /proc/[0-9]*/comm | grep -v /${network}/`);
+    await machine.ok('docker service update --publish-add 8082:80 --detach web');
+    await machine.until(`timeout 5 busybox wget -qO- http://${machine.address}:8082`);
+    await machine.ok(`test ! -e ${MARK}`);
+    await follow('Move to the new build');
+    await machine.until(`test -e ${MARK}`);
+    await expectSwarm();
+    expect(await containers()).toBe(before);
+  });
+
+  it('refuses to remove the .deb while it is set up, and to put the tarball over it', async () => {
+    await expectRefusal('apt purge swarmkit-ts', `run "${HOME}/bin/swarmd setup --undo" first`);
+    await expectRefusal(`cd /tmp/later; ${linesOf('Install the tarball')}`, 'the .deb is installed');
+    expect(await machine.ok('dpkg --verify swarmkit-ts; dpkg --audit')).toBe('');
+  });
+
+  it('leaves no program file after --undo and a purge', async () => {
+    await machine.ok(`ls ${HOME}/dist/programs/*.compiled`);
+    await follow('Remove the .deb');
+    expect(await programFiles()).toBe(filesBefore);
+    expect(await machine.ok("docker info --format '{{.Swarm.LocalNodeState}}'")).toBe('inactive');
+  });
+
+  it('gets its swarm back from the state, with the tarball, whatever the umask', async () => {
+    await machine.ok(
+      `cd /tmp/first; umask 077; ${linesOf('Install the tarball').replace('-xf', '--no-same-permissions -xf')}`,
+    );
+    await machine.ok('setpriv --reuid=nobody /usr/local/bin/swarmctl --version; swarmd setup');
+    await machine.ok('test -e /usr/local/share/man/man8/swarmd.8.gz');
+    await expectSwarm();
+  });
+
+  it('installs a tarball again without a restart, but none that does not run here', async () => {
+    const before = await running();
+    expect(await follow('Install the tarball', 'later')).toContain('nothing was restarted');
+    await machine.ok('truncate --size 100 /tmp/first/swarmkit-ts/node_modules/*/bin/node');
+    await expectRefusal('sh /tmp/first/swarmkit-ts/install.sh', 'Nothing was changed');
+    await expectRefusal(`sh ${HOME}/uninstall.sh`, 'setup --undo" first');
+    await machine.ok(`cmp ${HOME}/build.json /tmp/later/swarmkit-ts/build.json`);
+    expect(await running()).toEqual(before);
+  });
+
+  it('leaves no program file after the tarball is removed, nor after the .deb has replaced it', async () => {
+    await follow('Remove the tarball');
+    expect(await programFiles()).toBe(filesBefore);
+    await follow('Install the tarball', 'later');
+    await follow('Install the .deb');
+    await follow('Remove the .deb');
+    expect(await programFiles()).toBe(filesBefore);
+    await machine.ok('ls /var/lib/swarmd/certificates/swarm-node.key');
   });
 });
