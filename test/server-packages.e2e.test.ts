@@ -105,6 +105,8 @@ requires({ lintian: true })('the packages for servers', () => {
   });
 
   it('pass lintian without an error', async () => {
-    expect(await shell(`lintian --allow-root --fail-on error ${name}.deb`)).not.toMatch(/^E: /m);
+    // Looking for typing mistakes in Node.js takes long, and never gives an error.
+    const flags = '--allow-root --fail-on error --dont-check-part binaries/spelling';
+    expect(await shell(`lintian ${flags} ${name}.deb`)).not.toMatch(/^E: /m);
   });
 });

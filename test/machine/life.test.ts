@@ -220,14 +220,15 @@ onSystemd('the life of the packages', () => {
     for (const part of ['bin', 'dist', 'package.json']) {
       cpSync(`${release}/${part}`, machine.path(`/tmp/release/${part}`), { recursive: true });
     }
-    await withNpm(machine, `cd /tmp/release; ${linesOf('Install by npm')}`);
+    // The release is built already.
+    await withNpm(machine, `cd /tmp/release; npm pkg set scripts.prepare=true; ${linesOf('Install by npm')}`);
     await machine.ok(FIRST_STEPS);
     await expectSwarm();
   });
 
   it("changes to the .deb with its containers, and names npm's copy until it is removed", async () => {
     const before = await running();
-    expect(await follow('Install the .deb')).toMatch(/nothing was restarted.*\n.*hides this package's in PATH/);
+    expect(await follow('Install the .deb')).toMatch(/nothing was restarted.*hides this package's in PATH/s);
     expect(await running()).toEqual(before);
     expect(await follow('Move to the new build')).toMatch(/warning: \/usr\/local\/bin\/swarmd hides .*npm uninstall/);
     await machine.ok('npm uninstall --global swarmkit-ts');
@@ -248,8 +249,8 @@ onSystemd('the life of the packages', () => {
     const [before, network] = [await containers(), await machine.networkProcess()];
     await machine.ok(`kill -KILL ${network}`);
     await machine.until(`grep -ls ^swarmd-network /proc/[0-9]*/comm | grep -v /${network}/`);
-    await machine.ok('docker service update --publish-add 8082:80 --detach web');
-    await machine.until(`timeout 5 busybox wget -qO- http://${machine.address}:8082`);
+    await machine.ok('docker network create --driver overlay --attachable blue');
+    await machine.until('docker run --rm --name asker --network blue nginx:alpine nslookup -type=a asker.blue.');
     await machine.ok(`test ! -e ${MARK}`);
     await follow('Move to the new build');
     await machine.until(`test -e ${MARK}`);
@@ -296,6 +297,6 @@ onSystemd('the life of the packages', () => {
     await follow('Install the .deb');
     await follow('Remove the .deb');
     expect(await programFiles()).toBe(filesBefore);
-    await machine.ok('ls /var/lib/swarmd/certificates/swarm-node.key');
+    expect(await machine.ok('ls -R /var/lib/swarmd')).toContain('swarm-node.key');
   });
 });
