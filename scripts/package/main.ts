@@ -13,11 +13,12 @@ import { NODE_PACKAGES, nodeFor, type Architecture } from './node.ts';
 import { tarball } from './tarball.ts';
 
 const ARCHITECTURES = Object.keys(NODE_PACKAGES) as readonly Architecture[];
+const USUAL_DIRECTORY = `${ROOT}dist/packages`;
 const PACKAGE = /^swarmkit-ts_.*\.(deb|tar\.gz)$/;
 
 const flags = new Command('npm run package --')
   .addOption(new Option('--arch <architecture>', 'make only this architecture').choices(ARCHITECTURES))
-  .option('--out <directory>', 'where to write the packages', `${ROOT}dist/packages`)
+  .option('--out <directory>', 'where to write the packages', USUAL_DIRECTORY)
   .parse()
   .opts<{ readonly arch?: Architecture; readonly out: string }>();
 
@@ -38,7 +39,9 @@ async function writePackages(architectures: readonly Architecture[], directory: 
     renameSync(`${directory}/.${name}.new`, `${directory}/${name}`);
     process.stdout.write(`${directory}/${name}\n`);
   };
-  rmSync(`${directory}/SHA256SUMS`, { force: true });
+  // swarmctl takes the packages from the usual directory, and must not find those of an earlier build there.
+  const outdated = directory === USUAL_DIRECTORY ? packagesIn(directory) : [];
+  for (const name of ['SHA256SUMS', ...outdated]) rmSync(`${directory}/${name}`, { force: true });
   for (const architecture of architectures) {
     const contents = contentsOf(architecture, await nodeFor(architecture));
     const name = `swarmkit-ts_${contents.build.version}_${architecture}`;
@@ -55,8 +58,13 @@ function checksums(directory: string): string {
     createHash('sha256')
       .update(readFileSync(`${directory}/${name}`))
       .digest('hex');
-  const names = readdirSync(directory).filter((name) => PACKAGE.test(name));
-  return names.sort().reduce((lines, name) => `${lines}${sumOf(name)}  ${name}\n`, '');
+  return packagesIn(directory).reduce((lines, name) => `${lines}${sumOf(name)}  ${name}\n`, '');
+}
+
+function packagesIn(directory: string): readonly string[] {
+  return readdirSync(directory)
+    .filter((name) => PACKAGE.test(name))
+    .sort();
 }
 
 /** Builds with the same SOURCE_DATE_EPOCH are equal byte for byte. Source: reproducible-builds.org. */
