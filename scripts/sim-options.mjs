@@ -17,7 +17,7 @@ export const SIMULATORS = {
   'raft-core': { seeds: 1_000, about: 'the Raft core on a faulty network' },
   'raft-member': { seeds: 200, about: 'Raft members with their logs and snapshots' },
   gossip: { seeds: 100, about: 'what nodes tell each other about networks' },
-  overload: { seeds: 20, about: 'the gossip of 3 to 300 nodes that share overloaded processors' },
+  overload: { seeds: 50, about: 'the gossip of 3 to 300 nodes that share overloaded processors' },
   networks: { seeds: 100, about: 'requests to tasks while processes, machines and commands fail' },
 };
 

@@ -4,7 +4,9 @@ import { runSeed, type Note, type SeedOptions } from '../../test/scenarios/seed-
 import type { Gossip } from './gossip.js';
 import { end, hostOf, startMember, TestHosts, type TestMember } from './world.test-helper.js';
 
-const [NODES_MIN, NODES_MAX] = [3, 300];
+/** Large swarms take up to minutes, so only every fiftieth seed has one. */
+const [NODES_MIN, LARGE_MIN, NODES_MAX] = [3, 24, 300];
+const LARGE_EVERY = 50;
 /** The first nodes run the tasks. Each pair of them exchanges entries, which takes long to simulate. */
 const TASKS_MAX = 48;
 const NETWORKS = ['ingress', 'blue'];
@@ -27,8 +29,8 @@ const RECOVER_MS_PER_TASK = 200;
 /** Traffic is counted for this long. A connection counts as several datagrams. */
 const COUNTED_MS = 5_000;
 const DATAGRAMS_PER_CONNECTION = 4;
-/** Traffic counts as idle up to this multiple of that before the overload. Random exchanges make it vary. */
-const IDLE_FACTOR = 1.3;
+/** Traffic counts as idle up to so many packets a second above that before the overload, for the random exchanges. */
+const IDLE_SLACK = 6;
 const SILENT_MS_MAX = 2_500;
 
 /**
@@ -48,7 +50,7 @@ class OverloadRun {
   readonly #all: TestMember[] = [];
 
   constructor(
-    seed: number,
+    private readonly seed: number,
     private readonly note: Note | undefined,
   ) {
     this.#hosts = new TestHosts(seed);
@@ -62,8 +64,8 @@ class OverloadRun {
 
   async run(given: number | undefined): Promise<void> {
     const [{ clock, random }, processors] = [this.#hosts, this.#processors];
-    // Large swarms are rare, because they take long.
-    const nodes = given ?? Math.round(NODES_MIN * (NODES_MAX / NODES_MIN) ** (random.float() ** 2));
+    const [least, most] = this.seed % LARGE_EVERY === 0 ? [LARGE_MIN, NODES_MAX] : [NODES_MIN, LARGE_MIN];
+    const nodes = given ?? Math.round(least * (most / least) ** (random.float() ** 2));
     await this.#form(nodes);
     processors.count = nodes / NODES_PER_PROCESSOR;
     const idle = await this.#traffic();
@@ -147,7 +149,7 @@ class OverloadRun {
 }
 
 function excess(traffic: number, idle: number): readonly string[] {
-  if (traffic <= IDLE_FACTOR * idle) return [];
+  if (traffic <= idle + IDLE_SLACK) return [];
   return [`a node sends ${traffic.toFixed(0)} packets a second, and ${idle.toFixed(0)} when idle`];
 }
 
