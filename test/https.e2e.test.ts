@@ -12,10 +12,13 @@ import { eventually } from './support/probes.js';
 import { Program } from './support/program.js';
 import { REPOSITORY } from './support/repository.js';
 import { PEBBLE, requires, TRAEFIK } from './support/requirements.js';
-import { converged } from './support/swarm.js';
+import { converged, runningTasks, SHORT_HEARTBEAT } from './support/swarm.js';
 import { swarmctlInside } from './support/swarmctl.js';
 
 const DOMAIN = 'shop.test';
+/** A name with several addresses. The first is that of the node that fails. */
+const MANAGERS = 'managers.test';
+const REQUESTS = 20;
 /** Its registry refuses at once. */
 const IMAGE = '127.0.0.1:1/busybox';
 
@@ -34,29 +37,32 @@ requires({ ...MACHINES, https: true })('examples/https', () => {
     return words(stdout).join(' ');
   };
   const deploy = async (): Promise<void> => {
-    const env = { DOMAIN, MANAGER: manager.address, ACME_SERVER: `https://${lan.address}:14000/dir` };
+    const env = { DOMAIN, MANAGER: MANAGERS, ACME_SERVER: `https://${lan.address}:14000/dir` };
     const files = `--compose-file ${directory}/stack.yml --compose-file ${directory}/images.yml`;
     await manager.docker.ok(words(`stack deploy --resolve-image never ${files} https`), { env });
   };
   /** Follows the redirection to HTTPS, and trusts only the CA's root. */
-  const expectPage = ({ address }: Machine): Promise<void> =>
-    eventually(async () => {
-      const page = await curl(`--location --cacert ${directory}/root.pem --connect-to ::${address}: http://${DOMAIN}/`);
-      expect(page).toBe(`https for ${lan.address}\n`);
-    });
+  const page = ({ address }: Machine): Promise<string> =>
+    curl(`--location --cacert ${directory}/root.pem --connect-to ::${address}: http://${DOMAIN}/`);
+  const expectPage = (node: Machine): Promise<void> =>
+    eventually(async () => expect(await page(node)).toBe(`https for ${lan.address}\n`));
+  const orders = (): number => pebble.output.match(/Added order/g)?.length ?? 0;
 
   beforeAll(async () => {
     [lan, directory] = [await lab.network(), lab.makeDirectory()];
     const start = async (name: string, ...args: readonly string[]) =>
       addSwarmd(lab, await startMachine(lab, lan, name), args);
-    [manager, worker] = await Promise.all([start('manager', '--listen-users', ':2376'), start('worker')]);
+    [manager, worker] = await Promise.all([
+      start('manager', '--listen-users', ':2376', '--users-name', MANAGERS),
+      start('worker'),
+    ]);
     for (const { engine } of [manager, worker]) await engine.ok(['tag', 'busybox', IMAGE]);
-    await docker(`swarm init --advertise-addr ${manager.address} --dispatcher-heartbeat 1m`);
+    await docker(`swarm init --advertise-addr ${manager.address} ${SHORT_HEARTBEAT.join(' ')}`);
     await joinWorker(manager, worker);
     // So the tasks go to the worker, and the challenge comes through another node.
     await docker('node update --availability pause manager');
     pebble = await startPebble(lab, directory, lan.address, manager.address);
-    await writeStack(directory);
+    await writeStack(directory, [worker.address, manager.address]);
     await swarmctl(`user add traefik --role view --out ${directory}/traefik`);
     await deploy();
   });
@@ -68,18 +74,34 @@ requires({ ...MACHINES, https: true })('examples/https', () => {
     for (const node of [manager, worker]) await expectPage(node);
   });
 
-  it('restarts on its node as a renewed user, and orders no new certificate', async () => {
-    await docker('node update --availability active manager');
-    await docker('node update --availability drain worker');
-    await eventually(async () =>
-      expect(await swarmctl('task why https_traefik.1')).toContain('volume https_certificates is on worker'),
-    );
+  it('restarts on the same node as a renewed user, and orders no new certificate', async () => {
+    const [old] = await runningTasks(manager.docker, 'https_traefik');
     await swarmctl(`user renew traefik --out ${directory}/traefik`);
     await deploy();
-    await docker('node update --availability active worker');
-    expect(await converged(manager.docker, 'https_traefik', 1)).toMatchObject([{ Node: 'worker' }]);
+    await eventually(async () =>
+      expect(await runningTasks(manager.docker, 'https_traefik')).toMatchObject([
+        { Node: 'worker', ID: expect.not.stringContaining(old?.ID ?? '') },
+      ]),
+    );
     await expectPage(manager);
-    expect(pebble.output.match(/Added order/g)).toHaveLength(1);
+    expect(orders()).toBe(1);
+  });
+
+  it("answers again after the loss of Traefik's node, with one new certificate and without a command", async () => {
+    await docker('node update --availability active manager');
+    // With a task that stays, Traefik orders its certificate as soon as it starts.
+    await docker('service scale --detach https_whoami=2');
+    const tasks = await converged(manager.docker, 'https_whoami', 2);
+    expect(tasks.map(({ Node }) => Node).sort()).toEqual(['manager', 'worker']);
+    await worker.view.run('ip link set eth0 down');
+    await expectPage(manager);
+    const answers = [];
+    for (let request = 0; request < REQUESTS; request++) answers.push(await page(manager));
+    expect(answers).toEqual(Array.from({ length: REQUESTS }, () => `https for ${lan.address}\n`));
+    expect(orders()).toBe(2);
+    const doctor = await swarmctlInside(words(`--socket ${manager.swarmd.controlSocket} cluster doctor`));
+    expect(doctor.stdout).toContain('node worker is down');
+    expect(doctor.stdout).not.toContain('https_certificates');
   });
 });
 
@@ -107,7 +129,7 @@ async function startPebble(lab: Lab, directory: string, address: string, node: s
 }
 
 /** Writes the example, and a second file that replaces its images: tests have no registry. */
-async function writeStack(directory: string): Promise<void> {
+async function writeStack(directory: string, managers: readonly string[]): Promise<void> {
   await copyFile(`${REPOSITORY}/examples/https/stack.yml`, `${directory}/stack.yml`);
   await mkdir(`${directory}/cgi-bin`);
   const page = `printf 'Content-Type: text/plain\\r\\n\\r\\n'; echo "$HTTP_X_FORWARDED_PROTO for $HTTP_X_FORWARDED_FOR"`;
@@ -118,6 +140,7 @@ async function writeStack(directory: string): Promise<void> {
     traefik: {
       ...common,
       entrypoint: ['/traefik'],
+      extra_hosts: managers.map((address) => `${MANAGERS}:${address}`),
       environment: { LEGO_CA_CERTIFICATES: '/pebble.pem' },
       volumes: [...loader, `${TRAEFIK}:/traefik:ro`, `${directory}/pebble.pem:/pebble.pem:ro`],
     },

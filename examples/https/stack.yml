@@ -18,7 +18,7 @@ services:
       - --certificatesresolvers.acme.acme.caserver=${ACME_SERVER:-https://acme-v02.api.letsencrypt.org/directory}
       - --certificatesresolvers.acme.acme.httpchallenge.entrypoint=http
       - --certificatesresolvers.acme.acme.storage=/certificates/acme.json
-      - --providers.swarm.endpoint=tcp://${MANAGER:?the address of a manager}:2376
+      - --providers.swarm.endpoint=tcp://${MANAGER:?the address of a manager, or a name for all managers}:2376
       - --providers.swarm.tls.ca=/run/secrets/ca
       - --providers.swarm.tls.cert=/run/secrets/cert
       - --providers.swarm.tls.key=/run/secrets/key
@@ -31,9 +31,6 @@ services:
     secrets: [ca, cert, key]
     labels:
       com.swarmkit.client-ip: keep
-    deploy:
-      labels:
-        com.swarmkit.data: stay
 
   whoami:
     image: traefik/whoami
@@ -51,7 +48,9 @@ networks:
     name: proxy
 
 volumes:
+  # Each node has its own. So Traefik can move when its node fails, and orders new certificates there.
   certificates:
+    name: "https_certificates-{{.Node.ID}}"
 
 # With these labels, deploying again takes a renewed certificate of the user.
 secrets:
