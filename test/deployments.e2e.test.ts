@@ -167,7 +167,21 @@ requires({ ...MACHINES, newestClients: true })('deployments with real programs',
     expect(await count()).toBe(250);
   });
 
-  it('deploys under a stock leader, twice', LONG, async () => {
+  it("gives a project's network the swarm's default options, and sees no difference in them", LONG, async () => {
+    const folder = lab.makeDirectory();
+    const services = { idle: { image: 'busybox', deploy: { replicas: 0 } } };
+    await writeFile(`${folder}/compose.yaml`, JSON.stringify({ services }));
+    const network = () => host.docker.ok([...words('network inspect safe_default --format'), '{{.Id}} {{.Options}}']);
+    await start('cluster update --network-opt encrypted').ends(0);
+    await start('stack deploy safe --yes', folder).ends(0);
+    const created = await network();
+    expect(created).toContain('encrypted:');
+    expect(await start('stack deploy safe --plan', folder).ends(0)).toBe('service safe_idle: stays as it is\n');
+    await start('stack deploy safe --yes', folder).ends(0);
+    expect(await network()).toBe(created);
+  });
+
+  it('deploys under a stock leader, twice, which has no default options for networks', LONG, async () => {
     const { docker, dockerd, address } = await startMachine(lab, await lab.network(), 'stock');
     await docker.ok(words(`swarm init --advertise-addr ${address}`));
     const SWARM_SOCKET = `${dockerd.directory}/exec/swarm/control.sock`;
@@ -182,5 +196,7 @@ requires({ ...MACHINES, newestClients: true })('deployments with real programs',
       const id = await docker.ok(words('ps --quiet --filter name=shop_web'));
       expect(await docker.ok(words(`exec ${id} env`))).toContain(`version=${version}`);
     }
+    const refusal = await start('cluster update --network-opt encrypted', folder, { env }).ends(1);
+    expect(refusal).toContain('the leader runs stock Docker');
   });
 });

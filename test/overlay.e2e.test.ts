@@ -12,6 +12,7 @@ import { eventually, OUTSIDE, Viewpoint } from './support/probes.js';
 import { hasEsp, installedClis, requires } from './support/requirements.js';
 import { remainsOf, spacesOf } from './support/scratch.js';
 import { BRISK, containersOf, converged, nodeIs, runInside, tasksOf } from './support/swarm.js';
+import { swarmctlInside } from './support/swarmctl.js';
 import type { Swarmd } from './support/swarmd.js';
 import { waitFor } from './support/wait.js';
 
@@ -42,6 +43,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('networks betwee
   const lab = useLab();
   const cliPath = installedClis()[0]?.path ?? '';
   let network: TestNetwork;
+  let manager: Swarmd;
   let docker: DockerCli;
   const workers = new Map<string, Worker>();
 
@@ -110,7 +112,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('networks betwee
 
   beforeAll(async () => {
     network = await lab.network();
-    const manager = lab.swarmd('manager');
+    manager = lab.swarmd('manager');
     await manager.start();
     docker = lab.cli(cliPath, manager);
     const flags = await lab.initFlags(network.address);
@@ -363,6 +365,27 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('networks betwee
       await waitFor(`only the ingress network on ${node}`, () => spaces(node).length === 1);
       await waitFor(`no copy on ${node}`, async () => !(await own.ok(words('network ls'))).includes('overlay-'));
     }
+  });
+
+  it.skipIf(hasEsp())('closes published ports until encryption is turned off, on a kernel without ESP', async () => {
+    const cluster = (line: string) => swarmctlInside(words(`--socket ${manager.controlSocket} cluster ${line}`));
+    const subnet = () => docker.ok([...words('network inspect ingress --format'), '{{json .IPAM.Config}}']);
+    const before = await subnet();
+    expect((await cluster('update --network-opt encrypted')).stderr).toMatch(/created again.*\nStill in clear.* blue/);
+    await site('shut', 'ours-1', '--publish', '8099:80');
+    await eventually(async () => {
+      const { stdout } = await cluster('doctor');
+      expect(stdout).toContain('why: network ingress: it is encrypted, and the kernel of this node has no ESP');
+      expect(stdout).toMatch(/Note: traffic between nodes is not encrypted in network blue/);
+      expect((await tasksOf(docker, 'shut')).map(({ Error }) => Error).join()).toContain('has no ESP');
+    });
+    await docker.ok(words('service rm shut'));
+    expect((await cluster('update --network-opt-rm encrypted')).stderr).toContain('created again');
+    await site('open', 'ours-1', '--publish', '8099:80');
+    const entry = workers.get('ours-2')?.namespace.address ?? '';
+    await eventually(async () => expect(await get(entry, 8099)).toContain('open on ours-1'));
+    expect(await subnet()).toBe(before);
+    await docker.ok(words('service rm open'));
   });
 
   describe('where managers run tasks', () => {
