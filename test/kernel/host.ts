@@ -4,6 +4,7 @@ import { dockerdPath } from '../support/engine-programs.js';
 import type { Lab } from '../support/lab.js';
 import { installedClis } from '../support/requirements.js';
 import { containersOf } from '../support/swarm.js';
+import { SWARMCTL } from '../support/swarmctl.js';
 import { SWARMD } from '../support/swarmd.js';
 import { waitFor } from '../support/wait.js';
 import type { Guest } from './guest.js';
@@ -60,6 +61,11 @@ export class Host {
   /** Runs a docker command that must succeed. The line has no quotes; the arguments after it may hold spaces. */
   docker(line: string, ...args: readonly string[]): Promise<string> {
     return this.member.ok([...words(line), ...args], SLOW);
+  }
+
+  /** Runs swarmctl in the guest, where its time-outs hold. The line may end with more of a shell command. */
+  swarmctl(line: string): Promise<string> {
+    return this.guest.run(`'${SWARMCTL}' --socket ${this.#directory}/control.sock ${line}`);
   }
 
   /** Runs one command in the host's network namespace. */

@@ -1,22 +1,21 @@
-import { beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 
 import { useLab } from '../support/lab.js';
 import { requires } from '../support/requirements.js';
-import { converged, nodeIs, runningTasks } from '../support/swarm.js';
-import { Guest } from './guest.js';
-import { Host, IMAGE, SLOW } from './host.js';
+import { converged, runningTasks } from '../support/swarm.js';
+import type { Guest } from './guest.js';
+import { IMAGE, SLOW, type Host } from './host.js';
 import { answersAt, CLEAR_TEXT, REQUESTS, SERVER, untilAnswered, type Client } from './requests.js';
-import { Wire } from './wire.js';
-
-const NAMES = ['ours-1', 'ours-2', 'stock'] as const;
-type Name = (typeof NAMES)[number];
+import { EMULATOR, expectAnswers, NAMES, prepare, Swarm, type Name } from './swarm.js';
+import type { Wire } from './wire.js';
 
 const PAIRS = NAMES.flatMap((from) => NAMES.filter((to) => to !== from).map((to) => [from, to] as const));
 const PUBLISHED_PORT = 8080;
 
-requires({ root: true, dockerd: true, netns: true, cli: true, emulator: true })("on Debian's kernel", () => {
+requires(EMULATOR)("on Debian's kernel", () => {
   const lab = useLab();
-  const addresses = { 'ours-1': '192.0.2.11', 'ours-2': '192.0.2.12', stock: '192.0.2.13' };
+  let swarm: Swarm;
+  let addresses: Swarm['addresses'];
   let guest: Guest;
   let wire: Wire;
   let hosts: Readonly<Record<Name, Host>>;
@@ -28,25 +27,11 @@ requires({ root: true, dockerd: true, netns: true, cli: true, emulator: true })(
     (command) =>
       hosts[name].runInTask('web', command);
 
-  async function join(name: Name): Promise<void> {
-    const token = await manager.docker('swarm join-token --quiet worker');
-    await hosts[name].docker(`swarm join --token ${token} --advertise-addr ${addresses[name]} ${addresses['ours-1']}`);
-    await nodeIs(manager.member, name, 'Ready', SLOW);
-  }
-
   async function taskAddress(name: Name, network: string): Promise<string> {
     const task = (await runningTasks(manager.member, 'web')).find(({ Node }) => Node === name);
     if (task === undefined) throw new Error(`${name} runs no task`);
     const format = `{{range .NetworksAttachments}}{{if eq .Network.Spec.Name "${network}"}}{{index .Addresses 0}}{{end}}{{end}}`;
     return (await manager.docker(`inspect --type task ${task.ID} --format`, format)).replace(/\/\d+$/, '');
-  }
-
-  /** After a first answer of each of these hosts, no request may fail. */
-  async function expectAnswers(client: Client, target: string, from: readonly Name[]): Promise<void> {
-    await untilAnswered(client, target, from);
-    const answers = await answersAt(client, target);
-    expect(answers).toHaveLength(REQUESTS);
-    expect([...new Set(answers)].sort(), answers.join(' ')).toEqual(from);
   }
 
   /** Sends requests from task to task, and tells how they crossed the wire. */
@@ -65,29 +50,9 @@ requires({ root: true, dockerd: true, netns: true, cli: true, emulator: true })(
   const ENCRYPTED = { requestsInEsp: true, answersInEsp: true, bareVxlan: false, clearText: false };
   const READABLE = { requestsInEsp: false, answersInEsp: false, bareVxlan: true, clearText: true };
 
-  /** The lab shows its logs by itself only when a test fails. */
-  function prepare(steps: () => Promise<void>): void {
-    beforeAll(() =>
-      steps().catch((error: unknown) => {
-        lab.showLogs();
-        throw error;
-      }),
-    );
-  }
-
-  prepare(async () => {
-    guest = await Guest.boot(lab);
-    wire = await Wire.create(guest);
-    const host = (name: Name): Host => new Host(name, name !== 'stock', guest, lab);
-    hosts = { 'ours-1': host('ours-1'), 'ours-2': host('ours-2'), stock: host('stock') };
-    manager = hosts['ours-1'];
-    for (const name of NAMES) {
-      await wire.connect(name, addresses[name]);
-      await hosts[name].start();
-    }
-    await manager.docker(`swarm init --advertise-addr ${addresses['ours-1']} --dispatcher-heartbeat 30s`);
-    await join('ours-2');
-    await join('stock');
+  prepare(lab, async () => {
+    swarm = await Swarm.start(lab);
+    ({ addresses, guest, wire, hosts, manager } = swarm);
     await manager.docker('network create --driver overlay plain');
     await manager.docker('network create --driver overlay --opt encrypted secret');
     await manager.docker(
@@ -152,7 +117,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true, emulator: true })(
   });
 
   describe('after ours-2 has left', () => {
-    prepare(async () => {
+    prepare(lab, async () => {
       await hosts['ours-2'].docker('swarm leave');
       await manager.docker('node rm --force ours-2');
     });
@@ -162,10 +127,10 @@ requires({ root: true, dockerd: true, netns: true, cli: true, emulator: true })(
     });
 
     describe('and joined again from behind 1:1 NAT', () => {
-      prepare(async () => {
+      prepare(lab, async () => {
         addresses['ours-2'] = '192.0.2.22';
         await wire.moveBehindNat('ours-2', addresses['ours-2']);
-        await join('ours-2');
+        await swarm.join('ours-2');
         await converged(manager.member, 'web', NAMES.length, SLOW);
       });
 

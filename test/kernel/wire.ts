@@ -52,12 +52,12 @@ export class Wire {
       ip netns exec router iptables -t nat -A POSTROUTING -s ${privateAddress} -j SNAT --to ${publicAddress}`);
   }
 
-  /** Throws if the recording misses a packet. */
-  async record(action: () => Promise<void>): Promise<Recording> {
+  /** Records the packets that match a filter of tcpdump. Throws if it misses one. */
+  async record(action: () => Promise<void>, filter = ''): Promise<Recording> {
     const file = `${this.guest.directory}/wire.pcap`;
     const pid = await this.guest.run(`
       : >/tmp/tcpdump.log
-      ${TCPDUMP} -i wire -Z root --immediate-mode -B 65536 -w /tmp/wire.pcap >>/tmp/tcpdump.log 2>&1 &
+      ${TCPDUMP} -i wire -Z root --immediate-mode -B 65536 -w /tmp/wire.pcap '${filter}' >>/tmp/tcpdump.log 2>&1 &
       until grep -q listening /tmp/tcpdump.log; do kill -0 $!; sleep 0.1; done
       echo $!`);
     const stop = `
@@ -73,7 +73,7 @@ export class Wire {
       await this.guest.run(stop);
     }
     const bytes = readFileSync(file);
-    return { bytes, count: (filter) => countPackets(bytes, filter) };
+    return { bytes, count: (counted) => countPackets(bytes, counted) };
   }
 }
 

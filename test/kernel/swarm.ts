@@ -1,0 +1,68 @@
+import { beforeAll, expect } from 'vitest';
+
+import type { Lab } from '../support/lab.js';
+import { nodeIs } from '../support/swarm.js';
+import { Guest } from './guest.js';
+import { Host, SLOW } from './host.js';
+import { answersAt, REQUESTS, untilAnswered, type Client } from './requests.js';
+import { Wire } from './wire.js';
+
+export const NAMES = ['ours-1', 'ours-2', 'stock'] as const;
+export type Name = (typeof NAMES)[number];
+
+export const EMULATOR = { root: true, dockerd: true, netns: true, cli: true, emulator: true };
+
+/** Our manager, our worker and a stock worker in a guest. */
+export class Swarm {
+  readonly addresses = { 'ours-1': '192.0.2.11', 'ours-2': '192.0.2.12', stock: '192.0.2.13' };
+  readonly hosts: Readonly<Record<Name, Host>>;
+  readonly manager: Host;
+
+  private constructor(
+    readonly guest: Guest,
+    readonly wire: Wire,
+    lab: Lab,
+  ) {
+    const host = (name: Name): Host => new Host(name, name !== 'stock', guest, lab);
+    this.hosts = { 'ours-1': host('ours-1'), 'ours-2': host('ours-2'), stock: host('stock') };
+    this.manager = this.hosts['ours-1'];
+  }
+
+  static async start(lab: Lab): Promise<Swarm> {
+    const guest = await Guest.boot(lab);
+    const swarm = new Swarm(guest, await Wire.create(guest), lab);
+    for (const name of NAMES) {
+      await swarm.wire.connect(name, swarm.addresses[name]);
+      await swarm.hosts[name].start();
+    }
+    await swarm.manager.docker(`swarm init --advertise-addr ${swarm.addresses['ours-1']} --dispatcher-heartbeat 30s`);
+    await swarm.join('ours-2');
+    await swarm.join('stock');
+    return swarm;
+  }
+
+  async join(name: Name): Promise<void> {
+    const { addresses, hosts, manager } = this;
+    const token = await manager.docker('swarm join-token --quiet worker');
+    await hosts[name].docker(`swarm join --token ${token} --advertise-addr ${addresses[name]} ${addresses['ours-1']}`);
+    await nodeIs(manager.member, name, 'Ready', SLOW);
+  }
+}
+
+/** Like `beforeAll`. The lab shows its logs by itself only when a test fails. */
+export function prepare(lab: Lab, steps: () => Promise<void>): void {
+  beforeAll(() =>
+    steps().catch((error: unknown) => {
+      lab.showLogs();
+      throw error;
+    }),
+  );
+}
+
+/** After a first answer with each of these last lines, no request may fail. */
+export async function expectAnswers(client: Client, target: string, from: readonly string[]): Promise<void> {
+  await untilAnswered(client, target, from);
+  const answers = await answersAt(client, target);
+  expect(answers).toHaveLength(REQUESTS);
+  expect([...new Set(answers)].sort(), answers.join(' ')).toEqual(from);
+}
