@@ -197,6 +197,6 @@ requires({ ...MACHINES, newestClients: true })('deployments with real programs',
       expect(await docker.ok(words(`exec ${id} env`))).toContain(`version=${version}`);
     }
     const refusal = await start('cluster update --network-opt encrypted', folder, { env }).ends(1);
-    expect(refusal).toContain('the leader runs stock Docker');
+    expect(refusal).toContain('cannot give networks default options');
   });
 });

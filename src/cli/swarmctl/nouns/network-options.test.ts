@@ -130,7 +130,7 @@ describe('default options of networks', () => {
       updateCluster: async () => ({ cluster: cluster() }),
     });
     world.channel = new LocalChannel([older], () => undefined);
-    expect(await world.run(ENCRYPT)).toMatchObject({ code: 1, err: expect.stringContaining('upgrade or demote it') });
+    expect(await world.run(ENCRYPT)).toMatchObject({ code: 1, err: expect.stringContaining('an older swarmd') });
   });
 
   it('come with a warning about managers that would ignore them', async () => {

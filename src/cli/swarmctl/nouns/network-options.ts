@@ -1,5 +1,6 @@
 import {
   create,
+  needsNewerLeader,
   NetworkOptionsChangeSchema,
   onLatest,
   type Cluster,
@@ -67,10 +68,7 @@ async function request({ control, call }: Session, networkOptions: NetworkOption
       control.updateCluster({ clusterId: id, clusterVersion: meta?.version, spec, networkOptions }, call),
   );
   if (cluster !== undefined && ingress !== undefined) return { cluster, ingress };
-  throw new SwarmError(
-    Code.FAILED_PRECONDITION,
-    'the leader runs stock Docker or an older swarmd, which has no default options for networks: upgrade or demote it',
-  );
+  throw needsNewerLeader('give networks default options');
 }
 
 function awaitsTasks({ services, tasks }: IngressChange): boolean {
