@@ -68,8 +68,10 @@ function write(path: string, text: string): void {
 
 function run([program = '', ...args]: readonly string[], signal: AbortSignal): Promise<string> {
   return new Promise((resolve, reject) => {
+    // The engine looks for its helpers in PATH, and that of su or cron lacks the folders that systemd gives it.
+    const env = { ...process.env, PATH: `${process.env['PATH'] ?? '/usr/bin:/bin'}:/usr/local/sbin:/usr/sbin:/sbin` };
     // Detached, so that a second Ctrl-C does not end the commands that bring Docker back.
-    const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], detached: true, signal });
+    const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], detached: true, env, signal });
     let [stdout, stderr] = ['', ''];
     child.stdout.setEncoding('utf8').on('data', (text: string) => (stdout += text));
     child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr += text));
