@@ -9,7 +9,7 @@ import { resolveNode } from '../resolve.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { prepare, type AddFlags, type Addition, type Prepared } from './add-checks.js';
-import { clockProblems, isInSwarm, machineProblems, swarmProblems } from './checks.js';
+import { clockProblems, isInSwarm, machineProblems, nodeIdOf, swarmProblems } from './checks.js';
 import { LIMIT_TEXT, logLimit } from './log-limit.js';
 import { buildText, refusal, type Facts, type MachineTools } from './machine.js';
 import { sshUrl, type SshTarget } from './ssh-target.js';
@@ -96,7 +96,7 @@ async function bringIn(addition: Addition, step: Step): Promise<{ readonly nodeI
       all.map((problem) => `${machine.target.text}: ${problem}`),
     );
     if (prepared !== undefined) await setUp(addition, facts, prepared, step);
-    const nodeId = prepared === undefined ? facts.docker?.nodeId : await enter(addition, prepared, step);
+    const nodeId = prepared === undefined ? nodeIdOf(facts) : await enter(addition, prepared, step);
     if (swarm === undefined && host === undefined) {
       const url = sshUrl(machine.target);
       await step(`creating the docker context ${context}`, () => tools.createContext(context, url, session.signal));
@@ -154,7 +154,7 @@ async function enter(
       ? step(`creating the swarm at ${address}`, () => machine.init(address))
       : step(`joining as a ${role} at ${address}`, () => machine.join(address, swarm.managers, swarm.tokens[role])));
   }
-  return (await machine.look()).docker?.nodeId;
+  return nodeIdOf(await machine.look());
 }
 
 /** What is left to do in the swarm. The label comes last, and so tells that all is done. */

@@ -38,6 +38,11 @@ export function isInSwarm({ docker }: Facts): boolean {
   return (docker?.state ?? 'inactive') !== 'inactive';
 }
 
+/** A node that is starting does not tell its id yet. */
+export function nodeIdOf({ docker, savedNodeId }: Facts): string | undefined {
+  return docker?.nodeId || savedNodeId;
+}
+
 /** @param nodeIds those of the swarm that it is to join; undefined if it is to begin one. */
 export function swarmProblems(facts: Facts, nodeIds: readonly string[] | undefined): readonly string[] {
   const { docker, savedNodeId, hasSocketUnit } = facts;
@@ -49,7 +54,7 @@ export function swarmProblems(facts: Facts, nodeIds: readonly string[] | undefin
   }
   if (docker.state === 'locked') return ['it is a locked manager: run "docker swarm unlock" there'];
   const isOurs = docker.swarmdVersion !== undefined;
-  if (nodeIds === undefined ? isOurs && docker.isManager : nodeIds.includes(docker.nodeId)) return [];
+  if (nodeIds === undefined ? isOurs && docker.isManager : nodeIds.includes(nodeIdOf(facts) ?? '')) return [];
   const leave = 'run "docker swarm leave --force" there, which ends its tasks';
   if (docker.state === 'pending') return [`it is still trying to join a swarm: wait a minute, or ${leave}`];
   const which = nodeIds === undefined ? 'a swarm already' : 'another swarm, or was removed from this one';

@@ -1,4 +1,4 @@
-import { isInSwarm } from './checks.js';
+import { isInSwarm, nodeIdOf } from './checks.js';
 import type { Build, Facts, Member } from './machine.js';
 import { INSTALLED } from './survey.js';
 
@@ -9,10 +9,6 @@ export function kindOf(facts: Facts): 'ours' | 'stock' | { readonly problem: str
     return { problem: 'it runs tasks without Docker: install the package there, and run "swarmd setup --upgrade"' };
   }
   return isInSwarm(facts) ? 'stock' : { problem: 'systemd runs no swarmd there: "swarmctl node add" sets it up' };
-}
-
-export function nodeIdOf({ docker, savedNodeId }: Facts): string | undefined {
-  return docker?.nodeId || savedNodeId;
 }
 
 export function runs(facts: Facts, { build }: Build): boolean {

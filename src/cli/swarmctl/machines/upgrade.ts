@@ -4,7 +4,7 @@ import { runDoctor } from '../nouns/doctor.js';
 import { ReportedFailure } from '../program.js';
 import { oneLine } from '../render/text.js';
 import type { Session } from '../session.js';
-import { machineProblems } from './checks.js';
+import { machineProblems, nodeIdOf } from './checks.js';
 import {
   buildText,
   refusal,
@@ -19,7 +19,7 @@ import { choosePackage } from './packages.js';
 import type { SshTarget } from './ssh-target.js';
 import { refuseAll, tell, waitUntilClear } from './steps.js';
 import { memberOf } from './swarm-view.js';
-import { absenceOf, kindOf, nodeIdOf, pauseOf, quorumObstacle, rankOf, runs, wayBack } from './upgrade-rules.js';
+import { absenceOf, kindOf, pauseOf, quorumObstacle, rankOf, runs, wayBack } from './upgrade-rules.js';
 
 /** Several elections fit into each. */
 const QUORUM_TIMEOUT_MS = 30_000;
