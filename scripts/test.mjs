@@ -13,7 +13,7 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const NODE = [`${root}node_modules/.bin/node`].find((path) => existsSync(path)) ?? process.execPath;
 const DEFAULT_PROJECTS = ['unit', 'e2e'];
 /** Durations in minutes, measured on two cores. The user sees them at the start. */
-const MINUTES = { unit: 10, e2e: 25, kernel: 15, machine: 9, soak: 32 };
+const MINUTES = { unit: 10, e2e: 25, kernel: 15, machine: 45, soak: 32 };
 const SHORT_MINUTES = 22;
 const SLOWEST_SHOWN = 10;
 const SKIPPED = ['pending', 'skipped', 'todo'];

@@ -32,7 +32,8 @@ onServers('swarmctl node upgrade, for a swarm that release 0.9.0 has set up from
         cpSync(`${release}/${part}`, node.path(`/tmp/release/${part}`), { recursive: true });
       }
       await node.prepareInstall();
-      await node.ok(`cd /tmp/release; npm install --global --ignore-scripts "$(npm pack --silent)"
+      await node.ok(`cd /tmp/release; npm pkg set scripts.prepare=true
+        npm install --global --ignore-scripts "$(npm pack --silent)"
         systemctl stop registry; swarmd setup -- --label zone=a`);
     }
     await node1.ok(`docker swarm init --advertise-addr ${node1.address}`);

@@ -61,7 +61,9 @@ onServers('the tutorial', () => {
   it('makes a swarm of three managers without Node.js', async () => {
     expect(await run('ssh root@node1 "command -v node npm" || echo none')).toBe('none');
     await follow('Prepare');
-    expect(await follow('Create the swarm')).toMatch(/(NOT encrypted|encrypting).*Paths between nodes: 6 of 6 checked/s);
+    expect(await follow('Create the swarm')).toMatch(
+      /(NOT encrypted|encrypting).*Paths between nodes: 6 of 6 checked/s,
+    );
     await expectThreeManagers();
   });
 
