@@ -164,7 +164,7 @@ export class Attachments {
     this.#attachments.set(nodeName, networks.set(networkId, { time, forgetAtMs }));
     if (type === EventType.LEAVE) this.#deps.onLeft(nodeName, networkId);
     this.#deps.onParticipants();
-    if (message !== undefined) this.news.add(`network ${networkId} ${nodeName}`, message);
+    if (message !== undefined) this.news.add(`network ${networkId} ${nodeName}`, message, 'heard');
   }
 }
 

@@ -8,6 +8,14 @@ interface Broadcast {
 /** Each message is sent this many times the logarithm of the number of members. Source: memberlist. */
 const SENDS_PER_MAGNITUDE = 4;
 
+/**
+ * What a send counts for. It goes to three members, and memberlist counts each; only a message's author sends more.
+ * Most members have a `known` message already. The author of a `confirmed` one repeats it to each member that lacks it.
+ */
+const WEIGHTS = { own: 1, heard: 3, known: 4, confirmed: Infinity } as const;
+
+export type Spread = keyof typeof WEIGHTS;
+
 /** Above this number of waiting messages, the oldest is dropped. */
 const WAITING_MAX = 100_000;
 
@@ -20,11 +28,10 @@ export class Broadcasts {
     return this.#waiting.size;
   }
 
-  /** With `isKnown`, most members probably have the message, so it is sent half as often. */
-  add(about: string, message: Uint8Array, isKnown = false): void {
+  add(about: string, message: Uint8Array, spread: Spread = 'own'): void {
     this.#waiting.delete(about);
     if (this.#waiting.size >= WAITING_MAX) this.#waiting.delete(this.#waiting.keys().next().value as string);
-    this.#waiting.set(about, { message, weight: isKnown ? 2 : 1, sent: 0 });
+    this.#waiting.set(about, { message, weight: WEIGHTS[spread], sent: 0 });
   }
 
   /** Messages for the next datagrams. Their total size, plus `bytesEach` for each, is at most `bytes`. */

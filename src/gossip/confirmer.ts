@@ -96,7 +96,9 @@ export class Confirmer {
     const { clock, members, tables, teller, syncer, background, applied } = this.deps;
     const member = members.other(nodeName);
     if (member === undefined) return;
-    for (const event of events) tables.receive(event, true);
+    // Stock engines get no requests.
+    const spread = members.others().every(hasAdditions) ? 'confirmed' : 'known';
+    for (const event of events) tables.receive(event, spread);
     const fields = { nodeName: members.me.name, networkId, time };
     const answer = (): void =>
       teller.sendPayload(member, enveloped(wire.MessageType.CONFIRMATION, wire.ConfirmationSchema, fields));

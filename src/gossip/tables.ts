@@ -1,7 +1,7 @@
 import { fromBinary, gossip } from '../api/index.js';
 import { sameBytes } from '../base/index.js';
 import { Attachments, type AttachmentsDeps } from './attachments.js';
-import { Broadcasts } from './broadcasts.js';
+import { Broadcasts, type Spread } from './broadcasts.js';
 import { fromBase64, toBase64, type SavedTables } from './snapshot.js';
 import { bulkSync, later, PAYLOAD_BYTES_MAX, tableEvent, type StoredEntry, type TableEntry } from './table-messages.js';
 
@@ -193,7 +193,7 @@ export class Tables {
   }
 
   /** Handles a message of another node, and returns it if it is a bulk message. Throws for a malformed one. */
-  receive(bytes: Uint8Array, isBulk = false): gossip.BulkSync | undefined {
+  receive(bytes: Uint8Array, spread: Spread = 'heard'): gossip.BulkSync | undefined {
     const { type, data } = fromBinary(gossip.GossipMessageSchema, bytes);
     switch (type) {
       case MessageType.NODE_EVENT:
@@ -203,16 +203,16 @@ export class Tables {
         this.attachments.onNetwork(fromBinary(gossip.NetworkEventSchema, data), bytes);
         return undefined;
       case MessageType.TABLE_EVENT:
-        this.#onEntry(fromBinary(gossip.TableEventSchema, data), bytes, isBulk);
+        this.#onEntry(fromBinary(gossip.TableEventSchema, data), bytes, spread);
         return undefined;
       case MessageType.COMPOUND:
         for (const { payload } of fromBinary(gossip.CompoundMessageSchema, data).messages)
-          this.receive(payload, isBulk);
+          this.receive(payload, spread);
         return undefined;
       case MessageType.BULK_SYNC: {
         const bulk = fromBinary(gossip.BulkSyncSchema, data);
         this.#tableTime = later(this.#tableTime, bulk.time);
-        this.receive(bulk.payload, true);
+        this.receive(bulk.payload, 'known');
         return bulk;
       }
       default:
@@ -243,7 +243,8 @@ export class Tables {
     if (left.length > 0) this.#deps.onChanged(networkId);
   }
 
-  #onEntry(event: gossip.TableEvent, message: Uint8Array, isBulk: boolean): void {
+  #onEntry(event: gossip.TableEvent, message: Uint8Array, spread: Spread): void {
+    const isBulk = spread !== 'heard';
     const { type, time, nodeName, networkId, tableName, key, value, residualReapTime } = event;
     this.#tableTime = later(this.#tableTime, time);
     const entries = this.#entries.get(networkId);
@@ -270,7 +271,7 @@ export class Tables {
     entries.set(path, { node: nodeName, value: value.slice(), time, forgetAtMs });
     const news = this.#tableNews.get(networkId);
     const isStale = known === undefined && isDeletion && keptMs <= DELETION_TOLD_MS;
-    if (!isStale && !(isBulk && (news?.size ?? 0) > WAITING_MAX)) news?.add(path, message, isBulk);
+    if (!isStale && !(isBulk && (news?.size ?? 0) > WAITING_MAX)) news?.add(path, message, spread);
     this.#deps.onChanged(networkId, known === undefined);
   }
 
