@@ -102,8 +102,8 @@ class Scenario {
     if (this.world.chance(0.1)) await this.#breakNetwork();
     await this.#faults.cause(this.#faults.all, FAULTS);
     await this.#settle();
-    await this.#calmDown();
     if (this.#broken !== undefined) await this.#mendNetwork(this.#broken);
+    await this.#calmDown();
   }
 
   async #calmDown(): Promise<void> {
