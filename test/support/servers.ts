@@ -13,7 +13,7 @@ AuthorizedKeysFile /etc/ssh/keys/%u
 PasswordAuthentication no
 KbdInteractiveAuthentication no
 PidFile none
-SetEnv PATH=/usr/local/bin:/usr/bin:/bin
+SetEnv PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 Subsystem sftp internal-sftp
 `;
 
