@@ -58,6 +58,10 @@ function dialFailure(name: string, error: unknown, problem: string | undefined):
     return failure(Code.FAILED_PRECONDITION, `stock Docker or an older swarmd answers there: ${remedy}`);
   }
   if (isSwarmError(error, Code.PERMISSION_DENIED)) return failure(error.code, error.message);
+  if (isSwarmError(error, Code.DEADLINE_EXCEEDED)) {
+    const remedy = `if its manager is down, choose another: docker context update ${name} --docker host=ssh://USER@HOST`;
+    return failure(Code.UNAVAILABLE, `${error.message}; ${remedy}`);
+  }
   if (isSwarmError(error)) return failure(Code.UNAVAILABLE, error.message);
   const closed = `the connection was closed (${errorText(error)}): only managers serve users, each with its certificate`;
   return failure(Code.UNAVAILABLE, `${problem || closed}; docker --context ${name} version must work first`);

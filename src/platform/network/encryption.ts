@@ -44,7 +44,8 @@ async function checkKernel(version: 4 | 6): Promise<void> {
   try {
     await runTool(undefined, espProbe(version));
   } catch (cause) {
-    const reason = `the kernel of this node has no ESP (modules esp${version}, xfrm_user): ${errorText(cause)}`;
+    const remedy = `install the modules esp${version} and xfrm_user, or create the network without encryption, after swarmctl cluster update --network-opt-rm encrypted if the swarm has that option`;
+    const reason = `the kernel of this node has no ESP: ${remedy} (${errorText(cause)})`;
     throw new SwarmError(Code.FAILED_PRECONDITION, reason, { cause });
   }
 }

@@ -38,6 +38,11 @@ const labelOf = (id: string) =>
 const networkOptions = async () => /Network options.*/.exec(await ok('cluster inspect'))?.[0] ?? '';
 
 describe('node add --init', () => {
+  it('warns when it replaces another build', async () => {
+    m1.installed = { version: '1.0.0', build: 'later', architecture: 'amd64' };
+    expect(await ok(INIT)).toContain('warning: 1.0.0 (build later) is replaced');
+  });
+
   it('makes an encrypted swarm with limited logs and a context, and ends with the doctor', async () => {
     expect(await ok(INIT)).toMatch(/swarmctl --context prod node add HOST.*The swarm is well/s);
     expect(fleet.changes).toEqual(INIT_CHANGES);

@@ -127,6 +127,10 @@ async function setUp(
   step: Step,
 ): Promise<void> {
   const isInstalled = facts.installed?.build === build.build;
+  if (!isInstalled && facts.installed !== undefined) {
+    const advice = 'if the other nodes run that build, give its package to swarmctl node upgrade afterwards';
+    await tell(session, machine, `warning: ${buildText(facts.installed)} is replaced: ${advice}`);
+  }
   if (!isInstalled) await step(`installing ${buildText(build)}`, () => machine.install(file));
   const limit = logLimit(facts);
   if (limit.kind === 'impossible') await tell(session, machine, `no limit was set for logs: ${limit.advice}`);

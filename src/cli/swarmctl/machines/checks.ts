@@ -58,7 +58,7 @@ export function swarmProblems(facts: Facts, nodeIds: readonly string[] | undefin
   const leave = 'run "docker swarm leave --force" there, which ends its tasks';
   if (docker.state === 'pending') return [`it is still trying to join a swarm: wait a minute, or ${leave}`];
   const which = nodeIds === undefined ? 'a swarm already' : 'another swarm, or was removed from this one';
-  return [`${isOurs ? 'it' : 'its Docker Engine'} is in ${which}: if that is a mistake, ${leave}`];
+  return [`${isOurs ? 'it' : 'its Docker Engine'} is in ${which}: to take it out of that swarm, ${leave}`];
 }
 
 /** @param reference the times of another clock before and after the machine told its own. */

@@ -74,6 +74,12 @@ describe('default options of networks', () => {
     expect(findings()).toMatchObject([{ what: expect.stringMatching(/in network before$/) }]);
   });
 
+  it('name the networks that stay encrypted when the option is removed', async () => {
+    await ok(ENCRYPT);
+    await ok('network create --name shop_default');
+    expect(await ok('cluster update --network-opt-rm encrypted')).toContain('Still encrypted: shop_default. To change');
+  });
+
   it('are shown, and removed one by one', async () => {
     expect(await ok('cluster inspect')).toMatch(/Network options *: none\n/);
     await ok(ENCRYPT);

@@ -1,10 +1,14 @@
 import {
   create,
+  ENCRYPTED_OPTION,
+  isEncryptedNetwork,
+  isIngressNetwork,
   needsNewerLeader,
   NetworkOptionsChangeSchema,
   onLatest,
   type Cluster,
   type IngressChange,
+  type Network,
   type NetworkOptionsChange,
 } from '../../../api/index.js';
 import { backOffMs, Code, sleep, SwarmError, listOf } from '../../../base/index.js';
@@ -53,7 +57,7 @@ export async function setNetworkOptions(session: Session, flags: NetworkOptionFl
     await sleep(session.clock, backOffMs(retries, RETRY), session.signal);
     result = await request(session, change);
   }
-  await session.note((await report(session, result)).join('\n'));
+  await session.note((await report(session, result, flags)).join('\n'));
   return result.cluster;
 }
 
@@ -75,23 +79,43 @@ function awaitsTasks({ services, tasks }: IngressChange): boolean {
   return services.length === 0 && tasks > 0;
 }
 
-async function report({ control, call }: Session, { cluster, ingress }: Result): Promise<readonly string[]> {
+async function report(
+  { control, call }: Session,
+  { cluster, ingress }: Result,
+  flags: NetworkOptionFlags,
+): Promise<readonly string[]> {
   const options = optionTexts(defaultNetworkOptions(cluster));
-  if (options.length === 0) {
-    return ['New overlay networks get no default options. Existing ones keep theirs.', ...ingressLines(ingress)];
-  }
   const [{ nodes }, { networks }] = await Promise.all([control.listNodes({}, call), control.listNetworks({}, call)]);
+  const kept =
+    encryptsByDefault(cluster) || !flags.networkOptRm?.includes(ENCRYPTED_OPTION) ? [] : stillEncrypted(networks);
+  if (options.length === 0) {
+    return [
+      'New overlay networks get no default options. Existing ones keep theirs.',
+      ...ingressLines(ingress),
+      ...kept,
+    ];
+  }
   const older = managersWithoutNetworkOptions(nodes);
   const lines = [`New overlay networks get: ${options.join(', ')}.`, ...ingressLines(ingress)];
   if (older.length > 0) {
     lines.push(`Warning: ${olderManagersWords(older)}. While such a manager leads, new networks get none of this.`);
   }
-  if (!encryptsByDefault(cluster)) return lines;
+  if (!encryptsByDefault(cluster)) return [...lines, ...kept];
   const clear = clearTextNetworks(networks).map(({ spec }) => spec?.annotations?.name ?? '');
   if (clear.length > 0) lines.push(`Still in clear text: ${listOf(clear)}. For the steps: swarmctl cluster doctor`);
   return [
     ...lines,
     'Each node needs ESP (IP protocol 50) in its kernel and firewall. To check: swarmctl cluster doctor',
+  ];
+}
+
+function stillEncrypted(networks: readonly Network[]): readonly string[] {
+  const names = networks
+    .filter((network) => isEncryptedNetwork(network) && !isIngressNetwork(network))
+    .map(({ spec }) => spec?.annotations?.name ?? '');
+  if (names.length === 0) return [];
+  return [
+    `Still encrypted: ${listOf(names)}. To change that for a stack, run swarmctl stack rm STACK, which keeps volumes, repeat this command, and deploy it again.`,
   ];
 }
 

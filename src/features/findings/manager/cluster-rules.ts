@@ -72,6 +72,7 @@ export function nodeFindings(tx: ReadTransaction, node: Node, nowMs: number): re
   const sinceMs = msFromTimestamp(node.meta?.updatedAt);
   if (state === NodeStatus_State.UNKNOWN && nowMs - sinceMs < UNKNOWN_MS) return [];
   const subject = node.description?.hostname || node.id;
+  const demotion = node.managerStatus === undefined ? '' : `swarmctl node demote ${node.id}, then `;
   return [
     {
       id: `node:${node.id}`,
@@ -80,7 +81,7 @@ export function nodeFindings(tx: ReadTransaction, node: Node, nowMs: number): re
       subject,
       what: `node ${subject} is ${state === NodeStatus_State.DOWN ? 'down' : 'not ready'}`,
       why: whereTasksWent(tx, node),
-      action: `see that its daemon runs and reaches its engine and a manager; if it is gone for good: swarmctl node rm --force ${node.id}`,
+      action: `see that its daemon runs and reaches its engine and a manager; if it is gone for good: ${demotion}swarmctl node rm --force ${node.id}`,
       sinceMs,
       nodeId: node.id,
     },

@@ -54,7 +54,7 @@ export async function readStacks({ control, call }: ControlAccess): Promise<read
 
 export function noRevisions(name: string): SwarmError {
   const label = 'com.swarmkit.stack.revisions="10"';
-  const text = `stack ${name} has no revisions: deploy it with swarmctl stack deploy, or give one of its services the label ${label}`;
+  const text = `stack ${name} has no revisions: roll its services back one by one with swarmctl service rollback NAME. To get revisions, deploy it with swarmctl stack deploy, or give one of its services the label ${label}`;
   return new SwarmError(Code.NOT_FOUND, text);
 }
 
