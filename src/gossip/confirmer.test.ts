@@ -80,6 +80,17 @@ describe('a confirmation', () => {
     expect(waits.map((signal) => signal.aborted)).toEqual([true]);
   });
 
+  it('is asked for until it comes, also after the caller has given up, and then no more', async () => {
+    const cluster = await TestCluster.of(2);
+    let tries = 0;
+    cluster.applied = () => (++tries < 3 ? Promise.reject(new Error('not now')) : Promise.resolve());
+    await expect(confirmed(cluster, 30)).rejects.toThrow('no answer');
+    await cluster.clock.advance(2_000);
+    expect(tries).toBe(1);
+    await cluster.clock.advance(60_000);
+    expect(tries).toBe(3);
+  });
+
   it('does not wait for a silent participant', async () => {
     const cluster = await TestCluster.of(3);
     cluster.hosts.cut.add(hostOf(2));

@@ -16,6 +16,8 @@ import type { Teller } from './teller.js';
 const REPEAT_MS = 100;
 const REPEAT_GROWTH = 0.25;
 const REPEAT_EACH_MS = 25;
+/** When the callers have given up, a calm node goes on asking, but waits this much longer. Others rely on that. */
+const UNAWAITED_MS = 3_000;
 /** After this time, a few that have not confirmed are checked. Their watchers may reach them, and this node not. */
 const CHECK_MS = 300;
 const CHECKED_MAX = 3;
@@ -42,6 +44,8 @@ interface Round {
   firstMs: number;
   lastMs: number;
   readonly confirmed: Map<string, bigint>;
+  /** Whether some participants may lack the entries. */
+  isOpen: boolean;
 }
 
 export interface ConfirmerDeps {
@@ -75,7 +79,7 @@ export class Confirmer {
     const round = this.#rounds.get(networkId) ?? newRound();
     this.#rounds.set(networkId, round);
     const time = this.deps.tables.nextTime();
-    round.time = time;
+    [round.time, round.isOpen] = [time, true];
     const result = new Promise<boolean>((resolve) => round.calls.add({ time, resolve }));
     this.#wakeUp.notify();
     try {
@@ -139,9 +143,9 @@ export class Confirmer {
     this.#hasEnded = false;
     try {
       for (;;) {
-        const open = [...this.#rounds].filter(([, { calls }]) => calls.size > 0);
-        const times = open.map(([networkId, round]) => this.#advance(networkId, round));
-        const wakeAtMs = open.length === 0 ? undefined : Math.min(...times);
+        const open = [...this.#rounds].filter(([, { isOpen }]) => isOpen);
+        const times = open.flatMap(([networkId, round]) => this.#advance(networkId, round) ?? []);
+        const wakeAtMs = times.length === 0 ? undefined : Math.min(...times);
         await sleep(clock, budget.slowdown * GATHER_MS, signal);
         await this.#wakeUp.waitUntil(clock, wakeAtMs, signal);
       }
@@ -152,7 +156,7 @@ export class Confirmer {
   }
 
   /** Answers the calls that are confirmed, and sends the requests that are due. Returns when to look again. */
-  #advance(networkId: string, round: Round): number {
+  #advance(networkId: string, round: Round): number | undefined {
     const { clock, budget, members, tables, silence, syncer } = this.deps;
     const answering = members
       .ring()
@@ -166,15 +170,21 @@ export class Confirmer {
         if (behind(time).length === 0) resolve(able.length === answering.length);
     }
     const [nowMs, asked] = [clock.monotonicMs(), behind(round.time)];
+    const isAwaited = round.calls.size > 0;
+    round.isOpen = isAwaited || asked.length > 0;
+    if (!round.isOpen) return undefined;
+    if (!isAwaited && !budget.isCalm) return nowMs + budget.tickMs;
     const waitMs = (): number =>
-      REPEAT_MS + REPEAT_GROWTH * (round.lastMs - round.firstMs) + REPEAT_EACH_MS * Math.max(asked.length - 1, 0);
+      (isAwaited ? REPEAT_MS : UNAWAITED_MS) +
+      REPEAT_GROWTH * (round.lastMs - round.firstMs) +
+      REPEAT_EACH_MS * Math.max(asked.length - 1, 0);
     const dueMs = (): number => round.lastMs + budget.slowdown * waitMs();
     if (round.askedTime !== round.time) round.firstMs = nowMs;
     else if (nowMs < dueMs()) return dueMs();
     this.#ask(networkId, round, asked);
     [round.askedTime, round.lastMs] = [round.time, nowMs];
     const isOverdue = nowMs - round.firstMs >= budget.slowdown * CHECK_MS && asked.length <= CHECKED_MAX;
-    if (isOverdue) for (const { name } of asked) silence.check(name);
+    if (isAwaited && isOverdue) for (const { name } of asked) silence.check(name);
     return dueMs();
   }
 
@@ -198,5 +208,14 @@ export class Confirmer {
 }
 
 function newRound(): Round {
-  return { calls: new Set(), time: 0n, askedTime: 0n, sinceTime: 0n, firstMs: 0, lastMs: 0, confirmed: new Map() };
+  return {
+    calls: new Set(),
+    time: 0n,
+    askedTime: 0n,
+    sinceTime: 0n,
+    firstMs: 0,
+    lastMs: 0,
+    confirmed: new Map(),
+    isOpen: true,
+  };
 }
