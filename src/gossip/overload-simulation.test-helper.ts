@@ -26,6 +26,8 @@ const START_MS = 3_000;
 /** Time from the end of the overload until the rules hold: a fixed part, and one for each task's entries to spread. */
 const RECOVER_MS = 15_000;
 const RECOVER_MS_PER_TASK = 200;
+/** Nodes without a task must learn again who is alive, on the same shared processors. Only large swarms have any. */
+const RECOVER_MS_PER_BYSTANDER = 100;
 /** Traffic is counted for this long. A connection counts as several datagrams. */
 const COUNTED_MS = 5_000;
 const DATAGRAMS_PER_CONNECTION = 4;
@@ -78,7 +80,8 @@ class OverloadRun {
     await this.#trafficFor(overloadMs);
     processors.load = 0;
     this.note?.(what);
-    const limitMs = RECOVER_MS + RECOVER_MS_PER_TASK * this.#workers.length;
+    const { length } = this.#workers;
+    const limitMs = RECOVER_MS + RECOVER_MS_PER_TASK * length + RECOVER_MS_PER_BYSTANDER * (nodes - length);
     await this.#trafficFor(limitMs);
     const [fault] = [...this.#unreached(), ...excess(await this.#traffic(), idle)];
     if (fault !== undefined) throw new Error(`${limitMs} ms after ${what}: ${fault}`);
