@@ -13,8 +13,8 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const NODE = [`${root}node_modules/.bin/node`].find((path) => existsSync(path)) ?? process.execPath;
 const DEFAULT_PROJECTS = ['unit', 'e2e'];
 /** Durations in minutes, measured on two cores. The user sees them at the start. */
-const MINUTES = { unit: 10, e2e: 25, kernel: 15, machine: 45, soak: 32 };
-const SHORT_MINUTES = 22;
+const MINUTES = { unit: 6, e2e: 29, kernel: 20, machine: 45, soak: 32 };
+const SHORT_MINUTES = 25;
 const SLOWEST_SHOWN = 10;
 const SKIPPED = ['pending', 'skipped', 'todo'];
 /** CI may skip these end-to-end tests, because no machine has both kernels. */
