@@ -97,3 +97,8 @@ export function listOf(names: readonly string[]): string {
   const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : '';
   return `${names.toSorted().slice(0, NAMED_MAX).join(', ')}${more}`;
 }
+
+/** A word of a shell script that stands for exactly this text. */
+export function shellQuoted(text: string): string {
+  return `'${text.replaceAll("'", "'\\''")}'`;
+}

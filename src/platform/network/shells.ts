@@ -2,6 +2,8 @@ import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import type { Socket } from 'node:net';
 
+import { shellQuoted } from '../../base/index.js';
+
 /** All idle shells but one end this long after a second has become idle. */
 const IDLE_MS = 10_000;
 
@@ -34,8 +36,10 @@ export class Shells {
   async run(command: readonly string[], input: string): Promise<Outcome> {
     this.#idle = this.#idle.filter(({ isAlive }) => isAlive);
     const shell = this.#idle.pop() ?? new Shell(this.options);
-    const words = command.map(quoted).join(' ');
-    const outcome = await shell.run(input === '' ? `${words} </dev/null` : `printf %s ${quoted(input)} | ${words}`);
+    const words = command.map(shellQuoted).join(' ');
+    const outcome = await shell.run(
+      input === '' ? `${words} </dev/null` : `printf %s ${shellQuoted(input)} | ${words}`,
+    );
     if (this.#idle.push(shell) > 1 && !this.#willRetire) {
       this.#willRetire = true;
       setTimeout(() => this.#retire(), IDLE_MS).unref();
@@ -99,8 +103,4 @@ class Shell {
       // They have all ended meanwhile.
     }
   }
-}
-
-function quoted(word: string): string {
-  return `'${word.replaceAll("'", String.raw`'\''`)}'`;
 }

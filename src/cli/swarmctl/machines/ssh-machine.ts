@@ -1,11 +1,11 @@
-import { NEVER, within, type Clock } from '../../../base/index.js';
+import { NEVER, shellQuoted, within, type Clock } from '../../../base/index.js';
 import { ESP_PROBE_SCRIPT } from '../../../platform/network/esp-support.js';
 import { API_SOCKET } from '../../swarmd/setup/units.js';
 import { oneLine } from '../render/text.js';
 import { refusal, type Build, type Facts, type Machine, type Member, type PackageFile } from './machine.js';
 import { countedPorts, countingRules, PROBE_PROGRAM, type ProbePlan, type ProbeResult } from './port-probe.js';
 import type { SshTarget } from './ssh-target.js';
-import { quoted, type ScriptOptions, type ScriptResult, type Shell } from './ssh.js';
+import type { ScriptOptions, ScriptResult, Shell } from './ssh.js';
 import {
   DOCKER,
   ENGINE_CONFIG,
@@ -86,17 +86,17 @@ class SshMachine implements Machine {
   }
 
   async sourceAddress(destination: string): Promise<string | undefined> {
-    return / src (\S+)/.exec((await this.#run(`ip route get ${quoted(destination)}`)).out)?.[1];
+    return / src (\S+)/.exec((await this.#run(`ip route get ${shellQuoted(destination)}`)).out)?.[1];
   }
 
   async canEncrypt(): Promise<boolean> {
-    return (await this.#run(`sh -c ${quoted(ESP_PROBE_SCRIPT)}`)).code === 0;
+    return (await this.#run(`sh -c ${shellQuoted(ESP_PROBE_SCRIPT)}`)).code === 0;
   }
 
   async stage(file: PackageFile): Promise<Build> {
     const { path, sha256 } = await file.open();
     const script = `${LOCK}rm -rf ${STAGED}; mkdir -p ${STAGED}; cd ${STAGED}; cat >package
-      echo ${quoted(`${sha256}  package`)} | sha256sum -c >/dev/null
+      echo ${shellQuoted(`${sha256}  package`)} | sha256sum -c >/dev/null
       ${UNPACK[file.kind]}
       echo; echo "build $(tr -d '\\n' <root/build.json)"`;
     const out = await this.#ok(`unpacking ${file.name}`, script, { input: { file: path } });
@@ -123,14 +123,14 @@ class SshMachine implements Machine {
 
   async probe(plan: ProbePlan, meanwhile?: () => Promise<void>): Promise<ProbeResult> {
     const start = (node: string, given: ProbePlan): string =>
-      `${node} -e ${quoted(PROBE_PROGRAM)} ${quoted(JSON.stringify(given))}`;
+      `${node} -e ${shellQuoted(PROBE_PROGRAM)} ${shellQuoted(JSON.stringify(given))}`;
     if (meanwhile === undefined) {
       const out = await this.#ok('the test of the ports', LOCK + start(STAGED_NODE, plan));
       return JSON.parse(lastLines(out, 1)) as ProbeResult;
     }
     const table = 'swarmctl_probes';
     const script = `${LOCK}trap '' PIPE; trap 'nft delete table inet ${table}' EXIT
-      nft ${quoted(countingRules(table, plan.listen))}
+      nft ${shellQuoted(countingRules(table, plan.listen))}
       ${start(RUNNING_NODE, { ...plan, listen: [] })} lasting
       nft list table inet ${table}`;
     return {
@@ -160,12 +160,20 @@ class SshMachine implements Machine {
   }
 
   async init(address: string): Promise<void> {
-    await this.#change('creating the swarm', `${DOCKER} swarm init --advertise-addr ${quoted(address)} >/dev/null`);
+    await this.#change(
+      'creating the swarm',
+      `${DOCKER} swarm init --advertise-addr ${shellQuoted(address)} >/dev/null`,
+    );
   }
 
   async join(address: string, managers: readonly string[], token: string): Promise<void> {
     const request = { ListenAddr: '0.0.0.0', AdvertiseAddr: address, RemoteAddrs: managers, JoinToken: token };
-    await this.#change('joining', `timeout 90 ${RUNNING_NODE} -e ${quoted(JOIN_PROGRAM)}`, 1, JSON.stringify(request));
+    await this.#change(
+      'joining',
+      `timeout 90 ${RUNNING_NODE} -e ${shellQuoted(JOIN_PROGRAM)}`,
+      1,
+      JSON.stringify(request),
+    );
   }
 
   async members(): Promise<readonly Member[] | undefined> {

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 
-import { NEVER } from '../../../base/index.js';
+import { NEVER, shellQuoted } from '../../../base/index.js';
 import { parseSshTarget, sshArguments, sshTargetOf, sshUrl } from './ssh-target.js';
-import { openSsh, quoted } from './ssh.js';
+import { openSsh } from './ssh.js';
 
 /** An ssh that notes its arguments, and runs the command here. */
 async function fakeSsh(configured: string, remote = 'eval "$last"') {
@@ -42,7 +42,7 @@ describe('ssh', () => {
     const ssh = await fakeSsh('');
     await using shell = ssh.shell;
     const text = `it's "ä" $HOME\\`;
-    const result = await shell.run(`printf '%s\\n' ${quoted(text)}; cat; exit 3`, { input: 'secret' }, NEVER);
+    const result = await shell.run(`printf '%s\\n' ${shellQuoted(text)}; cat; exit 3`, { input: 'secret' }, NEVER);
     expect(result).toEqual({ code: 3, out: `${text}\nsecret`, err: '' });
     expect(ssh.calls()).not.toMatch(/secret|HOME/);
   });

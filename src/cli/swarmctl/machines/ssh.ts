@@ -50,11 +50,6 @@ export interface Shell extends AsyncDisposable {
   run(script: string, options: ScriptOptions, signal: AbortSignal): Promise<ScriptResult>;
 }
 
-/** A word of a shell script that stands for exactly this text. */
-export function quoted(text: string): string {
-  return `'${text.replaceAll("'", "'\\''")}'`;
-}
-
 /**
  * The user's own ssh, with one connection for all scripts.
  * @param mayAsk whether ssh may ask about an unknown host key or for a passphrase.

@@ -86,8 +86,7 @@ async function report(
 ): Promise<readonly string[]> {
   const options = optionTexts(defaultNetworkOptions(cluster));
   const [{ nodes }, { networks }] = await Promise.all([control.listNodes({}, call), control.listNetworks({}, call)]);
-  const kept =
-    encryptsByDefault(cluster) || !flags.networkOptRm?.includes(ENCRYPTED_OPTION) ? [] : stillEncrypted(networks);
+  const kept = flags.networkOptRm?.includes(ENCRYPTED_OPTION) === true ? stillEncrypted(networks) : [];
   if (options.length === 0) {
     return [
       'New overlay networks get no default options. Existing ones keep theirs.',

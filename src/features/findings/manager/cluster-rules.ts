@@ -7,6 +7,7 @@ import {
   type Node,
   type Task,
 } from '../../../api/index.js';
+import { listOf } from '../../../base/index.js';
 import { lossesOf, olderManagers, olderManagersWords } from '../../../specs/older-managers.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { CRON_OF_LABEL, HOLD_LABEL } from '../../automation/model/index.js';
@@ -15,9 +16,6 @@ import { hasEnded } from './slots.js';
 
 /** After an election, the state of every node is unknown until it has found the new leader. */
 const UNKNOWN_MS = 10_000;
-
-/** A finding names at most this many services for each loss. */
-const NAMED_MAX = 10;
 
 export function holdFindings(tx: ReadTransaction): readonly Finding[] {
   const [cluster] = tx.find('cluster', by.all());
@@ -48,9 +46,7 @@ export function olderManagerFindings(tx: ReadTransaction, nowMs: number): readon
     );
   if (losses.length === 0) return [];
   const lines = [...Map.groupBy(losses, ({ loss }) => loss)].map(([loss, services]) => {
-    const names = services.map(({ name }) => name).sort();
-    const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : '';
-    return `for ${names.slice(0, NAMED_MAX).join(', ')}${more}, ${loss}`;
+    return `for ${listOf(services.map(({ name }) => name))}, ${loss}`;
   });
   return [
     {
