@@ -1,7 +1,7 @@
 // The descriptions in docs/reference/settings.md. Those of flags come from the programs' help.
 
 const USER = 'you';
-const REQUEST = 'you; never stored';
+const REQUEST = 'you, in one request; it is not stored';
 const MANAGERS = 'managers';
 
 /** By the name after `com.swarmkit.`: the object that has the label, who sets it, and what it means. */
@@ -10,7 +10,7 @@ export const LABELS = {
   restart: [
     'service',
     USER,
-    '`unless-completed`: a task that ends by itself with 0 [is not restarted](start-order.md#services-that-run-once)',
+    '`unless-completed`: a task that exits with 0 by itself [is not restarted](start-order.md#services-that-run-once)',
   ],
   cron: [
     'service',
@@ -20,14 +20,14 @@ export const LABELS = {
   'cron.zone': [
     'service',
     USER,
-    'time zone, such as `Europe/London`; default UTC. Ambiguous abbreviations give a warning: `BST` means Dhaka',
+    "the schedule's time zone, such as `Europe/London`; default UTC. An ambiguous abbreviation gives a warning, because `BST`, for example, means Dhaka",
   ],
   'cron.overlap': [
     'service',
     USER,
     'if an earlier run has not ended: `skip` the new one (default), `replace` the earlier one, or `allow` both',
   ],
-  'cron.tasks': ['service', USER, 'tasks per run; default 1'],
+  'cron.tasks': ['service', USER, 'how many tasks each run of the cron job has; default 1'],
   'cron.deadline': [
     'service',
     USER,
@@ -38,7 +38,7 @@ export const LABELS = {
   versions: [
     'secret, config',
     USER,
-    'lets its [content change](automation.md#changed-secrets-and-configs); the number of versions to keep',
+    'allows its [content to change](automation.md#changed-secrets-and-configs). The value is the number of versions to keep',
   ],
   alerts: ['service', USER, '`off`: send no [alerts](alerts.md) about it'],
   publish: [
@@ -67,9 +67,13 @@ export const LABELS = {
     'the number of [GPUs](devices.md#gpus) that each task has to itself, or `all` to share them',
   ],
   privileged: ['container', USER, '`true`: run [privileged](devices.md), on nodes that allow it'],
-  'can.': ['engine', 'nodes', 'something that the node can do or allows. Tasks that need it run only there'],
+  'can.': [
+    'engine',
+    'nodes',
+    'a feature that the node supports or allows. Tasks that need the feature run only on such nodes',
+  ],
   disk: ['engine', 'nodes', '`full`: the node [gets no new tasks](disks.md#full-disks)'],
-  'disk.free': ['engine', 'nodes', 'about how much is free on a full disk'],
+  'disk.free': ['engine', 'nodes', 'roughly how much space is left, while the disk counts as full'],
   'keep-images': [
     'cluster',
     '`swarmctl cluster update`',
@@ -83,52 +87,68 @@ export const LABELS = {
   move: ['service', USER, '`start-first`, `stop-first` or `never`: overrides the update order when tasks are moved'],
   data: ['service', USER, '`stay`: its tasks [stay with their local volumes](volumes.md)'],
   backup: ['volume', USER, 'in a Compose project: the schedule of its [backups](volume-backups.md), as for a cron job'],
-  'backup.keep': ['volume', USER, 'the snapshots that stay; default `last=10,daily=7,weekly=4,monthly=6`'],
-  'backup.changing': ['volume', USER, 'if files keep changing during a backup: `fail` (default) or `allow`'],
+  'backup.keep': [
+    'volume',
+    USER,
+    'which snapshots of its backups to keep; default `last=10,daily=7,weekly=4,monthly=6`',
+  ],
+  'backup.changing': [
+    'volume',
+    USER,
+    'what happens if files keep changing during a backup: `fail` (default) or `allow`',
+  ],
   'backup.of': ['service', '`swarmctl`, or you', 'the volume that this cron job mounts and backs up'],
   'data.shared': [
     'service',
     USER,
-    '`true`: other services may write to its volumes, even if it [looks renamed](volumes.md#rename-a-service-or-stack)',
+    '`true`: other services may write to its volumes, even if one of them [looks like this service under a new name](volumes.md#rename-a-service-or-stack)',
   ],
   drain: [
     'node',
     'you, or `swarmctl node drain --wait`',
     'on a paused node: [move its tasks, then drain it](placement.md#drain-a-node-without-downtime)',
   ],
-  ssh: ['node', '`swarmctl node add`', 'how ssh reaches the machine, for the [test of the ports](node-add.md#ports)'],
-  hold: ['cluster', '`swarmctl cluster hold`', 'all automation has been paused since this time'],
+  ssh: ['node', '`swarmctl node add`', "the machine's ssh address, for the [test of the ports](node-add.md#ports)"],
+  hold: ['cluster', '`swarmctl cluster hold`', 'all [automation](automation.md) is paused. The value says since when'],
   plan: [
     'service',
     REQUEST,
     '`true`: [show what the request would do](swarmctl.md#preview-a-change), and change nothing',
   ],
-  'cron.run': ['service', REQUEST, '`now`: start a run'],
+  'cron.run': ['service', REQUEST, '`now`: start a run of this cron job'],
   'stack.rollback': ['service', REQUEST, 'roll its stack back to this revision'],
   auto: ['service', MANAGERS, 'why a manager changed or created it'],
-  fallback: ['service', MANAGERS, 'old versions of secrets and configs that it uses because an update failed'],
-  'cron.since': ['service', MANAGERS, 'no run is started for this time or earlier ones'],
-  'cron.of': ['cron run', MANAGERS, 'its cron job'],
-  'one-off.of': ['job of a one-off command', '`swarmctl stack run`', 'the service that it runs beside'],
+  fallback: ['service', MANAGERS, 'the old versions of secrets and configs that it uses because an update failed'],
+  'cron.since': ['service', MANAGERS, 'the cron job starts no run that was scheduled for this time or earlier'],
+  'cron.of': ['cron run', MANAGERS, 'the cron job that it belongs to'],
+  'one-off.of': ['job of a one-off command', '`swarmctl stack run`', 'the service whose settings the command uses'],
   'cron.time': ['cron run', MANAGERS, 'its scheduled time, or `by hand`'],
   'cron.stopped': ['cron run', MANAGERS, 'why it was stopped'],
   version: ['secret, config', MANAGERS, 'the version number of its content'],
-  'version.of': ['secret, config', MANAGERS, 'the original name of an old version'],
-  ignored: ['secret, config', MANAGERS, 'what had no effect in the last request'],
-  waits: ['task', MANAGERS, 'what a first task waits for'],
-  'move.from': ['task', MANAGERS, 'the id of the task that it replaces; stock managers keep and ignore it'],
-  prune: ['container', 'nodes', 'holds what a [prune](disks.md#docker-prune) spares, while it runs'],
-  'move.reason': ['task', MANAGERS, '`drain`, `rebalance` or `data`'],
-  'data.move': ['local volume, container', 'nodes', 'the move that made it'],
+  'version.of': ['secret, config', MANAGERS, 'on an old version: the name of the secret or config that it belongs to'],
+  ignored: ['secret, config', MANAGERS, 'which parts of the last request had no effect'],
+  waits: ['task', MANAGERS, 'what the task of a new service [waits for](start-order.md) before it starts'],
+  'move.from': ['task', MANAGERS, 'on a task that was moved to another node: the id of the task that it replaces'],
+  prune: [
+    'container',
+    'nodes',
+    'marks a temporary container that keeps a running [prune](disks.md#docker-prune) from removing an image or volume',
+  ],
+  'move.reason': ['task', MANAGERS, 'why the task was moved: `drain`, `rebalance` or `data`'],
+  'data.move': ['local volume, container', 'nodes', 'the [move of a volume](volumes.md#move-a-volume) that created it'],
   'image-volume': [
     'local volume',
     '`swarmctl stack deploy`',
-    "it keeps an [image's `VOLUME`](compose.md#volumes-of-images)",
+    "marks a volume that was created for an [image's `VOLUME`](compose.md#volumes-of-images)",
   ],
   'stack.number': ['revision', MANAGERS, 'its number'],
   'stack.state': ['revision', MANAGERS, '`new`, `good` or `failed`'],
   'stack.from': ['revision', MANAGERS, 'the revision that it restored'],
-  'stack.unproven': ['revision', MANAGERS, 'it has run, but not long enough to count as good'],
+  'stack.unproven': [
+    'revision',
+    MANAGERS,
+    'the revision has run, but not long enough to count as good. Its `stack.state` says `good` already',
+  ],
   'attachment.': ['container', '`swarmd`', 'marks a standalone container with the id of its network attachment'],
   dns: ['container', 'older releases of `swarmd`', 'its original DNS servers, separated by commas'],
 };
@@ -137,8 +157,11 @@ export const LABELS = {
 export const VARIABLES = {
   SWARM_CONTEXT: ['`swarmctl`', 'default for `--context`'],
   SWARM_SOCKET: ['`swarmctl`', 'default for `--socket`'],
-  COMPOSE_FILE: ['`swarmctl stack deploy`', 'default for `--file`; Compose and docker read their other variables too'],
-  SUDO_USER: ['`swarmctl stack deploy`', 'if set, a project with unset variables is refused'],
+  COMPOSE_FILE: [
+    '`swarmctl stack deploy`',
+    'default for `--file`. The other variables of Compose and docker apply too',
+  ],
+  SUDO_USER: ['`swarmctl stack deploy`', 'if it is set, as under sudo, a project that uses unset variables is refused'],
   DOCKER_CONFIG: ['`swarmctl stack deploy`', 'the folder with the logins and plugins of the docker command'],
   DOCKER_HOST: ['`swarmctl image push`, `swarm engine`', 'the engine or manager to connect to'],
   DOCKER_TLS_VERIFY: ['`swarmd`, `swarm engine`', 'if not empty, connect to a `tcp://` engine or manager with TLS'],
@@ -147,7 +170,7 @@ export const VARIABLES = {
     'directory of `ca.pem`, `cert.pem` and `key.pem`; default `~/.docker`',
   ],
   LISTEN_FDS: ['`swarmd`', 'socket activation for `--engine-api fd://`: the number of sockets'],
-  LISTEN_PID: ['`swarmd`', 'the process that they are meant for'],
+  LISTEN_PID: ['`swarmd`', 'socket activation: the id of the process that the sockets are meant for'],
   NODE_EXTRA_CA_CERTS: ['`swarmd`', 'file with the private CA of an alert receiver'],
   SWARM_DISCOVERY: ['`swarm`', 'default for the discovery argument of `manage`, `list` and `join`'],
   SWARM_HOST: ['`swarm manage`', 'default for `--host`; separate several by commas'],
@@ -156,8 +179,8 @@ export const VARIABLES = {
   CONSUL_HTTP_TOKEN: ['`swarm`', 'token for discovery through Consul'],
   DEBUG: ['`swarm`', '`1` or `true`: same as `--debug`'],
   HTTP_PROXY: ['`swarm manage`', 'only shown in `docker info`; the lower-case name takes precedence'],
-  HTTPS_PROXY: ['`swarm manage`', 'likewise'],
-  NO_PROXY: ['`swarm manage`', 'likewise'],
+  HTTPS_PROXY: ['`swarm manage`', 'like `HTTP_PROXY`'],
+  NO_PROXY: ['`swarm manage`', 'like `HTTP_PROXY`'],
   HOME: ['`swarmd`, `swarm`', 'location of `~/.docker` and `~/.swarm`'],
   MALLOC_ARENA_MAX: ['all', "number of glibc's memory pools; default 1"],
 };

@@ -12,7 +12,7 @@ export interface Case {
 export const CASES = {
   deploy: {
     running: { work: '`stack deploy` of 10 services on 3 networks', agents: 'real', unit: 's', atMost: 1 },
-    floor: { work: 'its floor: the same containers on bare engines', agents: 'none', unit: 's' },
+    floor: { work: 'the same containers without an orchestrator', agents: 'none', unit: 's' },
   },
   'large-deploy': {
     running: { work: '`stack deploy` of 100 services on 30 networks', agents: 'real', unit: 's', atMost: 1 },
