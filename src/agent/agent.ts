@@ -31,10 +31,13 @@ import { volumeAccess } from '../features/data/agent/volume-access.js';
 import { VolumeGate } from '../features/data/agent/volume-gate.js';
 import { VolumeSights } from '../features/data/agent/volume-sights.js';
 import { Cleaner, DiskWatch, PruneQuestions, type CleanerDeps } from '../features/disks/agent/index.js';
+import { imageTaker } from '../features/images/agent/image-offers.js';
 import { SwarmImages } from '../features/images/agent/swarm-images.js';
+import { probeTaker } from '../features/paths/agent/probe-orders.js';
 import { taskAccess } from '../features/tunnels/agent/task-access.js';
 import { AgentTunnels } from '../features/tunnels/agent/tunnels.js';
-import type { CsiPlugins, RpcChannel } from '../rpc/index.js';
+import { UsageReports } from '../features/usage/agent/usage-reports.js';
+import type { CsiPlugins } from '../rpc/index.js';
 import { abilityLabels, LABELS_ABILITY, RUN_ONCE_ABILITY } from '../specs/abilities.js';
 import { NetworkAttachments } from './attachments.js';
 import type { AgentDatabase } from './database.js';
@@ -48,7 +51,8 @@ import { answerRequests } from './manager-requests.js';
 import { ProblemReporter } from './problem-reporter.js';
 import { OBSERVATION_WEIGHT } from './remotes.js';
 import { Reporter } from './reporter.js';
-import { Session, type ManagerConnection } from './session.js';
+import type { RequestTaker } from './request-taker.js';
+import { Session, type ManagerConnection, type SessionHandlers } from './session.js';
 import { sameNode } from './task-equality.js';
 import { statusOf } from './task-manager.js';
 import { Worker } from './worker.js';
@@ -300,22 +304,20 @@ export class Agent implements Component {
       this.#deps.connect(limited.signal),
     );
     const { channel } = connection;
-    const tunnels = this.#tunnels(connection);
-    const handlers = {
-      onRegistered: (sessionId: string) => this.#onRegistered(sessionId, connection),
-      onMessage: (message: SessionMessage) => this.#onMessage(message),
-      onAssignments: (message: AssignmentsMessage, inner: AbortSignal) => this.#onAssignments(message, inner),
+    const takers = this.#takers(connection);
+    const handlers: SessionHandlers = {
+      onRegistered: (sessionId) => this.#onRegistered(sessionId, connection),
+      onMessage: (message) => this.#onMessage(message),
+      onAssignments: (message, inner) => this.#onAssignments(message, inner),
       beside: [
-        (via: RpcChannel, sessionId: string, inner: AbortSignal) =>
-          this.#reporter.run({ channel: via, sessionId }, inner),
-        (via: RpcChannel, _sessionId: string, inner: AbortSignal) => this.#logs.run(via, inner),
-        (via: RpcChannel, _sessionId: string, inner: AbortSignal) => this.attachments.run(via, inner),
-        (via: RpcChannel, _sessionId: string, inner: AbortSignal) => this.prunes.run(via, inner),
-        (via: RpcChannel, _sessionId: string, inner: AbortSignal) => this.#swarmImages.run(via, inner),
-        (via: RpcChannel, _sessionId: string, inner: AbortSignal) => this.#volumeGate.run(via, inner),
-        (via: RpcChannel, _sessionId: string, inner: AbortSignal) =>
-          answerRequests(via, { ...this.#deps, tunnels, cleaner: this.#cleaner }, inner),
-        (via: RpcChannel, sessionId: string, inner: AbortSignal) => this.#problems.run(via, sessionId, inner),
+        (sessionId, inner) => this.#reporter.run({ channel, sessionId }, inner),
+        (_sessionId, inner) => this.#logs.run(channel, inner),
+        (_sessionId, inner) => this.attachments.run(channel, inner),
+        (_sessionId, inner) => this.prunes.run(channel, inner),
+        (_sessionId, inner) => this.#swarmImages.run(channel, inner),
+        (_sessionId, inner) => this.#volumeGate.run(channel, inner),
+        (_sessionId, inner) => answerRequests(channel, takers, inner),
+        (sessionId, inner) => this.#problems.run(channel, sessionId, inner),
       ],
     };
     try {
@@ -328,15 +330,22 @@ export class Agent implements Component {
     }
   }
 
-  #tunnels(connection: ManagerConnection): AgentTunnels {
-    const { clock, log } = this.#deps;
+  /** One for each feature that takes requests of the leader, for one session. */
+  #takers(connection: ManagerConnection): readonly RequestTaker[] {
+    const { executor, clock, log } = this.#deps;
     const handlers = {
       image: (name: string, _input: unknown, signal: AbortSignal) => this.#swarmImages.send(name, signal),
       task: taskAccess(this.#options, { worker: this.#worker, log }),
       volume: this.#volumeAccess,
     };
     this.#open = new AgentTunnels({ connection, handlers, clock, log });
-    return this.#open;
+    return [
+      executor.usage && new UsageReports(this.#deps),
+      executor.images && imageTaker(connection.channel, { ...this.#deps, cleaner: this.#cleaner }),
+      probeTaker(connection.channel, this.#deps),
+      this.#open,
+      this.#cleaner,
+    ].filter((taker) => taker !== undefined);
   }
 
   #onRegistered(sessionId: string, connection: ManagerConnection): void {

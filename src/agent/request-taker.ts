@@ -1,11 +1,14 @@
 import type { RequestAbility, RequestsByKind } from '../api/index.js';
 import type { RpcChannel } from '../rpc/index.js';
 
-/** The part of a feature that serves one kind of the leader's requests. */
-export interface RequestTaker<Kind extends keyof RequestsByKind = keyof RequestsByKind> {
-  readonly takes: { readonly kind: Kind; readonly ability: RequestAbility };
-  /** Never throws. The next request does not wait for it, but the end of the session does. */
-  take(request: RequestsByKind[Kind], signal: AbortSignal): Promise<void> | void;
+/** Never throws. The next request does not wait for it, but the end of the session does. */
+export type Take<Request> = (request: Request, signal: AbortSignal) => Promise<void> | void;
+
+/** The part of a feature that serves all of the leader's requests to that feature. */
+export interface RequestTaker {
+  /** What the agent tells the leader that it can do. */
+  readonly abilities: readonly RequestAbility[];
+  readonly takes: { readonly [Kind in keyof RequestsByKind]?: Take<RequestsByKind[Kind]> };
   /** Runs for one session. */
   run?(channel: RpcChannel, signal: AbortSignal): Promise<never>;
   endSession?(): void;

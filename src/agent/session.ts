@@ -44,7 +44,7 @@ export interface SessionHandlers {
   /** Resolves when the assignments are applied. Only then is the next message read. */
   readonly onAssignments: (message: AssignmentsMessage, signal: AbortSignal) => Promise<void>;
   /** Functions that run as long as the session and call its manager. */
-  readonly beside: readonly ((channel: RpcChannel, sessionId: string, signal: AbortSignal) => Promise<void>)[];
+  readonly beside: readonly ((sessionId: string, signal: AbortSignal) => Promise<void>)[];
 }
 
 export interface SessionDeps {
@@ -81,7 +81,7 @@ export class Session {
       (inner) => this.#listen(messages, inner),
       (inner) => sendHeartbeats(this.#channel, this.#sessionId, this.#clock, inner),
       (inner) => this.#assignments(inner),
-      ...this.#handlers.beside.map((run) => (inner: AbortSignal) => run(this.#channel, this.#sessionId, inner)),
+      ...this.#handlers.beside.map((run) => (inner: AbortSignal) => run(this.#sessionId, inner)),
     ]);
     throw new SwarmError(Code.UNAVAILABLE, 'the session was ended by the manager');
   }

@@ -4,6 +4,7 @@ import { answerRequests } from '../../agent/manager-requests.js';
 import { AgentRequests as AgentRequestsService, Images, Tunnels, Usage } from '../../api/index.js';
 import { canceled, Code, SILENT_LOGGER } from '../../base/index.js';
 import { ImageServer } from '../../features/images/manager/index.js';
+import { UsageReports } from '../../features/usage/agent/usage-reports.js';
 import { UsageServer } from '../../features/usage/manager/index.js';
 import { createClient, LocalChannel, type BoundService } from '../../rpc/index.js';
 import { SeededRandom, SimClock } from '../../sim/index.js';
@@ -73,7 +74,7 @@ describe('an agent', () => {
     let hasEnded = false;
     const run = answerRequests(
       channel('n1', [service]),
-      { executor, clock, random: new SeededRandom(1), log: SILENT_LOGGER },
+      [new UsageReports({ executor, clock, random: new SeededRandom(1), log: SILENT_LOGGER })],
       life.signal,
     );
     const end = run.finally(() => {

@@ -38,8 +38,9 @@ export interface CleanerDeps extends LedgerDeps, DiskWatchDeps {
 type Leader = RpcClient<typeof Cleanup>;
 
 /** Removes old images and containers of this node. Without an answer of the leader it removes nothing. */
-export class Cleaner implements RequestTaker<'cleanupOrder'> {
-  readonly takes = { kind: 'cleanupOrder', ability: 'cleansUp' } as const;
+export class Cleaner implements RequestTaker {
+  readonly abilities = ['cleansUp'] as const;
+  readonly takes = { cleanupOrder: this.take.bind(this) };
   readonly #ledger: Ledger;
   readonly #wakeUp = new WakeUp();
   readonly #orders: PruneOrder[] = [];

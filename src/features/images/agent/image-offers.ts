@@ -12,10 +12,10 @@ export interface ImageOffersDeps {
   readonly log: Logger;
 }
 
-export function imageTaker(channel: RpcChannel, deps: ImageOffersDeps): RequestTaker<'imageOffer'> {
+export function imageTaker(channel: RpcChannel, deps: ImageOffersDeps): RequestTaker {
   return {
-    takes: { kind: 'imageOffer', ability: 'takesImages' },
-    take: (offer, signal) => takeImage(channel, offer, deps, signal),
+    abilities: ['takesImages'],
+    takes: { imageOffer: (offer, signal) => takeImage(channel, offer, deps, signal) },
   };
 }
 

@@ -15,6 +15,7 @@ import { AgentRequests } from '../../../manager/agent-requests/index.js';
 import { createClient, LocalChannel } from '../../../rpc/index.js';
 import { SeededRandom, SimClock } from '../../../sim/index.js';
 import { MemoryStore } from '../../../store/index.js';
+import { imageTaker } from '../agent/image-offers.js';
 import { ImageServer } from './image-server.js';
 
 const CALL = { signal: NEVER };
@@ -58,7 +59,7 @@ function world() {
     const life = new AbortController();
     answerRequests(
       channel(nodeId),
-      { executor: { images }, clock, random: new SeededRandom(1), log: SILENT_LOGGER },
+      [imageTaker(channel(nodeId), { executor: { images }, clock, log: SILENT_LOGGER })],
       life.signal,
     ).catch(() => undefined);
     onTestFinished(() => life.abort(canceled('the agent')));

@@ -11,11 +11,13 @@ export interface ProbeOrderDeps {
   readonly log: Logger;
 }
 
-export function probeTaker(channel: RpcChannel, deps: ProbeOrderDeps): RequestTaker<'probeOrder'> {
+export function probeTaker(channel: RpcChannel, deps: ProbeOrderDeps): RequestTaker {
   let order: ProbeOrder | undefined;
   return {
-    takes: { kind: 'probeOrder', ability: 'takesProbes' },
-    take: (part, signal) => followProbeOrder(channel, (order = joinedOrder(order, part)), deps, signal),
+    abilities: ['takesProbes'],
+    takes: {
+      probeOrder: (part, signal) => followProbeOrder(channel, (order = joinedOrder(order, part)), deps, signal),
+    },
   };
 }
 

@@ -49,8 +49,9 @@ export interface AgentTunnelsDeps {
 }
 
 /** The tunnels of one session. */
-export class AgentTunnels implements RequestTaker<'tunnelOffer'> {
-  readonly takes = { kind: 'tunnelOffer', ability: 'takesTunnels' } as const;
+export class AgentTunnels implements RequestTaker {
+  readonly abilities = ['takesTunnels'] as const;
+  readonly takes = { tunnelOffer: this.take.bind(this) };
   readonly #deps: AgentTunnelsDeps;
   readonly #open = new Map<string, LinkedController>();
   /** The ids of the open tunnels that lead to a volume. */

@@ -35,8 +35,9 @@ interface Measurement {
 }
 
 /** Measures this node and its tasks as often as the leader asks. */
-export class UsageReports implements RequestTaker<'usageDemand'> {
-  readonly takes = { kind: 'usageDemand', ability: 'reportsUsage' } as const;
+export class UsageReports implements RequestTaker {
+  readonly abilities = ['reportsUsage'] as const;
+  readonly takes = { usageDemand: this.take.bind(this) };
   readonly #deps: UsageReportDeps;
   readonly #changed = new WakeUp();
   /** Undefined while the leader wants no reports. Times are on the clock's `monotonicMs` scale. */

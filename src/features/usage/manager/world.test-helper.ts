@@ -7,6 +7,7 @@ import { AgentRequests } from '../../../manager/agent-requests/index.js';
 import { createClient, LocalChannel } from '../../../rpc/index.js';
 import { SeededRandom, SimClock } from '../../../sim/index.js';
 import { MemoryStore } from '../../../store/index.js';
+import { UsageReports } from '../agent/usage-reports.js';
 import { UsageServer } from './usage-server.js';
 
 const MACHINE = { processors: 2, memoryBytesTotal: 1_000, diskBytes: 10, diskBytesTotal: 100 };
@@ -40,7 +41,9 @@ export async function measuredSwarm() {
       const sample = { cpuMs: cpuMs(), memoryBytes: 100 };
       return { machine: { ...sample, ...MACHINE }, tasks: new Map([[`on-${nodeId}`, sample]]) };
     };
-    return running((signal) => answerRequests(channel(nodeId), { ...deps, executor: { usage } }, signal));
+    return running((signal) =>
+      answerRequests(channel(nodeId), [new UsageReports({ ...deps, executor: { usage } })], signal),
+    );
   };
   /** The processors of each minute. */
   const history = async (of: { nodeId?: string; serviceId?: string }) => {
