@@ -23,7 +23,7 @@ import { joinGroup, PeerTransport } from '../consensus/transport/index.js';
 import type { HttpPoster } from '../features/alerts/manager/index.js';
 import { findingReadings, type FindingsWatch } from '../features/findings/manager/index.js';
 import type { CredentialHelpers } from '../features/logins/model/index.js';
-import { DiskMeter, type DashboardLink } from '../features/operator/manager/index.js';
+import { DiskMeter, problemReadings, type DashboardLink } from '../features/operator/manager/index.js';
 import type { ManagerUsers } from '../features/users/manager/index.js';
 import type { CsiPlugins, RpcChannel, RpcNetwork } from '../rpc/index.js';
 import { MemoryStore, type GiveWay, type Store } from '../store/index.js';
@@ -39,7 +39,6 @@ import { managerOperator } from './manager-operator.js';
 import { createServices, type ManagerServices } from './manager-services.js';
 import { ManagerMetrics, type Reading } from './metrics/index.js';
 import { OwnAddress } from './own-address.js';
-import { problemReadings } from './problem-readings.js';
 import { Readiness } from './readiness.js';
 import { RemovalCheck } from './removal-check.js';
 

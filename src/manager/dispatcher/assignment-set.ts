@@ -11,6 +11,7 @@ import {
   type Volume,
   type VolumePublishStatus,
 } from '../../api/index.js';
+import type { PullLogins } from '../../features/logins/model/index.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import {
   removeDependency,
@@ -22,7 +23,6 @@ import {
 } from './assignment-change.js';
 import { findDependency, type Dependency, type DependencyIndex } from './dependencies.js';
 import { DriverSecrets, type SecretRequest } from './driver-secrets.js';
-import type { PullLogins } from './pull-logins.js';
 import { isEcho } from './task-equality.js';
 
 /** Limits of one message. Remaining changes go into the next one. */

@@ -26,6 +26,7 @@ import {
   type UpdateVolumeStatusResponse,
 } from '../../api/index.js';
 import { Code, orAborted, relay, SwarmError, untilAborted, within, type Component } from '../../base/index.js';
+import { PullLogins } from '../../features/logins/model/index.js';
 import { bindService, callingNode, type BoundService, type CallContext } from '../../rpc/index.js';
 import { AssignmentSet } from './assignment-set.js';
 import { DependencyIndex } from './dependencies.js';
@@ -37,7 +38,6 @@ import {
   type DispatcherSettings,
 } from './options.js';
 import { pingSchedules } from './ping-schedules.js';
-import { PullLogins } from './pull-logins.js';
 import { checkReports } from './status-check.js';
 import { assignmentMessages, sessionMessages, taskMessages } from './streams.js';
 

@@ -1,7 +1,7 @@
 import type { SecretDrivers } from '../../api/index.js';
 import type { Clock, Logger, Random } from '../../base/index.js';
+import type { CredentialSource } from '../../features/logins/model/index.js';
 import type { Store } from '../../store/index.js';
-import type { CredentialSource } from './pull-logins.js';
 import type { ManagersSource } from './session-facts.js';
 
 /** The values up to `orphanAfterMs` are those of SwarmKit. */

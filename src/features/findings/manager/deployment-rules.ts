@@ -15,10 +15,10 @@ import {
 import type { ReadTransaction } from '../../../store/index.js';
 import { ALERTS_LABEL, wantsAlerts } from '../../alerts/model/index.js';
 import { digestOf, nameOf, revisionsOf } from '../../automation/manager/index.js';
+import { wasOrdered } from '../../deployments/manager/way-back.js';
 import { allDeployments, cameWhole, deployedBy, wayBackCommand } from '../../deployments/model/index.js';
 import { waitInVain } from '../../start-order/model/index.js';
 import type { Shortage } from './shortage.js';
-import { wasOrdered } from './way-back.js';
 
 const { FAILED, HELD_BACK } = DeployedService_State;
 

@@ -20,6 +20,7 @@ import { by } from '../../../store/index.js';
 import { nameOf } from '../../automation/manager/index.js';
 import { automaticChange } from '../../automation/model/index.js';
 import { dataRemedy } from '../../data/manager/index.js';
+import { wayBackOf } from '../../deployments/manager/way-back.js';
 import {
   failedWait,
   incumbents,
@@ -32,7 +33,6 @@ import {
 import { waitingInOrder } from './order-rules.js';
 import { isReplica, shortageOf, type ServiceFacts, type Shortage } from './shortage.js';
 import { hasEnded, isWanted, latestFirst, RECENT_MS, slotKey, type Slot } from './slots.js';
-import { wayBackOf } from './way-back.js';
 
 /** How long a service may lack replicas, because starting takes time. */
 const LACK_MS = 60_000;

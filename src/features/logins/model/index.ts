@@ -1,3 +1,4 @@
+export * from './pull-logins.js';
 export * from './registry-auth.js';
 export * from './registry-logins.js';
 export * from './registry-prefix.js';

@@ -11,3 +11,4 @@ export { DiskMeter } from './disk-meter.js';
 export type { ManagerFigures, SecurityFacts } from './examine.js';
 export { LoopDelayWindow } from './loop-delay-window.js';
 export { examineAll, operatorService, type DashboardLink, type OperatorDeps } from './operator-service.js';
+export { problemReadings } from './problem-readings.js';

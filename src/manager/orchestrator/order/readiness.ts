@@ -15,6 +15,7 @@ import {
 import { CRON_LABEL } from '../../../features/automation/model/index.js';
 import { imageOfSpec } from '../../../features/logins/model/index.js';
 import {
+  isSameImage,
   staysComplete,
   updateWait,
   upstreamOf,
@@ -29,7 +30,6 @@ import { jobSlotState } from '../job-progress.js';
 import { isPerNode, jobIteration, replicas } from '../mode.js';
 import { groupTasks, lastTask, type Slot } from '../slot.js';
 import { isInvalidNode, isRunnable, isUp, slotKey } from '../task.js';
-import { isSameImage } from './left-images.js';
 
 export interface Waiter {
   readonly tx: ReadTransaction;

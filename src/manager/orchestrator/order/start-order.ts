@@ -5,8 +5,12 @@ import {
   afterNames,
   asCopyOf,
   DEPLOYMENT_WAIT,
+  forgetImages,
   isCleared,
   isSameWait,
+  leftImages,
+  noteImage,
+  servicesWithImages,
   taskWait,
   updateWait,
   waitOf,
@@ -17,7 +21,6 @@ import { by, type Batch, type ObjectEvent, type ReadTransaction, type WriteTrans
 import type { DelayedStarts } from '../delayed-starts.js';
 import { jobIteration } from '../mode.js';
 import { isRunnable, startedState } from '../task.js';
-import { forgetImages, leftImages, noteImage, servicesWithImages } from './left-images.js';
 import { nextWait } from './readiness.js';
 import { asWaiting, hasWaitLabel, modelTask, withoutWait, withoutWaitLabel, withWait } from './waiting.js';
 

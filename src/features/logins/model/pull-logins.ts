@@ -6,16 +6,12 @@ import {
   type ContainerSpec,
   type Node,
   type Task,
-} from '../../api/index.js';
-import {
-  loginAt,
-  prefixesOf,
-  registryAuthOf,
-  type RegistryCredentials,
-  type StoredLogin,
-} from '../../features/logins/model/index.js';
-import { CONTAINERS_ABILITY, hasAbility, LABELS_ABILITY } from '../../specs/abilities.js';
-import type { ReadTransaction } from '../../store/index.js';
+} from '../../../api/index.js';
+import { CONTAINERS_ABILITY, hasAbility, LABELS_ABILITY } from '../../../specs/abilities.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import { registryAuthOf, type RegistryCredentials } from './registry-auth.js';
+import { loginAt, type StoredLogin } from './registry-logins.js';
+import { prefixesOf } from './registry-prefix.js';
 
 export interface CredentialSource {
   /** A promise means: ask again when it resolves. */

@@ -1,6 +1,6 @@
-import type { ProblemReport } from '../api/index.js';
-import type { Store } from '../store/index.js';
-import { gauge, type Reading } from './metrics/index.js';
+import type { ProblemReport } from '../../../api/index.js';
+import { gauge, type Reading } from '../../../manager/metrics/index.js';
+import type { Store } from '../../../store/index.js';
 
 /** One reading for each node that has network problems. */
 export function problemReadings(reports: ReadonlyMap<string, ProblemReport>, store: Store): readonly Reading[] {
