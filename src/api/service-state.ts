@@ -29,3 +29,7 @@ export const NAMESPACE_LABEL = 'com.docker.stack.namespace';
 export function stackOf(spec: Pick<ServiceSpec, 'annotations'> | undefined): string | undefined {
   return spec?.annotations?.labels[NAMESPACE_LABEL];
 }
+
+export function nameOf({ spec }: Service): string {
+  return spec?.annotations?.name ?? '';
+}

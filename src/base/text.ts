@@ -93,9 +93,9 @@ export function counted(count: number, noun: string): string {
 const NAMED_MAX = 10;
 
 /** The first names in alphabetical order, and the number of the others. */
-export function listOf(names: readonly string[]): string {
-  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : '';
-  return `${names.toSorted().slice(0, NAMED_MAX).join(', ')}${more}`;
+export function listOf(names: readonly string[], most = NAMED_MAX): string {
+  const more = names.length > most ? ` and ${names.length - most} more` : '';
+  return `${names.toSorted().slice(0, most).join(', ')}${more}`;
 }
 
 /** A word of a shell script that stands for exactly this text. */

@@ -1,11 +1,10 @@
-import type { Service } from '../api/index.js';
+import { nameOf, type Service } from '../api/index.js';
 import { Code, SwarmError } from '../base/index.js';
 import {
   askByLabel,
   CRON_RECORD_KIND,
   cronRun,
   cronSettings,
-  nameOf,
   nextRun,
   surroundingsOf,
   runOf,

@@ -5,12 +5,12 @@ import {
   Deployment_State,
   HIDDEN,
   msFromTimestamp,
+  nameOf,
   NAMESPACE_LABEL,
   type DeployedService,
   type Deployment,
   type Service,
 } from '../api/index.js';
-import { nameOf } from '../features/automation/manager/index.js';
 import {
   deployedBy,
   DEPLOYMENT_KIND,

@@ -1,12 +1,13 @@
 import {
   isInternalSecret,
   msFromTimestamp,
+  nameOf,
   type Config,
   type Secret,
   type Service,
   type Volume,
 } from '../api/index.js';
-import { nameOf, referencedIds, runOf } from '../features/automation/manager/index.js';
+import { referencedIds, runOf } from '../features/automation/manager/index.js';
 import { VERSIONS_LABEL, VERSION_LABEL, VERSION_OF_LABEL } from '../features/automation/model/index.js';
 import { callOf, unlessUnknown, type Manager } from './manager.js';
 import type { MaskedManager } from './mask.js';

@@ -1,12 +1,11 @@
 import { createHash } from 'node:crypto';
 
-import { msFromTimestamp, stackOf, type Service } from '../api/index.js';
+import { msFromTimestamp, nameOf, stackOf, type Service } from '../api/index.js';
 import {
   askByLabel,
   asRemembered,
   defaultTarget,
   isTooLargeToRecord,
-  nameOf,
   noRevisions,
   planRestore,
   presentRevision,

@@ -1,6 +1,7 @@
 import {
   Mount_Type,
   msFromTimestamp,
+  nameOf,
   VolumeSpec_VolumeAvailability,
   volumeState,
   type DataVolume,
@@ -8,7 +9,7 @@ import {
   type Service,
   type Volume,
 } from '../api/index.js';
-import { nameOf, runOf } from '../features/automation/manager/index.js';
+import { runOf } from '../features/automation/manager/index.js';
 import { callOf, unlessUnknown, type Manager } from './manager.js';
 import type { VolumeRow } from './model/inventory.js';
 import type { Swarm } from './model/swarm.js';

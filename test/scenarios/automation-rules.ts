@@ -1,5 +1,6 @@
 import {
   msFromTimestamp,
+  nameOf,
   stackOf,
   TaskState,
   taskState,
@@ -9,7 +10,6 @@ import {
 } from '../../src/api/index.js';
 import { sameBytes } from '../../src/base/index.js';
 import {
-  nameOf,
   planRestore,
   REVISION_KIND,
   sortedRevisions,

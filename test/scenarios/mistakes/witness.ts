@@ -1,5 +1,5 @@
-import { UpdateStatus_UpdateState, type Resource, type Service } from '../../../src/api/index.js';
-import { nameOf, servicesIn, skippedTimes, sortedRevisions } from '../../../src/features/automation/manager/index.js';
+import { nameOf, UpdateStatus_UpdateState, type Resource, type Service } from '../../../src/api/index.js';
+import { servicesIn, skippedTimes, sortedRevisions } from '../../../src/features/automation/manager/index.js';
 import { CRON_OF_LABEL, CRON_TIME_LABEL } from '../../../src/features/automation/model/index.js';
 import type { StoreWatcher } from '../../../src/sim/observer.js';
 import { by, type ReadTransaction, type StoreEvent } from '../../../src/store/index.js';

@@ -5,6 +5,7 @@ import {
   Deployment_State,
   HIDDEN,
   msFromTimestamp,
+  nameOf,
   timestampFromMs,
   type Deployment,
   type Service,
@@ -12,7 +13,6 @@ import {
 import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
 import {
   askByLabel,
-  nameOf,
   noRevisions,
   isTooLargeToRecord,
   planRestore,

@@ -1,6 +1,6 @@
+import { nameOf } from '../../../api/index.js';
 import {
   asRemembered,
-  nameOf,
   servicesIn,
   type Names,
   type RestorePlan,

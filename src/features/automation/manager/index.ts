@@ -26,7 +26,6 @@ export { defaultTarget, isTooLargeToRecord, planRestore, type RestorePlan } from
 export {
   asRemembered,
   markRevision,
-  nameOf,
   rememberedServices,
   REVISION_KIND,
   revisionsOf,

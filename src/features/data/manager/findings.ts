@@ -1,6 +1,7 @@
 import {
   createdMs,
   msFromTimestamp,
+  nameOf,
   type DataRecord,
   type Finding,
   type Service,
@@ -25,7 +26,7 @@ import { nodesWithLeftovers } from './records.js';
 import { nodeName } from './rules.js';
 import { troubleFinding } from './troubles.js';
 import { twinFinding } from './twins.js';
-import { isDeclaredAs, isWanted, serviceName } from './users.js';
+import { isDeclaredAs, isWanted } from './users.js';
 
 /** Our leader restores a pin at once. One that is missing for this long has another leader. */
 const UNPINNED_MS = 10_000;
@@ -37,7 +38,7 @@ export function dataFindings(tx: ReadTransaction, nowMs: number): readonly Findi
     ...services.flatMap((service) => {
       const tasks = tx.find('task', by.service(service.id));
       const found = elsewhere(tx, service, tasks) ?? unpinned(tx, service, nowMs) ?? leftBehind(tx, service, tasks);
-      const subject = serviceName(service);
+      const subject = nameOf(service);
       return found === undefined ? [] : { ...found, id: `data:${subject}`, subject, serviceId: service.id };
     }),
     ...dataRecords(tx)
@@ -60,7 +61,7 @@ function elsewhere(tx: ReadTransaction, service: Service, tasks: readonly Task[]
     return {
       severity: 'critical',
       code: 'data-elsewhere',
-      what: `service ${serviceName(service)} runs on ${nodeName(tx, task.nodeId)}, but its volume ${record.volume} is on ${home}`,
+      what: `service ${nameOf(service)} runs on ${nodeName(tx, task.nodeId)}, but its volume ${record.volume} is on ${home}`,
       why: `a stock or older leader started it there, with other files; its next task starts on ${home}`,
       action: `say which files count: swarmctl data assign ${record.volume} --node NODE`,
       sinceMs: createdMs(task),
@@ -76,9 +77,9 @@ function unpinned(tx: ReadTransaction, service: Service, nowMs: number): OfServi
   return {
     severity: 'warning',
     code: 'data-unpinned',
-    what: `service ${serviceName(service)} may start without its data`,
+    what: `service ${nameOf(service)} may start without its data`,
     why: `a deployment under a stock or older leader dropped the constraint that keeps it on ${nodeName(tx, nodeId)}`,
-    action: `docker service update --constraint-add NODE.id==${nodeId} ${serviceName(service)}`,
+    action: `docker service update --constraint-add NODE.id==${nodeId} ${nameOf(service)}`,
     sinceMs,
   };
 }
@@ -100,7 +101,7 @@ function leftBehind(tx: ReadTransaction, service: Service, tasks: readonly Task[
   return {
     severity: 'warning',
     code: 'data-left-behind',
-    what: `service ${serviceName(service)} has left ${volumes.join(' and ')} behind on ${from}`,
+    what: `service ${nameOf(service)} has left ${volumes.join(' and ')} behind on ${from}`,
     why: `it has moved to ${to}, and local volumes do not follow; the label ${DATA_LABEL}=stay prevents that`,
     action: `to go back to those files: swarmctl data assign ${volumes.join(' ')} --node ${from}`,
     sinceMs: createdMs(last),

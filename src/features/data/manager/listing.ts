@@ -1,6 +1,7 @@
 import {
   create,
   DataVolumeSchema,
+  nameOf,
   timestampFromMs,
   VolumeTrouble,
   type DataRecord,
@@ -16,7 +17,7 @@ import type { DataDeps } from './deps.js';
 import { nodesWithLeftovers } from './records.js';
 import { nodeName } from './rules.js';
 import { VolumeSurvey, type Sight } from './survey.js';
-import { serviceName, servicesOf } from './users.js';
+import { servicesOf } from './users.js';
 
 const TROUBLES: Readonly<Record<VolumeTrouble, string | undefined>> = {
   [VolumeTrouble.NONE]: undefined,
@@ -57,7 +58,7 @@ function listed(tx: ReadTransaction, record: DataRecord, sight: Sight): DataVolu
     hostname: homeName(record, tx.get('node', nodeId)),
     state: [...(obstacles.length === 0 ? ['ready'] : obstacles), ...pending].join(', '),
     isUnavailable: obstacles.length > 0,
-    services: servicesOf(tx, [volume]).filter(isDeclared).map(serviceName).sort(),
+    services: servicesOf(tx, [volume]).filter(isDeclared).map(nameOf).sort(),
     earlierHostnames: earlierNodeIds.flatMap((id) => tx.get('node', id)?.description?.hostname ?? []),
     ...(sight.size && { sizeBytes: sight.size.bytes, measuredAt: timestampFromMs(sight.size.atMs) }),
     sizeNote: sight.note,

@@ -1,4 +1,5 @@
 import {
+  nameOf,
   taskIdIn,
   TaskState,
   type DataRecord,
@@ -28,7 +29,7 @@ import {
 } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { nodesWithLeftovers } from './records.js';
-import { isFollower, isWanted, liveTasksOf, serviceName, servicesOf, withPresentPlacement } from './users.js';
+import { isFollower, isWanted, liveTasksOf, servicesOf, withPresentPlacement } from './users.js';
 
 /** Each volume of a move keeps a tunnel open until all are copied, and a node has 32. */
 const VOLUMES_MAX = 24;
@@ -63,7 +64,7 @@ export function planMove(tx: ReadTransaction, wish: Wish, obstacleOn: DataDeps['
       const obstacle = obstacleOn(wish.nodeId, withPresentPlacement(tx, task));
       if (obstacle === undefined) continue;
       throw refusal(
-        `service ${nameOf(task)} could not run on ${to}: ${obstacle}${obstacle.includes('node.id==') ? TIED : ''}`,
+        `service ${serviceNameOf(task)} could not run on ${to}: ${obstacle}${obstacle.includes('node.id==') ? TIED : ''}`,
       );
     }
   }
@@ -106,9 +107,7 @@ export function checkForgetting(tx: ReadTransaction, volume: string): void {
   if (record.movingTo !== '') throw beingMoved(volume);
   const keeper = servicesOf(tx, [volume]).find((service) => staysWithData(service.spec) && needs(tx, service, volume));
   if (keeper !== undefined) {
-    throw refusal(
-      `service ${serviceName(keeper)} stays with volume ${volume}: first remove it, or its label ${DATA_LABEL}`,
-    );
+    throw refusal(`service ${nameOf(keeper)} stays with volume ${volume}: first remove it, or its label ${DATA_LABEL}`);
   }
   const waiting = record.arriving ? record.unsettledNodeIds : nodesWithLeftovers(record);
   const nodeId = waiting.find((id) => tx.get('node', id) !== undefined);
@@ -183,7 +182,7 @@ function requiredRecord(tx: ReadTransaction, volume: string): DataRecord {
   const user = servicesOf(tx, [volume]).find(({ spec }) => !staysWithData(spec));
   const similar = dataRecords(tx).find((each) => each.volume.toLowerCase().endsWith(volume.toLowerCase()));
   const hint = similar === undefined ? 'swarmctl data ls lists the known ones' : `did you mean ${similar.volume}?`;
-  const remedy = user === undefined ? hint : `give service ${serviceName(user)} the label ${DATA_LABEL}=stay`;
+  const remedy = user === undefined ? hint : `give service ${nameOf(user)} the label ${DATA_LABEL}=stay`;
   throw new SwarmError(Code.NOT_FOUND, `the swarm does not know the node of volume ${volume}: ${remedy}`);
 }
 
@@ -236,16 +235,16 @@ function checkUser(tx: ReadTransaction, task: Task, { volume, nodeId }: DataReco
   checkNoJob(task);
   if (!isOnNode(task) || task.nodeId === nodeId) return;
   throw refusal(
-    `service ${nameOf(task)} uses a volume ${volume} on ${nodeName(tx, task.nodeId)}, not that on ` +
+    `service ${serviceNameOf(task)} uses a volume ${volume} on ${nodeName(tx, task.nodeId)}, not that on ` +
       `${nodeName(tx, nodeId)}: first say which one counts, with swarmctl data assign ${volume} --node NODE`,
   );
 }
 
 function checkNoJob(task: Task): void {
   if (task.jobIteration === undefined || !isOnNode(task) || task.desiredState !== TaskState.COMPLETE) return;
-  throw refusal(`job ${nameOf(task)} is at work on the volume: wait until it has ended, or remove it`);
+  throw refusal(`job ${serviceNameOf(task)} is at work on the volume: wait until it has ended, or remove it`);
 }
 
-function nameOf({ serviceAnnotations }: Task): string {
+function serviceNameOf({ serviceAnnotations }: Task): string {
   return serviceAnnotations?.name ?? '';
 }

@@ -2,6 +2,7 @@ import {
   createdMs,
   Deployment_Origin,
   msFromTimestamp,
+  nameOf,
   stackOf,
   type DataRecord,
   type Deployment,
@@ -11,7 +12,6 @@ import {
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { deploymentsOf } from '../../deployments/model/index.js';
 import { areTwins, DATA_SHARED_LABEL, mountsVolume } from '../model/index.js';
-import { serviceName } from './users.js';
 
 /** `docker stack deploy` writes every service of its file, also an unchanged one, with shorter pauses than this. */
 const PAUSE_MS_MAX = 3_000;
@@ -28,7 +28,7 @@ export function twinFinding(
       .slice(0, at)
       .find((one) => areTwins(one, successor, volume) && !wereDeployedTogether(tx, one, successor));
     if (old === undefined) continue;
-    const [oldName, newName] = [serviceName(old), serviceName(successor)];
+    const [oldName, newName] = [nameOf(old), nameOf(successor)];
     return {
       id: `data-twins:${volume}`,
       severity: 'critical',

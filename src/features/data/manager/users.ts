@@ -43,10 +43,6 @@ export function isFollower(tx: ReadTransaction, volume: string): boolean {
   return isDeclaredAs(tx, volume, 'memory') || isDeclaredAs(tx, volume, 'bound');
 }
 
-export function serviceName({ spec }: Service): string {
-  return spec?.annotations?.name ?? '';
-}
-
 /** The tasks that mount one of the volumes and have not ended, whatever has become of their service. */
 export function liveTasksOf(tx: ReadTransaction, volumes: readonly string[]): readonly Task[] {
   return tx

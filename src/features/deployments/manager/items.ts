@@ -1,5 +1,6 @@
 import {
   create,
+  nameOf,
   NAMESPACE_LABEL,
   StackItemSchema,
   stackOf,
@@ -10,7 +11,7 @@ import {
 } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { nameOf, runOf } from '../../automation/manager/index.js';
+import { runOf } from '../../automation/manager/index.js';
 import { afterNames, namesMeant } from '../../start-order/model/index.js';
 import { servicesOfStack } from '../model/index.js';
 

@@ -2,6 +2,7 @@ import {
   DeployedService_Change,
   DeployedService_State,
   isJob,
+  nameOf,
   PlannedStep_Action,
   type DeclaredStack,
   type PlannedStep,
@@ -9,7 +10,6 @@ import {
 } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { nameOf } from '../../automation/manager/index.js';
 import { upstreamOf, waitOf } from '../../start-order/model/index.js';
 import { deploymentsOf, isInTheWay } from '../model/index.js';
 import { itemName, itemsToWrite, undeclared } from './items.js';

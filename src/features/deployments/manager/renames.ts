@@ -1,5 +1,4 @@
-import { stackOf, type Service } from '../../../api/index.js';
-import { nameOf } from '../../automation/manager/index.js';
+import { nameOf, stackOf, type Service } from '../../../api/index.js';
 import { areTwins, DATA_SHARED_LABEL, isLastingWriter, mountsVolume } from '../../data/model/index.js';
 
 export interface DeployedSwarm {

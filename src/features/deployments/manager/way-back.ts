@@ -1,7 +1,7 @@
-import { stackOf, type Deployment, type Service } from '../../../api/index.js';
+import { nameOf, stackOf, type Deployment, type Service } from '../../../api/index.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { digestOf, nameOf, revisionsOf, servicesIn } from '../../automation/manager/index.js';
+import { digestOf, revisionsOf, servicesIn } from '../../automation/manager/index.js';
 import { deploymentsOf, wayBackCommand } from '../model/index.js';
 
 /**

@@ -5,6 +5,7 @@ import {
   hasRolledItselfBack,
   isJob,
   msFromTimestamp,
+  nameOf,
   stackOf,
   taskReason,
   type DeployedService,
@@ -12,9 +13,10 @@ import {
   type Finding,
   type Service,
 } from '../../../api/index.js';
+import { listOf } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { ALERTS_LABEL, wantsAlerts } from '../../alerts/model/index.js';
-import { digestOf, nameOf, revisionsOf } from '../../automation/manager/index.js';
+import { digestOf, revisionsOf } from '../../automation/manager/index.js';
 import { wasOrdered } from '../../deployments/manager/way-back.js';
 import { allDeployments, cameWhole, deployedBy, wayBackCommand } from '../../deployments/model/index.js';
 import { waitInVain } from '../../start-order/model/index.js';
@@ -140,7 +142,7 @@ function failure(deployment: Deployment, story: Story, { tx, shortages }: Judged
   const waiting = held.map(({ subject }) => subject);
   const why = [
     own?.why ?? ((task && taskReason(task)) || 'its tasks do not run'),
-    also.length > 0 && `${listOf(also)} failed too`,
+    also.length > 0 && `${listOf(also, NAMES_MAX)} failed too`,
     waiting.length > 0 && `${are(waiting)} held back`,
     down.length === 0 && 'no service is down',
     whoDeployed(deployment),
@@ -207,10 +209,5 @@ function alerts(service: Service | undefined): boolean {
 }
 
 function are(names: readonly string[]): string {
-  return `${listOf(names)} ${names.length === 1 ? 'is' : 'are'}`;
-}
-
-function listOf(names: readonly string[]): string {
-  const shown = names.toSorted().slice(0, NAMES_MAX).join(', ');
-  return names.length > NAMES_MAX ? `${shown} and ${names.length - NAMES_MAX} more` : shown;
+  return `${listOf(names, NAMES_MAX)} ${names.length === 1 ? 'is' : 'are'}`;
 }

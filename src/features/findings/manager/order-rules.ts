@@ -1,5 +1,4 @@
-import { createdMs, msFromTimestamp, type Finding } from '../../../api/index.js';
-import { nameOf } from '../../automation/manager/index.js';
+import { createdMs, msFromTimestamp, nameOf, type Finding } from '../../../api/index.js';
 import { AFTER_LABEL, taskWait, updateWait, waitOf } from '../../start-order/model/index.js';
 import type { ServiceFacts } from './shortage.js';
 

@@ -5,6 +5,7 @@ import {
   isComplete,
   isJob,
   msFromTimestamp,
+  nameOf,
   statusMs,
   taskReason,
   TaskState,
@@ -17,7 +18,6 @@ import { isPerNode } from '../../../manager/orchestrator/index.js';
 import { lackWords, needsOf } from '../../../specs/abilities.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
 import { by } from '../../../store/index.js';
-import { nameOf } from '../../automation/manager/index.js';
 import { automaticChange } from '../../automation/model/index.js';
 import { dataRemedy } from '../../data/manager/index.js';
 import { wayBackOf } from '../../deployments/manager/way-back.js';

@@ -1,8 +1,7 @@
-import { isInMesh, NodeStatus_State, type Finding } from '../../../api/index.js';
+import { isInMesh, nameOf, NodeStatus_State, type Finding } from '../../../api/index.js';
 import { listOf } from '../../../base/index.js';
 import { isStockOrOlder } from '../../../specs/older-managers.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { nameOf } from '../../automation/manager/index.js';
 import { keepsClientIp } from '../model/index.js';
 
 /** Names the nodes that rewrite the addresses of clients, although a service wants them. */

@@ -1,10 +1,9 @@
-import { isJob, isUpdating, msFromTimestamp, type Finding, type Service } from '../../../../api/index.js';
+import { isJob, isUpdating, msFromTimestamp, nameOf, type Finding, type Service } from '../../../../api/index.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
 import { isHeld, IGNORED_LABEL, VERSIONS_LABEL, VERSION_LABEL } from '../../model/index.js';
 import { hasOwnLabels, isOwnLabel } from '../labels.js';
 import { payloadProblem } from '../problems.js';
 import { referencesOf } from '../references.js';
-import { nameOf } from '../stacks/stack-revision.js';
 import { fallbacksOf } from './payload-fallback.js';
 import {
   EMPTY_DATA,

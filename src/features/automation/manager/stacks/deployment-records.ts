@@ -6,6 +6,7 @@ import {
   Deployment_State,
   DeploymentSchema,
   isJob,
+  nameOf,
   timestampFromMs,
   type DeployedService,
   type Service,
@@ -17,7 +18,7 @@ import { digestOf } from './stack-deployments.js';
 import type { StackView } from './stack-plan.js';
 import { recordIn, recordResource, type Member, type StackRecord } from './stack-record.js';
 import { wayBackOf } from './stack-restore.js';
-import { nameOf, revisionsOf } from './stack-revision.js';
+import { revisionsOf } from './stack-revision.js';
 
 /** Records that stay besides the last one of each revision. */
 const NEWEST_KEPT = 10;

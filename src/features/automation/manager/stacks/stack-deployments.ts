@@ -4,6 +4,7 @@ import {
   Deployment_State,
   hasRolledItselfBack,
   msFromTimestamp,
+  nameOf,
   type Deployment,
   type Service,
   type ServiceSpec,
@@ -14,7 +15,7 @@ import { automaticChange } from '../../model/index.js';
 import { failedUpdateMs, recoveryMs, runningMs, specDigest, taskDigest } from './stack-health.js';
 import { isWaiting } from './stack-order.js';
 import type { Failure, Member, Series, StackRecord } from './stack-record.js';
-import { asRemembered, nameOf } from './stack-revision.js';
+import { asRemembered } from './stack-revision.js';
 
 /** Crashing specs to remember for each service: as many as a stack keeps revisions by default. */
 const CRASHES_MAX = 10;

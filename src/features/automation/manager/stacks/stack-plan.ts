@@ -1,6 +1,7 @@
 import {
   hasRolledItselfBack,
   isPaused,
+  nameOf,
   PortConfig_PublishMode,
   type Service,
   type ServiceSpec,
@@ -12,14 +13,7 @@ import { isCrashing } from './stack-deployments.js';
 import { recoveryMs, runningMs, STEADY_MS } from './stack-health.js';
 import type { Member, StackRecord } from './stack-record.js';
 import { planRestore, type RestorePlan } from './stack-restore.js';
-import {
-  asRemembered,
-  isSameService,
-  nameOf,
-  servicesIn,
-  type RevisionMark,
-  type StackRevision,
-} from './stack-revision.js';
+import { asRemembered, isSameService, servicesIn, type RevisionMark, type StackRevision } from './stack-revision.js';
 
 /** A stack at one moment. Its record is up to date. */
 export interface StackView {

@@ -1,6 +1,7 @@
 import {
   create,
   isJob,
+  nameOf,
   ServiceSchema,
   VersionSchema,
   type ContainerSpec_PullOptions,
@@ -23,7 +24,6 @@ import {
   isPresent,
   isSameService,
   markRevision,
-  nameOf,
   recordRevision,
   revisionsOf,
   servicesIn,

@@ -3,15 +3,16 @@ import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { equals } from '@bufbuild/protobuf';
 
 import {
+  AnnotationsSchema,
   create,
   fromBinary,
+  nameOf,
   NAMESPACE_LABEL,
-  toBinary,
-  AnnotationsSchema,
   ResourceSchema,
   ServiceSchema,
   ServiceSpecSchema,
   StoreSnapshotSchema,
+  toBinary,
   type Resource,
   type Service,
   type ServiceSpec,
@@ -198,8 +199,4 @@ export function markRevision(tx: WriteTransaction, { resource }: StackRevision, 
   if (labels[STACK_STATE_LABEL] === annotations.labels[STACK_STATE_LABEL] && labels[STACK_UNPROVEN_LABEL] === unproven)
     return;
   tx.update('resource', { ...resource, annotations: { ...annotations, labels } });
-}
-
-export function nameOf({ spec }: Service): string {
-  return spec?.annotations?.name ?? '';
 }

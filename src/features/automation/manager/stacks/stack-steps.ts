@@ -1,4 +1,4 @@
-import { hasFailed, taskReason } from '../../../../api/index.js';
+import { hasFailed, nameOf, taskReason } from '../../../../api/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
 import { deploymentsOf, servicesOfStack } from '../../../deployments/model/index.js';
 import { failedWait, STACK_ROLLBACK_REASON } from '../../../start-order/model/index.js';
@@ -7,7 +7,7 @@ import { followed } from './stack-deployments.js';
 import { isOnlyData, isOpen, markFor, remedyFor, type StackView } from './stack-plan.js';
 import { handled, recordIn, recordResource, storeRecord } from './stack-record.js';
 import { CannotGoBack, restoreStack, type RestoreDeps } from './stack-restore.js';
-import { isPresent, markRevision, nameOf, recordRevision, revisionsOf, REVISIONS_BYTES_MAX } from './stack-revision.js';
+import { isPresent, markRevision, recordRevision, revisionsOf, REVISIONS_BYTES_MAX } from './stack-revision.js';
 import type { StackSettings } from './stack-settings.js';
 
 /** One look at one stack. Each step below is one transaction, and decides from what that reads. */
