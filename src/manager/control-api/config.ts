@@ -1,11 +1,11 @@
 import type { Config } from '../../api/index.js';
+import { usersOf } from '../../features/start-order/model/index.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import { commit, type ControlContext, type Handlers } from './deps.js';
 import { invalidArgument, missing, notFound } from './errors.js';
 import { anyChoice, commonChoices, hasLabels, passing } from './filters.js';
 import { checkUnused, createPayload, updatePayload } from './payload.js';
 import { validateConfigSpec } from './validate-payload.js';
-import { usersOf } from './service-order.js';
 
 export function configHandlers(
   control: ControlContext,

@@ -18,16 +18,15 @@ import {
   noteRead,
   seenAt,
 } from '../../api/index.js';
-
 import { Code, Pace, SwarmError } from '../../base/index.js';
 import { managerStatusOf, type GroupMember } from '../../consensus/group/index.js';
+import { checkSafeDrain } from '../../features/data/model/index.js';
 import { by, isTooLarge, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
 import { certificateExpiryMs, unexpired } from './blacklist.js';
 import { commit, written, type ControlContext, type Handlers } from './deps.js';
 import { failedPrecondition, missing, notFound } from './errors.js';
 import { choice, firstChoice, hasLabels, oneOf, passing, startsWithAny } from './filters.js';
 import { checkKnownValues } from './known-values.js';
-import { checkSafeDrain } from './local-data.js';
 import { CLUSTER_NAME } from './validate-cluster.js';
 
 /**

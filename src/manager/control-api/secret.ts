@@ -1,11 +1,11 @@
 import { unlessInternal, type Secret, type SecretSpec } from '../../api/index.js';
+import { usersOf } from '../../features/start-order/model/index.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import { commit, type ControlContext, type Handlers } from './deps.js';
 import { invalidArgument, missing, notFound } from './errors.js';
 import { anyChoice, commonChoices, hasLabels, passing } from './filters.js';
 import { checkUnused, createPayload, updatePayload } from './payload.js';
 import { validateSecretSpec } from './validate-payload.js';
-import { usersOf } from './service-order.js';
 
 /** Handlers for secrets. They reply only with what {@link redactedSecret} returns. */
 export function secretHandlers(

@@ -16,9 +16,10 @@ import {
 } from '../../api/index.js';
 import { newId } from '../../base/index.js';
 import { asByPerson } from '../../features/automation/model/index.js';
+import { checkOneNodePerVolume, withDataPin } from '../../features/data/model/index.js';
 import { PLAN_LABEL } from '../../features/explain/model/index.js';
 import { holdsPrivatePort } from '../../features/ports/model/index.js';
-import { keepingWayBack } from '../../features/start-order/model/index.js';
+import { checkOrder, keepingWayBack } from '../../features/start-order/model/index.js';
 import { sameEndpointSpec } from '../../specs/task-dirty.js';
 import {
   by,
@@ -38,8 +39,6 @@ import {
 } from './deps.js';
 import { alreadyExists, failedPrecondition, invalidArgument, missing, notFound } from './errors.js';
 import { choice, commonChecks, commonChoices, firstChoice, oneOf, passing, type Check } from './filters.js';
-import { checkOneNodePerVolume, withDataPin } from './local-data.js';
-import { checkOrder } from './service-order.js';
 import { checkIngress, checkNetworks, checkPorts, checkReferences } from './service-references.js';
 import { serviceStatusHandlers } from './service-status.js';
 import { checkUnchangeable, metaFor, rolledBack, updated } from './service-update.js';

@@ -1,6 +1,6 @@
 import { isInMesh, taskState, TaskState, type Node, type Task, type Volume } from '../../api/index.js';
+import { DataPlaces } from '../../features/data/model/index.js';
 import type { ObjectEvent } from '../../store/index.js';
-import { DataPlaces } from './data-places.js';
 import { Pipeline } from './filters.js';
 import { NodeInfo } from './node-info.js';
 import { NodesByLoad } from './nodes-by-load.js';

@@ -13,7 +13,7 @@ import {
   type Task,
   type TaskSpec,
 } from '../../api/index.js';
-import { isPerSlot, localVolumeSources, withoutPins } from '../../features/data/model/index.js';
+import { isPerSlot, localVolumeSources, withoutPins, type DataPlace } from '../../features/data/model/index.js';
 import { GPU_RESOURCE, rightsOf } from '../../features/devices/model/index.js';
 import { privatePortsOf } from '../../features/ports/model/index.js';
 import { needsOf, type Need } from '../../specs/abilities.js';
@@ -40,13 +40,6 @@ interface SpecRequirements {
   readonly clusterMounts: readonly Mount[];
   /** As `protocol/port`, whatever their address. */
   readonly privatePorts: readonly string[];
-}
-
-/** Where its local volumes allow a task to run. */
-export interface DataPlace {
-  /** Undefined: nowhere at the moment. */
-  readonly nodeId: string | undefined;
-  readonly why: string;
 }
 
 /** What a task requires of a node. */

@@ -27,10 +27,10 @@ import {
   taskWait,
   updateWait,
   upstreamOf,
+  waitingInOrder,
   waitInVain,
   waitOf,
 } from '../../start-order/model/index.js';
-import { waitingInOrder } from './order-rules.js';
 import { isReplica, shortageOf, type ServiceFacts, type Shortage } from './shortage.js';
 import { hasEnded, isWanted, latestFirst, RECENT_MS, slotKey, type Slot } from './slots.js';
 
@@ -62,12 +62,16 @@ export function judgeService(facts: ServiceFacts, before: Shortage | undefined):
   const isHeld = tasks.some((task) => taskWait(task) !== undefined);
   const shortage = isJob(service) || isHeld ? undefined : shortageOf(facts, before);
   const worst = isJob(service)
-    ? (failedJob(facts) ?? waitingJob(facts) ?? failing(facts) ?? waitingInOrder(facts) ?? withoutNode(facts))
+    ? (failedJob(facts) ??
+      waitingJob(facts) ??
+      failing(facts) ??
+      waitingInOrder(service, tasks, nowMs) ??
+      withoutNode(facts))
     : ((shortage && lacking(facts, shortage)) ??
       pausedUpdate(facts) ??
       waitingUpdate(facts) ??
       failing(facts) ??
-      waitingInOrder(facts) ??
+      waitingInOrder(service, tasks, nowMs) ??
       withoutNode(facts) ??
       rolledBack(facts));
   const subject = nameOf(service);

@@ -1,21 +1,16 @@
-import { TaskState, type Service } from '../../api/index.js';
-import { CRON_LABEL } from '../../features/automation/model/index.js';
-import {
-  AFTER_LABEL,
-  afterNames,
-  updateWait,
-  upstreamOf,
-  type Upstream,
-} from '../../features/start-order/model/index.js';
-import { by, type By, type ReadTransaction } from '../../store/index.js';
-import { invalidArgument } from './errors.js';
+import { TaskState, wrongLabel, type Service } from '../../../api/index.js';
+import { by, type By, type ReadTransaction } from '../../../store/index.js';
+import { CRON_LABEL } from '../../automation/model/index.js';
+import { afterNames } from './after.js';
+import { AFTER_LABEL } from './labels.js';
+import { upstreamOf, type Upstream } from './upstream.js';
+import { updateWait } from './wait.js';
 
 /** Refuses a start order that could never be kept. One that a stock manager has let in stays accepted. */
 export function checkOrder(tx: ReadTransaction, service: Service, old?: Service): void {
   const problem = problemOf(tx, service);
   if (problem === undefined || (old !== undefined && problem === problemOf(tx, old))) return;
-  const value = JSON.stringify(service.spec?.annotations?.labels[AFTER_LABEL]);
-  throw invalidArgument(`label ${AFTER_LABEL}=${value}: ${problem}`);
+  throw wrongLabel(AFTER_LABEL, service.spec?.annotations?.labels[AFTER_LABEL] ?? '', problem, '');
 }
 
 /** The services that refer to a secret or config, and those whose old tasks need it for restarts during a wait. */

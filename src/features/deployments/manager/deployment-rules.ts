@@ -17,10 +17,9 @@ import { listOf } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { ALERTS_LABEL, wantsAlerts } from '../../alerts/model/index.js';
 import { digestOf, revisionsOf } from '../../automation/manager/index.js';
-import { wasOrdered } from '../../deployments/manager/way-back.js';
-import { allDeployments, cameWhole, deployedBy, wayBackCommand } from '../../deployments/model/index.js';
 import { waitInVain } from '../../start-order/model/index.js';
-import type { Shortage } from './shortage.js';
+import { allDeployments, cameWhole, deployedBy, wayBackCommand } from '../model/index.js';
+import { wasOrdered } from './way-back.js';
 
 const { FAILED, HELD_BACK } = DeployedService_State;
 
@@ -33,7 +32,7 @@ interface Judged {
   /** By id. */
   readonly findings: Map<string, Finding>;
   /** By the id of the service. */
-  readonly shortages: ReadonlyMap<string, Shortage>;
+  readonly shortages: ReadonlyMap<string, { readonly downSinceMs: number | undefined }>;
 }
 
 /** A service that made a deployment fail, and has not been mended. */

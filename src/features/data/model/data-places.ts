@@ -1,17 +1,19 @@
-import { TaskState, type DataRecord, type Resource, type Service, type Task } from '../../api/index.js';
-import {
-  DATA_KIND,
-  dataRecordIn,
-  homeName,
-  isMoving,
-  localVolumesOf,
-  mountsLocalVolumes,
-  mustHandOver,
-  nodeTrouble,
-  rejoinedAs,
-} from '../../features/data/model/index.js';
-import type { NodeInfo } from './node-info.js';
-import type { DataPlace } from './requirements.js';
+import { TaskState, type DataRecord, type Node, type Resource, type Service, type Task } from '../../../api/index.js';
+import { DATA_KIND, dataRecordIn, homeName, isMoving, nodeTrouble, rejoinedAs } from './data-record.js';
+import { localVolumesOf, mountsLocalVolumes } from './local-volumes.js';
+import { mustHandOver } from './volume-handover.js';
+
+/** Where its local volumes allow a task to run. */
+export interface DataPlace {
+  /** Undefined: nowhere at the moment. */
+  readonly nodeId: string | undefined;
+  readonly why: string;
+}
+
+interface NodeInfo {
+  readonly node: Node;
+  tasks(): Iterable<Task>;
+}
 
 /** The scheduler's view of the records of local volumes. */
 export class DataPlaces {

@@ -1,23 +1,19 @@
-import { TaskState, type Node, type Service, type ServiceSpec, type Task } from '../../api/index.js';
+import { TaskState, type Node, type Service, type ServiceSpec, type Task } from '../../../api/index.js';
+import { Code, SwarmError } from '../../../base/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { isDrainingSafely } from '../../rebalance/model/index.js';
+import { pinned, pinnedTask } from './data-pin.js';
+import { isOnNode } from './data-record.js';
+import { dataOfTask, dataRecord, pinFor, tasksOfVolume } from './data-records.js';
+import { DATA_LABEL } from './labels.js';
 import {
-  DATA_LABEL,
-  dataOfTask,
-  dataRecord,
-  isOnNode,
   localVolumesOf,
   mountsVolume,
-  pinFor,
-  pinned,
-  pinnedTask,
   sourcesWith,
   staysWithData,
   storageIn,
-  tasksOfVolume,
   volumePatterns,
-} from '../../features/data/model/index.js';
-import { isDrainingSafely } from '../../features/rebalance/model/index.js';
-import { by, type ReadTransaction } from '../../store/index.js';
-import { failedPrecondition } from './errors.js';
+} from './local-volumes.js';
 
 /** The spec with the pin that the records ask for, whichever it came with. */
 export function withDataPin(tx: ReadTransaction, spec: ServiceSpec, old: Service | undefined): ServiceSpec {
@@ -40,7 +36,8 @@ export function checkOneNodePerVolume(tx: ReadTransaction, spec: ServiceSpec, ol
     const nodeIds = new Set(tasksOfVolume(tx, volume).flatMap((task) => (isWantedOnNode(task) ? task.nodeId : [])));
     if (nodeIds.size < 2) continue;
     const names = [...nodeIds].map((id) => tx.get('node', id)?.description?.hostname ?? id).sort();
-    throw failedPrecondition(
+    throw new SwarmError(
+      Code.FAILED_PRECONDITION,
       `label ${DATA_LABEL}: volume ${volume} is in use on ${names.join(' and ')}, and each node has its own files: ` +
         `choose one with swarmctl data assign ${volume} --node NODE, or put {{.Task.Slot}} in the volume's name`,
     );
@@ -56,7 +53,8 @@ export function checkSafeDrain(tx: ReadTransaction, old: Node, node: Node): void
     .flatMap((task) => dataOfTask(tx, task).map(({ volume }) => volume));
   if (volumes.length === 0) return;
   const name = node.description?.hostname ?? node.id;
-  throw failedPrecondition(
+  throw new SwarmError(
+    Code.FAILED_PRECONDITION,
     `tasks on ${name} stay with their data: first run swarmctl data move ${[...new Set(volumes)].sort().join(' ')} ` +
       `--to NODE, or stop them until the node is active again with swarmctl node drain ${name}`,
   );

@@ -1,6 +1,6 @@
-import { createdMs, msFromTimestamp, nameOf, type Finding } from '../../../api/index.js';
-import { AFTER_LABEL, taskWait, updateWait, waitOf } from '../../start-order/model/index.js';
-import type { ServiceFacts } from './shortage.js';
+import { createdMs, msFromTimestamp, nameOf, type Finding, type Service, type Task } from '../../../api/index.js';
+import { AFTER_LABEL } from './labels.js';
+import { taskWait, updateWait, waitOf } from './wait.js';
 
 /** When a wait becomes a warning. A slow deployment may still bring what is missing, and migrations may be long. */
 const PATIENCE_MS = { failed: 0, blocked: 60_000, waiting: 15 * 60_000 } as const;
@@ -11,7 +11,11 @@ const ACTIONS = {
   waiting: 'if it takes too long, see swarmctl service ps for what it waits for',
 } as const;
 
-export function waitingInOrder({ service, tasks, nowMs }: ServiceFacts): Omit<Finding, 'id' | 'subject'> | undefined {
+export function waitingInOrder(
+  service: Service,
+  tasks: readonly Task[],
+  nowMs: number,
+): Omit<Finding, 'id' | 'subject'> | undefined {
   const wait = waitOf(service, tasks);
   if (wait === undefined) return undefined;
   const name = nameOf(service);
