@@ -22,8 +22,8 @@ import { users } from './users/feature.js';
 
 export type { Label, LeaderService };
 
-/** Our additions to SwarmKit that have labels or services. Messages name their labels in this order. */
-const FEATURES: readonly Feature[] = [
+/** Our additions to SwarmKit that have something to declare. Messages name their labels in this order. */
+export const FEATURES: readonly Feature[] = [
   startOrder,
   automation,
   explain,

@@ -4,7 +4,7 @@ import { labelWarnings } from '../features/automation/manager/index.js';
 import { ExplainServer, type ExplainDeps } from '../features/explain/manager/index.js';
 import { loginLosses } from '../features/logins/model/index.js';
 import { Rebalancer } from '../features/rebalance/manager/index.js';
-import { olderManagerWarnings } from '../specs/older-managers.js';
+import { olderManagerWarnings } from '../specs/label-losses.js';
 import { by, type Store } from '../store/index.js';
 import { reviewService, type Automation, type ChangeContext } from './control-api/index.js';
 import { inOrderOfKeeping } from './orchestrator/index.js';

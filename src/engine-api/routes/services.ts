@@ -13,7 +13,7 @@ import { errorText } from '../../base/index.js';
 import { labelWarnings } from '../../features/automation/manager/index.js';
 import { loginLosses } from '../../features/logins/model/index.js';
 import { orderWarnings } from '../../features/start-order/model/index.js';
-import { askOlderManagerWarnings } from '../../specs/older-managers.js';
+import { askOlderManagerWarnings } from '../../specs/label-losses.js';
 import { sameEndpointSpec } from '../../specs/task-dirty.js';
 import { carryOver, serviceSpecFromJson, serviceToJson } from '../convert/index.js';
 import {

@@ -13,7 +13,7 @@ import {
   TaskState,
   type Network,
 } from '../../../api/index.js';
-import { encryptionFindings } from '../../../features/encryption/manager/index.js';
+import { encryptionFindings } from '../../../features/encryption/model/findings.js';
 import { NETWORK_OPTIONS_LABEL } from '../../../features/encryption/model/index.js';
 import { bindService, createClient, LocalChannel } from '../../../rpc/index.js';
 import { abilityLabels, LABELS_ABILITY, RUN_ONCE_ABILITY } from '../../../specs/abilities.js';

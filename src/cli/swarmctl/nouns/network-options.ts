@@ -12,7 +12,7 @@ import {
   type NetworkOptionsChange,
 } from '../../../api/index.js';
 import { backOffMs, Code, sleep, SwarmError, listOf } from '../../../base/index.js';
-import { clearTextNetworks } from '../../../features/encryption/manager/index.js';
+import { clearTextNetworks } from '../../../features/encryption/model/findings.js';
 import {
   defaultNetworkOptions,
   encryptsByDefault,

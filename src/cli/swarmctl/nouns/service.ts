@@ -16,7 +16,7 @@ import {
 import { Code, SwarmError } from '../../../base/index.js';
 import { isCronJob, labelWarnings, surroundingsOf, tasksWithRuns } from '../../../features/automation/manager/index.js';
 import { orderWarnings } from '../../../features/start-order/model/index.js';
-import { askOlderManagerWarnings } from '../../../specs/older-managers.js';
+import { askOlderManagerWarnings } from '../../../specs/label-losses.js';
 import type { Aim } from '../../../specs/service-progress.js';
 import { forEach } from '../each.js';
 import { networkNames } from '../names.js';

@@ -8,7 +8,8 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { listOf } from '../../../base/index.js';
-import { lossesOf, olderManagers, olderManagersWords } from '../../../specs/older-managers.js';
+import { lossesOf } from '../../../specs/label-losses.js';
+import { olderManagers, olderManagersWords } from '../../../specs/older-managers.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { CRON_OF_LABEL, HOLD_LABEL } from '../../automation/model/index.js';
 import { loginLosses } from '../../logins/model/index.js';

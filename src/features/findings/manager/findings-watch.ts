@@ -4,11 +4,11 @@ import { by, type ReconcilerDeps } from '../../../store/index.js';
 import { payloadFindings, stackFindings } from '../../automation/manager/index.js';
 import { backupFindings } from '../../backups/manager/index.js';
 import { dataFindings } from '../../data/manager/index.js';
+// Not through the index of that folder: swarmctl would then load the Control service at every start.
 import { withDeployments } from '../../deployments/manager/deployment-rules.js';
-import { encryptionFindings } from '../../encryption/manager/index.js';
+import { FEATURES } from '../../index.js';
 import { loginFindings } from '../../logins/manager/index.js';
 import type { Diagnosis } from '../../operator/manager/index.js';
-import { clientIpFindings } from '../../ports/manager/index.js';
 import { holdFindings, nodeFindings, olderManagerFindings } from './cluster-rules.js';
 import { isDismissed } from './dismissals.js';
 import { identified, listed } from './listing.js';
@@ -100,14 +100,14 @@ export class FindingsWatch implements Component {
     const { store, clock } = this.#deps;
     const [startMs, nowMs] = [clock.monotonicMs(), clock.nowMs()];
     const pace = new Pace(clock, signal);
+    // Findings of the same severity and age are listed in this order.
     const findings = store.view((tx) => [
       ...holdFindings(tx),
       ...olderManagerFindings(tx, nowMs),
       ...loginFindings(tx),
       ...backupFindings(tx, nowMs),
       ...dataFindings(tx, nowMs),
-      ...clientIpFindings(tx, nowMs),
-      ...encryptionFindings(tx, nowMs),
+      ...FEATURES.flatMap((feature) => feature.findings?.(tx, nowMs) ?? []),
       ...stackFindings(tx, nowMs),
       ...payloadFindings(tx, nowMs),
     ]);

@@ -2,7 +2,7 @@ import { isInMesh, nameOf, NodeStatus_State, type Finding } from '../../../api/i
 import { listOf } from '../../../base/index.js';
 import { isStockOrOlder } from '../../../specs/older-managers.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { keepsClientIp } from '../model/index.js';
+import { keepsClientIp } from './client-ip.js';
 
 /** Names the nodes that rewrite the addresses of clients, although a service wants them. */
 export function clientIpFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {

@@ -15,7 +15,7 @@ import {
   INCOMPATIBLE_ENGINE_REMEDY,
   managersWithoutNetworkOptions,
   nodesWithIncompatibleEngine,
-} from '../model/index.js';
+} from './network-options.js';
 
 type Fact = Pick<Finding, 'severity' | 'code' | 'what' | 'why' | 'action'>;
 

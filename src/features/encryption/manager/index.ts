@@ -1,1 +1,0 @@
-export { clearTextNetworks, encryptionFindings } from './encryption-rules.js';

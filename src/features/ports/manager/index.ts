@@ -1,1 +1,0 @@
-export { clientIpFindings } from './client-ip-rules.js';
