@@ -1,6 +1,7 @@
 // Checks the documentation: all relative links, anchors and named files must exist, and so must all commands and flags
 // of our programs that appear in code, and all pages that the sources name. The list of labels, variables and flags
-// must be complete and up to date; --write generates it first.
+// must be complete and up to date; --write generates it first. The page of the findings must have the codes that the
+// sources have.
 import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
 import { registerHooks } from 'node:module';
 import { dirname, join, relative } from 'node:path/posix';
@@ -15,6 +16,8 @@ const SOURCES = ['src/**/*.{ts,tsx}', 'bin/*'];
 const NAMERS = ['{bench,examples,proto,scripts,src,test}/**/*.{ts,tsx,mjs,sh,proto,yml,yaml}', 'bin/*', 'Dockerfile'];
 const UPGRADING = 'docs/operate/upgrade.md';
 const INDEX = 'docs/README.md';
+const FINDINGS = 'docs/reference/findings.md';
+const WITH_FINDINGS = /^src\/(features\/|dashboard\/(health|stand-in)|cli\/swarmctl\/nouns\/doctor)/;
 const PAGE = /(?<![\w/.-])(?:docs|bench)\/[\w/-]+\.md(?:#[\w-]+)?/g;
 /** Neither a part of an address, nor the tag of an image. */
 const RELEASE = /(?<![\d.:])0\.\d+\.\d+(?!\.?\d)/g;
@@ -32,6 +35,7 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
     ...missingFrom(read(INDEX), globSync('docs/*/*.md', { cwd: root })),
     ...sources.flatMap((file) => unlistedIn(file, read(file))),
     ...labelProblems([...(await import('../src/features/index.ts')).LABELS.keys()]),
+    ...findingProblems(read(FINDINGS), sources.filter((file) => WITH_FINDINGS.test(file)).map(read)),
     ...namers.flatMap((file) => deadEndsIn(file, read(file))),
     ...(read(REFERENCE) === reference ? [] : [`${REFERENCE}: out of date: run "npm run docs:write"`]),
   ];
@@ -79,6 +83,25 @@ export function deadEndsIn(file, text) {
 export function missingFrom(index, pages) {
   const missing = pages.filter((page) => !index.includes(`](${relative('docs', page)})`));
   return missing.map((page) => `${INDEX}: add a link to ${page}`);
+}
+
+/**
+ * Compares the codes of findings on their page with those in the sources. A source gives a code as `code: 'name'`, or as
+ * a choice between such texts. A code that it compares with `===` or `!==` must be given somewhere.
+ */
+export function findingProblems(page, sources) {
+  const all = (text, pattern) => [...text.matchAll(pattern)].map(([, found]) => found);
+  const source = sources.join('\n');
+  const given = new Set(all(source, /\bcode: ([^,\n]+)/g).flatMap((value) => all(value, /(?<!== )'([a-z-]+)'/g)));
+  const compared = all(source, /\bcode [!=]== '([a-z-]+)'/g);
+  const tabled = all(page, /^(\|.*(?:\n\|.*)*)/gm).flatMap((table) => {
+    const [head, ...rows] = table.split('\n').map((row) => row.split('|'));
+    return rows.flatMap((cells) => all(cells[head.indexOf(' code ')] ?? '', /`([a-z-]+)`/g));
+  });
+  return [
+    ...[...given].filter((code) => !page.includes(`\`${code}\``)).map((code) => `describe the code ${code}`),
+    ...[...tabled, ...compared].filter((code) => !given.has(code)).map((code) => `no finding has the code ${code}`),
+  ].map((problem) => `${FINDINGS}: ${problem}`);
 }
 
 function strayReleases(page, text) {

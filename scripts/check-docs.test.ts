@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 
-import { deadEndsIn, missingFrom, problemsOf } from './check-docs.mjs';
+import { deadEndsIn, findingProblems, missingFrom, problemsOf } from './check-docs.mjs';
 
 const option = (long: string, required = false) => ({ long, short: undefined, required });
 const create = { names: ['create'], options: [option('--name', true)], commands: [] };
@@ -58,4 +58,14 @@ it.each([
 it('finds a page that the index lacks', () => {
   const pages = ['docs/start/a.md', 'docs/deploy/a.md'];
   expect(missingFrom('[a](start/a.md)', pages)).toEqual(['docs/README.md: add a link to docs/deploy/a.md']);
+});
+
+it('ties the codes of findings to their page', () => {
+  const page = '| id | code |\n| --- | --- |\n| `hold` | `on-hold`, `late` (note) |\n\nAlso `stuck`.';
+  const rules = ["{ code: 'on-hold', what: 'x' }", "{ code: state === 'failed' ? 'stuck' : 'late' }"];
+  const problems = (...sources: string[]): string => findingProblems(page, sources).join();
+  expect(problems(...rules, "code === 'late'")).toBe('');
+  expect(problems(...rules, "{ code: 'new' }")).toBe('docs/reference/findings.md: describe the code new');
+  expect(problems(...rules, "code !== 'lat'")).toBe('docs/reference/findings.md: no finding has the code lat');
+  expect(problems(...rules.slice(1))).toBe('docs/reference/findings.md: no finding has the code on-hold');
 });

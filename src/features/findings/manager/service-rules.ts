@@ -154,7 +154,8 @@ function pausedUpdate(facts: ServiceFacts): Trouble | undefined {
       ? `go back: ${wayBackOf(facts.tx, facts.service)}`
       : `try again: swarmctl service update --force ${name}`;
   const action = `correct the service and update it again, or ${other}`;
-  return { code: `${kind}-paused`, what: `the ${kind} of ${name} is paused`, action, ...updateFailure(facts) };
+  const what = `the ${kind} of ${name} is paused`;
+  return { code: state === PAUSED ? 'update-paused' : 'rollback-paused', what, action, ...updateFailure(facts) };
 }
 
 /** With `start-first` the old tasks go on, so no replica lacks. */
