@@ -118,3 +118,7 @@ export function isUnlabelledCopy(
 function driverName(name: string, otherwise: string): string {
   return name === '' ? otherwise : name.toLowerCase();
 }
+
+export function networkName({ id, spec }: Network): string {
+  return spec?.annotations?.name ?? id;
+}

@@ -1,5 +1,5 @@
 import { BackupBasis, create, RaftMemberSchema, type Cluster } from '../api/index.js';
-import { Code, errorText, newId, SwarmError, type Logger, type Random } from '../base/index.js';
+import { Code, errorText, newId, SwarmError, type Logger } from '../base/index.js';
 import {
   clusterSigner,
   issueLocally,
@@ -9,7 +9,7 @@ import {
   type Credentials,
   type HttpsClient,
 } from '../ca/index.js';
-import { writeInitialState } from '../consensus/member/index.js';
+import { newMemberId, writeInitialState } from '../consensus/member/index.js';
 import { readBackup, type BackupCrypto, type ReadBackup } from '../features/operator/manager/index.js';
 import { kekOf } from '../manager/index.js';
 import type { PeerIdentity } from '../rpc/index.js';
@@ -75,7 +75,7 @@ export async function restore(
   };
   await makeState(stateDir, deps.disk, async (staging) => {
     const cipher = await writeIdentity(staging, identity, deps);
-    const member = create(RaftMemberSchema, { raftId: newRaftId(deps.random), nodeId, addr });
+    const member = create(RaftMemberSchema, { raftId: newMemberId(deps.random), nodeId, addr });
     const { index, term } = header;
     const state = { stateDir: staging, member, index, term, ...restoredStore(backup) };
     await writeInitialState(state, { ...deps, cipher }, signal);
@@ -136,12 +136,6 @@ function unsigned(why: string, cause?: unknown): SwarmError {
       'it sign this once for a client that has no certificate of the swarm',
     { cause },
   );
-}
-
-/** A random 63-bit id, never zero, as in SwarmKit. */
-function newRaftId(random: Random): bigint {
-  const view = new DataView(Uint8Array.from(random.bytes(8)).buffer);
-  return (view.getBigUint64(0) >> 1n) + 1n;
 }
 
 function announce(restored: Restored, log: Logger): void {

@@ -4,3 +4,4 @@ export * from './options.js';
 export * from './raft-node.js';
 export { readMemberState } from './read-state.js';
 export { decodeSnapshot } from './snapshot-message.js';
+export { newMemberId } from './term-start.js';

@@ -3,6 +3,7 @@ import {
   isOverlayNetwork,
   isPredefinedNetwork,
   NETWORK_COPY_LABEL,
+  networkName,
   type IPAMOptions,
   type Network,
   type NetworkAttachment,
@@ -38,10 +39,10 @@ export function networkUses(task: Task, spansNodes: boolean): readonly NetworkUs
       // Stock managers pick a random subnet of the network, which may be an IPv6 one.
       throw new SwarmError(
         Code.FAILED_PRECONDITION,
-        `network ${nameOf(network)}: the managers gave the task no IPv4 address`,
+        `network ${networkName(network)}: the managers gave the task no IPv4 address`,
       );
     }
-    const name = isOverlay ? copyName(network.id) : nameOf(network);
+    const name = isOverlay ? copyName(network.id) : networkName(network);
     return [{ name, networkId: network.id, network, isOverlay, endpoint: endpointOf(attachment, isOverlay) }];
   });
 }
@@ -50,7 +51,7 @@ export function networkUses(task: Task, spansNodes: boolean): readonly NetworkUs
 export function networkMode(task: Task, uses: readonly NetworkUse[]): string | undefined {
   const first = task.networks.find(({ network }) => network?.spec !== undefined && !isIngressNetwork(network))?.network;
   if (first === undefined) return uses[0]?.name;
-  return uses.find(({ networkId }) => networkId === first.id)?.name ?? nameOf(first);
+  return uses.find(({ networkId }) => networkId === first.id)?.name ?? networkName(first);
 }
 
 /** Endpoints in the create request. Older engines accept only one, so the others are connected later. */
@@ -77,10 +78,6 @@ export function createRequestOf({ name, network: { id, spec, driverState, ipam }
     ...(driverState === undefined ? {} : { Options: driverState.options }),
     ...(ipam === undefined ? {} : { IPAM: ipamOf(ipam) }),
   };
-}
-
-function nameOf({ id, spec }: Network): string {
-  return spec?.annotations?.name ?? id;
 }
 
 function ipamOf({ driver, configs }: IPAMOptions): object {

@@ -3,9 +3,10 @@ import { execFileSync } from 'node:child_process';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 
+import { shellQuoted } from '../../base/index.js';
 import { launchersOf } from './launchers.js';
 import { oomScoreOf } from './plan.js';
-import { commandScript, quote, runScript } from './run-script.js';
+import { commandScript, runScript } from './run-script.js';
 import { stopSignal } from './stop-signal.js';
 
 const PLAN = {
@@ -25,7 +26,7 @@ describe('the script of a supervisor', () => {
   it('quotes every text so that a shell reads it back', () => {
     const text = fc.string({ unit: 'grapheme' }).filter((value) => !value.includes('\0'));
     const read = (words: readonly string[]) =>
-      execFileSync('/bin/sh', ['-c', `printf '%s\\0' ${words.map(quote).join(' ')}`], { encoding: 'utf8' });
+      execFileSync('/bin/sh', ['-c', `printf '%s\\0' ${words.map(shellQuoted).join(' ')}`], { encoding: 'utf8' });
     fc.assert(
       fc.property(fc.array(text, { minLength: 1, maxLength: 5 }), (words) => {
         expect(read(words).split('\0').slice(0, -1)).toEqual(words);

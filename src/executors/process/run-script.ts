@@ -1,3 +1,4 @@
+import { shellQuoted } from '../../base/index.js';
 import { isShellName } from './environment.js';
 
 /** Signals that the supervising shell ignores: all but KILL, CHLD, STOP and the two of the C library. */
@@ -37,18 +38,18 @@ export function runScript(plan: RunPlan, files: RunFiles): string {
   return `trap 'set -- signalled' ${TRAPPED.join(' ')}
 read -r go || exit 0
 (
-exec 3>&1 </dev/null >>${quote(files.stdout)} 2>>${quote(files.stderr)}
+exec 3>&1 </dev/null >>${shellQuoted(files.stdout)} 2>>${shellQuoted(files.stderr)}
 ${enter(plan)}
 read -r pid rest </proc/self/stat
-echo "$pid" >${quote(files.main)}
+echo "$pid" >${shellQuoted(files.main)}
 echo "$pid" >&3
 exec 3>&-
 unset go pid rest OLDPWD
 exec ${commandLine(plan)}
 )
 code=$?
-[ "$#" = 0 ] && true >${quote(files.unsignalled)}
-echo "$code" >${quote(files.exit)}
+[ "$#" = 0 ] && true >${shellQuoted(files.unsignalled)}
+echo "$code" >${shellQuoted(files.exit)}
 kill -9 0
 `;
 }
@@ -62,10 +63,10 @@ exec ${commandLine(plan)}
 
 function enter({ cgroupFiles, oomScoreAdj, dir }: RunPlan): string {
   return [
-    ...cgroupFiles.map((file) => `echo 0 >${quote(file)}`),
+    ...cgroupFiles.map((file) => `echo 0 >${shellQuoted(file)}`),
     `echo ${oomScoreAdj} 2>/dev/null >/proc/self/oom_score_adj`,
     'umask 022',
-    `cd ${quote(dir)} || exit 126`,
+    `cd ${shellQuoted(dir)} || exit 126`,
   ].join('\n');
 }
 
@@ -73,10 +74,5 @@ function enter({ cgroupFiles, oomScoreAdj, dir }: RunPlan): string {
 function commandLine({ launchers, environment, command }: RunPlan): string {
   const odd = Object.entries(environment).filter(([name]) => !isShellName(name));
   const env = odd.length === 0 ? [] : ['/usr/bin/env', ...odd.map(([name, value]) => `${name}=${value}`)];
-  return [...launchers, ...env, ...command].map(quote).join(' ');
-}
-
-/** Quotes a text as one word for a POSIX shell. */
-export function quote(text: string): string {
-  return `'${text.replaceAll("'", "'\\''")}'`;
+  return [...launchers, ...env, ...command].map(shellQuoted).join(' ');
 }

@@ -1,4 +1,4 @@
-import { NodeStatus_State, TaskState } from '../../api/index.js';
+import { NodeStatus_State, taskState, TaskState } from '../../api/index.js';
 import { type Clock, Code, type Component, isSwarmError, type Logger } from '../../base/index.js';
 import {
   by,
@@ -172,8 +172,4 @@ function byState(name: string, help: string, counts: Counts, states: StateEnum):
 
 function nodeState(node: Objects['node']): number {
   return node.status?.state ?? NodeStatus_State.UNKNOWN;
-}
-
-function taskState(task: Objects['task']): TaskState {
-  return task.status?.state ?? TaskState.NEW;
 }

@@ -2,6 +2,7 @@ import {
   isEncryptedNetwork,
   isIngressNetwork,
   networkDriverScope,
+  networkName,
   stackOf,
   type Finding,
   type Network,
@@ -54,7 +55,7 @@ function clearText(networks: readonly Network[]): readonly Fact[] {
   if (clear.length === 0) return [];
   const others = clear.filter((network) => !isIngressNetwork(network));
   const stacks = [...new Set(others.flatMap(({ spec }) => stackOf(spec) ?? []))];
-  const single = others.filter(({ spec }) => stackOf(spec) === undefined).map(nameOf);
+  const single = others.filter(({ spec }) => stackOf(spec) === undefined).map(networkName);
   const steps = [
     stacks.length > 0 && `for stack ${listOf(stacks)}: docker stack rm STACK, which keeps volumes, and deploy it again`,
     single.length > 0 &&
@@ -66,7 +67,7 @@ function clearText(networks: readonly Network[]): readonly Fact[] {
     {
       severity: 'note',
       code: 'clear-text',
-      what: `traffic between nodes is not encrypted in network ${listOf(clear.map(nameOf))}`,
+      what: `traffic between nodes is not encrypted in network ${listOf(clear.map(networkName))}`,
       why: 'networks cannot change, and these were created before encryption was turned on, or by a stock or older leader',
       action: `create them again; ${steps.filter((step) => step !== false).join('; ')}`,
     },
@@ -85,8 +86,4 @@ function ignoringManagers(nodes: readonly Node[]): readonly Fact[] {
       action: `run this release of swarmd there, or: swarmctl node demote ${names.join(' ')}`,
     },
   ];
-}
-
-function nameOf({ id, spec }: Network): string {
-  return spec?.annotations?.name ?? id;
 }

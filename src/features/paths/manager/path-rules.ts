@@ -1,4 +1,4 @@
-import { isIngressNetwork, MTU_OPTION, mtuOf, type Network } from '../../../api/index.js';
+import { isIngressNetwork, MTU_OPTION, mtuOf, networkName, type Network } from '../../../api/index.js';
 import { GOSSIP_PORT } from '../../../gossip/index.js';
 import { named, type Diagnosis } from '../../operator/manager/index.js';
 import { hostOf, isLarge, pathKey, type End, type Fault } from './path-plan.js';
@@ -104,12 +104,12 @@ function narrowPaths(faults: readonly Fault[], networks: readonly Network[]): re
   const wide = networks.filter((network) => network.driverState?.name === 'overlay' && mtuOf(network) > passes);
   if (wide.length === 0) return [];
   const option = `--opt ${MTU_OPTION}=${passes}`;
-  const others = wide.filter((network) => !isIngressNetwork(network)).map(nameOf);
+  const others = wide.filter((network) => !isIngressNetwork(network)).map(networkName);
   const steps = [
     ...(others.length === 0
       ? []
       : [`create ${some(others, NETWORKS_MAX)} again with ${option} (in a stack: driver_opts)`]),
-    ...wide.filter(isIngressNetwork).map((network) => ingressSteps(nameOf(network), option)),
+    ...wide.filter(isIngressNetwork).map((network) => ingressSteps(networkName(network), option)),
   ];
   const more = faults.filter((fault) => pathKey(fault) !== pathKey(worst)).map(pathWords);
   return [
@@ -139,10 +139,6 @@ function portsOf(faults: readonly Fault[]): string {
 
 function pathWords({ from, to }: Fault): string {
   return `from ${from.name} to ${to.name}`;
-}
-
-function nameOf({ id, spec }: Network): string {
-  return spec?.annotations?.name ?? id;
 }
 
 function some(texts: readonly string[], countMax = NAMES_MAX): string {

@@ -1,12 +1,11 @@
 import {
-  create,
   AnnotationsSchema,
+  create,
   effectiveUpdate,
   EndpointSchema,
-  msFromTimestamp,
-  taskState,
   TaskSchema,
   TaskState,
+  taskState,
   TaskStatusSchema,
   timestampFromMs,
   UpdateConfig_UpdateOrder,
@@ -165,9 +164,4 @@ function isUnfit(replacement: Task): boolean {
 export function patienceMs(replacement: Task): number {
   // If no other node has room, the new task waits for as long as the node should be drained.
   return taskState(replacement) <= TaskState.PENDING && reasonOf(replacement) === 'drain' ? Infinity : MOVE_TIMEOUT_MS;
-}
-
-/** When the new task's status was written. A task without a status counts as late. */
-export function stateWrittenMs({ status }: Task): number {
-  return msFromTimestamp(status?.appliedAt ?? status?.timestamp);
 }

@@ -1,8 +1,9 @@
 import {
   NodeSpec_Availability,
   NodeStatus_State,
-  taskState,
+  statusMs,
   TaskState,
+  taskState,
   type Node,
   type Service,
   type Task,
@@ -23,7 +24,6 @@ import {
   MOVES_MAX,
   patienceMs,
   reasonOf,
-  stateWrittenMs,
   type MoveReason,
 } from './move-rules.js';
 import { isLive } from './spread.js';
@@ -217,7 +217,7 @@ export class Moves {
     const isSame = known !== undefined && taskState(known.task) === taskState(replacement);
     this.#replacements.set(replacement.id, {
       task: replacement,
-      sinceMs: isSame ? known.sinceMs : monotonicAt(stateWrittenMs(replacement), now),
+      sinceMs: isSame ? known.sinceMs : monotonicAt(statusMs(replacement), now),
     });
     const old = movedFrom(replacement);
     if (old !== undefined) this.#leaving.set(old, replacement.id);

@@ -1,9 +1,9 @@
 import {
+  containerOfSpec,
   ContainerSpec_PullOptionsSchema,
   create,
   HIDDEN,
   ServiceSpecSchema,
-  type ContainerSpec,
   type Control,
   type DeclaredStack,
   type Service,
@@ -49,15 +49,15 @@ export function withHiddenLogins(control: ControlClient, guard: Guard): ControlC
 
 /** Takes the login from the user's service with this id or name, or else from one with the same image. */
 export function withStoredLogin(guard: Guard, spec: ServiceSpec, serviceId = ''): ServiceSpec {
-  const container = containerOf(spec.task);
+  const container = containerOfSpec(spec.task);
   if (container?.pullOptions?.registryAuth !== HIDDEN) return spec;
   const own = guard.swarm.store
     .view((tx) => tx.find('service', by.all()))
     .filter((service) => guard.owns(service.spec?.annotations));
   const source =
     own.find(({ id, spec: stored }) => id === serviceId || stored?.annotations?.name === spec.annotations?.name) ??
-    own.find((service) => containerOf(service.spec?.task)?.image === container.image);
-  return { ...spec, task: withLogin(spec.task, containerOf(source?.spec?.task)?.pullOptions?.registryAuth ?? '') };
+    own.find((service) => containerOfSpec(service.spec?.task)?.image === container.image);
+  return { ...spec, task: withLogin(spec.task, containerOfSpec(source?.spec?.task)?.pullOptions?.registryAuth ?? '') };
 }
 
 export function withStoredLogins(guard: Guard, declared: DeclaredStack): DeclaredStack {
@@ -88,12 +88,8 @@ function hiddenIn(reply: Reply): Reply {
 
 /** Replaces the login, if there is one. */
 function withLogin(spec: TaskSpec | undefined, registryAuth: string): TaskSpec | undefined {
-  const container = containerOf(spec);
+  const container = containerOfSpec(spec);
   if (spec === undefined || !container?.pullOptions?.registryAuth) return spec;
   const pullOptions = create(ContainerSpec_PullOptionsSchema, { registryAuth });
   return { ...spec, runtime: { case: 'container', value: { ...container, pullOptions } } };
-}
-
-function containerOf(spec: TaskSpec | undefined): ContainerSpec | undefined {
-  return spec?.runtime.case === 'container' ? spec.runtime.value : undefined;
 }
