@@ -20,7 +20,7 @@ import {
 } from '../../api/index.js';
 import { Code, Pace, SwarmError } from '../../base/index.js';
 import { managerStatusOf, type GroupMember } from '../../consensus/group/index.js';
-import { checkSafeDrain } from '../../features/data/model/index.js';
+import { checkSafeDrain } from '../../features/data/model/local-data.js';
 import { by, isTooLarge, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
 import { certificateExpiryMs, unexpired } from './blacklist.js';
 import { commit, written, type ControlContext, type Handlers } from './deps.js';

@@ -1,5 +1,5 @@
 import { unlessInternal, type Secret, type SecretSpec } from '../../api/index.js';
-import { usersOf } from '../../features/start-order/model/index.js';
+import { usersOf } from '../../features/start-order/model/service-order.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import { commit, type ControlContext, type Handlers } from './deps.js';
 import { invalidArgument, missing, notFound } from './errors.js';

@@ -16,10 +16,11 @@ import {
 } from '../../api/index.js';
 import { newId } from '../../base/index.js';
 import { asByPerson } from '../../features/automation/model/index.js';
-import { checkOneNodePerVolume, withDataPin } from '../../features/data/model/index.js';
+import { checkOneNodePerVolume, withDataPin } from '../../features/data/model/local-data.js';
 import { PLAN_LABEL } from '../../features/explain/model/index.js';
 import { holdsPrivatePort } from '../../features/ports/model/index.js';
-import { checkOrder, keepingWayBack } from '../../features/start-order/model/index.js';
+import { keepingWayBack } from '../../features/start-order/model/index.js';
+import { checkOrder } from '../../features/start-order/model/service-order.js';
 import { sameEndpointSpec } from '../../specs/task-dirty.js';
 import {
   by,

@@ -1,5 +1,5 @@
 import { isInMesh, taskState, TaskState, type Node, type Task, type Volume } from '../../api/index.js';
-import { DataPlaces } from '../../features/data/model/index.js';
+import { DataPlaces } from '../../features/data/model/data-places.js';
 import type { ObjectEvent } from '../../store/index.js';
 import { Pipeline } from './filters.js';
 import { NodeInfo } from './node-info.js';

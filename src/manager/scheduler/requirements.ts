@@ -13,7 +13,8 @@ import {
   type Task,
   type TaskSpec,
 } from '../../api/index.js';
-import { isPerSlot, localVolumeSources, withoutPins, type DataPlace } from '../../features/data/model/index.js';
+import type { DataPlace } from '../../features/data/model/data-places.js';
+import { isPerSlot, localVolumeSources, withoutPins } from '../../features/data/model/index.js';
 import { GPU_RESOURCE, rightsOf } from '../../features/devices/model/index.js';
 import { privatePortsOf } from '../../features/ports/model/index.js';
 import { needsOf, type Need } from '../../specs/abilities.js';

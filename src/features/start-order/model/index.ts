@@ -5,6 +5,5 @@ export * from './labels.js';
 export * from './left-images.js';
 export * from './order-rules.js';
 export * from './order-warnings.js';
-export * from './service-order.js';
 export * from './upstream.js';
 export * from './wait.js';
