@@ -3,17 +3,22 @@ import { beforeAll, describe, expect, it } from 'vitest';
 
 import {
   create,
+  NodeSchema,
+  NodeStatus_State,
+  ServiceSchema,
   ServiceSpecSchema,
   TaskSchema,
   UpdateConfig_UpdateOrder,
   type EndpointSpecSchema,
   type ServiceSpec,
 } from '../../src/api/index.js';
-import { NEVER } from '../../src/base/index.js';
+import { NEVER, SILENT_LOGGER } from '../../src/base/index.js';
 import { labelWarnings } from '../../src/features/automation/manager/index.js';
+import { FindingsWatch } from '../../src/features/findings/manager/index.js';
 import { CLIENT_IP_LABEL, PUBLISH_LABEL } from '../../src/features/ports/model/index.js';
 import { hostPortsOf } from '../../src/manager/scheduler/requirements.js';
 import { SimCluster } from '../../src/sim/cluster.js';
+import { MemoryStore } from '../../src/store/index.js';
 
 const CALL = { signal: NEVER };
 
@@ -74,6 +79,20 @@ describe('labels for ports', () => {
   ])('publish no private port from network $annotations.name', async (spec) => {
     const { network } = await cluster.wait(cluster.control().createNetwork({ spec }, CALL));
     await expect(add(specOf('a', onLoopback('81:80'), {}, network?.id))).rejects.toThrow('no port can be published');
+  });
+
+  it('give a finding if a stock node hides the addresses of clients', async () => {
+    const { clock } = cluster;
+    const store = new MemoryStore({}, { clock });
+    const description = { hostname: 'old', engine: { plugins: [{ type: 'Network', name: 'overlay' }] } };
+    await store.update((tx) => {
+      tx.create('node', create(NodeSchema, { id: 'n', description, status: { state: NodeStatus_State.READY } }));
+      tx.create('service', create(ServiceSchema, { id: 's', spec: specOf('web', { [CLIENT_IP_LABEL]: 'keep' }) }));
+    });
+    const watch = new FindingsWatch({ store, clock, log: SILENT_LOGGER, examine: async () => [] });
+    expect(await watch.list(NEVER)).toMatchObject([
+      { code: 'client-ip-lost', what: 'web cannot see the addresses of clients that connect through old' },
+    ]);
   });
 
   it('take a place on the node, and override start-first, unless any free port will do', () => {
