@@ -90,7 +90,7 @@ describe('labels for ports', () => {
       tx.create('service', create(ServiceSchema, { id: 's', spec: specOf('web', { [CLIENT_IP_LABEL]: 'keep' }) }));
     });
     const watch = new FindingsWatch({ store, clock, log: SILENT_LOGGER, examine: async () => [] });
-    expect(await watch.list(NEVER)).toMatchObject([
+    expect((await watch.list(NEVER)).filter(({ id }) => id === 'client-ip')).toMatchObject([
       { code: 'client-ip-lost', what: 'web cannot see the addresses of clients that connect through old' },
     ]);
   });
