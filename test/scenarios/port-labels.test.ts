@@ -85,12 +85,13 @@ describe('labels for ports', () => {
     const { clock } = cluster;
     const store = new MemoryStore({}, { clock });
     const description = { hostname: 'old', engine: { plugins: [{ type: 'Network', name: 'overlay' }] } };
+    const spec = specOf('web', { [CLIENT_IP_LABEL]: 'keep' }, inMesh(80, 80));
     await store.update((tx) => {
       tx.create('node', create(NodeSchema, { id: 'n', description, status: { state: NodeStatus_State.READY } }));
-      tx.create('service', create(ServiceSchema, { id: 's', spec: specOf('web', { [CLIENT_IP_LABEL]: 'keep' }) }));
+      tx.create('service', create(ServiceSchema, { id: 's', spec }));
     });
     const watch = new FindingsWatch({ store, clock, log: SILENT_LOGGER, examine: async () => [] });
-    expect((await watch.list(NEVER)).filter(({ id }) => id === 'client-ip')).toMatchObject([
+    expect(await watch.list(NEVER)).toMatchObject([
       { code: 'client-ip-lost', what: 'web cannot see the addresses of clients that connect through old' },
     ]);
   });
