@@ -3,6 +3,7 @@ export * from './async/back-off.js';
 export * from './async/cancellation.js';
 export * from './async/deadline.js';
 export * from './async/handoff.js';
+export * from './async/one-at-a-time.js';
 export * from './async/pace.js';
 export * from './async/relay.js';
 export * from './async/retry-by-key.js';

@@ -1,4 +1,4 @@
-import { Code, isSwarmError, makeDurableDirectory, type Disk, type Random } from '../base/index.js';
+import { Code, isSwarmError, makeDurableDirectory, OneAtATime, type Disk, type Random } from '../base/index.js';
 import { isMadeFor, parseCertificates, type Certificate } from './certificate.js';
 import type { WebCrypto } from './crypto.js';
 import { decryptKey, encryptKey, invalidUnlockKey } from './encrypted-key.js';
@@ -61,7 +61,7 @@ export class KeyFiles {
   /** The root bundle that was last read or written; undefined if a write has failed. */
   #root: Uint8Array | undefined;
   #rewrap: RewrapHeaders = (headers) => headers;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #turns = new OneAtATime();
 
   /**
    * @param options.unlockKey the KEK for reading an encrypted key, as given by the user.
@@ -103,7 +103,7 @@ export class KeyFiles {
   }
 
   writeRoot(bundle: Uint8Array): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#turns.run(async () => {
       await this.#makeDirectory();
       this.#root = undefined;
       await this.#deps.disk.writeFileAtomic(this.#path(ROOT_CERTIFICATE), bundle, CERTIFICATE_MODE);
@@ -116,7 +116,7 @@ export class KeyFiles {
    * validity period or the root.
    */
   read(): Promise<KeyPair> {
-    return this.#inTurn(async () => {
+    return this.#turns.run(async () => {
       const block = await this.#readKeyBlock();
       const version = block.headers.get(KEK_VERSION);
       if (version !== undefined && /^\d{1,20}$/.test(version)) this.#kek = { ...this.#kek, version: BigInt(version) };
@@ -136,7 +136,7 @@ export class KeyFiles {
    * undefined keeps the current one.
    */
   write(certificatePem: string, key: PrivateKey, kek?: Kek): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#turns.run(async () => {
       const { disk } = this.#deps;
       const isOutdated = kek !== undefined && kek.version !== 0n && kek.version < this.#kek.version;
       const next = kek === undefined || isOutdated ? this.#kek : kek;
@@ -151,12 +151,12 @@ export class KeyFiles {
 
   /** Headers of the key file, without those for the encryption and the KEK version. */
   headers(): Promise<KeyHeaders> {
-    return this.#inTurn(async () => ownHeaders(await this.#readKeyBlock()));
+    return this.#turns.run(async () => ownHeaders(await this.#readKeyBlock()));
   }
 
   /** Changes the headers. The key stays unchanged, encrypted or not. */
   updateHeaders(change: (headers: KeyHeaders) => KeyHeaders): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#turns.run(async () => {
       const block = await this.#readKeyBlock();
       const kept = [...block.headers].filter(([name]) => !isFact(name));
       const facts = [...change(ownHeaders(block))].filter(([name]) => isFact(name));
@@ -169,7 +169,7 @@ export class KeyFiles {
    * different key with the current version is accepted: after a forced new cluster, version numbers repeat.
    */
   rotateKek(next: Kek): Promise<boolean> {
-    return this.#inTurn(async () => {
+    return this.#turns.run(async () => {
       if (next.version < this.#kek.version || sameKey(this.#kek.key, next.key)) return false;
       const block = await this.#readKeyBlock();
       const plain = await this.#decrypt(block);
@@ -180,7 +180,7 @@ export class KeyFiles {
 
   /** Removes key, certificate and root, when the node leaves a cluster or before it joins again. */
   clear(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#turns.run(async () => {
       for (const name of [NODE_KEY, NODE_CERTIFICATE, NEXT_CERTIFICATE, ROOT_CERTIFICATE]) {
         await this.#deps.disk.remove(this.#path(name));
       }
@@ -295,12 +295,6 @@ export class KeyFiles {
 
   #path(name: string): string {
     return `${this.#directory}/${name}`;
-  }
-
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#last.then(work);
-    this.#last = result.catch(() => undefined);
-    return result;
   }
 }
 

@@ -5,6 +5,7 @@ import {
   errorText,
   LinkedController,
   NEVER,
+  OneAtATime,
   sleep,
   splitHostPort,
   type Clock,
@@ -109,7 +110,7 @@ export class LocalNode {
   #start: SavedStart | undefined;
   /** Kept for as long as the manager's channel, as every request needs it. */
   #manager: (ManagerAccess & { readonly channel: RpcChannel }) | undefined;
-  #control: Promise<unknown> = Promise.resolve();
+  readonly #control = new OneAtATime();
   #stopping = false;
   readonly #listeners = new Set<() => void>();
 
@@ -122,7 +123,7 @@ export class LocalNode {
 
   /** Restarts the node of a previous process. If it is not ready in time, it continues to start in the background. */
   resume(signal: AbortSignal, resumption: Resumption = {}): Promise<void> {
-    return this.#serialised(async () => {
+    return this.#control.run(async () => {
       const loaded = await this.#stateFile.load();
       if (loaded === undefined) return;
       const saved = { ...loaded, localAddr: loaded.localAddr || (await this.#presentAddress(loaded)) };
@@ -136,7 +137,7 @@ export class LocalNode {
 
   /** Creates a swarm and returns the node id. */
   init(request: InitRequest): Promise<string> {
-    return this.#serialised(async () => {
+    return this.#control.run(async () => {
       await this.#refuseInit(request.forceNewCluster);
       const start = resolveInit(request, this.#host);
       const availability = availabilityOf(request.availability);
@@ -167,7 +168,7 @@ export class LocalNode {
 
   /** Joins a swarm. Resolves once this node has registered. */
   join(request: JoinRequest, signal: AbortSignal): Promise<void> {
-    return this.#serialised(async () => {
+    return this.#control.run(async () => {
       if (this.#runner !== undefined) throw alreadyInSwarm(this.#runner);
       const start = await resolveJoin(request, this.#host);
       const availability = availabilityOf(request.availability);
@@ -194,7 +195,7 @@ export class LocalNode {
 
   /** Leaves the swarm and erases its state. */
   leave(force: boolean): Promise<void> {
-    return this.#serialised(async () => {
+    return this.#control.run(async () => {
       const runner = this.#runner;
       if (runner === undefined) throw new ApiError('unavailable', TEXTS.notInSwarm);
       if (!force) await this.#refuseLeave(runner);
@@ -222,7 +223,7 @@ export class LocalNode {
    * locked too: after a time-out it continues in the background.
    */
   unlock(keyText: string): Promise<void> {
-    return this.#serialised(async () => {
+    return this.#control.run(async () => {
       const runner = this.#runner;
       const start = this.#start;
       if (this.#activeNode()?.control() !== undefined) throw new ApiError('conflict', TEXTS.notLocked);
@@ -245,7 +246,7 @@ export class LocalNode {
     this.#stopping = true;
     await this.#warnOfQuorumLoss();
     await this.#runner?.stop();
-    await this.#serialised(async () => this.#runner?.stop());
+    await this.#control.run(async () => this.#runner?.stop());
   }
 
   async #warnOfQuorumLoss(): Promise<void> {
@@ -354,7 +355,7 @@ export class LocalNode {
     // A join may take longer than its request or this process. Record its end whenever it comes.
     if (start.joinInProgress) {
       void runner.ready.then(
-        () => this.#serialised(() => this.#joined(runner)),
+        () => this.#control.run(() => this.#joined(runner)),
         () => undefined,
       );
     }
@@ -426,12 +427,6 @@ export class LocalNode {
     const role = runner.view()?.role;
     if (role !== undefined) return role === 'swarm-manager';
     return this.#deps.disk.exists(`${this.#options.stateDir}/raft`);
-  }
-
-  #serialised<T>(action: () => Promise<T>): Promise<T> {
-    const result = this.#control.then(action);
-    this.#control = result.catch(() => undefined);
-    return result;
   }
 }
 

@@ -1,5 +1,5 @@
 import { isSwarmImage } from '../../api/index.js';
-import { backOffMs, errorText, NEVER, orAborted, sleep, WakeUp, within, type Random } from '../../base/index.js';
+import { backOffMs, errorText, NEVER, OneAtATime, sleep, WakeUp, within, type Random } from '../../base/index.js';
 import type { LocalNode } from '../cluster/index.js';
 import { ApiError, Filters, jsonResponse, passOn, type HttpAnswer, type HttpRequest } from '../http/index.js';
 import type { MachineEngine } from '../routes/index.js';
@@ -25,7 +25,7 @@ export class GuardedPrunes {
   readonly #holders: Holders;
   readonly #releaseFailed = new WakeUp();
   /** One prune at a time, because a release removes all holders. */
-  #turn: Promise<unknown> = Promise.resolve();
+  readonly #turns = new OneAtATime();
 
   constructor(private readonly deps: GuardedPrunesDeps) {
     this.#holders = new Holders(deps.machine, deps.random);
@@ -34,7 +34,7 @@ export class GuardedPrunes {
   /** Removes the holders that a crash of this program or the engine has left. Ends only with the signal. */
   async run(signal: AbortSignal): Promise<never> {
     for (let failures = 0; ; ) {
-      failures = (await this.#inTurn(() => this.#release(signal), signal)) ? 0 : failures + 1;
+      failures = (await this.#turns.run(() => this.#release(signal), signal)) ? 0 : failures + 1;
       if (failures === 0) await this.#releaseFailed.wait(signal);
       else await sleep(this.deps.clock, backOffMs(failures, RELEASE_BACK_OFF), signal);
     }
@@ -42,7 +42,7 @@ export class GuardedPrunes {
 
   /** Waits for the other prunes, whose holders it would remove. */
   containers(request: HttpRequest): Promise<HttpAnswer> {
-    return this.#inTurn(async () => passOn(request), request.signal);
+    return this.#turns.run(async () => passOn(request), request.signal);
   }
 
   volumes(request: HttpRequest): Promise<HttpAnswer> {
@@ -71,7 +71,7 @@ export class GuardedPrunes {
     const { node, machine, clock } = this.deps;
     const { path, query, version, signal } = request;
     if (node.status().state === 'inactive') return passOn(request);
-    return this.#inTurn(async () => {
+    return this.#turns.run(async () => {
       try {
         const { spared, isHeld } = await this.#hold(list, signal);
         const report = isHeld
@@ -121,15 +121,6 @@ export class GuardedPrunes {
       log.debug({ error: errorText(error) }, 'cannot remove the containers of a prune, will retry');
       return false;
     }
-  }
-
-  #inTurn<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
-    const result = this.#turn.then(() => {
-      signal.throwIfAborted();
-      return work();
-    });
-    this.#turn = result.catch(() => undefined);
-    return orAborted(result, signal);
   }
 }
 

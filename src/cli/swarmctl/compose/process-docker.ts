@@ -15,7 +15,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
+import { Code, isSwarmError, OneAtATime, SwarmError } from '../../../base/index.js';
 import { DockerClient } from '../../../platform/docker-client/index.js';
 import { DockerRelay, type Environment } from '../docker-relay.js';
 import type { ImageSource } from '../program.js';
@@ -107,13 +107,10 @@ function relayedEngine(environment: Environment): ImageSource {
     if (!isSwarmError(error, Code.UNAVAILABLE) || !relay.problem) throw error;
     throw new SwarmError(error.code, `docker: ${relay.problem}`, { cause: error });
   };
-  let last: Promise<unknown> = Promise.resolve();
+  const turns = new OneAtATime();
   return {
-    json: <T>(...call: Parameters<ImageSource['json']>) => {
-      const answer = last.then(() => client.json<T>(...call)).catch(inDockersWords);
-      last = answer.catch(() => undefined);
-      return answer;
-    },
+    json: <T>(...call: Parameters<ImageSource['json']>) =>
+      turns.run(() => client.json<T>(...call)).catch(inDockersWords),
     stream: (request, signal) => client.stream(request, signal),
     [Symbol.dispose]: () => {
       client.close();

@@ -1,11 +1,11 @@
 import type { Stamp, StampedVolume, VolumeStamps } from '../../../agent/exec/index.js';
 import { create, VolumeSightSchema, type VolumeSight } from '../../../api/index.js';
-import { errorText, newId, type Logger, type Random } from '../../../base/index.js';
+import { errorText, newId, OneAtATime, type Logger, type Random } from '../../../base/index.js';
 
 /** Looks at this node's volumes for the leader, and gives each a stamp by which it can be known again. */
 export class VolumeSights {
   /** Two callers must not give one volume different stamps. */
-  #lastTurn: Promise<unknown> = Promise.resolve();
+  readonly #turns = new OneAtATime();
 
   constructor(
     private readonly stamps: VolumeStamps,
@@ -14,9 +14,7 @@ export class VolumeSights {
 
   /** @param movedTo replaces what the stamp says about a newer copy. */
   async take(volume: string, signal: AbortSignal, movedTo?: string): Promise<VolumeSight> {
-    const turn = this.#lastTurn.then(() => this.#stamped(volume, movedTo, signal));
-    this.#lastTurn = turn.catch(() => undefined);
-    const { exists, stamp } = await turn;
+    const { exists, stamp } = await this.#turns.run(() => this.#stamped(volume, movedTo, signal));
     const users = exists ? await this.stamps.usersOf(volume, signal) : [];
     const runningTasks = users.flatMap(({ name, isTask, isRunning }) => (isTask && isRunning ? name : []));
     return create(VolumeSightSchema, { volume, exists, runningTasks, ...(stamp && { stamp }) });
