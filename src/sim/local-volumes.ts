@@ -1,5 +1,5 @@
 import type { LocalVolume, LocalVolumes, Measurement, OpenVolume, Stamp, VolumeStamps } from '../agent/exec/index.js';
-import { Code, sleep, SwarmError, type Clock } from '../base/index.js';
+import { Code, OneAtATime, sleep, SwarmError, type Clock } from '../base/index.js';
 
 /** Time of a call to the engine, and to read one file. */
 const CALL_MS = 10;
@@ -28,6 +28,7 @@ interface SimUser {
 /** The local volumes of a simulated engine. A container that starts adds a file with its name to each of its volumes. */
 export class SimVolumes implements LocalVolumes {
   readonly volumes = new Map<string, SimVolume>();
+  readonly turns = new OneAtATime();
   /** By the name of the container. */
   readonly users = new Map<string, SimUser>();
   /**

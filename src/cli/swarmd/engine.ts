@@ -95,8 +95,9 @@ export async function runEngine(
     labels: flags.label,
   };
   using machine = openMachine(flags, world.engineTls);
-  const stamps = deps.executor.localVolumes?.stamps;
-  const prunes = machine && stamps && new GuardedPrunes({ node, machine: machine.engine, stamps, clock, random, log });
+  const volumes = deps.executor.localVolumes;
+  const prunes =
+    machine && volumes && new GuardedPrunes({ node, machine: machine.engine, volumes, clock, random, log });
   const users = () => observation.node?.users();
   const context: RouteContext = {
     node,

@@ -1,3 +1,4 @@
+import type { LocalVolumes } from '../../agent/index.js';
 import { isSwarmImage } from '../../api/index.js';
 import { backOffMs, errorText, NEVER, OneAtATime, sleep, WakeUp, within, type Random } from '../../base/index.js';
 import type { LocalNode } from '../cluster/index.js';
@@ -11,13 +12,14 @@ import { sparedAmong, type Holdings, type SparedDeps } from './spared.js';
 const RELEASE_MS = 60_000;
 const RELEASE_BACK_OFF = { factorMs: 1_000, maxMs: 60_000 };
 
-/** Looks for what to hold. Holding takes time, in which a move or a deployment may bring more. */
+/** Looks for what to hold. Holding takes time, in which a deployment may bring more. */
 const LOOKS_MAX = 3;
 
 export interface GuardedPrunesDeps extends SparedDeps {
   readonly node: Pick<LocalNode, 'listSpared' | 'status' | 'store'>;
   readonly machine: MachineEngine;
   readonly random: Random;
+  readonly volumes: Pick<LocalVolumes, 'stamps' | 'turns'>;
 }
 
 /** Lets the engine of this machine prune, while containers hold what the swarm needs. */
@@ -48,7 +50,7 @@ export class GuardedPrunes {
   volumes(request: HttpRequest): Promise<HttpAnswer> {
     const filters = JSON.stringify({ driver: ['local'] });
     const list = async () => ({ volumes: await volumeNames(this.deps.machine, filters, request.signal), images: [] });
-    return this.#guard(request, list, removeVolumes);
+    return this.#inSwarm(request, () => this.deps.volumes.turns.run(() => this.#prune(request, list, removeVolumes)));
   }
 
   async images(request: HttpRequest): Promise<HttpAnswer> {
@@ -60,28 +62,29 @@ export class GuardedPrunes {
       );
       return { volumes: [], images: listed.flatMap(({ RepoTags }) => RepoTags ?? []).filter(isSwarmImage) };
     };
-    return this.#guard(request, list, removeImages);
+    return this.#inSwarm(request, () => this.#prune(request, list, removeImages));
   }
 
-  async #guard(
+  async #inSwarm(request: HttpRequest, prune: () => Promise<HttpAnswer>): Promise<HttpAnswer> {
+    return this.deps.node.status().state === 'inactive' ? passOn(request) : this.#turns.run(prune, request.signal);
+  }
+
+  async #prune(
     request: HttpRequest,
     list: () => Promise<Holdings>,
     oneByOne: (prune: Prune) => Promise<PruneReport>,
   ): Promise<HttpAnswer> {
-    const { node, machine, clock } = this.deps;
+    const { machine, clock } = this.deps;
     const { path, query, version, signal } = request;
-    if (node.status().state === 'inactive') return passOn(request);
-    return this.#turns.run(async () => {
-      try {
-        const { spared, isHeld } = await this.#hold(list, signal);
-        const report = isHeld
-          ? await machine.json<PruneReport>({ method: 'POST', path, query, version }, signal)
-          : await oneByOne({ machine, request, spared, nowMs: clock.nowMs() });
-        return jsonResponse(200, withoutRestored(report, spared));
-      } finally {
-        if (!(await this.#release(NEVER))) this.#releaseFailed.notify();
-      }
-    }, signal);
+    try {
+      const { spared, isHeld } = await this.#hold(list, signal);
+      const report = isHeld
+        ? await machine.json<PruneReport>({ method: 'POST', path, query, version }, signal)
+        : await oneByOne({ machine, request, spared, nowMs: clock.nowMs() });
+      return jsonResponse(200, withoutRestored(report, spared));
+    } finally {
+      if (!(await this.#release(NEVER))) this.#releaseFailed.notify();
+    }
   }
 
   async #hold(list: () => Promise<Holdings>, signal: AbortSignal): Promise<{ spared: Holdings; isHeld: boolean }> {

@@ -55,7 +55,7 @@ async function pruned(nodeWith: (store: MemoryStore) => SparedDeps['node']): Pro
     }
   });
   const stamps = { read: async (name: string) => ({ exists: true, stamp: VOLUMES[name]?.[0] }) };
-  const deps = { node: nodeWith(store), stamps, clock, log: SILENT_LOGGER };
+  const deps = { node: nodeWith(store), volumes: { stamps }, clock, log: SILENT_LOGGER };
   const choosing = sparedAmong({ volumes: Object.keys(VOLUMES), images: IMAGES }, deps, NEVER);
   await clock.advance(10_000);
   const { volumes, images } = await choosing;

@@ -21,7 +21,7 @@ export interface Holdings {
 
 export interface SparedDeps {
   readonly node: Pick<LocalNode, 'listSpared' | 'store'>;
-  readonly stamps: Pick<VolumeStamps, 'read'>;
+  readonly volumes: { readonly stamps: Pick<VolumeStamps, 'read'> };
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -32,7 +32,7 @@ export async function sparedAmong(present: Holdings, deps: SparedDeps, signal: A
   const moving = present.volumes.filter((name) => OF_A_MOVE.test(name));
   const volumes = new Set(moving.flatMap((name) => [name, name.replace(OF_A_MOVE, '')]));
   for (const name of answer?.volumes ?? present.volumes) {
-    const { stamp } = await deps.stamps.read(name, signal);
+    const { stamp } = await deps.volumes.stamps.read(name, signal);
     const isLeftOver = isGivenUp(stamp) && answer?.volumesElsewhere.includes(name) === true;
     if (answer === undefined ? mayBeNeeded(name, stamp, deps) : !isLeftOver) volumes.add(name);
   }

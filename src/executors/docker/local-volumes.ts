@@ -4,14 +4,12 @@ import { promisify } from 'node:util';
 
 import type { LocalVolume, LocalVolumes, Measurement, OpenVolume } from '../../agent/exec/index.js';
 import {
-  backOffMs,
   canceled,
   Code,
   errorText,
-  isSwarmError,
   LinkedController,
   NEVER,
-  sleep,
+  OneAtATime,
   SwarmError,
   within,
 } from '../../base/index.js';
@@ -35,9 +33,6 @@ const MOUNT_POINT = '/data';
 /** Time to remove that container. Otherwise it goes when the volume is next inspected. */
 const CLOSE_MS = 10_000;
 
-/** A prune holds the volumes that it spares. Their removal waits for it, about a minute at most. */
-const HELD_BACK_OFF = { factorMs: 50, maxMs: 2_000 };
-const HELD_ATTEMPTS_MAX = 35;
 /** The engine lists a container as removing, and then as dead, while it removes it. */
 const HOLDER_STATES = ['created', 'removing', 'dead'];
 
@@ -58,6 +53,7 @@ interface ListedContainer {
 /** The named volumes of a Docker Engine. */
 export class EngineVolumes implements LocalVolumes {
   readonly stamps: EngineStamps;
+  readonly turns = new OneAtATime();
 
   /** @param stateDir holds the list of a large volume's files while it is copied. */
   constructor(
@@ -93,17 +89,8 @@ export class EngineVolumes implements LocalVolumes {
   }
 
   async remove(name: string, signal: AbortSignal): Promise<void> {
-    for (let attempt = 1; ; attempt++) {
-      signal.throwIfAborted();
-      try {
-        await this.engine.callIfPresent({ method: 'DELETE', path: volumePath(name) }, NEVER);
-        return;
-      } catch (error) {
-        if (!isSwarmError(error, Code.ALREADY_EXISTS) || attempt === HELD_ATTEMPTS_MAX) throw error;
-        if ((await this.#containersOf(name, signal)).length > 0) throw error;
-      }
-      await sleep(this.engine.clock, backOffMs(attempt, HELD_BACK_OFF), signal);
-    }
+    signal.throwIfAborted();
+    await this.engine.callIfPresent({ method: 'DELETE', path: volumePath(name) }, NEVER);
   }
 
   async removeContainer(name: string, signal: AbortSignal): Promise<void> {

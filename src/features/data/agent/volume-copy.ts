@@ -44,8 +44,8 @@ export class IncomingVolume {
     if (moveId === undefined) return;
     const isKept = moveId === keptMoveId && moveOf(await volumes.inspect(this.name, signal)) === moveId;
     if (!isKept) await this.#undo(moveId, mark !== undefined, spare);
-    if (mark !== undefined) await volumes.remove(this.#mark, signal);
-    if (spare !== undefined) await volumes.remove(this.#spare, signal);
+    if (mark !== undefined) await this.#remove(this.#mark);
+    if (spare !== undefined) await this.#remove(this.#spare);
   }
 
   async #putAside(old: LocalVolume, moveId: string): Promise<void> {
@@ -54,7 +54,7 @@ export class IncomingVolume {
     await this.#copy(name, this.#spare);
     for (const user of old.users) if (user.isTask) await volumes.removeContainer(user.name, signal);
     await this.#create(this.#mark, {}, moveId);
-    await volumes.remove(name, signal);
+    await this.#remove(name);
   }
 
   async #undo(moveId: string, isMarked: boolean, spare: LocalVolume | undefined): Promise<void> {
@@ -70,16 +70,23 @@ export class IncomingVolume {
     const [user] = present?.users ?? [];
     if (user !== undefined)
       throw refusal(`container ${user.name} mounts the half copy of ${name}: remove the container`);
-    if (present !== undefined) await volumes.remove(name, signal);
+    if (present !== undefined) await this.#remove(name);
     if (spare === undefined) return;
     await this.#create(name, spare.labels, undoId);
     await this.#copy(this.#spare, name);
   }
 
   async #create(name: string, labels: LocalVolume['labels'], moveId: string): Promise<void> {
-    await this.volumes.create(name, { ...labels, [DATA_MOVE_LABEL]: moveId }, this.signal);
-    if (moveOf(await this.volumes.inspect(name, this.signal)) !== moveId)
-      throw refusal(`volume ${name} exists already`);
+    const { volumes, signal } = this;
+    // An abort does not end the wait: the clean-up must not overtake a request that the engine still works on.
+    await volumes.turns.run(() => volumes.create(name, { ...labels, [DATA_MOVE_LABEL]: moveId }, signal));
+    const made = await volumes.inspect(name, signal);
+    if (made === undefined) throw refusal(`another program has removed volume ${name} during the move: try again`);
+    if (moveOf(made) !== moveId) throw refusal(`volume ${name} exists already`);
+  }
+
+  #remove(name: string): Promise<void> {
+    return this.volumes.turns.run(() => this.volumes.remove(name, this.signal));
   }
 
   async #copy(from: string, to: string): Promise<void> {
