@@ -9,7 +9,13 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { Code, sleep, SwarmError } from '../../../base/index.js';
-import { DRAIN_LABEL, drainedNode, movedFrom, safelyDrainedNode } from '../../../features/rebalance/model/index.js';
+import {
+  DRAIN_LABEL,
+  drainedNode,
+  movedFrom,
+  safelyDrainedNode,
+  whyTasksWait,
+} from '../../../features/rebalance/model/index.js';
 import { forEach } from '../each.js';
 import type { Noun } from '../program.js';
 import { resolveNode } from '../resolve.js';
@@ -94,7 +100,11 @@ async function look(session: Session, given: string): Promise<DrainState> {
     return { isDrained, isWanted: true, text: isDrained ? 'drained' : `${count(live)} stopping` };
   }
   const staying = live.filter((task) => task.desiredState <= TaskState.COMPLETE);
-  const replacements = await newestReplacements(session, staying);
+  const serviceIds = [...new Set(staying.map(({ serviceId }) => serviceId))].filter((id) => id !== '');
+  const [replacements, waiting] = await Promise.all([
+    newestReplacements(session, staying, serviceIds),
+    waitingServices(session, serviceIds),
+  ]);
   const inProgress = replacements.filter(
     (task) => task.desiredState <= TaskState.RUNNING && taskState(task) <= TaskState.RUNNING,
   );
@@ -102,7 +112,7 @@ async function look(session: Session, given: string): Promise<DrainState> {
   const parts = [
     `${count(staying)} left`,
     `${inProgress.length} being replaced`,
-    ...[...reasons].slice(0, REASONS_MAX),
+    ...[...waiting, ...reasons].slice(0, REASONS_MAX),
   ];
   return { isDrained: false, isWanted, text: parts.join(', ') };
 }
@@ -111,9 +121,22 @@ function count(tasks: readonly Task[]): string {
   return tasks.length === 1 ? '1 task' : `${tasks.length} tasks`;
 }
 
+/** Why the drain moves no task of some replicated services at present. */
+async function waitingServices({ control, call }: Session, idPrefixes: string[]): Promise<readonly string[]> {
+  if (idPrefixes.length === 0) return [];
+  const { services } = await control.listServices({ filters: { idPrefixes } }, call);
+  return services.flatMap((service) => {
+    const reason = service.spec?.mode.case === 'replicated' ? whyTasksWait(service) : undefined;
+    return reason === undefined ? [] : `${service.spec?.annotations?.name} stays because ${reason}`;
+  });
+}
+
 /** The newest replacement of each task that has any. It may have failed. */
-async function newestReplacements({ control, call }: Session, staying: readonly Task[]): Promise<readonly Task[]> {
-  const serviceIds = [...new Set(staying.map(({ serviceId }) => serviceId))].filter((id) => id !== '');
+async function newestReplacements(
+  { control, call }: Session,
+  staying: readonly Task[],
+  serviceIds: string[],
+): Promise<readonly Task[]> {
   if (serviceIds.length === 0) return [];
   const { tasks } = await control.listTasks({ filters: { serviceIds } }, call);
   const newest = new Map<string, Task>();

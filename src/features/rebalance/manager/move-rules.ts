@@ -9,7 +9,6 @@ import {
   TaskStatusSchema,
   timestampFromMs,
   UpdateConfig_UpdateOrder,
-  UpdateStatus_UpdateState,
   type Cluster,
   type Service,
   type Task,
@@ -17,7 +16,14 @@ import {
 import { isHeld } from '../../automation/model/index.js';
 import { staysWithData } from '../../data/model/index.js';
 import { asCopyOf, updateWait } from '../../start-order/model/index.js';
-import { MOVE_LABEL, movedFrom, REBALANCE_LABEL, MOVE_ORDER_LABEL, MOVE_REASON_LABEL } from '../model/index.js';
+import {
+  MOVE_LABEL,
+  movedFrom,
+  REBALANCE_LABEL,
+  MOVE_ORDER_LABEL,
+  MOVE_REASON_LABEL,
+  whyTasksWait,
+} from '../model/index.js';
 
 /** Maximum number of moves in progress in the whole cluster. */
 export const MOVES_MAX = 100;
@@ -55,19 +61,8 @@ export function isStartFirst(service: Service): boolean {
 /** Why tasks of the service cannot be moved now; undefined when they can. */
 export function immovableReason(service: Service): string | undefined {
   if (service.spec?.mode.case !== 'replicated') return 'only tasks of replicated services can be moved';
-  if (service.spec.annotations?.labels[MOVE_ORDER_LABEL] === 'never') return `its label ${MOVE_ORDER_LABEL} is never`;
   if (staysWithData(service.spec)) return 'its tasks stay with their data: see swarmctl data move';
-  if (updateWait(service) !== undefined) return undefined;
-  switch (service.updateStatus?.state) {
-    case UpdateStatus_UpdateState.UPDATING:
-    case UpdateStatus_UpdateState.ROLLBACK_STARTED:
-      return 'it is being updated';
-    case UpdateStatus_UpdateState.PAUSED:
-    case UpdateStatus_UpdateState.ROLLBACK_PAUSED:
-      return 'its update is paused';
-    default:
-      return undefined;
-  }
+  return whyTasksWait(service);
 }
 
 /** Maximum number of moves of the service at the same time. */

@@ -2,15 +2,34 @@ import {
   AnnotationsSchema,
   create,
   NodeSpec_Availability,
+  UpdateStatus_UpdateState,
   type Node,
   type NodeSpec,
+  type Service,
   type Task,
 } from '../../../api/index.js';
-import { DRAIN_LABEL, MOVE_LABEL } from './labels.js';
+import { updateWait } from '../../start-order/model/index.js';
+import { DRAIN_LABEL, MOVE_LABEL, MOVE_ORDER_LABEL } from './labels.js';
 
 /** Id of the task that this one replaces; undefined if it was not created by a move. */
 export function movedFrom(task: Task): string | undefined {
   return task.annotations?.labels[MOVE_LABEL];
+}
+
+/** Why drains and rebalances leave the tasks of a replicated service where they are for now, if they do. */
+export function whyTasksWait(service: Service): string | undefined {
+  if (service.spec?.annotations?.labels[MOVE_ORDER_LABEL] === 'never') return `its label ${MOVE_ORDER_LABEL} is never`;
+  if (updateWait(service) !== undefined) return undefined;
+  switch (service.updateStatus?.state) {
+    case UpdateStatus_UpdateState.UPDATING:
+    case UpdateStatus_UpdateState.ROLLBACK_STARTED:
+      return 'it is being updated';
+    case UpdateStatus_UpdateState.PAUSED:
+    case UpdateStatus_UpdateState.ROLLBACK_PAUSED:
+      return 'its update is paused';
+    default:
+      return undefined;
+  }
 }
 
 /** Whether the node's tasks are moved elsewhere before it is drained. */
