@@ -161,7 +161,10 @@ export const VARIABLES = {
     '`swarmctl stack deploy`',
     'default for `--file`. The other variables of Compose and docker apply too',
   ],
-  SUDO_USER: ['`swarmctl stack deploy`', 'if it is set, as under sudo, a project that uses unset variables is refused'],
+  SUDO_USER: [
+    '`swarmctl stack deploy`',
+    'if it is set, as under sudo, a project is refused if it uses an unset variable or a missing bind source below `/root`',
+  ],
   DOCKER_CONFIG: ['`swarmctl stack deploy`', 'the folder with the logins and plugins of the docker command'],
   DOCKER_HOST: ['`swarmctl image push`, `swarm engine`', 'the engine or manager to connect to'],
   DOCKER_TLS_VERIFY: ['`swarmd`, `swarm engine`', 'if not empty, connect to a `tcp://` engine or manager with TLS'],

@@ -24,6 +24,16 @@ export class SwarmError extends Error {
   }
 }
 
+/** Refuses a request that is wrong in itself. */
+export function invalid(message: string): SwarmError {
+  return new SwarmError(Code.INVALID_ARGUMENT, message);
+}
+
+/** Refuses a request that does not fit the present state. */
+export function refusal(message: string): SwarmError {
+  return new SwarmError(Code.FAILED_PRECONDITION, message);
+}
+
 /** Whether a thrown value is a SwarmError, optionally with this code. */
 export function isSwarmError(error: unknown, code?: Code): error is SwarmError {
   return error instanceof SwarmError && (code === undefined || error.code === code);

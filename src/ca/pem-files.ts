@@ -1,4 +1,4 @@
-import { Code, SwarmError } from '../base/index.js';
+import { invalid } from '../base/index.js';
 import { privateKeyBlock } from './keys.js';
 import { parsePem, pemText } from './pem.js';
 
@@ -35,8 +35,4 @@ export function privateKeyOfFile(file: Uint8Array, where: string): Uint8Array {
 /** The tag is also the digit 0, with which a text may start. */
 function isDer(file: Uint8Array): boolean {
   return file[0] === DER_SEQUENCE && !Buffer.from(file).includes('-----BEGIN ');
-}
-
-function invalid(message: string): SwarmError {
-  return new SwarmError(Code.INVALID_ARGUMENT, message);
 }

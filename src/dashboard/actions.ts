@@ -6,7 +6,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '../api/index.js';
-import { Code, SwarmError } from '../base/index.js';
+import { Code, invalid, SwarmError } from '../base/index.js';
 import { activatedNode, drainedNode, safelyDrainedNode } from '../features/rebalance/model/index.js';
 import { checkVersion, serviceOf, versionOf, type ActionContext } from './action-context.js';
 import { planRun, startRun } from './cron-jobs.js';
@@ -241,8 +241,4 @@ function serviceVersion({ meta }: Service): {
   readonly serviceVersion?: NonNullable<NonNullable<typeof meta>['version']>;
 } {
   return meta?.version === undefined ? {} : { serviceVersion: meta.version };
-}
-
-function invalid(text: string): SwarmError {
-  return new SwarmError(Code.INVALID_ARGUMENT, text);
 }

@@ -1,5 +1,5 @@
 import { LogStream, msFromTimestamp, timestampFromMs, type LogMessage } from '../api/index.js';
-import { Code, errorText, isSwarmError, SwarmError, toSwarmError } from '../base/index.js';
+import { Code, errorText, invalid, isSwarmError, toSwarmError } from '../base/index.js';
 import type { Manager } from './manager.js';
 import type { LogLine } from './model/details.js';
 
@@ -64,8 +64,4 @@ function lineOf({ context, timestamp, stream, data }: LogMessage): LogLine {
     ...(stream === LogStream.STDERR ? { isError: true } : {}),
     text,
   };
-}
-
-function invalid(text: string): SwarmError {
-  return new SwarmError(Code.INVALID_ARGUMENT, text);
 }

@@ -1,4 +1,4 @@
-import { Code, isSwarmError, sleep, SwarmError, type DiskLock } from '../base/index.js';
+import { Code, isSwarmError, refusal, sleep, SwarmError, type DiskLock } from '../base/index.js';
 import { KeyFiles, loadSecurity } from '../ca/index.js';
 import { readMemberState } from '../consensus/member/index.js';
 import { damageIn, DataKey, leaveGroup, storedDataKeys } from '../manager/index.js';
@@ -31,9 +31,9 @@ export async function recoverManager(
   const { disk, clock } = deps;
   const keyFiles = new KeyFiles({ directory: `${stateDir}/certificates`, isForeign: true, ...unlocking }, deps);
   const loaded = await loadSecurity(keyFiles, deps, { nowMs: clock.nowMs(), allowExpired: false });
-  if (loaded.kind !== 'loaded') throw refused(`${stateDir} holds no node: check --state-dir`);
+  if (loaded.kind !== 'loaded') throw refusal(`${stateDir} holds no node: check --state-dir`);
   const { nodeId, role } = loaded.security.peer;
-  if (role !== 'swarm-manager') throw refused(`${stateDir} holds a worker, which has no log to recover`);
+  if (role !== 'swarm-manager') throw refusal(`${stateDir} holds a worker, which has no log to recover`);
   const raft = `${stateDir}/raft`;
   const lock = await lockLog(raft, deps, signal);
   if (lock === undefined) return undefined;
@@ -64,7 +64,7 @@ async function lockLog(raft: string, { disk, clock }: RecoverDeps, signal: Abort
     }
     await sleep(clock, LOCK_PAUSE_MS, signal);
   }
-  throw refused(`${raft} is in use by a running manager, which needs no recovery, or by another "swarmd recover"`);
+  throw refusal(`${raft} is in use by a running manager, which needs no recovery, or by another "swarmd recover"`);
 }
 
 /** Reads the log as a start does. A wrong key and a newer format are no damage: their own errors pass. */
@@ -75,7 +75,7 @@ async function requireDamage(
   signal: AbortSignal,
 ): Promise<void> {
   if (storedDataKeys(await keyFiles.headers()).length === 0) {
-    throw refused(`${stateDir}/certificates has no key for the log: restore the directory that belongs to it`);
+    throw refusal(`${stateDir}/certificates has no key for the log: restore the directory that belongs to it`);
   }
   const { cipher } = await DataKey.open({ ...deps, keyFiles });
   try {
@@ -84,7 +84,7 @@ async function requireDamage(
     if (damageIn(error) !== undefined) return;
     throw error;
   }
-  throw refused(`the log in ${stateDir} is not damaged: start or restart swarmd as usual`);
+  throw refusal(`the log in ${stateDir} is not damaged: start or restart swarmd as usual`);
 }
 
 function withWayBack(error: unknown): never {
@@ -96,8 +96,4 @@ function withWayBack(error: unknown): never {
     `If none is left: ${FROM_BACKUP}`,
   ];
   throw new SwarmError(Code.UNAVAILABLE, lines.join('\n'), { cause: error });
-}
-
-function refused(text: string): SwarmError {
-  return new SwarmError(Code.FAILED_PRECONDITION, text);
 }

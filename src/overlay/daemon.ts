@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 
 import type { JoinedEndpoints, NetworkProblem, Probe, ProbeAnswer } from '../agent/exec/index.js';
-import { canceled, Code, NEVER, runTogether, sleep, SwarmError } from '../base/index.js';
+import { canceled, NEVER, refusal, runTogether, sleep } from '../base/index.js';
 import { atMost } from './at-most.js';
 import { Endpoints, type SavedEndpoints } from './endpoints.js';
 import { GossipClient, type GossipClientDeps, type SavedGossip } from './gossip-client.js';
@@ -305,8 +305,4 @@ export class NetworkDaemon implements NetworkService {
   #stop(): void {
     this.#life.abort(canceled('the network process'));
   }
-}
-
-function refusal(reason: string): SwarmError {
-  return new SwarmError(Code.FAILED_PRECONDITION, reason);
 }

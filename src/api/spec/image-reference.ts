@@ -1,4 +1,4 @@
-import { Code, SwarmError } from '../../base/index.js';
+import { invalid } from '../../base/index.js';
 
 /** The parts of an image name, with Docker's defaults filled in. */
 export interface ImageReference {
@@ -88,10 +88,6 @@ function isDigest(digest: string): boolean {
 function cut(text: string, separator: string): readonly [string, string | undefined] {
   const at = text.indexOf(separator);
   return at < 0 ? [text, undefined] : [text.slice(0, at), text.slice(at + separator.length)];
-}
-
-function invalid(message: string): SwarmError {
-  return new SwarmError(Code.INVALID_ARGUMENT, message);
 }
 
 /** The registry in the names of images that exist only on the nodes. No such host can exist. Source: RFC 6761. */

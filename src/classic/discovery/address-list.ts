@@ -1,4 +1,4 @@
-import { Code, errorText, SwarmError } from '../../base/index.js';
+import { errorText, invalid } from '../../base/index.js';
 import { readAddress } from './address.js';
 import { expandRanges } from './ranges.js';
 
@@ -7,7 +7,7 @@ export function addressesInUrl(text: string): readonly string[] {
   const addresses = addressesOf(text, (problem) => {
     return `${problem}, please check you are using the correct discovery (missing token:// ?)`;
   });
-  if (addresses.length === 0) throw refused('nodes:// names no engine: write nodes://host:port,host:port');
+  if (addresses.length === 0) throw invalid('nodes:// names no engine: write nodes://host:port,host:port');
   return addresses;
 }
 
@@ -39,15 +39,11 @@ function addressesOfPattern(pattern: string, explain: (problem: string) => strin
     // Users often copy addresses together with the scheme that Docker's own flags need.
     texts = expandRanges(pattern.replace(/^tcp:\/\//, ''));
   } catch (error) {
-    throw refused(explain(errorText(error)));
+    throw invalid(explain(errorText(error)));
   }
   return texts.map((text) => {
     const read = readAddress(text);
-    if ('problem' in read) throw refused(explain(read.problem));
+    if ('problem' in read) throw invalid(explain(read.problem));
     return read.address;
   });
-}
-
-function refused(text: string): SwarmError {
-  return new SwarmError(Code.INVALID_ARGUMENT, text);
 }

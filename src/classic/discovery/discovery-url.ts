@@ -1,4 +1,4 @@
-import { Code, SwarmError } from '../../base/index.js';
+import { invalid } from '../../base/index.js';
 import { addressesInUrl } from './address-list.js';
 import { readAddress } from './address.js';
 
@@ -42,7 +42,7 @@ const STORE_PORTS: Readonly<Record<StoreKind, number>> = { consul: 8500, etcd: 2
 /** @throws SwarmError InvalidArgument naming what is wrong. */
 export function parseDiscoveryUrl(text: string): DiscoveryUrl {
   if (FILE_NAME.test(text.trim()))
-    throw refused(`${text} is not HOST:PORT: for a file of engines, write file://${text}`);
+    throw invalid(`${text} is not HOST:PORT: for a file of engines, write file://${text}`);
   const [, scheme = 'nodes', rest = ''] = /^(?:([^:/,]*):\/\/)?(.*)$/s.exec(text.trim()) ?? [];
   switch (scheme) {
     case 'nodes':
@@ -50,7 +50,7 @@ export function parseDiscoveryUrl(text: string): DiscoveryUrl {
     case 'tcp':
       return { kind: 'nodes', addresses: addressesInUrl(text.trim()) };
     case 'file':
-      if (rest === '') throw refused('file:// names no file: write file:///path/to/file');
+      if (rest === '') throw invalid('file:// names no file: write file:///path/to/file');
       return { kind: 'file', path: rest };
     case 'token':
       return tokenUrl(rest);
@@ -59,24 +59,24 @@ export function parseDiscoveryUrl(text: string): DiscoveryUrl {
     case 'zk':
       return storeUrl(scheme, rest);
     default:
-      throw refused(`discovery service not supported: ${scheme}:// is none of nodes, file, token, consul, etcd and zk`);
+      throw invalid(`discovery service not supported: ${scheme}:// is none of nodes, file, token, consul, etcd and zk`);
   }
 }
 
 /** Parses a hub given as `host:port/path`, optionally with `https://` in front. @throws SwarmError InvalidArgument. */
 export function parseHub(text: string): Hub {
   const [, host = '', path = ''] = /^(?:https?:\/\/)?([^/]*)(.*?)\/*$/s.exec(text.trim()) ?? [];
-  if (host.replace(/:\d+$/, '') === PUBLIC_HUB) throw refused(HUB_ADVICE);
+  if (host.replace(/:\d+$/, '') === PUBLIC_HUB) throw invalid(HUB_ADVICE);
   if (!URL.canParse(`https://${host}`) || /[\s@?#]/.test(host + path))
-    throw refused(`${JSON.stringify(text)} is not a token server: write HOST:PORT/v1`);
+    throw invalid(`${JSON.stringify(text)} is not a token server: write HOST:PORT/v1`);
   return { host, path };
 }
 
 function tokenUrl(rest: string): DiscoveryUrl {
   const slash = rest.lastIndexOf('/');
   const token = rest.slice(slash + 1);
-  if (token === '') throw refused('token is empty');
-  if (slash < 0) throw refused(`token://${token} means the public hub. ${HUB_ADVICE}`);
+  if (token === '') throw invalid('token is empty');
+  if (slash < 0) throw invalid(`token://${token} means the public hub. ${HUB_ADVICE}`);
   return { kind: 'token', hub: parseHub(rest.slice(0, slash)), token };
 }
 
@@ -84,9 +84,9 @@ function storeUrl(store: StoreKind, rest: string): DiscoveryUrl {
   const slash = rest.indexOf('/');
   const names = (slash < 0 ? rest : rest.slice(0, slash)).split(',').map((name) => name.trim());
   const given = names.filter((name) => name !== '');
-  if (given.length === 0) throw refused(`${store}:// names no server: write ${store}://HOST:PORT/PREFIX`);
+  if (given.length === 0) throw invalid(`${store}:// names no server: write ${store}://HOST:PORT/PREFIX`);
   if (store === 'consul' && given.length > 1)
-    throw refused('consul does not support multiple endpoints: name one agent, which knows the others');
+    throw invalid('consul does not support multiple endpoints: name one agent, which knows the others');
   const servers = given.map((name) => serverAddress(store, name));
   const prefix = slash < 0 ? '' : rest.slice(slash + 1);
   return { kind: 'store', store, servers, prefix: joinKeys(prefix) };
@@ -95,7 +95,7 @@ function storeUrl(store: StoreKind, rest: string): DiscoveryUrl {
 function serverAddress(store: StoreKind, name: string): string {
   const plain = name.includes(':') && !name.endsWith(']') ? name : `${name}:${STORE_PORTS[store]}`;
   const read = readAddress(plain);
-  if ('problem' in read) throw refused(`${store}://: ${read.problem}`);
+  if ('problem' in read) throw invalid(`${store}://: ${read.problem}`);
   return read.address;
 }
 
@@ -106,8 +106,4 @@ export function joinKeys(...parts: readonly string[]): string {
     .split('/')
     .filter((part) => part !== '')
     .join('/');
-}
-
-function refused(text: string): SwarmError {
-  return new SwarmError(Code.INVALID_ARGUMENT, text);
 }

@@ -1,4 +1,4 @@
-import { Code, SwarmError } from '../../base/index.js';
+import { invalid } from '../../base/index.js';
 
 /** Maximum number of addresses from one pattern: every port of a machine. */
 const ADDRESSES_MAX = 65_536;
@@ -14,15 +14,11 @@ export function expandRanges(pattern: string): readonly string[] {
   const match = RANGE.exec(pattern);
   if (match === null) return [pattern];
   const [range, from, to] = [match[0], Number(match[1]), Number(match[2])];
-  if (from > to) throw refused(`range ${range} in ${pattern} runs backwards: write [${to}:${from}]`);
+  if (from > to) throw invalid(`range ${range} in ${pattern} runs backwards: write [${to}:${from}]`);
   const count = to - from + 1;
   const rest = count > ADDRESSES_MAX ? [] : expandRanges(pattern.slice(match.index + range.length));
   if (count > ADDRESSES_MAX || count * rest.length > ADDRESSES_MAX)
-    throw refused(`${pattern} stands for more than ${ADDRESSES_MAX} addresses: write smaller ranges`);
+    throw invalid(`${pattern} stands for more than ${ADDRESSES_MAX} addresses: write smaller ranges`);
   const before = pattern.slice(0, match.index);
   return Array.from({ length: count }, (_, at) => rest.map((after) => `${before}${from + at}${after}`)).flat();
-}
-
-function refused(text: string): SwarmError {
-  return new SwarmError(Code.INVALID_ARGUMENT, text);
 }

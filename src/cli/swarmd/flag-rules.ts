@@ -1,5 +1,5 @@
 import { ABILITY_LABEL_PREFIX, parseGenericResources, resourceKind } from '../../api/index.js';
-import { Code, SwarmError, type Disk } from '../../base/index.js';
+import { Code, invalid, SwarmError, type Disk } from '../../base/index.js';
 import { GPU_RESOURCE } from '../../features/devices/model/index.js';
 import type { DaemonFlags } from './flags.js';
 
@@ -37,42 +37,42 @@ const SOCKET_PATH_BYTES_MAX = 107;
  */
 export function checkFlags(flags: DaemonFlags, isGiven: (flag: keyof DaemonFlags) => boolean): void {
   // A script may pass a variable that is not set. The current directory would get the state then.
-  if (flags.stateDir === '') throw refused('--state-dir: it is empty: name a directory');
-  if (flags.listenControlApi === '') throw refused('--listen-control-api: it is empty: name a path');
+  if (flags.stateDir === '') throw invalid('--state-dir: it is empty: name a directory');
+  if (flags.listenControlApi === '') throw invalid('--listen-control-api: it is empty: name a path');
   if (flags.engineApi !== undefined) {
     const rules = [...SAID_THROUGH_ENGINE, ...(flags.restore === undefined ? ADDRESSES_THROUGH_ENGINE : [])];
     for (const [flag, name, command] of rules) {
-      if (isGiven(flag)) throw refused(`${name}: with --engine-api, ${command} says it`);
+      if (isGiven(flag)) throw invalid(`${name}: with --engine-api, ${command} says it`);
     }
   } else if (isGiven('defaultAdvertiseAddr')) {
-    throw refused('--default-advertise-addr: of use only with --engine-api; else --advertise-remote-api says it');
+    throw invalid('--default-advertise-addr: of use only with --engine-api; else --advertise-remote-api says it');
   }
-  for (const [one, other, text] of EITHER) if (isGiven(one) && isGiven(other)) throw refused(text);
+  for (const [one, other, text] of EITHER) if (isGiven(one) && isGiven(other)) throw invalid(text);
   checkAccess(flags, isGiven);
   checkDashboard(flags, isGiven);
   checkAllowed(flags, isGiven);
   if (flags.joinAddr === undefined && (isGiven('joinToken') || isGiven('joinTokenFile'))) {
-    throw refused('--join-token: of use only with --join-addr, the address of a manager');
+    throw invalid('--join-token: of use only with --join-addr, the address of a manager');
   }
   if (flags.joinAddr !== undefined) {
-    if (isGiven('externalCa')) throw refused('--external-ca and --join-addr: the cluster that is joined has its own');
-    if (isGiven('autolock')) throw refused('--autolock and --join-addr: the cluster that is joined decides it');
+    if (isGiven('externalCa')) throw invalid('--external-ca and --join-addr: the cluster that is joined has its own');
+    if (isGiven('autolock')) throw invalid('--autolock and --join-addr: the cluster that is joined decides it');
   }
   if (flags.importDocker !== undefined) {
-    if (flags.joinAddr !== undefined) throw refused('--import-docker and --join-addr: only one of them');
-    if (flags.restore !== undefined) throw refused('--import-docker and --restore: only one of them');
+    if (flags.joinAddr !== undefined) throw invalid('--import-docker and --join-addr: only one of them');
+    if (flags.restore !== undefined) throw invalid('--import-docker and --restore: only one of them');
     if (!isGiven('executor')) {
-      throw refused(
+      throw invalid(
         '--import-docker: the tasks of this node are containers: add --executor docker; or --executor process, which ' +
           'runs their commands on this machine itself',
       );
     }
   }
   if (flags.executor !== 'docker' && isGiven('engineAddr')) {
-    throw refused('--engine-addr: of use only with --executor docker');
+    throw invalid('--engine-addr: of use only with --executor docker');
   }
   if (isGiven('engineCertPath') && !isTcp(flags.engineAddr)) {
-    throw refused('--engine-cert-path: of use only with --engine-addr tcp://…');
+    throw invalid('--engine-cert-path: of use only with --engine-addr tcp://…');
   }
 }
 
@@ -80,44 +80,44 @@ function checkDashboard({ listenDashboard }: DaemonFlags, isGiven: (flag: keyof 
   const flag = (['dashboardCert', 'dashboardKey', 'dashboardOrigin'] as const).find(isGiven);
   if (flag === undefined) return;
   if (listenDashboard === undefined) {
-    throw refused(
+    throw invalid(
       `--${flag.replace(/[A-Z]/, (letter) => `-${letter.toLowerCase()}`)}: of use only with --listen-dashboard`,
     );
   }
   if (isGiven('dashboardCert') !== isGiven('dashboardKey')) {
-    throw refused('--dashboard-cert and --dashboard-key: only both together');
+    throw invalid('--dashboard-cert and --dashboard-key: only both together');
   }
 }
 
 function checkAllowed(flags: DaemonFlags, isGiven: (flag: keyof DaemonFlags) => boolean): void {
   if (flags.label.some((label) => label.startsWith(ABILITY_LABEL_PREFIX))) {
-    throw refused(
+    throw invalid(
       `--label: swarmd sets ${ABILITY_LABEL_PREFIX}* itself: use --allow-device, --allow-gpus or --allow-privileged`,
     );
   }
   for (const flag of (['allowDevice', 'allowGpus', 'allowPrivileged'] as const).filter(isGiven)) {
     const name = flag.replace('allow', '--allow-').toLowerCase();
-    if (flags.executor !== 'docker') throw refused(`${name}: of use only with --executor docker`);
+    if (flags.executor !== 'docker') throw invalid(`${name}: of use only with --executor docker`);
     if (flag !== 'allowPrivileged' && isTcp(flags.engineAddr)) {
-      throw refused(`${name}: swarmd sees only the devices of this machine: use --engine-addr unix://…`);
+      throw invalid(`${name}: swarmd sees only the devices of this machine: use --engine-addr unix://…`);
     }
   }
   const kinds = parseGenericResources(flags.genericNodeResources ?? '').map(resourceKind);
   if (isGiven('allowGpus') && kinds.includes(GPU_RESOURCE)) {
-    throw refused(`--allow-gpus offers the resource ${GPU_RESOURCE} itself: take it out of --generic-node-resources`);
+    throw invalid(`--allow-gpus offers the resource ${GPU_RESOURCE} itself: take it out of --generic-node-resources`);
   }
 }
 
 function checkAccess({ engineApi = '' }: DaemonFlags, isGiven: (flag: keyof DaemonFlags) => boolean): void {
-  if (isGiven('listenUsers') && engineApi === '') throw refused('--listen-users: of use only with --engine-api');
-  if (isGiven('usersName') && !isGiven('listenUsers')) throw refused('--users-name: of use only with --listen-users');
+  if (isGiven('listenUsers') && engineApi === '') throw invalid('--listen-users: of use only with --engine-api');
+  if (isGiven('usersName') && !isGiven('listenUsers')) throw invalid('--users-name: of use only with --listen-users');
   if (isGiven('engineApiGroup') && !engineApi.startsWith('unix:')) {
-    throw refused('--engine-api-group: of use only with --engine-api unix://…');
+    throw invalid('--engine-api-group: of use only with --engine-api unix://…');
   }
   const tls = TLS_FLAGS.find(isGiven);
   if (tls === undefined) return;
-  if (!isTcp(engineApi)) throw refused(`--${tls}: of use only with --engine-api tcp://…`);
-  if (!isGiven('tls') && !isGiven('tlsverify')) throw refused(`--${tls}: add --tlsverify, or --tls to serve everybody`);
+  if (!isTcp(engineApi)) throw invalid(`--${tls}: of use only with --engine-api tcp://…`);
+  if (!isGiven('tls') && !isGiven('tlsverify')) throw invalid(`--${tls}: add --tlsverify, or --tls to serve everybody`);
 }
 
 /**
@@ -127,7 +127,7 @@ function checkAccess({ engineApi = '' }: DaemonFlags, isGiven: (flag: keyof Daem
 export function checkSocketPath(path: string, flag: string): void {
   const bytes = Buffer.byteLength(path);
   if (bytes <= SOCKET_PATH_BYTES_MAX) return;
-  throw refused(
+  throw invalid(
     `${path}: a socket's path has at most ${SOCKET_PATH_BYTES_MAX} bytes, this one has ${bytes}: choose another with ${flag}`,
   );
 }
@@ -151,8 +151,4 @@ export async function checkForcedState(
     Code.FAILED_PRECONDITION,
     `--force-new-cluster: ${nodeDir} holds no state of a manager to go on with: check --state-dir`,
   );
-}
-
-function refused(text: string): SwarmError {
-  return new SwarmError(Code.INVALID_ARGUMENT, text);
 }

@@ -7,7 +7,7 @@ import {
   type Task,
   type TaskSpec,
 } from '../../api/index.js';
-import { Code, SwarmError } from '../../base/index.js';
+import { invalid } from '../../base/index.js';
 import type { Objects, TableName } from '../../store/index.js';
 
 /** Any object of the store. */
@@ -168,8 +168,4 @@ function ofContainer(check: (spec: ContainerSpec) => boolean): Check {
 
 function protoName(name: string): string {
   return name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
-}
-
-export function invalid(text: string): SwarmError {
-  return new SwarmError(Code.INVALID_ARGUMENT, text);
 }

@@ -1,6 +1,7 @@
 import { isInternalSecret, type WatchActionKind, type WatchRequest_WatchEntry } from '../../api/index.js';
+import { invalid } from '../../base/index.js';
 import { TABLE_NAMES, type TableName } from '../../store/index.js';
-import { checksOf, invalid, type Check, type WatchedObject } from './filters.js';
+import { checksOf, type Check, type WatchedObject } from './filters.js';
 
 /** Maximum number of entries in a request. Each is checked for every change of the cluster. */
 const ENTRIES_MAX = 256;

@@ -1,4 +1,4 @@
-import { Code, SwarmError, type Clock, type Disk, type Logger, type Random } from '../../base/index.js';
+import { Code, refusal, SwarmError, type Clock, type Disk, type Logger, type Random } from '../../base/index.js';
 import {
   isFipsCluster,
   KeyFiles,
@@ -55,23 +55,23 @@ export async function readDockerState(
   const keyFiles = new KeyFiles({ directory: certificates, isForeign: true, ...unlocking }, deps);
   const loaded = await loadSecurity(keyFiles, deps, { nowMs: deps.clock.nowMs(), allowExpired });
   if (loaded.kind !== 'loaded') {
-    throw refused(
+    throw refusal(
       `${directory} holds no node of a swarm: name the directory "swarm" in the data directory of the stopped Docker ` +
         'engine, such as /var/lib/docker/swarm',
     );
   }
   const { peer } = loaded.security;
   if (peer.role !== 'swarm-manager') {
-    throw refused(
+    throw refusal(
       `${directory} belongs to a worker: only managers hold the state of a swarm, so name the directory of a manager`,
     );
   }
-  if (isFipsCluster(peer.clusterId)) throw refused('node is not FIPS-enabled but cluster requires FIPS');
+  if (isFipsCluster(peer.clusterId)) throw refusal('node is not FIPS-enabled but cluster requires FIPS');
   const keys = await dataKeys(await keyFiles.headers(), keyFiles.kek, certificates, deps.crypto);
   const raft = await readRaft(`${directory}/raft`, keys, deps, signal);
   if (raft.member.nodeId !== peer.nodeId) {
     const owners = `node ${peer.nodeId}, and the log is of ${raft.member.nodeId}`;
-    throw refused(`the certificate in ${directory} is of ${owners}: they must be from the same engine`);
+    throw refusal(`the certificate in ${directory} is of ${owners}: they must be from the same engine`);
   }
   return { security: loaded.security, kek: keyFiles.kek, raft };
 }
@@ -83,7 +83,7 @@ async function dataKeys(
   crypto: WebCrypto,
 ): Promise<readonly Uint8Array[]> {
   const stored = storedDataKeys(headers);
-  if (stored.length === 0) throw refused(`the node key in ${directory} is not of a manager that has run`);
+  if (stored.length === 0) throw refusal(`the node key in ${directory} is not of a manager that has run`);
   const keks = kek === undefined ? [] : [kek];
   const opened = await Promise.all(stored.map((text) => openEnvelope(Buffer.from(text, 'base64'), keks, crypto)));
   const keys = opened.filter((key) => key !== undefined);
@@ -101,7 +101,7 @@ async function readRaft(
     signal.throwIfAborted();
     const plain = await openEnvelope(envelope, keys, deps.crypto);
     if (plain !== undefined) return plain;
-    throw refused(
+    throw refusal(
       `${where} cannot be decrypted with the key beside it: restore certificates and log from the same moment`,
     );
   };
@@ -109,7 +109,7 @@ async function readRaft(
   await refuseRunning(files, deps);
   const snapshot = await readSnapshotFiles(`${directory}/snap-v3-encrypted`, open, deps, signal);
   const log = await readLogFiles(deps.disk, files, snapshot?.metadata.index ?? 0n);
-  if (log === undefined) throw refused(`${files} holds no log, without which there is no state of a swarm`);
+  if (log === undefined) throw refusal(`${files} holds no log, without which there is no state of a swarm`);
   const entries: Entry[] = [];
   for (const entry of log.entries) {
     entries.push({ ...entry, Data: await open(entry.Data, `entry ${entry.Index} in ${files}`) });
@@ -121,9 +121,5 @@ async function readRaft(
 async function refuseRunning(files: string, { disk, isLocked }: DockerStateDeps): Promise<void> {
   const names = (await disk.exists(files)) ? (await disk.list(files)).map(({ name }) => name) : [];
   if (!names.some((name) => name.endsWith('.wal') && isLocked(`${files}/${name}`))) return;
-  throw refused(`${files} is in use: stop the Docker engine that it belongs to first, and keep it stopped`);
-}
-
-function refused(text: string): SwarmError {
-  return new SwarmError(Code.FAILED_PRECONDITION, text);
+  throw refusal(`${files} is in use: stop the Docker engine that it belongs to first, and keep it stopped`);
 }

@@ -1,5 +1,5 @@
 import { onLatest } from '../../../api/index.js';
-import { Code, errorText, isSwarmError } from '../../../base/index.js';
+import { Code, errorText, isSwarmError, refusal } from '../../../base/index.js';
 import { withLabels } from '../../../features/automation/model/index.js';
 import { SSH_LABEL } from '../../../features/machines/model/index.js';
 import { runDoctor } from '../nouns/doctor.js';
@@ -11,7 +11,7 @@ import { UsageError } from '../usage-error.js';
 import { prepare, type AddFlags, type Addition, type Prepared } from './add-checks.js';
 import { clockProblems, isInSwarm, machineProblems, nodeIdOf, swarmProblems } from './checks.js';
 import { LIMIT_TEXT, logLimit } from './log-limit.js';
-import { buildText, refusal, type Facts, type MachineTools } from './machine.js';
+import { buildText, type Facts, type MachineTools } from './machine.js';
 import { sshUrl, type SshTarget } from './ssh-target.js';
 import { refuseAll, tell, waitUntilClear } from './steps.js';
 import { ENGINE_CONFIG } from './survey.js';

@@ -8,17 +8,10 @@ import {
   Paths,
   timestampFromMs,
 } from '../../../api/index.js';
+import { refusal } from '../../../base/index.js';
 import { bindService } from '../../../rpc/index.js';
 import { TestWorld, type Outcome } from '../world.test-helper.js';
-import {
-  refusal,
-  type Build,
-  type Facts,
-  type Machine,
-  type MachineTools,
-  type Member,
-  type PackageFile,
-} from './machine.js';
+import type { Build, Facts, Machine, MachineTools, Member, PackageFile } from './machine.js';
 import { packageKind } from './packages.js';
 import { portText, type ProbePlan, type ProbeResult } from './port-probe.js';
 import { parseSshTarget, type SshTarget } from './ssh-target.js';

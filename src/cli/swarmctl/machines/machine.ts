@@ -1,4 +1,3 @@
-import { Code, SwarmError } from '../../../base/index.js';
 import type { ProbePlan, ProbeResult } from './port-probe.js';
 import type { SshTarget } from './ssh-target.js';
 
@@ -113,10 +112,6 @@ export interface MachineTools {
   /** The host of a docker context; undefined if there is none of this name. */
   contextHost(name: string, signal: AbortSignal): Promise<string | undefined>;
   createContext(name: string, host: string, signal: AbortSignal): Promise<void>;
-}
-
-export function refusal(text: string): SwarmError {
-  return new SwarmError(Code.FAILED_PRECONDITION, text);
 }
 
 export function buildText({ version, build }: Build): string {

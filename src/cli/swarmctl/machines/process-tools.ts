@@ -7,12 +7,12 @@ import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
 
-import { Code, isSwarmError, type Clock } from '../../../base/index.js';
+import { Code, isSwarmError, refusal, type Clock } from '../../../base/index.js';
 import { SWARMD_PATH } from '../../product.js';
 import { withoutEngine } from '../docker-relay.js';
 import { spawnDocker } from '../stack/run-docker.js';
 import { badValue } from '../usage-error.js';
-import { refusal, type MachineTools, type PackageFile } from './machine.js';
+import type { MachineTools, PackageFile } from './machine.js';
 import { packageKind } from './packages.js';
 import { logIn } from './ssh-machine.js';
 import { openSsh } from './ssh.js';

@@ -1,8 +1,8 @@
-import { NEVER, shellQuoted, within, type Clock } from '../../../base/index.js';
+import { NEVER, refusal, shellQuoted, within, type Clock } from '../../../base/index.js';
 import { ESP_PROBE_SCRIPT } from '../../../platform/network/esp-support.js';
 import { API_SOCKET } from '../../swarmd/setup/units.js';
 import { oneLine } from '../render/text.js';
-import { refusal, type Build, type Facts, type Machine, type Member, type PackageFile } from './machine.js';
+import type { Build, Facts, Machine, Member, PackageFile } from './machine.js';
 import { countedPorts, countingRules, PROBE_PROGRAM, type ProbePlan, type ProbeResult } from './port-probe.js';
 import type { SshTarget } from './ssh-target.js';
 import type { ScriptOptions, ScriptResult, Shell } from './ssh.js';

@@ -3,9 +3,8 @@ import { createReadStream, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-import { NEVER } from '../../../base/index.js';
+import { NEVER, refusal } from '../../../base/index.js';
 import { oneLine } from '../render/text.js';
-import { refusal } from './machine.js';
 import { sshArguments, type SshTarget } from './ssh-target.js';
 
 /** ssh ends with this code for its own errors. */

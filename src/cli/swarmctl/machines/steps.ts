@@ -1,8 +1,8 @@
-import { backOffMs, sleep } from '../../../base/index.js';
+import { backOffMs, refusal, sleep } from '../../../base/index.js';
 import { ReportedFailure } from '../program.js';
 import { oneLine } from '../render/text.js';
 import type { Session } from '../session.js';
-import { refusal, type Machine } from './machine.js';
+import type { Machine } from './machine.js';
 
 const POLL = { factorMs: 500, maxMs: 4_000 };
 

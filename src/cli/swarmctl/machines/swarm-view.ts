@@ -8,13 +8,13 @@ import {
   RaftMemberStatus_Reachability,
   type Node,
 } from '../../../api/index.js';
-import { splitHostPort } from '../../../base/index.js';
+import { refusal, splitHostPort } from '../../../base/index.js';
 import { encryptsByDefault } from '../../../features/encryption/model/index.js';
 import { SSH_LABEL } from '../../../features/machines/model/index.js';
 import { nodeName } from '../names.js';
 import { managerAddresses } from '../pages/managers.js';
 import type { Session } from '../session.js';
-import { refusal, type Member } from './machine.js';
+import type { Member } from './machine.js';
 import type { Peer } from './ports.js';
 
 /** The swarm that a machine is to join. */

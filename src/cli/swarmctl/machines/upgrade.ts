@@ -1,4 +1,4 @@
-import { errorText } from '../../../base/index.js';
+import { errorText, refusal } from '../../../base/index.js';
 import { confirm } from '../confirm.js';
 import { runDoctor } from '../nouns/doctor.js';
 import { ReportedFailure } from '../program.js';
@@ -7,7 +7,6 @@ import type { Session } from '../session.js';
 import { machineProblems, nodeIdOf } from './checks.js';
 import {
   buildText,
-  refusal,
   type Build,
   type Facts,
   type Machine,

@@ -1,5 +1,5 @@
 import type { SetAlertRequest } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { invalid } from '../../../base/index.js';
 
 const FORMATS = ['json', 'slack', 'ntfy'];
 
@@ -61,8 +61,4 @@ function parseUrl(text: string): URL {
     );
   }
   return url;
-}
-
-function invalid(text: string): SwarmError {
-  return new SwarmError(Code.INVALID_ARGUMENT, text);
 }

@@ -1,6 +1,6 @@
 import type { LocalVolume, LocalVolumes, OpenVolume } from '../../../agent/exec/index.js';
 import type { VolumeCopy } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { Code, refusal, SwarmError } from '../../../base/index.js';
 import { DATA_MOVE_LABEL } from '../model/index.js';
 
 /** Tells how many bytes a step has read. */
@@ -144,8 +144,4 @@ export async function checkAlone(volume: OpenVolume, name: string): Promise<void
 
 function moveOf(volume: LocalVolume | undefined): string | undefined {
   return volume?.labels[DATA_MOVE_LABEL];
-}
-
-function refusal(text: string): SwarmError {
-  return new SwarmError(Code.FAILED_PRECONDITION, text);
 }

@@ -11,12 +11,12 @@ import {
   type Task,
   type VolumeSight,
 } from '../../../api/index.js';
+import { refusal } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { checkOf, dataOfTask, dataRecord, isMoving, isOnNode, mustHandOver, putDataRecord } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { RemoteVolume } from './remote-volume.js';
-import { refusal } from './rules.js';
 import { troubleText } from './troubles.js';
 
 /** Nodes choose both, and users paste the second into their shell. */

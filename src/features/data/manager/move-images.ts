@@ -1,10 +1,10 @@
 import { isSwarmImage, NodeRole, taskState, TaskState, type Task } from '../../../api/index.js';
+import { refusal } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { imageOfSpec } from '../../logins/model/index.js';
 import type { DataDeps } from './deps.js';
 import { withOnlyTag } from './image-archive.js';
 import { RemoteVolume, type Tell } from './remote-volume.js';
-import { refusal } from './rules.js';
 import { isWanted, liveTasksOf, servicesOf } from './users.js';
 
 type Deps = DataDeps & { readonly tell: Tell };

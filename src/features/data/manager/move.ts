@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 
 import type { DataRecord, MoveDataRequest } from '../../../api/index.js';
-import { Code, newId, sleep, SwarmError, toSwarmError, type LinkedController } from '../../../base/index.js';
+import { Code, newId, refusal, sleep, SwarmError, toSwarmError, type LinkedController } from '../../../base/index.js';
 import type { Tunnel } from '../../../rpc/index.js';
 import { dataRecord, isOnNode, nodeTrouble } from '../model/index.js';
 import { checkSourceOfMove } from './checks.js';
@@ -9,7 +9,7 @@ import type { DataDeps } from './deps.js';
 import { checkReadiness, type Way } from './readiness.js';
 import { settled, switched, writeRecords } from './records.js';
 import { RemoteVolume, type Tell } from './remote-volume.js';
-import { checkEnds, checkReplacement, planMove, refusal, withCompanions } from './rules.js';
+import { checkEnds, checkReplacement, planMove, withCompanions } from './rules.js';
 import { StallWatch } from './stall-watch.js';
 import { evict, isDeclaredAs, liveTasksOf } from './users.js';
 

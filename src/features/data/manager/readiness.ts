@@ -1,9 +1,8 @@
 import type { MoveDataRequest, VolumeReport } from '../../../api/index.js';
-import { humanSize } from '../../../base/index.js';
+import { humanSize, refusal } from '../../../base/index.js';
 import type { DataDeps } from './deps.js';
 import { bringImages } from './move-images.js';
 import type { RemoteVolume, Tell } from './remote-volume.js';
-import { refusal } from './rules.js';
 
 /** Room beyond the files: a twentieth for the file system's own records, and some for the tasks to start with. */
 const MARGIN_DIVISOR = 20n;

@@ -8,11 +8,11 @@ import {
   type VolumeReport,
   type VolumeSight,
 } from '../../../api/index.js';
-import { Code, isSwarmError, SwarmError, toSwarmError } from '../../../base/index.js';
+import { Code, isSwarmError, refusal, SwarmError, toSwarmError } from '../../../base/index.js';
 import { openTunnel, type Tunnel } from '../../../rpc/index.js';
 import { DATA_MOVE_LABEL } from '../model/index.js';
 import type { DataDeps } from './deps.js';
-import { nodeName, refusal } from './rules.js';
+import { nodeName } from './rules.js';
 
 type Action = NonNullable<MessageInitShape<typeof VolumeAccessSchema>['action']>;
 

@@ -8,7 +8,7 @@ import {
   type Task,
   type VolumeReport,
 } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { Code, refusal, SwarmError } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import {
   DATA_LABEL,
@@ -152,10 +152,6 @@ export function nodeName(tx: ReadTransaction, nodeId: string): string {
 
 export function beingMoved(volume: string): SwarmError {
   return refusal(`volume ${volume} is being moved: wait until that has ended (swarmctl data ls)`);
-}
-
-export function refusal(text: string): SwarmError {
-  return new SwarmError(Code.FAILED_PRECONDITION, text);
 }
 
 /** Returns the name of the node. */

@@ -1,5 +1,5 @@
 import type { SetLoginRequest } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { invalid } from '../../../base/index.js';
 import { registryPrefix, type Login } from '../model/index.js';
 
 /** Each new task carries it. The longest in use, key files and tokens of clouds, have about 3,000. */
@@ -34,8 +34,4 @@ export function helperName(text: string): string {
     'helper: must have at most 64 small letters, digits and dashes, such as ecr-login for the program ' +
       'docker-credential-ecr-login in the PATH of swarmd',
   );
-}
-
-function invalid(text: string): SwarmError {
-  return new SwarmError(Code.INVALID_ARGUMENT, text);
 }

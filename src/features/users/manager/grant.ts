@@ -1,5 +1,5 @@
 import { create, UserGrantSchema, type UpdateUserRequest, type User } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { invalid } from '../../../base/index.js';
 import { SOCKET_USER } from '../../audit/manager/index.js';
 import {
   GRANT_FLAGS,
@@ -92,8 +92,4 @@ export function keepsRights(before: User, now: User): boolean {
   if (now.fingerprint !== before.fingerprint || !hasRole(now, before.role as UserRole)) return false;
   const isKept = (list: GrantList): boolean => granted(before, list).every((item) => granted(now, list).includes(item));
   return now.role === 'admin' || GRANT_LISTS.every(isKept);
-}
-
-function invalid(text: string): SwarmError {
-  return new SwarmError(Code.INVALID_ARGUMENT, text);
 }
