@@ -62,6 +62,11 @@ function judge(tasks: readonly Task[], of: Service = service(), nodes: readonly 
   return judgeProgress({ service: of, tasks, nodes }, 'forward');
 }
 
+test('a job that has ended counts its completions', () => {
+  const job = { ...service(), spec: newServiceSpec({ name: 'job', image: 'nginx', mode: 'replicated-job' }) };
+  expect(judge([task(0, TaskState.COMPLETE, { desired: TaskState.COMPLETE })], job).headline).toBe('1/1 completed');
+});
+
 describe('a replicated service', () => {
   test('is settled once every slot runs', () => {
     expect(judge([])).toMatchObject({ state: 'working', headline: '0/2 running' });

@@ -2,6 +2,7 @@ import {
   createdMs,
   hasFailed,
   isComplete,
+  isJob,
   isTerminal,
   isUpdating,
   nodeMatches,
@@ -149,6 +150,7 @@ function headlineOf(
   },
 ): string {
   const { running, desired, completed, outdated, stopping, waiting } = counts;
+  if (isJob(service) && completed > 0 && completed === desired) return `${completed}/${desired} completed`;
   const pending = waiting.filter((task) => taskState(task) <= TaskState.PENDING).length;
   const parts = [
     ...(completed > 0 ? [`${completed} completed`] : []),

@@ -4,6 +4,8 @@ import { BACKUP_CHANGING_LABEL } from './labels.js';
 /** The end of the name of a file that is still being written. No backup holds it. */
 export const PARTIAL_SUFFIX = '.swarmkit-partial';
 
+const IN_SETTINGS = 'in restic.env, and deploy again (if you made a secret of that file, make it anew)';
+
 export interface BackupFailure {
   /** Above those of restic and below those of a shell. Stored jobs use them, so they never change. */
   readonly exitCode: number;
@@ -21,12 +23,12 @@ export const BACKUP_FAILURES = {
   password: {
     exitCode: 102,
     why: 'the password does not open the repository',
-    remedy: 'correct RESTIC_PASSWORD in the secret',
+    remedy: `correct RESTIC_PASSWORD ${IN_SETTINGS}`,
   },
   unreachable: {
     exitCode: 103,
     why: 'the repository does not answer, or refuses access',
-    remedy: 'check RESTIC_REPOSITORY and the keys in the secret, and that the node reaches it',
+    remedy: `check that the node reaches it, or correct RESTIC_REPOSITORY and the keys ${IN_SETTINGS}`,
   },
   unmounted: {
     exitCode: 104,
@@ -36,7 +38,7 @@ export const BACKUP_FAILURES = {
   noRepository: {
     exitCode: 105,
     why: 'there is no repository at that address',
-    remedy: 'check RESTIC_REPOSITORY in the secret; the first backup creates it',
+    remedy: `the first backup creates it; if the address is wrong, correct RESTIC_REPOSITORY ${IN_SETTINGS}`,
   },
   empty: {
     exitCode: 106,
