@@ -7,6 +7,7 @@ import {
   defaultTarget,
   isTooLargeToRecord,
   noRevisions,
+  checkVolumes,
   planRestore,
   presentRevision,
   readStack,
@@ -107,7 +108,8 @@ export async function planStackRollback(
   return context.manager.unmasked(async ({ control }) => {
     const stack = await readStack({ control, call: callOf(context) }, name);
     const target = rollbackTarget(stack, revision);
-    const { changed, created, kept } = planRestore(stack.names, target, stack.services);
+    const plan = planRestore(stack.names, target, stack.services);
+    const { changed, created, kept } = plan;
     const steps = [
       ...changed.flatMap(({ earlier, now }) => serviceChanges(stack, now, earlier)),
       ...created.map((service) => `${nameOf(service)} is recreated`),
@@ -124,6 +126,7 @@ export async function planStackRollback(
       ),
       steps: steps.length === 0 ? ['nothing would change'] : shortened(steps, STEPS_MAX),
       warnings: [
+        ...(await checkVolumes({ control, call: callOf(context) }, plan)),
         ...(target.state === 'good' ? [] : [`revision ${revision} ${doubt}`]),
         ...running.map((one) => `this takes over from the deployment by ${deployedBy(one) || 'somebody'}`),
       ],

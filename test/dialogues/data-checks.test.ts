@@ -194,3 +194,19 @@ describe('a second service on the volume', () => {
     expect([findings(), runningOn().length > 1]).toEqual([[], true]);
   });
 });
+
+it('advises a restore for a volume whose node was removed, and says what an assignment risks', async () => {
+  const remedy = () => dialogue.world.store.view((tx) => dataRemedy(tx, waiting()));
+  const assign =
+    'swarmctl data assign pg --node NODE goes on without a restore, and starts EMPTY unless NODE has the files';
+  await run('advance 5s', 'lose w1', 'advance 1m', 'node rm --force w1', 'advance 10s');
+  expect(remedy()).toBe(
+    `the node of pg was removed; no job backs it up, so restore it from a dump or another copy: see docs/operate/volume-backups.md; ${assign}`,
+  );
+  // Like the job of a restored volume, it has not run yet.
+  await run(`${creation('job', ',com.swarmkit.backup.of=pg,com.swarmkit.cron=@yearly')} --replicas 0`);
+  expect(remedy()).toBe(
+    `the node of pg was removed; to restore its backup: swarmctl data restore pg --as NEW --node NODE; ${assign}`,
+  );
+  expect(await dialogue.answer('data ls')).toMatch(/no run yet\n.*earlier snapshots.*swarmctl data snapshots pg/);
+});

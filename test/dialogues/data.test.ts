@@ -2,6 +2,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 
 import { Control, taskState, TaskState, type Node, type Service, type Task } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
+import { labelFindings } from '../../src/features/automation/manager/label-warnings.js';
 import { revisionsOf } from '../../src/features/automation/manager/stacks/stack-revision.js';
 import { dataFindings } from '../../src/features/data/manager/index.js';
 import { dataRecords, isOnNode, pinOf, putDataRecord, unpinned } from '../../src/features/data/model/index.js';
@@ -134,4 +135,33 @@ it('assigns a volume to a machine that has joined anew, once its earlier task ha
 it('says where a constraint to one node may come from', async () => {
   await run(`${CREATE} ${STAY} --constraint node.id==w1`, 'nodes w2', 'advance 10s');
   expect(await dialogue.answer('data move pg --to w2')).toContain('a bind mount or a port with an address');
+});
+
+it('forgets a volume that only finished runs mount, and does not record it again', async () => {
+  const cron = (volume: string) =>
+    `--image db:1 --volume ${volume}:/pg --replicas 0 --label "com.swarmkit.data=stay,com.swarmkit.cron=* * * * *"`;
+  const records = () => dialogue.world.store.view(dataRecords).map(({ volume, nodeId }) => `${volume} ${nodeId}`);
+  await run('image db:1 ends=20s', `service create --name db ${cron('pg')}`, 'advance 70s', 'nodes w2');
+  await run('service update db --volume pg2:/pg');
+  expect(await dialogue.answer('data forget pg')).toMatch(/service db-\S+ stays with volume pg/);
+  await run('advance 30s', 'lose w1', 'advance 16s', 'node rm --force w1', 'data forget pg');
+  await run('change-leader', 'advance 1m');
+  expect(records()).toEqual(['pg2 w2']);
+  await run(`service create --name again ${cron('pg')}`, 'advance 1m');
+  expect(records()).toEqual(['pg w2', 'pg2 w2']);
+});
+
+it.each([
+  ['--volume pg:/pg', '', 1],
+  ['--volume pg{{.Task.Slot}}:/pg --replicas 2', '', 1],
+  ['--volume pg:/pg --replicas 2', '', 0],
+  ['--volume pg:/pg', ',com.swarmkit.data.shared=true', 0],
+])('warns of start-first only where tasks do not share the files anyway: %s %s', async (flags, label, count) => {
+  const answer = await dialogue.answer(
+    `service create --name db --image db:1 --update-order start-first ${flags} ${STAY}${label}`,
+  );
+  expect(answer.includes('warning: update_config.order is start-first')).toBe(count > 0);
+  expect(labelFindings(db())).toEqual([]);
+  const overlap = { code: 'data-overlap', action: expect.stringContaining('com.swarmkit.data.shared') };
+  expect(findings()).toMatchObject(count > 0 ? [overlap] : []);
 });

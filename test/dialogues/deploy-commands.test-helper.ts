@@ -3,6 +3,7 @@ import { Option } from 'commander';
 import {
   create,
   DeclaredStackSchema,
+  Mount_Type,
   NAMESPACE_LABEL,
   RestartPolicy_RestartCondition,
   ServiceSpecSchema,
@@ -67,6 +68,9 @@ function serviceItem(name: string, image: string, given: ReadonlyMap<string, str
   const secret = { secretName: `${STACK}_key`, target: { case: 'file', value: { name: 'key' } } } as const;
   const container = {
     image,
+    mounts: given.has('volume')
+      ? [{ type: Mount_Type.VOLUME, source: given.get('volume') ?? '', target: '/data' }]
+      : [],
     secrets: given.has('key') ? [secret] : [],
     ...(given.has('healthy') ? { healthcheck: { test: ['CMD', 'true'] } } : {}),
   };

@@ -153,7 +153,7 @@ export class ServiceDialogue {
       .program({
         version: '',
         environment: {},
-        terminal: this.#terminal,
+        terminal: { ...this.#terminal, isInputTyped: this.typed !== undefined },
         clock,
         signal: this.#interruption.signal,
         files: {
@@ -181,6 +181,9 @@ export class ServiceDialogue {
     await running;
   }
 
+  /** The user's answer to every question. Undefined: there is no terminal. */
+  typed: string | undefined;
+
   readonly #terminal: Terminal = {
     columns: undefined,
     errorColumns: undefined,
@@ -193,7 +196,7 @@ export class ServiceDialogue {
     write: async (data) => this.#trace.say(typeof data === 'string' ? data : new TextDecoder().decode(data)),
     writeError: async (data) => this.#trace.say(typeof data === 'string' ? data : new TextDecoder().decode(data)),
     readHidden: async () => '',
-    readLine: async () => '',
+    readLine: async () => this.typed ?? '',
     readInput: async () => new Uint8Array(),
     // The content of every file is its path, but for one empty file.
     readFile: async (path) => new TextEncoder().encode(path === 'empty' ? '' : path),

@@ -89,7 +89,7 @@ function Backup({ data: { backup }, nowMs }: { readonly data: DataDetail; readon
   if (backup === undefined || backup.job === '') return <span class="quiet">{backup ? 'no job' : 'unknown'}</span>;
   return (
     <>
-      <span title={`by ${backup.job}`}>{ago(backup.succeededMs, nowMs) || 'not yet'}</span>
+      <span title={`by ${backup.job}`}>{ago(backup.succeededMs, nowMs) || 'no run yet'}</span>
       {backup.hasFailed && <div class="problem">last run failed</div>}
     </>
   );

@@ -33,6 +33,8 @@ const FRESH_MS = 10_000;
 
 const UNLESS_SWITCHED = 'unless the copy was complete, the data stay where they were: see swarmctl data ls';
 
+const NO_RUN = 'no run yet';
+
 const COLUMNS: readonly Column[] = [
   { title: 'Volume', weight: 9 },
   { title: 'Node', weight: 8 },
@@ -127,6 +129,11 @@ async function list(session: Session, _args: readonly string[], flags: { readonl
     if (sizeBytes === undefined && sizeNote !== '' && !isUnavailable)
       await session.note(oneLine(`the size of ${name} is unknown: ${sizeNote}`));
   }
+  for (const { name } of volumes.filter((one) => backupText(one, nowMs) === NO_RUN)) {
+    await session.note(
+      oneLine(`if ${name} was restored, its earlier snapshots still count: swarmctl data snapshots ${name}`),
+    );
+  }
 }
 
 function sizeText({ sizeBytes, measuredAt }: DataVolume, nowMs: number): string {
@@ -139,7 +146,7 @@ function backupText({ backupJob, backedUpAt, hasBackupFailed }: DataVolume, nowM
   if (backupJob === undefined) return 'unknown';
   if (backupJob === '') return 'no job';
   const good = ago(backedUpAt, nowMs);
-  if (!hasBackupFailed) return good || 'not yet';
+  if (!hasBackupFailed) return good || NO_RUN;
   return good === '' ? 'failed' : `failed; last good ${good}`;
 }
 

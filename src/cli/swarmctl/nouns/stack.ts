@@ -13,6 +13,7 @@ import {
 import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
 import {
   askByLabel,
+  checkVolumes,
   noRevisions,
   isTooLargeToRecord,
   planRestore,
@@ -27,6 +28,7 @@ import {
 import { STACK_ROLLBACK_LABEL } from '../../../features/automation/model/index.js';
 import { deployedBy, isFinished } from '../../../features/deployments/model/index.js';
 import type { DeployWorld } from '../compose/deploy-project.js';
+import { confirm } from '../confirm.js';
 import { historyText, restoreText } from '../pages/stack.js';
 import type { Program } from '../program.js';
 import { ago } from '../render/human.js';
@@ -49,6 +51,7 @@ interface RollbackFlags extends WaitFlags {
   readonly to?: string;
   readonly dryRun?: boolean;
   readonly prune?: boolean;
+  readonly yes?: boolean;
 }
 
 export function addStackCommands(program: Program, world: DeployWorld): void {
@@ -79,6 +82,7 @@ export function addStackCommands(program: Program, world: DeployWorld): void {
         ),
         new Option('--dry-run', 'only show what would change'),
         new Option('--prune', 'remove services that the revision lacks'),
+        new Option('-y, --yes', 'do not ask when a service changes to another volume; only a terminal is asked'),
         ...WAIT_OPTIONS(),
       ],
     },
@@ -181,7 +185,8 @@ async function follow(session: Session, name: string, flags: WaitFlags): Promise
 }
 
 async function rollback(session: Session, name: string, flags: RollbackFlags, world: DeployWorld): Promise<void> {
-  const deadlineMs = deadlineOf(session, flags);
+  // A wrong time-out must not be found only after the question.
+  timeoutOf(flags);
   const number = flags.to === undefined ? undefined : Number(parseCount('--to', flags.to));
   const stack = await readWithRevisions(session, name);
   const { services, names } = stack;
@@ -189,7 +194,13 @@ async function rollback(session: Session, name: string, flags: RollbackFlags, wo
   const plan = planRestore(names, target, services);
   const prune = flags.prune === true;
   await session.print(restoreText(names, target, plan, prune));
+  const switches = await checkVolumes(session, plan);
+  for (const text of switches) await session.note(oneLine(`warning: ${text}`));
   if (flags.dryRun === true) return;
+  if (switches.length > 0 && flags.yes !== true && session.terminal.isInputTyped) {
+    await confirm(session, `Roll ${name} back?`);
+  }
+  const deadlineMs = deadlineOf(session, flags);
   const request = { stack: name, revision: target.number, prune, order: await newOrder(session, world) };
   const isLarge = isTooLargeToRecord(plan);
   const ask = () => patiently(session, () => session.deployments.rollbackStack(request, session.call));

@@ -19,11 +19,13 @@ const ACTIONS: Readonly<Record<PlannedStep['action'], string>> = {
   [REFUSE]: 'is refused',
 };
 
-/** What a deployment would do, object by object. */
+/** What a deployment would do, object by object. Changes of volumes come last, where the user is asked. */
 export function deployPlanText({ steps }: StackPlan): string {
-  return inOrder(steps)
-    .flatMap((step) => [...linesOf(step), ...warningLines(step)])
-    .join('\n');
+  const sorted = inOrder(steps);
+  return [
+    ...sorted.flatMap((step) => [...linesOf(step), ...warningLines(step)]),
+    ...sorted.flatMap(({ volumeSwitches }) => volumeSwitches.map((text) => `warning: ${text}`)),
+  ].join('\n');
 }
 
 export function inOrder(steps: readonly PlannedStep[]): readonly PlannedStep[] {

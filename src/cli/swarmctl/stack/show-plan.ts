@@ -17,12 +17,13 @@ export async function showPlan(session: Session, plan: StackPlan, messages: read
 }
 
 function planJson({ steps }: StackPlan): string {
-  const rows = inOrder(steps).map(({ kind, name, action, detail, stranded, plan }) => ({
+  const rows = inOrder(steps).map(({ kind, name, action, detail, stranded, volumeSwitches, plan }) => ({
     kind: PlannedStep_Kind[kind].toLowerCase(),
     name,
     action: PlannedStep_Action[action].toLowerCase(),
     ...(detail === '' ? {} : { detail }),
     ...(stranded === 0 ? {} : { stranded }),
+    ...(volumeSwitches.length === 0 ? {} : { volumeSwitches }),
     ...(plan === undefined ? {} : { plan: messageJson(PlanServiceResponseSchema, plan) }),
   }));
   return renderJson(rows);

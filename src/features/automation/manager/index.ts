@@ -18,6 +18,7 @@ export {
   readStack,
   readStacks,
   rollbackTarget,
+  checkVolumes,
   type Stack,
 } from './stacks/read-stacks.js';
 export { referencedIds, referencesOf, withReferences, type Names } from './references.js';

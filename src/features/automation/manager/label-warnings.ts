@@ -74,11 +74,11 @@ export function labelMistakes(spec: ServiceSpec | undefined): readonly string[] 
   ].filter((warning) => warning !== undefined);
 }
 
-/** The warnings as one finding. Runs have none, because their job has it. */
+/** The warnings as one finding. Runs have none, because their job has it. The warning about volumes has its own. */
 export function labelFindings(service: Service): readonly Finding[] {
   const { id, spec, meta } = service;
   if (spec === undefined || runOf(service) !== undefined) return [];
-  const warnings = WARNINGS.get(spec) ?? labelWarnings(spec);
+  const warnings = WARNINGS.get(spec) ?? labelWarnings(spec).filter((warning) => warning !== dataWarning(spec));
   WARNINGS.set(spec, warnings);
   if (warnings.length === 0) return [];
   const name = spec.annotations?.name ?? '';

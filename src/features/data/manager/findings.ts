@@ -19,6 +19,8 @@ import {
   localVolumesOf,
   mountsLocalVolumes,
   mountsVolume,
+  OVERLAP_REMEDY,
+  overlapOf,
   pinFor,
   pinOf,
 } from '../model/index.js';
@@ -37,7 +39,11 @@ export function dataFindings(tx: ReadTransaction, nowMs: number): readonly Findi
   return [
     ...services.flatMap((service) => {
       const tasks = tx.find('task', by.service(service.id));
-      const found = elsewhere(tx, service, tasks) ?? unpinned(tx, service, nowMs) ?? leftBehind(tx, service, tasks);
+      const found =
+        elsewhere(tx, service, tasks) ??
+        unpinned(tx, service, nowMs) ??
+        leftBehind(tx, service, tasks) ??
+        overlapping(service);
       const subject = nameOf(service);
       return found === undefined ? [] : { ...found, id: `data:${subject}`, subject, serviceId: service.id };
     }),
@@ -106,6 +112,19 @@ function leftBehind(tx: ReadTransaction, service: Service, tasks: readonly Task[
     action: `to go back to those files: swarmctl data assign ${volumes.join(' ')} --node ${from}`,
     sinceMs: createdMs(last),
     event: earlier.id,
+  };
+}
+
+function overlapping(service: Service): OfService {
+  const why = overlapOf(service.spec);
+  if (why === undefined) return undefined;
+  return {
+    severity: 'warning',
+    code: 'data-overlap',
+    what: `an update of service ${nameOf(service)} may damage its files`,
+    why,
+    action: OVERLAP_REMEDY,
+    sinceMs: msFromTimestamp(service.meta?.updatedAt),
   };
 }
 

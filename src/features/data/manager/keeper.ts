@@ -19,7 +19,6 @@ import {
   mountsVolume,
   putDataRecord,
   recordVolume,
-  staysWithData,
   volumePatterns,
 } from '../model/index.js';
 import type { VolumeClaims } from './claims.js';
@@ -27,7 +26,7 @@ import type { DataDeps } from './deps.js';
 import { keepOptionVolumes } from './option-volumes.js';
 import { abandoned, settled } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
-import { hasLocalVolumes, repin } from './users.js';
+import { hasLocalVolumes, keepsRecords, repin } from './users.js';
 import { Visits } from './visits.js';
 
 /** For a node that cannot clean up, such as while a container mounts the half copy. */
@@ -124,7 +123,7 @@ function concerns(event: ObjectEvent): boolean {
 
 function stayingVolumes(tx: ReadTransaction, serviceId: string): ReadonlySet<string> {
   const service = tx.get('service', serviceId);
-  if (service === undefined || !staysWithData(service.spec)) return new Set();
+  if (service === undefined || !keepsRecords(tx, service)) return new Set();
   const ofTasks = tx
     .find('task', by.service(serviceId))
     .filter(({ desiredState }) => desiredState < TaskState.REMOVE)

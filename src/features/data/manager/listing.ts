@@ -7,17 +7,15 @@ import {
   type DataRecord,
   type DataVolume,
   type ListDataRequest,
-  type Service,
 } from '../../../api/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { CRON_OF_LABEL, oneOffOf } from '../../automation/model/index.js';
 import { lastBackupOf } from '../../backups/model/index.js';
 import { checkOf, dataRecords, homeName, nodeTrouble } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { nodesWithLeftovers } from './records.js';
 import { nodeName } from './rules.js';
 import { VolumeSurvey, type Sight } from './survey.js';
-import { servicesOf } from './users.js';
+import { isDeclared, servicesOf } from './users.js';
 
 const TROUBLES: Readonly<Record<VolumeTrouble, string | undefined>> = {
   [VolumeTrouble.NONE]: undefined,
@@ -76,9 +74,4 @@ function obstaclesOf(tx: ReadTransaction, record: DataRecord, { exists }: Sight)
   const isGone = exists === false && !record.isNew;
   const own = TROUBLES[isGone ? VolumeTrouble.MISSING : (checkOf(record)?.trouble ?? VolumeTrouble.NONE)];
   return own === undefined ? ofNode : [own, ...ofNode];
-}
-
-/** A cron job stands for its runs, which may be of an earlier spec, and a service for its one-off commands. */
-function isDeclared({ spec }: Service): boolean {
-  return (spec?.annotations?.labels[CRON_OF_LABEL] ?? oneOffOf(spec?.annotations)) === undefined;
 }

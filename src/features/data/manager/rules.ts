@@ -29,7 +29,7 @@ import {
 } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { nodesWithLeftovers } from './records.js';
-import { isFollower, isWanted, liveTasksOf, servicesOf, withPresentPlacement } from './users.js';
+import { isFollower, isWanted, keepsRecords, liveTasksOf, servicesOf, withPresentPlacement } from './users.js';
 
 /** Each volume of a move keeps a tunnel open until all are copied, and a node has 32. */
 const VOLUMES_MAX = 24;
@@ -105,7 +105,7 @@ export function checkNoStrayTask(
 export function checkForgetting(tx: ReadTransaction, volume: string): void {
   const record = requiredRecord(tx, volume);
   if (record.movingTo !== '') throw beingMoved(volume);
-  const keeper = servicesOf(tx, [volume]).find((service) => staysWithData(service.spec) && needs(tx, service, volume));
+  const keeper = servicesOf(tx, [volume]).find((service) => keepsRecords(tx, service) && needs(tx, service, volume));
   if (keeper !== undefined) {
     throw refusal(`service ${nameOf(keeper)} stays with volume ${volume}: first remove it, or its label ${DATA_LABEL}`);
   }

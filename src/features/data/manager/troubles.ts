@@ -5,6 +5,8 @@ import { checkOf, dataOfTask, homeName, nodeTrouble, rejoinedAs } from '../model
 import { nodeName, withCompanions } from './rules.js';
 import { servicesOf } from './users.js';
 
+const BACKUP_GUIDE = 'docs/operate/volume-backups.md';
+
 type Trouble = Pick<Finding, 'code' | 'what' | 'why' | 'action'>;
 
 /** Why no task may start on the volume that the record's node has, and the ways on. */
@@ -56,9 +58,10 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord): Trouble | undef
   };
 }
 
+/** A job that has not run yet counts too: a restored volume has the snapshots of the one that it came from. */
 function backups(tx: ReadTransaction, volume: string, home: string): readonly string[] {
-  if (lastBackupOf(tx, volume)?.succeededMs === undefined) return [];
-  return [`to restore its backup: swarmctl data restore ${volume} --as ${volume}2 --node ${home}`];
+  if (lastBackupOf(tx, volume) === undefined) return [];
+  return [`to restore its backup: swarmctl data restore ${volume} --as NEW --node ${home}`];
 }
 
 function otherCopies(tx: ReadTransaction, { volume, earlierNodeIds }: DataRecord, home: string): readonly string[] {
@@ -86,7 +89,14 @@ function nodeRemedy(tx: ReadTransaction, record: DataRecord): string | undefined
     return `swarmctl node activate ${home}, or take the data elsewhere: swarmctl data move ${record.volume} --to NODE`;
   }
   if (trouble !== 'down' && trouble !== 'removed') return undefined;
-  return `bring ${home} back; to go on with what another node has: ${assignment(tx, record.volume, 'NODE')}`;
+  const { volume } = record;
+  const [restore = `no job backs it up, so restore it from a dump or another copy: see ${BACKUP_GUIDE}`] = backups(
+    tx,
+    volume,
+    'NODE',
+  );
+  const state = trouble === 'down' ? `bring ${home} back; if it is lost:` : `the node of ${volume} was removed;`;
+  return `${state} ${restore}; ${assignment(tx, volume, 'NODE')} goes on without a restore, and starts EMPTY unless NODE has the files`;
 }
 
 /** Volumes that a task mounts together change their node together. */

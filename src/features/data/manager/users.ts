@@ -13,6 +13,7 @@ import {
 } from '../../../api/index.js';
 import { newId } from '../../../base/index.js';
 import { by, type Batch, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { CRON_OF_LABEL, oneOffOf } from '../../automation/model/index.js';
 import { MOVE_LABEL, MOVE_REASON_LABEL } from '../../rebalance/model/index.js';
 import {
   isOnNode,
@@ -23,6 +24,7 @@ import {
   pinned,
   pinnedTask,
   pinOf,
+  staysWithData,
   storageIn,
   type VolumeStorage,
 } from '../model/index.js';
@@ -30,6 +32,19 @@ import type { DataDeps } from './deps.js';
 
 export function servicesOf(tx: ReadTransaction, volumes: readonly string[]): readonly Service[] {
   return tx.find('service', by.all()).filter((service) => volumes.some((volume) => mountsVolume(service, volume)));
+}
+
+/** A cron job stands for its runs, which may be of an earlier spec, and a service for its one-off commands. */
+export function isDeclared({ spec }: Service): boolean {
+  return (spec?.annotations?.labels[CRON_OF_LABEL] ?? oneOffOf(spec?.annotations)) === undefined;
+}
+
+/** Whether the service needs records of its volumes. A run needs them only until its tasks have ended. */
+export function keepsRecords(tx: ReadTransaction, service: Service): boolean {
+  if (!staysWithData(service.spec)) return false;
+  return (
+    isDeclared(service) || tx.find('task', by.service(service.id)).some((task) => taskState(task) <= TaskState.RUNNING)
+  );
 }
 
 /** Whether services mount the volume, and all of them declare it so. */

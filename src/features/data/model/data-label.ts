@@ -1,6 +1,15 @@
 import { UpdateConfig_UpdateOrder, wrongLabel, type ServiceSpec } from '../../../api/index.js';
-import { DATA_LABEL } from './labels.js';
-import { isPerSlot, localVolumeSources, sourcesWith, staysWithData, volumePattern } from './local-volumes.js';
+import { DATA_LABEL, DATA_SHARED_LABEL } from './labels.js';
+import {
+  isPerSlot,
+  localVolumeSources,
+  sourcesWith,
+  staysWithData,
+  volumeInSlot,
+  volumePattern,
+  volumePatterns,
+} from './local-volumes.js';
+import { isLastingWriter } from './volume-rivals.js';
 
 /** @throws InvalidArgument unless the tasks of this service can stay with their volumes. */
 export function checkDataLabel(value: string, spec: ServiceSpec): void {
@@ -9,10 +18,26 @@ export function checkDataLabel(value: string, spec: ServiceSpec): void {
   if (problem !== undefined) throw wrongLabel(DATA_LABEL, value, problem, '');
 }
 
+/** The way out of {@link overlapOf}. */
+export const OVERLAP_REMEDY = `use stop-first; or, if the program can share its files, put ${DATA_SHARED_LABEL}: "true" under deploy.labels`;
+
+/** Says so if an update lets two tasks write to a volume that otherwise has only one. */
+export function overlapOf(spec: ServiceSpec | undefined): string | undefined {
+  const at = [spec?.update?.order, spec?.rollback?.order].indexOf(UpdateConfig_UpdateOrder.START_FIRST);
+  if (at < 0 || !staysWithData(spec) || spec?.mode.case !== 'replicated') return undefined;
+  const [service, isAlone] = [{ id: 'id', spec }, spec.mode.value.replicas === 1n];
+  const volume = volumePatterns(service).find(
+    (pattern) => (isAlone || isPerSlot(pattern)) && isLastingWriter(service, volumeInSlot(pattern, 1n)),
+  );
+  const key = at === 0 ? 'update_config' : 'rollback_config';
+  return (
+    volume && `${key}.order is start-first, so the old and the new task both write to volume ${volume} for a while`
+  );
+}
+
 export function dataWarning(spec: ServiceSpec | undefined): string | undefined {
-  const orders = [spec?.update?.order, spec?.rollback?.order];
-  if (!staysWithData(spec) || !orders.includes(UpdateConfig_UpdateOrder.START_FIRST)) return undefined;
-  return `label ${DATA_LABEL}: with the order start-first, two tasks share the files for a while: use stop-first`;
+  const overlap = overlapOf(spec);
+  return overlap && `${overlap}: ${OVERLAP_REMEDY}`;
 }
 
 function problemOf({ mode, task, annotations }: ServiceSpec): string | undefined {

@@ -49,7 +49,9 @@ export function putDataRecord(tx: WriteTransaction, random: Random, record: Data
 /** Gives a volume its first record: the node of its last task, else `firstNodeId`, if there is one. */
 export function recordVolume(tx: WriteTransaction, random: Random, volume: string, firstNodeId?: string): void {
   if (dataRecord(tx, volume) !== undefined || isOnEachNode(tx, volume)) return;
-  const nodeId = byLastUse(tasksOfVolume(tx, volume))[0]?.nodeId ?? firstNodeId;
+  // The finished runs of a job must not tie a forgotten volume to its lost node again.
+  const counts = (task: Task): boolean => task.jobIteration === undefined || tx.get('node', task.nodeId) !== undefined;
+  const nodeId = byLastUse(tasksOfVolume(tx, volume)).find(counts)?.nodeId ?? firstNodeId;
   if (nodeId !== undefined) putDataRecord(tx, random, create(DataRecordSchema, { volume, nodeId, isNew: true }));
 }
 

@@ -6,3 +6,4 @@ export * from './labels.js';
 export * from './local-volumes.js';
 export * from './volume-handover.js';
 export * from './volume-rivals.js';
+export * from './volume-switch.js';

@@ -1,6 +1,7 @@
 import {
   create,
   DataRecordSchema,
+  nameOf,
   PlannedStep_Action,
   PlannedStep_Kind,
   PlannedStepSchema,
@@ -13,7 +14,7 @@ import {
 } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, LONG_STEP, SwarmError, type Pace } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { DATA_KIND, dataRecordIn, dataResource } from '../../data/model/index.js';
+import { DATA_KIND, dataRecordIn, dataResource, volumeSwitches } from '../../data/model/index.js';
 import type { PermitsOf, Rehearsal, Rehearse, Writer } from './deps.js';
 import { itemName, itemsToWrite, successorsIn, undeclared } from './items.js';
 import { leftWaiting } from './left-waiting.js';
@@ -51,7 +52,7 @@ export async function planStack(
     // Every service would be refused for what it then lacks.
     if (item.object.case === 'service' && steps.some(({ kind, action }) => kind !== SERVICE && action === REFUSE))
       break;
-    steps.push(await planItem(item, rehearsal, writerIn));
+    steps.push({ ...(await planItem(item, rehearsal, writerIn)), volumeSwitches: switchesIn(item, swarm) });
     if (pace.isDue(LONG_STEP)) await pace.rest();
   }
   const placedLate = await rehearsal.placeWaiting();
@@ -90,6 +91,12 @@ async function planItem(
     if (!isSwarmError(error) || error.code === Code.CANCELED) throw error;
     return { ...step, action: REFUSE, detail: errorText(error) };
   }
+}
+
+function switchesIn(item: StackItem, swarm: StoreSnapshot): string[] {
+  const now = swarm.services.find((service) => nameOf(service) === itemName(item));
+  if (item.object.case !== 'service' || now === undefined) return [];
+  return volumeSwitches(now, item.object.value, swarm).map(({ text }) => text);
 }
 
 function withClaims(swarm: StoreSnapshot, claims: Readonly<Record<string, string>>): StoreSnapshot {

@@ -7,6 +7,7 @@ import {
   type ServiceSpec,
 } from '../../../../api/index.js';
 import type { ReadTransaction } from '../../../../store/index.js';
+import { sourcesWith } from '../../../data/model/index.js';
 import { publishedPorts } from '../../../ports/model/index.js';
 import { withDataOf, withDueData } from '../payloads/payload-fallback.js';
 import { isCrashing } from './stack-deployments.js';
@@ -55,9 +56,22 @@ export function remedyFor(view: StackView, failed: Member): Remedy {
     // The task history also knows of crashes while an earlier release led.
     if (restored.some((each) => isCrashing(record, each) || recoveryMs(tx, each, nowMs) !== undefined)) continue;
     if (isBroken(view, service) && !mendsCause) break;
+    const older = plan.changed.flatMap(olderVolumes).join(' and ');
+    if (older !== '') {
+      return {
+        kind: 'refuse',
+        why: `the last good revision, ${target.number}, mounts ${older}, which an earlier deployment has left`,
+      };
+    }
     return changed.size === 0 ? { kind: 'none' } : { kind: 'go-back', target, plan };
   }
   return { kind: 'refuse', why: 'no earlier revision with that service has stayed healthy' };
+}
+
+/** Volumes that the service had neither before its last update nor after it. They may be those that a restore has replaced. */
+function olderVolumes({ earlier, now }: RestorePlan['changed'][number]): readonly string[] {
+  const recent = [now.spec, now.previousSpec].flatMap((spec) => sourcesWith(spec?.task, 'plain'));
+  return sourcesWith(earlier.spec?.task, 'plain').filter((volume) => !recent.includes(volume));
 }
 
 /** Good revisions, newest first, without those that a rollback has left behind. */

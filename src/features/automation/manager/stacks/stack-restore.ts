@@ -90,7 +90,13 @@ export function wayBackOf(
   revisions: readonly StackRevision[],
   services: readonly Service[],
 ): Pick<Deployment, 'wayBack' | 'wayBackPrunes'> {
-  const target = defaultTarget(tx, revisions, services);
+  const newest = revisions.at(-1);
+  // A rollback is undone by the revision that ran last. Its default target would lead even further back.
+  const isRollback = newest?.from !== undefined && isPresent(tx, newest, services);
+  const last = isRollback
+    ? revisions.slice(0, -1).findLast(({ hasRun }) => hasRun)
+    : defaultTarget(tx, revisions, services);
+  const target = last === undefined || isPresent(tx, last, services) ? undefined : last;
   const kept = target === undefined ? [] : planRestore(tx, target, services).kept;
   return { wayBack: target?.number ?? 0, wayBackPrunes: kept.some((service) => !isJob(service)) };
 }

@@ -1,0 +1,58 @@
+import { containerOfSpec, nameOf, type Service, type StoreSnapshot } from '../../../api/index.js';
+import { DATA_KIND, dataRecordIn, nodeTrouble } from './data-record.js';
+import { byLastUse } from './data-records.js';
+import { localVolumesOf, slotOfVolume, sourcesWith, volumePattern } from './local-volumes.js';
+
+const STATES = {
+  new: 'which is new to the swarm: it starts EMPTY, unless its node already has a volume of that name',
+  used: 'which has other files',
+  down: 'which has other files, and whose node is down',
+  removed: 'whose node was removed',
+};
+
+/** A service mounts another volume in the place of one that it had. */
+export interface VolumeSwitch {
+  /** One sentence for the user. */
+  readonly text: string;
+  /** The other volume. */
+  readonly volume: string;
+  /** Whether the node of that volume was removed, so that no task could start. */
+  readonly isLost: boolean;
+}
+
+type Swarm = Pick<StoreSnapshot, 'resources' | 'tasks' | 'nodes'>;
+
+/** Volumes with driver options are left out, because they can have the same files under any name. */
+export function volumeSwitches(now: Service, spec: Service['spec'], swarm: Swarm): readonly VolumeSwitch[] {
+  const [before, after] = [plainMounts(now), plainMounts({ id: now.id, spec })];
+  const dropped = before.filter((old) => !after.some(({ volume }) => volume === old.volume));
+  return after.flatMap(({ volume, target }) => {
+    const isAdded = !before.some((old) => old.volume === volume);
+    // The path may change together with the name.
+    const old = before.find((one) => one.target === target) ?? (isAdded ? dropped[0] : undefined);
+    if (old === undefined || old.volume === volume) return [];
+    const state = stateOf(volume, now.id, swarm);
+    const text = `${nameOf(now)} changes from volume ${old.volume} to ${volume}, ${STATES[state]}`;
+    return { text, volume, isLost: state === 'removed' };
+  });
+}
+
+function plainMounts({ id, spec }: Pick<Service, 'id' | 'spec'>): readonly Record<'volume' | 'target', string>[] {
+  const plain = sourcesWith(spec?.task, 'plain');
+  return (containerOfSpec(spec?.task)?.mounts ?? [])
+    .filter(({ source }) => plain.includes(source))
+    .map(({ source, target }) => ({ volume: volumePattern(source, id, spec?.annotations) ?? source, target }));
+}
+
+function stateOf(pattern: string, serviceId: string, { resources, tasks, nodes }: Swarm): keyof typeof STATES {
+  const matches = (volume: string): boolean => slotOfVolume(pattern, volume) !== undefined;
+  const records = resources.filter(({ kind }) => kind === DATA_KIND).map(dataRecordIn);
+  const record = records.find(({ volume }) => matches(volume));
+  const [last] = byLastUse(tasks.filter((task) => task.serviceId === serviceId && localVolumesOf(task).some(matches)));
+  // A volume without a record gets the node of its last task.
+  const nodeId = (record ?? last)?.nodeId;
+  if (nodeId === undefined) return 'new';
+  const trouble = nodeTrouble(nodes.find(({ id }) => id === nodeId));
+  if (trouble === 'removed' || trouble === 'down') return trouble;
+  return record?.isNew === true && last === undefined ? 'new' : 'used';
+}
