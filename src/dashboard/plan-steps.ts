@@ -1,4 +1,5 @@
 import type { PlannedSlot, PlanServiceResponse, RebalanceResponse } from '../api/index.js';
+import { forecastLines } from '../features/explain/manager/index.js';
 import { count } from './model/text.js';
 
 /** Maximum number of slots and changes that a plan lists; the others are only counted. */
@@ -13,6 +14,7 @@ export function planSteps(
   const told = [
     ...shortened(fields),
     ...shortened(slots.map((slot) => slotStep(slot, service))),
+    ...forecastLines(slots),
     ...(order === '' ? [] : [order]),
     ...shortened(refusals.map(({ hostname, nodeId, reason }) => `${hostname || nodeId} takes none: ${reason}`)),
   ];
@@ -36,7 +38,9 @@ export function shortened(lines: readonly string[], most = SHOWN_MAX): readonly 
 }
 
 function slotStep({ slot, stops, start }: PlannedSlot, service: string): string {
-  const stopped = stops.map(({ hostname, nodeId }) => `stops on ${hostname || nodeId || 'no node'}`);
+  const stopped = stops.map(({ hostname, nodeId }) =>
+    nodeId === '' ? 'stops waiting for a node' : `stops on ${hostname || nodeId}`,
+  );
   const started =
     start === undefined
       ? []

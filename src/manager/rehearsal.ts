@@ -56,6 +56,7 @@ export async function rehearse(swarm: StoreSnapshot, deps: RehearsalDeps, signal
 function noting(trial: Trial, waiting: Task[]): Trial {
   return {
     remove: (taskId) => trial.remove(taskId),
+    keepVolume: (volume, nodeId) => trial.keepVolume(volume, nodeId),
     verdicts: (task) => trial.verdicts(task),
     place: async (tasks, pace) => {
       const placed = await trial.place(tasks, pace);

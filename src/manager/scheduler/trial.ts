@@ -73,6 +73,11 @@ export class PlacementTrial {
     this.#state.removeTask(taskId);
   }
 
+  /** Binds the tasks of a local volume to a node, unless the volume has one already. */
+  keepVolume(volume: string, nodeId: string): void {
+    this.#state.data.assume(volume, nodeId);
+  }
+
   /** Changes the task, for example its desired state. */
   change(task: Task): void {
     this.#state.updateTask(task, this.#nowMs);

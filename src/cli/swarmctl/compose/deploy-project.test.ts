@@ -9,6 +9,7 @@ import {
   TaskSchema,
   TaskState,
   Tunnels,
+  USER_PATH,
 } from '../../../api/index.js';
 import { Code, NEVER, SwarmError } from '../../../base/index.js';
 import { allDeployments } from '../../../features/deployments/model/index.js';
@@ -90,6 +91,36 @@ it.each([
 ])('builds and changes nothing with "%s" and no terminal', async (flag, code) => {
   expect(await world.run(`stack deploy shop ${flag}`)).toMatchObject({ code });
   expect(changes()).toEqual([]);
+});
+
+it('says where it builds, and how a base image gets to the manager behind a context', async () => {
+  answers['build'] = { code: 1 };
+  expect((await world.run('stack deploy shop --yes')).err).toMatch(
+    /^building on this machine\n.*no service was changed\n$/,
+  );
+  const docker = await world.openDocker();
+  const engine = world.openEngine('');
+  const json: typeof engine.json = async (request, signal) =>
+    request.path === USER_PATH ? JSON.parse('{"Role":"admin"}') : engine.json(request, signal);
+  const reach = () => ({ docker, engine: { ...engine, json }, [Symbol.dispose]: () => undefined });
+  world.openDocker = async () => ({ ...docker, reach });
+  expect((await world.run('--context prod stack deploy shop --yes')).err).toBe(
+    'building on alpha, the manager of context prod\n' +
+      'swarmctl: docker compose build failed on alpha, and no service was changed. Base images must be on alpha or in ' +
+      'a registry: to send one from this machine, run swarmctl --context prod image push IMAGE\n',
+  );
+});
+
+it.each(['--prune', ''])('tells a service whose profile is off from one that has left the file (%s)', async (flag) => {
+  for (const name of ['dump', 'old']) {
+    await world.run(`service create --name shop_${name} --image x --label com.docker.stack.namespace=shop --detach`);
+  }
+  answers['--profile=*'] = { out: 'web\ndump\n' };
+  const { out } = await world.run(`stack deploy shop --plan ${flag}`);
+  expect(out.split('\n').slice(0, 2)).toEqual([
+    'service shop_dump: stays as it is, because its profile is not selected with --profile',
+    `service shop_old: ${flag === '' ? 'is not in the file, and stays without --prune' : 'is removed'}`,
+  ]);
 });
 
 it('says that nothing was changed after Ctrl-C before the deployment', async () => {

@@ -1,4 +1,12 @@
-import { create, DeclaredStackSchema, isSwarmImage, type DeploymentOrder } from '../../../api/index.js';
+import {
+  create,
+  DeclaredStackSchema,
+  isSwarmImage,
+  nameOf,
+  stackOf,
+  type DeploymentOrder,
+  type Service,
+} from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import { confirm } from '../confirm.js';
 import type { ImageSource, World } from '../program.js';
@@ -36,8 +44,8 @@ interface Deployment extends Prepared {
   readonly flags: DeployFlags;
   /** The stack file. It holds values from .env, so it travels only by standard input. */
   readonly text: string;
-  /** The services that stay although they are not in the file. Undefined without `--prune`. */
-  readonly spared: readonly string[] | undefined;
+  /** The services that stay even with `--prune`, because their profile is not selected. */
+  readonly spared: readonly string[];
 }
 
 interface Planned {
@@ -86,14 +94,13 @@ async function makeReady(
   const compose = await ComposeCli.open(session, { ...flags, stack }, { docker, absolute });
   const tools = { ...workplace, session, compose };
   const first = await prepare(tools);
-  const spared =
-    flags.prune === true ? sparedServices(first.project, await compose.allServices(), first.site) : undefined;
+  const spared = await sparedBy(compose, first, flags);
   if (isOnlyShown(flags)) {
     await preview(session, { ...first, flags, spared }, world);
     return undefined;
   }
   if (first.conflict !== undefined) throw new SwarmError(Code.FAILED_PRECONDITION, first.conflict);
-  const built = await buildImages(tools, first.project);
+  const built = await buildImages(tools, first);
   const prepared = (await pullNewImages(tools, first.project, first.site)) ? await prepare(tools, first) : first;
   const { project, file } = prepared;
   const text = stackText(file, new Map([...built, ...(await newestImages(tools, project, built))]));
@@ -109,6 +116,19 @@ async function makeReady(
   for (const line of messages) if (!shown.messages.includes(line)) await session.note(line);
   await prepareMachine(tools, prepared);
   return { deployer, order: await ordering };
+}
+
+/** Without `--prune` these only word the plan, so a profile that Compose cannot read is then no obstacle. */
+async function sparedBy(
+  compose: ComposeCli,
+  { project, site }: Prepared,
+  { prune }: DeployFlags,
+): Promise<readonly string[]> {
+  const isLeftOut = (service: Service): boolean =>
+    stackOf(service.spec) === project.name && !(nameOf(service).slice(project.name.length + 1) in project.services);
+  if (prune !== true && !site.services.some(isLeftOut)) return [];
+  const all = await (prune === true ? compose.allServices() : compose.allServices().catch(() => []));
+  return sparedServices(project, all, site);
 }
 
 function isOnlyShown({ plan: isPlan, print }: DeployFlags): boolean {
@@ -141,13 +161,17 @@ async function plan(
   const dockerFlags = [...(flags.withRegistryAuth === true ? ['--with-registry-auth'] : []), '--compose-file', '-'];
   const { items, messages } = await readStackFile(session, { stack, flags: dockerFlags, input: text, engine }, world);
   const claimed = Object.fromEntries(claims.map((volume) => [volume, site.nodeId]));
-  const { declared, notes } = declare(items, deployment, deployment.spared);
+  const { declared, notes } = declare(items, deployment, flags.prune === true ? deployment.spared : undefined);
   const wish = { stack, declared, claims: claimed };
   return { deployer: await planStack(session, wish, world.files.random), messages: [...messages, ...notes] };
 }
 
-function show(session: Session, { deployer, messages }: Planned, { project }: Prepared): Promise<void> {
-  return showPlan(session, projectPlan(deployer.plan, project), messages);
+function show(
+  session: Session,
+  { deployer, messages }: Planned,
+  { project, spared }: Omit<Deployment, 'text'>,
+): Promise<void> {
+  return showPlan(session, projectPlan(deployer.plan, project), messages, spared);
 }
 
 /** Creates the sources of bind mounts, and tells the swarm which volumes are here. */

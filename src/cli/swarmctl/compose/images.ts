@@ -4,7 +4,7 @@ import { imageFingerprint, type ImageInspect } from '../../../platform/docker-cl
 import { findImage, localImage, sendImage } from '../image/push.js';
 import { oneLine } from '../render/text.js';
 import { localImagesOf } from './builds.js';
-import { deployedImage } from './placement.js';
+import { deployedImage, type Site } from './placement.js';
 import type { Prepared, Tools } from './prepare.js';
 import { membersOf, type Project } from './project.js';
 import { refusal } from './surroundings.js';
@@ -16,13 +16,11 @@ const TAG_DIGITS = 12;
 export type Images = ReadonlyMap<string, string>;
 
 /** Builds, and tags each image by its content: an unchanged one replaces no task. */
-export async function buildImages(tools: Tools, project: Project): Promise<Images> {
-  const { session, docker, compose, engine } = tools;
+export async function buildImages(tools: Tools, { project, site }: Prepared): Promise<Images> {
+  const { session, docker, engine } = tools;
   const local = localImagesOf(project);
   const builders = local.flatMap(({ builder }) => builder ?? []);
-  if (builders.length > 0 && !(await compose.build(builders))) {
-    throw refusal(session, 'docker compose build failed, and no service was changed');
-  }
+  if (builders.length > 0) await build(tools, site, builders);
   const images = new Map<string, string>();
   for (const { name, repository, users } of local) {
     const image = await localImage(engine, name, session.signal);
@@ -32,6 +30,20 @@ export async function buildImages(tools: Tools, project: Project): Promise<Image
     for (const user of users) images.set(user.name, tagged);
   }
   return images;
+}
+
+/** Through a context, an admin builds on the manager, which lacks the images of the user's own machine. */
+async function build({ session, compose, isAdmin }: Tools, site: Site, services: readonly string[]): Promise<void> {
+  const manager = site.isRemote === true && isAdmin ? oneLine(site.hostnames.get(site.nodeId) ?? '') : undefined;
+  const machine =
+    manager === undefined ? 'this machine' : `${manager}, the manager of context ${session.flags.context}`;
+  await session.note(`building on ${machine}`);
+  if (await compose.build(services)) return;
+  const remedy =
+    manager === undefined
+      ? ''
+      : `. Base images must be on ${manager} or in a registry: to send one from this machine, run ${session.command} image push IMAGE`;
+  throw refusal(session, `docker compose build failed on ${manager ?? machine}, and no service was changed${remedy}`);
 }
 
 /** Up to release 0.9.0 the tag stood for one platform. An image that has such a tag already keeps it. */

@@ -109,6 +109,7 @@ service shop_web: new
   slot 1: wait for a node: no suitable node (insufficient resources on 1 node)
   1 task finds no node
     alpha: needs 1.5 CPUs, has 0.5 free
+the nodes are a forecast: if several fit equally well, a task may start on any of them
 `);
     expect(code).toBe(0);
     expect(given).toEqual([
@@ -154,6 +155,7 @@ service shop_api: changes
   slot 1: start on alpha
 service shop_left: is not in the file, and stays without --prune
 service shop_web: stays as it is
+the nodes are a forecast: if several fit equally well, a task may start on any of them
 `);
     expect(err).toBe('swarmctl: nothing was changed: service shop web: name must be valid as a DNS name component\n');
     expect(code).toBe(1);

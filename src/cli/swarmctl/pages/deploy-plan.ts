@@ -1,5 +1,5 @@
 import { PlannedStep_Action, PlannedStep_Kind, type PlannedStep, type StackPlan } from '../../../api/index.js';
-import { planText } from '../../../features/explain/manager/index.js';
+import { forecastLines, stepsText } from '../../../features/explain/manager/index.js';
 import { compareTexts } from './task-order.js';
 
 const { NETWORK, SECRET, CONFIG, SERVICE } = PlannedStep_Kind;
@@ -19,11 +19,17 @@ const ACTIONS: Readonly<Record<PlannedStep['action'], string>> = {
   [REFUSE]: 'is refused',
 };
 
-/** What a deployment would do, object by object. Changes of volumes come last, where the user is asked. */
-export function deployPlanText({ steps }: StackPlan): string {
+const SPARED = 'stays as it is, because its profile is not selected with --profile';
+
+/**
+ * What a deployment would do, object by object. Changes of volumes come last, where the user is asked.
+ * @param spared the services whose profile is not selected.
+ */
+export function deployPlanText({ steps }: StackPlan, spared: readonly string[] = []): string {
   const sorted = inOrder(steps);
   return [
-    ...sorted.flatMap((step) => [...linesOf(step), ...warningLines(step)]),
+    ...sorted.flatMap((step) => [...linesOf(step, spared), ...warningLines(step)]),
+    ...forecastLines(steps.flatMap(({ action, plan }) => (action === NONE ? [] : (plan?.slots ?? [])))),
     ...sorted.flatMap(({ volumeSwitches }) => volumeSwitches.map((text) => `warning: ${text}`)),
   ].join('\n');
 }
@@ -36,16 +42,17 @@ function warningLines({ plan }: PlannedStep): readonly string[] {
   return plan?.warnings.map((warning) => `  warning: ${warning}`) ?? [];
 }
 
-function linesOf({ kind, name, action, detail, plan }: PlannedStep): readonly string[] {
-  const head = `${PlannedStep_Kind[kind].toLowerCase()} ${name}: ${ACTIONS[action]}${detail === '' ? '' : `: ${detail}`}`;
+function linesOf({ kind, name, action, detail, plan }: PlannedStep, spared: readonly string[]): readonly string[] {
+  const fate = action === KEEP && spared.includes(name) ? SPARED : ACTIONS[action];
+  const head = `${PlannedStep_Kind[kind].toLowerCase()} ${name}: ${fate}${detail === '' ? '' : `: ${detail}`}`;
   if (plan === undefined || action === NONE) return [head];
   // A new service needs no list of its fields.
   const changes = action === CREATE ? [] : plan.changes.filter(({ field }) => field !== IMAGE_LABEL);
-  const shown = { ...plan, changes, warnings: [] };
+  const shown = { ...plan, changes };
   if (shown.changes.length === 0 && shown.slots.length === 0) return [head];
   return [
     head,
-    ...planText(shown)
+    ...stepsText(shown)
       .split('\n')
       .map((line) => `  ${line}`),
   ];

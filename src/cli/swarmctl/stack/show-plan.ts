@@ -7,9 +7,15 @@ import type { Session } from '../session.js';
 /**
  * Prints the plan. Throws if the leader would refuse it.
  * @param messages those of the docker command, which repeats some warnings of the plan.
+ * @param spared the services whose profile is not selected.
  */
-export async function showPlan(session: Session, plan: StackPlan, messages: readonly string[]): Promise<void> {
-  if (plan.steps.length > 0) await session.print(session.flags.json ? planJson(plan) : deployPlanText(plan));
+export async function showPlan(
+  session: Session,
+  plan: StackPlan,
+  messages: readonly string[],
+  spared: readonly string[] = [],
+): Promise<void> {
+  if (plan.steps.length > 0) await session.print(session.flags.json ? planJson(plan) : deployPlanText(plan, spared));
   const warnings = new Set(plan.steps.flatMap((step) => step.plan?.warnings ?? []));
   for (const line of messages) if (!warnings.has(line)) await session.note(line);
   const refusal = refusalOf(plan);

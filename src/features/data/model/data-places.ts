@@ -1,4 +1,13 @@
-import { TaskState, type DataRecord, type Node, type Resource, type Service, type Task } from '../../../api/index.js';
+import {
+  create,
+  DataRecordSchema,
+  TaskState,
+  type DataRecord,
+  type Node,
+  type Resource,
+  type Service,
+  type Task,
+} from '../../../api/index.js';
 import { DATA_KIND, dataRecordIn, homeName, isMoving, nodeTrouble, rejoinedAs } from './data-record.js';
 import { localVolumesOf, mountsLocalVolumes } from './local-volumes.js';
 import { mustHandOver } from './volume-handover.js';
@@ -35,6 +44,11 @@ export class DataPlaces {
     const record = dataRecordIn(resource);
     if (isGone) this.#records.delete(record.volume);
     else this.#records.set(record.volume, record);
+  }
+
+  /** For plans: acts as if a volume without a record had got one. */
+  assume(volume: string, nodeId: string): void {
+    if (!this.#records.has(volume)) this.#records.set(volume, create(DataRecordSchema, { volume, nodeId }));
   }
 
   /** Returns whether the service has or had local volumes. */

@@ -55,16 +55,27 @@ export function recordVolume(tx: WriteTransaction, random: Random, volume: strin
   if (nodeId !== undefined) putDataRecord(tx, random, create(DataRecordSchema, { volume, nodeId, isNew: true }));
 }
 
+export interface UnplacedVolume {
+  readonly volume: string;
+  /** The node of its last task. Undefined for a new volume. */
+  readonly lastNodeId: string | undefined;
+}
+
+/** The volumes that all tasks of the service share, and that {@link recordVolume} has yet to give a node. */
+export function unplacedVolumes(tx: ReadTransaction, service: Service): readonly UnplacedVolume[] {
+  return volumePatterns(service)
+    .filter((volume) => staysWithData(service.spec) && !isPerSlot(volume) && needsRecord(service, volume))
+    .filter((volume) => dataRecord(tx, volume) === undefined)
+    .map((volume) => ({ volume, lastNodeId: byLastUse(tasksOfVolume(tx, volume))[0]?.nodeId }));
+}
+
 /**
  * Whether a volume with driver options is used as one per node, such as a cache in a tmpfs, or a directory on which each
  * node mounts a NAS. It then gets no record, unless a service has nothing else to stay with.
  */
 export function isOnEachNode(tx: ReadTransaction, volume: string): boolean {
   const users = tx.find('service', by.all()).filter((service) => mountsVolume(service, volume));
-  const needsRecord = (service: Service): boolean =>
-    storageIn(service, volume) === 'plain' ||
-    (staysWithData(service.spec) && sourcesWith(service.spec?.task, 'plain').length === 0);
-  if (users.some(needsRecord)) return false;
+  if (users.some((service) => needsRecord(service, volume))) return false;
   if (users.some(isSpread)) return true;
   if (dataRecord(tx, volume) !== undefined) return false;
   const nodeIds = [
@@ -72,6 +83,11 @@ export function isOnEachNode(tx: ReadTransaction, volume: string): boolean {
     ...users.flatMap(volumePatterns).flatMap((pattern) => dataRecord(tx, pattern) ?? []),
   ].map(({ nodeId }) => nodeId);
   return new Set(nodeIds).size > 1;
+}
+
+function needsRecord(service: Service, volume: string): boolean {
+  const hasNoOther = staysWithData(service.spec) && sourcesWith(service.spec?.task, 'plain').length === 0;
+  return hasNoOther || storageIn(service, volume) === 'plain';
 }
 
 function isSpread({ spec }: Service): boolean {

@@ -333,6 +333,7 @@ it('a plan reads as text', () => {
     '1 task stays as it is',
     '1 task finds no node',
     '  h1: needs 2 CPUs, has 1 free',
+    'the nodes are a forecast: if several fit equally well, a task may start on any of them',
   ]);
   expect(planText(create(PlanServiceResponseSchema))).toBe('nothing would change');
 });

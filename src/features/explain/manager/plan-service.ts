@@ -11,6 +11,7 @@ import {
 } from '../../../api/index.js';
 import type { Pace } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
+import { unplacedVolumes, type UnplacedVolume } from '../../data/model/index.js';
 import type { Verdict } from './explain-task.js';
 import { stepsFor, type KeepingOrder, type PlanStep } from './plan-steps.js';
 import { diffSpecs, type FieldChange } from './spec-diff.js';
@@ -21,6 +22,7 @@ const WAVES_MAX = 1000;
 /** A scheduler on a copy of the cluster. */
 export interface Trial {
   remove(taskId: string): void;
+  keepVolume(volume: string, nodeId: string): void;
   place(
     tasks: readonly Task[],
     pace: Pace,
@@ -58,6 +60,7 @@ export interface PlanInput {
 export interface PlanDraft {
   readonly changes: readonly FieldChange[];
   readonly steps: ReturnType<typeof stepsFor>;
+  readonly unplaced: readonly UnplacedVolume[];
   /** Creates the task that a step would start. */
   readonly taskFor: (step: PlanStep, index: number) => Task;
 }
@@ -69,6 +72,7 @@ export function draftPlan({ tx, before, after, keepingOrder }: PlanInput): PlanD
   return {
     changes,
     steps: stepsFor(tx, after, keepingOrder),
+    unplaced: unplacedVolumes(tx, after),
     taskFor: (step, index) => ({
       ...template,
       id: `plan-${after.id}-${index}`,
@@ -101,12 +105,14 @@ export async function completePlan(draft: PlanDraft, trial: Trial, pace: Pace): 
   const { steps, startFirst, kept, order } = draft.steps;
   const slots: PlannedSlot[] = [];
   let refusals: readonly Verdict[] = [];
+  for (const { volume, lastNodeId } of draft.unplaced)
+    if (lastNodeId !== undefined) trial.keepVolume(volume, lastNodeId);
   for (const wave of wavesOf(steps)) {
     const first = startFirst && (wave[0]?.wave ?? 0) > 0;
     if (!first) stop(trial, wave);
     const starting = wave.filter((step) => step.starts);
     const tasks = starting.map((step, at) => draft.taskFor(step, slots.length + at));
-    const placed = await trial.place(tasks, pace);
+    const placed = await placeWithVolumes(trial, tasks, draft.unplaced, pace);
     if (first) stop(trial, wave);
     const starts = new Map(starting.map((step, at) => [step, placed[at]]));
     for (const step of wave) {
@@ -118,6 +124,20 @@ export async function completePlan(draft: PlanDraft, trial: Trial, pace: Pace): 
     if (pace.isDue()) await pace.rest();
   }
   return { changes: draft.changes, slots, kept, order, refusals };
+}
+
+/** As in the real scheduler, the first task gives new volumes their node, and the other tasks follow them there. */
+async function placeWithVolumes(
+  trial: Trial,
+  tasks: readonly Task[],
+  unplaced: readonly UnplacedVolume[],
+  pace: Pace,
+): ReturnType<Trial['place']> {
+  if (unplaced.length === 0) return trial.place(tasks, pace);
+  const first = await trial.place(tasks.slice(0, 1), pace);
+  const nodeId = first[0]?.nodeId;
+  if (nodeId !== undefined) for (const { volume } of unplaced) trial.keepVolume(volume, nodeId);
+  return [...first, ...(await trial.place(tasks.slice(1), pace))];
 }
 
 function stop(trial: Trial, wave: readonly PlanStep[]): void {

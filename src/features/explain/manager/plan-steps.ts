@@ -53,12 +53,14 @@ export function stepsFor(tx: ReadTransaction, service: Service, keepingOrder: Ke
       const atOnce = mode.value.maxConcurrent === 0n ? total : Math.min(total, Number(mode.value.maxConcurrent));
       return jobSteps(
         tasks,
+        (task) => String(task.slot),
         Array.from({ length: atOnce }, (_, at) => ({ key: String(at), nodeId: '' })),
       );
     }
     case 'globalJob':
       return jobSteps(
         tasks,
+        (task) => task.nodeId,
         eligibleNodes(tx, service).map(({ id }) => ({ key: id, nodeId: id })),
       );
     case undefined:
@@ -126,9 +128,13 @@ function fits(node: Node, service: Service): boolean {
 }
 
 /** An update of a job stops its tasks and starts a new run. */
-function jobSteps(tasks: readonly Task[], places: readonly { readonly key: string; readonly nodeId: string }[]): Steps {
+function jobSteps(
+  tasks: readonly Task[],
+  keyOf: (task: Task) => string,
+  places: readonly { readonly key: string; readonly nodeId: string }[],
+): Steps {
   const removed = tasks.map((task) => ({
-    key: task.slot === 0n ? task.nodeId : String(task.slot),
+    key: keyOf(task),
     nodeId: '',
     stops: [task],
     starts: false,

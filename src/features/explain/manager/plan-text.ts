@@ -6,8 +6,19 @@ const SHOWN_MAX = 20;
 
 /** A plan as text for people, line by line. */
 export function planText(plan: PlanServiceResponse): string {
-  const lines = [...changeLines(plan), ...slotLines(plan.slots), ...countLines(plan), ...refusalLines(plan)];
-  return [...lines, ...plan.warnings.map((warning) => `warning: ${warning}`)].join('\n');
+  const warnings = plan.warnings.map((warning) => `warning: ${warning}`);
+  return [stepsText(plan), ...forecastLines(plan.slots), ...warnings].join('\n');
+}
+
+/** The same without its closing remarks, as one part of a larger plan. */
+export function stepsText(plan: PlanServiceResponse): string {
+  return [...changeLines(plan), ...slotLines(plan.slots), ...countLines(plan), ...refusalLines(plan)].join('\n');
+}
+
+/** Says that the nodes of a plan are not certain. Those of global services are: their slots are named after them. */
+export function forecastLines(slots: readonly PlannedSlot[]): readonly string[] {
+  const isChosen = slots.some(({ slot, start }) => start?.error === '' && start.nodeId !== slot);
+  return isChosen ? ['the nodes are a forecast: if several fit equally well, a task may start on any of them'] : [];
 }
 
 function changeLines({ changes, slots }: PlanServiceResponse): readonly string[] {
@@ -29,7 +40,9 @@ function slotLines(slots: readonly PlannedSlot[]): readonly string[] {
 }
 
 function slotLine({ slot, wave, stops, start }: PlannedSlot): string {
-  const stopped = stops.map(({ taskId, hostname, nodeId }) => `stop ${taskId} on ${hostname || nodeId || 'no node'}`);
+  const stopped = stops.map(({ taskId, hostname, nodeId }) =>
+    hostname || nodeId ? `stop ${taskId} on ${hostname || nodeId}` : `cancel the pending task ${taskId}`,
+  );
   const started =
     start && (start.error === '' ? `start on ${start.hostname || start.nodeId}` : `wait for a node: ${start.error}`);
   const steps = start?.first === true ? [started, ...stopped] : [...stopped, started];
