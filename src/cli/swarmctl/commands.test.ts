@@ -1,7 +1,7 @@
 import { create } from '@bufbuild/protobuf';
 import { beforeEach, describe, expect, test } from 'vitest';
 
-import { NodeRole, NodeSchema, NodeSpecSchema, Operator, type Node } from '../../api/index.js';
+import { NodeRole, NodeSchema, NodeSpecSchema, Operator, TaskState, type Node } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
 import { bindService } from '../../rpc/index.js';
 import { groupMember, TestWorld, workerNode } from './world.test-helper.js';
@@ -48,7 +48,8 @@ describe('the manager socket', () => {
 
   test('gives way to the context in hints too', async () => {
     await world.run('service create --name web --image a --detach');
-    expect((await world.run('--context prod task why web')).err).toContain('swarmctl --context prod service ps web');
+    await world.putTasks(TaskState.RUNNING);
+    expect((await world.run('--context prod task why web.2')).err).toContain('swarmctl --context prod service ps web');
   });
 
   test('is named with a remedy if no manager listens there', async () => {

@@ -1,6 +1,8 @@
 import {
   TaskState,
+  createdMs,
   findObjects,
+  nameOf,
   type Config,
   type Lookup,
   type Network,
@@ -12,6 +14,8 @@ import {
   type Volume,
 } from '../../api/index.js';
 import { Code, isSwarmError, SwarmError } from '../../base/index.js';
+import { CRON_OF_LABEL } from '../../features/automation/model/index.js';
+import { tasksByReplica } from '../../specs/service-progress.js';
 import { compareTasks } from './pages/task-order.js';
 import type { Session } from './session.js';
 import { UsageError } from './usage-error.js';
@@ -73,11 +77,11 @@ export function resolveService({ control, call }: Session, given: string): Promi
 
 /**
  * Finds a task by its place in a service, id or id prefix. A place is `web.2`, or `agent.HOSTNAME` for a global
- * service.
+ * service. If a service has only one place, its name is enough.
  */
 export async function resolveTask(session: Session, given: string): Promise<Task> {
   const { control, call } = session;
-  const inPlace = await newestInPlace(session, given);
+  const inPlace = (await newestInPlace(session, given)) ?? (await onlyTaskOf(session, given));
   if (inPlace !== undefined) return inPlace;
   return resolve('task', given, {
     get: async (taskId) => (await control.getTask({ taskId }, call)).task,
@@ -88,12 +92,36 @@ export async function resolveTask(session: Session, given: string): Promise<Task
   });
 }
 
-/** Users often leave out the slot, or the name of the stack. */
-async function taskHint({ control, call }: Session, given: string): Promise<string> {
-  const { services } = await control.listServices({}, call);
-  const names = services.map(({ spec }) => spec?.annotations?.name ?? '').sort();
-  const meant = names.includes(given) ? given : names.find((name) => name.endsWith(`_${given.split('.')[0]}`));
-  return meant === undefined ? '' : `: write it like ${meant}.1; swarmctl service ps ${meant} lists the tasks`;
+/** Users often leave out the slot or the name of the stack, and do not know that the slots of jobs start at 0. */
+async function taskHint(session: Session, given: string): Promise<string> {
+  const { services } = await session.control.listServices({}, session.call);
+  const names = [given, given.replace(/\.[^.]*$/, '')];
+  const meant =
+    services.find((service) => names.includes(nameOf(service))) ??
+    services.find((service) => names.some((name) => nameOf(service).endsWith(`_${name}`)));
+  if (meant === undefined) return '';
+  const { name, places } = await placesOf(session, meant);
+  const [place] = places.keys();
+  if (place === undefined) return `: service ${name} has no tasks`;
+  return `: write it like ${name}.${place}; ${session.command} service ps ${name} lists the tasks`;
+}
+
+async function onlyTaskOf(session: Session, name: string): Promise<Task | undefined> {
+  const [service] = (await session.control.listServices({ filters: { names: [name] } }, session.call)).services;
+  const [only, ...others] = service === undefined ? [] : (await placesOf(session, service)).places.values();
+  return only === undefined || others.length > 0 ? undefined : presentOf(only);
+}
+
+/** The tasks that are not being removed, by their slot or node. For a cron job, those of its last run. */
+async function placesOf(
+  { control, call }: Session,
+  given: Service,
+): Promise<{ readonly name: string; readonly places: ReadonlyMap<string, readonly Task[]> }> {
+  const runs = await control.listServices({ filters: { labels: { [CRON_OF_LABEL]: nameOf(given) } } }, call);
+  const service = runs.services.toSorted((a, b) => createdMs(b) - createdMs(a))[0] ?? given;
+  const { tasks } = await control.listTasks({ filters: { serviceIds: [service.id] } }, call);
+  const kept = tasks.filter(({ desiredState }) => desiredState < TaskState.REMOVE);
+  return { name: nameOf(service), places: tasksByReplica(service, kept) };
 }
 
 /** The newest task at a place of a service. The last dot separates service and place; ids have no dots. */
@@ -110,7 +138,11 @@ async function newestInPlace({ control, call }: Session, given: string): Promise
   const { tasks } = await control.listTasks({ filters: { serviceIds: services.map(({ id }) => id) } }, call);
   // Slots of jobs start at 0, so slot 0 does not always mean a global service.
   const isThere = ({ slot, nodeId }: Task): boolean => `${slot}` === place || (slot === 0n && nodeIds.has(nodeId));
-  const inPlace = tasks.filter(isThere).sort(compareTasks);
+  return presentOf(tasks.filter(isThere));
+}
+
+function presentOf(tasks: readonly Task[]): Task | undefined {
+  const inPlace = tasks.toSorted(compareTasks);
   // After a clock change, the newest timestamp may not belong to the current task.
   return inPlace.find(({ desiredState }) => desiredState <= TaskState.COMPLETE) ?? inPlace[0];
 }

@@ -120,11 +120,12 @@ describe('task why', () => {
       err: '',
     });
     expect(await world.run('task why web.1')).toEqual(await world.run('task why task1'));
-    for (const unknown of ['nothing', 'web.2', 'db.1']) {
+    for (const unknown of ['nothing', 'db.1']) {
       const err = `swarmctl: task ${unknown} not found\n`;
       expect(await world.run(`task why ${unknown}`)).toMatchObject({ code: 1, err });
     }
-    expect((await world.run('task why web')).err).toContain('task web not found: write it like web.1');
+    expect(await world.run('task why web')).toEqual(await world.run('task why task1'));
+    expect((await world.run('task why web.2')).err).toContain('task web.2 not found: write it like web.1');
   });
 });
 

@@ -1,6 +1,7 @@
 import {
   createdMs,
   effectiveRestart,
+  isJob,
   RestartPolicy_RestartCondition,
   taskState,
   TaskState,
@@ -26,7 +27,7 @@ function endReason(facts: TaskFacts): Reason {
   const said = statusWords(task);
   switch (taskState(task)) {
     case TaskState.COMPLETE:
-      return { kind: 'completed', text: `it ran to its end${where}${said}` };
+      return { kind: 'completed', text: completedWords(facts, `${where}${said}`) };
     case TaskState.FAILED:
       return { kind: 'failed', text: `it failed${where}${exitWords(task)}${said}` };
     case TaskState.REJECTED:
@@ -38,6 +39,12 @@ function endReason(facts: TaskFacts): Reason {
     default:
       return unwantedReason(facts);
   }
+}
+
+function completedWords({ task, service }: TaskFacts, where: string): string {
+  if (service === undefined || isJob(service)) return `it ran to its end${where}`;
+  const although = staysComplete(service, task) ? '' : ', although the service is meant to keep running';
+  return `its program ended with exit code 0${where}${although}; see swarmctl task logs ${task.id}`;
 }
 
 function exitWords(task: Task): string {

@@ -281,7 +281,13 @@ const CASES: readonly Case[] = [
     task: testTask('t', status(TaskState.COMPLETE)),
     service: policy(RestartPolicy_RestartCondition.ON_FAILURE),
     kinds: ['completed', 'restart-policy'],
-    text: 'it ran to its end on node host-a',
+    text: 'its program ended with exit code 0 on node host-a',
+  },
+  {
+    what: 'COMPLETE, of a server',
+    task: testTask('t', status(TaskState.COMPLETE)),
+    kinds: ['completed', 'restart'],
+    text: 'exit code 0 on node host-a, although the service is meant to keep running; see swarmctl task logs t',
   },
   {
     what: 'COMPLETE, of a job',
