@@ -29,7 +29,8 @@ import { STACK_ROLLBACK_LABEL } from '../../../features/automation/model/index.j
 import { deployedBy, isFinished } from '../../../features/deployments/model/index.js';
 import type { DeployWorld } from '../compose/deploy-project.js';
 import { confirm } from '../confirm.js';
-import { historyText, restoreText } from '../pages/stack.js';
+import { historySummary, historyText } from '../pages/revision-changes.js';
+import { restoreText } from '../pages/stack.js';
 import type { Program } from '../program.js';
 import { ago } from '../render/human.js';
 import { renderJson } from '../render/json.js';
@@ -58,7 +59,10 @@ export function addStackCommands(program: Program, world: DeployWorld): void {
   const noun = program.noun('stack', 'Stacks: deploy a Compose project, follow it, roll it back');
   noun.command({ usage: 'ls', aliases: ['list'], description: 'List stacks' }, list);
   noun.command(
-    { usage: 'history <stack>', description: 'Show the revisions of a stack, and what changed in each' },
+    {
+      usage: 'history <stack>',
+      description: 'Show the revisions of a stack, and what changed in each; --json names every field',
+    },
     (session, [name = '']) => history(session, name),
   );
   addDeployCommand(noun, world);
@@ -151,16 +155,15 @@ async function history(session: Session, name: string): Promise<void> {
     ...(isDeployed ? ['Deployment', 'By', 'Commit'].map((title) => ({ title, weight: 2 })) : []),
     { title: 'Changes', weight: 1, widthMin: 16 },
   ];
-  const table = rows
-    .toReversed()
-    .map(({ revision, created, state, present: isNow, deployment = '', by = '', commit = '', changes }) => [
-      `${revision}${isNow ? ' *' : ''}`,
-      ago(timestampFromMs(Date.parse(created)), session.clock.nowMs()),
-      state,
-      ...(isDeployed ? [deployment, by, commit] : []),
-      changes,
-    ]);
-  await session.print(session.table(columns, table));
+  const summaries = revisions.map((revision, at) => historySummary(name, revisions[at - 1], revision));
+  const table = rows.map(({ revision, created, state, present: isNow, deployment = '', by = '', commit = '' }, at) => [
+    `${revision}${isNow ? ' *' : ''}`,
+    ago(timestampFromMs(Date.parse(created)), session.clock.nowMs()),
+    state,
+    ...(isDeployed ? [deployment, by, commit] : []),
+    summaries[at] ?? '',
+  ]);
+  await session.print(session.table(columns, table.toReversed()));
 }
 
 /** Of the last deployment that led to a revision. */
