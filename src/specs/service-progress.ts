@@ -17,7 +17,7 @@ import {
   type Task,
 } from '../api/index.js';
 import { counted } from '../base/index.js';
-import { failedWait, staysComplete, taskWait, waitOf } from '../features/start-order/model/index.js';
+import { failedWait, staysComplete, taskWait, updateWait, waitOf } from '../features/start-order/model/index.js';
 import { meetsNeeds, needsOf } from './abilities.js';
 import { DirtyCheck } from './task-dirty.js';
 
@@ -34,6 +34,8 @@ export interface Progress {
   readonly name: string;
   /** Number of running tasks, and states of the others. */
   readonly headline: string;
+  /** Whether one spec replaces another. The headline then counts only the tasks of the present one as running. */
+  readonly isChanging: boolean;
   /** Why tasks do not run, most frequent reason first. */
   readonly reasons: readonly string[];
   /** The reason, if the state is `failed`. */
@@ -43,8 +45,8 @@ export interface Progress {
 /** Number of reasons shown. The others are only counted. */
 const REASONS_SHOWN_MAX = 3;
 
-/** Whether the user updated the service, rolled it back, or waits for a job to end. */
-export type Aim = 'forward' | 'rollback' | 'end';
+/** Whether the user updated the service, scaled it, rolled it back, or waits for a job to end. */
+export type Aim = 'forward' | 'scale' | 'rollback' | 'end';
 
 interface Slot {
   /** Tasks of the current spec that should run, newest first. */
@@ -58,9 +60,18 @@ interface Slot {
 /** Determines the progress of a service. Pure: depends only on its arguments. */
 export function judgeProgress(view: ServiceView, aim: Aim): Progress {
   const { service, tasks } = view;
+  const isHeld = aim === 'scale' && updateWait(service) !== undefined && !tasks.some(taskWait);
+  if (!isHeld) return judge(view, aim, new DirtyCheck());
+  // Scaling does not wait for the update: added tasks get the old spec.
+  const progress = judge({ ...view, service: { ...service, updateStatus: undefined } }, aim, undefined);
+  return { ...progress, reasons: [...progress.reasons, 'it keeps the old version while its update waits'] };
+}
+
+/** @param check undefined if tasks of any spec count. */
+function judge(view: ServiceView, aim: Aim, check: DirtyCheck | undefined): Progress {
+  const { service, tasks } = view;
   const nodes = new Map(view.nodes.map((node) => [node.id, node]));
-  const check = new DirtyCheck();
-  const dirty = (task: Task): boolean => check.isDirty(service, task, nodes.get(task.nodeId));
+  const dirty = (task: Task): boolean => check?.isDirty(service, task, nodes.get(task.nodeId)) === true;
   const slots = slotsOf(view, dirty);
   const wantedNodes = nodesOfGlobal(view);
   const desired = wantedNodes?.size ?? declaredTasks(service);
@@ -77,11 +88,12 @@ export function judgeProgress(view: ServiceView, aim: Aim): Progress {
     updateFailure(service, aim) ??
     (wait?.state === 'failed' ? wait.text : undefined) ??
     endFailure(slots, desired, running + completed);
-  if (failure !== undefined) return { state: 'failed', name, headline, reasons, failure };
+  const told = { name, headline, isChanging: outdated > 0 || isUpdating(service), reasons };
+  if (failure !== undefined) return { state: 'failed', ...told, failure };
   const live = count(slots, ({ current }) => current.length > 0);
   const isThere = running + completed === desired && live <= desired && outdated === 0 && stopping === 0;
   const isSettled = isThere && !isUpdating(service) && (aim !== 'end' || running === 0);
-  return { state: isSettled ? 'settled' : 'working', name, headline, reasons };
+  return { state: isSettled ? 'settled' : 'working', ...told };
 }
 
 /** Number of tasks that should run, or complete. */

@@ -146,7 +146,7 @@ export class ServiceDialogue {
 
   async #swarmctl(text: string): Promise<void> {
     const { clock } = this.#cluster;
-    const given = WAITING.test(text) ? `${text} --detach` : text.replace(/ &$/, '');
+    const given = WAITING.test(text) && !text.includes('--timeout') ? `${text} --detach` : text.replace(/ &$/, '');
     const args = wordsOf(given).map((word) => this.#trace.tasks.get(word.includes('#') ? word : '')?.id ?? word);
     let isOver = false;
     const running = this.#stack

@@ -15,7 +15,7 @@ import {
 } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import { isCronJob, labelWarnings, surroundingsOf, tasksWithRuns } from '../../../features/automation/manager/index.js';
-import { orderWarnings } from '../../../features/start-order/model/index.js';
+import { orderWarnings, updateWait } from '../../../features/start-order/model/index.js';
 import { askOlderManagerWarnings } from '../../../specs/label-losses.js';
 import type { Aim } from '../../../specs/service-progress.js';
 import { forEach } from '../each.js';
@@ -29,6 +29,7 @@ import type { Noun, Program } from '../program.js';
 import { messageJson, renderJson } from '../render/json.js';
 import { renderPage } from '../render/page.js';
 import type { Column } from '../render/table.js';
+import { oneLine } from '../render/text.js';
 import { resolveService } from '../resolve.js';
 import type { ServiceFlags } from '../service/flags.js';
 import { followService } from '../service/follow.js';
@@ -167,6 +168,10 @@ async function restart(session: Session, given: string, flags: WaitFlags): Promi
       `service ${given} is a cron job, and has no task to restart: ${remedy}`,
     );
   }
+  const wait = updateWait(service);
+  if (wait !== undefined) {
+    await session.note(oneLine(`note: the update of ${given} ${wait.text}; until it goes on, no task is restarted`));
+  }
   await update(session, service.id, { ...flags, force: true });
 }
 
@@ -209,7 +214,7 @@ async function scale(session: Session, wishes: readonly string[], flags: WaitFla
     services.push(await onLatest(() => resolveService(session, name), change));
   });
   const [outcome] = await Promise.allSettled([sent]);
-  for (const service of services) await finish(session, service, 'forward', flags, timeoutMs);
+  for (const service of services) await finish(session, service, 'scale', flags, timeoutMs);
   if (outcome.status === 'rejected') throw outcome.reason;
 }
 

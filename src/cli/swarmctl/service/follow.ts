@@ -1,4 +1,4 @@
-import { UpdateStatus_UpdateState, type Service } from '../../../api/index.js';
+import { isJob, UpdateStatus_UpdateState, type Service } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
 import { judgeProgress, type Aim, type Progress, type ServiceView } from '../../../specs/service-progress.js';
 import type { Session } from '../session.js';
@@ -38,7 +38,7 @@ export async function followService(session: Session, serviceId: string, options
     while (true) {
       const lookedMs = clock.monotonicMs();
       const seen = await lookPatiently(session, serviceId);
-      const progress = judgeProgress(seen, options.aim);
+      const progress = withVersion(judgeProgress(seen, options.aim), seen.service);
       cause = rollbackCause(seen.service) ?? cause;
       await view.show(progress);
       const nowMs = clock.monotonicMs();
@@ -55,6 +55,14 @@ export async function followService(session: Session, serviceId: string, options
       await session.note(`swarmctl: stopped waiting; the cluster continues: see swarmctl service ps ${serviceId}`);
     throw error;
   }
+}
+
+/** "0/3 running" alone would look like an outage while the other version serves. */
+function withVersion(progress: Progress, service: Service): Progress {
+  if (isJob(service) || !progress.isChanging) return progress;
+  const { ROLLBACK_STARTED, ROLLBACK_PAUSED } = UpdateStatus_UpdateState;
+  const isBack = [ROLLBACK_STARTED, ROLLBACK_PAUSED].some((state) => state === service.updateStatus?.state);
+  return { ...progress, headline: `${isBack ? 'previous' : 'new'} version ${progress.headline}` };
 }
 
 function conclude({ service }: ServiceView, progress: Progress, cause: string): void {
