@@ -50,6 +50,23 @@ function alertSight(found: readonly Finding[]) {
   return store.view((tx) => sightOf(tx, { name: 'ops', minSeverity: 'warning' } as Target, found, at));
 }
 
+it('names the migration that hangs', async () => {
+  await deploy({});
+  await deploy({ migrate: 'endless', web: 'web:2' }, {}, '20m');
+  expect((await findings()).find(({ code }) => code === 'order-waits')?.action).toBe(
+    'if it takes too long, see swarmctl service ps shop_migrate and swarmctl service logs shop_migrate; shop_web then goes on by itself',
+  );
+});
+
+it.each([
+  ['crash', 'see swarmctl service logs web, then correct the change and update the service again'],
+  ['absent', 'correct the change and update the service again'],
+])('points to the logs of an update to %s that was rolled back, if there are any', async (image, action) => {
+  await run('image absent missing', 'service create --name web --image web:1 --update-on-failure rollback');
+  await run('advance 10s', `service update web --image ${image}`, 'advance 1m');
+  expect(await findings()).toMatchObject([{ code: 'update-rolled-back', action }]);
+});
+
 it('has one finding for a failed migration, with the cause, the author and the way back', async () => {
   await deploy({});
   await deploy({ migrate: 'bad', web: 'web:2', worker: 'worker:2' });

@@ -77,16 +77,17 @@ describe('cluster doctor', () => {
     expect([code, err]).toEqual([1, '']);
     expect(out).toMatchInlineSnapshot(`
       "Manager  Address        Program  Role       Term  Committed  Applied  Sees            Round trip  Clock     Sync (worst)    Disk free  Loop   Certificate
-      node1 *  10.0.0.1:2377  ours     leader     4     812        812      2/3, not node3                        2.5 ms (19 ms)  20 GiB     11 ms  89 days
+      node1    10.0.0.1:2377  ours     leader     4     812        812      2/3, not node3                        2.5 ms (19 ms)  20 GiB     11 ms  89 days
       beta     10.0.0.2:2377  ours     follower   4     812        812      2/3, not node3  1.3 ms      -2400 ms  2.5 ms (19 ms)  20 GiB     11 ms  89 days
       node3    10.0.0.3:2377  ours     no answer
+      You asked node1, so round trips and clocks are measured from there.
 
       Paths between nodes are not checked: the leader or this manager runs stock Docker or an older swarmd; upgrade it.
       Ways into and out of nodes are not checked: the same reason.
 
       WARNING: 3 managers, 2 reachable: losing one more stops the swarm, since 2020-01-01T00:00:00.000Z (0 s ago)
         why: 2 of 3 must work for anything to be changed
-        do:  bring back the managers that do not answer, or replace them: swarmctl node promote NODE
+        do:  bring back the managers that do not answer, or replace them: swarmctl node add HOST --manager, or for a worker swarmctl node promote NODE
 
       WARNING: manager node3 (10.0.0.3:2377) does not answer: connection refused, since 2020-01-01T00:00:00.000Z (0 s ago)
         why: it does not count towards the quorum

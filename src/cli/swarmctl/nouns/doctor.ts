@@ -131,7 +131,10 @@ function renderDiagnosis(
   paths: PathReport,
 ): string {
   const nowMs = session.clock.nowMs();
-  const table = session.table(COLUMNS, rowsOf(response, nowMs));
+  const { self, members } = response;
+  const asked = self === undefined || members.length === 0 ? undefined : oneLine(hostnameOf(self, self.nodeId));
+  const legend = asked === undefined ? '' : `You asked ${asked}, so round trips and clocks are measured from there.\n`;
+  const table = session.table(COLUMNS, rowsOf(response, nowMs)) + legend;
   const worries = findings.filter(({ severity }) => severity !== 'note').length;
   const parts = [paths, paths.ways];
   const hasGaps = parts.some(({ unchecked }) => unchecked.length > 0);
@@ -155,15 +158,7 @@ function rowsOf({ self, members }: ExamineResponse, nowMs: number): readonly (re
   if (self === undefined) return [];
   const total = members.length + 1;
   return [
-    [
-      `${hostnameOf(self, self.nodeId)} *`,
-      self.addr,
-      'ours',
-      ...standing(self, total, self),
-      '',
-      '',
-      ...machine(self, nowMs),
-    ],
+    [hostnameOf(self, self.nodeId), self.addr, 'ours', ...standing(self, total, self), '', '', ...machine(self, nowMs)],
     ...members.map(({ nodeId, addr, program, error, health, examination, roundTrip, clockDifference }) => {
       const head = [hostnameOf(self, nodeId), addr, program];
       if (examination === undefined) {

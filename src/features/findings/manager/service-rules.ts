@@ -170,12 +170,17 @@ function waitingUpdate(facts: ServiceFacts): Trouble | undefined {
 function rolledBack(facts: ServiceFacts): Trouble | undefined {
   if (!hasRolledItselfBack(facts.service)) return undefined;
   const { id, updateStatus } = facts.service;
+  const failure = updateFailure(facts);
+  const culprit = waitInVain(facts.service)?.service || nameOf(facts.service);
+  // A task that was rejected has written no log.
+  const isRejected = facts.tasks.some((task) => task.id === failure.taskId && taskState(task) === TaskState.REJECTED);
+  const look = isRejected ? '' : `see swarmctl service logs ${culprit}, then `;
   return {
     code: 'update-rolled-back',
     what: `the update of ${nameOf(facts.service)} failed and was rolled back`,
-    action: 'correct the change and update the service again',
+    action: `${look}correct the change and update the service again`,
     event: `${id} ${msFromTimestamp(updateStatus?.startedAt)}`,
-    ...updateFailure(facts),
+    ...failure,
   };
 }
 

@@ -7,6 +7,9 @@ const LAG_ENTRIES_MAX = 1_000n;
 /** More managers than this make every write slower, but the cluster no safer. Source: Docker's advice. */
 const MANAGERS_MAX = 7;
 
+/** A manager may not know the workers, so the advice names both ways. */
+const ADD_MANAGER = 'swarmctl node add HOST --manager, or for a worker swarmctl node promote NODE';
+
 /** The manager that was asked, then the others in the order of their Raft ids. */
 export function reportsOf({ self, members }: ExamineResponse): readonly ManagerReport[] {
   if (self === undefined) return [];
@@ -85,8 +88,8 @@ function quorum(self: Examination, reports: readonly ManagerReport[]): readonly 
         why: `${needed} of ${total} must work for anything to be changed`,
         action:
           reachable < total
-            ? 'bring back the managers that do not answer, or replace them: swarmctl node promote NODE'
-            : 'add a manager: swarmctl node promote NODE',
+            ? `bring back the managers that do not answer, or replace them: ${ADD_MANAGER}`
+            : `add a manager: ${ADD_MANAGER}`,
       },
     ];
   }
@@ -98,7 +101,7 @@ function quorum(self: Examination, reports: readonly ManagerReport[]): readonly 
       subject: '',
       what: '1 manager: losing it stops the swarm',
       why: 'its state exists nowhere else',
-      action: 'swarmctl cluster backup FILE, or two more managers: swarmctl node promote NODE',
+      action: `swarmctl cluster backup FILE, or two more managers: ${ADD_MANAGER}`,
     },
   ];
 }
@@ -140,7 +143,7 @@ function number(reports: readonly ManagerReport[]): readonly Diagnosis[] {
       subject: '',
       what: `${managers(total)}, an even number`,
       why: `${Math.floor((total - 2) / 2)} may fail, just as with ${managers(total - 1)}, and the more there are the likelier one does`,
-      action: 'add one: swarmctl node promote NODE, or take one away: swarmctl node demote NODE',
+      action: `add one: ${ADD_MANAGER}; or take one away: swarmctl node demote NODE`,
     },
   ];
 }

@@ -1,15 +1,9 @@
 import { createdMs, msFromTimestamp, nameOf, type Finding, type Service, type Task } from '../../../api/index.js';
 import { AFTER_LABEL } from './labels.js';
-import { taskWait, updateWait, waitOf } from './wait.js';
+import { taskWait, updateWait, waitOf, type Wait } from './wait.js';
 
 /** When a wait becomes a warning. A slow deployment may still bring what is missing, and migrations may be long. */
 const PATIENCE_MS = { failed: 0, blocked: 60_000, waiting: 15 * 60_000 } as const;
-
-const ACTIONS = {
-  failed: 'correct what failed and update or deploy it',
-  blocked: `deploy what it waits for, or correct the label ${AFTER_LABEL}`,
-  waiting: 'if it takes too long, see swarmctl service ps for what it waits for',
-} as const;
 
 export function waitingInOrder(
   service: Service,
@@ -26,7 +20,14 @@ export function waitingInOrder(
     severity: Math.max(0, nowMs - sinceMs) >= PATIENCE_MS[wait.state] ? 'warning' : 'note',
     what: updateWait(service) === undefined ? `${name} has not started` : `${name} keeps its old tasks`,
     why: `it ${wait.text}`,
-    action: `${ACTIONS[wait.state]}; ${name} then goes on by itself`,
+    action: `${actionFor(wait, name)}; ${name} then goes on by itself`,
     sinceMs,
   };
+}
+
+function actionFor({ state, service }: Wait, waiter: string): string {
+  if (state === 'failed') return 'correct what failed and update or deploy it';
+  if (state === 'blocked') return `deploy what it waits for, or correct the label ${AFTER_LABEL}`;
+  const logs = service === '' ? '' : ` and swarmctl service logs ${service}`;
+  return `if it takes too long, see swarmctl service ps ${service || waiter}${logs}`;
 }
