@@ -6,7 +6,7 @@ import { words, type DockerCli } from './support/docker-cli.js';
 import type { Dockerd } from './support/dockerd.js';
 import { useLab } from './support/lab.js';
 import { installedClis, requires } from './support/requirements.js';
-import { BRISK, containersOf, converged, tasksOf } from './support/swarm.js';
+import { BRISK, containersOf, converged, runningTasks, tasksOf } from './support/swarm.js';
 import { waitFor } from './support/wait.js';
 
 /** More than the engine remembers. */
@@ -90,5 +90,16 @@ requires({ root: true, dockerd: true, cli: true })('services that are restarted 
     await cameBack(3);
     await ranOnce('seed');
     await ranOnce('slow');
+  });
+
+  it('keeps the old tasks if those of an update end with 0 before they are healthy', async () => {
+    const flags = words('--replicas 2 --update-order start-first --health-interval 1s --health-retries 30 --env END=');
+    await create('web', '$END; touch /up; trap exit TERM; sleep 9999 & wait', ...flags, '--health-cmd', 'test -e /up');
+    const old = await converged(docker, 'web', 2);
+    await docker.ok([...words('service update --detach --env-add'), 'END=exit 0', 'web']);
+    await waitFor('the new task to complete', async () => (await states('web')).includes('Shutdown Complete'));
+    const update = () => docker.ok(words('service inspect --format {{.UpdateStatus.State}} web'));
+    await waitFor('the update to pause', async () => (await update()) === 'paused');
+    expect(await runningTasks(docker, 'web')).toEqual(old);
   });
 });

@@ -13,7 +13,7 @@ import type { Clock, Logger } from '../base/index.js';
 import type { Controller } from './exec/index.js';
 import type { RetryQueue, RunQueue } from './run-queue.js';
 import { sameDefinition, sameStatus } from './task-equality.js';
-import { isToStayStopped, nextStep, outcomeOf, settle } from './task-state-machine.js';
+import { isToStayStopped, nextStep, outcomeOf, settle, WAIT } from './task-state-machine.js';
 import type { Operation, Outcome, Settlement, Step } from './task-state-machine.js';
 
 type ActiveStep = Exclude<Step, { kind: 'pause' }>;
@@ -197,7 +197,8 @@ export class TaskManager {
       try {
         if (operation === 'prepare' && beforePrepare !== undefined) await beforePrepare(signal);
         if (operation === 'start' && beforeStart !== undefined) await beforeStart(signal);
-        await this.controller[operation](signal);
+        // A task that was never healthy must not count as running for a moment: an update would stop the old one.
+        if ((await this.controller[operation](signal)) === 'ended') return await this.#perform(WAIT, signal);
         // A job is complete either way.
         const asks = operation === 'wait' && this.#task.jobIteration === undefined;
         endedByItself = asks && (await this.controller.hasEndedByItself?.(signal)) === true;

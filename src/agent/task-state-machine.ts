@@ -15,12 +15,13 @@ export type Step =
 
 const PAUSE: Step = { kind: 'pause' };
 const SHUTDOWN: Step = { kind: 'operate', operation: 'shutdown', to: TaskState.SHUTDOWN, message: 'shutdown' };
+export const WAIT = { kind: 'operate', operation: 'wait', to: TaskState.COMPLETE, message: 'finished' } as const;
 
 /** Steps that continue even when the desired state is reached, because their work has begun. */
 const UNDER_WAY: ReadonlyMap<TaskState, Step> = new Map<TaskState, Step>([
   [TaskState.PREPARING, { kind: 'operate', operation: 'prepare', to: TaskState.READY, message: 'prepared' }],
   [TaskState.STARTING, { kind: 'operate', operation: 'start', to: TaskState.RUNNING, message: 'started' }],
-  [TaskState.RUNNING, { kind: 'operate', operation: 'wait', to: TaskState.COMPLETE, message: 'finished' }],
+  [TaskState.RUNNING, WAIT],
 ]);
 
 /** Steps that need a desired state beyond the current one. */

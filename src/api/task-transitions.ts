@@ -34,7 +34,7 @@ export const TASK_TRANSITIONS: readonly Transition[] = [
   row(TaskState.PREPARING, TaskState.PREPARING, TaskState.READY, ['agent'], 'prepare succeeded'),
   row(TaskState.READY, TaskState.READY, TaskState.STARTING, ['agent'], 'desired is beyond'),
   row(TaskState.STARTING, TaskState.STARTING, TaskState.RUNNING, ['agent'], 'start succeeded'),
-  row(TaskState.RUNNING, TaskState.RUNNING, TaskState.COMPLETE, ['agent'], 'wait succeeded'),
+  row(TaskState.STARTING, TaskState.RUNNING, TaskState.COMPLETE, ['agent'], 'wait succeeded'),
   row(TaskState.STARTING, TaskState.RUNNING, TaskState.FAILED, ['agent'], 'a fatal error'),
   row(TaskState.ASSIGNED, TaskState.READY, TaskState.REJECTED, ['agent'], 'a fatal error'),
   row(TaskState.ASSIGNED, TaskState.RUNNING, TaskState.SHUTDOWN, ['agent'], 'desired SHUTDOWN, shutdown succeeded'),

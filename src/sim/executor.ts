@@ -42,6 +42,8 @@ export interface SimScript {
   readonly shutdownError?: string;
   /** Whether start fails as if the health check never succeeded. */
   readonly unhealthy?: boolean;
+  /** Whether the task exits with 0 before its health check has succeeded. */
+  readonly endsUnhealthy?: boolean;
   /** Lines of output. A followed log has one line every `logPeriodMs`; otherwise all lines come at once. */
   readonly logs?: readonly string[];
   readonly logPeriodMs?: number;
@@ -280,7 +282,7 @@ export class SimController implements Controller {
     this.#executor.createContainer(this.#task.id, localVolumeSources(this.#task.spec));
   }
 
-  async start(signal: AbortSignal): Promise<void> {
+  async start(signal: AbortSignal): Promise<'ended' | void> {
     this.#note('start');
     await this.#pass(this.#script.startMs, signal);
     this.#executor.checkEngine();
@@ -290,6 +292,10 @@ export class SimController implements Controller {
     if (this.#script.unhealthy === true) {
       exit(container, 1);
       throw new ExitError(1, 'unhealthy container');
+    }
+    if (this.#script.endsUnhealthy === true) {
+      exit(container, 0);
+      return 'ended';
     }
     if (container.state !== 'created') return;
     container.state = 'running';

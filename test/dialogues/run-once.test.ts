@@ -61,6 +61,19 @@ it('is restarted if its agent cannot tell why it ended', async () => {
   expect(await dialogue.answer('advance 10s')).toContain('seed.1#2  running');
 });
 
+it.for([
+  ['its published port has no task', ['image seed:1 ends=1s', `${SEED} --ports http:80/tcp:8080`]],
+  [
+    'its end has paused an update',
+    [`${SEED} --update-order start-first`, 'advance 1m', 'image seed:2 ends=1s', 'service update seed --image seed:2'],
+  ],
+] as const)('counts as down if %s', async ([, commands]) => {
+  await run(...commands, 'advance 3m');
+  expect(await verdicts()).toMatchObject({
+    findings: [{ severity: 'critical', what: 'seed does not run', why: expect.stringContaining('exit code 0') }],
+  });
+});
+
 it('completes an update that mends a hanging task', async () => {
   await run(SEED, 'advance 1m', 'image seed:2 ends=1s', 'service update seed --image seed:2', 'advance 3m');
   expect(await verdicts()).toEqual(COMPLETE);

@@ -21,8 +21,11 @@ export interface Controller {
   update(task: Task, signal: AbortSignal): Promise<void>;
   /** Prepares everything for the start: image, container, files. Resolves if that was done before. */
   prepare(signal: AbortSignal): Promise<void>;
-  /** Starts the task. Resolves when it counts as running (healthy, if it has a health check). */
-  start(signal: AbortSignal): Promise<void>;
+  /**
+   * Starts the task. Resolves when it counts as running (healthy, if it has a health check), or with `ended` if it has
+   * ended with success before it was healthy. `wait` follows in both cases.
+   */
+  start(signal: AbortSignal): Promise<'ended' | void>;
   /** Resolves when the task has ended by itself with success. Rejects with {@link ExitError} otherwise. */
   wait(signal: AbortSignal): Promise<void>;
   /** After `wait`: whether it is certain that nobody has told the task to stop, such as an engine that stops. */

@@ -105,9 +105,10 @@ export class DockerController implements Controller {
     return this.#step(this.#prepare(signal), signal);
   }
 
-  async start(signal: AbortSignal): Promise<void> {
-    await this.#step(this.#run(signal), signal);
+  async start(signal: AbortSignal): Promise<'ended' | void> {
+    const result = await this.#step(this.#run(signal), signal);
     this.#client?.endWait();
+    return result;
   }
 
   async wait(signal: AbortSignal): Promise<void> {
@@ -263,7 +264,7 @@ export class DockerController implements Controller {
     }
   }
 
-  async #run(signal: AbortSignal): Promise<void> {
+  async #run(signal: AbortSignal): Promise<'ended' | void> {
     this.#networks.keep();
     await this.#checkRights(signal);
     const container = await this.#prepared(signal);
@@ -277,7 +278,7 @@ export class DockerController implements Controller {
       await this.#networks.start(container, () => this.#start(signal));
     } else await this.#networks.restore(signal);
     const test = container.Config.Healthcheck?.Test ?? [];
-    if (test.length > 0 && test[0] !== 'NONE') await this.#watch('health', signal);
+    if (test.length > 0 && test[0] !== 'NONE' && (await this.#watch('health', signal)) === 'ended') return 'ended';
     if (this.#networks.reachOthers) await this.#announce(signal);
   }
 
@@ -352,9 +353,9 @@ export class DockerController implements Controller {
   }
 
   /** Releases the task when a step fails for good. A temporary failure says nothing about the container. */
-  async #step(step: Promise<void>, signal: AbortSignal): Promise<void> {
+  async #step<T>(step: Promise<T>, signal: AbortSignal): Promise<T> {
     try {
-      await step;
+      return await step;
     } catch (error) {
       if (!signal.aborted && !(error instanceof TemporaryError)) await this.#release();
       throw error;
@@ -434,7 +435,7 @@ export class DockerController implements Controller {
    * Checks the container after each of its events, until it has ended, or is healthy. Stops one that is unhealthy or has
    * lost a network or its terminal, and throws.
    */
-  async #watch(until: 'end' | 'health', signal: AbortSignal): Promise<void> {
+  async #watch(until: 'end' | 'health', signal: AbortSignal): Promise<'ended' | 'healthy'> {
     const wakeUp = new WakeUp();
     using _events = this.#engine.events.listen(this.#name, wakeUp);
     using _losses = this.#networks.watch(wakeUp);
@@ -446,7 +447,7 @@ export class DockerController implements Controller {
       if (hasEnded(state.Status)) {
         const failure = failureOf(this.#task, container, unhealthy);
         if (failure !== undefined) throw failure;
-        return;
+        return 'ended';
       }
       const health = state.Health?.Status ?? 'none';
       if (health === 'unhealthy') {
@@ -460,7 +461,7 @@ export class DockerController implements Controller {
         throw new SwarmError(Code.FAILED_PRECONDITION, loss);
       }
       this.#networks.report(container, until === 'end');
-      if (until === 'health' && health === 'healthy') return;
+      if (until === 'health' && health === 'healthy') return 'healthy';
       await wakeUp.wait(signal);
     }
   }

@@ -355,6 +355,16 @@ describe('a health check', () => {
     await expect(world.run(task)).rejects.toThrow('task: non-zero exit (0): dockerexec: unhealthy container');
   });
 
+  it('tells that a task has ended with 0 before it was healthy', async () => {
+    const controller = world.executor.controller(
+      shell('true', { healthcheck: { test: ['CMD', 'false'], ...fast, retries: 1000 } }),
+      NO_DEPENDENCIES,
+    );
+    await controller.prepare(NEVER);
+    expect(await controller.start(NEVER)).toBe('ended');
+    await controller.wait(NEVER);
+  });
+
   it('leaves no abort listeners behind after its probes', async () => {
     const probes = join(world.dir, 'probes');
     const controller = await world.run(

@@ -75,7 +75,7 @@ export class ProcessController implements Controller {
     return this.#begin(this.#prepare(signal), signal);
   }
 
-  start(signal: AbortSignal): Promise<void> {
+  start(signal: AbortSignal): Promise<'ended' | void> {
     return this.#begin(this.#start(signal), signal);
   }
 
@@ -189,7 +189,7 @@ export class ProcessController implements Controller {
     this.#plan = await makePlan(this.#task, this.#dependencies, this.#host, this.#paths, signal);
   }
 
-  async #start(signal: AbortSignal): Promise<void> {
+  async #start(signal: AbortSignal): Promise<'ended' | void> {
     await this.#host.ready();
     if ((await this.#loadPlan()) === undefined) {
       throw new SwarmError(Code.FAILED_PRECONDITION, 'the task has to be prepared before it is started');
@@ -208,6 +208,7 @@ export class ProcessController implements Controller {
     if (result === 'healthy') return;
     const isWell = result.kind === 'exited' && result.code === 0 && this.#health.status !== 'unhealthy';
     if (!isWell) throw this.#failure(result);
+    return 'ended';
   }
 
   async #loadPlan(): Promise<TaskPlan | undefined> {
@@ -279,9 +280,9 @@ export class ProcessController implements Controller {
   }
 
   /** A step that fails ends the task, unless the caller has aborted it. */
-  async #begin(step: Promise<void>, signal: AbortSignal): Promise<void> {
+  async #begin<T>(step: Promise<T>, signal: AbortSignal): Promise<T> {
     try {
-      await step;
+      return await step;
     } catch (error) {
       if (!signal.aborted) await this.#removeSecrets();
       throw error;

@@ -2,6 +2,7 @@ import {
   createdMs,
   hasFailed,
   isComplete,
+  isPaused,
   msFromDuration,
   msFromTimestamp,
   NodeSpec_Availability,
@@ -57,7 +58,7 @@ export function shortageOf(facts: ServiceFacts, before: Shortage | undefined): S
   let working = 0;
   for (const [key, slot] of slots) {
     if (!isReplica(slot, facts)) continue;
-    if (slot.some((task) => serves(task, slot, facts)) || isResting(slot)) working++;
+    if (slot.some((task) => serves(task, slot, facts)) || isResting(slot, service)) working++;
     else idleSinceMs.set(key, before?.idleSinceMs.get(key) ?? Math.min(nowMs, idleSince(slot)));
   }
   const mode = service.spec?.mode;
@@ -93,11 +94,14 @@ function serves(task: Task, slot: Slot, { tx, nowMs }: ServiceFacts): boolean {
   return slot.filter(isCrash).length < CRASHES;
 }
 
-/** Whether the last task ended well, and the restart policy wants no other one yet. */
-function isResting(slot: Slot): boolean {
+/**
+ * Whether the last task ended well, and the restart policy wants no other one yet. An end for good is not well if it
+ * leaves a published port without an answer, or has made an update fail.
+ */
+function isResting(slot: Slot, service: Service): boolean {
   const [last, next] = [slot.find(hasEnded), slot.find(isWanted)];
   if (last !== undefined && !isComplete(last)) return false;
-  if (next === undefined) return last !== undefined;
+  if (next === undefined) return last !== undefined && !isPaused(service) && !service.spec?.endpoint?.ports.length;
   if ((msFromDuration(next.spec?.restart?.delay) ?? 0) < INTERVAL_MS) return false;
   return next.desiredState === TaskState.READY;
 }
