@@ -18,7 +18,8 @@ const UPGRADED = 'swarmd runs in this version, with the flags that it had';
 const UNDONE = 'systemd no longer runs swarmd';
 
 const NEXT = {
-  docker: 'swarmd runs. Begin a swarm with "docker swarm init", or join one with the line that its manager prints',
+  docker:
+    'swarmd runs. If this machine is in no swarm yet, begin one with "docker swarm init", or join one with the line that its manager prints',
   process: 'swarmd runs, in a swarm of its own: try "swarmctl node ls"',
 } as const;
 
