@@ -10,6 +10,7 @@ import type { Program } from './support/program.js';
 import { NEWEST_CLI, NEWEST_PLUGINS, requires } from './support/requirements.js';
 import { runningTasks, tasksOf } from './support/swarm.js';
 import { SWARMCTL, swarmctlInside } from './support/swarmctl.js';
+import { HEAVY } from './support/time-limits.js';
 import { waitFor } from './support/wait.js';
 
 const LONG = { timeout: 240_000 };
@@ -119,8 +120,8 @@ requires({ ...MACHINES, newestClients: true })('the daily commands', () => {
         ['# ', "until busybox stty size | busybox grep '3. 100'; do sleep 0.1; done\n"],
         ['30 100[^#]*# ', 'exit 5\n'],
       ]),
-      swarmctl.run(words('stack run shop db nonesuch')),
-      swarmctl.run(inDb('busybox tail /dev/zero; code=$?; sleep 0.5; exit $code')),
+      swarmctl.run(words('stack run shop db nonesuch'), HEAVY),
+      swarmctl.run(inDb('busybox tail /dev/zero; code=$?; sleep 0.5; exit $code'), HEAVY),
     ]);
     expect(shell).toMatchObject({ code: 5, left: [] });
     expect(missing).toMatchObject({ code: 127, stderr: expect.stringContaining('executable file not found') });
@@ -175,7 +176,7 @@ requires({ ...MACHINES, newestClients: true })('the daily commands', () => {
     const flood = `busybox yes ${'x'.repeat(500)} | busybox head -n 20000`;
     const job = 'service create --name flood --image busybox --mode global-job --restart-condition none --args';
     expect(await inside(job, `sh,-c,${flood}`)).toMatchObject({ code: 0 });
-    const lines = await swarmctl.lines(words('service logs -t flood'));
+    const lines = await swarmctl.lines(words('service logs -t flood'), HEAVY);
     const times = lines.map((line) => Date.parse(line.slice(0, line.indexOf(' '))));
     expect(lines).toHaveLength(40_000);
     expect(times.filter((time, at) => time < (times[at - 1] ?? 0))).toEqual([]);

@@ -242,7 +242,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
     const volumes = `${w2.dockerd.directory}/data/volumes`;
     await shell('mount -t tmpfs -o size=5M none "$volumes"', { volumes });
     expect(await refusedAtOnce('w2')).toMatch(/w2 has 5 MiB free, and the copy of shop_pg needs 53\.\d+ MiB/);
-    expect(await swarmctl.refused(words('data move shop_pg --to w2 --ignore-room'))).toMatch(
+    expect(await swarmctl.refused(words('data move shop_pg --to w2 --ignore-room'), PATIENCE)).toMatch(
       /w2: .*no space left.*data stay on w1/s,
     );
     await restsOn(w1);
@@ -300,7 +300,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
   });
 
   it('moves with owners, modes, times and links, and leaves the source', async () => {
-    expect(await swarmctl.ok(words('data move shop_pg --to w2'))).toBe('shop_pg is on w2');
+    expect(await swarmctl.ok(words('data move shop_pg --to w2'), PATIENCE)).toBe('shop_pg is on w2');
     await restsOn(w2);
     expect(written).toContain('. d 700 999:998');
     expect([await filesOn(w1), await filesOn(w2)]).toEqual([written, written]);
@@ -314,7 +314,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
       root: rootOn(w2),
     });
     expect(await swarmctl.refused(words('data move shop_pg --to w1'))).toContain('--replace');
-    await swarmctl.ok(words('data move shop_pg --to w1 --replace'));
+    await swarmctl.ok(words('data move shop_pg --to w1 --replace'), PATIENCE);
     await restsOn(w1);
     // Engines unpack such times as 1970.
     await shell('cd "$root"; touch -d @0 early late', { root: rootOn(w2) });

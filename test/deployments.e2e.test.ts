@@ -13,6 +13,7 @@ import { NEWEST_CLI, NEWEST_PLUGINS, requires } from './support/requirements.js'
 import { nodeIs, runningTasks } from './support/swarm.js';
 import { SWARMCTL } from './support/swarmctl.js';
 import { SWARMD } from './support/swarmd.js';
+import { HEAVY } from './support/time-limits.js';
 import { installEarlier } from './support/traffic/builds.js';
 import { Host } from './support/traffic/host.js';
 
@@ -84,7 +85,7 @@ requires({ ...MACHINES, newestClients: true })('deployments with real programs',
     const command = {
       printed: '',
       interrupt: () => child.kill('SIGINT'),
-      says: (text: string) => eventually(async () => expect(command.printed).toContain(text)),
+      says: (text: string) => eventually(async () => expect(command.printed).toContain(text), HEAVY),
       async ends(wanted: number): Promise<string> {
         expect((await closed)[0], command.printed).toBe(wanted);
         return command.printed;

@@ -11,6 +11,7 @@ import { installedClis, requires } from './support/requirements.js';
 import { containersOf, nodeIs, nodes, runningTasks } from './support/swarm.js';
 import { Swarmd } from './support/swarmd.js';
 import { HOST_NETWORK_ONLY } from './support/test-swarm.js';
+import { HEAVY } from './support/time-limits.js';
 import { waitFor } from './support/wait.js';
 
 const SWARMCTL = fileURLToPath(new URL('../bin/swarmctl', import.meta.url));
@@ -22,7 +23,7 @@ const NODE_DOWN = { timeoutMs: 120_000 };
 const OF_BUSY_MACHINES: readonly string[] = ['slow-disk', 'held-up', 'node-disk-full'];
 
 function swarmctl({ controlSocket }: Swarmd, ...args: readonly string[]): Promise<CommandResult> {
-  return runCommand(SWARMCTL, ['--socket', controlSocket, ...args]);
+  return runCommand(SWARMCTL, ['--socket', controlSocket, ...args], HEAVY);
 }
 
 /** Creates a backup. Returns the backup file and the key file. */

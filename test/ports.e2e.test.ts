@@ -19,6 +19,7 @@ import { requires } from './support/requirements.js';
 import { remainsOf } from './support/scratch.js';
 import { BRISK, converged, runningTasks } from './support/swarm.js';
 import { swarmctlInside } from './support/swarmctl.js';
+import { HEAVY } from './support/time-limits.js';
 import { Application, SCRIPTS } from './support/traffic/application.js';
 
 const KEEP = 'com.swarmkit.client-ip=keep';
@@ -56,7 +57,7 @@ requires(MACHINES)('ports', () => {
         expect(await manager.docker.engine.json('GET', `/tasks/${id}`)).toMatchObject({
           Status: { State: 'shutdown' },
         });
-    });
+    }, HEAVY);
     await converged(manager.docker, name, old.length);
   };
 

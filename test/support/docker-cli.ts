@@ -3,6 +3,7 @@ import { fileURLToPath } from 'node:url';
 
 import { EngineClient } from './engine-client.js';
 import { cleanEnvironment, Program } from './program.js';
+import { HEAVY, TimeLimit } from './time-limits.js';
 
 export interface CommandResult {
   /** -1 if a signal ended it, for instance after the time-out. */
@@ -17,8 +18,6 @@ export interface CommandOptions {
   readonly stdin?: string | Buffer;
   readonly env?: Readonly<Record<string, string>>;
 }
-
-const TIMEOUT_MS = 75_000;
 
 const TERMINAL = fileURLToPath(new URL('terminal.py', import.meta.url));
 
@@ -36,13 +35,19 @@ export interface TerminalResult {
 }
 
 /** Runs a command until it ends, or until the time-out. */
-export function runCommand(
+export async function runCommand(
   command: string,
   args: readonly string[],
-  { timeoutMs = TIMEOUT_MS, stdin, env = {}, cwd }: CommandOptions = {},
+  { timeoutMs, stdin, env = {}, cwd }: CommandOptions = {},
 ): Promise<CommandResult> {
-  return new Promise((resolve, reject) => {
-    const child = spawn(command, args, { cwd, env: cleanEnvironment(env), timeout: timeoutMs, killSignal: 'SIGKILL' });
+  const limit = new TimeLimit(timeoutMs);
+  const result = await new Promise<CommandResult>((resolve, reject) => {
+    const child = spawn(command, args, {
+      cwd,
+      env: cleanEnvironment(env),
+      timeout: limit.giveUpMs,
+      killSignal: 'SIGKILL',
+    });
     let stdout = '';
     let stderr = '';
     child.stdout.setEncoding('utf8').on('data', (chunk: string) => (stdout += chunk));
@@ -53,6 +58,9 @@ export function runCommand(
     child.stdin.on('error', () => undefined);
     child.stdin.end(stdin);
   });
+  // The output of a command that was killed tells more than its time.
+  if (result.code !== -1) limit.check([command, ...args].join(' '));
+  return result;
 }
 
 /** Maximum number of attempts to update a node, in case of conflicts. */
@@ -112,7 +120,7 @@ export class DockerCli {
   /** Runs a command in a terminal and types input. */
   async terminal(args: readonly string[], steps: readonly TerminalStep[]): Promise<TerminalResult> {
     const given = JSON.stringify({ command: [this.#path, ...args], steps });
-    const { code, stdout, stderr } = await runCommand('python3', [TERMINAL, given], { env: this.#env });
+    const { code, stdout, stderr } = await runCommand('python3', [TERMINAL, given], { env: this.#env, ...HEAVY });
     if (code !== 0) throw new Error(`docker ${args.join(' ')} in a terminal: ${stderr}${stdout}`);
     return JSON.parse(stdout) as TerminalResult;
   }

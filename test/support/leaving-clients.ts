@@ -14,6 +14,7 @@ import { installedClis } from './requirements.js';
 import { converged } from './swarm.js';
 import { swarmctl, SWARMCTL } from './swarmctl.js';
 import type { Swarmd } from './swarmd.js';
+import { HEAVY } from './time-limits.js';
 import { waitFor } from './wait.js';
 
 /** A swarm in which `web.1` is a quiet busybox container on the worker `w1`, and the follower `m2` has an engine. */
@@ -76,9 +77,9 @@ export function leavingTests(swarm: () => LeavingSwarm): void {
   }
 
   async function nothingIsLeft(): Promise<void> {
-    await expect.poll(openCalls, { timeout: 75_000, interval: 250 }).toEqual(atRest);
+    await expect.poll(openCalls, { timeout: HEAVY.timeoutMs, interval: 250 }).toEqual(atRest);
     // The engine answers only if no copy holds the container's lock.
-    await waitFor('the commands to end', async () => !(await inTask('busybox ps')).includes('cat /huge'));
+    await waitFor('the commands to end', async () => !(await inTask('busybox ps')).includes('cat /huge'), HEAVY);
   }
 
   beforeAll(async () => {

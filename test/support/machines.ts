@@ -10,6 +10,7 @@ import { site, Viewpoint } from './probes.js';
 import { installedClis } from './requirements.js';
 import { BRISK, containersOf, converged, nodeIs } from './swarm.js';
 import { SWARMD, type Swarmd } from './swarmd.js';
+import { HEAVY } from './time-limits.js';
 
 /** What tests with machines need. */
 export const MACHINES = { root: true, dockerd: true, netns: true, cli: true, newestEngine: true };
@@ -128,7 +129,8 @@ export async function createSite(
 export async function startSite(...args: Parameters<typeof createSite>): Promise<Viewpoint> {
   const [manager, on, name] = args;
   await createSite(...args);
-  await converged(manager.docker, name, 1);
+  // Tests start many of these at once.
+  await converged(manager.docker, name, 1, HEAVY);
   return inside(on, name);
 }
 

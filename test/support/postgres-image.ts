@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 
 import { runCommand, type DockerCli } from './docker-cli.js';
+import { HEAVY } from './time-limits.js';
 
 /** Like the public image: it makes a database at the first start, with the password of POSTGRES_PASSWORD. */
 const START = `#!/bin/sh -e
@@ -36,8 +37,8 @@ const SETTINGS = ['USER postgres', 'ENV PGDATA=/var/lib/postgresql/data', 'STOPS
 /** Gives engines an image with this machine's PostgreSQL. */
 export async function importPostgres(name: string, directory: string, engines: readonly DockerCli[]): Promise<void> {
   await writeFile(`${directory}/start`, START, { mode: 0o755 });
-  const { code, stderr } = await runCommand('sh', ['-ec', COLLECT], { cwd: directory });
+  const { code, stderr } = await runCommand('sh', ['-ec', COLLECT], { cwd: directory, ...HEAVY });
   if (code !== 0) throw new Error(`cannot make an image of PostgreSQL: ${stderr}`);
   const args = ['import', ...SETTINGS.map((setting) => `--change=${setting}`), `${directory}/image.tar`, name];
-  await Promise.all(engines.map((engine) => engine.ok(args)));
+  await Promise.all(engines.map((engine) => engine.ok(args, HEAVY)));
 }

@@ -1,7 +1,7 @@
 import { expect } from 'vitest';
 
 import { runCommand } from './docker-cli.js';
-import { waitFor } from './wait.js';
+import { waitFor, type WaitOptions } from './wait.js';
 
 /** Shell functions for probes. Each prints one line. */
 export const PROBES = `
@@ -68,9 +68,9 @@ export class Viewpoint {
 export const OUTSIDE = new Viewpoint(`/proc/${process.pid}/ns/net`);
 
 /** Repeats assertions until they hold. After the time-out, it throws their last error. */
-export async function eventually(assert: () => Promise<void>): Promise<void> {
-  await waitFor('assertions to hold', () => assert().then(() => true)).catch((error: unknown) => {
-    throw (error as Error).cause;
+export async function eventually(assert: () => Promise<void>, options?: WaitOptions): Promise<void> {
+  await waitFor('assertions to hold', () => assert().then(() => true), options).catch((error: unknown) => {
+    throw (error as Error).cause ?? error;
   });
 }
 

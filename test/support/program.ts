@@ -1,6 +1,7 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 
+import { noteStalls } from './time-limits.js';
 import { waitFor, within, type WaitOptions } from './wait.js';
 
 /** Maximum length of a program's output. Older output is dropped. */
@@ -60,6 +61,7 @@ export class Program {
     });
     this.#child = child;
     const keep = (chunk: Buffer): void => {
+      noteStalls(chunk.toString());
       this.#output = (this.#output + chunk.toString()).slice(-OUTPUT_CHARS_MAX);
     };
     child.stdout.on('data', keep);

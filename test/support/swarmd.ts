@@ -3,6 +3,7 @@ import { existsSync, mkdirSync } from 'node:fs';
 import { EngineClient } from './engine-client.js';
 import { Program } from './program.js';
 import { REPOSITORY } from './repository.js';
+import { HEAVY } from './time-limits.js';
 import { waitFor } from './wait.js';
 
 /** The built program under test. */
@@ -66,12 +67,16 @@ export class Swarmd {
   async start(): Promise<void> {
     const from = this.program.output.length;
     this.program.start();
-    await waitFor(`${this.program.name} to answer`, async () => {
-      if (!this.program.isRunning) return 'ended' as const;
-      if (!this.#servesEngine) return this.program.output.slice(from).includes('node is ready');
-      if (!existsSync(this.socketPath)) return false;
-      return (await this.engine.request('GET', '/_ping')).status === 200;
-    });
+    await waitFor(
+      `${this.program.name} to answer`,
+      async () => {
+        if (!this.program.isRunning) return 'ended' as const;
+        if (!this.#servesEngine) return this.program.output.slice(from).includes('node is ready');
+        if (!existsSync(this.socketPath)) return false;
+        return (await this.engine.request('GET', '/_ping')).status === 200;
+      },
+      HEAVY,
+    );
     if (!this.program.isRunning) throw new Error(`${this.program.name} ended:\n${this.program.output.slice(from)}`);
   }
 

@@ -1,7 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
-/** Default time-out. It outlasts the 30 s for which a stock engine sometimes stalls when it joins an overlay network. */
-const TIMEOUT_MS = 75_000;
+import { TimeLimit } from './time-limits.js';
 
 export interface WaitOptions {
   readonly timeoutMs?: number;
@@ -19,24 +18,26 @@ export function periodAfter(waitedMs: number): number {
 export async function waitFor<T>(
   what: string,
   probe: () => Promise<T | undefined | false> | T | undefined | false,
-  { timeoutMs = TIMEOUT_MS }: WaitOptions = {},
+  { timeoutMs }: WaitOptions = {},
 ): Promise<T> {
-  const beganMs = Date.now();
+  const limit = new TimeLimit(timeoutMs);
   for (;;) {
-    let seen: unknown;
+    const askedMs = limit.spentMs;
+    let [value, failure]: [T | undefined | false, unknown] = [undefined, undefined];
     try {
-      const value = await probe();
-      if (value !== undefined && value !== false) return value;
-      seen = value;
+      value = await probe();
     } catch (error) {
-      seen = error;
+      failure = error;
     }
-    const waitedMs = Date.now() - beganMs;
-    if (waitedMs >= timeoutMs) {
-      const last = seen instanceof Error ? seen.message : String(seen);
-      throw new Error(`waited ${timeoutMs} ms for ${what}; last: ${last}`, { cause: seen });
+    if (value !== undefined && value !== false) {
+      limit.check(`the wait for ${what}`, askedMs);
+      return value;
     }
-    await delay(periodAfter(waitedMs));
+    if (limit.spentMs >= limit.giveUpMs) {
+      const last = failure instanceof Error ? failure.message : JSON.stringify(failure ?? value);
+      throw new Error(`waited ${limit.giveUpMs} ms for ${what}; last: ${last}`, { cause: failure });
+    }
+    await delay(periodAfter(limit.spentMs));
   }
 }
 

@@ -8,6 +8,7 @@ import type { NetworkNamespace } from '../network.js';
 import { installedClis } from '../requirements.js';
 import { remainsOf, spacesOf, type Remains } from '../scratch.js';
 import type { Swarmd } from '../swarmd.js';
+import { HEAVY } from '../time-limits.js';
 import { waitFor } from '../wait.js';
 import { shell } from './shell.js';
 
@@ -92,7 +93,7 @@ export class Host {
     const unplug = 'ip -n "$name" link set eth0 down; date +%s%3N';
     const atMs = Number(await shell(unplug, { name }));
     const sockets = await shell('nsenter --net="/run/netns/$name" cat /proc/net/unix', { name });
-    await waitFor(`the processes of ${this.name} to end`, () => this.#killAll() === 0);
+    await waitFor(`the processes of ${this.name} to end`, () => this.#killAll() === 0, HEAVY);
     await Promise.all([this.swarmd.kill(), this.dockerd.kill()]);
     const { directory } = this.dockerd;
     const files = [
