@@ -1,4 +1,4 @@
-import { isTerminal, ResourceAllocator, taskState, type Task } from '../api/index.js';
+import { hasEnded, ResourceAllocator, type Task } from '../api/index.js';
 import { Code, errorText, isSwarmError, sleep, SwarmError, WakeUp, type Clock, type Logger } from '../base/index.js';
 import { createClient, type RpcChannel, type RpcClient } from '../rpc/index.js';
 import { callWithin, RPC_TIMEOUT_MS } from './deadline.js';
@@ -69,7 +69,7 @@ export class NetworkAttachments {
     const client = createClient(ResourceAllocator, channel);
     this.#client = client;
     // Some attachments may have ended before this process started.
-    for (const { task } of this.#deps.worker.tasks()) if (isTerminal(taskState(task))) this.release(task);
+    for (const { task } of this.#deps.worker.tasks()) if (hasEnded(task)) this.release(task);
     try {
       for (;;) {
         for (const attachmentId of this.#ended) await this.#tell(client, attachmentId, signal);

@@ -1,4 +1,4 @@
-import type { Config, NodeDescription, Secret, Task } from '../api/index.js';
+import { containerOfSpec, type Config, type NodeDescription, type Secret, type Task } from '../api/index.js';
 import type { Dependencies, DependencyConfig } from './exec/index.js';
 import { expandPayload } from './template/index.js';
 
@@ -93,7 +93,7 @@ interface References {
 const NONE: ReadonlySet<string> = new Set();
 
 function references(task: Task): References {
-  const container = task.spec?.runtime.case === 'container' ? task.spec.runtime.value : undefined;
+  const container = containerOfSpec(task.spec);
   return {
     secretIds: idSet(container?.secrets ?? [], (reference) => reference.secretId),
     configIds: idSet(container?.configs ?? [], (reference) => reference.configId),

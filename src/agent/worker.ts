@@ -1,4 +1,5 @@
 import {
+  hasEnded,
   isTerminal,
   TaskState,
   taskState,
@@ -359,7 +360,7 @@ export class Worker {
   readonly #onStatus = (task: Task): void => {
     if (this.#life.signal.aborted || !this.#tasks.has(task.id)) return;
     this.#deps.journal.putStatus(task.id, statusOf(task));
-    if (!isTerminal(taskState(task))) return;
+    if (!hasEnded(task)) return;
     this.#letGoOfVolumes(task);
     this.#deps.onTaskEnded(task);
   };

@@ -16,6 +16,7 @@ export * from './mesh-warning.js';
 export * from './messages.js';
 export * from './network-kind.js';
 export * from './newer-leader.js';
+export * from './node-state.js';
 export * from './on-latest.js';
 export * from './plugin-runtime.js';
 export * from './problem-report.js';

@@ -17,6 +17,11 @@ export function containerOfSpec(spec: TaskSpec | undefined): ContainerSpec | und
   return spec?.runtime.case === 'container' ? spec.runtime.value : undefined;
 }
 
+export function hasHealthCheck(spec: TaskSpec | undefined): boolean {
+  const test = containerOfSpec(spec)?.healthcheck?.test;
+  return test !== undefined && test.length > 0 && test[0] !== 'NONE';
+}
+
 /** Name of a task's runtime as filters spell it; empty if none is set. */
 export function runtimeName(spec: TaskSpec | undefined): string {
   const runtime = spec?.runtime;
@@ -41,6 +46,21 @@ export function isTerminal(state: TaskState): boolean {
   return state > TaskState.RUNNING;
 }
 
+export function hasEnded(task: Task): boolean {
+  return isTerminal(taskState(task));
+}
+
+/** Whether the task should run, complete (if it belongs to a job), or wait for its turn. */
+export function isRunnable(task: Task): boolean {
+  return task.desiredState <= TaskState.COMPLETE;
+}
+
+/** Whether a node has the task and has not reported its end. It may still run, even unnoticed on a node that is down. */
+export function isOnNode(task: Task): boolean {
+  const state = taskState(task);
+  return state >= TaskState.ASSIGNED && state <= TaskState.RUNNING;
+}
+
 export function hasFailed(task: Task): boolean {
   return taskState(task) === TaskState.FAILED || taskState(task) === TaskState.REJECTED;
 }
@@ -52,6 +72,11 @@ export function isComplete(task: Task): boolean {
 /** When a task, or any other object, was stored first. */
 export function createdMs({ meta }: Pick<Task, 'meta'>): number {
   return msFromTimestamp(meta?.createdAt);
+}
+
+/** When a task, or any other object, was stored last. */
+export function updatedMs({ meta }: Pick<Task, 'meta'>): number {
+  return msFromTimestamp(meta?.updatedAt);
 }
 
 /** When the task entered its state, by the clock of a manager if that is known. */

@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 
-import { Control, taskState, TaskState, type Node, type Service, type Task } from '../../src/api/index.js';
+import { Control, isOnNode, taskState, TaskState, type Node, type Service, type Task } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
 import { labelFindings } from '../../src/features/automation/manager/label-warnings.js';
 import { revisionsOf } from '../../src/features/automation/manager/stacks/stack-revision.js';
 import { dataFindings } from '../../src/features/data/manager/index.js';
-import { dataRecords, isOnNode, pinOf, putDataRecord, unpinned } from '../../src/features/data/model/index.js';
+import { dataRecords, pinOf, putDataRecord, unpinned } from '../../src/features/data/model/index.js';
 import { createClient } from '../../src/rpc/index.js';
 import { SeededRandom } from '../../src/sim/index.js';
 import { by } from '../../src/store/index.js';

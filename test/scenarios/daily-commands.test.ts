@@ -1,9 +1,8 @@
 import { describe, expect, it } from 'vitest';
 
-import { containerOfSpec, TaskState, taskState, unhealthyText } from '../../src/api/index.js';
+import { containerOfSpec, isOnNode, TaskState, taskState, unhealthyText } from '../../src/api/index.js';
 import { canceled } from '../../src/base/index.js';
 import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
-import { isOnNode } from '../../src/features/data/model/index.js';
 import { SimCluster } from '../../src/sim/cluster.js';
 import type { SimScript } from '../../src/sim/executor.js';
 import { CONTROL_SOCKET } from '../../src/sim/machine.js';

@@ -1,5 +1,7 @@
 import {
+  hasEnded,
   isIngressNetwork,
+  isRunnable,
   TaskState,
   taskState,
   serviceNetworks,
@@ -349,7 +351,7 @@ export class AllocationWork implements Reconciler {
 
   #allocateTask(task: Task, service: Service | undefined): Allocation<NetworkAttachment[]> {
     // A task that should shut down needs no resources; the scheduler ends it.
-    if (task.desiredState > TaskState.COMPLETE) return allocated(task.networks);
+    if (!isRunnable(task)) return allocated(task.networks);
     const reason = this.#serviceReasons.get(task.serviceId);
     if (reason !== undefined) return waiting(reason, serviceItself(task.serviceId));
     return this.#networks.allocateTask(task, service, taskNetworks(task, service));
@@ -398,8 +400,4 @@ function sameAttachments(a: readonly NetworkAttachment[], b: readonly NetworkAtt
 
 function isNew(task: Task): boolean {
   return taskState(task) === TaskState.NEW;
-}
-
-function hasEnded(task: Task): boolean {
-  return taskState(task) > TaskState.RUNNING;
 }

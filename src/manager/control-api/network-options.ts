@@ -2,6 +2,7 @@ import {
   create,
   DriverSchema,
   ENCRYPTED_OPTION,
+  hasEnded,
   IngressChangeSchema,
   IPAMOptionsSchema,
   isEncryptedNetwork,
@@ -12,8 +13,6 @@ import {
   NetworkSpecSchema,
   NodeStatus_State,
   OVERLAY_DRIVER,
-  TaskState,
-  taskState,
   wrongLabel,
   type Cluster,
   type ClusterSpec,
@@ -117,7 +116,7 @@ function successorSpec({ spec = create(NetworkSpecSchema), ipam }: Network, opti
 function countLiveTasks(tx: ReadTransaction, { id }: Network): number {
   return tx
     .find('task', by.all())
-    .filter((task) => taskState(task) <= TaskState.RUNNING && task.networks.some(({ network }) => network?.id === id))
+    .filter((task) => !hasEnded(task) && task.networks.some(({ network }) => network?.id === id))
     .filter(({ nodeId }) => (tx.get('node', nodeId)?.status?.state ?? NodeStatus_State.DOWN) !== NodeStatus_State.DOWN)
     .length;
 }

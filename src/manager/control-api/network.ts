@@ -5,6 +5,7 @@ import {
   addressUsageExtra,
   asksForAddressUsage,
   DriverSchema,
+  hasEnded,
   isIngressNetwork,
   isPredefinedNetwork,
   needsIngress,
@@ -12,7 +13,6 @@ import {
   NetworkSchema,
   OVERLAY_DRIVER,
   TaskState,
-  taskState,
   refersToNetwork,
   type Network,
   type NetworkSpec,
@@ -128,7 +128,7 @@ function checkUnused(tx: ReadTransaction, networkId: string, automation: Control
   const task = tx
     .find('task', by.all())
     .filter((each) => refersToNetwork(each, networkId))
-    .filter((each) => each.desiredState <= TaskState.RUNNING && taskState(each) <= TaskState.RUNNING)
+    .filter((each) => each.desiredState <= TaskState.RUNNING && !hasEnded(each))
     .find(({ serviceId }) => serviceId === '' || tx.get('service', serviceId) !== undefined);
   if (task !== undefined) throw failedPrecondition(`network ${networkId} is in use by task ${task.id}`);
 }

@@ -2,6 +2,7 @@ import {
   create,
   AnnotationsSchema,
   ConfigSchema,
+  nameOf,
   SecretSchema,
   SecretSpecSchema,
   type Config,
@@ -76,7 +77,7 @@ function relabelled<T extends Secret | Config>(old: T, spec: SecretSpec | Config
 /** Refuses to remove a secret or config that services refer to. */
 export function checkUnused(kind: 'secret' | 'config', payload: Secret | Config, users: readonly Service[]): void {
   if (users.length === 0) return;
-  const names = users.map((service) => service.spec?.annotations?.name ?? '').join(', ');
+  const names = users.map(nameOf).join(', ');
   const name = payload.spec?.annotations?.name ?? '';
   throw invalidArgument(`${kind} '${name}' is in use by the following ${counted('service', users.length)}: ${names}`);
 }

@@ -1,6 +1,7 @@
 import {
   isIngressNetwork,
   isInternalSecret,
+  nameOf,
   needsIngress,
   PortConfig_PublishMode,
   unlessInternal,
@@ -129,7 +130,7 @@ export function checkPorts(
 }
 
 function portInUse(port: PortConfig | PrivatePort, service: Service, how: string): Error {
-  const name = service.spec?.annotations?.name ?? '';
+  const name = nameOf(service);
   return invalidArgument(
     `port '${port.publishedPort}' is already in use by service '${name}' (${service.id}) as ${how}`,
   );

@@ -1,5 +1,5 @@
 import { Pace } from '../../base/index.js';
-import { NodeStatus_State, TaskState, taskState, type Service, type Task } from '../../api/index.js';
+import { isDown, TaskState, taskState, type Service, type Task } from '../../api/index.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import type { ControlContext, Handlers } from './deps.js';
 
@@ -54,13 +54,9 @@ function addTasks(
     if (iteration !== undefined && task.jobIteration?.index !== iteration) continue;
     const state = taskState(task);
     if (iteration !== undefined && state === TaskState.COMPLETE) status.completedTasks++;
-    if (state === TaskState.RUNNING && !isDown(tx, task.nodeId)) status.runningTasks++;
+    if (state === TaskState.RUNNING && !isDown(tx.get('node', task.nodeId))) status.runningTasks++;
     if (onEveryNode && isDesired(task, state)) status.desiredTasks++;
   }
-}
-
-function isDown(tx: ReadTransaction, nodeId: string): boolean {
-  return tx.get('node', nodeId)?.status?.state === NodeStatus_State.DOWN;
 }
 
 function declaredTasks(service: Service | undefined): bigint {

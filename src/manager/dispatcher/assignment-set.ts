@@ -1,7 +1,7 @@
 import {
+  hasEnded,
   TaskState,
   VolumePublishStatus_State as PublishState,
-  isTerminal,
   taskState,
   type AssignmentChange,
   type Config,
@@ -74,7 +74,7 @@ export class AssignmentSet {
   /** Records a new version of a task that is or was on this node. Returns whether there may be something to send. */
   observeTask(task: Task): boolean {
     const sent = this.#sentTasks.get(task.id);
-    const releases = isTerminal(taskState(task)) && this.#holdings.has(task.id);
+    const releases = hasEnded(task) && this.#holdings.has(task.id);
     if (sent !== undefined && !releases && !this.#dirtyTasks.has(task.id) && this.#isEcho(sent, task)) {
       // Drop the reference to the older version, which would otherwise stay in memory.
       this.#sentTasks.set(task.id, task);
@@ -115,7 +115,7 @@ export class AssignmentSet {
     if (this.#resync) this.#markAll(view);
     for (const taskId of this.#unexamined) {
       const task = assignedTask(view.get('task', taskId), this.nodeId);
-      if (task === undefined || isTerminal(taskState(task)) || this.#hasSecrets(task, view)) {
+      if (task === undefined || hasEnded(task) || this.#hasSecrets(task, view)) {
         this.#unexamined.delete(taskId);
       }
     }
@@ -211,7 +211,7 @@ export class AssignmentSet {
       if (this.#sentTasks.delete(taskId)) draft.items.push(removeTask(taskId));
       return;
     }
-    const ended = isTerminal(taskState(task));
+    const ended = hasEnded(task);
     const needed = ended ? [] : this.#neededBy(task);
     if (ended) this.#drivers.forgetTask(taskId);
     this.#hold(taskId, needed, view, draft);

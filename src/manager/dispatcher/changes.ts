@@ -3,6 +3,7 @@ import type { Timestamp } from '@bufbuild/protobuf/wkt';
 
 import {
   create,
+  isOnNode,
   NodeDescriptionSchema,
   NodeStatusSchema,
   NodeStatus_State as NodeState,
@@ -13,7 +14,6 @@ import {
   msFromTimestamp,
   taskState,
   type NodeDescription,
-  type Task,
   type TaskStatus,
 } from '../../api/index.js';
 import type { WriteTransaction } from '../../store/index.js';
@@ -91,16 +91,10 @@ export function writeTaskStatus(
   return msFromTimestamp(applied.at) - msFromTimestamp(task.meta?.createdAt);
 }
 
-/** Whether a task may still be running unnoticed on a node that is down. */
-export function canBeOrphaned(task: Task): boolean {
-  const state = taskState(task);
-  return state >= TaskState.ASSIGNED && state <= TaskState.RUNNING;
-}
-
 /** Marks a task on a node that is down as orphaned. */
 export function writeTaskOrphaned(tx: WriteTransaction, nodeId: string, taskId: string, applied: Applied): void {
   const task = tx.get('task', taskId);
-  if (task === undefined || task.nodeId !== nodeId || !canBeOrphaned(task)) return;
+  if (task === undefined || task.nodeId !== nodeId || !isOnNode(task)) return;
   const status: TaskStatus = {
     ...(task.status ?? create(TaskStatusSchema)),
     state: TaskState.ORPHANED,

@@ -1,5 +1,6 @@
 import {
   encodedLength,
+  isOnNode,
   NodeDescriptionSchema,
   NodeStatus_State as NodeState,
   msFromDuration,
@@ -18,7 +19,7 @@ import {
   Pace,
 } from '../../base/index.js';
 import { by, type ObjectEvent, type StoreEvent, type Subscription, type WatchOptions } from '../../store/index.js';
-import { canBeOrphaned, writeNodeUnknown, writeTaskOrphaned, type NodeUpdate } from './changes.js';
+import { writeNodeUnknown, writeTaskOrphaned, type NodeUpdate } from './changes.js';
 import { EventRouter } from './event-router.js';
 import { NodeRegistry } from './node-registry.js';
 import type { NodeSession } from './node-session.js';
@@ -277,7 +278,7 @@ export class LeaderTerm {
     const tasks = this.#deps.store.view((tx) => tx.find('task', by.node(nodeId)));
     const applied = this.writers.applied();
     const giveUp = this.writers.batch(
-      tasks.filter(canBeOrphaned).map(({ id }) => id),
+      tasks.filter(isOnNode).map(({ id }) => id),
       (tx, id) => {
         if (this.registry.sessionOf(nodeId) === undefined) writeTaskOrphaned(tx, nodeId, id, applied);
       },

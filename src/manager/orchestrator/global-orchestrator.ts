@@ -1,4 +1,13 @@
-import { isPaused, NodeSpec_Availability, TaskState, type Node, type Service, type Task } from '../../api/index.js';
+import {
+  hasEnded,
+  isPaused,
+  isRunnable,
+  NodeSpec_Availability,
+  TaskState,
+  type Node,
+  type Service,
+  type Task,
+} from '../../api/index.js';
 import type { Component, Pace } from '../../base/index.js';
 import {
   type Batch,
@@ -14,7 +23,7 @@ import { serviceMode } from './mode.js';
 import type { RestartContext } from './restart-supervisor.js';
 import { ServiceWork, type ServiceRules } from './service-work.js';
 import { groupTasks } from './slot.js';
-import { hasStopped, isInvalidNode, isRunnable } from './task.js';
+import { isInvalidNode } from './task.js';
 import type { TaskFix } from './task-init.js';
 import { updateSettings } from './update-settings.js';
 
@@ -58,7 +67,7 @@ class GlobalRules implements ServiceRules {
 
   fix(task: Task): TaskFix {
     if (isInvalidNode(this.#nodes.get(task.nodeId))) return 'shutdown';
-    return hasStopped(task) ? 'restart' : 'leave';
+    return hasEnded(task) ? 'restart' : 'leave';
   }
 
   observe(event: ObjectEvent): void {
@@ -101,14 +110,14 @@ class GlobalRules implements ServiceRules {
     if (event.kind === 'remove') {
       // Somebody deleted a task that should run.
       if (this.#nodes.has(task.nodeId)) this.#dirtyNodes.add(task.nodeId);
-    } else if (hasStopped(task)) this.work.taskFailed(task.id);
+    } else if (hasEnded(task)) this.work.taskFailed(task.id);
   }
 
   restart(tx: WriteTransaction, task: Task, service: Service, context: RestartContext): void {
     const node = this.#nodes.get(task.nodeId);
     if (isInvalidNode(node) || !mayGetTask(node) || !this.work.check.fits(service, node)) {
       tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN });
-    } else if (hasStopped(task)) this.work.restarts.restart(tx, service, task, context);
+    } else if (hasEnded(task)) this.work.restarts.restart(tx, service, task, context);
   }
 
   async reconcile(batch: Batch, services: ReadonlySet<string>, context: RestartContext, pace: Pace): Promise<void> {

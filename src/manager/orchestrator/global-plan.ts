@@ -1,8 +1,16 @@
-import { type Node, NodeSpec_Availability, type Service, type Task, TaskState, taskState } from '../../api/index.js';
+import {
+  isRunnable,
+  type Node,
+  NodeSpec_Availability,
+  type Service,
+  type Task,
+  TaskState,
+  taskState,
+} from '../../api/index.js';
 import type { DirtyCheck } from '../../specs/task-dirty.js';
 import type { RestartHistory } from './restart-history.js';
 import { groupTasks, updatableTasks, type Slot } from './slot.js';
-import { isInvalidNode, isRunnable } from './task.js';
+import { isInvalidNode } from './task.js';
 
 /** Changes that give a global service one task on each eligible node. */
 export interface GlobalPlan {

@@ -1,5 +1,8 @@
 import {
+  hasEnded,
+  isDown,
   isJob,
+  isRunnable,
   msFromTimestamp,
   NodeSpec_Availability,
   NodeStatus_State,
@@ -26,7 +29,7 @@ import { isLost, type RestartContext } from './restart-supervisor.js';
 import { ServiceWork, type ServiceRules } from './service-work.js';
 import { groupTasks } from './slot.js';
 import type { TaskFix } from './task-init.js';
-import { hasStopped, isDown, isInvalidNode, isRunnable, slotKey, type TaskPlace } from './task.js';
+import { isInvalidNode, slotKey, type TaskPlace } from './task.js';
 
 /** Maximum number of tasks created in one pass. The rest follow in the next, so that other work does not wait long. */
 const CREATED_PER_PASS_MAX = 20_000;
@@ -65,7 +68,7 @@ class JobRules implements ServiceRules {
   }
 
   fix(task: Task): TaskFix {
-    const isOnLostNode = task.nodeId !== '' && !hasStopped(task) && isInvalidNode(this.#nodes.get(task.nodeId));
+    const isOnLostNode = task.nodeId !== '' && !hasEnded(task) && isInvalidNode(this.#nodes.get(task.nodeId));
     return needsRestart(task) || isOnLostNode ? 'restart' : 'leave';
   }
 
@@ -86,7 +89,7 @@ class JobRules implements ServiceRules {
     const task = event.object;
     if (task.jobIteration === undefined || !this.#jobs.has(task.serviceId)) return;
     if (event.kind === 'remove') return this.#touch(task);
-    if (hasStopped(task) || !isRunnable(task)) this.#touch(task);
+    if (hasEnded(task) || !isRunnable(task)) this.#touch(task);
     if (needsRestart(task)) this.work.taskFailed(task.id);
     else if (task.nodeId !== '' && isRunnable(task) && (event.kind === 'create' || event.oldObject.nodeId === '')) {
       // The task was assigned to a node that was already lost. If a node is lost later, it causes its own event.
@@ -120,7 +123,7 @@ class JobRules implements ServiceRules {
   restart(tx: WriteTransaction, task: Task, service: Service, context: RestartContext): void {
     if (task.jobIteration?.index !== jobIteration(service) || taskState(task) === TaskState.COMPLETE) return;
     if (isPerNode(service)) this.#restartOnNode(tx, task, service, context);
-    else if (hasStopped(task)) this.work.restarts.restart(tx, service, task, context);
+    else if (hasEnded(task)) this.work.restarts.restart(tx, service, task, context);
     else if (isLost(tx, task)) this.#moveAway(tx, task, service, context);
   }
 
@@ -138,7 +141,7 @@ class JobRules implements ServiceRules {
     if (node === undefined) tx.update('task', { ...task, desiredState: TaskState.REMOVE });
     else if (isInvalidNode(node) || !this.work.check.fits(service, node)) {
       tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN });
-    } else if (hasStopped(task) && node.spec?.availability !== NodeSpec_Availability.PAUSE) {
+    } else if (hasEnded(task) && node.spec?.availability !== NodeSpec_Availability.PAUSE) {
       this.work.restarts.restart(tx, service, task, context);
     }
   }
@@ -193,7 +196,7 @@ class JobRules implements ServiceRules {
 
   // A task completed on a node that was considered lost, so its replacement is no longer needed.
   #stopOthers(batch: Batch, tasks: readonly Task[]): void {
-    for (const task of tasks) if (!hasStopped(task)) this.work.desire(batch, task, TaskState.SHUTDOWN);
+    for (const task of tasks) if (!hasEnded(task)) this.work.desire(batch, task, TaskState.SHUTDOWN);
   }
 
   async #advance(batch: Batch, service: Service, progress: JobProgress, at: Moment): Promise<void> {
@@ -276,7 +279,7 @@ function tasksAt(tx: ReadTransaction, service: Service, place: TaskPlace): reado
 
 // Ended tasks of a replicated job's earlier runs stay as history, like old tasks in the slot of a service.
 function isOutdated(service: Service, task: Task): boolean {
-  return task.jobIteration !== undefined && (isPerNode(service) || !hasStopped(task));
+  return task.jobIteration !== undefined && (isPerNode(service) || !hasEnded(task));
 }
 
 function isUsable(node: Node): boolean {

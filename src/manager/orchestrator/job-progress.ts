@@ -1,5 +1,5 @@
-import { hasFailed, TaskState, taskState, type Task } from '../../api/index.js';
-import { byLastChange, hasStopped, isRunnable } from './task.js';
+import { hasEnded, hasFailed, isRunnable, TaskState, taskState, type Task } from '../../api/index.js';
+import { byLastChange } from './task.js';
 
 /** State of a job's slot, or of a global job's node. */
 export type JobSlotState =
@@ -22,7 +22,7 @@ export function jobSlotState(tasks: readonly Task[], perNode: boolean): JobSlotS
 
 /** Whether a job's task has ended without completing. The policy then decides about a restart. */
 export function needsRestart(task: Task): boolean {
-  return isRunnable(task) && hasStopped(task) && taskState(task) !== TaskState.COMPLETE;
+  return isRunnable(task) && hasEnded(task) && taskState(task) !== TaskState.COMPLETE;
 }
 
 /**

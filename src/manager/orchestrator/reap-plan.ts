@@ -1,8 +1,8 @@
-import { TaskState, taskState, type Service, type Task } from '../../api/index.js';
+import { hasEnded, isRunnable, TaskState, taskState, type Service, type Task } from '../../api/index.js';
 import { staysComplete } from '../../features/start-order/model/index.js';
 import { jobIteration } from './mode.js';
 import { lastTask } from './slot.js';
-import { byLastChange, hasStopped, isRunnable } from './task.js';
+import { byLastChange } from './task.js';
 
 /** Number of tasks that each slot keeps when the cluster sets no limit. Source: SwarmKit. */
 export const HISTORY_LIMIT_DEFAULT = 5;
@@ -33,7 +33,7 @@ export function planReap(service: Service, tasks: readonly Task[], limit: number
   if (limit === undefined || tasks.length <= limit) return { remove: [], lookAgain: false };
   const over = tasks.length - limit;
   // A failed task that should still run has not been replaced yet. If it were deleted, its orchestrator would miss it.
-  const ended = tasks.filter((task) => (hasStopped(task) && !isRunnable(task)) || willNeverRun(task));
+  const ended = tasks.filter((task) => (hasEnded(task) && !isRunnable(task)) || willNeverRun(task));
   const result = completionOf(service, tasks);
   return {
     remove: ended
@@ -60,9 +60,9 @@ export function planJobReap(service: Service, tasks: readonly Task[], limit: num
   const [present, past] = partition(tasks, (task) => task.jobIteration?.index === iteration);
   const newest = present.toSorted(byLastChange).at(-1);
   const attempts = present.filter(
-    (task) => task !== newest && hasStopped(task) && !isRunnable(task) && taskState(task) !== TaskState.COMPLETE,
+    (task) => task !== newest && hasEnded(task) && !isRunnable(task) && taskState(task) !== TaskState.COMPLETE,
   );
-  const spare = [...past.filter(hasStopped).sort(byLastChange), ...attempts.sort(byLastChange)];
+  const spare = [...past.filter(hasEnded).sort(byLastChange), ...attempts.sort(byLastChange)];
   return { remove: spare.slice(0, tasks.length - limit), lookAgain: false };
 }
 

@@ -1,4 +1,4 @@
-import { TaskState, type Node, type Service, type Task } from '../../api/index.js';
+import { hasEnded, isOnNode, isRunnable, TaskState, type Node, type Service, type Task } from '../../api/index.js';
 import type { Component, Pace } from '../../base/index.js';
 import {
   type Batch,
@@ -13,7 +13,7 @@ import { serviceMode } from './mode.js';
 import { planReplicated, type ReplicatedPlan } from './replicated-plan.js';
 import { isLost, type RestartContext } from './restart-supervisor.js';
 import { ServiceWork, type ServiceRules } from './service-work.js';
-import { hasStopped, isInvalidNode, isRunnable, mayBeAlive, slotKey } from './task.js';
+import { isInvalidNode, slotKey } from './task.js';
 import type { TaskFix } from './task-init.js';
 
 const MODE = 'replicated';
@@ -50,7 +50,7 @@ class ReplicatedRules implements ServiceRules {
   }
 
   fix(task: Task): TaskFix {
-    return hasStopped(task) || (task.nodeId !== '' && isInvalidNode(this.#node(task.nodeId))) ? 'restart' : 'leave';
+    return hasEnded(task) || (task.nodeId !== '' && isInvalidNode(this.#node(task.nodeId))) ? 'restart' : 'leave';
   }
 
   // The task was assigned to a node that was already lost. If a node is lost later, it causes its own event.
@@ -71,7 +71,7 @@ class ReplicatedRules implements ServiceRules {
     if (event.kind === 'remove') {
       // Somebody deleted a task that should run.
       this.work.serviceDirty(task.serviceId);
-    } else if (hasStopped(task)) {
+    } else if (hasEnded(task)) {
       this.work.taskFailed(task.id);
     } else if (task.nodeId !== '' && (event.kind === 'create' || event.oldObject.nodeId !== task.nodeId)) {
       if (this.concernsAssignment(task)) this.work.taskFailed(task.id);
@@ -89,7 +89,7 @@ class ReplicatedRules implements ServiceRules {
 
   restart(tx: WriteTransaction, task: Task, service: Service, context: RestartContext): void {
     // A lost node may have come back since.
-    if (hasStopped(task) || isLost(tx, task)) this.work.restarts.restart(tx, service, task, context);
+    if (hasEnded(task) || isLost(tx, task)) this.work.restarts.restart(tx, service, task, context);
   }
 
   async reconcile(batch: Batch, services: ReadonlySet<string>, context: RestartContext, pace: Pace): Promise<void> {
@@ -139,7 +139,7 @@ class ReplicatedRules implements ServiceRules {
     batch.update((tx) => {
       const present = tx.get('task', task.id);
       if (present === undefined) return;
-      if (!mayBeAlive(present)) tx.remove('task', task.id);
+      if (!isOnNode(present)) tx.remove('task', task.id);
       else if (present.desiredState < TaskState.REMOVE) {
         tx.update('task', { ...present, desiredState: TaskState.REMOVE });
       }

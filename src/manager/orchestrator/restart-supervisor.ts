@@ -1,6 +1,11 @@
 import {
   effectiveRestart,
+  hasEnded,
+  isDown,
+  isDrained,
   isJob,
+  isOnNode,
+  isRunnable,
   msFromDuration,
   stopGraceMs,
   TaskState,
@@ -19,20 +24,7 @@ import { isPerNode, jobIteration } from './mode.js';
 import type { StartOrder } from './order/start-order.js';
 import { RestartBackOff } from './restart-back-off.js';
 import { RestartHistory } from './restart-history.js';
-import {
-  createdAtMs,
-  hasStopped,
-  isDown,
-  isDrained,
-  isInvalidNode,
-  isRunnable,
-  mayBeAlive,
-  placeOf,
-  slotKey,
-  startedState,
-  TaskFactory,
-  type TaskPlace,
-} from './task.js';
+import { createdAtMs, isInvalidNode, placeOf, slotKey, startedState, TaskFactory, type TaskPlace } from './task.js';
 
 export interface RestartContext extends Instant {
   readonly cluster: Cluster | undefined;
@@ -56,7 +48,7 @@ export class RestartSupervisor {
       if (event.kind === 'remove') {
         this.delays.cancel(event.object.id);
         this.delays.taskStopped(event.object.id);
-      } else if (!mayBeAlive(event.object)) {
+      } else if (!isOnNode(event.object)) {
         this.delays.taskStopped(event.object.id);
       }
     } else if (event.table === 'node') {
@@ -75,7 +67,7 @@ export class RestartSupervisor {
   restart(tx: WriteTransaction, service: Service, task: Task, context: RestartContext): void {
     if (!isRunnable(task)) return;
     if (this.delays.restartWhenDue(task.id)) return;
-    if (taskWait(task) !== undefined && !hasStopped(task)) return this.#waitElsewhere(tx, service, task, context);
+    if (taskWait(task) !== undefined && !hasEnded(task)) return this.#waitElsewhere(tx, service, task, context);
     tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN });
     if (!this.history.shouldRestart(service, task) || this.#isCovered(tx, service, task)) return;
     const node = tx.get('node', task.nodeId);
@@ -115,7 +107,7 @@ export class RestartSupervisor {
   // A task that only lost its node did not fail.
   #delayMs(service: Service, task: Task, nowMs: number): number {
     const policyDelayMs = restartDelayMs(task);
-    if (!hasStopped(task)) return policyDelayMs;
+    if (!hasEnded(task)) return policyDelayMs;
     const livedMs = nowMs - (createdAtMs(task) ?? nowMs);
     return this.#backOff.delayMs(service.id, slotKey(service, task), { livedMs, policyDelayMs });
   }
@@ -143,7 +135,7 @@ export class RestartSupervisor {
         const task = tx.get('task', taskId);
         if (task === undefined) return;
         // A lost node may have come back since.
-        if (restart && (hasStopped(task) || isLost(tx, task))) failed.push(taskId);
+        if (restart && (hasEnded(task) || isLost(tx, task))) failed.push(taskId);
         else startNow(tx, task);
       });
     }
@@ -196,7 +188,7 @@ export function stoppingOf(
   return tasks
     .filter((task) => {
       const node = nodeOf(task.nodeId);
-      return mayBeAlive(task) && !(node !== undefined && isDown(node));
+      return isOnNode(task) && !(node !== undefined && isDown(node));
     })
     .map((task) => ({ taskId: task.id, nodeId: task.nodeId, graceMs: stopGraceMs(task) }));
 }

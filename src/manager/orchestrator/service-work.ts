@@ -1,4 +1,4 @@
-import { isPaused, TaskState, type Cluster, type Service, type Task } from '../../api/index.js';
+import { hasEnded, isPaused, isRunnable, TaskState, type Cluster, type Service, type Task } from '../../api/index.js';
 import { groupedBy, instantOf, type Pace } from '../../base/index.js';
 import { followsData } from '../../features/data/model/index.js';
 import { Quiet, QUIET_MS } from '../../features/deployments/model/index.js';
@@ -17,7 +17,7 @@ import { StartOrder } from './order/start-order.js';
 import { RestartSupervisor, stoppingOf, tasksIn, type RestartContext } from './restart-supervisor.js';
 import type { Slot } from './slot.js';
 import { initializeTasks, type InitialTask, type TaskFix } from './task-init.js';
-import { hasStopped, isRunnable, TaskFactory, type TaskPlace } from './task.js';
+import { TaskFactory, type TaskPlace } from './task.js';
 import { UpdateSupervisor } from './update-supervisor.js';
 
 /** A pass removes no further service after this many tasks, so that other work does not wait long. */
@@ -179,7 +179,7 @@ export class ServiceWork implements Reconciler {
     if (event.table === 'service') return this.#rules.concerns(event.object) || this.order.isBusy;
     if (event.table !== 'task' || event.kind === 'remove') return true;
     const task = event.object;
-    if (hasStopped(task) || task.jobIteration !== undefined || this.updates.isRunning(task.serviceId)) return true;
+    if (hasEnded(task) || task.jobIteration !== undefined || this.updates.isRunning(task.serviceId)) return true;
     if (event.kind === 'create' && followsData(task)) return true;
     const isAssignment = task.nodeId !== '' && (event.kind === 'create' || event.oldObject.nodeId !== task.nodeId);
     return isAssignment && this.#rules.concernsAssignment(task);

@@ -1,5 +1,6 @@
 import {
   effectiveRestart,
+  isRunnable,
   RestartPolicy_RestartCondition,
   TaskState,
   taskState,
@@ -9,7 +10,7 @@ import {
 } from '../../api/index.js';
 import { staysComplete } from '../../features/start-order/model/index.js';
 import type { RestartHistory } from './restart-history.js';
-import { byLastChange, isRunnable } from './task.js';
+import { byLastChange } from './task.js';
 
 /** Tasks of one replica: usually one, several during a replacement. Never empty. */
 export type Slot = readonly [Task, ...Task[]];

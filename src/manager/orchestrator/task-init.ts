@@ -1,4 +1,4 @@
-import { TaskState, type Service, type Task } from '../../api/index.js';
+import { isRunnable, TaskState, type Service, type Task } from '../../api/index.js';
 import { monotonicAt, type Instant, type Pace } from '../../base/index.js';
 import { followsData } from '../../features/data/model/index.js';
 import { movedFrom } from '../../features/rebalance/model/index.js';
@@ -6,7 +6,7 @@ import type { Batch } from '../../store/index.js';
 import { hasWaitLabel } from './order/waiting.js';
 import { restartDelayMs, startNow, stoppingOf, type RestartSupervisor } from './restart-supervisor.js';
 import { groupTasks, type Slot } from './slot.js';
-import { createdAtMs, isRunnable, slotKey, statusTimestampMs } from './task.js';
+import { createdAtMs, slotKey, statusTimestampMs } from './task.js';
 
 /** A task that a new leader finds, with its service. */
 export interface InitialTask {

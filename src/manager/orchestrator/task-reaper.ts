@@ -1,4 +1,4 @@
-import { isJob, type Cluster, type Task } from '../../api/index.js';
+import { hasEnded, isJob, type Cluster, type Task } from '../../api/index.js';
 import type { Component, Pace } from '../../base/index.js';
 import {
   type Batch,
@@ -19,7 +19,7 @@ import {
   type ReapPlan,
 } from './reap-plan.js';
 import { tasksIn } from './restart-supervisor.js';
-import { hasStopped, type TaskPlace } from './task.js';
+import { type TaskPlace } from './task.js';
 
 /**
  * Deletes tasks that are no longer needed: those over the history limit of their slot, stopped ones of slots that were
@@ -59,7 +59,7 @@ class ReaperWork implements Reconciler {
   readonly filter = (event: ObjectEvent): boolean =>
     event.table !== 'task' ||
     event.kind === 'create' ||
-    (event.kind === 'update' && (hasStopped(event.object) || isDisposable(event.object)));
+    (event.kind === 'update' && (hasEnded(event.object) || isDisposable(event.object)));
 
   observe(event: ObjectEvent): void {
     if (event.table === 'cluster') {
@@ -76,7 +76,7 @@ class ReaperWork implements Reconciler {
     if (task.serviceId === '') return;
     const key = keyOf(task);
     if (created) this.#dirty.set(key, slotOf(task));
-    else if (hasStopped(task)) {
+    else if (hasEnded(task)) {
       const waiting = this.#waiting.get(key);
       if (waiting !== undefined) this.#dirty.set(key, waiting);
     }

@@ -1,9 +1,10 @@
 import {
   create,
   EndpointSchema,
+  isDown,
+  isDrained,
+  isRunnable,
   msFromTimestamp,
-  NodeSpec_Availability,
-  NodeStatus_State,
   TaskSchema,
   TaskState,
   taskState,
@@ -85,11 +86,6 @@ export function placeAt(service: Service, key: string): TaskPlace {
   return isPerNode(service) ? { slot: 0n, nodeId: key } : { slot: BigInt(key), nodeId: '' };
 }
 
-/** Whether the task should run, complete (if it belongs to a job), or wait for its turn. */
-export function isRunnable(task: Task): boolean {
-  return task.desiredState <= TaskState.COMPLETE;
-}
-
 /** Whether the task runs and should run. */
 export function isUp(task: Task): boolean {
   return isRunnable(task) && taskState(task) === TaskState.RUNNING;
@@ -105,22 +101,12 @@ export function startedState(task: Task): TaskState {
   return task.jobIteration === undefined ? TaskState.RUNNING : TaskState.COMPLETE;
 }
 
-export function hasStopped(task: Task): boolean {
-  return taskState(task) > TaskState.RUNNING;
-}
-
 /**
  * Whether the slot no longer has to wait for the task, because it runs or has ended. A task that ended while it was
  * held at READY does not count, as the task before it is still stopping.
  */
 export function isThrough(task: Task): boolean {
   return taskState(task) >= TaskState.RUNNING && task.desiredState !== TaskState.READY;
-}
-
-/** Whether an agent may still run something of this task. */
-export function mayBeAlive(task: Task): boolean {
-  const state = taskState(task);
-  return state >= TaskState.ASSIGNED && state <= TaskState.RUNNING;
 }
 
 /** When the task's status was written, by the manager's clock if known, otherwise by the agent's. */
@@ -149,12 +135,4 @@ export function byLastChange(left: Task, right: Task): number {
 /** Whether tasks cannot stay on this node: it is gone, down or drained. */
 export function isInvalidNode(node: Node | undefined): boolean {
   return node === undefined || isDown(node) || isDrained(node);
-}
-
-export function isDown(node: Node): boolean {
-  return node.status?.state === NodeStatus_State.DOWN;
-}
-
-export function isDrained(node: Node): boolean {
-  return node.spec?.availability === NodeSpec_Availability.DRAIN;
 }

@@ -1,9 +1,17 @@
-import { TaskState, taskState, UpdateConfig_FailureAction, type Service, type Task } from '../../api/index.js';
+import {
+  hasEnded,
+  isRunnable,
+  TaskState,
+  taskState,
+  UpdateConfig_FailureAction,
+  type Service,
+  type Task,
+} from '../../api/index.js';
 import { monotonicAt, type Instant } from '../../base/index.js';
 import { staysComplete } from '../../features/start-order/model/index.js';
 import type { ObjectEvent } from '../../store/index.js';
 import type { Slot } from './slot.js';
-import { hasNoRoom, hasStopped, isRunnable, isThrough, isUp, slotKey, statusTimestampMs } from './task.js';
+import { hasNoRoom, isThrough, isUp, slotKey, statusTimestampMs } from './task.js';
 import { updateSettings, type UpdateSettings } from './update-settings.js';
 import type { UpdateVerdict } from './update-status.js';
 
@@ -176,7 +184,7 @@ export class UpdateRun {
       if (isDeleted && !this.#stopped) this.#queueAgain(key);
       else this.#relieved.push(key);
     }
-    if (event.kind !== 'remove' && hasStopped(task)) this.#observeFailure(task, monotonicMs);
+    if (event.kind !== 'remove' && hasEnded(task)) this.#observeFailure(task, monotonicMs);
   }
 
   #observeWork(task: Task, removed: boolean, monotonicMs: number): void {
@@ -192,7 +200,7 @@ export class UpdateRun {
       this.#queueAgain(work.key);
       return;
     }
-    if (isGivenUp && !hasStopped(task) && !this.settings.startFirst) {
+    if (isGivenUp && !hasEnded(task) && !this.settings.startFirst) {
       this.#bereft.add(work.key);
       return;
     }

@@ -1,7 +1,9 @@
 import { equals } from '@bufbuild/protobuf';
 
 import {
+  hasEnded,
   isPaused,
+  isRunnable,
   isUpdating,
   msFromTimestamp,
   NodeSpec_Availability,
@@ -20,18 +22,7 @@ import { isPerNode } from './mode.js';
 import { stoppingOf, tasksIn, type RestartContext, type RestartSupervisor } from './restart-supervisor.js';
 import { replacesServer } from './servers.js';
 import type { Slot } from './slot.js';
-import {
-  byLastChange,
-  createdAtMs,
-  hasNoRoom,
-  hasStopped,
-  isInvalidNode,
-  isRunnable,
-  isThrough,
-  isUp,
-  placeAt,
-  TaskFactory,
-} from './task.js';
+import { byLastChange, createdAtMs, hasNoRoom, isInvalidNode, isThrough, isUp, placeAt, TaskFactory } from './task.js';
 import { TimeHeap } from './time-heap.js';
 import { UpdateRun, type SlotOutcome } from './update-run.js';
 import { isRollingBack } from './update-settings.js';
@@ -242,7 +233,7 @@ export class UpdateSupervisor {
       .sort((left, right) => byLastChange(right, left));
     if (last === undefined || !isDirty(last)) return false;
     // If the last task failed, the restart policy created this one, not an update.
-    return !hasStopped(last) || taskState(last) === TaskState.SHUTDOWN;
+    return !hasEnded(last) || taskState(last) === TaskState.SHUTDOWN;
   }
 
   // Reads the slot's current tasks, as other components may have changed them since the update began.
@@ -262,7 +253,7 @@ export class UpdateSupervisor {
     const [kept] = clean;
     if (kept !== undefined && run.settings.startFirst && isRelievedBy(kept, runnable)) {
       // The new task has failed and waits for its restart. The old one stays until another one runs.
-      if (hasStopped(kept)) return { kind: 'unrelieved' };
+      if (hasEnded(kept)) return { kind: 'unrelieved' };
       this.restarts.delays.hold(kept.id, { delayMs: 0, waitsFor: [] }, making.monotonicMs);
       run.mustRun(kept.id);
       return { kind: 'replaced', taskId: kept.id };

@@ -1,4 +1,4 @@
-import { isInMesh, taskState, TaskState, type Node, type Task, type Volume } from '../../api/index.js';
+import { isInMesh, isRunnable, taskState, TaskState, type Node, type Task, type Volume } from '../../api/index.js';
 import { DataPlaces } from '../../features/data/model/data-places.js';
 import type { ObjectEvent } from '../../store/index.js';
 import { Pipeline } from './filters.js';
@@ -211,7 +211,7 @@ export class ClusterState {
     if (info === undefined) this.#addHomeless(task);
     else if (info.addTask(task)) {
       this.byLoad.update(info);
-      if (task.desiredState > TaskState.COMPLETE) this.#roomGrew = true;
+      if (!isRunnable(task)) this.#roomGrew = true;
     }
   }
 

@@ -1,5 +1,8 @@
 import {
+  acceptsTasks,
   create,
+  isOnNode,
+  isRunnable,
   taskState,
   TaskState,
   TaskStatusSchema,
@@ -16,14 +19,12 @@ import type { Random } from '../../base/index.js';
 import {
   dataOfTask,
   isMoving,
-  isOnNode,
   localVolumesOf,
   mustHandOver,
   recordVolume,
   staysWithData,
 } from '../../features/data/model/index.js';
 import { by, type WriteTransaction } from '../../store/index.js';
-import { isReady } from './filters.js';
 import type { Assignment, Decision } from './place-tasks.js';
 
 /**
@@ -78,9 +79,9 @@ function commitAssignment(
   decision: Assignment,
   { nowMs, statuses, random }: CommitContext,
 ): CommitOutcome {
-  if (task.desiredState > TaskState.COMPLETE) return 'stale';
+  if (!isRunnable(task)) return 'stale';
   const node = tx.get('node', decision.nodeId);
-  if (node === undefined || !isReady(node)) return 'stale';
+  if (node === undefined || !acceptsTasks(node)) return 'stale';
   if (!claimData(tx, task, node.id, random)) return 'stale';
   if (decision.volumes.length > 0) {
     const volumes = decision.volumes.map((attachment) => tx.get('volume', attachment.id));

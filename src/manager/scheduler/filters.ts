@@ -1,11 +1,4 @@
-import {
-  constraintMatches,
-  NodeSpec_Availability,
-  NodeStatus_State,
-  type EngineDescription,
-  type Node,
-  type Platform,
-} from '../../api/index.js';
+import { acceptsTasks, constraintMatches, nodeName, type EngineDescription, type Platform } from '../../api/index.js';
 import { diskFullWords } from '../../features/disks/model/index.js';
 import { lackWords, meetsNeeds } from '../../specs/abilities.js';
 import type { NodeInfo } from './node-info.js';
@@ -44,14 +37,6 @@ export interface Refusal {
   readonly detail: string;
 }
 
-/** Whether the node accepts new tasks at all. */
-export function isReady(node: Node): boolean {
-  return (
-    node.status?.state === NodeStatus_State.READY &&
-    (node.spec?.availability ?? NodeSpec_Availability.ACTIVE) === NodeSpec_Availability.ACTIVE
-  );
-}
-
 const data: Filter = {
   name: 'data',
   applies: (required) => required.data !== undefined,
@@ -63,7 +48,7 @@ const data: Filter = {
 const ready: Filter = {
   name: 'ready',
   applies: () => true,
-  passes: (_required, info) => isReady(info.node),
+  passes: (_required, info) => acceptsTasks(info.node),
   explain: (nodes) => `${count(nodes)} not available for new tasks`,
   detail: (_required, info) => notReadyWords(info.node),
 };
@@ -73,7 +58,7 @@ const abilities: Filter = {
   applies: (required) => required.needs.length > 0,
   passes: (required, info) => meetsNeeds(required.needs, info.node),
   explain: (nodes, required, { node }) =>
-    `missing ability on ${count(nodes)}: ${node.description?.hostname || node.id} ${lackWords(required.needs, node)}`,
+    `missing ability on ${count(nodes)}: ${nodeName(node)} ${lackWords(required.needs, node)}`,
   detail: (required, info) => lackWords(required.needs, info.node),
 };
 

@@ -1,4 +1,4 @@
-import { GenericResourcePool, TaskState, type GenericResource, type Node, type Task } from '../../api/index.js';
+import { GenericResourcePool, isRunnable, type GenericResource, type Node, type Task } from '../../api/index.js';
 import { isDiskFull } from '../../features/disks/model/index.js';
 import { hostPortsOf, reservationsOf } from './requirements.js';
 
@@ -94,12 +94,12 @@ export class NodeInfo {
     this.#tasks.set(task.id, task);
     if (old === undefined) {
       this.#take(task);
-      if (isActive(task)) this.#count(task.serviceId, 1);
+      if (isRunnable(task)) this.#count(task.serviceId, 1);
       return true;
     }
     if (old.assignedGenericResources !== task.assignedGenericResources) this.#recountGeneric();
-    if (isActive(old) === isActive(task)) return false;
-    this.#count(task.serviceId, isActive(task) ? 1 : -1);
+    if (isRunnable(old) === isRunnable(task)) return false;
+    this.#count(task.serviceId, isRunnable(task) ? 1 : -1);
     return true;
   }
 
@@ -108,7 +108,7 @@ export class NodeInfo {
     const task = this.#tasks.get(taskId);
     if (task === undefined) return false;
     this.#tasks.delete(taskId);
-    if (isActive(task)) this.#count(task.serviceId, -1);
+    if (isRunnable(task)) this.#count(task.serviceId, -1);
     const reserved = reservationsOf(task);
     this.#freeNanoCpus += reserved.nanoCpus;
     this.#freeMemoryBytes += reserved.memoryBytes;
@@ -184,11 +184,6 @@ export class NodeInfo {
     this.#generic = new GenericResourcePool(this.#node.description?.resources?.generic ?? []);
     for (const task of this.#tasks.values()) this.#generic.take(task.assignedGenericResources);
   }
-}
-
-/** Whether the task counts when tasks are spread: it should run or complete. */
-function isActive(task: Task): boolean {
-  return task.desiredState <= TaskState.COMPLETE;
 }
 
 function failureKey(task: Task): string {

@@ -1,4 +1,11 @@
-import { TaskState, type GenericResource, type Service, type Task, type VolumeAttachment } from '../../api/index.js';
+import {
+  isRunnable,
+  TaskState,
+  type GenericResource,
+  type Service,
+  type Task,
+  type VolumeAttachment,
+} from '../../api/index.js';
 import type { ClusterState } from './cluster-state.js';
 import type { Pipeline } from './filters.js';
 import { GroupPlacement, type PlacementContext } from './group-placement.js';
@@ -77,7 +84,7 @@ function* inChunks(
 }
 
 function isUnwanted(task: Task): boolean {
-  return task.desiredState > TaskState.COMPLETE;
+  return !isRunnable(task);
 }
 
 /** The reaper deletes tasks whose desired state is REMOVE. */

@@ -1,8 +1,7 @@
-import { Mount_Type, TaskState } from '../../../api/index.js';
+import { isOnNode, Mount_Type, TaskState } from '../../../api/index.js';
 import { Code, isSwarmError } from '../../../base/index.js';
 import {
   DATA_LABEL,
-  isOnNode,
   localVolumesOf as volumesOfTask,
   volumePattern,
   volumeStorage,

@@ -1,7 +1,7 @@
-import { NAMESPACE_LABEL, stackOf, type Annotations, type Service, type Task } from '../../../api/index.js';
+import { isOnNode, NAMESPACE_LABEL, stackOf, type Annotations, type Service, type Task } from '../../../api/index.js';
 import { Code, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
 import { CRON_OF_LABEL, oneOffOf } from '../../../features/automation/model/index.js';
-import { isOnNode, nodeTrouble } from '../../../features/data/model/index.js';
+import { nodeTrouble } from '../../../features/data/model/index.js';
 import { forEach } from '../each.js';
 import { nodeName } from '../names.js';
 import { oneLine } from '../render/text.js';

@@ -1,4 +1,4 @@
-import { createdMs, msFromTimestamp, taskReason, type Finding, type Service } from '../../../api/index.js';
+import { createdMs, msFromTimestamp, nameOf, taskReason, type Finding, type Service } from '../../../api/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import {
   cronProblem,
@@ -45,7 +45,7 @@ export function backupFindings(tx: ReadTransaction, nowMs: number): readonly Fin
   const covered = new Set<string>();
   const findings: Finding[] = [];
   const report = (service: Service, key: string, problem: Problem): void => {
-    const subject = service.spec?.annotations?.name ?? '';
+    const subject = nameOf(service);
     findings.push({ id: `backup:${key}`, severity: 'warning', subject, serviceId: service.id, ...problem });
   };
   for (const service of services) {
@@ -53,7 +53,7 @@ export function backupFindings(tx: ReadTransaction, nowMs: number): readonly Fin
     if (volume === undefined) continue;
     covered.add(volume);
     const { succeeded, failed } = backupsBy(tx, service);
-    const job = { service, name: service.spec?.annotations?.name ?? '', volume, succeeded };
+    const job = { service, name: nameOf(service), volume, succeeded };
     const problem = failed === undefined ? overdue(tx, job, nowMs) : failure(job, stateOf(tx, failed.run));
     if (problem !== undefined) report(service, job.name, problem);
   }

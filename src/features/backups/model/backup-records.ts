@@ -2,10 +2,10 @@ import {
   create,
   createdMs,
   isComplete,
-  msFromTimestamp,
   ResourceSchema,
   statusMs,
   TaskState,
+  updatedMs,
   type Service,
 } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
@@ -93,7 +93,7 @@ function endOf(tx: ReadTransaction, run: Service): (EndedBackup & { run: Service
   const start = { run, startedMs: createdMs(run), isGood: good !== undefined };
   if (good !== undefined) return { ...start, endedMs: statusMs(good) };
   if (run.spec?.annotations?.labels[CRON_STOPPED_LABEL] !== undefined) {
-    return { ...start, endedMs: msFromTimestamp(run.meta?.updatedAt) };
+    return { ...start, endedMs: updatedMs(run) };
   }
   const hasEnded = tasks.length > 0 && tasks.every(({ desiredState }) => desiredState > TaskState.COMPLETE);
   return hasEnded ? { ...start, endedMs: Math.max(...tasks.map(statusMs)) } : undefined;

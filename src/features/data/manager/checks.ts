@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 
 import {
   create,
+  isOnNode,
   taskIdIn,
   VolumeChecks,
   VolumeCheckSchema,
@@ -14,7 +15,7 @@ import {
 import { refusal } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { checkOf, dataOfTask, dataRecord, isMoving, isOnNode, mustHandOver, putDataRecord } from '../model/index.js';
+import { checkOf, dataOfTask, dataRecord, isMoving, mustHandOver, putDataRecord } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { RemoteVolume } from './remote-volume.js';
 import { troubleText } from './troubles.js';

@@ -1,7 +1,9 @@
 import {
   createdMs,
-  msFromTimestamp,
+  isOnNode,
+  isRunnable,
   nameOf,
+  updatedMs,
   type DataRecord,
   type Finding,
   type Service,
@@ -15,7 +17,6 @@ import {
   dataRecord,
   dataRecords,
   homeName,
-  isOnNode,
   localVolumesOf,
   mountsLocalVolumes,
   mountsVolume,
@@ -28,7 +29,7 @@ import { nodesWithLeftovers } from './records.js';
 import { nodeName } from './rules.js';
 import { troubleFinding } from './troubles.js';
 import { twinFinding } from './twins.js';
-import { isDeclaredAs, isWanted } from './users.js';
+import { isDeclaredAs } from './users.js';
 
 /** Our leader restores a pin at once. One that is missing for this long has another leader. */
 const UNPINNED_MS = 10_000;
@@ -60,7 +61,7 @@ export function dataFindings(tx: ReadTransaction, nowMs: number): readonly Findi
 type OfService = Omit<Finding, 'id' | 'subject'> | undefined;
 
 function elsewhere(tx: ReadTransaction, service: Service, tasks: readonly Task[]): OfService {
-  for (const task of tasks.filter(isOnNode).filter(isWanted)) {
+  for (const task of tasks.filter(isOnNode).filter(isRunnable)) {
     const record = dataOfTask(tx, task).find(({ nodeId }) => nodeId !== task.nodeId);
     if (record === undefined) continue;
     const home = homeName(record, tx.get('node', record.nodeId));
@@ -78,7 +79,7 @@ function elsewhere(tx: ReadTransaction, service: Service, tasks: readonly Task[]
 
 function unpinned(tx: ReadTransaction, service: Service, nowMs: number): OfService {
   const nodeId = pinFor(tx, service);
-  const sinceMs = msFromTimestamp(service.meta?.updatedAt);
+  const sinceMs = updatedMs(service);
   if (nodeId === '' || pinOf(service.spec?.task) === nodeId || nowMs - sinceMs < UNPINNED_MS) return undefined;
   return {
     severity: 'warning',
@@ -124,7 +125,7 @@ function overlapping(service: Service): OfService {
     what: `an update of service ${nameOf(service)} may damage its files`,
     why,
     action: OVERLAP_REMEDY,
-    sinceMs: msFromTimestamp(service.meta?.updatedAt),
+    sinceMs: updatedMs(service),
   };
 }
 

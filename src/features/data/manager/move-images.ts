@@ -1,11 +1,11 @@
-import { isSwarmImage, NodeRole, taskState, TaskState, type Task } from '../../../api/index.js';
+import { isRunnable, isSwarmImage, NodeRole, taskState, TaskState, type Task } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { imageOfSpec } from '../../logins/model/index.js';
 import type { DataDeps } from './deps.js';
 import { withOnlyTag } from './image-archive.js';
 import { RemoteVolume, type Tell } from './remote-volume.js';
-import { isWanted, liveTasksOf, servicesOf } from './users.js';
+import { liveTasksOf, servicesOf } from './users.js';
 
 type Deps = DataDeps & { readonly tell: Tell };
 
@@ -116,7 +116,7 @@ class Supply {
 type Archive = AsyncIterable<Uint8Array>;
 
 function needsOf(tx: ReadTransaction, volume: string): readonly Need[] {
-  const tasks = liveTasksOf(tx, [volume]).filter(isWanted);
+  const tasks = liveTasksOf(tx, [volume]).filter(isRunnable);
   const needOf = (spec: Task['spec'], isInUse: boolean): readonly Need[] => {
     const name = imageOfSpec(spec);
     if (name === '' || spec?.runtime.case !== 'container') return [];

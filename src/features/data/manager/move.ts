@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 
-import type { DataRecord, MoveDataRequest } from '../../../api/index.js';
+import { isOnNode, type DataRecord, type MoveDataRequest } from '../../../api/index.js';
 import { Code, newId, refusal, sleep, SwarmError, toSwarmError, type LinkedController } from '../../../base/index.js';
 import type { Tunnel } from '../../../rpc/index.js';
-import { dataRecord, isOnNode, nodeTrouble } from '../model/index.js';
+import { dataRecord, nodeTrouble } from '../model/index.js';
 import { checkSourceOfMove } from './checks.js';
 import type { DataDeps } from './deps.js';
 import { checkReadiness, type Way } from './readiness.js';

@@ -1,4 +1,6 @@
 import {
+  isOnNode,
+  isRunnable,
   nameOf,
   taskIdIn,
   TaskState,
@@ -17,7 +19,6 @@ import {
   homeName,
   isMoving,
   isOnEachNode,
-  isOnNode,
   isPerSlot,
   isVolumeName,
   localVolumesOf,
@@ -29,7 +30,7 @@ import {
 } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { nodesWithLeftovers } from './records.js';
-import { isFollower, isWanted, keepsRecords, liveTasksOf, servicesOf, withPresentPlacement } from './users.js';
+import { isFollower, keepsRecords, liveTasksOf, servicesOf, withPresentPlacement } from './users.js';
 
 /** Each volume of a move keeps a tunnel open until all are copied, and a node has 32. */
 const VOLUMES_MAX = 24;
@@ -59,7 +60,7 @@ export function planMove(tx: ReadTransaction, wish: Wish, obstacleOn: DataDeps['
     throw refusal(`${records.length} volumes would move at once, and ${VOLUMES_MAX} may`);
   for (const record of records) {
     checkSource(tx, record, to);
-    for (const task of liveTasksOf(tx, [record.volume]).filter(isWanted)) {
+    for (const task of liveTasksOf(tx, [record.volume]).filter(isRunnable)) {
       checkUser(tx, task, record);
       const obstacle = obstacleOn(wish.nodeId, withPresentPlacement(tx, task));
       if (obstacle === undefined) continue;
@@ -193,7 +194,7 @@ export function withCompanions(tx: ReadTransaction, volumes: readonly string[]):
   const recorded = dataRecords(tx).map(({ volume }) => volume);
   for (const volume of group) {
     // A task that has yet to get a node may mount volumes that do not exist.
-    const ofTasks = liveTasksOf(tx, [volume]).filter(isWanted).filter(isOnNode).flatMap(localVolumesOf);
+    const ofTasks = liveTasksOf(tx, [volume]).filter(isRunnable).filter(isOnNode).flatMap(localVolumesOf);
     const ofServices = servicesOf(tx, [volume]).flatMap((service) => companionsIn(service, volume, recorded));
     for (const other of [...ofTasks, ...ofServices]) if (!isOnEachNode(tx, other)) group.add(other);
   }

@@ -1,9 +1,9 @@
 import {
   createdMs,
   Deployment_Origin,
-  msFromTimestamp,
   nameOf,
   stackOf,
+  updatedMs,
   type DataRecord,
   type Deployment,
   type Finding,
@@ -62,8 +62,4 @@ function wereDeployedTogether(tx: ReadTransaction, old: Service, successor: Serv
     if (atMs > reachedMs && atMs - reachedMs < PAUSE_MS_MAX) reachedMs = atMs;
   }
   return reachedMs >= createdMs(successor);
-}
-
-function updatedMs({ meta }: Service): number {
-  return msFromTimestamp(meta?.updatedAt);
 }

@@ -2,9 +2,11 @@ import {
   AnnotationsSchema,
   create,
   EndpointSchema,
+  hasEnded,
   inheritReads,
+  isOnNode,
+  isRunnable,
   TaskSchema,
-  taskState,
   TaskState,
   TaskStatusSchema,
   timestampFromMs,
@@ -16,7 +18,6 @@ import { by, type Batch, type ReadTransaction, type WriteTransaction } from '../
 import { CRON_OF_LABEL, oneOffOf } from '../../automation/model/index.js';
 import { MOVE_LABEL, MOVE_REASON_LABEL } from '../../rebalance/model/index.js';
 import {
-  isOnNode,
   localVolumesOf,
   localVolumeSources,
   mountsVolume,
@@ -42,9 +43,7 @@ export function isDeclared({ spec }: Service): boolean {
 /** Whether the service needs records of its volumes. A run needs them only until its tasks have ended. */
 export function keepsRecords(tx: ReadTransaction, service: Service): boolean {
   if (!staysWithData(service.spec)) return false;
-  return (
-    isDeclared(service) || tx.find('task', by.service(service.id)).some((task) => taskState(task) <= TaskState.RUNNING)
-  );
+  return isDeclared(service) || tx.find('task', by.service(service.id)).some((task) => !hasEnded(task));
 }
 
 /** Whether services mount the volume, and all of them declare it so. */
@@ -62,25 +61,19 @@ export function isFollower(tx: ReadTransaction, volume: string): boolean {
 export function liveTasksOf(tx: ReadTransaction, volumes: readonly string[]): readonly Task[] {
   return tx
     .find('task', by.all())
-    .filter(
-      (task) => taskState(task) <= TaskState.RUNNING && localVolumesOf(task).some((own) => volumes.includes(own)),
-    );
-}
-
-export function isWanted(task: Task): boolean {
-  return task.desiredState <= TaskState.COMPLETE;
+    .filter((task) => !hasEnded(task) && localVolumesOf(task).some((own) => volumes.includes(own)));
 }
 
 /** Stops the tasks that use the volumes on other nodes than this. Each gets a successor, whatever its restart policy. */
 export function evict(batch: Batch, volumes: readonly string[], nodeId: string, deps: DataDeps): void {
   for (const task of batch.update((tx) => liveTasksOf(tx, volumes))) {
-    if (!isWanted(task) || !isOnNode(task) || task.nodeId === nodeId) continue;
+    if (!isRunnable(task) || !isOnNode(task) || task.nodeId === nodeId) continue;
     batch.update((tx) => {
       tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN });
       const mode = tx.get('service', task.serviceId)?.spec?.mode.case;
       const isPerNode = mode === 'global' || mode === 'globalJob';
       const slot = tx.find('task', isPerNode ? by.node(task.nodeId) : by.slot(task.serviceId, task.slot));
-      if (mode === undefined || slot.some((mate) => mate.serviceId === task.serviceId && isWanted(mate))) return;
+      if (mode === undefined || slot.some((mate) => mate.serviceId === task.serviceId && isRunnable(mate))) return;
       tx.create('task', { ...successorOf(withPresentPlacement(tx, task), deps), nodeId: isPerNode ? task.nodeId : '' });
     });
   }
@@ -123,7 +116,7 @@ export function repin(batch: Batch, serviceId: string): void {
   const { spec } = service;
   for (const task of batch.update((tx) => tx.find('task', by.service(serviceId)))) {
     const own = task.spec;
-    if (task.nodeId !== '' || !isWanted(task) || own === undefined) continue;
+    if (task.nodeId !== '' || !isRunnable(task) || own === undefined) continue;
     batch.update((tx) => {
       const nodeId = pinFor(tx, { id: serviceId, spec: { ...spec, task: own } });
       if (nodeId !== pinOf(own)) tx.update('task', { ...task, spec: pinnedTask(own, nodeId) });

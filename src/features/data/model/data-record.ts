@@ -1,11 +1,11 @@
 import {
   create,
   DataRecordSchema,
+  isDown,
+  isDrained,
   NodeSpec_Availability,
   NodeStatus_State,
   recordKind,
-  TaskState,
-  taskState,
   unpacked,
   withCaseKept,
   type DataRecord,
@@ -68,15 +68,10 @@ export function nodeTrouble(
   node: Node | undefined,
 ): 'removed' | 'down' | 'not connected' | 'drained' | 'paused' | undefined {
   if (node === undefined) return 'removed';
-  if (node.status?.state === NodeStatus_State.DOWN) return 'down';
+  if (isDown(node)) return 'down';
   if (node.status?.state !== NodeStatus_State.READY) return 'not connected';
-  if (node.spec?.availability === NodeSpec_Availability.DRAIN) return 'drained';
+  if (isDrained(node)) return 'drained';
   return node.spec?.availability === NodeSpec_Availability.PAUSE ? 'paused' : undefined;
-}
-
-/** Whether a node has the task, and has not reported its end. */
-export function isOnNode(task: Task): boolean {
-  return taskState(task) >= TaskState.ASSIGNED && taskState(task) <= TaskState.RUNNING;
 }
 
 /** Whether the task replaces one that was stopped because its volume changes the node. That is no restart. */

@@ -2,6 +2,8 @@ import {
   create,
   createdMs,
   DataRecordSchema,
+  isOnNode,
+  isRunnable,
   taskState,
   TaskState,
   type DataRecord,
@@ -11,7 +13,7 @@ import {
 import type { Random } from '../../../base/index.js';
 import { by, putResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { CRON_LABEL, CRON_OF_LABEL } from '../../automation/model/index.js';
-import { DATA_KIND, dataRecordIn, dataResource, dataResourceName, isOnNode } from './data-record.js';
+import { DATA_KIND, dataRecordIn, dataResource, dataResourceName } from './data-record.js';
 import {
   isPerSlot,
   localVolumesOf,
@@ -79,7 +81,7 @@ export function isOnEachNode(tx: ReadTransaction, volume: string): boolean {
   if (users.some(isSpread)) return true;
   if (dataRecord(tx, volume) !== undefined) return false;
   const nodeIds = [
-    ...tasksOfVolume(tx, volume).filter((task) => isOnNode(task) && task.desiredState <= TaskState.COMPLETE),
+    ...tasksOfVolume(tx, volume).filter((task) => isOnNode(task) && isRunnable(task)),
     ...users.flatMap(volumePatterns).flatMap((pattern) => dataRecord(tx, pattern) ?? []),
   ].map(({ nodeId }) => nodeId);
   return new Set(nodeIds).size > 1;
@@ -107,7 +109,7 @@ export function tasksOfVolume(tx: ReadTransaction, volume: string): readonly Tas
 
 /** The tasks that may have written on their node or are about to: those that should run, then the newest. */
 export function byLastUse(tasks: readonly Task[]): readonly Task[] {
-  const rank = (task: Task): number => Number(isOnNode(task) && task.desiredState <= TaskState.COMPLETE);
+  const rank = (task: Task): number => Number(isOnNode(task) && isRunnable(task));
   return tasks.filter(mayHaveRun).sort((a, b) => rank(b) - rank(a) || createdMs(b) - createdMs(a));
 }
 

@@ -1,9 +1,8 @@
-import { TaskState, type Node, type Service, type ServiceSpec, type Task } from '../../../api/index.js';
+import { isOnNode, isRunnable, type Node, type Service, type ServiceSpec, type Task } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isDrainingSafely } from '../../rebalance/model/index.js';
 import { pinned, pinnedTask } from './data-pin.js';
-import { isOnNode } from './data-record.js';
 import { dataOfTask, dataRecord, pinFor, tasksOfVolume } from './data-records.js';
 import { DATA_LABEL } from './labels.js';
 import {
@@ -61,5 +60,5 @@ export function checkSafeDrain(tx: ReadTransaction, old: Node, node: Node): void
 }
 
 function isWantedOnNode(task: Task): boolean {
-  return isOnNode(task) && task.desiredState <= TaskState.COMPLETE;
+  return isOnNode(task) && isRunnable(task);
 }

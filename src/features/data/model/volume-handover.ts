@@ -1,11 +1,10 @@
-import { TaskState, UpdateConfig_UpdateOrder, type Service, type Task } from '../../../api/index.js';
-import { isOnNode } from './data-record.js';
+import { isOnNode, isRunnable, UpdateConfig_UpdateOrder, type Service, type Task } from '../../../api/index.js';
 import { mountsVolume, volumePatterns } from './local-volumes.js';
 
 /** Whether the task, which has the volume, must have ended before `next` may start on it. */
 export function mustHandOver(holder: Task, service: Service | undefined, volume: string, next: Task): boolean {
   if (service === undefined || isScaledAway(service)) return true;
-  if (isOnNode(holder) && holder.desiredState <= TaskState.COMPLETE) return false;
+  if (isOnNode(holder) && isRunnable(holder)) return false;
   // Where its service goes on using the volume, the two services share it on purpose.
   if (!mountsVolume(service, volume)) return true;
   return service.id === next.serviceId && !sharesAmongTasks(service, volume);

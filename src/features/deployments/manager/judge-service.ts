@@ -1,17 +1,19 @@
 import {
-  containerOfSpec,
   createdMs,
   DeployedService_Change,
   DeployedService_State,
+  hasEnded,
+  hasHealthCheck,
   hasRolledItselfBack,
   isComplete,
+  isRunnable,
   msFromDuration,
-  msFromTimestamp,
   NodeStatus_State,
   statusMs,
   TaskState,
   taskState,
   UpdateConfig_FailureAction,
+  updatedMs,
   UpdateStatus_UpdateState,
   type DeployedService,
   type Node,
@@ -81,7 +83,7 @@ export function judgeService(member: DeployedService, sight: Sight, course: Cour
   const tasks = sortTasks(member, service, isOwn, sight, course);
   const view = { service: withoutSpareMonitoring(service, course), tasks: tasks.all, nodes: [...sight.nodes.values()] };
   const progress = judgeProgress(view, aimOf(member, service, isOwn));
-  const steady = tasks.all.filter((task) => tasks.isSteady(task) && task.desiredState <= TaskState.COMPLETE);
+  const steady = tasks.all.filter((task) => tasks.isSteady(task) && isRunnable(task));
   const running = tasks.current.filter(tasks.isSteady).length;
   const counted = {
     ...member,
@@ -121,8 +123,8 @@ function judgeRemoval(member: DeployedService, sight: Sight): DeployedService {
 /** A new leader has only old news of a task until its node has reported. It may have crashed, or not have stopped. */
 function isUnheard(task: Task, { nodes, nowMs }: Pick<Sight, 'nodes' | 'nowMs'>): boolean {
   const node = nodes.get(task.nodeId);
-  if (node === undefined || taskState(task) > TaskState.RUNNING) return false;
-  const isJustBack = Math.abs(nowMs - msFromTimestamp(node.meta?.updatedAt)) < REPORT_MS;
+  if (node === undefined || hasEnded(task)) return false;
+  const isJustBack = Math.abs(nowMs - updatedMs(node)) < REPORT_MS;
   return node.status?.state === NodeStatus_State.UNKNOWN || isJustBack;
 }
 
@@ -143,13 +145,14 @@ function sortTasks(
     createdMs(task) >= startedMs || (isWritten && isOfPresentVersion(service, task));
   return {
     all,
-    current: deployed.filter((task) => task.desiredState <= TaskState.COMPLETE && taskState(task) <= TaskState.RUNNING),
+    current: deployed.filter((task) => isRunnable(task) && !hasEnded(task)),
     ended: deployed.filter((task) => hasEndedItself(task) && isNew(task) && !(isJob && isComplete(task))),
     hasStopping: all.some((task) => isStopping(task, nodes.get(task.nodeId))),
     hasUnheard: all.some((task) => isUnheard(task, { nodes, nowMs })),
     // If the clock was set back, nothing may wait for it to catch up.
     isSteady: (task) =>
-      taskState(task) === TaskState.RUNNING && (hasHealthCheck(task) || Math.abs(nowMs - statusMs(task)) >= STEADY_MS),
+      taskState(task) === TaskState.RUNNING &&
+      (hasHealthCheck(task.spec) || Math.abs(nowMs - statusMs(task)) >= STEADY_MS),
   };
 }
 
@@ -158,15 +161,10 @@ function withoutSpareMonitoring(service: Service, { goesBack }: Course): Service
   const { task: spec, update } = service.spec ?? {};
   const isWanted =
     (msFromDuration(update?.monitor) ?? 0) > 0 || update?.failureAction === UpdateConfig_FailureAction.ROLLBACK;
-  const isSpare = service.updateStatus?.state === UpdateStatus_UpdateState.UPDATING && hasHealthCheck({ spec });
+  const isSpare = service.updateStatus?.state === UpdateStatus_UpdateState.UPDATING && hasHealthCheck(spec);
   return isSpare && !isWanted && !goesBack && waitOf(service, []) === undefined
     ? { ...service, updateStatus: undefined }
     : service;
-}
-
-function hasHealthCheck({ spec }: Pick<Task, 'spec'>): boolean {
-  const healthcheck = containerOfSpec(spec)?.healthcheck;
-  return healthcheck !== undefined && healthcheck.test.length > 0 && healthcheck.test[0] !== 'NONE';
 }
 
 /** The task history is shorter than the number of ends that counts, so the record remembers them. */

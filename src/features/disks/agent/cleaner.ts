@@ -5,10 +5,9 @@ import type { Worker } from '../../../agent/worker.js';
 import {
   Cleanup,
   create,
-  isTerminal,
+  hasEnded,
   NodeImageSchema,
   PruneResultSchema,
-  taskState,
   type CleanupOrder,
   type NodeImage,
   type PruneOrder,
@@ -70,7 +69,7 @@ export class Cleaner implements RequestTaker {
     await this.#ledger.load();
     this.deps.storage.watchPulls(this.fetching);
     this.deps.worker.onTaskStarted(({ task }) => {
-      if (!isTerminal(taskState(task))) this.#ledger.noteTask(task);
+      if (!hasEnded(task)) this.#ledger.noteTask(task);
     });
   }
 
@@ -191,7 +190,7 @@ export class Cleaner implements RequestTaker {
   /** Removing takes time. Meanwhile a person may tag the next image, or a task or push ask for it. */
   async #isStillIdle(image: StoredImage, { records }: Survey, signal: AbortSignal): Promise<boolean> {
     const now = await this.deps.storage.findImage(image.id, signal);
-    const live = this.#tasks().filter((task) => !isTerminal(taskState(task)));
+    const live = this.#tasks().filter((task) => !hasEnded(task));
     return (
       now?.names.join() === image.names.join() &&
       this.#ledger.records.get(image.id)?.wantedMs === records.get(image.id)?.wantedMs &&

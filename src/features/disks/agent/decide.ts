@@ -1,5 +1,5 @@
 import type { StoredContainer, StoredImage } from '../../../agent/exec/index.js';
-import { isSwarmImage, isTerminal, statusMs, taskName, taskState, type Task } from '../../../api/index.js';
+import { hasEnded, isSwarmImage, statusMs, taskName, type Task } from '../../../api/index.js';
 import type { ImageRecord } from './ledger.js';
 
 const HOUR_MS = 3_600_000;
@@ -79,7 +79,7 @@ function spareContainers(
   // The agent does not store when a task was created.
   const createdMs = (task: Task): number => byName.get(taskName(task))?.createdMs ?? 0;
   const ended = tasks
-    .filter((task) => isTerminal(taskState(task)) && byName.has(taskName(task)))
+    .filter((task) => hasEnded(task) && byName.has(taskName(task)))
     .sort((a, b) => createdMs(a) - createdMs(b) || statusMs(a) - statusMs(b));
   const newest = new Set(new Map(ended.map((task) => [`${task.serviceId}/${task.slot}`, task])).values());
   return ended

@@ -2,12 +2,12 @@ import {
   Cleanup,
   CleanupOrderSchema,
   create,
-  isTerminal,
+  hasEnded,
+  isDown,
   ListKeptResponseSchema,
   NodeStatus_State,
   PruneResultSchema,
   Prunes,
-  taskState,
   type ListKeptRequest,
   type ListKeptResponse,
   type Node,
@@ -102,7 +102,7 @@ export class CleanupServer implements Component {
     const behind = services
       .filter(({ updateStatus }) => updateStatus !== undefined && updateStatus.completedAt === undefined)
       .flatMap(({ id }) => tx.find('task', by.service(id)))
-      .filter((task) => !isTerminal(taskState(task)));
+      .filter((task) => !hasEnded(task));
     return new ImageNames([
       ...[...services, ...this.deps.remembered(tx)].flatMap(({ spec, previousSpec }) => [
         spec?.task,
@@ -133,7 +133,7 @@ export class CleanupServer implements Component {
 
 function notAsked(node: Node): PruneResult {
   const skip = (skipped: string): PruneResult => create(PruneResultSchema, { skipped });
-  if (node.status?.state === NodeStatus_State.DOWN) return skip('it is down');
+  if (isDown(node)) return skip('it is down');
   if (isStockOrOlder(node)) return skip('it runs stock Docker or an older swarmd; run docker image prune --all there');
   if (node.description !== undefined && !hasAbility(node, CONTAINERS_ABILITY))
     return skip('it runs processes, and has no images');

@@ -1,4 +1,4 @@
-import { NodeStatus_State, type Node } from '../../../api/index.js';
+import { isDown, nodeName, type Node } from '../../../api/index.js';
 import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
 import { isStockOrOlder } from '../../../specs/older-managers.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
@@ -19,14 +19,14 @@ export function diskDiagnoses(tx: ReadTransaction, disks: ReadonlyMap<string, Di
     fullDisks(disks, (id) => tx.get('node', id)?.description?.hostname).map((each) => [each.nodeId, each]),
   );
   return nodes.flatMap((node) => {
-    const isClosed = isDiskFull(node) && node.status?.state !== NodeStatus_State.DOWN;
+    const isClosed = isDiskFull(node) && !isDown(node);
     const found = isClosed ? closedNode(node) : nearly.get(node.id);
     return found === undefined ? [] : { ...found, action: remedy(node, found.subject, keepsAll) };
   });
 }
 
 function closedNode(node: Node): Omit<Diagnosis, 'action'> {
-  const subject = node.description?.hostname || node.id;
+  const subject = nodeName(node);
   const what = `node ${subject} gets no new tasks`;
   return { severity: 'warning', code: 'node-disk-full', subject, what, why: diskFullWords(node), nodeId: node.id };
 }

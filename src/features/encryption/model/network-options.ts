@@ -1,6 +1,7 @@
 import {
   ENCRYPTED_OPTION,
   MTU_OPTION,
+  nodeName,
   NodeRole,
   type Cluster,
   type NetworkOptionsChange,
@@ -94,7 +95,7 @@ export function managersWithoutNetworkOptions(nodes: readonly Node[]): readonly 
       .filter(({ role, description }) => role === NodeRole.MANAGER && description?.engine !== undefined)
       // Default options came with the same release as this ability.
       .filter((node) => !hasAbility(node, RUN_ONCE_ABILITY))
-      .map(({ id, description }) => description?.hostname || id)
+      .map(nodeName)
       .sort()
   );
 }

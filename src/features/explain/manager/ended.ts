@@ -2,6 +2,7 @@ import {
   createdMs,
   effectiveRestart,
   isJob,
+  isRunnable,
   RestartPolicy_RestartCondition,
   taskState,
   TaskState,
@@ -80,7 +81,7 @@ function notReplaced(facts: TaskFacts, service: Service): readonly Reason[] {
   if (status?.state === UpdateStatus_UpdateState.PAUSED || status?.state === UpdateStatus_UpdateState.ROLLBACK_PAUSED) {
     return [{ kind: 'update-paused', text: `${status.message}: its service is left as it is` }];
   }
-  if (task.desiredState > TaskState.COMPLETE) return [];
+  if (!isRunnable(task)) return [];
   return [{ kind: 'restart', text: 'its orchestrator is about to replace it' }];
 }
 

@@ -1,4 +1,7 @@
 import {
+  containerOfSpec,
+  hasHealthCheck,
+  isRunnable,
   isTerminal,
   msFromTimestamp,
   taskNetworks,
@@ -82,7 +85,7 @@ function automaticReasons({ task, service }: TaskFacts): readonly Reason[] {
 }
 
 function waitsForNode(task: Task): boolean {
-  return taskState(task) === TaskState.PENDING && task.desiredState <= TaskState.COMPLETE;
+  return taskState(task) === TaskState.PENDING && isRunnable(task);
 }
 
 function matesOf(tx: ReadTransaction, task: Task): readonly Task[] {
@@ -107,7 +110,7 @@ function summaryOf(task: Task, reasons: readonly Reason[]): string {
 function reasonsOf(facts: TaskFacts, verdicts: readonly Verdict[], network: readonly Reason[]): readonly Reason[] {
   const state = taskState(facts.task);
   if (isTerminal(state)) return [...endedReasons(facts), ...network];
-  if (facts.task.desiredState > TaskState.COMPLETE) return [...stoppingReasons(facts), ...network];
+  if (!isRunnable(facts.task)) return [...stoppingReasons(facts), ...network];
   return [
     ...network,
     ...stateReasons(facts, verdicts),
@@ -163,7 +166,7 @@ function schedulingReasons({ task, node, nowMs }: TaskFacts, verdicts: readonly 
 }
 
 function dependencyReasons({ task, tx }: TaskFacts): readonly Reason[] {
-  const container = task.spec?.runtime.case === 'container' ? task.spec.runtime.value : undefined;
+  const container = containerOfSpec(task.spec);
   if (taskState(task) >= TaskState.STARTING || container === undefined) return [];
   const missing = [
     ...container.secrets
@@ -195,7 +198,7 @@ function agentReasons({ task, node, nowMs }: TaskFacts): readonly Reason[] {
   }
   if (state === TaskState.ACCEPTED) return [{ kind: 'agent', text: `${where} has accepted it${said}` }];
   if (state === TaskState.PREPARING) {
-    const container = task.spec?.runtime.case === 'container' ? task.spec.runtime.value : undefined;
+    const container = containerOfSpec(task.spec);
     const what = container === undefined || container.image === '' ? '' : ` (image ${container.image})`;
     return [{ kind: 'image', text: `${where} has been preparing it${what}${said}` }];
   }
@@ -203,14 +206,9 @@ function agentReasons({ task, node, nowMs }: TaskFacts): readonly Reason[] {
     if (task.desiredState <= TaskState.READY) return [];
     return [{ kind: 'starting', text: `${where} is about to start it${said}` }];
   }
-  return hasHealthCheck(task)
+  return hasHealthCheck(task.spec)
     ? [{ kind: 'health', text: `it was started on ${where} and is not healthy yet${said}` }]
     : [{ kind: 'starting', text: `${where} has been starting it${said}` }];
-}
-
-function hasHealthCheck(task: Task): boolean {
-  const test = task.spec?.runtime.case === 'container' ? task.spec.runtime.value.healthcheck?.test : undefined;
-  return test !== undefined && test.length > 0 && test[0] !== 'NONE';
 }
 
 function updateReasons({ task, service }: TaskFacts): readonly Reason[] {

@@ -1,8 +1,10 @@
 import {
   effectiveRestart,
+  hasEnded,
+  isOnNode,
+  isRunnable,
   msFromDuration,
   msFromTimestamp,
-  taskState,
   TaskState,
   UpdateStatus_UpdateState,
   type Task,
@@ -47,12 +49,7 @@ function delayEndMs(task: Task): number | undefined {
   return msFromTimestamp(created) + (msFromDuration(effectiveRestart(task.spec?.restart).delay) ?? 0);
 }
 
-function hasEnded(task: Task): boolean {
-  return taskState(task) > TaskState.RUNNING;
-}
-
 /** Whether an agent may still be stopping the task. */
 function isStopping(task: Task): boolean {
-  const state = taskState(task);
-  return task.desiredState > TaskState.COMPLETE && state >= TaskState.ASSIGNED && state <= TaskState.RUNNING;
+  return !isRunnable(task) && isOnNode(task);
 }

@@ -1,7 +1,7 @@
 import {
+  acceptsTasks,
   effectiveUpdate,
-  NodeSpec_Availability,
-  NodeStatus_State,
+  isDrained,
   TaskState,
   UpdateConfig_UpdateOrder,
   type Node,
@@ -109,18 +109,11 @@ function globalSteps(tx: ReadTransaction, service: Service, tasks: readonly Task
 
 /** Whether a node must lose its tasks. A paused node keeps them. */
 function isUnfit(node: Node | undefined, service: Service): boolean {
-  return node === undefined || node.spec?.availability === NodeSpec_Availability.DRAIN || !fits(node, service);
+  return node === undefined || isDrained(node) || !fits(node, service);
 }
 
 function eligibleNodes(tx: ReadTransaction, service: Service): readonly Node[] {
-  return tx
-    .find('node', by.all())
-    .filter(
-      (node) =>
-        node.status?.state === NodeStatus_State.READY &&
-        (node.spec?.availability ?? NodeSpec_Availability.ACTIVE) === NodeSpec_Availability.ACTIVE &&
-        fits(node, service),
-    );
+  return tx.find('node', by.all()).filter((node) => acceptsTasks(node) && fits(node, service));
 }
 
 function fits(node: Node, service: Service): boolean {

@@ -1,11 +1,4 @@
-import {
-  NodeSpec_Availability,
-  stopGraceMs,
-  taskState,
-  TaskState,
-  type Service,
-  type Task,
-} from '../../../api/index.js';
+import { isDrained, stopGraceMs, taskState, TaskState, type Service, type Task } from '../../../api/index.js';
 import { movedFrom } from '../../rebalance/model/index.js';
 import type { Reason, TaskFacts } from './facts.js';
 import { contactWords, durationWords, nodeWords, sinceWords, statusWords } from './words.js';
@@ -26,7 +19,7 @@ export function unwantedReason({ task, service, node, mates }: TaskFacts): Reaso
   if (task.desiredState === TaskState.REMOVE) {
     return { kind: 'scaled-down', text: `its service was scaled down${replicasWords(service)}` };
   }
-  if (node?.spec?.availability === NodeSpec_Availability.DRAIN) {
+  if (isDrained(node)) {
     return { kind: 'drained', text: `${nodeWords(node, task.nodeId)} is drained` };
   }
   const newer = mates.find((mate) => isNewerVersion(mate, task));

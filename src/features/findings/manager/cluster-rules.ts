@@ -1,8 +1,11 @@
 import {
+  hasEnded,
   msFromTimestamp,
+  nodeName,
   NodeStatus_State,
   TaskState,
   taskState,
+  updatedMs,
   type Finding,
   type Node,
   type Task,
@@ -13,7 +16,6 @@ import { olderManagers, olderManagersWords } from '../../../specs/older-managers
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { CRON_OF_LABEL, HOLD_LABEL } from '../../automation/model/index.js';
 import { loginLosses } from '../../logins/model/index.js';
-import { hasEnded } from './slots.js';
 
 /** After an election, the state of every node is unknown until it has found the new leader. */
 const UNKNOWN_MS = 10_000;
@@ -66,9 +68,9 @@ export function olderManagerFindings(tx: ReadTransaction, nowMs: number): readon
 export function nodeFindings(tx: ReadTransaction, node: Node, nowMs: number): readonly Finding[] {
   const state = node.status?.state ?? NodeStatus_State.UNKNOWN;
   if (state === NodeStatus_State.READY) return [];
-  const sinceMs = msFromTimestamp(node.meta?.updatedAt);
+  const sinceMs = updatedMs(node);
   if (state === NodeStatus_State.UNKNOWN && nowMs - sinceMs < UNKNOWN_MS) return [];
-  const subject = node.description?.hostname || node.id;
+  const subject = nodeName(node);
   const demotion = node.managerStatus === undefined ? '' : `swarmctl node demote ${node.id}, then `;
   return [
     {

@@ -1,15 +1,19 @@
 import {
   createdMs,
+  hasEnded,
   hasFailed,
   hasRolledItselfBack,
   isComplete,
   isJob,
+  isRunnable,
   msFromTimestamp,
   nameOf,
+  nodeName,
   statusMs,
   taskReason,
   TaskState,
   taskState,
+  updatedMs,
   UpdateStatus_UpdateState,
   type Finding,
   type Task,
@@ -32,7 +36,7 @@ import {
   waitOf,
 } from '../../start-order/model/index.js';
 import { isReplica, shortageOf, type ServiceFacts, type Shortage } from './shortage.js';
-import { hasEnded, isWanted, latestFirst, RECENT_MS, slotKey, type Slot } from './slots.js';
+import { latestFirst, RECENT_MS, slotKey, type Slot } from './slots.js';
 
 /** How long a service may lack replicas, because starting takes time. */
 const LACK_MS = 60_000;
@@ -75,7 +79,7 @@ export function judgeService(facts: ServiceFacts, before: Shortage | undefined):
       withoutNode(facts) ??
       rolledBack(facts));
   const subject = nameOf(service);
-  const isCalm = (task: Task): boolean => hasEnded(task) || (isWanted(task) && taskState(task) === TaskState.RUNNING);
+  const isCalm = (task: Task): boolean => hasEnded(task) || (isRunnable(task) && taskState(task) === TaskState.RUNNING);
   const isQuiet = nowMs - changedMs(facts) >= LACK_MS && tasks.every(isCalm);
   return {
     finding: worst && {
@@ -106,8 +110,8 @@ function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceM
   const idle = [...idleSinceMs.keys()].map((key) => slots.get(key) ?? []);
   if (nowMs - sinceMs < START_MS && idle.every((slot) => isStarting(slot, nowMs))) return undefined;
   const tasks = latestFirst(idle.flat());
-  const tells = (task: Task): boolean => (isWanted(task) || isPresent(task, facts)) && taskReason(task) !== '';
-  const task = tasks.find(tells) ?? tasks.find(isWanted) ?? tasks[0];
+  const tells = (task: Task): boolean => (isRunnable(task) || isPresent(task, facts)) && taskReason(task) !== '';
+  const task = tasks.find(tells) ?? tasks.find(isRunnable) ?? tasks[0];
   const name = nameOf(service);
   const cause = { sinceMs, ...withWait(withUpdate(causeIn(task, facts), facts), facts) };
   return isDown
@@ -117,12 +121,12 @@ function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceM
 
 function isStarting(slot: Slot, nowMs: number): boolean {
   if (slot.some((task) => (hasFailed(task) || isComplete(task)) && nowMs - statusMs(task) < RECENT_MS)) return false;
-  return slot.some((task) => isWanted(task) && taskState(task) >= TaskState.ASSIGNED && !task.status?.err);
+  return slot.some((task) => isRunnable(task) && taskState(task) >= TaskState.ASSIGNED && !task.status?.err);
 }
 
 function failing(facts: ServiceFacts): Trouble | undefined {
   const { service, slots, nowMs } = facts;
-  const open = [...slots.values()].filter((slot) => slot.some((task) => isWanted(task) && !isComplete(task)));
+  const open = [...slots.values()].filter((slot) => slot.some((task) => isRunnable(task) && !isComplete(task)));
   const all = latestFirst(open.flatMap((slot) => sinceReplacement(slot, facts)).filter(hasFailed));
   const lastMs = all[0] === undefined ? 0 : statusMs(all[0]);
   const failures = all.filter((task) => lastMs - statusMs(task) < FAILURES_WITHIN_MS);
@@ -214,14 +218,14 @@ function whyNoNode({ tx, service, check }: ServiceFacts): string {
   const spec = service.spec?.task;
   for (const node of tx.find('node', by.all())) {
     const lack = lackWords(needsOf(spec), node);
-    if (lack !== '' && check.placementFits(spec, node)) return `${node.description?.hostname || node.id} ${lack}`;
+    if (lack !== '' && check.placementFits(spec, node)) return `${nodeName(node)} ${lack}`;
   }
   return spec?.placement?.constraints.length ? 'no active node meets its constraints' : 'no active node can take it';
 }
 
 function failedJob(facts: ServiceFacts): Trouble | undefined {
   const { service, slots } = facts;
-  const givenUp = [...slots.values()].filter((slot) => !slot.some((task) => isWanted(task) || isComplete(task)));
+  const givenUp = [...slots.values()].filter((slot) => !slot.some((task) => isRunnable(task) || isComplete(task)));
   const [last] = latestFirst(givenUp.flat().filter(hasFailed));
   if (last === undefined) return undefined;
   const name = nameOf(service);
@@ -233,7 +237,7 @@ function waitingJob(facts: ServiceFacts): Trouble | undefined {
   const task = unplaced(facts);
   // It may wait for the room that the job's other tasks take.
   const isBusy = (other: Task): boolean =>
-    isWanted(other) && !hasEnded(other) && taskState(other) >= TaskState.ASSIGNED;
+    isRunnable(other) && !hasEnded(other) && taskState(other) >= TaskState.ASSIGNED;
   if (task === undefined || facts.tasks.some(isBusy)) return undefined;
   const name = nameOf(facts.service);
   return { code: 'job-waits', what: `job ${name} finds no node`, sinceMs: createdMs(task), ...causeIn(task, facts) };
@@ -241,7 +245,7 @@ function waitingJob(facts: ServiceFacts): Trouble | undefined {
 
 function unplaced({ tasks, nowMs }: ServiceFacts): Task | undefined {
   return tasks.find(
-    (task) => taskState(task) < TaskState.ASSIGNED && isWanted(task) && nowMs - createdMs(task) >= LACK_MS,
+    (task) => taskState(task) < TaskState.ASSIGNED && isRunnable(task) && nowMs - createdMs(task) >= LACK_MS,
   );
 }
 
@@ -282,5 +286,5 @@ function isPresent(task: Task, { tx, service, slots, check }: ServiceFacts): boo
 }
 
 function changedMs({ service }: ServiceFacts): number {
-  return msFromTimestamp(service.meta?.updatedAt);
+  return updatedMs(service);
 }

@@ -1,21 +1,24 @@
 import {
   createdMs,
+  hasEnded,
   hasFailed,
   isComplete,
+  isDown,
+  isDrained,
   isPaused,
+  isRunnable,
   msFromDuration,
-  msFromTimestamp,
-  NodeSpec_Availability,
   NodeStatus_State,
   statusMs,
   TaskState,
   taskState,
+  updatedMs,
   type Service,
   type Task,
 } from '../../../api/index.js';
 import { sameTaskSpec, type DirtyCheck } from '../../../specs/task-dirty.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { RECENT_MS, hasEnded, isWanted, type Slot } from './slots.js';
+import { RECENT_MS, type Slot } from './slots.js';
 
 /** After this many crashes in its slot, a task counts as running only once it has lasted for a while. */
 const CRASHES = 2;
@@ -72,20 +75,19 @@ export function shortageOf(facts: ServiceFacts, before: Shortage | undefined): S
 
 /** Whether the service wants something to run there. Slots that it has given up keep their ended tasks for a while. */
 export function isReplica(slot: Slot, { tx, service, check }: ServiceFacts): boolean {
-  if (slot.some(isWanted)) return true;
+  if (slot.some(isRunnable)) return true;
   const [newest] = slot;
   if (newest === undefined || !(hasFailed(newest) || isComplete(newest))) return false;
   if (newest.slot !== 0n) return true;
   const node = tx.get('node', newest.nodeId);
-  const isGone =
-    node?.status?.state === NodeStatus_State.DOWN || node?.spec?.availability === NodeSpec_Availability.DRAIN;
+  const isGone = isDown(node) || isDrained(node);
   return !isGone && check.fits(service, node);
 }
 
 function serves(task: Task, slot: Slot, { tx, nowMs }: ServiceFacts): boolean {
   if (taskState(task) !== TaskState.RUNNING) return false;
   // A task that is being stopped still works, unless its node is lost.
-  if (!isWanted(task) && tx.get('node', task.nodeId)?.status?.state !== NodeStatus_State.READY) return false;
+  if (!isRunnable(task) && tx.get('node', task.nodeId)?.status?.state !== NodeStatus_State.READY) return false;
   if (nowMs - statusMs(task) >= STEADY_MS) return true;
   const isCrash = (other: Task): boolean =>
     (hasFailed(other) || isComplete(other)) &&
@@ -99,7 +101,7 @@ function serves(task: Task, slot: Slot, { tx, nowMs }: ServiceFacts): boolean {
  * leaves a published port without an answer, or has made an update fail.
  */
 function isResting(slot: Slot, service: Service): boolean {
-  const [last, next] = [slot.find(hasEnded), slot.find(isWanted)];
+  const [last, next] = [slot.find(hasEnded), slot.find(isRunnable)];
   if (last !== undefined && !isComplete(last)) return false;
   if (next === undefined) return last !== undefined && !isPaused(service) && !service.spec?.endpoint?.ports.length;
   if ((msFromDuration(next.spec?.restart?.delay) ?? 0) < INTERVAL_MS) return false;
@@ -108,7 +110,6 @@ function isResting(slot: Slot, service: Service): boolean {
 
 function idleSince(slot: Slot): number {
   // A task that was held back for its restart delay has been due only since its last change.
-  const dueMs = (task: Task): number =>
-    taskState(task) >= TaskState.READY ? msFromTimestamp(task.meta?.updatedAt) : createdMs(task);
+  const dueMs = (task: Task): number => (taskState(task) >= TaskState.READY ? updatedMs(task) : createdMs(task));
   return slot.reduce((ms, task) => Math.max(ms, hasEnded(task) ? statusMs(task) : dueMs(task)), 0);
 }

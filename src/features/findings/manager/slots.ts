@@ -1,4 +1,4 @@
-import { createdMs, isTerminal, statusMs, TaskState, taskState, type Task } from '../../../api/index.js';
+import { createdMs, statusMs, TaskState, type Task } from '../../../api/index.js';
 
 /** A failure is recent for this long. */
 export const RECENT_MS = 5 * 60_000;
@@ -16,15 +16,6 @@ export function slotsOf(tasks: readonly Task[]): ReadonlyMap<string, Slot> {
   const slots = Map.groupBy(kept, slotKey);
   for (const slot of slots.values()) slot.sort((a, b) => createdMs(b) - createdMs(a));
   return slots;
-}
-
-/** Whether the task runs, is about to, or is about to be replaced. */
-export function isWanted({ desiredState }: Task): boolean {
-  return desiredState <= TaskState.COMPLETE;
-}
-
-export function hasEnded(task: Task): boolean {
-  return isTerminal(taskState(task));
 }
 
 export function latestFirst(tasks: readonly Task[]): readonly Task[] {

@@ -1,6 +1,7 @@
 import {
   ContainerSpec_PullOptionsSchema,
   create,
+  isRunnable,
   TaskState,
   taskState,
   type ContainerSpec,
@@ -88,5 +89,5 @@ function runsProcesses(node: Node | undefined): boolean {
 
 function mayPull(task: Task): boolean {
   const state = taskState(task);
-  return state >= TaskState.ASSIGNED && state < TaskState.READY && task.desiredState <= TaskState.COMPLETE;
+  return state >= TaskState.ASSIGNED && state < TaskState.READY && isRunnable(task);
 }

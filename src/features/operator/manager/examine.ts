@@ -6,6 +6,7 @@ import {
   ExaminationSchema,
   IssuanceStatus_State,
   NodeCountsSchema,
+  nodeName,
   NodeStatus_State,
   timestampFromMs,
   type Cluster,
@@ -159,8 +160,5 @@ function nodesAwaitingRotation(
 }
 
 function namesOf(nodes: readonly Node[]): string[] {
-  return nodes
-    .slice(0, NAMES_MAX)
-    .map(({ id, description }) => (description?.hostname ?? '') || id)
-    .sort();
+  return nodes.slice(0, NAMES_MAX).map(nodeName).sort();
 }

@@ -1,6 +1,7 @@
 import {
   CheckPathsResponseSchema,
   create,
+  nodeName,
   NodeStatus_State,
   Paths,
   ProbeOrderSchema,
@@ -115,7 +116,7 @@ export class PathChecks implements Component {
     const { store, clock, random } = this.deps;
     const nodes = store
       .view((tx) => tx.find('node', by.all()))
-      .map((node) => ({ id: node.id, name: node.description?.hostname || node.id, obstacle: this.#obstacleOf(node) }))
+      .map((node) => ({ id: node.id, name: nodeName(node), obstacle: this.#obstacleOf(node) }))
       .sort((a, b) => Number(a.id <= this.#lastId) - Number(b.id <= this.#lastId) || (a.id < b.id ? -1 : 1));
     if (nodes.length === 1) {
       [this.findings, this.#faults] = [this.findings.filter(isWayFinding), []];

@@ -1,4 +1,4 @@
-import { isInMesh, nameOf, NodeStatus_State, type Finding } from '../../../api/index.js';
+import { isDown, isInMesh, nameOf, nodeName, type Finding } from '../../../api/index.js';
 import { listOf } from '../../../base/index.js';
 import { isStockOrOlder } from '../../../specs/older-managers.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
@@ -6,13 +6,11 @@ import { keepsClientIp } from './client-ip.js';
 
 /** Names the nodes that rewrite the addresses of clients, although a service wants them. */
 export function clientIpFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
-  const nodes = tx
-    .find('node', by.all())
-    .filter((node) => node.status?.state !== NodeStatus_State.DOWN && isStockOrOlder(node) && isInMesh(node));
+  const nodes = tx.find('node', by.all()).filter((node) => !isDown(node) && isStockOrOlder(node) && isInMesh(node));
   const services =
     nodes.length === 0 ? [] : tx.find('service', by.all()).filter(({ spec }) => keepsClientIp(spec?.task));
   if (services.length === 0) return [];
-  const names = listOf(nodes.map(({ id, description }) => description?.hostname || id));
+  const names = listOf(nodes.map(nodeName));
   return [
     {
       id: 'client-ip',

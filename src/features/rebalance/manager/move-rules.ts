@@ -3,6 +3,7 @@ import {
   create,
   effectiveUpdate,
   EndpointSchema,
+  hasEnded,
   TaskSchema,
   TaskState,
   taskState,
@@ -114,9 +115,7 @@ export function reasonOf(replacement: Task): MoveReason {
 
 /** Whether the task is the new one of a move in progress. */
 export function isReplacement(task: Task): boolean {
-  return (
-    movedFrom(task) !== undefined && task.desiredState <= TaskState.RUNNING && taskState(task) <= TaskState.RUNNING
-  );
+  return movedFrom(task) !== undefined && task.desiredState <= TaskState.RUNNING && !hasEnded(task);
 }
 
 /** State of a move. */
@@ -140,7 +139,7 @@ export function moveStep({ replacement, old, isOldLost, isWanted, canSpareOne, i
   const held = replacement.desiredState < TaskState.RUNNING;
   // Until the new task runs, the move counts against the budget, so that moves that fail to start do not pile up.
   const afterwards = taskState(replacement) === TaskState.RUNNING ? 'over' : 'wait';
-  if (old === undefined || taskState(old) > TaskState.RUNNING) return held ? 'start' : afterwards;
+  if (old === undefined || hasEnded(old)) return held ? 'start' : afterwards;
   // The old task was told to stop. If both must not run at the same time, the new one waits for its end.
   if (old.desiredState > TaskState.RUNNING) return held && isOldLost ? 'start' : afterwards;
   if (taskState(replacement) === TaskState.RUNNING) return 'relieve';

@@ -1,6 +1,9 @@
 import {
+  hasEnded,
+  isDown,
+  isDrained,
+  isRunnable,
   NodeSpec_Availability,
-  NodeStatus_State,
   statusMs,
   TaskState,
   taskState,
@@ -77,7 +80,7 @@ export class Moves {
   observeTask(task: Task, now: Instant): void {
     if (isReplacement(task)) return this.#add(task, now);
     // If the new task has failed, another one would probably fail, too, and so on without a pause.
-    if (taskState(task) > TaskState.RUNNING && this.#replacements.has(task.id)) this.#backOff(movedFrom(task), now);
+    if (hasEnded(task) && this.#replacements.has(task.id)) this.#backOff(movedFrom(task), now);
     this.#drop(task.id);
   }
 
@@ -244,16 +247,16 @@ function isToLeave(tx: ReadTransaction, task: Task): boolean {
   const mode = tx.get('service', task.serviceId)?.spec?.mode.case;
   if (mode === 'replicated') return isLive(task);
   if (mode !== 'replicatedJob' && mode !== 'globalJob') return false;
-  return task.desiredState <= TaskState.COMPLETE && taskState(task) <= TaskState.RUNNING;
+  return isRunnable(task) && !hasEnded(task);
 }
 
 function isLost(node: Node | undefined): boolean {
-  return node === undefined || node.status?.state === NodeStatus_State.DOWN;
+  return node === undefined || isDown(node);
 }
 
 /** Whether tasks should leave the node, by a safe drain or at once. */
 function isBeingEmptied(node: Node | undefined): boolean {
-  return node === undefined || isDrainingSafely(node) || node.spec?.availability === NodeSpec_Availability.DRAIN;
+  return node === undefined || isDrainingSafely(node) || isDrained(node);
 }
 
 function withoutLabel(node: Node, availability: NodeSpec_Availability): Node {

@@ -1,8 +1,7 @@
 import {
   create,
-  isTerminal,
+  hasEnded,
   TaskState,
-  taskState,
   UpdateStatus_UpdateState,
   waitInOldLabel,
   waitInOldMessage,
@@ -114,7 +113,7 @@ export function waitedWords({ text }: Wait): string {
 /** For lists: the task with its own wait, or that of its service's update, in the place of an error. */
 export function withWaitShown(task: Task, service?: Service): Task {
   const { status, desiredState } = task;
-  if (status?.err !== '' || desiredState > TaskState.COMPLETE || isTerminal(taskState(task))) return task;
+  if (status?.err !== '' || desiredState > TaskState.COMPLETE || hasEnded(task)) return task;
   const wait = taskWait(task) ?? (service && status.state === TaskState.RUNNING ? updateWait(service) : undefined);
   return wait === undefined ? task : { ...task, status: { ...status, err: wait.text } };
 }

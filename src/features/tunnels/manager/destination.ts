@@ -1,4 +1,4 @@
-import { NodeStatus_State, taskName, type Node, type Task, type TunnelStart } from '../../../api/index.js';
+import { isDown, taskName, type Node, type Task, type TunnelStart } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import { isStockOrOlder } from '../../../specs/older-managers.js';
 
@@ -32,7 +32,7 @@ export function destinationOf(
 /** Why a tunnel to this node cannot go on. */
 export function lossOf({ name }: Destination, node: Node | undefined): SwarmError | undefined {
   if (node === undefined) return new SwarmError(Code.ABORTED, `node ${name} is not in the swarm`);
-  if (node.status?.state !== NodeStatus_State.DOWN) return undefined;
+  if (!isDown(node)) return undefined;
   return new SwarmError(Code.ABORTED, `node ${name} is down`);
 }
 

@@ -1,4 +1,4 @@
-import { isOverlayNetwork, TaskState, taskState, type Network, type Task } from '../../../api/index.js';
+import { hasEnded, isOverlayNetwork, type Network, type Task } from '../../../api/index.js';
 
 interface Placement {
   readonly nodeId: string;
@@ -12,7 +12,7 @@ export class NodeUsage {
 
   /** Counts a task on a node. Returns whether its node now uses a network that it did not use before. */
   place(task: Task): boolean {
-    if (task.nodeId === '' || task.networks.length === 0 || taskState(task) > TaskState.RUNNING) return false;
+    if (task.nodeId === '' || task.networks.length === 0 || hasEnded(task)) return false;
     if (this.#placements.get(task.id)?.nodeId === task.nodeId) return false;
     this.remove(task.id);
     const networks = task.networks.map(({ network }) => network).filter((network) => network !== undefined);

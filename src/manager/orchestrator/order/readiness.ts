@@ -5,6 +5,7 @@ import {
   isComplete,
   isJob,
   isPaused,
+  isRunnable,
   isUpdating,
   NodeSpec_Availability,
   RestartPolicy_RestartCondition,
@@ -29,7 +30,7 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { jobSlotState } from '../job-progress.js';
 import { isPerNode, jobIteration, replicas } from '../mode.js';
 import { groupTasks, lastTask, type Slot } from '../slot.js';
-import { isInvalidNode, isRunnable, isUp, slotKey } from '../task.js';
+import { isInvalidNode, isUp, slotKey } from '../task.js';
 
 export interface Waiter {
   readonly tx: ReadTransaction;

@@ -1,4 +1,12 @@
-import { isJob, stackOf, TaskState, type Service, type ServiceSpec, type Task } from '../../../api/index.js';
+import {
+  isJob,
+  isRunnable,
+  stackOf,
+  TaskState,
+  type Service,
+  type ServiceSpec,
+  type Task,
+} from '../../../api/index.js';
 import type { Instant, Pace, Random } from '../../../base/index.js';
 import type { Quiet } from '../../../features/deployments/model/index.js';
 import {
@@ -20,7 +28,7 @@ import { isOfPresentVersion, sameEndpointSpec, sameTaskSpec, type DirtyCheck } f
 import { by, type Batch, type ObjectEvent, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import type { DelayedStarts } from '../delayed-starts.js';
 import { jobIteration } from '../mode.js';
-import { isRunnable, startedState } from '../task.js';
+import { startedState } from '../task.js';
 import { nextWait } from './readiness.js';
 import { asWaiting, hasWaitLabel, modelTask, withoutWait, withoutWaitLabel, withWait } from './waiting.js';
 

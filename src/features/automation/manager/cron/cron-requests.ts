@@ -1,4 +1,4 @@
-import type { Service, ServiceSpec } from '../../../../api/index.js';
+import { nameOf, type Service, type ServiceSpec } from '../../../../api/index.js';
 import { Code, SwarmError, type Clock, type Random } from '../../../../base/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
 import {
@@ -70,7 +70,7 @@ export function beginRecord(tx: WriteTransaction, service: Service, random: Rand
 
 /** Removes the runs of a cron job together with it. If only a run is removed, its time does not get another one. */
 export function removeRuns(tx: WriteTransaction, service: Service): void {
-  const name = service.spec?.annotations?.name ?? '';
+  const name = nameOf(service);
   for (const run of runsOf(tx, name)) tx.remove('service', run.id);
   removeRecord(tx, service.id);
   const parentName = runOf(service);

@@ -2,6 +2,7 @@ import {
   create,
   EndpointSpecSchema,
   JobStatusSchema,
+  nameOf,
   NAMESPACE_LABEL,
   RestartPolicy_RestartCondition,
   RestartPolicySchema,
@@ -49,7 +50,7 @@ export function runsOf(tx: ReadTransaction, name: string): readonly Service[] {
 /** Creates the job for a run. Undefined if the time has already had its run. */
 export function newRun(tx: ReadTransaction, random: Random, wanted: NewRun): Service | undefined {
   const { service, timeMs, nowMs } = wanted;
-  const name = service.spec?.annotations?.name ?? '';
+  const name = nameOf(service);
   const isFree = (run: string): boolean => tx.find('service', by.name(run)).length === 0;
   const runName =
     timeMs === undefined

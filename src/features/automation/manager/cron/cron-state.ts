@@ -3,11 +3,12 @@ import {
   createdMs,
   hasFailed,
   isComplete,
-  msFromTimestamp,
+  isRunnable,
   ServiceSpecSchema,
   statusMs,
   TaskState,
   taskState,
+  updatedMs,
   type Service,
   type ServiceSpec,
   type Task,
@@ -63,7 +64,7 @@ export function cronRun(run: Service, tasks: readonly Task[]): CronRun {
     timeMs: Number.isNaN(timeMs) ? undefined : timeMs,
     createdMs: createdMs(run),
     state: !isOver ? 'running' : hasEnded && open.length === 0 ? 'complete' : 'failed',
-    endedMs: stopped !== undefined ? msFromTimestamp(run.meta?.updatedAt) : isOver ? Math.max(0, ...ends) : undefined,
+    endedMs: stopped !== undefined ? updatedMs(run) : isOver ? Math.max(0, ...ends) : undefined,
     stopped,
     isAlive: own.some(isAlive),
     isWorking: open.some((slot) => slot.some((task) => isWanted(task) && isAlive(task)) && !slot.some(hasFailed)),
@@ -114,7 +115,7 @@ function tasksOfRun({ spec }: Service): number {
 
 /** Whether the task is to run, or is about to be replaced. */
 export function isWanted(task: Task): boolean {
-  return task.desiredState <= TaskState.COMPLETE && !isComplete(task);
+  return isRunnable(task) && !isComplete(task);
 }
 
 function isAlive(task: Task): boolean {

@@ -1,4 +1,4 @@
-import { taskReason, TaskState, type Service } from '../../../../api/index.js';
+import { nameOf, taskReason, TaskState, type Service } from '../../../../api/index.js';
 import { errorText, isSwarmError, type Component } from '../../../../base/index.js';
 import {
   by,
@@ -86,7 +86,7 @@ class CronWork implements Reconciler {
   }
 
   #runsLeftBy(service: Service): readonly Service[] {
-    return isCronJob(service) ? this.deps.store.view((tx) => runsOf(tx, service.spec?.annotations?.name ?? '')) : [];
+    return isCronJob(service) ? this.deps.store.view((tx) => runsOf(tx, nameOf(service))) : [];
   }
 
   async act(): Promise<number | undefined> {
@@ -120,7 +120,7 @@ class CronWork implements Reconciler {
     const service = tx.get('service', id);
     const settings = service === undefined ? undefined : this.#settingsOf(service);
     if (service === undefined || settings === undefined) return undefined;
-    const name = service.spec?.annotations?.name ?? '';
+    const name = nameOf(service);
     const nowMs = this.deps.clock.nowMs();
     const runs = runsOf(tx, name).map((run) => comparedRun(service, run, tx.find('task', by.service(run.id))));
     const record = recordOf(tx, id);

@@ -1,7 +1,6 @@
 import {
+  hasEnded,
   isUpdating,
-  TaskState,
-  taskState,
   UpdateStatus_UpdateState,
   type Service,
   type ServiceSpec,
@@ -220,7 +219,7 @@ function isInUse(tx: ReadTransaction, table: PayloadTable, id: string): boolean 
   // Ended runs and tasks need no data.
   return (
     tx.find('service', users).some((service) => !isEndedRun(tx, service)) ||
-    tx.find('task', users).some((task) => taskState(task) <= TaskState.RUNNING)
+    tx.find('task', users).some((task) => !hasEnded(task))
   );
 }
 
