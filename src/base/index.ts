@@ -23,6 +23,7 @@ export * from './ip.js';
 export * from './logger.js';
 export * from './random.js';
 export * from './scratch.js';
+export * from './set-map.js';
 export * from './size.js';
 export * from './swarm-error.js';
 export * from './text.js';

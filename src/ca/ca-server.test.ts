@@ -13,12 +13,13 @@ import {
   type NodeCertificateStatusResponse,
 } from '../api/index.js';
 import { Code } from '../base/index.js';
+import { unexpired, withRemoved } from '../manager/control-api/blacklist.js';
 import { by } from '../store/index.js';
 import { parseCertificates, peerIdentityOf } from './certificate.js';
 import { rotateJoinToken } from './cluster-root.js';
 import { parseCsr } from './csr.js';
 import { pemText } from './pem.js';
-import { authorizationView, isRevoked, withoutExpired, withRevoked } from './revocation.js';
+import { authorizationView, isRevoked } from './revocation.js';
 import { bytes, MANAGER, testCa, WORKER } from './world.test-helper.js';
 
 const { signal } = new AbortController();
@@ -250,10 +251,9 @@ describe('renewal', () => {
     await expect(attempt({ ...WORKER, nodeId: id, clusterId: 'c2' })).rejects.toThrow(
       'A valid join token is necessary',
     );
-    await world.updateCluster((cluster) => ({
-      ...cluster,
-      blacklistedCertificates: withRevoked(cluster, world.node(id) ?? create(NodeSchema)),
-    }));
+    await world.updateCluster((cluster) =>
+      withRemoved(cluster, world.node(id) ?? create(NodeSchema), world.clock.nowMs()),
+    );
     await expect(attempt({ ...WORKER, nodeId: id })).rejects.toThrow('A valid join token is necessary');
     expect(world.node(id)?.certificate?.status?.state).toBe(ISSUED);
     await world.stop();
@@ -521,23 +521,23 @@ describe('revoked nodes', () => {
     const { id } = await join(world, world.tokens.worker);
     await world.stop();
     const node = world.node(id) ?? create(NodeSchema);
-    const cluster = { ...world.cluster, blacklistedCertificates: withRevoked(world.cluster, node) };
+    const cluster = withRemoved(world.cluster, node, world.clock.nowMs());
     expect(isRevoked(cluster, id)).toBe(true);
     expect(isRevoked(cluster, 'other')).toBe(false);
     expect(isRevoked(cluster, 'constructor')).toBe(false);
     expect(isRevoked(undefined, id)).toBe(false);
     const endMs = world.clock.nowMs() + 90 * DAY;
-    expect(withoutExpired(cluster, endMs + 7 * DAY)).toBe(cluster.blacklistedCertificates);
-    expect(withoutExpired(cluster, endMs + 7 * DAY + 1)).toEqual({});
+    expect(unexpired(cluster.blacklistedCertificates, endMs + 7 * DAY)).toEqual(cluster.blacklistedCertificates);
+    expect(unexpired(cluster.blacklistedCertificates, endMs + 7 * DAY + 1)).toEqual({});
   });
 
   it('stay listed when the expiry of the certificate is unknown', async () => {
     const { cluster } = await testCa();
     const bare = create(NodeSchema, { id: 'x' });
     const broken = create(NodeSchema, { id: 'y', certificate: { certificate: bytes('garbage') } });
-    const revoked = { ...cluster, blacklistedCertificates: withRevoked(cluster, bare) };
-    const both = { ...revoked, blacklistedCertificates: withRevoked(revoked, broken) };
-    expect(Object.keys(withoutExpired(both, Number.MAX_SAFE_INTEGER)).sort()).toEqual(['x', 'y']);
+    const revoked = withRemoved(cluster, bare, 0);
+    const both = withRemoved(revoked, broken, 0);
+    expect(Object.keys(unexpired(both.blacklistedCertificates, Number.MAX_SAFE_INTEGER)).sort()).toEqual(['x', 'y']);
   });
 
   it('are read from the committed state of the store', async () => {
@@ -545,10 +545,7 @@ describe('revoked nodes', () => {
     const view = authorizationView(world.store, 'c1');
     expect(view.clusterId).toBe('c1');
     expect(view.isRevoked('w1')).toBe(false);
-    await world.updateCluster((cluster) => ({
-      ...cluster,
-      blacklistedCertificates: withRevoked(cluster, create(NodeSchema, { id: 'w1' })),
-    }));
+    await world.updateCluster((cluster) => withRemoved(cluster, create(NodeSchema, { id: 'w1' }), world.clock.nowMs()));
     expect(view.isRevoked('w1')).toBe(true);
   });
 });

@@ -18,9 +18,11 @@ import {
   canceled,
   Code,
   errorText,
+  invalid,
   isSwarmError,
   LinkedController,
   newId,
+  SetMap,
   SwarmError,
   WakeUp,
   type Clock,
@@ -56,7 +58,7 @@ export class CaServer implements Component {
   readonly #clusterId: string;
   readonly #deps: CaServerDeps;
   /** Calls that wait for a certificate, by node id. */
-  readonly #waiting = new Map<string, Set<WakeUp>>();
+  readonly #waiting = new SetMap<string, WakeUp>();
   #waitingCalls = 0;
   #running = false;
 
@@ -162,7 +164,7 @@ export class CaServer implements Component {
   }
 
   async #issue(request: IssueNodeCertificateRequest, { peer }: CallContext): Promise<IssueReply> {
-    if (request.csr.length === 0) throw new SwarmError(Code.INVALID_ARGUMENT, 'InvalidArgument');
+    if (request.csr.length === 0) throw invalid('InvalidArgument');
     this.#requireRunning();
     const cluster = this.#readyCluster();
     if (peer !== undefined && peer.clusterId === this.#clusterId && !isRevoked(cluster, peer.nodeId)) {
@@ -171,10 +173,10 @@ export class CaServer implements Component {
     }
     const role = roleOfToken(cluster, request.token);
     if (role === undefined) {
-      throw new SwarmError(Code.INVALID_ARGUMENT, 'A valid join token is necessary to join this cluster');
+      throw invalid('A valid join token is necessary to join this cluster');
     }
     if (NodeSpec_Availability[request.availability] === undefined) {
-      throw new SwarmError(Code.INVALID_ARGUMENT, `availability: ${String(request.availability)} is not known`);
+      throw invalid(`availability: ${String(request.availability)} is not known`);
     }
     await parseCsr(this.#deps.crypto, request.csr);
     return this.#admit(request, role, cluster);
@@ -217,7 +219,7 @@ export class CaServer implements Component {
   }
 
   async #status(nodeId: string, signal: AbortSignal): Promise<StatusReply> {
-    if (nodeId === '') throw new SwarmError(Code.INVALID_ARGUMENT, 'InvalidArgument');
+    if (nodeId === '') throw invalid('InvalidArgument');
     using change = this.#waitFor(nodeId);
     for (;;) {
       this.#requireRunning();
@@ -237,18 +239,16 @@ export class CaServer implements Component {
     }
     this.#waitingCalls++;
     const wakeUp = new WakeUp();
-    const calls = this.#waiting.get(nodeId) ?? new Set();
-    this.#waiting.set(nodeId, calls.add(wakeUp));
+    this.#waiting.add(nodeId, wakeUp);
     const dispose = (): void => {
       this.#waitingCalls--;
-      calls.delete(wakeUp);
-      if (calls.size === 0) this.#waiting.delete(nodeId);
+      this.#waiting.delete(nodeId, wakeUp);
     };
     return { wakeUp, [Symbol.dispose]: dispose };
   }
 
   #notify(nodeId: string): void {
-    for (const wakeUp of this.#waiting.get(nodeId) ?? []) wakeUp.notify();
+    for (const wakeUp of this.#waiting.get(nodeId)) wakeUp.notify();
   }
 
   #requireRunning(): void {

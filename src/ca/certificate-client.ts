@@ -9,6 +9,7 @@ import {
   Code,
   errorText,
   isSwarmError,
+  refusal,
   sleep,
   SwarmError,
   backOffMs,
@@ -266,7 +267,7 @@ export class CertificateClient {
 
   #requireFips(): void {
     if (this.#fips) return;
-    throw new SwarmError(Code.FAILED_PRECONDITION, 'node is not FIPS-enabled but cluster requires FIPS');
+    throw refusal('node is not FIPS-enabled but cluster requires FIPS');
   }
 
   async #retry<T>(what: string, signal: AbortSignal, attempt: (remoteOnly: boolean) => Promise<T>): Promise<T> {

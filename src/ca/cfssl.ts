@@ -1,4 +1,4 @@
-import { Code, errorText, SwarmError } from '../base/index.js';
+import { Code, errorText, invalid, SwarmError } from '../base/index.js';
 import type { PeerIdentity } from '../rpc/index.js';
 import type { Certificate } from './certificate.js';
 import { toX509, x509 } from './crypto.js';
@@ -92,7 +92,7 @@ export function certificateInAnswer(status: number, body: Uint8Array): string {
   if (success !== true || result === undefined || result === null) throw refusal(errors);
   const { certificate } = fieldsOf(result);
   if (typeof certificate !== 'string') {
-    throw new SwarmError(Code.INVALID_ARGUMENT, 'invalid result certificate field type: it must be a string');
+    throw invalid('invalid result certificate field type: it must be a string');
   }
   return certificate;
 }
@@ -113,8 +113,7 @@ function isRefusal(status: number, text: string): boolean {
 
 function refusal(errors: unknown): SwarmError {
   const messages = Array.isArray(errors) ? errors.slice(0, MESSAGES_MAX).map(messageText) : [];
-  return new SwarmError(
-    Code.INVALID_ARGUMENT,
+  return invalid(
     messages.length > 0 ? `response errors: [${messages.join(' ')}]` : 'certificate signing request failed',
   );
 }

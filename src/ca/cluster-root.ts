@@ -1,5 +1,5 @@
 import { create, NodeRole, RootCASchema, type RootCA } from '../api/index.js';
-import { Code, newId, SwarmError, NEVER, type Random } from '../base/index.js';
+import { Code, newId, refusal, SwarmError, NEVER, type Random } from '../base/index.js';
 import type { PeerIdentity } from '../rpc/index.js';
 import { peerIdentityOf, parseCertificates } from './certificate.js';
 import { createCsr } from './csr.js';
@@ -42,7 +42,7 @@ export function rotateJoinToken(
 ): RootCA {
   const tokens = rootCa.joinTokens;
   if (tokens === undefined || rootCa.caCertHash === '') {
-    throw new SwarmError(Code.FAILED_PRECONDITION, 'the cluster has no root CA yet');
+    throw refusal('the cluster has no root CA yet');
   }
   const token = generateJoinToken(rootCa.caCertHash, options.random, options);
   return {

@@ -1,7 +1,8 @@
+import { invalid } from '../base/index.js';
 import { isMadeFor, parseCertificates, type Certificate } from './certificate.js';
 import { toX509, x509, type WebCrypto } from './crypto.js';
 import { signingAlgorithm } from './keys.js';
-import { invalidCa, loadSigner, serialNumber, type CertificateDeps } from './root-ca.js';
+import { loadSigner, serialNumber, type CertificateDeps } from './root-ca.js';
 
 /** A root with its key, in PEM. */
 export interface RootWithKey {
@@ -21,7 +22,7 @@ export async function crossSign(deps: CertificateDeps, old: RootWithKey, newRoot
   const { crypto } = deps;
   const signer = await loadSigner(crypto, old);
   const [root] = parseCertificates(newRootPem, 'the new root CA certificate');
-  if (!root.isCa) throw invalidCa('the new root CA certificate is not a CA');
+  if (!root.isCa) throw invalid('the new root CA certificate is not a CA');
   const certificate = await x509.X509CertificateGenerator.create(
     {
       serialNumber: serialNumber(deps.random),

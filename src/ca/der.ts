@@ -1,4 +1,4 @@
-import { Code, SwarmError } from '../base/index.js';
+import { invalid, type SwarmError } from '../base/index.js';
 
 /** A DER element. `raw` includes tag and length. */
 export interface DerElement {
@@ -127,5 +127,5 @@ function readLength(bytes: Uint8Array, at: number): readonly [length: number, ne
 }
 
 function malformed(): SwarmError {
-  return new SwarmError(Code.INVALID_ARGUMENT, 'malformed DER');
+  return invalid('malformed DER');
 }

@@ -1,5 +1,14 @@
 import type { CAConfig, ExternalCA, RootCA } from '../api/index.js';
-import { Code, errorText, isSwarmError, sameBytes, SwarmError, type Clock, type Logger } from '../base/index.js';
+import {
+  Code,
+  errorText,
+  invalid,
+  isSwarmError,
+  sameBytes,
+  SwarmError,
+  type Clock,
+  type Logger,
+} from '../base/index.js';
 import { parseCertificates, type Certificate } from './certificate.js';
 import { noEarlierThan } from './chain.js';
 import { crossSign, type RootWithKey } from './cross-sign.js';
@@ -7,7 +16,7 @@ import { ExternalCa, isReachable, urlsFor, type ExternalCaDeps } from './externa
 import { parsePrivateKey, privateKeyBlock } from './keys.js';
 import { isMadeFor } from './certificate.js';
 import { normalizePem, parsePem, pemText } from './pem.js';
-import { invalidCa, RootCa, type CertificateDeps } from './root-ca.js';
+import { RootCa, type CertificateDeps } from './root-ca.js';
 
 /** Minimum remaining validity of a new root: one year of 365 days. Source: SwarmKit. */
 const ROOT_VALIDITY_MIN_MS = 365 * 24 * 3_600_000;
@@ -43,7 +52,7 @@ export class DesiredRoot {
   async decide(config: CAConfig | undefined, rootCa: RootCA, signal: AbortSignal): Promise<RootCA> {
     const { signingCaCert = EMPTY, signingCaKey = EMPTY, externalCas = [], forceRotate = 0n } = config ?? {};
     if (signingCaCert.length === 0 && signingCaKey.length > 0) {
-      throw invalidCa('if a signing CA key is provided, the signing CA cert must also be provided');
+      throw invalid('if a signing CA key is provided, the signing CA cert must also be provided');
     }
     const wanted = await this.#readable(signingCaCert, signingCaKey);
     const isPresent = wanted !== undefined && samePem(wanted.certificate, rootCa.caCert);
@@ -58,7 +67,7 @@ export class DesiredRoot {
     }
     if (isPresent) return withoutRotation(rootCa, wanted.key, forceRotate);
     if (hasSameKey(wanted.certificate, rootCa.caCert)) {
-      throw invalidCa('Cannot update to a cert with an identical key');
+      throw invalid('Cannot update to a cert with an identical key');
     }
     const { rootRotation } = rootCa;
     if (rootRotation !== undefined && samePem(wanted.certificate, rootRotation.caCert)) {
@@ -169,13 +178,13 @@ export class DesiredRoot {
       throw new SwarmError(Code.INVALID_ARGUMENT, text, { cause: error });
     }
     if (parsePem(certificate, 'the desired CA certificate').length > 1) {
-      throw invalidCa('the desired CA certificate cannot contain multiple certificates');
+      throw invalid('the desired CA certificate cannot contain multiple certificates');
     }
     const encoder = new TextEncoder();
     const normalized = encoder.encode(normalizePem(certificate, 'the desired CA certificate'));
     if (key.length === 0) return { certificate: normalized, key };
     if (!isMadeFor(parsed, await parsePrivateKey(this.#deps.crypto, key, 'the desired CA key'))) {
-      throw invalidCa('the desired CA key does not match the desired CA certificate');
+      throw invalid('the desired CA key does not match the desired CA certificate');
     }
     // Docker's managers accept a key only if nothing precedes it, not even a byte-order mark.
     const { type, der } = privateKeyBlock(key, 'the desired CA key');
@@ -185,7 +194,7 @@ export class DesiredRoot {
   async #validate({ certificate }: Wanted): Promise<void> {
     const nowMs = this.#deps.clock.nowMs();
     const [parsed] = parseCertificates(certificate, 'the desired CA certificate');
-    if (parsed.notAfterMs < nowMs + ROOT_VALIDITY_MIN_MS) throw invalidCa('CA certificate expires too soon');
+    if (parsed.notAfterMs < nowMs + ROOT_VALIDITY_MIN_MS) throw invalid('CA certificate expires too soon');
     try {
       await RootCa.load(this.#deps, { bundle: certificate }, nowMs);
     } catch (error) {
@@ -203,7 +212,7 @@ export class DesiredRoot {
     const external = this.#external();
     const urls = urlsFor(externals, rootPem, rootCa);
     if (external !== undefined && (await isReachable(urls, textOf(rootPem), external, signal))) return;
-    throw invalidCa(
+    throw invalid(
       `there must be at least one valid, reachable external CA corresponding to the ${which} CA certificate`,
     );
   }

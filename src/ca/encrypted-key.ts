@@ -1,4 +1,4 @@
-import { Code, SwarmError, type Random } from '../base/index.js';
+import { invalid, type Random, type SwarmError } from '../base/index.js';
 import type { CryptoKey, WebCrypto } from './crypto.js';
 import {
   children,
@@ -89,7 +89,7 @@ function readEncrypted(encrypted: Uint8Array): { readonly parameters: Parameters
   try {
     const [algorithm, data] = readSequence(encrypted);
     const [scheme, inner] = children(algorithm);
-    if (!isOid(scheme, PBES2)) throw unsupported('only PBES2 is supported');
+    if (!isOid(scheme, PBES2)) throw invalid('only PBES2 is supported');
     const [derivation, cipher] = children(inner);
     return {
       parameters: readParameters(children(derivation), children(cipher)),
@@ -101,13 +101,13 @@ function readEncrypted(encrypted: Uint8Array): { readonly parameters: Parameters
 }
 
 function readParameters(derivation: readonly DerElement[], cipher: readonly DerElement[]): Parameters {
-  if (!isOid(derivation[0], PBKDF2)) throw unsupported('only PBKDF2 is supported');
-  if (!isOid(cipher[0], AES_256_CBC)) throw unsupported('only AES-256-CBC is supported');
+  if (!isOid(derivation[0], PBKDF2)) throw invalid('only PBKDF2 is supported');
+  if (!isOid(cipher[0], AES_256_CBC)) throw invalid('only AES-256-CBC is supported');
   const [salt, rounds, ...optional] = children(derivation[1]);
   const iterations = integerValue(contentOf(rounds, Tag.INTEGER));
-  if (iterations < 1 || iterations > ITERATIONS_MAX) throw unsupported('the number of iterations is out of range');
+  if (iterations < 1 || iterations > ITERATIONS_MAX) throw invalid('the number of iterations is out of range');
   const iv = contentOf(cipher[1], Tag.OCTET_STRING);
-  if (iv.length !== IV_BYTES) throw unsupported('the initialization vector has a wrong length');
+  if (iv.length !== IV_BYTES) throw invalid('the initialization vector has a wrong length');
   return { salt: contentOf(salt, Tag.OCTET_STRING), iterations, hash: readHash(optional), iv };
 }
 
@@ -115,7 +115,7 @@ function readHash(optional: readonly DerElement[]): string {
   const prf = optional.find(({ tag }) => tag === Tag.SEQUENCE);
   if (prf === undefined) return 'SHA-1';
   const hash = HMAC_HASHES.find(([oid]) => isOid(children(prf)[0], oid));
-  if (hash === undefined) throw unsupported('the pseudo-random function is not supported');
+  if (hash === undefined) throw invalid('the pseudo-random function is not supported');
   return hash[1];
 }
 
@@ -132,8 +132,4 @@ async function deriveKey(
 
 function aesCbc(iv: Uint8Array): { name: string; iv: Uint8Array<ArrayBuffer> } {
   return { name: 'AES-CBC', iv: Uint8Array.from(iv) };
-}
-
-function unsupported(message: string): SwarmError {
-  return new SwarmError(Code.INVALID_ARGUMENT, message);
 }

@@ -1,5 +1,5 @@
 import { ExternalCA_CAProtocol, type ExternalCA, type RootCA } from '../api/index.js';
-import { Code, errorText, SwarmError, toSwarmError, type Logger } from '../base/index.js';
+import { Code, errorText, invalid, refusal, SwarmError, toSwarmError, type Logger } from '../base/index.js';
 import type { TlsIdentitySource } from '../rpc/index.js';
 import { isMadeFor, parseCertificates, peerIdentityOf } from './certificate.js';
 import { certificateInAnswer, crossSignRequest, leafRequest } from './cfssl.js';
@@ -105,7 +105,7 @@ export class ExternalCa implements CertificateSigner {
     signal: AbortSignal,
     accept: (certificate: string) => Promise<string>,
   ): Promise<string> {
-    let failure = new SwarmError(Code.FAILED_PRECONDITION, 'no external CA URLs');
+    let failure = refusal('no external CA URLs');
     for (const url of this.#urls) {
       try {
         const target = targetOf(url, this.#rootsPem, this.#deps);
@@ -138,7 +138,7 @@ export async function isReachable(
   for (const url of urls) {
     try {
       if (!URL.canParse(url) || new URL(url).protocol !== 'https:') {
-        throw new SwarmError(Code.INVALID_ARGUMENT, 'invalid HTTP scheme');
+        throw invalid('invalid HTTP scheme');
       }
       await deps.https.probe(targetOf(url, rootPem, deps), signal);
       return true;

@@ -1,4 +1,4 @@
-import { Code, soleMatch, SwarmError, type Random } from '../base/index.js';
+import { invalid, soleMatch, type Random } from '../base/index.js';
 
 export interface JoinToken {
   /** 1, or 2 for tokens with a FIPS flag. */
@@ -35,7 +35,7 @@ export function generateJoinToken(rootDigest: string, random: Random, options: {
 
 export function formatJoinToken(token: JoinToken): string {
   if (!/^[0-9a-f]{64}$/.test(token.rootDigest)) {
-    throw new SwarmError(Code.INVALID_ARGUMENT, 'the digest of the root must be 64 hexadecimal digits');
+    throw invalid('the digest of the root must be 64 hexadecimal digits');
   }
   const digest = base36(BigInt(`0x${token.rootDigest}`), DIGEST_LENGTH);
   const version = token.version === 1 ? '1' : `2-${token.fips ? '1' : '0'}`;
@@ -47,7 +47,7 @@ export function parseJoinToken(text: string): JoinToken {
   const match = /^SWMTKN-(?:(1)|2-([01]))-([0-9a-z]{50})-([0-9a-z]{25})$/.exec(text);
   const digest = match === null ? undefined : fromBase36(match[3] ?? '');
   if (match === null || digest === undefined || digest >= DIGEST_MAX) {
-    throw new SwarmError(Code.INVALID_ARGUMENT, 'invalid join token');
+    throw invalid('invalid join token');
   }
   return {
     version: match[1] === undefined ? 2 : 1,

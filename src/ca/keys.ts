@@ -1,4 +1,4 @@
-import { Code, errorText, SwarmError } from '../base/index.js';
+import { Code, errorText, invalid, SwarmError } from '../base/index.js';
 import type { CryptoKey, WebCrypto } from './crypto.js';
 import {
   children,
@@ -72,9 +72,9 @@ export async function parsePrivateKey(crypto: WebCrypto, pem: string | Uint8Arra
 /** The first private key block in a PEM text. Throws InvalidArgument if there is none or it is encrypted. */
 export function privateKeyBlock(pem: string | Uint8Array, what: string): PemBlock {
   const block = parsePem(pem, what).find(({ type }) => type.endsWith('PRIVATE KEY'));
-  if (block === undefined) throw unsupported(`${what} holds no private key`);
+  if (block === undefined) throw invalid(`${what} holds no private key`);
   if (block.type === 'ENCRYPTED PRIVATE KEY' || block.headers.get('Proc-Type')?.endsWith('ENCRYPTED') === true) {
-    throw unsupported(`${what} is encrypted: take its passphrase off (openssl pkey -in KEY -out PLAIN)`);
+    throw invalid(`${what} is encrypted: take its passphrase off (openssl pkey -in KEY -out PLAIN)`);
   }
   return block;
 }
@@ -126,15 +126,14 @@ function importAlgorithm(kind: KeyKind): { name: string; namedCurve: string } | 
 function kindOfAlgorithm(algorithm: DerElement | undefined): KeyKind {
   const [oid, parameters] = children(algorithm);
   if (isOid(oid, RSA_ENCRYPTION)) return { kind: 'rsa', bits: RSA_BITS_MIN };
-  if (!isOid(oid, EC_PUBLIC_KEY)) throw unsupported('unknown or unsupported certificate public key algorithm');
+  if (!isOid(oid, EC_PUBLIC_KEY)) throw invalid('unknown or unsupported certificate public key algorithm');
   const curve = CURVES.find(([hex]) => parameters?.tag === Tag.OID && isOid(parameters, hex));
-  if (curve === undefined) throw unsupported('unsupported ECDSA key parameters');
+  if (curve === undefined) throw invalid('unsupported ECDSA key parameters');
   return { kind: 'ec', curve: curve[1] };
 }
 
 function checkedRsa(bits: number): KeyKind {
-  if (bits < RSA_BITS_MIN)
-    throw unsupported(`unsupported RSA key parameters: ${bits} bits, the least is ${RSA_BITS_MIN}`);
+  if (bits < RSA_BITS_MIN) throw invalid(`unsupported RSA key parameters: ${bits} bits, the least is ${RSA_BITS_MIN}`);
   return { kind: 'rsa', bits };
 }
 
@@ -153,7 +152,7 @@ function toPkcs8(block: PemBlock, what: string): Uint8Array {
     case 'RSA PRIVATE KEY':
       return wrapPkcs8(der(Tag.SEQUENCE, derOid(RSA_ENCRYPTION), der(Tag.NULL)), block.der);
     default:
-      throw unsupported(`${what}: keys of the form ${block.type} are not supported`);
+      throw invalid(`${what}: keys of the form ${block.type} are not supported`);
   }
 }
 
@@ -161,14 +160,10 @@ function toPkcs8(block: PemBlock, what: string): Uint8Array {
 function sec1ToPkcs8(sec1: Uint8Array): Uint8Array {
   const parameters = readSequence(sec1).find(({ tag }) => tag === Tag.CONTEXT_0);
   const curve = parameters === undefined ? undefined : readElements(parameters.content)[0];
-  if (curve?.tag !== Tag.OID) throw unsupported('unsupported ECDSA key parameters');
+  if (curve?.tag !== Tag.OID) throw invalid('unsupported ECDSA key parameters');
   return wrapPkcs8(der(Tag.SEQUENCE, derOid(EC_PUBLIC_KEY), curve.raw), sec1);
 }
 
 function wrapPkcs8(algorithm: Uint8Array, key: Uint8Array): Uint8Array {
   return der(Tag.SEQUENCE, derInteger(0), algorithm, der(Tag.OCTET_STRING, key));
-}
-
-function unsupported(message: string): SwarmError {
-  return new SwarmError(Code.INVALID_ARGUMENT, message);
 }

@@ -1,4 +1,4 @@
-import { Code, encodingOf, SwarmError } from '../base/index.js';
+import { encodingOf, invalid, type SwarmError } from '../base/index.js';
 
 /** One block of a PEM file. Only keys have headers. */
 export interface PemBlock {
@@ -94,11 +94,11 @@ function headerRank(name: string): number {
 
 function checkedValue(name: string, value: string): string {
   if (name === '' || /[:\r\n]/.test(name) || name.trim() !== name || /[\r\n]/.test(value) || value.trim() !== value) {
-    throw new SwarmError(Code.INVALID_ARGUMENT, `PEM header ${JSON.stringify(name)} cannot be written`);
+    throw invalid(`PEM header ${JSON.stringify(name)} cannot be written`);
   }
   return value;
 }
 
 function damaged(what: string, why: string): SwarmError {
-  return new SwarmError(Code.INVALID_ARGUMENT, `${what} ${why}`);
+  return invalid(`${what} ${why}`);
 }

@@ -1,5 +1,5 @@
 import { NodeRole } from '../api/index.js';
-import { Code, SwarmError } from '../base/index.js';
+import { invalid } from '../base/index.js';
 import type { PeerRole } from '../rpc/index.js';
 
 /** Organizational unit in manager certificates, and the TLS server name of managers. */
@@ -19,7 +19,7 @@ export function roleName(role: NodeRole): PeerRole {
     case NodeRole.WORKER:
       return WORKER_ROLE;
     default:
-      throw new SwarmError(Code.INVALID_ARGUMENT, `failed to parse api role: ${String(role)}`);
+      throw invalid(`failed to parse api role: ${String(role)}`);
   }
 }
 

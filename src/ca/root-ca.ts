@@ -1,5 +1,5 @@
 import { msFromDuration, type Cluster, type RootCA } from '../api/index.js';
-import { Code, sameBytes, SwarmError, type Random } from '../base/index.js';
+import { Code, invalid, refusal, sameBytes, SwarmError, type Random } from '../base/index.js';
 import type { PeerIdentity } from '../rpc/index.js';
 import { isMadeFor, isSignedBy, parseCertificates, type Certificate } from './certificate.js';
 import { checkTime, issuerOf, noEarlierThan, verifyChain, type Issuer } from './chain.js';
@@ -224,7 +224,7 @@ export class RootCa implements CertificateSigner {
 
   async sign({ csr, subject, validityMs, nowMs }: SigningRequest): Promise<string> {
     const signer = this.#signer;
-    if (signer === undefined) throw new SwarmError(Code.FAILED_PRECONDITION, 'no valid signer found');
+    if (signer === undefined) throw refusal('no valid signer found');
     const { spki } = await parseCsr(this.#deps.crypto, csr);
     const beginMs = toMinute(nowMs);
     // A node whose clock is as wrong would take such a certificate, and be locked out once the clocks are right.
@@ -256,9 +256,9 @@ export class RootCa implements CertificateSigner {
 function checkRoot(root: Certificate, nowMs: number): void {
   const name = JSON.stringify(root.commonName);
   checkTime(root, 1, { nowMs, allowExpired: false });
-  if (!root.isCa) throw invalidCa(`the root CA bundle: ${name} is not a CA`);
+  if (!root.isCa) throw invalid(`the root CA bundle: ${name} is not a CA`);
   const selfSigned = sameBytes(root.issuer, root.subject) && isSignedBy(root, root);
-  if (!selfSigned) throw invalidCa(`the root CA bundle: ${name} is not signed by itself`);
+  if (!selfSigned) throw invalid(`the root CA bundle: ${name} is not signed by itself`);
 }
 
 /** Loads a CA certificate with its key. Throws InvalidArgument if they do not match. */
@@ -269,14 +269,14 @@ export async function loadSigner(
   const [first] = parseCertificates(certificate, 'the signing CA certificate');
   const parsedKey = await parsePrivateKey(crypto, key, 'the signing CA key');
   if (!isMadeFor(first, parsedKey))
-    throw invalidCa('certificate key mismatch: the CA key does not belong to its certificate');
+    throw invalid('certificate key mismatch: the CA key does not belong to its certificate');
   return { certificate: first, key: parsedKey };
 }
 
 function checkFirstIntermediate(signing: Certificate, first: Certificate | undefined): void {
   if (first === undefined) return;
   if (!sameBytes(first.subject, signing.subject) || !sameBytes(first.spki, signing.spki)) {
-    throw invalidCa(
+    throw invalid(
       'invalid intermediate chain - the first intermediate must have the same subject and public key as the signing cert',
     );
   }
@@ -320,9 +320,4 @@ export function serialNumber(random: Random): string {
 
 function toMinute(ms: number): number {
   return Math.round(ms / MINUTE_MS) * MINUTE_MS;
-}
-
-/** An InvalidArgument error about a CA certificate or key. */
-export function invalidCa(message: string): SwarmError {
-  return new SwarmError(Code.INVALID_ARGUMENT, message);
 }

@@ -1,7 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';
 
-import { Code, errorText, SwarmError, type Disk } from '../base/index.js';
+import { Code, errorText, invalid, SwarmError, type Disk } from '../base/index.js';
 import { parsePem, pemText } from './pem.js';
 import { certificatesOfFile, privateKeyOfFile } from './pem-files.js';
 
@@ -40,8 +40,7 @@ export async function readKeyPair(
   const key = new TextDecoder().decode(privateKeyOfFile(await read(keyFile, disk), nameOf(keyFile)));
   const privateKey = parsed(keyFile, 'a PKCS #8, RSA or EC key in PEM', () => createPrivateKey(key));
   if (new X509Certificate(cert).checkPrivateKey(privateKey)) return { cert, key };
-  throw new SwarmError(
-    Code.INVALID_ARGUMENT,
+  throw invalid(
     `${nameOf(keyFile)} is not the key of the first certificate in ${certFile.path}: name the matching key, or put its certificate first`,
   );
 }

@@ -1,4 +1,4 @@
-import { Code, soleMatch, SwarmError, type Random } from '../base/index.js';
+import { invalid, soleMatch, type Random } from '../base/index.js';
 
 const PREFIX = 'SWMKEY-1-';
 
@@ -24,7 +24,7 @@ export function parseUnlockKey(text: string): Uint8Array {
   const found = soleMatch(text, KEY) ?? '';
   const key = Buffer.from(found.slice(PREFIX.length), 'base64');
   if (key.length !== KEY_BYTES || formatUnlockKey(key) !== found) {
-    throw new SwarmError(Code.INVALID_ARGUMENT, 'invalid key string');
+    throw invalid('invalid key string');
   }
   return key;
 }

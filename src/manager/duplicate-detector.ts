@@ -1,5 +1,5 @@
 import { Health } from '../api/index.js';
-import { Code, isSwarmError, newId, SwarmError, type Random } from '../base/index.js';
+import { Code, isSwarmError, newId, refusal, type Random, type SwarmError } from '../base/index.js';
 import { createClient, dialManager, type DialDeps, type RpcChannel } from '../rpc/index.js';
 import type { HealthServer } from './health/index.js';
 
@@ -51,5 +51,5 @@ async function knows(channel: RpcChannel, service: string, signal: AbortSignal):
 
 function duplicateError(addr: string): SwarmError {
   const text = `this manager runs already at ${addr}: its state directory was copied, and one member must not be two processes`;
-  return new SwarmError(Code.FAILED_PRECONDITION, `${text}; stop the other one, or join with a directory of its own`);
+  return refusal(`${text}; stop the other one, or join with a directory of its own`);
 }

@@ -3,6 +3,7 @@ import {
   aborted,
   canceled,
   Code,
+  invalid,
   isSwarmError,
   joinHostPort,
   LinkedController,
@@ -386,10 +387,7 @@ export class Manager implements Component {
     const listen = splitHostPort(this.#options.listenAddr);
     const advertise = splitHostPort(this.#options.advertiseAddr);
     if (listen.port === 0 && advertise.port === 0) {
-      throw new SwarmError(
-        Code.INVALID_ARGUMENT,
-        `listen address ${this.#options.listenAddr}: port 0 needs an advertise address with a port`,
-      );
+      throw invalid(`listen address ${this.#options.listenAddr}: port 0 needs an advertise address with a port`);
     }
     return joinHostPort(advertise.host, advertise.port === 0 ? listen.port : advertise.port);
   }

@@ -2,6 +2,7 @@ import { CSI_RETRIES, csiSecrets, type NodeCSIInfo, type Secret, type VolumeAssi
 import {
   Code,
   RetryByKey,
+  SetMap,
   SwarmError,
   errorText,
   orAborted,
@@ -30,8 +31,6 @@ export interface NodeVolumesDeps {
   readonly onUnpublished: (volumeId: string) => void;
 }
 
-const NOBODY: ReadonlySet<string> = new Set();
-
 interface Entry {
   readonly assignment: VolumeAssignment;
   /** What the managers want. `unpublished` is reported to them when done, `forgotten` is not. */
@@ -59,8 +58,8 @@ export class NodeVolumes {
   readonly #plugins = new WeakMap<CsiPlugin, NodePlugin>();
   readonly #entries = new Map<string, Entry>();
   /** Tasks that received the path of a volume, by volume. */
-  readonly #told = new Map<string, Set<string>>();
-  readonly #waiters = new Map<string, Set<() => void>>();
+  readonly #told = new SetMap<string, string>();
+  readonly #waiters = new SetMap<string, () => void>();
   readonly #answers = new Map<string, Silence>();
   readonly #queue: RetryByKey;
 
@@ -107,9 +106,7 @@ export class NodeVolumes {
 
   /** Call when a task of this node has stopped using the volume. */
   released(volumeId: string, taskId: string): void {
-    const told = this.#told.get(volumeId);
-    told?.delete(taskId);
-    if (told?.size === 0) this.#told.delete(volumeId);
+    this.#told.delete(volumeId, taskId);
     if (this.#entries.has(volumeId)) this.#queue.push(volumeId);
   }
 
@@ -169,7 +166,7 @@ export class NodeVolumes {
    */
   #renew(volumeId: string, taskId: string): void {
     const entry = this.#entries.get(volumeId);
-    if (entry?.isTold !== true || this.#told.get(volumeId)?.has(taskId) === true) return;
+    if (entry?.isTold !== true || this.#told.get(volumeId).has(taskId)) return;
     this.#set({ ...entry, path: undefined, isTold: false });
   }
 
@@ -177,7 +174,7 @@ export class NodeVolumes {
     for (;;) {
       const entry = this.#entries.get(volumeId);
       if (entry?.wanted === 'published' && entry.path !== undefined) {
-        this.#told.set(volumeId, (this.#told.get(volumeId) ?? new Set()).add(taskId));
+        this.#told.add(volumeId, taskId);
         entry.isTold = true;
         return entry.path;
       }
@@ -186,15 +183,12 @@ export class NodeVolumes {
   }
 
   async #changed(volumeId: string, signal: AbortSignal): Promise<void> {
-    const waiters = this.#waiters.get(volumeId) ?? new Set();
-    this.#waiters.set(volumeId, waiters);
     const { promise, resolve } = Promise.withResolvers<void>();
-    waiters.add(resolve);
+    this.#waiters.add(volumeId, resolve);
     try {
       await orAborted(promise, signal);
     } finally {
-      waiters.delete(resolve);
-      if (waiters.size === 0) this.#waiters.delete(volumeId);
+      this.#waiters.delete(volumeId, resolve);
     }
   }
 
@@ -203,7 +197,7 @@ export class NodeVolumes {
     if (entry === undefined) return;
     if (entry.wanted === 'published') return this.#publish(entry, signal);
     // The end of the last task queues the volume again.
-    if (this.#deps.isInUse(volumeId, this.#told.get(volumeId) ?? NOBODY)) return;
+    if (this.#deps.isInUse(volumeId, this.#told.get(volumeId))) return;
     await this.#unpublish(entry, signal);
   }
 
@@ -214,7 +208,7 @@ export class NodeVolumes {
     const present = this.#entries.get(assignment.id);
     if (present === undefined) return;
     present.path = path;
-    for (const resolve of this.#waiters.get(assignment.id) ?? []) resolve();
+    for (const resolve of this.#waiters.get(assignment.id)) resolve();
   }
 
   async #unpublish(entry: Entry, signal: AbortSignal): Promise<void> {

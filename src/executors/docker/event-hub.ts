@@ -1,5 +1,5 @@
 import { attachmentsOf } from '../../api/index.js';
-import { canceled, errorText, sleep } from '../../base/index.js';
+import { canceled, errorText, SetMap, sleep } from '../../base/index.js';
 import type { Clock, Logger, WakeUp } from '../../base/index.js';
 import { jsonMessages, type DockerClient, type EngineEvent } from '../../platform/docker-client/index.js';
 import { ALL_EVENTS, type Unsignalled } from './signals.js';
@@ -47,7 +47,7 @@ export const ATTACHMENT_EVENTS: EventKind = {
  * After a gap in the stream all of them check.
  */
 export class EventHub {
-  readonly #listeners = new Map<string, Set<WakeUp>>();
+  readonly #listeners = new SetMap<string, WakeUp>();
   #running: AbortController | undefined;
 
   constructor(
@@ -60,18 +60,12 @@ export class EventHub {
 
   /** Notifies `wakeUp` of every event with this key, until disposed. */
   listen(key: string, wakeUp: WakeUp): Disposable {
-    const listeners = this.#listeners.get(key) ?? new Set();
-    this.#listeners.set(key, listeners.add(wakeUp));
+    this.#listeners.add(key, wakeUp);
     if (this.#running === undefined) {
       this.#running = new AbortController();
       void this.#run(this.#running.signal);
     }
-    return {
-      [Symbol.dispose]: () => {
-        listeners.delete(wakeUp);
-        if (listeners.size === 0 && this.#listeners.get(key) === listeners) this.#listeners.delete(key);
-      },
-    };
+    return { [Symbol.dispose]: () => this.#listeners.delete(key, wakeUp) };
   }
 
   close(): void {
@@ -103,6 +97,6 @@ export class EventHub {
   }
 
   #notify(key: string): void {
-    for (const wakeUp of this.#listeners.get(key) ?? []) wakeUp.notify();
+    for (const wakeUp of this.#listeners.get(key)) wakeUp.notify();
   }
 }

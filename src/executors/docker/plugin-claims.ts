@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { SetMap } from '../../base/index.js';
 import { makeDirectories } from '../../platform/make-directory.js';
 
 /**
@@ -10,7 +11,7 @@ import { makeDirectories } from '../../platform/make-directory.js';
  */
 export class PluginClaims {
   readonly #dir: string;
-  readonly #tasks = new Map<string, Set<string>>();
+  readonly #tasks = new SetMap<string, string>();
 
   /** @param dir for this object only; created when needed. */
   constructor(dir: string) {
@@ -33,18 +34,14 @@ export class PluginClaims {
 
   /** Adds a task to the users of the plugin. */
   join(serviceId: string, name: string, taskId: string): void {
-    const path = this.#path(serviceId, name);
-    this.#tasks.set(path, (this.#tasks.get(path) ?? new Set()).add(taskId));
+    this.#tasks.add(this.#path(serviceId, name), taskId);
   }
 
   /** Removes a task from the users of the plugin. Returns whether it was the last one. */
   leave(serviceId: string, name: string, taskId: string): boolean {
     const path = this.#path(serviceId, name);
-    const tasks = this.#tasks.get(path);
-    tasks?.delete(taskId);
-    if (tasks !== undefined && tasks.size > 0) return false;
-    this.#tasks.delete(path);
-    return true;
+    this.#tasks.delete(path, taskId);
+    return !this.#tasks.has(path);
   }
 
   #path(serviceId: string, name: string): string {

@@ -1,3 +1,4 @@
+import { SetMap } from '../../base/index.js';
 import type { WaitingCause } from './outcome.js';
 
 const NOBODY: ReadonlySet<string> = new Set();
@@ -5,7 +6,7 @@ const NOBODY: ReadonlySet<string> = new Set();
 /** Ids of waiting objects, by what they wait for. */
 export class WaitingList {
   readonly #causes = new Map<string, WaitingCause>();
-  readonly #ids = new Map<WaitingCause, Set<string>>();
+  readonly #ids = new SetMap<WaitingCause, string>();
 
   has(id: string): boolean {
     return this.#causes.has(id);
@@ -19,9 +20,7 @@ export class WaitingList {
   add(id: string, cause: WaitingCause): void {
     this.delete(id);
     this.#causes.set(id, cause);
-    const ids = this.#ids.get(cause) ?? new Set();
-    this.#ids.set(cause, ids);
-    ids.add(id);
+    this.#ids.add(cause, id);
   }
 
   /** Returns whether the object was waiting. */
@@ -29,9 +28,7 @@ export class WaitingList {
     const cause = this.#causes.get(id);
     if (cause === undefined) return false;
     this.#causes.delete(id);
-    const ids = this.#ids.get(cause);
-    ids?.delete(id);
-    if (ids?.size === 0) this.#ids.delete(cause);
+    this.#ids.delete(cause, id);
     return true;
   }
 
@@ -41,7 +38,7 @@ export class WaitingList {
    */
   wake(cause: WaitingCause, max = Infinity, except: ReadonlySet<string> = NOBODY): readonly string[] {
     const woken: string[] = [];
-    for (const id of this.#ids.get(cause) ?? []) {
+    for (const id of this.#ids.get(cause)) {
       if (woken.length >= max) break;
       if (!except.has(id)) woken.push(id);
     }

@@ -18,11 +18,10 @@ import {
 import { Code, SwarmError } from '../../base/index.js';
 import { withLabels } from '../../features/automation/model/index.js';
 import { KEEP_IMAGES_ALLOWED, KEEP_IMAGES_LABEL, parseKeepImages } from '../../features/disks/model/index.js';
-import type { ReadTransaction } from '../../store/index.js';
 import { unexpired } from './blacklist.js';
 import { redactedCluster } from './cluster-view.js';
-import { commit, written, type ControlContext, type Handlers } from './deps.js';
-import { missing, notFound } from './errors.js';
+import { commit, required, written, type ControlContext, type Handlers } from './deps.js';
+import { missing } from './errors.js';
 import { commonChecks, commonChoices, firstChoice, passing } from './filters.js';
 import { changeIngress, withNetworkOptions } from './network-options.js';
 import { validateClusterSpec } from './validate-cluster.js';
@@ -38,7 +37,7 @@ export function clusterHandlers(control: ControlContext): Handlers<'getCluster' 
   return {
     getCluster: async ({ clusterId }) => {
       if (clusterId === '') throw missing('cluster_id');
-      return { cluster: redactedCluster(noteRead(control.store.view((tx) => requiredCluster(tx, clusterId)))) };
+      return { cluster: redactedCluster(noteRead(control.store.view((tx) => required(tx, 'cluster', clusterId)))) };
     },
     listClusters: async ({ filters }, { signal }) => {
       const candidates = control.store.view((tx) => tx.find('cluster', firstChoice(commonChoices(filters))));
@@ -50,10 +49,10 @@ export function clusterHandlers(control: ControlContext): Handlers<'getCluster' 
       if (clusterId === '' || clusterVersion === undefined) throw missing('cluster_id', 'cluster_version');
       validateClusterSpec(spec);
       for (let tries = 1; ; tries++) {
-        const seen = control.store.view((tx) => requiredCluster(tx, clusterId)).rootCa ?? create(RootCASchema);
+        const seen = control.store.view((tx) => required(tx, 'cluster', clusterId)).rootCa ?? create(RootCASchema);
         const desired = await control.security.desiredRootCa(spec.caConfig, seen, call.signal);
         const reply = await commit(control, call, (tx) => {
-          const old = requiredCluster(tx, clusterId);
+          const old = required(tx, 'cluster', clusterId);
           if (!equals(RootCASchema, old.rootCa ?? create(RootCASchema), seen)) return undefined;
           const rootCa = withTokens(control, old, desired, rotation);
           const wanted = withNetworkOptions(tx, spec, old, networkOptions);
@@ -69,12 +68,6 @@ export function clusterHandlers(control: ControlContext): Handlers<'getCluster' 
       }
     },
   };
-}
-
-function requiredCluster(tx: ReadTransaction, clusterId: string): Cluster {
-  const cluster = tx.get('cluster', clusterId);
-  if (cluster === undefined) throw notFound(`cluster ${clusterId} not found`);
-  return cluster;
 }
 
 function updatedCluster(

@@ -1,8 +1,9 @@
 import type { Config } from '../../api/index.js';
+import { invalid } from '../../base/index.js';
 import { usersOf } from '../../features/start-order/model/service-order.js';
-import { by, type ReadTransaction } from '../../store/index.js';
-import { commit, type ControlContext, type Handlers } from './deps.js';
-import { invalidArgument, missing, notFound } from './errors.js';
+import { by } from '../../store/index.js';
+import { commit, required, type ControlContext, type Handlers } from './deps.js';
+import { missing, notFound } from './errors.js';
 import { anyChoice, commonChoices, hasLabels, passing } from './filters.js';
 import { checkUnused, createPayload, updatePayload } from './payload.js';
 import { validateConfigSpec } from './validate-payload.js';
@@ -12,8 +13,8 @@ export function configHandlers(
 ): Handlers<'getConfig' | 'updateConfig' | 'listConfigs' | 'createConfig' | 'removeConfig'> {
   return {
     getConfig: async ({ configId }) => {
-      if (configId === '') throw invalidArgument('config ID must be provided');
-      return { config: control.store.view((tx) => requiredConfig(tx, configId)) };
+      if (configId === '') throw invalid('config ID must be provided');
+      return { config: control.store.view((tx) => required(tx, 'config', configId)) };
     },
     listConfigs: async ({ filters }, { signal }) => {
       const candidates = control.store.view((tx) => tx.find('config', anyChoice(commonChoices(filters))));
@@ -31,7 +32,7 @@ function changingHandlers(control: ControlContext): Handlers<'updateConfig' | 'c
         throw missing('config_id', 'config_version', 'spec');
       }
       return await commit(control, call, (tx) => ({
-        config: updatePayload(tx, control, 'config', { old: requiredConfig(tx, configId), given, version }),
+        config: updatePayload(tx, control, 'config', { old: required(tx, 'config', configId), given, version }),
       }));
     },
     createConfig: async ({ spec }, call) => {
@@ -39,7 +40,7 @@ function changingHandlers(control: ControlContext): Handlers<'updateConfig' | 'c
       return await commit(control, call, (tx) => ({ config: createPayload(tx, control, 'config', spec) }));
     },
     removeConfig: async ({ configId }, call) => {
-      if (configId === '') throw invalidArgument('config ID must be provided');
+      if (configId === '') throw invalid('config ID must be provided');
       await commit(control, call, (tx) => {
         const config = tx.get('config', configId);
         if (config === undefined) throw notFound(`could not find config ${configId}`);
@@ -51,10 +52,4 @@ function changingHandlers(control: ControlContext): Handlers<'updateConfig' | 'c
       return {};
     },
   };
-}
-
-function requiredConfig(tx: ReadTransaction, configId: string): Config {
-  const config = tx.get('config', configId);
-  if (config === undefined) throw notFound(`config ${configId} not found`);
-  return config;
 }

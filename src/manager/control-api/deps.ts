@@ -18,6 +18,7 @@ import { Code, SwarmError, orAborted, type Clock, type Logger, type Random } fro
 import type { RaftGroup } from '../../consensus/group/index.js';
 import type { CallContext, ServiceHandlers } from '../../rpc/index.js';
 import type { Objects, ReadTransaction, Store, TableName, WriteTransaction } from '../../store/index.js';
+import { notFound } from './errors.js';
 
 /** Creates key material; the CA implements it. */
 export interface ClusterSecurity {
@@ -119,6 +120,13 @@ export type Handlers<K extends keyof ServiceHandlers<typeof Control>> = Required
 /** Runs a transaction. Stops waiting for its commit when the call is aborted. */
 export function commit<T>(control: ControlContext, call: CallContext, change: (tx: WriteTransaction) => T): Promise<T> {
   return orAborted(control.store.update(change), call.signal);
+}
+
+/** The object that a request names. NotFound if there is none. */
+export function required<T extends TableName>(tx: ReadTransaction, table: T, id: string): Objects[T] {
+  const object = tx.get(table, id);
+  if (object === undefined) throw notFound(`${table} ${id} not found`);
+  return object;
 }
 
 /** An object that this transaction has just written, as stored. */

@@ -1,16 +1,8 @@
-import { Code, SwarmError } from '../../base/index.js';
-
-export function invalidArgument(message: string): SwarmError {
-  return new SwarmError(Code.INVALID_ARGUMENT, message);
-}
+import { Code, invalid, SwarmError } from '../../base/index.js';
 
 /** Error for a request that lacks required fields. SwarmKit says only "invalid argument". */
 export function missing(...fields: readonly string[]): SwarmError {
-  return invalidArgument(`invalid argument: ${fields.join(', ')} must be given`);
-}
-
-export function failedPrecondition(message: string): SwarmError {
-  return new SwarmError(Code.FAILED_PRECONDITION, message);
+  return invalid(`invalid argument: ${fields.join(', ')} must be given`);
 }
 
 export function unimplemented(message: string): SwarmError {

@@ -1,8 +1,8 @@
 import { create, ExtensionSchema, type Extension } from '../../api/index.js';
-import { newId } from '../../base/index.js';
+import { invalid, newId } from '../../base/index.js';
 import { TABLE_NAMES, by, type ReadTransaction } from '../../store/index.js';
-import { commit, written, type ControlContext, type Handlers } from './deps.js';
-import { alreadyExists, counted, invalidArgument, notFound } from './errors.js';
+import { commit, required, written, type ControlContext, type Handlers } from './deps.js';
+import { alreadyExists, counted, notFound } from './errors.js';
 
 /** Maximum number of resources that an error names, since there may be very many. Source: SwarmKit. */
 const NAMES_SHOWN_MAX = 10;
@@ -15,14 +15,12 @@ export function extensionHandlers(
 ): Handlers<'getExtension' | 'createExtension' | 'removeExtension'> {
   return {
     getExtension: async ({ extensionId }) => {
-      if (extensionId === '') throw invalidArgument('extension ID must be provided');
-      const extension = control.store.view((tx) => tx.get('extension', extensionId));
-      if (extension === undefined) throw notFound(`extension ${extensionId} not found`);
-      return { extension };
+      if (extensionId === '') throw invalid('extension ID must be provided');
+      return { extension: control.store.view((tx) => required(tx, 'extension', extensionId)) };
     },
     createExtension: async ({ annotations, description }, call) => {
       const name = annotations?.name ?? '';
-      if (annotations === undefined || name === '') throw invalidArgument('extension name must be provided');
+      if (annotations === undefined || name === '') throw invalid('extension name must be provided');
       const extension = create(ExtensionSchema, { id: newId(control.random), annotations, description });
       return await commit(control, call, (tx) => {
         if (BUILT_IN_KINDS.includes(name) || tx.find('extension', by.name(name)).length > 0) {
@@ -33,7 +31,7 @@ export function extensionHandlers(
       });
     },
     removeExtension: async ({ extensionId }, call) => {
-      if (extensionId === '') throw invalidArgument('extension ID must be provided');
+      if (extensionId === '') throw invalid('extension ID must be provided');
       await commit(control, call, (tx) => {
         const extension = tx.get('extension', extensionId);
         if (extension === undefined) throw notFound(`could not find extension ${extensionId}`);
@@ -54,7 +52,5 @@ function checkNoResources(tx: ReadTransaction, extension: Extension): void {
     .map((resource) => resource.annotations?.name ?? '');
   if (names.length === 0) return;
   const shown = names.slice(0, NAMES_SHOWN_MAX).join(', ');
-  throw invalidArgument(
-    `extension '${name}' is in use by the following ${counted('resource', names.length)}: ${shown}`,
-  );
+  throw invalid(`extension '${name}' is in use by the following ${counted('resource', names.length)}: ${shown}`);
 }

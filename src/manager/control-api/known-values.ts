@@ -1,6 +1,6 @@
 import type { DescEnum, DescField, DescMessage, Message } from '@bufbuild/protobuf';
 
-import { invalidArgument } from './errors.js';
+import { invalid } from '../../base/index.js';
 
 const WITH_ENUMS = new WeakMap<DescMessage, readonly DescField[]>();
 
@@ -26,7 +26,7 @@ function check(field: DescField, value: unknown, place: string): void {
 export function checkKnownValue(place: string, value: number, { values }: DescEnum): void {
   if (values.some(({ number }) => number === value)) return;
   const allowed = values.map(({ number, localName }) => `${number} (${localName})`).join(', ');
-  throw invalidArgument(`${place}: ${value} is unknown; allowed are ${allowed}`);
+  throw invalid(`${place}: ${value} is unknown; allowed are ${allowed}`);
 }
 
 /** The fields that are enums or may contain some. */

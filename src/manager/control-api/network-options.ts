@@ -21,6 +21,7 @@ import {
   type NetworkOptionsChange,
   type NetworkSpec,
 } from '../../api/index.js';
+import { invalid, refusal } from '../../base/index.js';
 import { withLabels } from '../../features/automation/model/index.js';
 import {
   defaultNetworkOptions,
@@ -33,7 +34,6 @@ import {
 } from '../../features/encryption/model/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
 import type { ChangeContext } from './deps.js';
-import { failedPrecondition, invalidArgument } from './errors.js';
 import { createNetwork } from './network.js';
 
 /** The requested spec with the default options of networks: the stored ones, after the change if there is one. */
@@ -85,10 +85,10 @@ export function changeIngress(
 
 function checkChange(tx: ReadTransaction, change: NetworkOptionsChange): void {
   const problem = networkOptionsProblem(change);
-  if (problem !== undefined) throw invalidArgument(problem);
+  if (problem !== undefined) throw invalid(problem);
   const nodes = ENCRYPTED_OPTION in change.set ? nodesWithIncompatibleEngine(tx.find('node', by.all())) : [];
   if (nodes.length === 0) return;
-  throw failedPrecondition(
+  throw refusal(
     `cannot encrypt the swarm: no encrypted packet would pass between ${nodes.join(', ')} and other nodes; ${INCOMPATIBLE_ENGINE_REMEDY}`,
   );
 }

@@ -17,11 +17,11 @@ import {
   type Network,
   type NetworkSpec,
 } from '../../api/index.js';
-import { Code, newId, SwarmError } from '../../base/index.js';
+import { Code, newId, refusal, SwarmError } from '../../base/index.js';
 import { defaultNetworkOptions, type NetworkOptions } from '../../features/encryption/model/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
-import { commit, written, type ChangeContext, type ControlContext, type Handlers } from './deps.js';
-import { alreadyExists, failedPrecondition, missing, notFound } from './errors.js';
+import { commit, required, written, type ChangeContext, type ControlContext, type Handlers } from './deps.js';
+import { alreadyExists, missing } from './errors.js';
 import { commonChecks, commonChoices, firstChoice, passing } from './filters.js';
 import { validateNetworkSpec } from './validate-network.js';
 
@@ -36,7 +36,7 @@ function readingHandlers(control: ControlContext): Handlers<'getNetwork' | 'list
     // The name in the request is ignored, as in SwarmKit.
     getNetwork: async ({ networkId, appdata }) => {
       if (networkId === '') throw missing('network_id');
-      const network = control.store.view((tx) => requiredNetwork(tx, networkId));
+      const network = control.store.view((tx) => required(tx, 'network', networkId));
       return { network: answering(control, appdata)(network) };
     },
     listNetworks: async ({ filters, appdata }, { signal }) => {
@@ -66,12 +66,10 @@ function changingHandlers(control: ControlContext): Handlers<'createNetwork' | '
     removeNetwork: async ({ networkId }, call) => {
       if (networkId === '') throw missing('network_id');
       await commit(control, call, (tx) => {
-        const network = requiredNetwork(tx, networkId);
+        const network = required(tx, 'network', networkId);
         if (isPredefinedNetwork(network)) {
           const name = network.spec?.annotations?.name ?? '';
-          throw failedPrecondition(
-            `network ${networkId} (${name}) is a swarm predefined network and cannot be removed`,
-          );
+          throw refusal(`network ${networkId} (${name}) is a swarm predefined network and cannot be removed`);
         }
         if (isIngressNetwork(network)) checkIngressUnused(tx);
         else checkUnused(tx, networkId, control.automation);
@@ -100,12 +98,6 @@ function withDefaultOptions(spec: NetworkSpec, defaults: NetworkOptions): Networ
   return { ...spec, driverConfig: { ...driver, options: { ...defaults, ...driver.options } } };
 }
 
-function requiredNetwork(tx: ReadTransaction, networkId: string): Network {
-  const network = tx.get('network', networkId);
-  if (network === undefined) throw notFound(`network ${networkId} not found`);
-  return network;
-}
-
 /** Same code and text as SwarmKit, which passes on the error of its store. */
 function checkName(tx: ReadTransaction, name: string): void {
   if (tx.find('network', by.name(name)).length > 0) {
@@ -116,7 +108,7 @@ function checkName(tx: ReadTransaction, name: string): void {
 function checkIngressUnused(tx: ReadTransaction): void {
   const user = tx.find('service', by.all()).find(({ spec }) => needsIngress(spec));
   if (user !== undefined) {
-    throw failedPrecondition(`ingress network cannot be removed because service ${user.id} depends on it`);
+    throw refusal(`ingress network cannot be removed because service ${user.id} depends on it`);
   }
 }
 
@@ -124,11 +116,11 @@ function checkIngressUnused(tx: ReadTransaction): void {
 function checkUnused(tx: ReadTransaction, networkId: string, automation: ControlContext['automation']): void {
   const users = tx.find('service', by.referencedNetwork(networkId));
   const service = users.find((user) => automation?.isHistory(tx, user) !== true);
-  if (service !== undefined) throw failedPrecondition(`network ${networkId} is in use by service ${service.id}`);
+  if (service !== undefined) throw refusal(`network ${networkId} is in use by service ${service.id}`);
   const task = tx
     .find('task', by.all())
     .filter((each) => refersToNetwork(each, networkId))
     .filter((each) => each.desiredState <= TaskState.RUNNING && !hasEnded(each))
     .find(({ serviceId }) => serviceId === '' || tx.get('service', serviceId) !== undefined);
-  if (task !== undefined) throw failedPrecondition(`network ${networkId} is in use by task ${task.id}`);
+  if (task !== undefined) throw refusal(`network ${networkId} is in use by task ${task.id}`);
 }

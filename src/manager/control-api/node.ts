@@ -8,7 +8,6 @@ import {
   taskState,
   timestampFromMs,
   TaskStatusSchema,
-  BlacklistedCertificateSchema,
   type Cluster,
   type ListNodesRequest,
   type Node,
@@ -18,13 +17,13 @@ import {
   noteRead,
   seenAt,
 } from '../../api/index.js';
-import { Code, Pace, SwarmError } from '../../base/index.js';
+import { Code, Pace, refusal, SwarmError } from '../../base/index.js';
 import { managerStatusOf, type GroupMember } from '../../consensus/group/index.js';
 import { checkSafeDrain } from '../../features/data/model/local-data.js';
 import { by, isTooLarge, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
-import { certificateExpiryMs, unexpired } from './blacklist.js';
-import { commit, written, type ControlContext, type Handlers } from './deps.js';
-import { failedPrecondition, missing, notFound } from './errors.js';
+import { withRemoved } from './blacklist.js';
+import { commit, required, written, type ControlContext, type Handlers } from './deps.js';
+import { missing, notFound } from './errors.js';
 import { choice, firstChoice, hasLabels, oneOf, passing, startsWithAny } from './filters.js';
 import { checkKnownValues } from './known-values.js';
 import { CLUSTER_NAME } from './validate-cluster.js';
@@ -45,7 +44,7 @@ export function nodeHandlers(control: ControlContext): Handlers<'getNode' | 'lis
   return {
     getNode: async ({ nodeId }) => {
       if (nodeId === '') throw missing('node_id');
-      const node = noteRead(control.store.view((tx) => requiredNode(tx, nodeId)));
+      const node = noteRead(control.store.view((tx) => required(tx, 'node', nodeId)));
       return { node: withManagerStatus(control, [node])[0] as Node };
     },
     listNodes: async ({ filters }, { signal }) => {
@@ -59,7 +58,7 @@ export function nodeHandlers(control: ControlContext): Handlers<'getNode' | 'lis
       }
       checkKnownValues(NodeSpecSchema, spec);
       return await commit(control, call, (tx) => {
-        const old = requiredNode(tx, nodeId);
+        const old = required(tx, 'node', nodeId);
         if (old.spec?.desiredRole === NodeRole.MANAGER && spec.desiredRole === NodeRole.WORKER) {
           checkDemotion(control, tx, old);
         }
@@ -74,15 +73,9 @@ export function nodeHandlers(control: ControlContext): Handlers<'getNode' | 'lis
         if (await isRemoved(commit(control, call, (tx) => removeNode(control, tx, nodeId, force)))) return {};
         await orphanTasks(control, nodeId, force, call.signal);
       }
-      throw failedPrecondition(`node ${nodeId} keeps getting new tasks: drain it before you remove it`);
+      throw refusal(`node ${nodeId} keeps getting new tasks: drain it before you remove it`);
     },
   };
-}
-
-function requiredNode(tx: ReadTransaction, nodeId: string): Node {
-  const node = tx.get('node', nodeId);
-  if (node === undefined) throw notFound(`node ${nodeId} not found`);
-  return node;
 }
 
 function withSpec(old: Node, spec: NodeSpec, version: Version): Node {
@@ -134,30 +127,28 @@ function nodeChecks(filters: NodeFilters): Parameters<typeof passing<Node>>[3] {
 function checkDemotion(control: ControlContext, tx: ReadTransaction, node: Node): void {
   const staysManager = (other: Node): boolean => other.id !== node.id && other.spec?.desiredRole === NodeRole.MANAGER;
   if (!tx.find('node', by.role(NodeRole.MANAGER)).some(staysManager)) {
-    throw failedPrecondition('attempting to demote the last manager of the swarm');
+    throw refusal('attempting to demote the last manager of the swarm');
   }
   if (control.raft === undefined) throw notFound("can't find manager in raft memberlist");
   const member = memberOf(control, node.id);
   // A promoted node that has not joined the Raft group can always be demoted: that only cancels the promotion.
   if (member !== undefined && !control.raft.canRemoveMember(member.raftId)) {
-    throw failedPrecondition("can't remove member from the raft: this would result in a loss of quorum");
+    throw refusal("can't remove member from the raft: this would result in a loss of quorum");
   }
 }
 
 function checkRemoval(control: ControlContext, node: Node, force: boolean): void {
   if (node.spec?.desiredRole === NodeRole.MANAGER && control.raft === undefined) {
-    throw failedPrecondition(
-      `node ${node.id} is a manager but cannot access node information from the raft memberlist`,
-    );
+    throw refusal(`node ${node.id} is a manager but cannot access node information from the raft memberlist`);
   }
   // A demoted node stays a Raft member for a while, whatever its desired role.
   if (memberOf(control, node.id) !== undefined) {
-    throw failedPrecondition(
+    throw refusal(
       `node ${node.id} is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal`,
     );
   }
   if (!force && node.status?.state === NodeStatus_State.READY) {
-    throw failedPrecondition(`node ${node.id} is not down and can't be removed`);
+    throw refusal(`node ${node.id} is not down and can't be removed`);
   }
 }
 
@@ -173,7 +164,7 @@ async function isRemoved(removal: Promise<boolean>): Promise<boolean> {
 
 /** Returns false if the node has too many tasks. */
 function removeNode(control: ControlContext, tx: WriteTransaction, nodeId: string, force: boolean): boolean {
-  const node = requiredNode(tx, nodeId);
+  const node = required(tx, 'node', nodeId);
   checkRemoval(control, node, force);
   const tasks = unfinishedTasks(tx, nodeId);
   if (tasks.length > ORPHANS_PER_REMOVAL_MAX) return false;
@@ -190,17 +181,6 @@ function onlyCluster(tx: ReadTransaction): Cluster {
     throw new SwarmError(Code.INTERNAL, 'could not fetch cluster object');
   }
   return cluster;
-}
-
-/** The cluster with the node's certificate on its blacklist, where it stays until some time after it expires. */
-function withRemoved(cluster: Cluster, node: Node, nowMs: number): Cluster {
-  const expiryMs = certificateExpiryMs(node.certificate?.certificate);
-  const entry = create(
-    BlacklistedCertificateSchema,
-    expiryMs === undefined ? {} : { expiry: timestampFromMs(expiryMs) },
-  );
-  const blacklistedCertificates = { ...cluster.blacklistedCertificates, [node.id]: entry };
-  return { ...cluster, blacklistedCertificates: unexpired(blacklistedCertificates, nowMs) };
 }
 
 function unfinishedTasks(tx: ReadTransaction, nodeId: string): readonly Task[] {
@@ -226,7 +206,7 @@ async function orphanTasks(
   signal: AbortSignal,
 ): Promise<void> {
   const tasks = control.store.view((tx) => {
-    checkRemoval(control, requiredNode(tx, nodeId), force);
+    checkRemoval(control, required(tx, 'node', nodeId), force);
     return unfinishedTasks(tx, nodeId);
   });
   await control.store.batch(async (batch) => {

@@ -13,10 +13,10 @@ import {
   type Version,
   seenAt,
 } from '../../api/index.js';
-import { newId } from '../../base/index.js';
+import { invalid, newId } from '../../base/index.js';
 import { by, type Objects, type WriteTransaction } from '../../store/index.js';
 import { written, type ChangeContext } from './deps.js';
-import { alreadyExists, counted, invalidArgument } from './errors.js';
+import { alreadyExists, counted } from './errors.js';
 import { validateConfigSpec, validateSecretSpec } from './validate-payload.js';
 
 type Table = 'secret' | 'config';
@@ -68,7 +68,7 @@ function relabelled<T extends Secret | Config>(old: T, spec: SecretSpec | Config
   const annotations = present?.annotations ?? create(AnnotationsSchema);
   const sameData = spec.data.length === 0 || sameBytes(spec.data, present?.data ?? new Uint8Array());
   if (present === undefined || annotations.name !== (spec.annotations?.name ?? '') || !sameData) {
-    throw invalidArgument('only updates to Labels are allowed');
+    throw invalid('only updates to Labels are allowed');
   }
   const labels = spec.annotations?.labels ?? {};
   return { ...old, meta: seenAt(old, version), spec: { ...present, annotations: { ...annotations, labels } } };
@@ -79,7 +79,7 @@ export function checkUnused(kind: 'secret' | 'config', payload: Secret | Config,
   if (users.length === 0) return;
   const names = users.map(nameOf).join(', ');
   const name = payload.spec?.annotations?.name ?? '';
-  throw invalidArgument(`${kind} '${name}' is in use by the following ${counted('service', users.length)}: ${names}`);
+  throw invalid(`${kind} '${name}' is in use by the following ${counted('service', users.length)}: ${names}`);
 }
 
 /** Takes equally long for any two arrays of the same length, so that timing reveals nothing about a secret. */

@@ -1,10 +1,10 @@
 import type { Any } from '@bufbuild/protobuf/wkt';
 
 import { create, ResourceSchema, type Annotations, type Resource, type Version } from '../../api/index.js';
-import { newId } from '../../base/index.js';
-import { by, type ReadTransaction } from '../../store/index.js';
-import { commit, written, type ControlContext, type Handlers } from './deps.js';
-import { alreadyExists, invalidArgument, notFound } from './errors.js';
+import { invalid, newId } from '../../base/index.js';
+import { by } from '../../store/index.js';
+import { commit, required, written, type ControlContext, type Handlers } from './deps.js';
+import { alreadyExists } from './errors.js';
 import { anyChoice, choice, commonChoices, hasLabels, oneOf, passing } from './filters.js';
 
 /** Handlers for resources: instances of the kinds that extensions declare. */
@@ -17,8 +17,8 @@ export function resourceHandlers(
 function readingHandlers(control: ControlContext): Handlers<'getResource' | 'listResources'> {
   return {
     getResource: async ({ resourceId }) => {
-      if (resourceId === '') throw invalidArgument('resource ID must be present');
-      return { resource: control.store.view((tx) => requiredResource(tx, resourceId)) };
+      if (resourceId === '') throw invalid('resource ID must be present');
+      return { resource: control.store.view((tx) => required(tx, 'resource', resourceId)) };
     },
     listResources: async ({ filters }, { signal }) => {
       const kinds = filters === undefined || filters.kind === '' ? [] : [filters.kind];
@@ -38,17 +38,17 @@ function readingHandlers(control: ControlContext): Handlers<'getResource' | 'lis
 function changingHandlers(control: ControlContext): Handlers<'updateResource' | 'createResource' | 'removeResource'> {
   return {
     updateResource: async ({ resourceId, resourceVersion, annotations, payload }, call) => {
-      if (resourceId === '' || resourceVersion === undefined) throw invalidArgument('must include ID and version');
+      if (resourceId === '' || resourceVersion === undefined) throw invalid('must include ID and version');
       return await commit(control, call, (tx) => {
-        const old = requiredResource(tx, resourceId);
+        const old = required(tx, 'resource', resourceId);
         tx.update('resource', updated(old, resourceVersion, annotations, payload));
         return { resource: written(tx, 'resource', resourceId) };
       });
     },
     createResource: async ({ annotations, kind, payload }, call) => {
       const name = annotations?.name ?? '';
-      if (annotations === undefined || name === '') throw invalidArgument('Resource must have a name');
-      if (kind === '') throw invalidArgument('Resource must belong to an Extension');
+      if (annotations === undefined || name === '') throw invalid('Resource must have a name');
+      if (kind === '') throw invalid('Resource must belong to an Extension');
       const id = newId(control.random);
       const resource = create(ResourceSchema, {
         id,
@@ -57,7 +57,7 @@ function changingHandlers(control: ControlContext): Handlers<'updateResource' | 
         ...(payload === undefined ? {} : { payload }),
       });
       return await commit(control, call, (tx) => {
-        if (tx.find('extension', by.name(kind)).length === 0) throw invalidArgument(`Kind ${kind} is not registered`);
+        if (tx.find('extension', by.name(kind)).length === 0) throw invalid(`Kind ${kind} is not registered`);
         if (tx.find('resource', by.name(name)).length > 0) {
           throw alreadyExists(`A resource with name ${name} already exists`);
         }
@@ -66,20 +66,14 @@ function changingHandlers(control: ControlContext): Handlers<'updateResource' | 
       });
     },
     removeResource: async ({ resourceId }, call) => {
-      if (resourceId === '') throw invalidArgument('resource ID must be present');
+      if (resourceId === '') throw invalid('resource ID must be present');
       await commit(control, call, (tx) => {
-        requiredResource(tx, resourceId);
+        required(tx, 'resource', resourceId);
         tx.remove('resource', resourceId);
       });
       return {};
     },
   };
-}
-
-function requiredResource(tx: ReadTransaction, resourceId: string): Resource {
-  const resource = tx.get('resource', resourceId);
-  if (resource === undefined) throw notFound(`resource ${resourceId} not found`);
-  return resource;
 }
 
 /** Replaces the fields that are given. Unlike for other objects, a stale version is InvalidArgument, as in SwarmKit. */
@@ -90,9 +84,9 @@ function updated(
   payload: Any | undefined,
 ): Resource {
   if (annotations !== undefined && annotations.name !== old.annotations?.name) {
-    throw invalidArgument('cannot change resource name');
+    throw invalid('cannot change resource name');
   }
-  if (old.meta?.version?.index !== version.index) throw invalidArgument('update out of sequence');
+  if (old.meta?.version?.index !== version.index) throw invalid('update out of sequence');
   return {
     ...old,
     ...(annotations === undefined ? {} : { annotations }),

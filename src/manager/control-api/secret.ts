@@ -1,8 +1,9 @@
 import { unlessInternal, type Secret, type SecretSpec } from '../../api/index.js';
+import { invalid } from '../../base/index.js';
 import { usersOf } from '../../features/start-order/model/service-order.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import { commit, type ControlContext, type Handlers } from './deps.js';
-import { invalidArgument, missing, notFound } from './errors.js';
+import { missing, notFound } from './errors.js';
 import { anyChoice, commonChoices, hasLabels, passing } from './filters.js';
 import { checkUnused, createPayload, updatePayload } from './payload.js';
 import { validateSecretSpec } from './validate-payload.js';
@@ -17,7 +18,7 @@ export function secretHandlers(
 function readingHandlers(control: ControlContext): Handlers<'getSecret' | 'listSecrets'> {
   return {
     getSecret: async ({ secretId }) => {
-      if (secretId === '') throw invalidArgument('secret ID must be provided');
+      if (secretId === '') throw invalid('secret ID must be provided');
       const secret = control.store.view((tx) => requiredSecret(tx, secretId));
       return { secret: redactedSecret(secret) };
     },
@@ -52,7 +53,7 @@ function changingHandlers(control: ControlContext): Handlers<'updateSecret' | 'c
       }));
     },
     removeSecret: async ({ secretId }, call) => {
-      if (secretId === '') throw invalidArgument('secret ID must be provided');
+      if (secretId === '') throw invalid('secret ID must be provided');
       await commit(control, call, (tx) => {
         const secret = unlessInternal(tx.get('secret', secretId));
         if (secret === undefined) throw notFound(`could not find secret ${secretId}`);
@@ -72,7 +73,7 @@ export async function checkSecretDriver(
   signal: AbortSignal,
 ): Promise<void> {
   if (driver !== undefined && (await secretDrivers?.exists(driver, signal)) !== true) {
-    throw invalidArgument(`secret driver ${driver.name} is not available`);
+    throw invalid(`secret driver ${driver.name} is not available`);
   }
 }
 

@@ -11,6 +11,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '../../api/index.js';
+import { invalid, refusal } from '../../base/index.js';
 import {
   fixedKeys,
   portKey,
@@ -21,7 +22,7 @@ import {
 } from '../../features/ports/model/index.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import type { ChangeContext } from './deps.js';
-import { counted, failedPrecondition, invalidArgument } from './errors.js';
+import { counted } from './errors.js';
 
 /** Refuses a stored service that refers to objects that are gone, or publishes a port of another service. */
 export function checkStored(tx: ReadTransaction, spec: ServiceSpec, serviceId: string): void {
@@ -36,10 +37,10 @@ export function checkStored(tx: ReadTransaction, spec: ServiceSpec, serviceId: s
 export function checkNetworks(tx: ReadTransaction, spec: ServiceSpec): void {
   for (const { target } of serviceNetworks(spec)) {
     const network = tx.get('network', target);
-    if (network === undefined) throw invalidArgument(`network ${target} not found`);
+    if (network === undefined) throw invalid(`network ${target} not found`);
     if (isIngressNetwork(network)) {
       const name = JSON.stringify(network.spec?.annotations?.name ?? '');
-      throw invalidArgument(`Service cannot be explicitly attached to the ingress network ${name}`);
+      throw invalid(`Service cannot be explicitly attached to the ingress network ${name}`);
     }
   }
   if (privatePortsOf(spec.task).length === 0 || needsIngress(spec)) return;
@@ -52,7 +53,7 @@ function checkPublishable(networks: readonly Network[]): void {
     spec?.internal !== true && !['host', 'macvlan', 'ipvlan'].includes(spec?.driverConfig?.name ?? '');
   if (networks.length === 0 || networks.some(publishes)) return;
   const names = networks.map(({ spec }) => spec?.annotations?.name).join(', ');
-  throw invalidArgument(
+  throw invalid(
     `label ${PUBLISH_LABEL}: no port can be published from ${counted('network', networks.length)} ${names}: use an overlay or bridge network that is not internal`,
   );
 }
@@ -60,7 +61,7 @@ function checkPublishable(networks: readonly Network[]): void {
 /** Refuses a service that publishes ports through the routing mesh when there is no ingress network. */
 export function checkIngress(tx: ReadTransaction, spec: ServiceSpec | undefined): void {
   if (needsIngress(spec) && !tx.find('network', by.all()).some(isIngressNetwork)) {
-    throw failedPrecondition('service needs ingress network, but no ingress network is present');
+    throw refusal('service needs ingress network, but no ingress network is present');
   }
 }
 
@@ -92,7 +93,7 @@ export function checkReferences(tx: ReadTransaction, spec: ServiceSpec): void {
 }
 
 function refuseMissing(kind: string, names: readonly string[]): void {
-  if (names.length > 0) throw invalidArgument(`${counted(kind, names.length)} not found: ${names.join(', ')}`);
+  if (names.length > 0) throw invalid(`${counted(kind, names.length)} not found: ${names.join(', ')}`);
 }
 
 /**
@@ -131,7 +132,5 @@ export function checkPorts(
 
 function portInUse(port: PortConfig | PrivatePort, service: Service, how: string): Error {
   const name = nameOf(service);
-  return invalidArgument(
-    `port '${port.publishedPort}' is already in use by service '${name}' (${service.id}) as ${how}`,
-  );
+  return invalid(`port '${port.publishedPort}' is already in use by service '${name}' (${service.id}) as ${how}`);
 }

@@ -12,9 +12,10 @@ import {
   type ServiceSpec,
   type Version,
 } from '../../api/index.js';
+import { refusal } from '../../base/index.js';
 import { asByPerson, mayOverrule } from '../../features/automation/model/index.js';
 import { sameTaskSpec } from '../../specs/task-dirty.js';
-import { failedPrecondition, unimplemented } from './errors.js';
+import { unimplemented } from './errors.js';
 
 /** Refuses a new mode or name. The deprecated list of networks may change only with the template's, or by force. */
 export function checkUnchangeable(old: Service, spec: ServiceSpec): void {
@@ -50,7 +51,7 @@ export function rolledBack(
   prepare: (previous: ServiceSpec) => ServiceSpec,
 ): Service {
   if (old.previousSpec === undefined) {
-    throw failedPrecondition(`service ${old.id} does not have a previous spec`);
+    throw refusal(`service ${old.id} does not have a previous spec`);
   }
   const { spec: _, specVersion: __, previousSpecVersion: ___, ...kept } = old;
   return {

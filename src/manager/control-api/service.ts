@@ -14,7 +14,7 @@ import {
   type Version,
   noteRead,
 } from '../../api/index.js';
-import { newId } from '../../base/index.js';
+import { invalid, newId, refusal } from '../../base/index.js';
 import { asByPerson } from '../../features/automation/model/index.js';
 import { checkOneNodePerVolume, withDataPin } from '../../features/data/model/local-data.js';
 import { PLAN_LABEL } from '../../features/explain/model/index.js';
@@ -31,6 +31,7 @@ import {
 } from '../../store/index.js';
 import {
   commit,
+  required,
   written,
   type ChangeContext,
   type ControlContext,
@@ -38,7 +39,7 @@ import {
   type ServiceChange,
   type ServiceReview,
 } from './deps.js';
-import { alreadyExists, failedPrecondition, invalidArgument, missing, notFound } from './errors.js';
+import { alreadyExists, missing } from './errors.js';
 import { choice, commonChecks, commonChoices, firstChoice, oneOf, passing, type Check } from './filters.js';
 import { checkIngress, checkNetworks, checkPorts, checkReferences } from './service-references.js';
 import { serviceStatusHandlers } from './service-status.js';
@@ -59,7 +60,7 @@ export function serviceHandlers(
   return {
     getService: async ({ serviceId, insertDefaults }) => {
       if (serviceId === '') throw missing('service_id');
-      const service = noteRead(control.store.view((tx) => requiredService(tx, serviceId)));
+      const service = noteRead(control.store.view((tx) => required(tx, 'service', serviceId)));
       if (!insertDefaults || service.spec === undefined) return { service };
       return { service: { ...service, spec: withServiceDefaults(service.spec) } };
     },
@@ -89,14 +90,14 @@ function changingHandlers(control: ControlContext): Handlers<'createService' | '
       if (serviceId === '' || serviceVersion === undefined) throw missing('service_id', 'service_version');
       if (asksForPlan(spec)) await refusePlan(control, { serviceId, spec, rollback }, call.signal);
       return await commit(control, call, (tx) => {
-        const before = requiredService(tx, serviceId);
+        const before = required(tx, 'service', serviceId);
         const after = checkedUpdate(tx, control, { serviceId, serviceVersion, spec, rollback });
         return { service: storeService(tx, control, spec, { before, after }) };
       });
     },
     removeService: async ({ serviceId }, call) => {
       if (serviceId === '') throw missing('service_id');
-      await commit(control, call, (tx) => removeService(tx, control, requiredService(tx, serviceId)));
+      await commit(control, call, (tx) => removeService(tx, control, required(tx, 'service', serviceId)));
       return {};
     },
   };
@@ -109,7 +110,7 @@ export function reviewService(
   { serviceId, spec, rollback }: ServiceChange,
 ): ServiceReview {
   if (serviceId === '') return { before: undefined, after: checkedNew(tx, control, spec) };
-  const before = requiredService(tx, serviceId);
+  const before = required(tx, 'service', serviceId);
   const serviceVersion = before.meta?.version ?? create(VersionSchema);
   return { before, after: checkedUpdate(tx, control, { serviceId, serviceVersion, spec, rollback }) };
 }
@@ -144,7 +145,7 @@ async function refusePlan(control: ControlContext, change: ServiceChange, signal
   const { [PLAN_LABEL]: _wish, ...labels } = annotations.labels;
   const spec = change.spec && { ...change.spec, annotations: { ...annotations, labels } };
   const text = await control.plan({ ...change, spec }, signal);
-  throw failedPrecondition(`only planned, because of the label ${PLAN_LABEL}; nothing was changed\n${text}`);
+  throw refusal(`only planned, because of the label ${PLAN_LABEL}; nothing was changed\n${text}`);
 }
 
 function checkedNew(tx: ReadTransaction, control: ChangeContext, requested: ServiceSpec | undefined): Service {
@@ -169,7 +170,7 @@ function checkedUpdate(
   const { serviceId, serviceVersion, rollback } = change;
   validateServiceSpec(change.spec, control.checkTemplate);
   checkNetworks(tx, change.spec);
-  const old = requiredService(tx, serviceId);
+  const old = required(tx, 'service', serviceId);
   const spec = prepared(tx, control, change.spec, old);
   if (!sameEndpointSpec(spec.endpoint, old.spec?.endpoint) || holdsPrivatePort(spec.task)) {
     checkPorts(tx, spec, serviceId, control.successorOf);
@@ -227,13 +228,7 @@ function checkSize(service: Service): void {
   const bytes = encodedLength(ServiceSchema, service);
   if (bytes <= SERVICE_BYTES_MAX) return;
   const what = service.previousSpec === undefined ? '' : ' with its previous spec';
-  throw invalidArgument(`the service is too large: ${bytes} bytes${what}, ${SERVICE_BYTES_MAX} are allowed`);
-}
-
-function requiredService(tx: ReadTransaction, serviceId: string): Service {
-  const service = tx.get('service', serviceId);
-  if (service === undefined) throw notFound(`service ${serviceId} not found`);
-  return service;
+  throw invalid(`the service is too large: ${bytes} bytes${what}, ${SERVICE_BYTES_MAX} are allowed`);
 }
 
 /** Clients match on the first half of the text. */

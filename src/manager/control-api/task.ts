@@ -9,7 +9,7 @@ import {
 import { withWaitShown } from '../../features/start-order/model/index.js';
 import { DirtyCheck } from '../../specs/task-dirty.js';
 import { by, type By } from '../../store/index.js';
-import { commit, type ControlContext, type Handlers } from './deps.js';
+import { commit, required, type ControlContext, type Handlers } from './deps.js';
 import { missing, notFound } from './errors.js';
 import { choice, commonChoices, firstChoice, hasLabels, oneOf, passing, startsWithAny, type Check } from './filters.js';
 
@@ -17,9 +17,7 @@ export function taskHandlers(control: ControlContext): Handlers<'getTask' | 'lis
   return {
     getTask: async ({ taskId }) => {
       if (taskId === '') throw missing('task_id');
-      const task = control.store.view((tx) => tx.get('task', taskId));
-      if (task === undefined) throw notFound(`task ${taskId} not found`);
-      return { task };
+      return { task: control.store.view((tx) => required(tx, 'task', taskId)) };
     },
     listTasks: async ({ filters }, { signal }) => {
       const candidates = control.store.view((tx) => tx.find('task', taskFinder(filters)));

@@ -1,5 +1,6 @@
 import { ClusterSpecSchema, type ClusterSpec } from '../../api/index.js';
-import { invalidArgument, missing } from './errors.js';
+import { invalid } from '../../base/index.js';
+import { missing } from './errors.js';
 import { checkKnownValues } from './known-values.js';
 import { validDurationNs, validateNotNegative } from './validate-duration.js';
 
@@ -14,11 +15,11 @@ export function validateClusterSpec(spec: ClusterSpec | undefined): asserts spec
   if (spec === undefined) throw missing('spec');
   const expiry = spec.caConfig?.nodeCertExpiry;
   if (expiry !== undefined && validDurationNs('ca_config.node_cert_expiry', expiry) < CERTIFICATE_EXPIRY_MIN_NS) {
-    throw invalidArgument('minimum certificate expiry time is: 1h0m0s');
+    throw invalid('minimum certificate expiry time is: 1h0m0s');
   }
   for (const { secret } of spec.acceptancePolicy?.policies ?? []) {
     if (secret !== undefined && secret.alg.toLowerCase() !== 'bcrypt') {
-      throw invalidArgument(`hashing algorithm is not supported: ${secret.alg}`);
+      throw invalid(`hashing algorithm is not supported: ${secret.alg}`);
     }
   }
   validateNotNegative(
@@ -26,6 +27,6 @@ export function validateClusterSpec(spec: ClusterSpec | undefined): asserts spec
     spec.dispatcher?.heartbeatPeriod,
     'heartbeat time period cannot be a negative duration',
   );
-  if (spec.annotations?.name !== CLUSTER_NAME) throw invalidArgument('modification of cluster name is not allowed');
+  if (spec.annotations?.name !== CLUSTER_NAME) throw invalid('modification of cluster name is not allowed');
   checkKnownValues(ClusterSpecSchema, spec);
 }

@@ -7,8 +7,7 @@ import {
   type HealthConfig,
   type Mount,
 } from '../../api/index.js';
-import { isSwarmError } from '../../base/index.js';
-import { invalidArgument } from './errors.js';
+import { invalid, isSwarmError } from '../../base/index.js';
 import { validDurationNs } from './validate-duration.js';
 
 /** Shortest duration in a health check: 1 ms. 0 is allowed and means inherit. Source: SwarmKit. */
@@ -22,18 +21,18 @@ export function validateContainer(container: ContainerSpec): void {
 }
 
 function validateImage(image: string): void {
-  if (image === '') throw invalidArgument('ContainerSpec: image reference must be provided');
+  if (image === '') throw invalid('ContainerSpec: image reference must be provided');
   try {
     parseImageReference(image);
   } catch (error) {
     if (!isSwarmError(error)) throw error;
-    throw invalidArgument(`ContainerSpec: ${JSON.stringify(image)} is not a valid repository/tag`);
+    throw invalid(`ContainerSpec: ${JSON.stringify(image)} is not a valid repository/tag`);
   }
 }
 
 function validateMounts(mounts: readonly Mount[]): void {
   const clash = clashOfMounts(mounts);
-  if (clash !== undefined) throw invalidArgument(clash);
+  if (clash !== undefined) throw invalid(clash);
 }
 
 function validateHealthcheck(health: HealthConfig): void {
@@ -41,13 +40,13 @@ function validateHealthcheck(health: HealthConfig): void {
   validateHealthDuration('Timeout', health.timeout);
   validateHealthDuration('StartPeriod', health.startPeriod);
   validateHealthDuration('StartInterval', health.startInterval);
-  if (health.retries < 0) throw invalidArgument('ContainerSpec: Retries in HealthConfig cannot be negative');
+  if (health.retries < 0) throw invalid('ContainerSpec: Retries in HealthConfig cannot be negative');
 }
 
 function validateHealthDuration(name: string, duration: Duration | undefined): void {
   if (duration === undefined) return;
   const ns = validDurationNs(`HealthConfig.${name}`, duration);
   if (ns !== 0n && ns < HEALTH_DURATION_MIN_NS) {
-    throw invalidArgument(`ContainerSpec: ${name} in HealthConfig cannot be less than 1ms`);
+    throw invalid(`ContainerSpec: ${name} in HealthConfig cannot be less than 1ms`);
   }
 }

@@ -9,15 +9,24 @@ import {
   type IPAMConfig,
   type NetworkSpec,
 } from '../../api/index.js';
-import { Code, formatIp, formatSubnet, parseIp, parseSubnet, subnetContains, SwarmError } from '../../base/index.js';
-import { invalidArgument, missing, unimplemented } from './errors.js';
+import {
+  Code,
+  formatIp,
+  formatSubnet,
+  invalid,
+  parseIp,
+  parseSubnet,
+  subnetContains,
+  SwarmError,
+} from '../../base/index.js';
+import { missing, unimplemented } from './errors.js';
 import { checkKnownValues } from './known-values.js';
 import { validateAnnotations } from './validate-annotations.js';
 
 /** Checks a network's spec without looking at the cluster. Clients match on these texts. */
 export function validateNetworkSpec(spec: NetworkSpec | undefined): asserts spec is NetworkSpec {
   if (spec === undefined) throw missing('spec');
-  if (spec.attachable && spec.ingress) throw invalidArgument('ingress network cannot be attachable');
+  if (spec.attachable && spec.ingress) throw invalid('ingress network cannot be attachable');
   validateAnnotations(spec.annotations);
   if (Object.hasOwn(spec.annotations?.labels ?? {}, PREDEFINED_NETWORK_LABEL)) {
     throw new SwarmError(
@@ -39,8 +48,8 @@ export function validateNetworkSpec(spec: NetworkSpec | undefined): asserts spec
 /** No driver means the default one. A named driver must be known, as there are no driver plugins. */
 function validateDriver(driver: Driver | undefined, isKnown: (driver: Driver) => boolean, remedy: string): void {
   if (driver === undefined) return;
-  if (driver.name === '') throw invalidArgument('driver name: if driver is specified name is required');
-  if (!isKnown(driver)) throw invalidArgument(`error during lookup of plugin ${driver.name}: ${remedy}`);
+  if (driver.name === '') throw invalid('driver name: if driver is specified name is required');
+  if (!isKnown(driver)) throw invalid(`error during lookup of plugin ${driver.name}: ${remedy}`);
 }
 
 function validateIpamConfig({ subnet: text, range, gateway, reserved }: IPAMConfig): void {
@@ -69,5 +78,5 @@ function validateIpamConfig({ subnet: text, range, gateway, reserved }: IPAMConf
 }
 
 function ipamError(problem: string): SwarmError {
-  return invalidArgument(`ipam configuration: ${problem}`);
+  return invalid(`ipam configuration: ${problem}`);
 }

@@ -1,5 +1,6 @@
 import type { ConfigSpec, SecretSpec } from '../../api/index.js';
-import { invalidArgument, missing } from './errors.js';
+import { invalid } from '../../base/index.js';
+import { missing } from './errors.js';
 import { validatePayloadAnnotations } from './validate-annotations.js';
 
 /** Secret data must be shorter than this: 500 KiB. Source: SwarmKit. */
@@ -12,7 +13,7 @@ export function validateSecretSpec(spec: SecretSpec | undefined): asserts spec i
   if (spec === undefined) throw missing('spec');
   validatePayloadAnnotations(spec.annotations);
   if (spec.driver === undefined) validateData('secret', spec.data, SECRET_BYTES_LIMIT);
-  else if (spec.driver.name === '') throw invalidArgument('secret driver must have a name');
+  else if (spec.driver.name === '') throw invalid('secret driver must have a name');
 }
 
 export function validateConfigSpec(spec: ConfigSpec | undefined): asserts spec is ConfigSpec {
@@ -23,6 +24,6 @@ export function validateConfigSpec(spec: ConfigSpec | undefined): asserts spec i
 
 function validateData(kind: string, data: Uint8Array, limit: number): void {
   if (data.length === 0 || data.length >= limit) {
-    throw invalidArgument(`${kind} data must be larger than 0 and less than ${limit} bytes`);
+    throw invalid(`${kind} data must be larger than 0 and less than ${limit} bytes`);
   }
 }

@@ -1,11 +1,11 @@
 import type { ConfigReference, ContainerSpec, SecretReference } from '../../api/index.js';
-import { invalidArgument } from './errors.js';
+import { invalid } from '../../base/index.js';
 
 /** Refuses incomplete secret references, and two with the same file. */
 export function validateSecretReferences(container: ContainerSpec): void {
   const files = new Map<string, string>();
   for (const reference of container.secrets) {
-    if (reference.secretId === '' || reference.secretName === '') throw invalidArgument('malformed secret reference');
+    if (reference.secretId === '' || reference.secretName === '') throw invalid('malformed secret reference');
     addTarget('secret', reference.secretName, reference.target, files);
   }
 }
@@ -17,7 +17,7 @@ export function validateSecretReferences(container: ContainerSpec): void {
 export function validateConfigReferences(container: ContainerSpec): void {
   const files = new Map<string, string>();
   for (const reference of container.configs) {
-    if (reference.configId === '' || reference.configName === '') throw invalidArgument('malformed config reference');
+    if (reference.configId === '' || reference.configName === '') throw invalid('malformed config reference');
     addTarget('config', reference.configName, reference.target, files);
   }
   validateCredentialSpec(container);
@@ -29,13 +29,13 @@ function addTarget(
   target: SecretReference['target'] | ConfigReference['target'],
   files: Map<string, string>,
 ): void {
-  if (target.case === undefined) throw invalidArgument(`malformed ${kind} reference, no target provided`);
+  if (target.case === undefined) throw invalid(`malformed ${kind} reference, no target provided`);
   if (target.case !== 'file') return;
   const file = target.value.name;
-  if (file === '') throw invalidArgument(`malformed file ${kind} reference, invalid target file name provided`);
+  if (file === '') throw invalid(`malformed file ${kind} reference, invalid target file name provided`);
   const other = files.get(file);
   if (other !== undefined) {
-    throw invalidArgument(`${kind} references '${other}' and '${name}' have a conflicting target: '${file}'`);
+    throw invalid(`${kind} references '${other}' and '${name}' have a conflicting target: '${file}'`);
   }
   files.set(file, name);
 }
@@ -47,7 +47,7 @@ function validateCredentialSpec(container: ContainerSpec): void {
     ({ configId, target }) => configId === source.value && target.case === 'runtime',
   );
   if (!known) {
-    throw invalidArgument(
+    throw invalid(
       `CredentialSpec references config '${source.value}', but that config isn't in config references with RuntimeTarget`,
     );
   }

@@ -7,7 +7,8 @@ import {
   type TaskSpec,
   type UpdateConfig,
 } from '../../api/index.js';
-import { invalidArgument, missing } from './errors.js';
+import { invalid } from '../../base/index.js';
+import { missing } from './errors.js';
 import { checkKnownValues } from './known-values.js';
 import { validateAnnotations } from './validate-annotations.js';
 import { validateNotNegative } from './validate-duration.js';
@@ -30,7 +31,7 @@ export function validateServiceSpec(
   validateAnnotations(spec.annotations);
   validateTaskSpec(spec.task, checkTemplate);
   validateMode(spec.mode);
-  if (isJob(spec) && spec.update !== undefined) throw invalidArgument('Jobs may not have an update config');
+  if (isJob(spec) && spec.update !== undefined) throw invalid('Jobs may not have an update config');
   validateUpdate('update', spec.update);
   validateUpdate('rollback', spec.rollback);
   validateEndpoint(spec.endpoint);
@@ -45,24 +46,24 @@ export function isJob(spec: ServiceSpec): boolean {
 function validateMode(mode: ServiceSpec['mode']): void {
   switch (mode.case) {
     case 'replicated':
-      if (mode.value.replicas > COUNT_MAX) throw invalidArgument('Number of replicas must be non-negative');
+      if (mode.value.replicas > COUNT_MAX) throw invalid('Number of replicas must be non-negative');
       return validateTasks('Number of replicas', mode.value.replicas);
     case 'replicatedJob':
       if (mode.value.maxConcurrent > COUNT_MAX) {
-        throw invalidArgument('Maximum concurrent jobs must not be negative');
+        throw invalid('Maximum concurrent jobs must not be negative');
       }
-      if (mode.value.totalCompletions > COUNT_MAX) throw invalidArgument('Total completed jobs must not be negative');
+      if (mode.value.totalCompletions > COUNT_MAX) throw invalid('Total completed jobs must not be negative');
       return validateTasks('Total completed jobs', mode.value.totalCompletions);
     case 'global':
     case 'globalJob':
       return;
     case undefined:
-      throw invalidArgument('Unrecognized service mode');
+      throw invalid('Unrecognized service mode');
   }
 }
 
 function validateTasks(what: string, count: bigint): void {
-  if (count > TASKS_MAX) throw invalidArgument(`${what} must be at most ${TASKS_MAX}, not ${count}`);
+  if (count > TASKS_MAX) throw invalid(`${what} must be at most ${TASKS_MAX}, not ${count}`);
 }
 
 function validateUpdate(which: 'update' | 'rollback', update: UpdateConfig | undefined): void {
@@ -71,7 +72,7 @@ function validateUpdate(which: 'update' | 'rollback', update: UpdateConfig | und
   validateNotNegative(`${which}.monitor`, update.monitor, `TaskSpec: ${which}-monitor cannot be negative`);
   // Written so that NaN is refused too.
   if (!(update.maxFailureRatio >= 0 && update.maxFailureRatio <= 1)) {
-    throw invalidArgument(`TaskSpec: ${which}-maxfailureratio cannot be less than 0 or bigger than 1`);
+    throw invalid(`TaskSpec: ${which}-maxfailureratio cannot be less than 0 or bigger than 1`);
   }
 }
 
@@ -82,15 +83,15 @@ function validateEndpoint(endpoint: EndpointSpec | undefined): void {
     validatePort('target', port.targetPort);
     // The routing mesh balances on a virtual IP, which a service in DNS round-robin mode does not have.
     if (endpoint?.mode === EndpointSpec_ResolutionMode.DNSRR && port.publishMode === PortConfig_PublishMode.INGRESS) {
-      throw invalidArgument("EndpointSpec: port published with ingress mode can't be used with dnsrr mode");
+      throw invalid("EndpointSpec: port published with ingress mode can't be used with dnsrr mode");
     }
     if (port.publishedPort === 0) continue;
     const key = `${port.publishedPort}/${port.protocol}`;
-    if (published.has(key)) throw invalidArgument('EndpointSpec: duplicate published ports provided');
+    if (published.has(key)) throw invalid('EndpointSpec: duplicate published ports provided');
     published.add(key);
   }
 }
 
 function validatePort(which: 'published' | 'target', port: number): void {
-  if (port > PORT_MAX) throw invalidArgument(`EndpointSpec: ${which} port ${port} is not between 0 and ${PORT_MAX}`);
+  if (port > PORT_MAX) throw invalid(`EndpointSpec: ${which} port ${port} is not between 0 and ${PORT_MAX}`);
 }

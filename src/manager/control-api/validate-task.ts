@@ -6,9 +6,10 @@ import {
   type RestartPolicy,
   type TaskSpec,
 } from '../../api/index.js';
+import { invalid } from '../../base/index.js';
 import { validateContainer } from './validate-container.js';
 import { validateNotNegative } from './validate-duration.js';
-import { invalidArgument, unimplemented } from './errors.js';
+import { unimplemented } from './errors.js';
 import { validateConfigReferences, validateSecretReferences } from './validate-references.js';
 
 /** A thousandth of a CPU. Source: SwarmKit. */
@@ -41,10 +42,10 @@ export function validateTaskSpec(
 function validateRuntime(task: TaskSpec | undefined, checkTemplate?: (spec: TaskSpec) => string | undefined): void {
   switch (task?.runtime.case) {
     case undefined:
-      throw invalidArgument('TaskSpec: missing runtime');
+      throw invalid('TaskSpec: missing runtime');
     case 'container': {
       const problem = checkTemplate?.(task);
-      if (problem !== undefined) throw invalidArgument(problem);
+      if (problem !== undefined) throw invalid(problem);
       return validateContainer(task.runtime.value);
     }
     case 'generic':
@@ -58,20 +59,20 @@ function validateResources(resources: Resources | undefined): void {
   if (resources === undefined) return;
   const { nanoCpus, memoryBytes, generic } = resources;
   if (nanoCpus !== 0n && nanoCpus < NANO_CPUS_MIN) {
-    throw invalidArgument(`invalid cpu value ${goFloat(Number(nanoCpus) / 1e9)}: Must be at least 0.001`);
+    throw invalid(`invalid cpu value ${goFloat(Number(nanoCpus) / 1e9)}: Must be at least 0.001`);
   }
   if (memoryBytes !== 0n && memoryBytes < MEMORY_BYTES_MIN) {
-    throw invalidArgument(`invalid memory value ${memoryBytes}: Must be at least 4MiB`);
+    throw invalid(`invalid memory value ${memoryBytes}: Must be at least 4MiB`);
   }
   for (const resource of generic) {
     // A task asks for a number of units. The scheduler chooses which ones it gets.
     if (resource.resource.case !== 'discreteResourceSpec') {
-      throw invalidArgument(
+      throw invalid(
         `invalid argument for resource ${resourceKind(resource)}: ask for a number of units (DiscreteResourceSpec)`,
       );
     }
     if (resource.resource.value.value < 0n) {
-      throw invalidArgument(`invalid argument for resource ${resourceKind(resource)}: the number cannot be negative`);
+      throw invalid(`invalid argument for resource ${resourceKind(resource)}: the number cannot be negative`);
     }
   }
 }
@@ -90,11 +91,11 @@ function validateRestart(restart: RestartPolicy | undefined): void {
 
 function validateGenericRuntime(generic: GenericRuntimeSpec): void {
   const { kind, payload } = generic;
-  if (kind.length < KIND_LENGTH_MIN) throw invalidArgument(`Generic runtime: Invalid name ${JSON.stringify(kind)}`);
+  if (kind.length < KIND_LENGTH_MIN) throw invalid(`Generic runtime: Invalid name ${JSON.stringify(kind)}`);
   if (RESERVED_KINDS.includes(kind.toLowerCase())) {
-    throw invalidArgument(`Generic runtime: ${JSON.stringify(kind)} is a reserved name`);
+    throw invalid(`Generic runtime: ${JSON.stringify(kind)} is a reserved name`);
   }
-  if (payload === undefined) throw invalidArgument('Generic runtime is missing payload');
-  if (payload.typeUrl === '') throw invalidArgument('Generic runtime is missing payload type');
-  if (payload.value.length === 0) throw invalidArgument('Generic runtime has an empty payload');
+  if (payload === undefined) throw invalid('Generic runtime is missing payload');
+  if (payload.typeUrl === '') throw invalid('Generic runtime is missing payload type');
+  if (payload.value.length === 0) throw invalid('Generic runtime has an empty payload');
 }

@@ -11,26 +11,27 @@ import {
   type VolumeSecret,
   type VolumeSpec,
 } from '../../api/index.js';
+import { invalid } from '../../base/index.js';
 import type { ReadTransaction } from '../../store/index.js';
-import { counted, invalidArgument } from './errors.js';
+import { counted } from './errors.js';
 import { checkKnownValues } from './known-values.js';
 
 /** Checks the spec of a new volume. @throws SwarmError InvalidArgument that names the field. */
 export function validateVolumeSpec(spec: VolumeSpec | undefined): asserts spec is VolumeSpec {
-  if (spec === undefined) throw invalidArgument('spec must not be nil');
-  if (spec.driver === undefined) throw invalidArgument('driver must be specified');
-  if ((spec.annotations?.name ?? '') === '') throw invalidArgument('meta: name must be provided');
+  if (spec === undefined) throw invalid('spec must not be nil');
+  if (spec.driver === undefined) throw invalid('driver must be specified');
+  if ((spec.annotations?.name ?? '') === '') throw invalid('meta: name must be provided');
   const mode = spec.accessMode;
-  if (mode === undefined) throw invalidArgument('AccessMode must not be nil');
+  if (mode === undefined) throw invalid('AccessMode must not be nil');
   if (mode.accessType.case === undefined) {
-    throw invalidArgument('Volume AccessMode must specify either Mount or Block access type');
+    throw invalid('Volume AccessMode must specify either Mount or Block access type');
   }
   checkKnownValues(VolumeSpecSchema, spec);
   const { requiredBytes, limitBytes } = spec.capacityRange ?? { requiredBytes: 0n, limitBytes: 0n };
-  if (requiredBytes < 0n) throw invalidArgument('capacity_range.required_bytes must not be negative');
-  if (limitBytes < 0n) throw invalidArgument('capacity_range.limit_bytes must not be negative');
+  if (requiredBytes < 0n) throw invalid('capacity_range.required_bytes must not be negative');
+  if (limitBytes < 0n) throw invalid('capacity_range.limit_bytes must not be negative');
   if (limitBytes > 0n && limitBytes < requiredBytes) {
-    throw invalidArgument('capacity_range.limit_bytes must be at least required_bytes, or 0 for no limit');
+    throw invalid('capacity_range.limit_bytes must be at least required_bytes, or 0 for no limit');
   }
 }
 
@@ -38,9 +39,7 @@ export function validateVolumeSpec(spec: VolumeSpec | undefined): asserts spec i
 export function checkSecrets(tx: ReadTransaction, secrets: readonly VolumeSecret[]): void {
   const missing = secrets.filter(({ secret }) => unlessInternal(tx.get('secret', secret)) === undefined);
   if (missing.length === 0) return;
-  throw invalidArgument(
-    `${counted('secret', missing.length)} not found: ${missing.map(({ secret }) => secret).join(', ')}`,
-  );
+  throw invalid(`${counted('secret', missing.length)} not found: ${missing.map(({ secret }) => secret).join(', ')}`);
 }
 
 /** Refuses a change of anything but labels and availability. */
@@ -58,7 +57,7 @@ export function checkUnchanged(present: VolumeSpec, given: VolumeSpec): void {
     ['CapacityRange', equal(CapacityRangeSchema, present.capacityRange, given.capacityRange)],
   ];
   const changed = same.find(([, isSame]) => !isSame)?.[0];
-  if (changed !== undefined) throw invalidArgument(`${changed} cannot be updated`);
+  if (changed !== undefined) throw invalid(`${changed} cannot be updated`);
   checkKnownValues(VolumeSpecSchema, given);
 }
 

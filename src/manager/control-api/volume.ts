@@ -1,8 +1,8 @@
 import { create, AnnotationsSchema, VolumeSchema, type Volume, noteRead, seenAt } from '../../api/index.js';
-import { Code, SwarmError, newId } from '../../base/index.js';
-import { by, type ReadTransaction } from '../../store/index.js';
-import { commit, written, type ControlContext, type Handlers } from './deps.js';
-import { failedPrecondition, invalidArgument, missing, notFound } from './errors.js';
+import { Code, invalid, refusal, SwarmError, newId } from '../../base/index.js';
+import { by } from '../../store/index.js';
+import { commit, required, written, type ControlContext, type Handlers } from './deps.js';
+import { missing } from './errors.js';
 import { choice, commonChecks, commonChoices, firstChoice, oneOf, passing } from './filters.js';
 import { checkSecrets, checkUnchanged, validateVolumeSpec } from './validate-volume.js';
 
@@ -30,11 +30,11 @@ function changingHandlers(control: ControlContext): Handlers<'createVolume' | 'u
       });
     },
     updateVolume: async ({ volumeId, volumeVersion, spec }, call) => {
-      if (volumeId === '') throw invalidArgument('VolumeID must not be empty');
-      if (spec === undefined) throw invalidArgument('Spec must not be empty');
-      if (volumeVersion === undefined) throw invalidArgument('VolumeVersion must not be empty');
+      if (volumeId === '') throw invalid('VolumeID must not be empty');
+      if (spec === undefined) throw invalid('Spec must not be empty');
+      if (volumeVersion === undefined) throw invalid('VolumeVersion must not be empty');
       return await commit(control, call, (tx) => {
-        const volume = requiredVolume(tx, volumeId);
+        const volume = required(tx, 'volume', volumeId);
         if (volume.spec === undefined) throw new SwarmError(Code.INTERNAL, `volume ${volumeId} has no spec`);
         checkUnchanged(volume.spec, spec);
         const annotations = volume.spec.annotations ?? create(AnnotationsSchema);
@@ -54,9 +54,9 @@ function changingHandlers(control: ControlContext): Handlers<'createVolume' | 'u
     removeVolume: async ({ volumeId, force }, call) => {
       if (volumeId === '') throw missing('volume_id');
       await commit(control, call, (tx) => {
-        const volume = requiredVolume(tx, volumeId);
+        const volume = required(tx, 'volume', volumeId);
         if (force) return tx.remove('volume', volumeId);
-        if (volume.publishStatus.length > 0) throw failedPrecondition('volume is still in use');
+        if (volume.publishStatus.length > 0) throw refusal('volume is still in use');
         if (!volume.pendingDelete) tx.update('volume', { ...volume, pendingDelete: true });
       });
       return {};
@@ -68,7 +68,7 @@ function readingHandlers(control: ControlContext): Handlers<'getVolume' | 'listV
   return {
     getVolume: async ({ volumeId }) => {
       if (volumeId === '') throw missing('volume_id');
-      return { volume: noteRead(control.store.view((tx) => requiredVolume(tx, volumeId))) };
+      return { volume: noteRead(control.store.view((tx) => required(tx, 'volume', volumeId))) };
     },
     listVolumes: async ({ filters }, { signal }) => {
       const finder = firstChoice([
@@ -85,10 +85,4 @@ function readingHandlers(control: ControlContext): Handlers<'getVolume' | 'listV
       return { volumes: volumes.map(noteRead) };
     },
   };
-}
-
-function requiredVolume(tx: ReadTransaction, volumeId: string): Volume {
-  const volume = tx.get('volume', volumeId);
-  if (volume === undefined) throw notFound(`volume ${volumeId} not found`);
-  return volume;
 }

@@ -9,7 +9,7 @@ import {
   type Volume,
   type VolumeInfo,
 } from '../../api/index.js';
-import { Code, SwarmError, isSwarmError, within, type Clock } from '../../base/index.js';
+import { Code, invalid, SwarmError, isSwarmError, within, type Clock } from '../../base/index.js';
 import { createClient, type CallOptions, type CsiPlugin, type RpcClient } from '../../rpc/index.js';
 
 interface Capabilities {
@@ -178,7 +178,7 @@ export class ControllerPlugin {
 }
 
 function capabilityOf({ spec }: Volume): csi.VolumeCapability {
-  if (spec?.accessMode === undefined) throw new SwarmError(Code.INVALID_ARGUMENT, 'the volume has no access mode');
+  if (spec?.accessMode === undefined) throw invalid('the volume has no access mode');
   return csiCapability(spec.accessMode);
 }
 

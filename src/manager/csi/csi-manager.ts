@@ -12,6 +12,7 @@ import {
   Code,
   errorText,
   isSwarmError,
+  refusal,
   RetryByKey,
   runTogether,
   SwarmError,
@@ -270,7 +271,7 @@ export class CsiManager implements Component {
     )?.nodeId;
     const id = found ?? this.#nodeIds.get(keyOf(plugin, nodeId));
     if (id !== undefined && id !== '') return id;
-    throw new SwarmError(Code.FAILED_PRECONDITION, `csi plugin ${plugin} has not told what it calls node ${nodeId}`);
+    throw refusal(`csi plugin ${plugin} has not told what it calls node ${nodeId}`);
   }
 
   /**

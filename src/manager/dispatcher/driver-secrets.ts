@@ -1,4 +1,5 @@
 import type { Secret, SecretAnswer, Task } from '../../api/index.js';
+import { SetMap } from '../../base/index.js';
 
 /** Maximum number of secrets requested at the same time for one node. The others follow later. */
 const REQUESTS_MAX = 16;
@@ -21,7 +22,7 @@ export class DriverSecrets {
   /** Secrets with a separate value for each task. */
   readonly #perTask = new Set<string>();
   /** Secrets without a value, by task. The task is sent without them and fails on its node for that reason. */
-  readonly #failed = new Map<string, Set<string>>();
+  readonly #failed = new SetMap<string, string>();
   readonly #asked = new Map<string, { secret: Secret; task: Task; waiting: string[] }>();
 
   /**
@@ -30,7 +31,7 @@ export class DriverSecrets {
   settled(secret: Secret, task: Task): boolean {
     const { id } = secret;
     const own = ownId(id, task.id);
-    if (this.#values.has(id) || this.#values.has(own) || this.#failed.get(task.id)?.has(id) === true) return true;
+    if (this.#values.has(id) || this.#values.has(own) || this.#failed.get(task.id).has(id)) return true;
     const key = this.#perTask.has(id) ? own : id;
     const asked = this.#asked.get(key);
     if (asked !== undefined) asked.waiting.push(task.id);
@@ -48,9 +49,7 @@ export class DriverSecrets {
   /** Stores an answer; undefined when the driver has no value. */
   answer({ secret, task, waiting }: SecretRequest, given: SecretAnswer | undefined): void {
     if (given === undefined) {
-      for (const taskId of waiting) {
-        this.#failed.set(taskId, (this.#failed.get(taskId) ?? new Set()).add(secret.id));
-      }
+      for (const taskId of waiting) this.#failed.add(taskId, secret.id);
       return;
     }
     const { value, doNotReuse } = given;
@@ -82,7 +81,7 @@ export class DriverSecrets {
 
   /** Call this when the task has ended or is gone. */
   forgetTask(taskId: string): void {
-    this.#failed.delete(taskId);
+    this.#failed.deleteAll(taskId);
   }
 }
 

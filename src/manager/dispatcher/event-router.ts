@@ -1,4 +1,5 @@
 import type { Task, Volume } from '../../api/index.js';
+import { SetMap } from '../../base/index.js';
 import type { ObjectEvent } from '../../store/index.js';
 import type { AssignmentSet } from './assignment-set.js';
 import type { SessionStream } from './node-session.js';
@@ -14,19 +15,13 @@ export interface Listener {
  * independent of the number of nodes.
  */
 export class EventRouter {
-  readonly #listeners = new Map<string, Set<Listener>>();
+  readonly #listeners = new SetMap<string, Listener>();
 
   /** Routes events to a stream until disposed. */
   add(listener: Listener): Disposable {
     const { nodeId } = listener.set;
-    const ofNode = this.#listeners.get(nodeId) ?? new Set();
-    this.#listeners.set(nodeId, ofNode.add(listener));
-    return {
-      [Symbol.dispose]: () => {
-        ofNode.delete(listener);
-        if (ofNode.size === 0 && this.#listeners.get(nodeId) === ofNode) this.#listeners.delete(nodeId);
-      },
-    };
+    this.#listeners.add(nodeId, listener);
+    return { [Symbol.dispose]: () => this.#listeners.delete(nodeId, listener) };
   }
 
   /** Whether an event of a task or volume concerns an open stream. Must be cheap: the store filters events with it. */
@@ -69,13 +64,13 @@ export class EventRouter {
   }
 
   #observe(nodeId: string, task: Task): void {
-    for (const { set, stream } of this.#listeners.get(nodeId) ?? []) {
+    for (const { set, stream } of this.#listeners.get(nodeId)) {
       if (set.observeTask(task)) stream.wakeUp.notify();
     }
   }
 
   #touch(nodeId: string, mark: (set: AssignmentSet) => void): void {
-    for (const { set, stream } of this.#listeners.get(nodeId) ?? []) {
+    for (const { set, stream } of this.#listeners.get(nodeId)) {
       mark(set);
       stream.wakeUp.notify();
     }

@@ -8,6 +8,7 @@ import {
 } from '../../api/index.js';
 import {
   Code,
+  invalid,
   LinkedController,
   SwarmError,
   WakeUp,
@@ -154,10 +155,7 @@ export class LeaderTerm {
       throw new SwarmError(Code.UNAVAILABLE, 'the managers of the cluster are not known yet');
     }
     if (description !== undefined && encodedLength(NodeDescriptionSchema, description) > DESCRIPTION_BYTES_MAX) {
-      throw new SwarmError(
-        Code.INVALID_ARGUMENT,
-        `the description of node ${nodeId} is larger than ${DESCRIPTION_BYTES_MAX} bytes`,
-      );
+      throw invalid(`the description of node ${nodeId} is larger than ${DESCRIPTION_BYTES_MAX} bytes`);
     }
     this.registry.expect(nodeId, this.#deps.clock.monotonicMs());
     this.#deadlineChanged.notify();

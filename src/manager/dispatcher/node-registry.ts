@@ -1,4 +1,4 @@
-import { Code, SwarmError, newId, type Random } from '../../base/index.js';
+import { Code, invalid, SwarmError, newId, type Random } from '../../base/index.js';
 import { Deadlines, type Deadline } from './deadlines.js';
 import { NodeSession } from './node-session.js';
 import type { DispatcherSettings } from './options.js';
@@ -254,5 +254,5 @@ function notRegistered(): SwarmError {
 }
 
 function sessionInvalid(): SwarmError {
-  return new SwarmError(Code.INVALID_ARGUMENT, 'session invalid');
+  return invalid('session invalid');
 }

@@ -1,10 +1,5 @@
 import { Code, SwarmError } from '../../base/index.js';
-import {
-  TaskState,
-  taskState,
-  type TaskStatus,
-  type UpdateTaskStatusRequest_TaskStatusUpdate,
-} from '../../api/index.js';
+import { TaskState, type TaskStatus, type UpdateTaskStatusRequest_TaskStatusUpdate } from '../../api/index.js';
 import type { ReadTransaction } from '../../store/index.js';
 
 /**
@@ -48,7 +43,7 @@ export function checkReports(
     else if (task === undefined) ignored.unknownTask++;
     else if (task.nodeId !== nodeId) throw foreignTask(taskId);
     else if (!REPORTABLE.has(status.state)) ignored.unknownState++;
-    else if (taskState(task) > status.state) ignored.regression++;
+    else if ((task.status?.state ?? TaskState.NEW) > status.state) ignored.regression++;
     else valid.push({ taskId, status: trimmed(taskId, status) });
   }
   return { valid, ignored };

@@ -1,3 +1,4 @@
+import { SetMap } from '../../base/index.js';
 import type { ObjectEvent } from '../../store/index.js';
 import type { LogSubscription } from './subscription.js';
 
@@ -5,17 +6,17 @@ type TaskEvent = ObjectEvent & { readonly table: 'task' };
 
 /** Subscriptions that follow logs, indexed by what they select. */
 export class FollowIndex {
-  readonly #byService = new Map<string, Set<LogSubscription>>();
-  readonly #byTask = new Map<string, Set<LogSubscription>>();
+  readonly #byService = new SetMap<string, LogSubscription>();
+  readonly #byTask = new SetMap<string, LogSubscription>();
 
   add(subscription: LogSubscription): void {
-    for (const id of subscription.selector.serviceIds) into(this.#byService, id, subscription);
-    for (const id of subscription.selector.taskIds) into(this.#byTask, id, subscription);
+    for (const id of subscription.selector.serviceIds) this.#byService.add(id, subscription);
+    for (const id of subscription.selector.taskIds) this.#byTask.add(id, subscription);
   }
 
   delete(subscription: LogSubscription): void {
-    for (const id of subscription.selector.serviceIds) outOf(this.#byService, id, subscription);
-    for (const id of subscription.selector.taskIds) outOf(this.#byTask, id, subscription);
+    for (const id of subscription.selector.serviceIds) this.#byService.delete(id, subscription);
+    for (const id of subscription.selector.taskIds) this.#byTask.delete(id, subscription);
   }
 
   /**
@@ -29,26 +30,11 @@ export class FollowIndex {
   }
 
   ofService(serviceId: string): Iterable<LogSubscription> {
-    return this.#byService.get(serviceId) ?? [];
+    return this.#byService.get(serviceId);
   }
 
   /** The followers that select the event's task. */
   find(event: TaskEvent): ReadonlySet<LogSubscription> {
-    return new Set([
-      ...(this.#byService.get(event.object.serviceId) ?? []),
-      ...(this.#byTask.get(event.object.id) ?? []),
-    ]);
+    return new Set([...this.#byService.get(event.object.serviceId), ...this.#byTask.get(event.object.id)]);
   }
-}
-
-function into(index: Map<string, Set<LogSubscription>>, id: string, subscription: LogSubscription): void {
-  const found = index.get(id);
-  if (found === undefined) index.set(id, new Set([subscription]));
-  else found.add(subscription);
-}
-
-function outOf(index: Map<string, Set<LogSubscription>>, id: string, subscription: LogSubscription): void {
-  const found = index.get(id);
-  found?.delete(subscription);
-  if (found?.size === 0) index.delete(id);
 }

@@ -10,7 +10,7 @@ import {
   type SubscriptionMessage,
   type Task,
 } from '../../api/index.js';
-import { Code, SwarmError } from '../../base/index.js';
+import { Code, invalid, SwarmError } from '../../base/index.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import { DeliveredLines } from './delivered-lines.js';
 import type { LogQueue } from './log-queue.js';
@@ -23,9 +23,9 @@ export interface LogRequest {
 
 /** Throws InvalidArgument for a selector that selects nothing. */
 export function checkSelector(selector: LogSelector | undefined): LogSelector {
-  if (selector === undefined) throw new SwarmError(Code.INVALID_ARGUMENT, 'log selector must be provided');
+  if (selector === undefined) throw invalid('log selector must be provided');
   if (selector.serviceIds.length + selector.taskIds.length + selector.nodeIds.length === 0) {
-    throw new SwarmError(Code.INVALID_ARGUMENT, 'log selector must not be empty');
+    throw invalid('log selector must not be empty');
   }
   return selector;
 }

@@ -188,7 +188,7 @@ export function stoppingOf(
   return tasks
     .filter((task) => {
       const node = nodeOf(task.nodeId);
-      return isOnNode(task) && !(node !== undefined && isDown(node));
+      return isOnNode(task) && !isDown(node);
     })
     .map((task) => ({ taskId: task.id, nodeId: task.nodeId, graceMs: stopGraceMs(task) }));
 }

@@ -10,6 +10,7 @@ import {
 } from '../../api/index.js';
 import {
   Code,
+  invalid,
   newId,
   parseIp,
   parseSubnet,
@@ -56,8 +57,7 @@ export function resourceAllocatorService(deps: ResourceAllocatorDeps): BoundServ
       return { attachmentId };
     },
     detachNetwork: async ({ attachmentId }, context) => {
-      if (attachmentId === '')
-        throw new SwarmError(Code.INVALID_ARGUMENT, 'invalid argument: attachment_id must be given');
+      if (attachmentId === '') throw invalid('invalid argument: attachment_id must be given');
       const nodeId = caller(context);
       await store.update((tx) => {
         const task = tx.get('task', attachmentId);
@@ -83,7 +83,7 @@ function checkLength({ config, containerId }: AttachNetworkRequest): void {
   const length = (config?.addresses ?? []).reduce((sum, address) => sum + address.length, containerId.length);
   if (length <= TEXT_MAX) return;
   const text = `container_id and config.addresses: at most ${TEXT_MAX} characters are allowed`;
-  throw new SwarmError(Code.INVALID_ARGUMENT, text);
+  throw invalid(text);
 }
 
 function checkCount(tx: ReadTransaction, nodeId: string): void {
@@ -96,7 +96,7 @@ function checkCount(tx: ReadTransaction, nodeId: string): void {
 /** Finds the network by id or name. @throws SwarmError NotFound, or PermissionDenied when it is for services only. */
 function attachable(tx: ReadTransaction, { config }: AttachNetworkRequest): Network {
   const target = config?.target ?? '';
-  if (target === '') throw new SwarmError(Code.INVALID_ARGUMENT, 'config: must name a network in target');
+  if (target === '') throw invalid('config: must name a network in target');
   const network = tx.get('network', target) ?? tx.find('network', by.name(target))[0];
   if (network === undefined) throw new SwarmError(Code.NOT_FOUND, `network ${target} not found`);
   if (network.spec?.attachable !== true) {
@@ -112,10 +112,10 @@ function checkAddresses({ config }: AttachNetworkRequest, { ipam }: Network): vo
   const subnets = (ipam?.configs ?? []).map(({ subnet }) => parseSubnet(subnet)).filter((one) => one !== undefined);
   for (const given of config?.addresses ?? []) {
     const address = parseIp(withoutPrefixLength(given));
-    if (address === undefined) throw new SwarmError(Code.INVALID_ARGUMENT, `invalid IP address: ${given}`);
+    if (address === undefined) throw invalid(`invalid IP address: ${given}`);
     if (subnets.length === 0 || subnets.some((subnet) => subnetContains(subnet, address))) continue;
     const text = `no configured subnet or ip-range contain the IP address ${given}`;
-    throw new SwarmError(Code.INVALID_ARGUMENT, text);
+    throw invalid(text);
   }
 }
 

@@ -1,4 +1,5 @@
 import { isInMesh, isRunnable, taskState, TaskState, type Node, type Task, type Volume } from '../../api/index.js';
+import { SetMap } from '../../base/index.js';
 import { DataPlaces } from '../../features/data/model/data-places.js';
 import type { ObjectEvent } from '../../store/index.js';
 import { Pipeline } from './filters.js';
@@ -40,7 +41,7 @@ export class ClusterState {
   /** Tasks whose assignment to a node is not committed yet. */
   readonly #inFlight = new Set<string>();
   /** Tasks on unknown nodes, by node id. */
-  readonly #homeless = new Map<string, Set<string>>();
+  readonly #homeless = new SetMap<string, string>();
   /** Nodes that serve ports published in ingress mode. */
   readonly #mesh = new Set<string>();
   /** A refused task may fit now. */
@@ -134,7 +135,7 @@ export class ClusterState {
     this.#preassigned.delete(taskId);
     if (task === undefined) return;
     this.#tasks.delete(taskId);
-    this.#dropHomeless(task);
+    this.#homeless.delete(task.nodeId, task.id);
     this.volumes.release(task);
     if (this.#removeFromNode(task)) this.#roomGrew = true;
   }
@@ -208,7 +209,7 @@ export class ClusterState {
     this.#tasks.set(task.id, task);
     this.volumes.reserve(task);
     const info = this.#nodes.get(task.nodeId);
-    if (info === undefined) this.#addHomeless(task);
+    if (info === undefined) this.#homeless.add(task.nodeId, task.id);
     else if (info.addTask(task)) {
       this.byLoad.update(info);
       if (!isRunnable(task)) this.#roomGrew = true;
@@ -247,8 +248,8 @@ export class ClusterState {
     const info = new NodeInfo(node);
     this.#nodes.set(node.id, info);
     this.#nodeList = undefined;
-    for (const id of this.#homeless.get(node.id) ?? []) info.addTask(this.#tasks.get(id) as Task);
-    this.#homeless.delete(node.id);
+    for (const id of this.#homeless.get(node.id)) info.addTask(this.#tasks.get(id) as Task);
+    this.#homeless.deleteAll(node.id);
     this.byLoad.update(info);
   }
 
@@ -260,18 +261,7 @@ export class ClusterState {
     if (this.#mesh.delete(nodeId) && this.#mesh.size === 0) this.#roomGrew = true;
     this.byLoad.remove(info);
     this.#nodeList = undefined;
-    for (const task of info.tasks()) this.#addHomeless(task);
-  }
-
-  #addHomeless(task: Task): void {
-    const tasks = this.#homeless.get(task.nodeId) ?? new Set();
-    this.#homeless.set(task.nodeId, tasks.add(task.id));
-  }
-
-  #dropHomeless(task: Task): void {
-    const tasks = this.#homeless.get(task.nodeId);
-    tasks?.delete(task.id);
-    if (tasks?.size === 0) this.#homeless.delete(task.nodeId);
+    for (const task of info.tasks()) this.#homeless.add(task.nodeId, task.id);
   }
 
   #updateVolume(volume: Volume, gone: boolean): void {

@@ -1,4 +1,5 @@
 import { acceptsTasks, constraintMatches, nodeName, type EngineDescription, type Platform } from '../../api/index.js';
+import { counted } from '../../base/index.js';
 import { diskFullWords } from '../../features/disks/model/index.js';
 import { lackWords, meetsNeeds } from '../../specs/abilities.js';
 import type { NodeInfo } from './node-info.js';
@@ -49,7 +50,7 @@ const ready: Filter = {
   name: 'ready',
   applies: () => true,
   passes: (_required, info) => acceptsTasks(info.node),
-  explain: (nodes) => `${count(nodes)} not available for new tasks`,
+  explain: (nodes) => `${counted(nodes, 'node')} not available for new tasks`,
   detail: (_required, info) => notReadyWords(info.node),
 };
 
@@ -58,7 +59,7 @@ const abilities: Filter = {
   applies: (required) => required.needs.length > 0,
   passes: (required, info) => meetsNeeds(required.needs, info.node),
   explain: (nodes, required, { node }) =>
-    `missing ability on ${count(nodes)}: ${nodeName(node)} ${lackWords(required.needs, node)}`,
+    `missing ability on ${counted(nodes, 'node')}: ${nodeName(node)} ${lackWords(required.needs, node)}`,
   detail: (required, info) => lackWords(required.needs, info.node),
 };
 
@@ -69,7 +70,7 @@ const resources: Filter = {
     required.nanoCpus <= info.freeNanoCpus &&
     required.memoryBytes <= info.freeMemoryBytes &&
     (required.generic.length === 0 || info.hasGeneric(required.generic)),
-  explain: (nodes) => `insufficient resources on ${count(nodes)}`,
+  explain: (nodes) => `insufficient resources on ${counted(nodes, 'node')}`,
   detail: resourceWords,
 };
 
@@ -87,7 +88,8 @@ const plugins: Filter = {
       (required.logDriver === undefined || hasPlugin(engine, 'Log', required.logDriver))
     );
   },
-  explain: (nodes, required, first) => `missing plugin on ${count(nodes)}: ${pluginWords(missing(required, first))}`,
+  explain: (nodes, required, first) =>
+    `missing plugin on ${counted(nodes, 'node')}: ${pluginWords(missing(required, first))}`,
   detail: (required, info) => `has ${pluginWords(missing(required, info))}`,
 };
 
@@ -95,7 +97,7 @@ const constraints: Filter = {
   name: 'constraints',
   applies: (required) => required.constraints.length > 0,
   passes: (required, info) => required.constraints.every((constraint) => constraintMatches(constraint, info.node)),
-  explain: (nodes) => `scheduling constraints not satisfied on ${count(nodes)}`,
+  explain: (nodes) => `scheduling constraints not satisfied on ${counted(nodes, 'node')}`,
   detail: (required, info) => constraintWords(required.constraints, info.node),
 };
 
@@ -106,7 +108,7 @@ const platform: Filter = {
     const actual = info.node.description?.platform;
     return actual !== undefined && required.platforms.some((wanted) => platformMatches(wanted, actual));
   },
-  explain: (nodes) => `unsupported platform on ${count(nodes)}`,
+  explain: (nodes) => `unsupported platform on ${counted(nodes, 'node')}`,
   detail: (required, info) => platformWords(required.platforms, info.node),
 };
 
@@ -114,7 +116,7 @@ const hostPorts: Filter = {
   name: 'host-ports',
   applies: (required) => required.hostPorts.length > 0,
   passes: (required, info) => !required.hostPorts.some((port) => info.usesHostPort(port)),
-  explain: (nodes) => `host-mode port already in use on ${count(nodes)}`,
+  explain: (nodes) => `host-mode port already in use on ${counted(nodes, 'node')}`,
   detail: hostPortWords,
 };
 
@@ -130,7 +132,7 @@ const clusterVolumes: Filter = {
   name: 'volumes',
   applies: (required) => required.clusterMounts.length > 0,
   passes: (required, info, volumes) => volumes.choose(required.clusterMounts, info.node) !== undefined,
-  explain: (nodes) => `cannot fulfill requested CSI volume mounts on ${count(nodes)}`,
+  explain: (nodes) => `cannot fulfill requested CSI volume mounts on ${counted(nodes, 'node')}`,
   detail: (required, info, volumes) => volumes.refusalWords(required.clusterMounts, info.node),
 };
 
@@ -138,7 +140,7 @@ const disk: Filter = {
   name: 'disk',
   applies: () => true,
   passes: (_required, info) => !info.isFull,
-  explain: (nodes) => `disk full on ${count(nodes)}`,
+  explain: (nodes) => `disk full on ${counted(nodes, 'node')}`,
   detail: (_required, info) => `${diskFullWords(info.node)}; make room, for example with swarmctl node prune`,
 };
 
@@ -207,10 +209,6 @@ export class Pipeline {
     for (const filter of this.#filters) if (!filter.passes(this.required, info, this.volumes)) return filter;
     return undefined;
   }
-}
-
-function count(nodes: number): string {
-  return nodes === 1 ? '1 node' : `${nodes} nodes`;
 }
 
 function missing(required: Requirements, { node }: NodeInfo): readonly MissingPlugin[] {

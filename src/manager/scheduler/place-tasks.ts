@@ -1,11 +1,4 @@
-import {
-  isRunnable,
-  TaskState,
-  type GenericResource,
-  type Service,
-  type Task,
-  type VolumeAttachment,
-} from '../../api/index.js';
+import { TaskState, type GenericResource, type Service, type Task, type VolumeAttachment } from '../../api/index.js';
 import type { ClusterState } from './cluster-state.js';
 import type { Pipeline } from './filters.js';
 import { GroupPlacement, type PlacementContext } from './group-placement.js';
@@ -84,7 +77,7 @@ function* inChunks(
 }
 
 function isUnwanted(task: Task): boolean {
-  return !isRunnable(task);
+  return task.desiredState > TaskState.COMPLETE;
 }
 
 /** The reaper deletes tasks whose desired state is REMOVE. */

@@ -12,6 +12,7 @@ import {
   type Volume,
   type VolumeAttachment,
 } from '../../api/index.js';
+import { counted } from '../../base/index.js';
 
 /** Prefix of a mount source that names a group of volumes instead of one. */
 const GROUP = 'group:';
@@ -155,7 +156,7 @@ export class VolumeSet {
     const unreachable = unreachableWords(volume, node);
     if (unreachable !== undefined) return unreachable;
     if (!this.#hasRoom(volume, node, new Set())) return 'the node has as many volumes as its driver takes';
-    const tasks = usages.size === 1 ? '1 task' : `${usages.size} tasks`;
+    const tasks = counted(usages.size, 'task');
     const sharing = VolumeAccessMode_Sharing[volume.spec?.accessMode?.sharing ?? 0]?.toLowerCase().replace('_', ' ');
     return `used by ${tasks}, which its access mode (sharing: ${sharing}) does not let ${mount.readonly ? 'a reader' : 'a writer'} here join`;
   }

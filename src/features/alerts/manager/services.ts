@@ -10,7 +10,7 @@ import {
   type SetAlertRequest,
   type TestAlertRequest,
 } from '../../../api/index.js';
-import { Code, SwarmError, type Clock, type Random } from '../../../base/index.js';
+import { Code, invalid, SwarmError, type Clock, type Random } from '../../../base/index.js';
 import type { RaftGroup } from '../../../consensus/group/index.js';
 import { bindService, type BoundService, type CallContext } from '../../../rpc/index.js';
 import type { ReadTransaction, Store, WriteTransaction } from '../../../store/index.js';
@@ -68,7 +68,7 @@ export function alertServices({ store, group, clock, random, test }: ServicesDep
         const ms = msFromDuration(duration) ?? 0;
         if (ms < 0 || ms > MUTE_HOURS_MAX * 3_600_000) {
           const text = `duration: must be from 0 to ${MUTE_HOURS_MAX}h; for longer, remove the targets: swarmctl alert rm NAME`;
-          throw new SwarmError(Code.INVALID_ARGUMENT, text);
+          throw invalid(text);
         }
         await store.update((tx) => putMute(tx, ms === 0 ? undefined : clock.nowMs() + ms, random));
         return store.view(silence);

@@ -2,7 +2,7 @@ import type { MessageInitShape } from '@bufbuild/protobuf';
 
 import type { Executor, FetchWatcher, LocalVolumes, Measurement } from '../../../agent/exec/index.js';
 import { pullFailure, type VolumeAccess, type VolumeReportSchema } from '../../../api/index.js';
-import { canceled, Code, Handoff, SwarmError } from '../../../base/index.js';
+import { canceled, Code, Handoff, invalid, refusal, SwarmError } from '../../../base/index.js';
 import { inputData, type SentPart, type TunnelPart } from '../../../rpc/index.js';
 import type { TunnelHandler } from '../../tunnels/agent/tunnels.js';
 import { isVolumeName } from '../model/index.js';
@@ -37,9 +37,8 @@ export function volumeAccess(
   return async function* (start, input, signal) {
     const { volume } = start;
     const { localVolumes: volumes, images } = executor;
-    if (volumes === undefined || sights === undefined)
-      throw new SwarmError(Code.FAILED_PRECONDITION, 'it runs processes, and has no volumes');
-    if (!isVolumeName(volume)) throw new SwarmError(Code.INVALID_ARGUMENT, 'volume: must be a name, not a path');
+    if (volumes === undefined || sights === undefined) throw refusal('it runs processes, and has no volumes');
+    if (!isVolumeName(volume)) throw invalid('volume: must be a name, not a path');
     yield { case: 'ready', value: {} };
     if (start.action.case === 'measure') {
       yield { case: 'volumeReport', value: reportOf(await volumes.measure(volume, signal)) };
@@ -92,7 +91,7 @@ async function serve({ volume, action, image }: VolumeAccess, work: Work): Promi
     case 'measure':
       return;
     case undefined:
-      throw new SwarmError(Code.FAILED_PRECONDITION, 'its swarmd is too old for this: upgrade it');
+      throw refusal('its swarmd is too old for this: upgrade it');
   }
 }
 

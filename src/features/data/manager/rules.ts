@@ -10,7 +10,7 @@ import {
   type Task,
   type VolumeReport,
 } from '../../../api/index.js';
-import { Code, refusal, SwarmError } from '../../../base/index.js';
+import { Code, invalid, refusal, SwarmError } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import {
   DATA_LABEL,
@@ -158,14 +158,11 @@ export function beingMoved(volume: string): SwarmError {
 /** Returns the name of the node. */
 function checkWish(tx: ReadTransaction, { volumes, nodeId }: Wish): string {
   if (volumes.length === 0 || volumes.length > VOLUMES_MAX) {
-    throw new SwarmError(Code.INVALID_ARGUMENT, `volumes: name 1 to ${VOLUMES_MAX}`);
+    throw invalid(`volumes: name 1 to ${VOLUMES_MAX}`);
   }
   const wrong = volumes.find((volume) => !isVolumeName(volume));
   if (wrong !== undefined) {
-    throw new SwarmError(
-      Code.INVALID_ARGUMENT,
-      `volume ${JSON.stringify(wrong)}: must be a name such as shop_pg, not a path`,
-    );
+    throw invalid(`volume ${JSON.stringify(wrong)}: must be a name such as shop_pg, not a path`);
   }
   const trouble = nodeTrouble(tx.get('node', nodeId));
   if (trouble === 'removed') throw new SwarmError(Code.NOT_FOUND, `node ${nodeId} not found`);

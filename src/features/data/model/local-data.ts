@@ -1,5 +1,5 @@
 import { isOnNode, isRunnable, type Node, type Service, type ServiceSpec, type Task } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { refusal } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isDrainingSafely } from '../../rebalance/model/index.js';
 import { pinned, pinnedTask } from './data-pin.js';
@@ -35,8 +35,7 @@ export function checkOneNodePerVolume(tx: ReadTransaction, spec: ServiceSpec, ol
     const nodeIds = new Set(tasksOfVolume(tx, volume).flatMap((task) => (isWantedOnNode(task) ? task.nodeId : [])));
     if (nodeIds.size < 2) continue;
     const names = [...nodeIds].map((id) => tx.get('node', id)?.description?.hostname ?? id).sort();
-    throw new SwarmError(
-      Code.FAILED_PRECONDITION,
+    throw refusal(
       `label ${DATA_LABEL}: volume ${volume} is in use on ${names.join(' and ')}, and each node has its own files: ` +
         `choose one with swarmctl data assign ${volume} --node NODE, or put {{.Task.Slot}} in the volume's name`,
     );
@@ -52,8 +51,7 @@ export function checkSafeDrain(tx: ReadTransaction, old: Node, node: Node): void
     .flatMap((task) => dataOfTask(tx, task).map(({ volume }) => volume));
   if (volumes.length === 0) return;
   const name = node.description?.hostname ?? node.id;
-  throw new SwarmError(
-    Code.FAILED_PRECONDITION,
+  throw refusal(
     `tasks on ${name} stay with their data: first run swarmctl data move ${[...new Set(volumes)].sort().join(' ')} ` +
       `--to NODE, or stop them until the node is active again with swarmctl node drain ${name}`,
   );

@@ -18,7 +18,7 @@ import {
   type StackPlan,
   type StoreSnapshot,
 } from '../../../api/index.js';
-import { Code, orAborted, Pace, SwarmError, WakeUp, type Component } from '../../../base/index.js';
+import { invalid, orAborted, Pace, WakeUp, type Component } from '../../../base/index.js';
 import { checkSecretDriver, type ControlContext } from '../../../manager/control-api/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import {
@@ -222,25 +222,21 @@ async function gathered<T extends { readonly declared?: DeclaredStack | undefine
     bytes += encodedLength(DeclaredStackSchema, request.declared);
     if (bytes > STACK_BYTES_MAX) {
       const text = `the services, secrets and configs of a stack may have ${STACK_BYTES_MAX / 2 ** 20} MiB: split it`;
-      throw new SwarmError(Code.INVALID_ARGUMENT, text);
+      throw invalid(text);
     }
     for (const item of request.declared.items) items.push(item);
   }
-  if (first?.declared === undefined)
-    throw new SwarmError(Code.INVALID_ARGUMENT, 'declared: must be in the first message');
+  if (first?.declared === undefined) throw invalid('declared: must be in the first message');
   return { ...first, declared: { ...first.declared, items } };
 }
 
 function checkOrder(order: DeploymentOrder | undefined): void {
   if (!/^[a-z0-9]{1,64}$/.test(order?.id ?? '')) {
-    throw new SwarmError(Code.INVALID_ARGUMENT, 'order.id: must be 1 to 64 small letters and digits');
+    throw invalid('order.id: must be 1 to 64 small letters and digits');
   }
   for (const field of ['account', 'commit'] as const) {
     const text = order?.[field] ?? '';
     if (text.length <= ORDER_TEXT_MAX && !/\p{Cc}/u.test(text)) continue;
-    throw new SwarmError(
-      Code.INVALID_ARGUMENT,
-      `order.${field}: must be one line of up to ${ORDER_TEXT_MAX} characters`,
-    );
+    throw invalid(`order.${field}: must be one line of up to ${ORDER_TEXT_MAX} characters`);
   }
 }

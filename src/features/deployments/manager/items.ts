@@ -9,7 +9,7 @@ import {
   type ServiceSpec,
   type StackItem,
 } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { invalid } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { runOf } from '../../automation/manager/index.js';
 import { afterNames, namesMeant } from '../../start-order/model/index.js';
@@ -57,16 +57,16 @@ export function successorsIn(items: readonly StackItem[]): (service: Service) =>
 }
 
 function checkItems(stack: string, items: readonly StackItem[]): void {
-  if (stack === '') throw new SwarmError(Code.INVALID_ARGUMENT, 'stack: must not be empty');
+  if (stack === '') throw invalid('stack: must not be empty');
   const seen = new Set<string>();
   for (const item of items) {
     const { object } = item;
-    if (object.case === undefined) throw new SwarmError(Code.INVALID_ARGUMENT, 'declared.items: one has no object');
+    if (object.case === undefined) throw invalid('declared.items: one has no object');
     const what = `${object.case === 'removal' ? 'service' : object.case} ${itemName(item)}`;
-    if (seen.has(what.toLowerCase())) throw new SwarmError(Code.INVALID_ARGUMENT, `${what} is declared twice`);
+    if (seen.has(what.toLowerCase())) throw invalid(`${what} is declared twice`);
     seen.add(what.toLowerCase());
     if (object.case !== 'removal' && stackOf(object.value) !== stack) {
-      throw new SwarmError(Code.INVALID_ARGUMENT, `${what}: it needs the label ${NAMESPACE_LABEL}=${stack}`);
+      throw invalid(`${what}: it needs the label ${NAMESPACE_LABEL}=${stack}`);
     }
   }
 }

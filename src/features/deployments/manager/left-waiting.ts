@@ -8,7 +8,7 @@ import {
   type PlannedStep,
   type StoreSnapshot,
 } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { refusal } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { upstreamOf, waitOf } from '../../start-order/model/index.js';
 import { deploymentsOf, isInTheWay } from '../model/index.js';
@@ -49,8 +49,7 @@ export function checkTakeOver(tx: ReadTransaction, stack: string, declared: Decl
     if (own === undefined) continue;
     const job = upstreamOf(own, (one) => tx.find('service', by.name(one))[0]).find((one) => replaced.has(one.name));
     if (job === undefined) continue;
-    throw new SwarmError(
-      Code.FAILED_PRECONDITION,
+    throw refusal(
       `nothing was changed: ${name} is not in the file, and would start after another version of job ${job.name} ` +
         'than it was deployed with: add --prune, which removes it, or deploy without --take-over',
     );

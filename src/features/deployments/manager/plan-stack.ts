@@ -12,7 +12,7 @@ import {
   type StackPlan,
   type StoreSnapshot,
 } from '../../../api/index.js';
-import { Code, errorText, isSwarmError, LONG_STEP, SwarmError, type Pace } from '../../../base/index.js';
+import { Code, errorText, isSwarmError, LONG_STEP, refusal, type Pace, type SwarmError } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { DATA_KIND, dataRecordIn, dataResource, volumeSwitches } from '../../data/model/index.js';
 import type { PermitsOf, Rehearsal, Rehearse, Writer } from './deps.js';
@@ -116,7 +116,5 @@ export function refusalOf({ steps, obstacles }: StackPlan): SwarmError | undefin
   const remedy = 'correct what the plan says about the nodes, or stop them yourself first';
   const loss = `running tasks of ${stranded.join(', ')} would stop, and no node can take their replacements: ${remedy}`;
   const reasons = [...refused, ...obstacles, ...(stranded.length > 0 ? [loss] : [])];
-  return reasons.length === 0
-    ? undefined
-    : new SwarmError(Code.FAILED_PRECONDITION, `nothing was changed: ${reasons.join('. ')}`);
+  return reasons.length === 0 ? undefined : refusal(`nothing was changed: ${reasons.join('. ')}`);
 }

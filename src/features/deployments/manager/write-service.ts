@@ -17,7 +17,7 @@ import {
   type ServiceSpec,
   type Task,
 } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { refusal } from '../../../base/index.js';
 import { asksForPlan, reviewService, storeService } from '../../../manager/control-api/index.js';
 import { hasEndedItself, tasksByReplica } from '../../../specs/service-progress.js';
 import { sameTaskSpec } from '../../../specs/task-dirty.js';
@@ -36,7 +36,7 @@ export function wishFor(
   { stack, permits }: Omit<Writer, 'context'>,
 ): { readonly serviceId: string; readonly spec: ServiceSpec } {
   if (asksForPlan(declared)) {
-    throw new SwarmError(Code.FAILED_PRECONDITION, `label ${PLAN_LABEL}: remove it, and use --plan to see the plan`);
+    throw refusal(`label ${PLAN_LABEL}: remove it, and use --plan to see the plan`);
   }
   const [found] = tx.find('service', by.name(declared.annotations?.name ?? ''));
   const old = found !== undefined && stackOf(found.spec) === stack ? found : undefined;

@@ -9,7 +9,7 @@ import {
   type NodeVerdict,
   type PlanServiceResponse,
 } from '../../../api/index.js';
-import { Code, Pace, SwarmError } from '../../../base/index.js';
+import { Code, invalid, Pace, SwarmError } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import type { ExplainDeps, ServiceWish } from './deps.js';
@@ -59,7 +59,7 @@ export class ExplainServer {
 
   /** The time that it takes reveals only the length of the data. */
   #hasData(secretId: string, data: Uint8Array): boolean {
-    if (secretId === '') throw new SwarmError(Code.INVALID_ARGUMENT, 'secret_id: must not be empty');
+    if (secretId === '') throw invalid('secret_id: must not be empty');
     const secret = this.#deps.store.view((tx) => unlessInternal(tx.get('secret', secretId)));
     if (secret === undefined) throw new SwarmError(Code.NOT_FOUND, `secret ${secretId} not found`);
     const present = secret.spec?.data ?? new Uint8Array();
@@ -67,7 +67,7 @@ export class ExplainServer {
   }
 
   #explainTask(taskId: string): object {
-    if (taskId === '') throw new SwarmError(Code.INVALID_ARGUMENT, 'task_id: must not be empty');
+    if (taskId === '') throw invalid('task_id: must not be empty');
     const { store, scheduler, clock } = this.#deps;
     return store.view((tx) => {
       const task = tx.get('task', taskId);

@@ -1,5 +1,5 @@
 import type { RebalanceRequest, Service } from '../../../api/index.js';
-import { Code, Pace, SwarmError } from '../../../base/index.js';
+import { Code, invalid, Pace, SwarmError } from '../../../base/index.js';
 import type { CallContext } from '../../../rpc/index.js';
 import { by } from '../../../store/index.js';
 import type { ExplainDeps } from './deps.js';
@@ -43,10 +43,10 @@ export function rebalanceHandler(
 
 function servicesOf({ store }: ExplainDeps, { all, serviceIds, budget }: RebalanceRequest): readonly Service[] {
   if (all === serviceIds.length > 0) {
-    throw new SwarmError(Code.INVALID_ARGUMENT, 'service_ids: name services, or set all, and not both');
+    throw invalid('service_ids: name services, or set all, and not both');
   }
   if (budget > BigInt(Number.MAX_SAFE_INTEGER)) {
-    throw new SwarmError(Code.INVALID_ARGUMENT, 'budget: must be at most 9007199254740991');
+    throw invalid('budget: must be at most 9007199254740991');
   }
   return store.view((tx) => {
     if (all) return tx.find('service', by.all()).filter(({ spec }) => spec?.mode.case === 'replicated');

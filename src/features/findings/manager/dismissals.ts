@@ -1,5 +1,5 @@
 import { createdMs, type Control, type Finding } from '../../../api/index.js';
-import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
+import { Code, isSwarmError, refusal, SwarmError } from '../../../base/index.js';
 import type { CallOptions, RpcClient } from '../../../rpc/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 
@@ -46,7 +46,7 @@ function dismissible(findings: readonly Finding[], id: string): Finding {
   }
   if (finding.event !== undefined) return finding;
   const text = `finding ${id} cannot be dismissed while ${finding.what}: ${finding.action}`;
-  throw new SwarmError(Code.FAILED_PRECONDITION, text);
+  throw refusal(text);
 }
 
 function resourceName({ id, event }: Finding): string {

@@ -80,7 +80,7 @@ export function judgeService(facts: ServiceFacts, before: Shortage | undefined):
       rolledBack(facts));
   const subject = nameOf(service);
   const isCalm = (task: Task): boolean => hasEnded(task) || (isRunnable(task) && taskState(task) === TaskState.RUNNING);
-  const isQuiet = nowMs - changedMs(facts) >= LACK_MS && tasks.every(isCalm);
+  const isQuiet = nowMs - updatedMs(facts.service) >= LACK_MS && tasks.every(isCalm);
   return {
     finding: worst && {
       id: `service:${subject}`,
@@ -201,7 +201,7 @@ function updateFailure({ service, tasks }: ServiceFacts): Pick<Finding, 'why' | 
 /** A global service gets no task that could tell why it does not run. It may be meant for nodes that come later. */
 function withoutNode(facts: ServiceFacts): Trouble | undefined {
   const { service, tasks, slots, nowMs } = facts;
-  if (!isPerNode(service) || nowMs - changedMs(facts) < LACK_MS) return undefined;
+  if (!isPerNode(service) || nowMs - updatedMs(facts.service) < LACK_MS) return undefined;
   if ([...slots.values()].some((slot) => isReplica(slot, facts))) return undefined;
   const name = nameOf(service);
   return {
@@ -209,7 +209,7 @@ function withoutNode(facts: ServiceFacts): Trouble | undefined {
     what: `${name} runs on no node`,
     why: whyNoNode(facts),
     action: `compare swarmctl service inspect ${name} with swarmctl node ls`,
-    sinceMs: tasks.reduce((ms, task) => Math.max(ms, statusMs(task)), changedMs(facts)),
+    sinceMs: tasks.reduce((ms, task) => Math.max(ms, statusMs(task)), updatedMs(facts.service)),
     event: `${service.id} ${service.specVersion?.index ?? 0n}`,
   };
 }
@@ -283,8 +283,4 @@ function causeIn(task: Task | undefined, { tx, service }: ServiceFacts): Cause {
 function isPresent(task: Task, { tx, service, slots, check }: ServiceFacts): boolean {
   if (updateWait(service) === undefined) return !check.isDirty(service, task, tx.get('node', task.nodeId));
   return incumbents(slots.get(slotKey(task)) ?? []).some(({ spec }) => sameProgram(spec, task.spec));
-}
-
-function changedMs({ service }: ServiceFacts): number {
-  return updatedMs(service);
 }

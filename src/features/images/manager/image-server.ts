@@ -12,7 +12,7 @@ import {
   type PushImageRequest,
   type PushImageResponse,
 } from '../../../api/index.js';
-import { Code, canceled, newId, SwarmError, type Clock, type Random } from '../../../base/index.js';
+import { Code, canceled, invalid, newId, SwarmError, type Clock, type Random } from '../../../base/index.js';
 import type { AgentRequests } from '../../../manager/agent-requests/index.js';
 import { bindService, callingNode, type BoundService, type CallContext } from '../../../rpc/index.js';
 import { fetchImage, type FetchDeps } from './fetch-image.js';
@@ -65,7 +65,7 @@ export class ImageServer {
   async #offer(request: OfferImageRequest, signal: AbortSignal): Promise<OfferImageResponse> {
     const { name, imageId, fingerprint, layers, classicArchitecture, nodeIds } = request;
     if (name === '' || imageId === '') {
-      throw new SwarmError(Code.INVALID_ARGUMENT, 'name and image_id: both must say which image this is');
+      throw invalid('name and image_id: both must say which image this is');
     }
     const { clock, random, agents } = this.#deps;
     const offerId = newId(random);
@@ -96,7 +96,7 @@ export class ImageServer {
           throw new SwarmError(Code.NOT_FOUND, 'offer_id: there is no such offer: make a new one');
         if (data.length > 0) await offer.send(data, STALL_MS, signal);
       }
-      if (offer === undefined) throw new SwarmError(Code.INVALID_ARGUMENT, 'offer_id: must be in the first message');
+      if (offer === undefined) throw invalid('offer_id: must be in the first message');
       const nodes = await offer.finish(this.#deps.clock.monotonicMs() + LOAD_MS, signal);
       return create(PushImageResponseSchema, { nodes: [...nodes] });
     } finally {

@@ -7,7 +7,7 @@ import {
   timestampFromMs,
   type RegistryLogin,
 } from '../../../api/index.js';
-import { Code, errorText, isSwarmError, SwarmError, type Random } from '../../../base/index.js';
+import { Code, errorText, invalid, isSwarmError, SwarmError, type Random } from '../../../base/index.js';
 import type { GroupMember, RaftGroup } from '../../../consensus/group/index.js';
 import {
   bindService,
@@ -106,7 +106,7 @@ async function checkEverywhere(login: Checked, deps: ServicesDeps, signal: Abort
     ([error, same]) => `${same.map(({ name }) => name).join(', ')}: ${error}`,
   );
   const text = `helper: works on no manager (${reasons.join('; ')}); set it up for the user of swarmd, and log in again`;
-  throw new SwarmError(Code.INVALID_ARGUMENT, text);
+  throw invalid(text);
 }
 
 async function checkHere(login: Checked, deps: HelperDeps, signal: AbortSignal): Promise<string> {

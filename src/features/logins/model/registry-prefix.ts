@@ -1,5 +1,5 @@
 import { parseImageReference, type ImageReference } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { invalid } from '../../../base/index.js';
 
 const HUB = 'docker.io';
 const HUB_ALIASES = ['index.docker.io', 'registry-1.docker.io', 'registry.hub.docker.com', 'hub.docker.com'];
@@ -24,8 +24,7 @@ export function registryPrefix(text: string): string {
   const isApiRoot = /^v[12]$/.test(path.join('/')) && (text.includes('://') || rest.length > 1);
   const prefix = [standardHost(host), ...(isApiRoot ? [] : path)].join('/');
   if (prefix.length <= PREFIX_LENGTH_MAX && prefixesOf(`${prefix}/a/b`).includes(prefix)) return prefix;
-  throw new SwarmError(
-    Code.INVALID_ARGUMENT,
+  throw invalid(
     'prefix: must be a registry, optionally with a path, and without user, tag or wildcard, ' +
       'such as registry.example.org:5000/shop; for Docker Hub write docker.io or docker.io/ACCOUNT',
   );

@@ -1,4 +1,4 @@
-import { Code, encodingOf, sameBytes, soleMatch, SwarmError, type Random } from '../../../base/index.js';
+import { encodingOf, invalid, sameBytes, soleMatch, type Random } from '../../../base/index.js';
 
 const PREFIX = 'SWMBKP-1-';
 
@@ -28,21 +28,18 @@ export function generateBackupKey(random: Random): string {
 export function backupSecret(given: string | Uint8Array, where: string): Uint8Array {
   const bytes = typeof given === 'string' ? new TextEncoder().encode(given) : given;
   if (bytes.length > BACKUP_KEY_FILE_BYTES_MAX) {
-    throw new SwarmError(Code.INVALID_ARGUMENT, `${where}: must be at most ${BACKUP_KEY_FILE_BYTES_MAX} bytes`);
+    throw invalid(`${where}: must be at most ${BACKUP_KEY_FILE_BYTES_MAX} bytes`);
   }
   const text = textOf(bytes);
   const generated = soleMatch(text ?? '', GENERATED);
   if (generated !== undefined) return new TextEncoder().encode(generated);
   if (text?.includes(PREFIX) === true) {
     const length = Math.ceil((KEY_BYTES * 4) / 3);
-    throw new SwarmError(
-      Code.INVALID_ARGUMENT,
-      `${where}: not a whole key, or several: ${PREFIX} and ${length} characters are expected`,
-    );
+    throw invalid(`${where}: not a whole key, or several: ${PREFIX} and ${length} characters are expected`);
   }
   const secret = withoutLineEnds(text === undefined ? bytes : new TextEncoder().encode(text));
   if (secret.length < SECRET_CHARACTERS_MIN) {
-    throw new SwarmError(Code.INVALID_ARGUMENT, `${where}: must have at least ${SECRET_CHARACTERS_MIN} characters`);
+    throw invalid(`${where}: must have at least ${SECRET_CHARACTERS_MIN} characters`);
   }
   return secret;
 }

@@ -7,7 +7,7 @@ import {
   timestampFromMs,
   type BackupPiece,
 } from '../../../api/index.js';
-import { Code, errorText, SwarmError, WakeUp, within, type Clock, type Logger } from '../../../base/index.js';
+import { errorText, refusal, WakeUp, within, type Clock, type Logger } from '../../../base/index.js';
 import type { RaftGroup } from '../../../consensus/group/index.js';
 import { createClient, dialManager, type RpcNetwork, type TlsIdentitySource } from '../../../rpc/index.js';
 import type { ReplicatedStore } from '../../../store/index.js';
@@ -47,7 +47,7 @@ export async function* backupPieces(
   const cluster = store.clusters.find(({ id }) => id === clusterId);
   if (cluster === undefined) {
     const text = 'this manager has not received the state of the cluster yet: ask another one';
-    throw new SwarmError(Code.FAILED_PRECONDITION, text);
+    throw refusal(text);
   }
   const header = create(BackupHeaderSchema, {
     clusterId,

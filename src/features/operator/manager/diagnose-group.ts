@@ -1,5 +1,6 @@
 import type { Examination, ExamineResponse, MemberExamination } from '../../../api/index.js';
-import { type Diagnosis, managers, type ManagerReport } from './diagnosis.js';
+import { counted } from '../../../base/index.js';
+import type { Diagnosis, ManagerReport } from './diagnosis.js';
 
 /** Maximum number of entries that a follower may be behind: some seconds of writes at full speed. */
 const LAG_ENTRIES_MAX = 1_000n;
@@ -63,15 +64,15 @@ function quorum(self: Examination, reports: readonly ManagerReport[]): readonly 
   const total = reports.length;
   const reachable = reports.filter(({ answers }) => answers).length;
   const needed = Math.floor(total / 2) + 1;
-  const counted = `${managers(total)}, ${reachable} reachable`;
-  if (reachable < needed) return [quorumLost(counted, needed - reachable, reports)];
+  const headcount = `${counted(total, 'manager')}, ${reachable} reachable`;
+  if (reachable < needed) return [quorumLost(headcount, needed - reachable, reports)];
   if (self.leaderId === 0n || self.lostQuorum) {
     return [
       {
         severity: 'critical',
         code: 'no-leader',
         subject: '',
-        what: `${counted}, but none of them leads`,
+        what: `${headcount}, but none of them leads`,
         why: 'nothing can be changed and failed tasks are not replaced until a leader is elected; this takes seconds, unless managers do not reach each other',
         action:
           'ask again in ten seconds: swarmctl cluster doctor; then check that every manager reaches the port of every other',
@@ -84,7 +85,7 @@ function quorum(self: Examination, reports: readonly ManagerReport[]): readonly 
         severity: 'warning',
         code: 'no-margin',
         subject: '',
-        what: `${counted}: losing one more stops the swarm`,
+        what: `${headcount}: losing one more stops the swarm`,
         why: `${needed} of ${total} must work for anything to be changed`,
         action:
           reachable < total
@@ -106,13 +107,13 @@ function quorum(self: Examination, reports: readonly ManagerReport[]): readonly 
   ];
 }
 
-function quorumLost(counted: string, missing: number, reports: readonly ManagerReport[]): Diagnosis {
+function quorumLost(headcount: string, missing: number, reports: readonly ManagerReport[]): Diagnosis {
   const gone = reports.filter(({ answers }) => !answers).map(({ name }) => name);
   return {
     severity: 'critical',
     code: 'quorum-lost',
     subject: '',
-    what: `${counted}: ${missing} more must come back before anything can be changed`,
+    what: `${headcount}: ${missing} more must come back before anything can be changed`,
     why: 'running tasks go on, but nothing is replaced, updated or scheduled',
     action:
       `start swarmd or docker on ${gone.join(', ')}; if they are lost for good, save what is here with ` +
@@ -129,7 +130,7 @@ function number(reports: readonly ManagerReport[]): readonly Diagnosis[] {
         severity: 'warning',
         code: 'too-many-managers',
         subject: '',
-        what: managers(total),
+        what: counted(total, 'manager'),
         why: `every write waits for ${Math.floor(total / 2) + 1} of them`,
         action: `keep ${MANAGERS_MAX} or fewer: swarmctl node demote NODE`,
       },
@@ -141,8 +142,8 @@ function number(reports: readonly ManagerReport[]): readonly Diagnosis[] {
       severity: 'warning',
       code: 'even-number',
       subject: '',
-      what: `${managers(total)}, an even number`,
-      why: `${Math.floor((total - 2) / 2)} may fail, just as with ${managers(total - 1)}, and the more there are the likelier one does`,
+      what: `${counted(total, 'manager')}, an even number`,
+      why: `${Math.floor((total - 2) / 2)} may fail, just as with ${counted(total - 1, 'manager')}, and the more there are the likelier one does`,
       action: `add one: ${ADD_MANAGER}; or take one away: swarmctl node demote NODE`,
     },
   ];

@@ -20,11 +20,6 @@ export interface ManagerReport {
   readonly error: string;
 }
 
-/** `1 manager`, `3 managers`. */
-export function managers(count: number): string {
-  return `${count} manager${count === 1 ? '' : 's'}`;
-}
-
 /** The first names for a sentence, and how many more there are. */
 export function named(names: readonly string[], total: number): string {
   const more = total - names.length;

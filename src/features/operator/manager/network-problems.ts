@@ -7,6 +7,7 @@ import {
   type NodeProblems,
   type ProblemReport,
 } from '../../../api/index.js';
+import { counted } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import type { Diagnosis } from './diagnosis.js';
 
@@ -52,7 +53,7 @@ export function diagnoseNetworks({ self, members }: ExamineResponse): readonly D
 
 function findingOf({ nodeId, hostname, reason, remedy, since, tasks }: NodeProblem): Diagnosis {
   const name = hostname || nodeId;
-  const affected = tasks === 0 ? '' : ` that affects ${tasks} task${tasks === 1 ? '' : 's'}`;
+  const affected = tasks === 0 ? '' : ` that affects ${counted(tasks, 'task')}`;
   return {
     severity: 'warning',
     code: 'network-problem',

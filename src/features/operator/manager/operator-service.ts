@@ -9,7 +9,7 @@ import {
   type ListFindingsResponse,
   type ProblemReport,
 } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { invalid, refusal } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import type { ReplicatedStore } from '../../../store/index.js';
 import { askMember, type AskDeps } from './ask-members.js';
@@ -77,16 +77,15 @@ function linkFor(
 ): string {
   if (dashboardLink === undefined) {
     const remedy = 'start swarmd with --listen-dashboard, or run swarmctl dashboard';
-    throw new SwarmError(Code.FAILED_PRECONDITION, `this manager serves no dashboard: ${remedy}`);
+    throw refusal(`this manager serves no dashboard: ${remedy}`);
   }
-  if (name === '') throw new SwarmError(Code.INVALID_ARGUMENT, 'name: must say who gets the link');
+  if (name === '') throw invalid('name: must say who gets the link');
   const forMs = msFromDuration(session) ?? 0;
   if (forMs <= 0 || forMs > SESSION_MS_MAX) {
-    throw new SwarmError(Code.INVALID_ARGUMENT, 'session: must be a time of up to a year');
+    throw invalid('session: must be a time of up to a year');
   }
   const role = LINK_ROLES.find((each) => each === given);
-  if (role === undefined && given !== '')
-    throw new SwarmError(Code.INVALID_ARGUMENT, `role: must be one of ${LINK_ROLES.join(', ')}`);
+  if (role === undefined && given !== '') throw invalid(`role: must be one of ${LINK_ROLES.join(', ')}`);
   return dashboardLink({ name, role: role ?? (operate ? 'operate' : 'view'), forMs }, operate || role !== undefined);
 }
 

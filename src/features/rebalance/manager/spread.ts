@@ -1,4 +1,4 @@
-import { TaskState, taskState, type Node, type Service, type Task } from '../../../api/index.js';
+import { hasEnded, TaskState, type Node, type Service, type Task } from '../../../api/index.js';
 
 /** A task that should run on another node. */
 export interface SpreadMove {
@@ -146,5 +146,5 @@ function pathOf(service: Service, node: Node): readonly string[] {
 
 /** Whether the task should run and has not ended. */
 export function isLive(task: Task): boolean {
-  return task.desiredState <= TaskState.RUNNING && taskState(task) <= TaskState.RUNNING;
+  return task.desiredState <= TaskState.RUNNING && !hasEnded(task);
 }

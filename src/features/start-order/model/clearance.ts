@@ -1,13 +1,4 @@
-import {
-  create,
-  createdMs,
-  EndpointSchema,
-  isJob,
-  isRunnable,
-  TaskState,
-  type Service,
-  type Task,
-} from '../../../api/index.js';
+import { create, createdMs, EndpointSchema, isJob, TaskState, type Service, type Task } from '../../../api/index.js';
 import { isOfPresentVersion, sameProgram } from '../../../specs/task-dirty.js';
 import { automaticChange } from '../../automation/model/index.js';
 import { afterNames } from './after.js';
@@ -32,7 +23,7 @@ export function isCleared(service: Service, tasksOf: () => readonly Task[]): boo
 /** The tasks that show what a service runs now: those that should run, else the last one that did. */
 export function incumbents(tasks: readonly Task[]): readonly Task[] {
   const cleared = tasks.filter(wasCleared);
-  const wanted = cleared.filter(isRunnable);
+  const wanted = cleared.filter(({ desiredState }) => desiredState <= TaskState.COMPLETE);
   return wanted.length > 0 ? wanted : cleared.sort((a, b) => createdMs(a) - createdMs(b)).slice(-1);
 }
 

@@ -1,6 +1,6 @@
 import type { Worker } from '../../../agent/worker.js';
 import { taskName, taskState, TaskState, taskStateName, type TaskAccess } from '../../../api/index.js';
-import { Code, SwarmError, type Logger } from '../../../base/index.js';
+import { Code, invalid, refusal, SwarmError, type Logger } from '../../../base/index.js';
 import type { TunnelHandler } from './tunnels.js';
 
 /** Serves exec, attach and cp, for the tasks of this node only. */
@@ -17,20 +17,20 @@ export function taskAccess(
     if (found === undefined) throw new SwarmError(Code.NOT_FOUND, `task ${taskId} is not on its node at the moment`);
     const { task, controller } = found;
     if (action.case === undefined) {
-      throw new SwarmError(Code.INVALID_ARGUMENT, "action: missing, or newer than the swarmd of the task's node");
+      throw invalid("action: missing, or newer than the swarmd of the task's node");
     }
     if (action.case === 'exec' && action.value.command.length === 0) {
-      throw new SwarmError(Code.INVALID_ARGUMENT, 'command: must name a program, such as sh');
+      throw invalid('command: must name a program, such as sh');
     }
     const state = taskState(task);
     // A task that waits for its health check runs already.
     const isRunning = state === TaskState.STARTING || state === TaskState.RUNNING;
     if (!isRunning && (action.case === 'exec' || action.case === 'attach')) {
       const text = `task ${taskName(task)} does not run, it is ${taskStateName(state).toLowerCase()}`;
-      throw new SwarmError(Code.FAILED_PRECONDITION, `${text}: see swarmctl task why ${taskId}`);
+      throw refusal(`${text}: see swarmctl task why ${taskId}`);
     }
     if (controller?.access === undefined) {
-      throw new SwarmError(Code.FAILED_PRECONDITION, `task ${taskName(task)} has neither a container nor a process`);
+      throw refusal(`task ${taskName(task)} has neither a container nor a process`);
     }
     deps.log.debug({ 'task.id': taskId, action: action.case }, 'a client reaches into a task');
     return controller.access(action, input, signal);

@@ -8,7 +8,7 @@ import {
   Handoff,
   LinkedController,
   orAborted,
-  SwarmError,
+  refusal,
   toSwarmError,
   type Clock,
   type Logger,
@@ -116,10 +116,7 @@ export class AgentTunnels implements RequestTaker {
     try {
       const handler = kind.case && (this.#deps.handlers[kind.case] as TunnelHandler<unknown> | undefined);
       if (handler === undefined) {
-        throw new SwarmError(
-          Code.FAILED_PRECONDITION,
-          'the node cannot do this: its swarmd is older, or has no engine',
-        );
+        throw refusal('the node cannot do this: its swarmd is older, or has no engine');
       }
       for await (const part of handler(kind.value, input, signal)) if (!(await output.put(part))) return;
     } catch (error) {

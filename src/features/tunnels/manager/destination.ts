@@ -1,5 +1,5 @@
 import { isDown, taskName, type Node, type Task, type TunnelStart } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { Code, invalid, refusal, SwarmError } from '../../../base/index.js';
 import { isStockOrOlder } from '../../../specs/older-managers.js';
 
 /** The node at the other end of a tunnel. */
@@ -20,10 +20,10 @@ export function destinationOf(
   }
   if (task?.nodeId === '') {
     const text = `task ${taskName(task)} has no node yet: see swarmctl task why ${task.id}`;
-    throw new SwarmError(Code.FAILED_PRECONDITION, text);
+    throw refusal(text);
   }
   const nodeId = task?.nodeId ?? given;
-  if (nodeId === '') throw new SwarmError(Code.INVALID_ARGUMENT, 'start: must name a task or a node');
+  if (nodeId === '') throw invalid('start: must name a task or a node');
   const hostname = find.node(nodeId)?.description?.hostname ?? '';
   // A node chooses its own host name, and users paste it into their shell.
   return { nodeId, name: /^\w[\w.-]*$/.test(hostname) ? hostname : nodeId, task };
@@ -41,5 +41,5 @@ export function withoutAgent({ name, task }: Destination, node: Node | undefined
   if (node === undefined || !isStockOrOlder(node)) return undefined;
   const remedy = task === undefined ? 'upgrade it' : `use ssh -t ${name} docker exec -it ${taskName(task)} sh`;
   const text = `node ${name} runs stock Docker or an older swarmd, which managers cannot reach into: ${remedy}`;
-  return new SwarmError(Code.FAILED_PRECONDITION, text);
+  return refusal(text);
 }

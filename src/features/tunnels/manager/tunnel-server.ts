@@ -12,6 +12,7 @@ import {
   aborted,
   canceled,
   Code,
+  invalid,
   LinkedController,
   newId,
   orAborted,
@@ -108,7 +109,7 @@ export class TunnelServer {
   }
 
   #admit({ part }: TunnelMessage): Destination {
-    if (part.case !== 'start') throw new SwarmError(Code.INVALID_ARGUMENT, 'start: must be the first message');
+    if (part.case !== 'start') throw invalid('start: must be the first message');
     const to = destinationOf(part.value, this.#deps);
     const open = [...this.#pairs.values()].filter((pair) => pair.to.nodeId === to.nodeId).length;
     if (open < TUNNELS_PER_NODE_MAX) return to;

@@ -12,7 +12,7 @@ import {
   type ReadUsageHistoryResponse,
   type ReportUsageRequest,
 } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { Code, invalid, SwarmError } from '../../../base/index.js';
 import type { AgentRequests, Listener } from '../../../manager/agent-requests/index.js';
 import { bindService, callingNode, type BoundService } from '../../../rpc/index.js';
 import { by, type Store } from '../../../store/index.js';
@@ -98,7 +98,7 @@ export class UsageServer {
 
   #readHistory({ nodeId, serviceId }: ReadUsageHistoryRequest): ReadUsageHistoryResponse {
     if ((nodeId === '') === (serviceId === '')) {
-      throw new SwarmError(Code.INVALID_ARGUMENT, 'give exactly one of node_id and service_id');
+      throw invalid('give exactly one of node_id and service_id');
     }
     const [table, id] = nodeId === '' ? (['service', serviceId] as const) : (['node', nodeId] as const);
     const nodeIds = this.#deps.store.view((tx) => {

@@ -1,12 +1,4 @@
-import {
-  isJob,
-  isUpdating,
-  msFromTimestamp,
-  nameOf,
-  updatedMs,
-  type Finding,
-  type Service,
-} from '../../../../api/index.js';
+import { isJob, isUpdating, msFromTimestamp, nameOf, type Finding, type Service } from '../../../../api/index.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
 import { isHeld, IGNORED_LABEL, VERSIONS_LABEL, VERSION_LABEL } from '../../model/index.js';
 import { hasOwnLabels, isOwnLabel } from '../labels.js';
@@ -68,7 +60,7 @@ function withoutEffect({ table, name, payload }: About): Problem | undefined {
     what: `a label of ${table} ${name} has no effect`,
     why,
     action: `correct the stack file and deploy again, or use --add-label and --rm-label of: swarmctl ${table} update ${name}`,
-    sinceMs: updatedMs(payload),
+    sinceMs: msFromTimestamp(payload.meta?.updatedAt),
   };
 }
 
@@ -79,7 +71,7 @@ function emptied({ table, name, payload }: About): Problem | undefined {
     what: `${table} ${name} has kept its old data`,
     why: EMPTY_DATA_WARNING,
     action: 'put at least one byte into the file and deploy again',
-    sinceMs: updatedMs(payload),
+    sinceMs: msFromTimestamp(payload.meta?.updatedAt),
     event: String(payload.meta?.version?.index),
   };
 }

@@ -12,7 +12,7 @@ import {
   type SecretSpec,
   type Version,
 } from '../../../../api/index.js';
-import { Code, newId, SwarmError, type Random } from '../../../../base/index.js';
+import { Code, invalid, newId, SwarmError, type Random } from '../../../../base/index.js';
 import { by, TRANSACTION_BYTES_MAX, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
 import { IGNORED_LABEL, VERSIONS_LABEL, VERSION_LABEL, VERSION_OF_LABEL } from '../../model/index.js';
 import { countOf, hasOwnLabels, wrongLabel } from '../labels.js';
@@ -116,7 +116,7 @@ export function storeNewVersion(
   if (versionsKept(spec) === undefined) {
     // Those who use none of our labels get stock's refusal, word for word.
     if (!hasOwnLabels(spec.annotations) && !hasOwnLabels(old.spec?.annotations)) return undefined;
-    throw new SwarmError(Code.INVALID_ARGUMENT, unversionedText(table, name));
+    throw invalid(unversionedText(table, name));
   }
   validate();
   const value = labelsOf(spec)[VERSIONS_LABEL] ?? '';
@@ -130,7 +130,7 @@ export function storeNewVersion(
   if (bytes > TRANSACTION_BYTES_MAX - OVERHEAD_BYTES) {
     const most = TRANSACTION_BYTES_MAX - OVERHEAD_BYTES;
     const text = `the old and new data of ${table} ${name} have ${bytes} bytes; both must fit into one transaction, which has room for ${most}`;
-    throw new SwarmError(Code.INVALID_ARGUMENT, `${text}: create a ${table} with another name for the new data`);
+    throw invalid(`${text}: create a ${table} with another name for the new data`);
   }
   if (old.meta?.version?.index !== version.index) throw new SwarmError(Code.UNKNOWN, 'update out of sequence');
   const oldLabels = { ...labelsOf(old.spec), [VERSION_LABEL]: String(number), [VERSION_OF_LABEL]: name };

@@ -1,5 +1,5 @@
 import { stackOf, taskState, TaskState, type Control, type Deployment, type Service } from '../../../../api/index.js';
-import { Code, SwarmError } from '../../../../base/index.js';
+import { Code, refusal, SwarmError } from '../../../../base/index.js';
 import type { CallOptions, RpcClient } from '../../../../rpc/index.js';
 import { DATA_KIND, mountsLocalVolumes, staysWithData, volumeSwitches } from '../../../data/model/index.js';
 import { DEPLOYMENT_KIND, deploymentsIn } from '../../../deployments/model/index.js';
@@ -96,8 +96,7 @@ export async function checkVolumes({ control, call }: ControlAccess, plan: Resto
     const runs = tasks.some((task) => task.serviceId === now.id && taskState(task) === TaskState.RUNNING);
     if (lost === undefined || !runs || !staysWithData(earlier.spec)) return switches.map(({ text }) => text);
     const remedy = `choose another revision, or deploy the earlier version with the present volumes. If a node has the files: swarmctl data assign ${lost.volume} --node NODE`;
-    throw new SwarmError(
-      Code.FAILED_PRECONDITION,
+    throw refusal(
       `nothing was changed: in that revision ${lost.text}, so its running tasks would stop and none could start: ${remedy}`,
     );
   });

@@ -1,4 +1,5 @@
 import {
+  containerOfSpec,
   create,
   isJob,
   nameOf,
@@ -9,7 +10,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '../../../../api/index.js';
-import { Code, newId, SwarmError, type Random } from '../../../../base/index.js';
+import { Code, errorText, newId, SwarmError, type Random } from '../../../../base/index.js';
 import { by, TRANSACTION_CHANGES_MAX, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
 import { areTwins, DATA_KIND, dataRecordIn } from '../../../data/model/index.js';
 import { servicesOfStack } from '../../../deployments/model/index.js';
@@ -195,8 +196,7 @@ function checkRestored(
   try {
     check(tx, service.spec, id);
   } catch (error) {
-    const text = error instanceof Error ? error.message : String(error);
-    throw impossible(stack, target, `service ${nameOf(service)}: ${text}`);
+    throw impossible(stack, target, `service ${nameOf(service)}: ${errorText(error)}`);
   }
 }
 
@@ -246,5 +246,5 @@ function withStoredRequests(spec: ServiceSpec, now: Service): ServiceSpec {
 }
 
 function credentialsOf({ spec }: Service): ContainerSpec_PullOptions | undefined {
-  return spec?.task?.runtime.case === 'container' ? spec.task.runtime.value.pullOptions : undefined;
+  return containerOfSpec(spec?.task)?.pullOptions;
 }
