@@ -177,7 +177,10 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
 
   async function join(client: DockerCli, role: string, availability: string): Promise<void> {
     const token = await docker.ok(words(`swarm join-token --quiet ${role}`));
-    await client.ok(words(`swarm join --availability ${availability} --token ${token} ${managers[0]?.address}:2377`));
+    await client.ok(
+      words(`swarm join --availability ${availability} --token ${token} ${managers[0]?.address}:2377`),
+      PATIENCE,
+    );
   }
 
   it('has a constraint that a stock leader follows, and that no deployment or plan notices', async () => {

@@ -19,6 +19,7 @@ import {
   TestSwarm,
   type Member,
 } from './support/test-swarm.js';
+import { HEAVY } from './support/time-limits.js';
 import { waitFor } from './support/wait.js';
 
 const SWARMCTL = fileURLToPath(new URL('../bin/swarmctl', import.meta.url));
@@ -117,7 +118,7 @@ requires({ cli: true })('three managers, driven by the stock docker CLI', () => 
 
   it('report the health of the cluster and create a backup, on any of them', async () => {
     const swarmctl = (machine: Member, ...args: readonly string[]): Promise<CommandResult> =>
-      runCommand(SWARMCTL, ['--socket', machine.controlSocket, 'cluster', ...args]);
+      runCommand(SWARMCTL, ['--socket', machine.controlSocket, 'cluster', ...args], HEAVY);
     const { findings, examination } = JSON.parse((await swarmctl(m2, 'doctor', '--json')).stdout) as {
       findings: readonly { code: string }[];
       examination: { self: { seen: readonly { hostname: string }[] }; members: readonly { examination?: object }[] };

@@ -6,6 +6,7 @@ import { buffer } from 'node:stream/consumers';
 import { RESTIC_IMAGE } from '../../src/cli/swarmctl/backups/job.js';
 import { runCommand, type DockerCli } from './docker-cli.js';
 import { RESTIC } from './requirements.js';
+import { HEAVY } from './time-limits.js';
 
 /** The program needs no library, but it names the loader. */
 const COLLECT = `
@@ -22,7 +23,7 @@ export async function importRestic(directory: string, engines: readonly DockerCl
   const { code, stderr } = await runCommand('sh', ['-ec', COLLECT], { cwd: directory });
   if (code !== 0) throw new Error(`cannot make an image of restic: ${stderr}`);
   const args = ['import', '--change=ENTRYPOINT ["/usr/bin/restic"]', `${directory}/image.tar`, RESTIC_IMAGE];
-  await Promise.all(engines.map((engine) => engine.ok(args)));
+  await Promise.all(engines.map((engine) => engine.ok(args, HEAVY)));
 }
 
 /** Storage for one repository, in the memory of the test, so it outlives every node. */
