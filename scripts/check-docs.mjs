@@ -14,6 +14,8 @@ const PAGES = ['*.md', '{bench,docs,examples,src,testdata}/**/*.md'];
 const REFERENCE = 'docs/reference/settings.md';
 const SOURCES = ['src/**/*.{ts,tsx}', 'bin/*'];
 const NAMERS = ['{bench,examples,proto,scripts,src,test}/**/*.{ts,tsx,mjs,sh,proto,yml,yaml}', 'bin/*', 'Dockerfile'];
+/** What follows their first operand is the command of another program. */
+const ENDS_WITH_COMMAND = ['swarmctl task exec', 'swarmctl stack run'];
 const UPGRADING = 'docs/operate/upgrade.md';
 const INDEX = 'docs/README.md';
 const FINDINGS = 'docs/reference/findings.md';
@@ -195,6 +197,7 @@ function problemsOfCall(program, words) {
       if (takesNext) at++;
       continue;
     }
+    if (ENDS_WITH_COMMAND.includes(called)) break;
     const { commands } = path.at(-1);
     if (commands.length === 0 || !/^[a-z][a-z-]*$/.test(word)) continue;
     const command = commands.find(({ names }) => names.includes(word));
