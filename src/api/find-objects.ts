@@ -1,4 +1,4 @@
-import { Code, ID_LENGTH, isSwarmError } from '../base/index.js';
+import { ID_LENGTH, ignoreMissing } from '../base/index.js';
 
 /** How to look up one kind of object. */
 export interface Lookup<T> {
@@ -17,10 +17,7 @@ export interface FoundObjects<T> {
  * follower, each call is a round trip to the leader.
  */
 export async function findObjects<T>(given: string, lookup: Lookup<T>): Promise<FoundObjects<T>> {
-  const exact = lookup.get(given).catch((error: unknown) => {
-    if (isSwarmError(error, Code.NOT_FOUND)) return undefined;
-    throw error;
-  });
+  const exact = lookup.get(given).catch(ignoreMissing);
   if (given.length === ID_LENGTH) {
     const found = await exact;
     if (found !== undefined) return { by: 'id', objects: [found] };

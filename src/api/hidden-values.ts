@@ -9,6 +9,7 @@ import {
   type Hide,
 } from './hidden-text.js';
 import type { ContainerSpec, TaskSpec } from './messages.js';
+import { imageOfSpec } from './task.js';
 
 type Fields = Readonly<Record<string, unknown>>;
 type Texts = Readonly<Record<string, string>>;
@@ -64,7 +65,7 @@ export function textMask(messages: unknown, spec?: TaskSpec): (text: string) => 
     return note(value);
   };
   walk(messages, { hide, rules: {} });
-  const image = spec?.runtime.case === 'container' ? spec.runtime.value.image : '';
+  const image = imageOfSpec(spec);
   const known = [...values].filter((value) => !image.includes(value));
   return (text) => maskedSettings(withoutValues(withoutHealthReport(text), known), placeholder);
 }

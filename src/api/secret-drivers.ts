@@ -1,5 +1,5 @@
 import type { Driver, SecretSpec, Task } from './messages.js';
-import { taskName } from './task.js';
+import { containerOfSpec, taskName } from './task.js';
 
 export interface SecretAnswer {
   readonly value: Uint8Array;
@@ -16,7 +16,7 @@ export interface SecretDrivers {
 
 /** The request to a driver about a secret and the task that needs it. Empty fields are left out. Source: SwarmKit. */
 export function secretDriverRequest(secret: SecretSpec, task: Task): Record<string, unknown> {
-  const container = task.spec?.runtime.case === 'container' ? task.spec.runtime.value : undefined;
+  const container = containerOfSpec(task.spec);
   const endpoint = task.endpoint?.spec;
   return withoutEmpty({
     SecretName: secret.annotations?.name ?? '',

@@ -3,7 +3,7 @@ import { UpdateStatus_UpdateState, type Service, type ServiceSpec } from './mess
 const { UPDATING, PAUSED, ROLLBACK_STARTED, ROLLBACK_PAUSED, ROLLBACK_COMPLETED } = UpdateStatus_UpdateState;
 
 /** Whether the service's tasks run to completion instead of for ever. */
-export function isJob({ spec }: Service): boolean {
+export function isJob({ spec }: Pick<Service, 'spec'>): boolean {
   return spec?.mode.case === 'replicatedJob' || spec?.mode.case === 'globalJob';
 }
 
@@ -30,6 +30,7 @@ export function stackOf(spec: Pick<ServiceSpec, 'annotations'> | undefined): str
   return spec?.annotations?.labels[NAMESPACE_LABEL];
 }
 
-export function nameOf({ spec }: Service): string {
+/** The name of a service, or of any other object with a spec; empty if it has none. */
+export function nameOf({ spec }: { readonly spec?: Pick<ServiceSpec, 'annotations'> | undefined }): string {
   return spec?.annotations?.name ?? '';
 }

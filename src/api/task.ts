@@ -1,4 +1,4 @@
-import { TaskState, type ContainerSpec, type Task, type TaskSpec } from './messages.js';
+import { TaskState, type ContainerSpec, type ContainerStatus, type Task, type TaskSpec } from './messages.js';
 import { msFromTimestamp } from './time.js';
 
 /** The name of a task as users see it: `service.slot.id`, or `service.node.id` without a slot. */
@@ -20,6 +20,20 @@ export function containerOfSpec(spec: TaskSpec | undefined): ContainerSpec | und
 export function hasHealthCheck(spec: TaskSpec | undefined): boolean {
   const test = containerOfSpec(spec)?.healthcheck?.test;
   return test !== undefined && test.length > 0 && test[0] !== 'NONE';
+}
+
+/** The image of a task or service; empty if it runs no container. */
+export function imageOfSpec(spec: TaskSpec | undefined): string {
+  return containerOfSpec(spec)?.image ?? '';
+}
+
+/** Empty before the task has a container. */
+export function containerIdOf(task: Task): string {
+  return containerStatusOf(task)?.containerId ?? '';
+}
+
+export function containerStatusOf({ status }: Task): ContainerStatus | undefined {
+  return status?.runtimeStatus.case === 'container' ? status.runtimeStatus.value : undefined;
 }
 
 /** Name of a task's runtime as filters spell it; empty if none is set. */

@@ -20,6 +20,7 @@ export * from './heap.js';
 export * from './host-port.js';
 export * from './id.js';
 export * from './ip.js';
+export * from './json.js';
 export * from './logger.js';
 export * from './random.js';
 export * from './scratch.js';

@@ -39,6 +39,12 @@ export function isSwarmError(error: unknown, code?: Code): error is SwarmError {
   return error instanceof SwarmError && (code === undefined || error.code === code);
 }
 
+/** For `catch`: undefined if the object was not found. Throws any other error again. */
+export function ignoreMissing(error: unknown): undefined {
+  if (isSwarmError(error, Code.NOT_FOUND)) return undefined;
+  throw error;
+}
+
 /** Converts any thrown value to a SwarmError. Other errors become Unknown and keep their text. */
 export function toSwarmError(error: unknown): SwarmError {
   if (error instanceof SwarmError) return error;

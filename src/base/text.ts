@@ -98,6 +98,18 @@ export function listOf(names: readonly string[], most = NAMED_MAX): string {
   return `${names.toSorted().slice(0, most).join(', ')}${more}`;
 }
 
+/** Compares texts by their code units, so that the order is the same on every machine. */
+export function compareTexts(a: string, b: string): number {
+  if (a === b) return 0;
+  return a < b ? -1 : 1;
+}
+
+/** Splits a text at the first separator. The second part is undefined if there is none. */
+export function cutAt(text: string, separator: string): readonly [before: string, after: string | undefined] {
+  const at = text.indexOf(separator);
+  return at < 0 ? [text, undefined] : [text.slice(0, at), text.slice(at + separator.length)];
+}
+
 /** A word of a shell script that stands for exactly this text. */
 export function shellQuoted(text: string): string {
   return `'${text.replaceAll("'", "'\\''")}'`;

@@ -1,5 +1,7 @@
 import {
   Mount_Type,
+  containerIdOf,
+  containerOfSpec,
   msFromDuration,
   RestartPolicy_RestartCondition,
   TaskState,
@@ -47,10 +49,10 @@ function nextRun(service: Service, nowMs: number): string {
  * Facts that are specific to one task.
  * @param swarmctl how to call it; undefined if it cannot reach the task.
  */
-export function oneTaskFacts({ id, status, networks }: Task, swarmctl: string | undefined): readonly Fact[] {
+export function oneTaskFacts(task: Task, swarmctl: string | undefined): readonly Fact[] {
+  const { id, status, networks } = task;
   const isRunning = status?.state === TaskState.RUNNING;
-  const container = status?.runtimeStatus.case === 'container' ? status.runtimeStatus.value : undefined;
-  const containerId = container?.containerId ?? '';
+  const containerId = containerIdOf(task);
   const addresses = networks.flatMap(({ network, addresses }) =>
     addresses.map((address) => `${address.replace(/\/\d+$/, '')} in ${network?.spec?.annotations?.name ?? '?'}`),
   );
@@ -72,7 +74,7 @@ export function oneTaskFacts({ id, status, networks }: Task, swarmctl: string | 
 
 function taskFacts(task: TaskSpec | undefined): readonly Fact[] {
   if (task === undefined) return [];
-  const container = task.runtime.case === 'container' ? task.runtime.value : undefined;
+  const container = containerOfSpec(task);
   return [
     ...(container === undefined ? [] : containerFacts(container)),
     ...fact('reserves', amounts(task.resources?.reservations)),

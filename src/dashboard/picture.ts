@@ -1,4 +1,4 @@
-import type { Network, Node, Service, Task } from '../api/index.js';
+import { containerIdOf, type Network, type Node, type Service, type Task } from '../api/index.js';
 import {
   Code,
   errorText,
@@ -169,7 +169,7 @@ export class PictureReader implements Component {
     this.#versions.set(object.id, version);
     if (version > this.#seen) this.#seen = version;
     const { feed } = this.#deps;
-    const container = object.$typeName === 'docker.swarmkit.v1.Task' ? containerOf(object) : '';
+    const container = object.$typeName === 'docker.swarmkit.v1.Task' ? containerIdOf(object) : '';
     if (container !== '') feed.containers.set(object.id, container);
     const before = feed.swarm[`${kind}s`].get(object.id);
     const row = rowOf(object, before);
@@ -193,10 +193,6 @@ export class PictureReader implements Component {
     feed.remove(kind, id);
     if (before !== undefined) this.#note(kind, before, undefined);
   }
-}
-
-function containerOf({ status }: Task): string {
-  return status?.runtimeStatus.case === 'container' ? status.runtimeStatus.value.containerId : '';
 }
 
 /** Not every change of an object changes its row: agents report more than the pages show. */

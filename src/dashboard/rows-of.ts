@@ -1,4 +1,7 @@
 import {
+  containerStatusOf,
+  createdMs,
+  imageOfSpec,
   msFromTimestamp,
   NodeRole,
   NodeSpec_Availability,
@@ -99,7 +102,6 @@ export function nodeRow(node: Node, before?: NodeRow): NodeRow {
 
 export function serviceRow(service: Service, before?: ServiceRow): ServiceRow {
   const { spec, updateStatus, jobStatus, previousSpec } = service;
-  const runtime = spec?.task?.runtime;
   const update = updateStatus === undefined ? undefined : UPDATE_STATES[updateStatus.state];
   const iteration = jobStatus?.jobIteration?.index;
   const wait = updateWait(service);
@@ -108,7 +110,7 @@ export function serviceRow(service: Service, before?: ServiceRow): ServiceRow {
   return standingFor(service, {
     id: service.id,
     name: nameOf(service),
-    image: runtime?.case === 'container' ? runtime.value.image : '',
+    image: imageOfSpec(spec?.task),
     ...modeOf(spec),
     ...lastChange(service, before),
     ...(iteration === undefined ? {} : { iteration: Number(iteration) }),
@@ -161,7 +163,7 @@ function labelFields(service: Service): Pick<ServiceRow, 'labels' | 'stack' | 'i
     labels: Object.fromEntries(labels.map(([key, value]) => [key, value.slice(0, LABEL_LENGTH_MAX)])),
     ...(stack !== undefined && { stack }),
     ...(isCronJob(service) && { isCron: true }),
-    ...(job !== undefined && { run: { of: job, startedMs: msFromTimestamp(service.meta?.createdAt) } }),
+    ...(job !== undefined && { run: { of: job, startedMs: createdMs(service) } }),
   };
 }
 
@@ -200,8 +202,8 @@ export function taskRow(task: Task, before?: TaskRow): TaskRow | undefined {
   if (task.serviceId === '') return undefined;
   const { status, spec } = task;
   const state: number = taskState(task);
-  const madeMs = Math.floor(msFromTimestamp(task.meta?.createdAt));
-  const exitCode = status?.runtimeStatus.case === 'container' ? status.runtimeStatus.value.exitCode : 0;
+  const madeMs = Math.floor(createdMs(task));
+  const exitCode = containerStatusOf(task)?.exitCode ?? 0;
   const error = status?.err || (taskWait(task)?.text ?? '');
   const ports = status?.portStatus?.ports ?? [];
   const reserved = spec?.resources?.reservations;

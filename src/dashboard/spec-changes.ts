@@ -1,4 +1,4 @@
-import { HIDDEN, masked, type ContainerSpec, type ServiceSpec } from '../api/index.js';
+import { HIDDEN, containerOfSpec, masked, type ServiceSpec } from '../api/index.js';
 import { asByPerson } from '../features/automation/model/index.js';
 import { diffSpecs } from '../features/explain/manager/index.js';
 
@@ -25,12 +25,8 @@ function valueText(json: string): string {
   return json.replace(/^"([^"]+)"$/, '$1') || 'not set';
 }
 
-function containerOf({ task }: ServiceSpec): ContainerSpec | undefined {
-  return task?.runtime.case === 'container' ? task.runtime.value : undefined;
-}
-
 function variablesOf(spec: ServiceSpec): ReadonlyMap<string, string> {
-  return new Map(containerOf(spec)?.env.map((entry) => [entry.replace(/=.*$/s, ''), entry]));
+  return new Map(containerOfSpec(spec.task)?.env.map((entry) => [entry.replace(/=.*$/s, ''), entry]));
 }
 
 function variableChanges(before: ReadonlyMap<string, string>, after: ReadonlyMap<string, string>): readonly string[] {
@@ -42,7 +38,7 @@ function variableChanges(before: ReadonlyMap<string, string>, after: ReadonlyMap
 
 function payloadChange(kind: 'secrets' | 'configs', ...specs: readonly [ServiceSpec, ServiceSpec]): string {
   const [before, after] = specs.map((spec) => {
-    const references = containerOf(spec)?.[kind] ?? [];
+    const references = containerOfSpec(spec.task)?.[kind] ?? [];
     return references.map((one) => ('secretName' in one ? one.secretName : one.configName)).join(', ') || 'none';
   });
   return before === after ? `${kind}: other data or files for ${after}` : `${kind}: ${before} → ${after}`;

@@ -1,5 +1,6 @@
 import {
   Mount_Type,
+  containerOfSpec,
   msFromTimestamp,
   nameOf,
   VolumeSpec_VolumeAvailability,
@@ -48,8 +49,7 @@ export async function volumeRows(
 
 function usesBySource(services: readonly Service[], type: Mount_Type): ReadonlyMap<string, readonly Use[]> {
   const uses = services.flatMap((service) => {
-    const runtime = service.spec?.task?.runtime;
-    const mounts = runtime?.case === 'container' ? runtime.value.mounts : [];
+    const mounts = containerOfSpec(service.spec?.task)?.mounts ?? [];
     return mounts.filter((mount) => mount.type === type && mount.source !== '').map((mount) => ({ service, mount }));
   });
   return Map.groupBy(uses, ({ mount }) => mount.source);

@@ -15,6 +15,7 @@ import {
   type TaskSpec,
   type UpdateConfig,
 } from '../messages.js';
+import { containerOfSpec } from '../task.js';
 import { durationFromMs, msFromDuration } from '../time.js';
 
 /** Defaults for settings that a service omits. Never stored. Source: SwarmKit api/defaults. */
@@ -52,7 +53,7 @@ export function effectiveUpdate(update: UpdateConfig | undefined): UpdateConfig 
 
 /** Time that a task may take to stop before it is killed; negative: it is never killed. */
 export function stopGraceMs(task: Task): number {
-  const period = task.spec?.runtime.case === 'container' ? task.spec.runtime.value.stopGracePeriod : undefined;
+  const period = containerOfSpec(task.spec)?.stopGracePeriod;
   return msFromDuration(period) ?? SERVICE_DEFAULTS.stopGracePeriodMs;
 }
 

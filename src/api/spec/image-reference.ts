@@ -1,4 +1,4 @@
-import { invalid } from '../../base/index.js';
+import { cutAt, invalid } from '../../base/index.js';
 
 /** The parts of an image name, with Docker's defaults filled in. */
 export interface ImageReference {
@@ -42,8 +42,8 @@ export function parseImageReference(text: string): ImageReference {
     throw invalid(`invalid repository name (${text}), cannot specify 64-byte hexadecimal strings`);
   }
   const { domain, rest } = splitDomain(text);
-  const [named, digest] = cut(rest, '@');
-  const [path, tag] = cut(named, ':');
+  const [named, digest] = cutAt(rest, '@');
+  const [path, tag] = cutAt(named, ':');
   if (path.toLowerCase() !== path) {
     throw invalid(`invalid reference format: repository name (${path}) must be lowercase`);
   }
@@ -61,7 +61,7 @@ export function parseImageReference(text: string): ImageReference {
 
 /** The first component is a registry only if it looks like one: a dot, a port, capitals, or localhost. */
 function splitDomain(text: string): { readonly domain: string; readonly rest: string } {
-  const [first, remainder] = cut(text, '/');
+  const [first, remainder] = cutAt(text, '/');
   if (remainder === undefined || !looksLikeDomain(first)) {
     return { domain: DEFAULT_DOMAIN, rest: official(text) };
   }
@@ -80,14 +80,8 @@ function official(rest: string): string {
 }
 
 function isDigest(digest: string): boolean {
-  const [algorithm, hex] = cut(digest, ':');
+  const [algorithm, hex] = cutAt(digest, ':');
   return hex?.length === DIGEST_LENGTHS.get(algorithm) && /^[a-f0-9]+$/.test(hex ?? '');
-}
-
-/** The text before and after the first separator; the second part is undefined without one. */
-function cut(text: string, separator: string): readonly [string, string | undefined] {
-  const at = text.indexOf(separator);
-  return at < 0 ? [text, undefined] : [text.slice(0, at), text.slice(at + separator.length)];
 }
 
 /** The registry in the names of images that exist only on the nodes. No such host can exist. Source: RFC 6761. */

@@ -1,5 +1,6 @@
 import { parseIp } from '../../base/index.js';
 import type { ServiceSpec } from '../messages.js';
+import { containerOfSpec } from '../task.js';
 
 /** Whether Docker reads the text as the address of a name server. Only IPv6 addresses may have a zone. */
 export function isNameServer(text: string): boolean {
@@ -8,8 +9,7 @@ export function isNameServer(text: string): boolean {
 
 /** These are no refusals, because such tasks run on Engine 20.10. */
 export function nameServerWarnings(spec: ServiceSpec | undefined): readonly string[] {
-  const runtime = spec?.task?.runtime;
-  const servers = runtime?.case === 'container' ? (runtime.value.dnsConfig?.nameservers ?? []) : [];
+  const servers = containerOfSpec(spec?.task)?.dnsConfig?.nameservers ?? [];
   return servers
     .filter((server) => !isNameServer(server))
     .map(

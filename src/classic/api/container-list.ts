@@ -1,3 +1,4 @@
+import { compareTexts } from '../../base/index.js';
 import { looseBoolean, type Filters } from '../../engine-api/index.js';
 import type { At, Cluster } from '../cluster/types.js';
 import type { ContainerRecord, ContainerSummary, EngineView, PortBindings } from '../model/index.js';
@@ -74,17 +75,12 @@ function find(text: string, cluster: Pick<Cluster, 'container'>): Located {
 function byAge(left: Located, right: Located): number {
   const seconds = right.it.summary.Created - left.it.summary.Created;
   if (seconds !== 0) return seconds;
-  return compareTimes(right.it.details.Created, left.it.details.Created) || compareText(left.it.id, right.it.id);
+  return compareTimes(right.it.details.Created, left.it.details.Created) || compareTexts(left.it.id, right.it.id);
 }
 
 /** Engines omit trailing zeros, and `Z` sorts after all digits. */
 function compareTimes(left = '', right = ''): number {
-  return left === right ? 0 : compareText(left.replace('Z', ''), right.replace('Z', ''));
-}
-
-function compareText(left: string, right: string): number {
-  if (left === right) return 0;
-  return left < right ? -1 : 1;
+  return left === right ? 0 : compareTexts(left.replace('Z', ''), right.replace('Z', ''));
 }
 
 /** A container as clients see it: its names start with the engine's, and its status is current. */

@@ -1,3 +1,4 @@
+import { isObject } from '../../base/index.js';
 import { ApiError } from '../../engine-api/index.js';
 import type { CreateBody } from '../cluster/types.js';
 
@@ -35,7 +36,6 @@ export function readCreateBody(body: Readonly<Record<string, unknown>>): CreateB
 
 function isOf(kind: Kind, value: unknown): boolean {
   const isText = (each: unknown): boolean => typeof each === 'string';
-  const isObject = typeof value === 'object' && value !== null && !Array.isArray(value);
   switch (kind) {
     case 'a text':
       return isText(value);
@@ -44,8 +44,8 @@ function isOf(kind: Kind, value: unknown): boolean {
     case 'a list of texts':
       return Array.isArray(value) && value.every(isText);
     case 'an object':
-      return isObject;
+      return isObject(value);
     case 'an object of texts':
-      return isObject && Object.values(value).every(isText);
+      return isObject(value) && Object.values(value).every(isText);
   }
 }

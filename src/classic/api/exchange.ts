@@ -1,3 +1,4 @@
+import { isObject } from '../../base/index.js';
 import { checkJsonSyntax, JSON_DEPTH_MAX, type HttpRequest, type HttpResponse } from '../../engine-api/index.js';
 import type { ProgressLine } from '../cluster/types.js';
 import { withDocumentedNames } from './field-names.js';
@@ -6,7 +7,7 @@ import { describeError, invalid } from './refusal.js';
 /** Parses the request's body as a JSON object, whatever its content type. @throws SwarmError InvalidArgument. */
 export async function readObject(request: Pick<HttpRequest, 'body'>): Promise<Readonly<Record<string, unknown>>> {
   const value = withDocumentedNames(parseFirst(new TextDecoder().decode(await request.body())));
-  if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Record<string, unknown>;
+  if (isObject(value)) return value;
   throw invalid('the body must be a JSON object');
 }
 

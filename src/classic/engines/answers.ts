@@ -1,8 +1,4 @@
-import { Code, isSwarmError, SwarmError } from '../../base/index.js';
-
-export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
+import { Code, isObject, isSwarmError, SwarmError } from '../../base/index.js';
 
 /** The list in an engine's response; null counts as empty. @throws SwarmError if it is anything else. */
 export function listIn(answer: unknown, path: string): readonly Readonly<Record<string, unknown>>[] {

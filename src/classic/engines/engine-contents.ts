@@ -1,5 +1,6 @@
+import { isObject } from '../../base/index.js';
 import type { ContainerRecord, EnginePart, ImageRecord, NetworkRecord, VolumeRecord } from '../model/index.js';
-import { isObject, listIn } from './answers.js';
+import { listIn } from './answers.js';
 import { ContainerTable, type Ask } from './container-table.js';
 import { withContainers } from './network-records.js';
 import { SharedRun } from './shared-run.js';

@@ -1,7 +1,6 @@
-import { Code, SwarmError } from '../../base/index.js';
+import { Code, SwarmError, isObject } from '../../base/index.js';
 import { ApiVersion } from '../../engine-api/index.js';
 import type { ApiRange } from '../model/index.js';
-import { isObject } from './answers.js';
 
 /** Smaller clock differences, in milliseconds, may come from the latency of the calls. */
 const SKEW_MS_MIN = 2_000;

@@ -1,5 +1,5 @@
-import type { Network, Node, Service } from '../../api/index.js';
-import { Code, isSwarmError } from '../../base/index.js';
+import { nameOf, type Network, type Node, type Service } from '../../api/index.js';
+import { ignoreMissing } from '../../base/index.js';
 import type { Session } from './session.js';
 
 /** Up to this many names are looked up one by one. For more, one list is cheaper. */
@@ -10,8 +10,7 @@ export type Names = ReadonlyMap<string, string>;
 
 /** The name of a node, or its hostname if it has none. */
 export function nodeName(node: Node): string {
-  const name = node.spec?.annotations?.name ?? '';
-  return name === '' ? (node.description?.hostname ?? '') : name;
+  return nameOf(node) || (node.description?.hostname ?? '');
 }
 
 /** Names of these nodes. Omits nodes that no longer exist. Empty with `--no-resolve`. */
@@ -26,7 +25,7 @@ export function nodeNames(session: Session, ids: Iterable<string>): Promise<Name
 /** Names of these services, like {@link nodeNames}. */
 export function serviceNames(session: Session, ids: Iterable<string>): Promise<Names> {
   const { control, call } = session;
-  return namesOf<Service>(session, ids, (service) => service.spec?.annotations?.name ?? '', {
+  return namesOf<Service>(session, ids, nameOf, {
     get: async (serviceId) => (await control.getService({ serviceId }, call)).service,
     list: async () => (await control.listServices({}, call)).services,
   });
@@ -35,7 +34,7 @@ export function serviceNames(session: Session, ids: Iterable<string>): Promise<N
 /** Names of these networks, like {@link nodeNames}. */
 export function networkNames(session: Session, ids: Iterable<string>): Promise<Names> {
   const { control, call } = session;
-  return namesOf<Network>(session, ids, (network) => network.spec?.annotations?.name ?? '', {
+  return namesOf<Network>(session, ids, nameOf, {
     get: async (networkId) => (await control.getNetwork({ networkId }, call)).network,
     list: async () => (await control.listNetworks({}, call)).networks,
   });
@@ -44,7 +43,7 @@ export function networkNames(session: Session, ids: Iterable<string>): Promise<N
 async function namesOf<T extends { readonly id: string }>(
   { flags }: Session,
   ids: Iterable<string>,
-  nameOf: (object: T) => string,
+  name: (object: T) => string,
   source: { get(id: string): Promise<T | undefined>; list(): Promise<readonly T[]> },
 ): Promise<Names> {
   const wanted = [...new Set(ids)].filter((id) => id !== '');
@@ -54,11 +53,6 @@ async function namesOf<T extends { readonly id: string }>(
       ? await source.list()
       : await Promise.all(wanted.map((id) => source.get(id).catch(ignoreMissing)));
   return new Map(
-    found.flatMap((object) => (object === undefined || nameOf(object) === '' ? [] : [[object.id, nameOf(object)]])),
+    found.flatMap((object) => (object === undefined || name(object) === '' ? [] : [[object.id, name(object)]])),
   );
-}
-
-function ignoreMissing(error: unknown): undefined {
-  if (isSwarmError(error, Code.NOT_FOUND)) return undefined;
-  throw error;
 }

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 
 import { parseGenericResources } from '../../api/index.js';
-import { NEVER, splitHostPort } from '../../base/index.js';
+import { NEVER, cutAt, splitHostPort } from '../../base/index.js';
 import { shellWord } from '../../dashboard/model/text.js';
 import { joinCsiPlugins, parseCsiPlugins, SocketCsiPlugins } from '../../executors/csi-plugins.js';
 import type { NodeDeps } from '../../node/index.js';
@@ -133,8 +133,8 @@ function logFormat({ logFormat: format }: DaemonFlags): 'text' | 'json' {
 function labelsOf(given: readonly string[]): Record<string, string> {
   return Object.fromEntries(
     given.map((label) => {
-      const at = label.indexOf('=');
-      return at < 0 ? [label, ''] : [label.slice(0, at), label.slice(at + 1)];
+      const [key, value = ''] = cutAt(label, '=');
+      return [key, value];
     }),
   );
 }

@@ -1,4 +1,4 @@
-import { Code, isSwarmError, makeDurableDirectory, SwarmError, type Disk } from '../../base/index.js';
+import { Code, ignoreMissing, makeDurableDirectory, SwarmError, type Disk } from '../../base/index.js';
 import { parseCertificates, peerIdentityOf } from '../../ca/index.js';
 import { removeOwnFiles } from '../../node/index.js';
 import { JsonObject, parseJson, printJson } from '../http/index.js';
@@ -38,10 +38,7 @@ export class StateFile {
    */
   async load(): Promise<SavedStart | undefined> {
     const path = `${this.#directory}/${FILE}`;
-    const bytes = await this.#disk.readFile(path).catch((error: unknown) => {
-      if (isSwarmError(error, Code.NOT_FOUND)) return undefined;
-      throw error;
-    });
+    const bytes = await this.#disk.readFile(path).catch(ignoreMissing);
     if (bytes === undefined || !(await this.#disk.exists(`${this.#directory}/${CERTIFICATE}`))) {
       if (bytes !== undefined) await this.clear();
       return undefined;

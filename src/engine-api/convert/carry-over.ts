@@ -4,6 +4,7 @@ import type { DescMessage, Message } from '@bufbuild/protobuf';
 
 import {
   Mount_BindOptions_Propagation,
+  isJob,
   nsFromDuration,
   ServiceSpecSchema,
   sameNetworks,
@@ -32,7 +33,7 @@ export function carryOver(version: ApiVersion, given: ServiceSpec, current: Serv
     ...(given.task === undefined || current.task === undefined
       ? {}
       : { task: carryTask(version, given.task, current.task) }),
-    mode: version.lessThan('1.41') && isJob(current) ? current.mode : given.mode,
+    mode: version.lessThan('1.41') && isJob({ spec: current }) ? current.mode : given.mode,
   };
   return withUnknown(ServiceSpecSchema, withNetworksMigrated(carryNetworks(version, spec, current), current), current);
 }
@@ -61,10 +62,6 @@ function withAddresses(
     const before = present.find(({ target }) => target === network.target);
     return before === undefined ? network : { ...network, addresses: before.addresses };
   });
-}
-
-function isJob({ mode }: ServiceSpec): boolean {
-  return mode.case === 'replicatedJob' || mode.case === 'globalJob';
 }
 
 function carryTask(version: ApiVersion, given: TaskSpec, current: TaskSpec): TaskSpec {

@@ -1,5 +1,5 @@
 import type { JoinedEndpoints, JoinedService } from '../../agent/index.js';
-import { isIngressNetwork, type Network } from '../../api/index.js';
+import { isIngressNetwork, nameOf, type Network } from '../../api/index.js';
 import { parseIp } from '../../base/index.js';
 
 export type JoinedState = JoinedEndpoints & { readonly network: Network };
@@ -44,7 +44,7 @@ export function balancerToJson(
 ): Readonly<Record<string, object>> {
   const isUsed = isIngressNetwork(network) || Object.keys(containers ?? {}).length > 0;
   if (balancer === undefined || !isUsed) return {};
-  const name = isIngressNetwork(network) ? 'ingress' : (network.spec?.annotations?.name ?? '');
+  const name = isIngressNetwork(network) ? 'ingress' : nameOf(network);
   return {
     [isIngressNetwork(network) ? 'ingress-sbox' : `lb-${name}`]: {
       Name: `${name}-endpoint`,

@@ -1,3 +1,4 @@
+import { isObject } from '../../base/index.js';
 import { ApiError } from './api-error.js';
 
 const FALSE_VALUES = new Set(['', '0', 'no', 'false', 'none']);
@@ -102,8 +103,7 @@ export class Filters {
 function parseObject(text: string): Record<string, unknown> {
   try {
     const parsed: unknown = JSON.parse(text);
-    if (typeof parsed === 'object' && parsed !== null && !Array.isArray(parsed))
-      return parsed as Record<string, unknown>;
+    if (isObject(parsed)) return parsed;
   } catch (error) {
     throw new ApiError('invalid-parameter', 'invalid filter', error);
   }
@@ -112,6 +112,6 @@ function parseObject(text: string): Record<string, unknown> {
 
 function valuesOf(given: unknown): readonly string[] {
   if (Array.isArray(given) && given.every((value) => typeof value === 'string')) return given;
-  if (typeof given === 'object' && given !== null && !Array.isArray(given)) return Object.keys(given);
+  if (isObject(given)) return Object.keys(given);
   throw new ApiError('invalid-parameter', 'invalid filter');
 }

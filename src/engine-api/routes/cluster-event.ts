@@ -1,7 +1,9 @@
 import {
+  imageOfSpec,
   isInternalSecret,
   NodeSpec_Availability,
   NodeStatus_State,
+  nameOf,
   type Meta,
   type Node,
   type Service,
@@ -45,21 +47,21 @@ function attributesOf(event: ObjectEvent): Record<string, string> {
       };
     case 'service':
       return {
-        name: event.object.spec?.annotations?.name ?? '',
+        name: nameOf(event.object),
         ...(event.kind === 'update' ? serviceChanges(event.object, event.oldObject) : {}),
         ...automaticReason(event.object, event.kind === 'update' ? event.oldObject : undefined),
       };
     case 'network':
     case 'secret':
     case 'config':
-      return { name: event.object.spec?.annotations?.name ?? '' };
+      return { name: nameOf(event.object) };
     default:
       return {};
   }
 }
 
 function nodeName(node: Node): string {
-  return (node.spec?.annotations?.name ?? '') || (node.description?.hostname ?? '');
+  return nameOf(node) || (node.description?.hostname ?? '');
 }
 
 /** `key.old` and `key.new` if the values differ. */
@@ -92,7 +94,7 @@ function stateOf(node: Node): string {
 
 function serviceChanges(service: Service, old: Service): Record<string, string> {
   return {
-    ...difference('image', imageOf(old), imageOf(service)),
+    ...difference('image', imageOfSpec(old.spec?.task), imageOfSpec(service.spec?.task)),
     ...difference('replicas', replicasOf(old), replicasOf(service)),
     ...updateStateChange(service, old),
   };
@@ -109,11 +111,6 @@ function updateStateChange(service: Service, old: Service): Record<string, strin
   const after = updateStateWord(service.updateStatus.state);
   if (old.updateStatus === undefined) return { 'updatestate.new': after };
   return difference('updatestate', updateStateWord(old.updateStatus.state), after);
-}
-
-function imageOf(service: Service): string {
-  const runtime = service.spec?.task?.runtime;
-  return runtime?.case === 'container' ? runtime.value.image : '';
 }
 
 function replicasOf(service: Service): string {

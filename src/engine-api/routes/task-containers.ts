@@ -1,4 +1,13 @@
-import { createdMs, isTerminal, taskIdIn, taskName, taskState, TaskState, type Task } from '../../api/index.js';
+import {
+  containerIdOf,
+  createdMs,
+  isTerminal,
+  taskIdIn,
+  taskName,
+  taskState,
+  TaskState,
+  type Task,
+} from '../../api/index.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import { ApiError, type HttpRequest } from '../http/index.js';
 import type { RouteContext } from './context.js';
@@ -28,10 +37,6 @@ export function namesSwarmObject(tx: ReadTransaction, name: string, task: Task):
   const isIn = (table: (typeof NAMED_TABLES)[number]): boolean =>
     tx.find(table, by.or(by.name(name), by.idPrefix(name))).length > 0;
   return task.id.startsWith(name) || NAMED_TABLES.some(isIn);
-}
-
-export function containerIdOf({ status }: Task): string {
-  return status?.runtimeStatus.case === 'container' ? status.runtimeStatus.value.containerId : '';
 }
 
 /** An engine that is down has nothing to offer. One that refuses the name gives its own reason. */

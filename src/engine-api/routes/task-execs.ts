@@ -1,4 +1,5 @@
 import {
+  containerIdOf,
   create,
   isTerminal,
   TaskExecSchema,
@@ -9,7 +10,6 @@ import {
 } from '../../api/index.js';
 import { ApiError, jsonResponse, readJsonBody, type HttpResponse, type JsonObject } from '../http/index.js';
 import type { RemoteExec } from './remote-execs.js';
-import { containerIdOf } from './task-containers.js';
 import { ask, BROKEN_EXIT_CODE, rawStream, reach, terminalSize, type TaskCall } from './task-streams.js';
 
 export async function createExec(call: TaskCall): Promise<HttpResponse> {

@@ -1,3 +1,4 @@
+import { cutAt } from '../../../base/index.js';
 import type { HostConfig } from '../../model/index.js';
 
 const CONTAINER_MODE = 'container:';
@@ -32,7 +33,7 @@ export function renameReferences(hostConfig: HostConfig, rename: (name: string) 
   }
   if (hostConfig.VolumesFrom) {
     changed['VolumesFrom'] = hostConfig.VolumesFrom.map((from) => {
-      const [name, mode] = cutAt(from, ':');
+      const [name, mode = ''] = cutAt(from, ':');
       return mode === '' ? rename(name) : `${rename(name)}:${mode}`;
     });
   }
@@ -47,9 +48,4 @@ export function renameReferences(hostConfig: HostConfig, rename: (name: string) 
 /** The linked container: `db` of `db:alias`, and of `/db:/web/alias`. */
 function targetOf(link: string): string {
   return cutAt(link, ':')[0].replace(/^\//, '');
-}
-
-function cutAt(text: string, separator: string): readonly [string, string] {
-  const at = text.indexOf(separator);
-  return at < 0 ? [text, ''] : [text.slice(0, at), text.slice(at + separator.length)];
 }

@@ -1,3 +1,4 @@
+import { isObject } from '../../../base/index.js';
 import type { ProgressLine } from '../types.js';
 
 /** A longer line is dropped. */
@@ -36,5 +37,5 @@ function* parseLine(text: string): Generator<ProgressLine, void, undefined> {
   } catch {
     return;
   }
-  if (typeof value === 'object' && value !== null && !Array.isArray(value)) yield value as ProgressLine;
+  if (isObject(value)) yield value;
 }

@@ -1,4 +1,4 @@
-import { Code, SwarmError } from '../../../base/index.js';
+import { Code, SwarmError, isObject } from '../../../base/index.js';
 
 /** Maximum number of clusters on one server, and of addresses in each. */
 const CLUSTERS_MAX = 10_000;
@@ -20,9 +20,9 @@ export class Clusters {
   /** @throws SwarmError DataLoss for anything that {@link toJson} did not write. */
   static fromJson(json: unknown): Clusters {
     const clusters = new Clusters();
-    if (!isRecord(json)) throw damaged();
+    if (!isObject(json)) throw damaged();
     for (const [token, addresses] of Object.entries(json)) {
-      if (!isRecord(addresses)) throw damaged();
+      if (!isObject(addresses)) throw damaged();
       const ends = Object.entries(addresses).map(([address, end]) => {
         if (typeof end !== 'number') throw damaged();
         return [address, end] as const;
@@ -63,10 +63,6 @@ export class Clusters {
     addresses.set(address, nowMs + seconds * 1000);
     return true;
   }
-}
-
-function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function damaged(): SwarmError {

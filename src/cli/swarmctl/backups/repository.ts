@@ -3,6 +3,7 @@ import {
   create,
   Mount_Type,
   TaskSpecSchema,
+  nameOf,
   type ContainerSpec,
   type Service,
   type TaskSpec,
@@ -84,7 +85,7 @@ export async function taskFrom(session: Session, flags: RepositoryFlags): Promis
     );
   });
   const target = { case: 'file', value: { name: SECRET_FILE, uid: '0', gid: '0', mode: 0o444 } } as const;
-  const secrets = [{ secretId: secret.id, secretName: secret.spec?.annotations?.name ?? '', target }];
+  const secrets = [{ secretId: secret.id, secretName: nameOf(secret), target }];
   return create(TaskSpecSchema, {
     runtime: { case: 'container', value: { image, secrets, mounts } },
     networks: network === undefined ? [] : [{ target: (await resolveNetwork(session, network)).id }],

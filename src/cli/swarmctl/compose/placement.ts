@@ -1,5 +1,6 @@
 import {
   ABILITY_LABEL_PREFIX,
+  containerOfSpec,
   engineArchitecture,
   isSwarmImage,
   runsArchitecture,
@@ -90,8 +91,7 @@ export function deployedAs({ name, project }: Member, { services }: Pick<Site, '
 }
 
 export function deployedContainer(member: Member, site: Pick<Site, 'services'>): ContainerSpec | undefined {
-  const runtime = deployedAs(member, site)?.spec?.task?.runtime;
-  return runtime?.case === 'container' ? runtime.value : undefined;
+  return containerOfSpec(deployedAs(member, site)?.spec?.task);
 }
 
 export function deployedImage(member: Member, site: Pick<Site, 'services'>): string {

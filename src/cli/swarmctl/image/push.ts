@@ -8,7 +8,7 @@ import {
   type OfferImageResponse,
   type PushImageRequest,
 } from '../../../api/index.js';
-import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
+import { Code, ignoreMissing, SwarmError } from '../../../base/index.js';
 import {
   imageArchitectures,
   imageFingerprint,
@@ -97,10 +97,7 @@ export async function localImage(source: ImageSource, name: string, signal: Abor
 }
 
 export function findImage(source: ImageSource, name: string, signal: AbortSignal): Promise<ImageInspect | undefined> {
-  return source.json<ImageInspect>(imageInspection(name), signal).catch((error: unknown) => {
-    if (isSwarmError(error, Code.NOT_FOUND)) return undefined;
-    throw error;
-  });
+  return source.json<ImageInspect>(imageInspection(name), signal).catch(ignoreMissing);
 }
 
 async function offered(

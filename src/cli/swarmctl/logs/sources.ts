@@ -1,5 +1,5 @@
 import { isTerminal, taskState, type LogMessage, type Task } from '../../../api/index.js';
-import { Code, isSwarmError } from '../../../base/index.js';
+import { ignoreMissing } from '../../../base/index.js';
 import { CRON_OF_LABEL } from '../../../features/automation/model/index.js';
 import { nodeNames } from '../names.js';
 import { oneLine } from '../render/text.js';
@@ -50,11 +50,6 @@ export class LogSources {
   /** Undefined if the task no longer exists: its log may outlive it. */
   async #task(taskId: string): Promise<Task | undefined> {
     const { control, call } = this.session;
-    try {
-      return taskId === '' ? undefined : (await control.getTask({ taskId }, call)).task;
-    } catch (error) {
-      if (isSwarmError(error, Code.NOT_FOUND)) return undefined;
-      throw error;
-    }
+    return taskId === '' ? undefined : (await control.getTask({ taskId }, call).catch(ignoreMissing))?.task;
   }
 }

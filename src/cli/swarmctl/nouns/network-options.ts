@@ -3,6 +3,7 @@ import {
   ENCRYPTED_OPTION,
   isEncryptedNetwork,
   isIngressNetwork,
+  nameOf,
   needsNewerLeader,
   NetworkOptionsChangeSchema,
   onLatest,
@@ -100,7 +101,7 @@ async function report(
     lines.push(`Warning: ${olderManagersWords(older)}. While such a manager leads, new networks get none of this.`);
   }
   if (!encryptsByDefault(cluster)) return [...lines, ...kept];
-  const clear = clearTextNetworks(networks).map(({ spec }) => spec?.annotations?.name ?? '');
+  const clear = clearTextNetworks(networks).map(nameOf);
   if (clear.length > 0) lines.push(`Still in clear text: ${listOf(clear)}. For the steps: swarmctl cluster doctor`);
   return [
     ...lines,
@@ -109,9 +110,7 @@ async function report(
 }
 
 function stillEncrypted(networks: readonly Network[]): readonly string[] {
-  const names = networks
-    .filter((network) => isEncryptedNetwork(network) && !isIngressNetwork(network))
-    .map(({ spec }) => spec?.annotations?.name ?? '');
+  const names = networks.filter((network) => isEncryptedNetwork(network) && !isIngressNetwork(network)).map(nameOf);
   if (names.length === 0) return [];
   return [
     `Still encrypted: ${listOf(names)}. To change that for a stack, run swarmctl stack rm STACK, which keeps volumes, repeat this command, and deploy it again.`,

@@ -9,15 +9,22 @@ import {
   IPAMOptionsSchema,
   NetworkSchema,
   NetworkSpecSchema,
+  nameOf,
   type IPAMConfig,
   type IPAMOptions,
-  type Network,
   type NetworkSpec,
 } from '../../../api/index.js';
-import { Code, parseIp, parseSubnet, subnetContains, SwarmError, withoutPrefixLength } from '../../../base/index.js';
+import {
+  Code,
+  compareTexts,
+  parseIp,
+  parseSubnet,
+  subnetContains,
+  SwarmError,
+  withoutPrefixLength,
+} from '../../../base/index.js';
 import { forEach } from '../each.js';
 import { networkPage } from '../pages/network.js';
-import { compareTexts } from '../pages/task-order.js';
 import { listOption, type Noun, type Program } from '../program.js';
 import { renderPage } from '../render/page.js';
 import type { Column } from '../render/table.js';
@@ -105,7 +112,6 @@ function addReaders(noun: Noun): void {
 
 async function list(session: Session, quiet: boolean): Promise<void> {
   const { networks } = await session.control.listNetworks({}, session.call);
-  const nameOf = ({ spec }: Network): string => spec?.annotations?.name ?? '';
   const objects = networks.toSorted((a, b) => compareTexts(nameOf(a), nameOf(b)));
   const rows = async (): Promise<readonly (readonly string[])[]> =>
     objects.map((network) => [

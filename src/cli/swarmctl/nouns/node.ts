@@ -13,11 +13,11 @@ import {
   NodeStatus_State,
   type NodeSpec,
 } from '../../../api/index.js';
+import { compareTexts } from '../../../base/index.js';
 import { activatedNode } from '../../../features/rebalance/model/index.js';
 import { forEach } from '../each.js';
 import { nodeName } from '../names.js';
 import { managerStatusText, nodePage } from '../pages/node.js';
-import { compareTexts } from '../pages/task-order.js';
 import { tasksTable } from '../pages/tasks.js';
 import { listOption, type Noun, type Program, type World } from '../program.js';
 import { renderPage } from '../render/page.js';

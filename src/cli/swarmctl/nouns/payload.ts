@@ -10,7 +10,7 @@ import {
   ConfigSpecSchema,
   SecretSchema,
   SecretSpecSchema,
-  msFromTimestamp,
+  createdMs,
   type Annotations,
   type Config,
   type Secret,
@@ -266,7 +266,7 @@ async function updatePayload<T extends Secret | Config>(
 }
 
 function newestFirst(a: Secret | Config, b: Secret | Config): number {
-  return msFromTimestamp(b.meta?.createdAt) - msFromTimestamp(a.meta?.createdAt);
+  return createdMs(b) - createdMs(a);
 }
 
 /** The content of a config if it is printable text, else empty. */

@@ -1,8 +1,8 @@
 import { Option } from 'commander';
 
 import { explainOlderLeader, PruneResultSchema, type Node, type PruneResult } from '../../../api/index.js';
+import { compareTexts } from '../../../base/index.js';
 import { nodeName } from '../names.js';
-import { compareTexts } from '../pages/task-order.js';
 import { ReportedFailure, type Noun } from '../program.js';
 import { counted, humanSize } from '../render/human.js';
 import { messageJson, renderJson } from '../render/json.js';

@@ -2,6 +2,8 @@ import { equals } from '@bufbuild/protobuf';
 import { Option } from 'commander';
 
 import {
+  imageOfSpec,
+  nameOf,
   nameServerWarnings,
   onLatest,
   create,
@@ -13,7 +15,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { Code, SwarmError, compareTexts, cutAt } from '../../../base/index.js';
 import { isCronJob, labelWarnings, surroundingsOf, tasksWithRuns } from '../../../features/automation/manager/index.js';
 import { orderWarnings, updateWait } from '../../../features/start-order/model/index.js';
 import { askOlderManagerWarnings } from '../../../specs/label-losses.js';
@@ -23,8 +25,7 @@ import { networkNames } from '../names.js';
 import { cronLines, nextRunText } from '../pages/cron.js';
 import { NO_COUNTS, modeName, replicasText, type Counts } from '../pages/replicas.js';
 import { networkTargets, portText, servicePage } from '../pages/service.js';
-import { compareTexts } from '../pages/task-order.js';
-import { imageOf, tasksTable } from '../pages/tasks.js';
+import { tasksTable } from '../pages/tasks.js';
 import type { Noun, Program } from '../program.js';
 import { messageJson, renderJson } from '../render/json.js';
 import { renderPage } from '../render/page.js';
@@ -40,7 +41,6 @@ import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { parseCount } from '../values/amounts.js';
-import { splitPair } from '../values/pairs.js';
 import { addRunCommand, skippedBy } from './cron.js';
 import { addLogsCommand } from './logs.js';
 import { addPlanCommands } from './plan.js';
@@ -219,7 +219,7 @@ async function scale(session: Session, wishes: readonly string[], flags: WaitFla
 }
 
 function replicasOf(wish: string): { readonly name: string; readonly replicas: bigint } {
-  const [name, text] = splitPair(wish);
+  const [name, text] = cutAt(wish, '=');
   if (name === '' || text === undefined) throw new UsageError(`${wish}: write service=replicas, such as web=3`);
   return { name, replicas: parseCount(wish, text) };
 }
@@ -298,7 +298,7 @@ async function list(session: Session, quiet: boolean): Promise<void> {
           service.id,
           nameOf(service),
           modeName(service),
-          imageOf(service.spec?.task),
+          imageOfSpec(service.spec?.task),
           nextRunText(service, around, session.clock.nowMs()) ??
             replicasText(service, counts.get(service.id) ?? NO_COUNTS),
           (service.endpoint?.ports ?? service.spec?.endpoint?.ports ?? []).map(portText).join(', '),
@@ -331,8 +331,4 @@ async function countsOf(session: Session, ids: string[]): Promise<ReadonlyMap<st
   if (ids.length === 0) return new Map();
   const { statuses } = await session.control.listServiceStatuses({ services: ids }, session.call);
   return new Map(statuses.map((status) => [status.serviceId, status]));
-}
-
-function nameOf(service: Service): string {
-  return service.spec?.annotations?.name ?? '';
 }

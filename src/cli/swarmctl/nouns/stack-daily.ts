@@ -1,6 +1,6 @@
 import { Option } from 'commander';
 
-import { isTerminal, stackOf, TaskState, taskState, type Service, type Task } from '../../../api/index.js';
+import { isTerminal, nameOf, stackOf, TaskState, taskState, type Service, type Task } from '../../../api/index.js';
 import { Code, SwarmError, type Random } from '../../../base/index.js';
 import { hasEndedItself, tasksByReplica } from '../../../specs/service-progress.js';
 import { forEach } from '../each.js';
@@ -126,7 +126,7 @@ async function readServices(
 
 /** Finds a service by its name in the stack's file, or by its whole name. */
 function memberOf(members: readonly Service[], stack: string, given: string): Service {
-  const names = members.map(({ spec }) => spec?.annotations?.name ?? '');
+  const names = members.map(nameOf);
   const found = members[names.indexOf(`${stack}_${given}`)] ?? members[names.indexOf(given)];
   if (found !== undefined) return found;
   const known = names.map((name) => (name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name)).sort();

@@ -4,6 +4,7 @@ import {
   explainOlderLeader,
   msFromDuration,
   ReadUsageResponseSchema,
+  nameOf,
   type ReadUsageResponse,
 } from '../../../api/index.js';
 import { sleep } from '../../../base/index.js';
@@ -166,7 +167,7 @@ async function serviceRows(
     sums.set(task.serviceId, sum);
   }
   return services
-    .map((service) => ({ name: service.spec?.annotations?.name ?? '', sum: sums.get(service.id) }))
+    .map((service) => ({ name: nameOf(service), sum: sums.get(service.id) }))
     .sort((a, b) => Number((b.sum?.nanoCpus ?? -1n) - (a.sum?.nanoCpus ?? -1n)) || (a.name < b.name ? -1 : 1))
     .map(({ name, sum }) =>
       sum === undefined

@@ -8,15 +8,14 @@ import {
   VolumeSecretSchema,
   VolumeSpec_VolumeAvailability,
   VolumeSpecSchema,
+  nameOf,
   volumeState,
-  type Volume,
   type VolumeSecret,
   type VolumeSpec,
 } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { Code, SwarmError, compareTexts, cutAt } from '../../../base/index.js';
 import { forEach } from '../each.js';
 import { nodeNames } from '../names.js';
-import { compareTexts } from '../pages/task-order.js';
 import { availabilityWord, volumePage } from '../pages/volume.js';
 import { listOption, repeatedOption, type Noun, type Program } from '../program.js';
 import { renderPage } from '../render/page.js';
@@ -25,7 +24,7 @@ import { resolveSecret, resolveVolume } from '../resolve.js';
 import type { Session } from '../session.js';
 import { badValue, UsageError } from '../usage-error.js';
 import { parseChoice } from '../values/choice.js';
-import { changeLabels, parseLabels, splitPair, type LabelFlags } from '../values/pairs.js';
+import { changeLabels, parseLabels, type LabelFlags } from '../values/pairs.js';
 import {
   AVAILABILITIES,
   volumeAccessMode,
@@ -174,7 +173,6 @@ function addReaders(noun: Noun): void {
 
 async function list(session: Session, quiet: boolean): Promise<void> {
   const { volumes } = await session.control.listVolumes({}, session.call);
-  const nameOf = ({ spec }: Volume): string => spec?.annotations?.name ?? '';
   const objects = volumes.toSorted((a, b) => compareTexts(nameOf(a), nameOf(b)));
   const rows = async (): Promise<readonly (readonly string[])[]> => {
     const nodes = await nodeNames(
@@ -215,7 +213,7 @@ export function newVolumeSpec(name: string, flags: CreateFlags): VolumeSpec {
 function secretsOf(session: Session, given: readonly string[]): Promise<VolumeSecret[]> {
   return Promise.all(
     given.map(async (text) => {
-      const [key, name] = splitPair(text);
+      const [key, name] = cutAt(text, '=');
       if (key === '' || name === undefined) throw badValue('--secret', text, 'write key=secret');
       return create(VolumeSecretSchema, { key, secret: (await resolveSecret(session, name)).id });
     }),

@@ -1,6 +1,6 @@
 import { PlannedStep_Action, PlannedStep_Kind, type PlannedStep, type StackPlan } from '../../../api/index.js';
+import { compareTexts } from '../../../base/index.js';
 import { forecastLines, stepsText } from '../../../features/explain/manager/index.js';
-import { compareTexts } from './task-order.js';
 
 const { NETWORK, SECRET, CONFIG, SERVICE } = PlannedStep_Kind;
 const { CREATE, UPDATE, REMOVE, KEEP, NONE, REFUSE } = PlannedStep_Action;

@@ -1,7 +1,7 @@
 import { RaftMemberStatus_Reachability, type ManagerStatus, type Node } from '../../../api/index.js';
+import { compareTexts } from '../../../base/index.js';
 import { nodeName } from '../names.js';
 import { entry, section, type PageLine } from '../render/page.js';
-import { compareTexts } from './task-order.js';
 
 type Manager = Node & { readonly managerStatus: ManagerStatus };
 

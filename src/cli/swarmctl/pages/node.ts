@@ -6,9 +6,9 @@ import {
   RaftMemberStatus_Reachability,
   type Node,
 } from '../../../api/index.js';
+import { compareTexts } from '../../../base/index.js';
 import { ago } from '../render/human.js';
 import { entry, pairs, section, type PageLine } from '../render/page.js';
-import { compareTexts } from './task-order.js';
 import { amountLines } from './service.js';
 
 export function nodePage(node: Node, nowMs: number): readonly PageLine[] {

@@ -1,8 +1,7 @@
-import { nameOf, type ServiceSpec } from '../../../api/index.js';
+import { imageOfSpec, nameOf, type ServiceSpec } from '../../../api/index.js';
 import { servicesIn, type StackRevision } from '../../../features/automation/manager/index.js';
 import { AUTO_LABEL } from '../../../features/automation/model/index.js';
 import { diffSpecs } from '../../../features/explain/manager/index.js';
-import { imageOf } from './tasks.js';
 
 /** Items that each list in a summary names. It only counts the rest. */
 const NAMED_MAX = 3;
@@ -71,7 +70,7 @@ function wordsOf({ spec, fields }: ServiceChange): string {
       return WORDS[key] ?? key;
     }),
   );
-  const image = words.delete('image') ? [`image ${imageOf(spec?.task).replace(/^.*\/|@.*/g, '')}`] : [];
+  const image = words.delete('image') ? [`image ${imageOfSpec(spec?.task).replace(/^.*\/|@.*/g, '')}`] : [];
   return few([...image, ...words]);
 }
 

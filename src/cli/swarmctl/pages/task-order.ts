@@ -1,4 +1,5 @@
-import { msFromTimestamp, type Task } from '../../../api/index.js';
+import { createdMs, type Task } from '../../../api/index.js';
+import { compareTexts } from '../../../base/index.js';
 
 /** Sorts tasks by service, slot, node (for global services) and age, newest first. */
 export function compareTasks(a: Task, b: Task): number {
@@ -7,13 +8,7 @@ export function compareTasks(a: Task, b: Task): number {
     compareTexts(a.serviceId, b.serviceId) ||
     Number(a.slot - b.slot) ||
     (a.slot === 0n ? compareTexts(a.nodeId, b.nodeId) : 0) ||
-    msFromTimestamp(b.meta?.createdAt) - msFromTimestamp(a.meta?.createdAt) ||
+    createdMs(b) - createdMs(a) ||
     compareTexts(a.id, b.id)
   );
-}
-
-/** Compares texts by their code units, so that the order is the same on every machine. */
-export function compareTexts(a: string, b: string): number {
-  if (a === b) return 0;
-  return a < b ? -1 : 1;
 }

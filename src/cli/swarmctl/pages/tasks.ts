@@ -1,4 +1,11 @@
-import { PortConfig_Protocol, taskState, taskStateName, TaskState, type Task } from '../../../api/index.js';
+import {
+  PortConfig_Protocol,
+  imageOfSpec,
+  taskState,
+  taskStateName,
+  TaskState,
+  type Task,
+} from '../../../api/index.js';
 import { joinHostPort } from '../../../base/index.js';
 import { privateAddressOf } from '../../../features/ports/model/index.js';
 import { nodeNames, type Names } from '../names.js';
@@ -61,17 +68,12 @@ export function portsText(task: Task): string {
     .join(', ');
 }
 
-/** The image of a task or service; empty if it runs no container. */
-export function imageOf(spec: Task['spec']): string {
-  return spec?.runtime.case === 'container' ? spec.runtime.value.image : '';
-}
-
 function taskRow(task: Task, nodes: Names, nowMs: number): readonly string[] {
   return [
     task.id,
     task.serviceAnnotations?.name ?? '',
     task.slot === 0n ? '' : task.slot.toString(),
-    imageOf(task.spec),
+    imageOfSpec(task.spec),
     taskStateName(task.desiredState),
     lastState(task, nowMs),
     nodes.get(task.nodeId) ?? task.nodeId,

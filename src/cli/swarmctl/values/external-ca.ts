@@ -1,12 +1,12 @@
 import { create, ExternalCA_CAProtocol, ExternalCASchema, type ExternalCA } from '../../../api/index.js';
+import { cutAt } from '../../../base/index.js';
 import { badValue } from '../usage-error.js';
 import { splitList } from './csv.js';
-import { splitPair } from './pairs.js';
 
 /** Parses an external signing service: `protocol=cfssl,url=https://…[,key=value]`. */
 export function parseExternalCa(flag: string, text: string): ExternalCA {
   const fields = splitList(flag, text)
-    .map(splitPair)
+    .map((pair) => cutAt(pair, '='))
     .map(([key, value]) => [/^cacert$/i.test(key) ? 'cacert' : key, value] as const);
   const find = (wanted: string): string | undefined =>
     fields.find(([key]) => key.toLowerCase() === wanted)?.[1]?.trim();

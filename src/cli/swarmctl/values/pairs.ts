@@ -1,3 +1,4 @@
+import { cutAt } from '../../../base/index.js';
 import { AFTER_LABEL } from '../../../features/start-order/model/index.js';
 import { badValue } from '../usage-error.js';
 
@@ -5,7 +6,7 @@ import { badValue } from '../usage-error.js';
 export function parseLabels(flag: string, given: readonly string[]): Record<string, string> {
   return Object.fromEntries(
     rejoined(given).map((label) => {
-      const [key, value] = splitPair(label);
+      const [key, value] = cutAt(label, '=');
       if (key.trim() === '' || value === undefined) throw badValue(flag, label, 'write key=value');
       return [key.trim(), value.trim()];
     }),
@@ -26,7 +27,7 @@ function rejoined(parts: readonly string[]): readonly string[] {
 export function parseOptions(flag: string, given: readonly string[]): Record<string, string> {
   return Object.fromEntries(
     given.map((option) => {
-      const [key, value = ''] = splitPair(option);
+      const [key, value = ''] = cutAt(option, '=');
       if (key === '') throw badValue(flag, option, 'write key=value');
       return [key, value];
     }),
@@ -47,10 +48,4 @@ export function changeLabels(present: Readonly<Record<string, string>>, flags: L
   };
   const removed = new Set(flags.rmLabel ?? []);
   return Object.fromEntries(Object.entries(labels).filter(([key]) => !removed.has(key)));
-}
-
-/** Splits a text at its first `=`. The value is undefined if there is none. */
-export function splitPair(text: string): readonly [key: string, value: string | undefined] {
-  const at = text.indexOf('=');
-  return at < 0 ? [text, undefined] : [text.slice(0, at), text.slice(at + 1)];
 }

@@ -19,10 +19,11 @@ import {
   type TopologyRequirement,
   type VolumeAccessMode,
 } from '../../../api/index.js';
+import { cutAt } from '../../../base/index.js';
 import { badValue, UsageError } from '../usage-error.js';
 import { parseSize } from './amounts.js';
 import { parseChoice } from './choice.js';
-import { parseOptions, splitPair } from './pairs.js';
+import { parseOptions } from './pairs.js';
 
 export const AVAILABILITIES: Readonly<Record<string, VolumeSpec_VolumeAvailability>> = {
   active: VolumeSpec_VolumeAvailability.ACTIVE,
@@ -115,7 +116,7 @@ export function parseClusterVolume(flag: string, text: string): Mount {
 
 function topologyOf(flag: string, text: string): Topology {
   const segments = text.split(',').map((pair) => {
-    const [key, value] = splitPair(pair);
+    const [key, value] = cutAt(pair, '=');
     if (key === '' || value === undefined) throw badValue(flag, text, 'write segments such as region=r1,zone=z1');
     return [key, value] as const;
   });
