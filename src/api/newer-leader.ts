@@ -1,4 +1,4 @@
-import { Code, isSwarmError, SwarmError } from '../base/index.js';
+import { Code, isSwarmError, refusal, type SwarmError } from '../base/index.js';
 
 export const STOCK_OR_OLDER = 'stock Docker or an older swarmd';
 
@@ -6,7 +6,7 @@ export const STOCK_OR_OLDER = 'stock Docker or an older swarmd';
 export function needsNewerLeader(wish: string, otherwise?: string): SwarmError {
   const remedy = 'upgrade it, or restart it so that another manager leads (swarmctl node ls shows the leader)';
   const text = `the leader or this manager runs ${STOCK_OR_OLDER}, which cannot ${wish}: ${remedy}`;
-  return new SwarmError(Code.FAILED_PRECONDITION, otherwise === undefined ? text : `${text}; or ${otherwise}`);
+  return refusal(otherwise === undefined ? text : `${text}; or ${otherwise}`);
 }
 
 /** For `catch`: throws {@link needsNewerLeader} if the manager does not know the call, else the error as it is. */

@@ -6,7 +6,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '../api/index.js';
-import { Code, invalid, SwarmError } from '../base/index.js';
+import { Code, invalid, SwarmError, refusal } from '../base/index.js';
 import { activatedNode, drainedNode, safelyDrainedNode } from '../features/rebalance/model/index.js';
 import { checkVersion, serviceOf, versionOf, type ActionContext } from './action-context.js';
 import { planRun, startRun } from './cron-jobs.js';
@@ -88,14 +88,14 @@ async function change(action: Action, version: string, context: ActionContext<Ma
     const spec = changedSpec(action, service);
     const rollback =
       action.kind === 'rollback' ? UpdateServiceRequest_Rollback.PREVIOUS : UpdateServiceRequest_Rollback.NONE;
-    await control.updateService({ serviceId: service.id, ...serviceVersion(service), spec, rollback }, call);
+    await control.updateService({ serviceId: service.id, serviceVersion: service.meta?.version, spec, rollback }, call);
     return;
   }
   const node = await nodeOf(action, context);
   checkVersion(versionOf(node), version);
   const spec = changedNode(action, node, await isLeaderOurs(context));
   const { meta } = node;
-  await control.updateNode({ nodeId: node.id, ...(meta?.version && { nodeVersion: meta.version }), spec }, call);
+  await control.updateNode({ nodeId: node.id, nodeVersion: meta?.version, spec }, call);
 }
 
 async function planService(action: ServiceAction, context: ActionContext): Promise<Plan> {
@@ -215,18 +215,18 @@ function dockerCommand(action: ServiceAction | NodeAction, name: string): string
 }
 
 function changedSpec(action: ServiceAction, { id, spec, previousSpec }: Service): ServiceSpec {
-  if (spec?.task === undefined) throw new SwarmError(Code.FAILED_PRECONDITION, `service ${id} has no tasks to change`);
+  if (spec?.task === undefined) throw refusal(`service ${id} has no tasks to change`);
   if (action.kind === 'restart') return { ...spec, task: { ...spec.task, forceUpdate: spec.task.forceUpdate + 1n } };
   if (action.kind === 'rollback') {
     if (previousSpec !== undefined) return spec;
-    throw new SwarmError(Code.FAILED_PRECONDITION, `service ${id} has no previous spec to roll back to`);
+    throw refusal(`service ${id} has no previous spec to roll back to`);
   }
   if (spec.mode.case !== 'replicated') throw invalid('only a replicated service can be scaled');
   return { ...spec, mode: { case: 'replicated', value: { ...spec.mode.value, replicas: BigInt(action.replicas) } } };
 }
 
 function changedNode(action: NodeAction, { id, spec }: Node, isOurs: boolean): NodeSpec {
-  if (spec === undefined) throw new SwarmError(Code.FAILED_PRECONDITION, `node ${id} has no spec`);
+  if (spec === undefined) throw refusal(`node ${id} has no spec`);
   if (action.kind === 'activate') return activatedNode(spec);
   return isOurs ? safelyDrainedNode(spec) : drainedNode(spec);
 }
@@ -235,10 +235,4 @@ async function nodeOf({ node: id }: NodeAction, context: ActionContext<Manager>)
   const { node } = await context.manager.control.getNode({ nodeId: id }, callOf(context));
   if (node === undefined) throw new SwarmError(Code.NOT_FOUND, `node ${id} not found`);
   return node;
-}
-
-function serviceVersion({ meta }: Service): {
-  readonly serviceVersion?: NonNullable<NonNullable<typeof meta>['version']>;
-} {
-  return meta?.version === undefined ? {} : { serviceVersion: meta.version };
 }

@@ -1,5 +1,5 @@
 import { nameOf, type Service } from '../api/index.js';
-import { Code, SwarmError } from '../base/index.js';
+import { refusal } from '../base/index.js';
 import {
   askByLabel,
   CRON_RECORD_KIND,
@@ -86,10 +86,7 @@ export async function planRun(action: Run, context: ActionContext): Promise<Plan
   const job = await serviceOf(action, context);
   const [name, settings] = [nameOf(job), cronSettings(job.spec)];
   if (settings === undefined) {
-    throw new SwarmError(
-      Code.FAILED_PRECONDITION,
-      `service ${name} is not a cron job: it lacks the label ${CRON_LABEL}`,
-    );
+    throw refusal(`service ${name} is not a cron job: it lacks the label ${CRON_LABEL}`);
   }
   await needOurLeader(context, 'start runs');
   const { runs, tasks } = await surroundingsOf({ ...context.manager, call: callOf(context) }, [job]);

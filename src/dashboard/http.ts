@@ -1,7 +1,7 @@
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
 
-import { Code, errorText, SwarmError, toSwarmError } from '../base/index.js';
+import { Code, errorText, invalid, toSwarmError } from '../base/index.js';
 import type { HttpResponse, IncomingRequest } from '../engine-api/index.js';
 import type { Refusal } from './model/details.js';
 
@@ -23,14 +23,14 @@ const unpack = promisify(gunzip);
 export async function bodyOf(request: IncomingRequest): Promise<object> {
   const body = await request.body();
   request.signal.throwIfAborted();
-  if (body.length > BODY_BYTES_MAX) throw new SwarmError(Code.INVALID_ARGUMENT, 'the request is too large');
+  if (body.length > BODY_BYTES_MAX) throw invalid('the request is too large');
   try {
     const value: unknown = JSON.parse(new TextDecoder().decode(body));
     if (typeof value === 'object' && value !== null) return value;
   } catch {
     // Falls through to the same refusal.
   }
-  throw new SwarmError(Code.INVALID_ARGUMENT, 'the request must be an object in JSON');
+  throw invalid('the request must be an object in JSON');
 }
 
 export function events(body: AsyncIterable<string | Uint8Array>): HttpResponse {

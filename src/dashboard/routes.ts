@@ -1,4 +1,4 @@
-import { Code, SwarmError, type Clock, type Logger } from '../base/index.js';
+import { invalid, type Clock, type Logger } from '../base/index.js';
 import type { HttpResponse } from '../engine-api/index.js';
 import { dismiss, readFindings } from '../features/findings/manager/index.js';
 import { checkPaths } from '../features/paths/manager/index.js';
@@ -84,8 +84,7 @@ async function picture({ request: { headers, signal }, feed }: Asked): Promise<H
 /** Browsers that reconnect send the number of the last message that they received. */
 function live({ request: { headers, query, signal }, feed }: Asked): HttpResponse {
   const after = Number(headers.get('last-event-id') ?? query.get('after') ?? Number.NaN);
-  if (!Number.isSafeInteger(after) || after < 0)
-    throw new SwarmError(Code.INVALID_ARGUMENT, 'after: must be the number of a message');
+  if (!Number.isSafeInteger(after) || after < 0) throw invalid('after: must be the number of a message');
   return events(feed.follow(after, signal));
 }
 
@@ -138,7 +137,7 @@ async function act(asked: Asked): Promise<HttpResponse> {
   const body = (await bodyOf(asked.request)) as { readonly action?: unknown; readonly version?: unknown };
   const action = parseAction(body.action);
   const { version } = body;
-  if (typeof version !== 'string') throw new SwarmError(Code.INVALID_ARGUMENT, 'version: must be that of the plan');
+  if (typeof version !== 'string') throw invalid('version: must be that of the plan');
   await audited(asked, action.kind, targetOf(action), async () =>
     perform(action, version, await contextOf(asked, action)),
   );
@@ -149,7 +148,7 @@ async function act(asked: Asked): Promise<HttpResponse> {
 async function dismissFinding(asked: Asked): Promise<HttpResponse> {
   const { request, session, manager, feed, log } = asked;
   const { id } = (await bodyOf(request)) as { readonly id?: unknown };
-  if (typeof id !== 'string') throw new SwarmError(Code.INVALID_ARGUMENT, 'id: must be that of a finding');
+  if (typeof id !== 'string') throw invalid('id: must be that of a finding');
   const call = { signal: request.signal, timeoutMs: CALL_TIMEOUT_MS };
   await audited(asked, 'dismiss', id, () =>
     manager().unmasked(({ control }) => dismiss(control, feed.swarm.health.findings, id, call)),

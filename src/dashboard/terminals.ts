@@ -1,4 +1,15 @@
-import { canceled, Code, NEVER, newId, SwarmError, within, type Clock, type Random } from '../base/index.js';
+import {
+  canceled,
+  Code,
+  NEVER,
+  invalid,
+  newId,
+  SwarmError,
+  refusal,
+  within,
+  type Clock,
+  type Random,
+} from '../base/index.js';
 import type { HttpResponse } from '../engine-api/index.js';
 import type { Session } from './access.js';
 import type { Feed } from './feed.js';
@@ -75,7 +86,7 @@ export class Terminals {
     const own = [...this.#open.values()].filter((terminal) => terminal.session === session);
     if (own.length >= PER_SESSION_MAX || this.#open.size >= TERMINALS_MAX) {
       const limits = `at most ${PER_SESSION_MAX} terminals of yours, and ${TERMINALS_MAX} in all, can be open`;
-      throw new SwarmError(Code.FAILED_PRECONDITION, `${limits}: close one, or use swarmctl task exec`);
+      throw refusal(`${limits}: close one, or use swarmctl task exec`);
     }
     const id = newId(this.deps.random);
     this.#open.set(id, { session });
@@ -86,12 +97,12 @@ export class Terminals {
 function textIn(body: Body, field: string): string {
   const value = body[field];
   if (typeof value === 'string') return value;
-  throw new SwarmError(Code.INVALID_ARGUMENT, `${field}: must be a text`);
+  throw invalid(`${field}: must be a text`);
 }
 
 function sizeIn({ rows, columns }: Body): TerminalSize {
   if (isCount(rows) && isCount(columns)) return { rows, columns };
-  throw new SwarmError(Code.INVALID_ARGUMENT, `rows, columns: must be whole numbers from 1 to ${CELLS_MAX}`);
+  throw invalid(`rows, columns: must be whole numbers from 1 to ${CELLS_MAX}`);
 }
 
 function isCount(value: unknown): value is number {

@@ -1,5 +1,5 @@
 import { msFromDuration } from '../api/index.js';
-import { Code, isSwarmError, orAborted, SwarmError } from '../base/index.js';
+import { Code, invalid, isSwarmError, orAborted, SwarmError } from '../base/index.js';
 import { CALL_TIMEOUT_MS } from './manager.js';
 import { METER_NAME, meterService } from './model/meter.js';
 import type { NodeRow } from './model/rows.js';
@@ -38,7 +38,7 @@ export class HourReader {
 
   async read(query: UsageQuery, signal: AbortSignal): Promise<UsageHour> {
     if ((query.node === undefined) === (query.service === undefined)) {
-      throw new SwarmError(Code.INVALID_ARGUMENT, 'give exactly one of node=ID and service=ID');
+      throw invalid('give exactly one of node=ID and service=ID');
     }
     const { nodes } = this.#deps.feed.swarm;
     const leader = await this.#askLeader(query, signal);

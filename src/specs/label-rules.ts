@@ -1,5 +1,5 @@
 import { containerLabelsOf, type ServiceSpec } from '../api/index.js';
-import { Code, SwarmError } from '../base/index.js';
+import { invalid } from '../base/index.js';
 import { LABELS, type Label } from '../features/index.js';
 
 /** A label that managers check when a service is written. */
@@ -25,7 +25,7 @@ export function usesLabel({ label, place, check }: LabelRule, spec: ServiceSpec 
   const [ofService, ofContainer] = [spec.annotations?.labels[label], containerLabelsOf(spec.task)[label]];
   const [value, misplaced] = place === 'service' ? [ofService, ofContainer] : [ofContainer, ofService];
   if (misplaced !== undefined && misplaced !== value) {
-    throw new SwarmError(Code.INVALID_ARGUMENT, `label ${label} is in the wrong place: put it ${LABEL_PLACES[place]}`);
+    throw invalid(`label ${label} is in the wrong place: put it ${LABEL_PLACES[place]}`);
   }
   return value !== undefined && check(value, spec) !== false;
 }

@@ -1,4 +1,4 @@
-import { Code, SwarmError } from '../../base/index.js';
+import { invalid, type SwarmError } from '../../base/index.js';
 import { create } from '../codec/index.js';
 import {
   DiscreteGenericResourceSchema,
@@ -54,7 +54,7 @@ function resourcesOf(kind: string, values: readonly string[]): readonly GenericR
 }
 
 function malformed(message: string): SwarmError {
-  return new SwarmError(Code.INVALID_ARGUMENT, `could not parse GenericResource: ${message}`);
+  return invalid(`could not parse GenericResource: ${message}`);
 }
 
 /** Free generic resources of a node, to take from and give back to. Mutable: belongs to one owner. */

@@ -1,4 +1,4 @@
-import { Code, isSwarmError, SwarmError } from '../../base/index.js';
+import { Code, invalid, isSwarmError, type SwarmError } from '../../base/index.js';
 import type { TaskSpec } from '../messages.js';
 
 const NO_LABELS = {};
@@ -10,7 +10,7 @@ export function containerLabelsOf(spec: TaskSpec | undefined): Readonly<Record<s
 /** The error for an invalid label value. It says what is wrong, and gives an example that works. */
 export function wrongLabel(label: string, value: string, problem: string, example: string): SwarmError {
   const hint = example === '' ? '' : `; for example ${label}=${JSON.stringify(example)}`;
-  return new SwarmError(Code.INVALID_ARGUMENT, `label ${label}=${JSON.stringify(value)}: ${problem}${hint}`);
+  return invalid(`label ${label}=${JSON.stringify(value)}: ${problem}${hint}`);
 }
 
 export function parseSwitch(label: string, value = 'false'): boolean {

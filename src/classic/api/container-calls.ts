@@ -1,10 +1,11 @@
+import { invalid } from '../../base/index.js';
 import type { HttpRequest, PassedAnswer, PassOn } from '../../engine-api/index.js';
 import type { At } from '../cluster/types.js';
 import type { ContainerRecord } from '../model/index.js';
 import { refuseUnhealthy } from './containers.js';
 import { passTo, type ApiContext, type ContextHandler, type Passing } from './context.js';
 import { readObject } from './exchange.js';
-import { invalid, missing } from './refusal.js';
+import { missing } from './refusal.js';
 
 /** Adapts a request about a container before it is passed to the engine. */
 type Change = (context: ApiContext, container: At<ContainerRecord>, request: HttpRequest) => Promise<Passing> | Passing;

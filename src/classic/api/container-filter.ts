@@ -1,10 +1,10 @@
+import { invalid } from '../../base/index.js';
 import { Filters } from '../../engine-api/index.js';
 import type { ContainerRecord, Engine, EngineView, ImageRecord } from '../model/index.js';
 import type { At, Cluster } from '../cluster/types.js';
 import { healthWord, stateWord } from './container-status.js';
 import { nameTest, type NameTest } from './name-filter.js';
 import { filterTest, matchesLabels } from './pattern.js';
-import { invalid } from './refusal.js';
 
 const KEYS = [
   'ancestor',

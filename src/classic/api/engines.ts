@@ -1,7 +1,8 @@
+import { invalid } from '../../base/index.js';
 import { jsonResponse, type HttpRequest, type HttpResponse } from '../../engine-api/index.js';
 import type { Engine } from '../model/index.js';
 import type { ApiContext } from './context.js';
-import { invalid, missing } from './refusal.js';
+import { missing } from './refusal.js';
 
 /** What an operator can set for an engine, in the terms that swarm mode uses for nodes. */
 const AVAILABILITIES = ['activate', 'pause', 'drain'];

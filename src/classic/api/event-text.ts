@@ -36,23 +36,21 @@ export function readEventFilters(query: URLSearchParams): Filters {
 export function passesFilters(filters: Filters, event: ClusterEvent): boolean {
   const { scope = 'local', Actor } = event.message as Message;
   const attributes = Actor?.Attributes ?? {};
-  const allows = (key: string, test: (value: string) => boolean): boolean =>
-    !filters.has(key) || filters.get(key).some(test);
   const { name = '' } = attributes;
   const { view } = event.engine;
   // The actions of execs and health checks have a suffix after a colon.
   const [action = ''] = event.action.split(':');
   return (
-    allows('event', (value) => value === event.action || value === action) &&
-    allows('type', (value) => value === event.type) &&
-    allows('scope', (value) => value === scope) &&
-    allows('node', (value) => value === view.name || value === view.id) &&
-    allows('image', (value) => imageNames(event, attributes).includes(value)) &&
+    filters.allows('event', (value) => value === event.action || value === action) &&
+    filters.allows('type', (value) => value === event.type) &&
+    filters.allows('scope', (value) => value === scope) &&
+    filters.allows('node', (value) => value === view.name || value === view.id) &&
+    filters.allows('image', (value) => imageNames(event, attributes).includes(value)) &&
     matchesLabels(filters.get('label'), attributes) &&
     KINDS.filter((kind) => filters.has(kind)).every(
       (kind) =>
         kind === event.type &&
-        allows(
+        filters.allows(
           kind,
           (value) => event.objectId.startsWith(value) || name.startsWith(value.replace(`${view.name}/`, '')),
         ),

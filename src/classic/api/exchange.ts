@@ -1,8 +1,8 @@
-import { isObject } from '../../base/index.js';
+import { invalid, isObject } from '../../base/index.js';
 import { checkJsonSyntax, JSON_DEPTH_MAX, type HttpRequest, type HttpResponse } from '../../engine-api/index.js';
 import type { ProgressLine } from '../cluster/types.js';
 import { withDocumentedNames } from './field-names.js';
-import { describeError, invalid } from './refusal.js';
+import { describeError } from './refusal.js';
 
 /** Parses the request's body as a JSON object, whatever its content type. @throws SwarmError InvalidArgument. */
 export async function readObject(request: Pick<HttpRequest, 'body'>): Promise<Readonly<Record<string, unknown>>> {

@@ -1,8 +1,8 @@
+import { invalid } from '../../base/index.js';
 import { looseBoolean, Filters } from '../../engine-api/index.js';
 import type { At, Cluster } from '../cluster/types.js';
 import type { EngineView, ImageRecord } from '../model/index.js';
 import { globPattern, matchesLabels } from './pattern.js';
-import { invalid } from './refusal.js';
 
 const KEYS = ['before', 'dangling', 'label', 'node', 'reference', 'since', 'until'];
 const NO_TAG = '<none>:<none>';

@@ -1,3 +1,4 @@
+import { invalid } from '../../base/index.js';
 import {
   ApiError,
   jsonListResponse,
@@ -10,7 +11,7 @@ import type { Engine } from '../model/index.js';
 import { healthyEngines, passTo, type ApiContext, type ContextHandler } from './context.js';
 import { progressLine, streamResponse } from './exchange.js';
 import { holderOf, isNamed, selectImages } from './image-list.js';
-import { invalid, missing } from './refusal.js';
+import { missing } from './refusal.js';
 
 /** `GET /images/json` */
 export async function listImages({ cluster, clock }: ApiContext, request: HttpRequest): Promise<HttpResponse> {

@@ -1,3 +1,4 @@
+import { invalid } from '../../base/index.js';
 import {
   Filters,
   jsonListResponse,
@@ -13,7 +14,7 @@ import { ask, passTo, type ApiContext } from './context.js';
 import { readObject } from './exchange.js';
 import { nameTest } from './name-filter.js';
 import { matchesLabels } from './pattern.js';
-import { invalid, missing } from './refusal.js';
+import { missing } from './refusal.js';
 
 const KEYS = ['dangling', 'driver', 'id', 'label', 'name', 'node', 'scope', 'type'];
 const BUILT_IN = ['bridge', 'host', 'none'];
@@ -45,8 +46,6 @@ function readFilters(query: URLSearchParams): Filters {
 }
 
 function networkTest(filters: Filters, engines: Cluster['engines']): (network: At<NetworkRecord>) => boolean {
-  const allows = (key: string, test: (value: string) => boolean): boolean =>
-    !filters.has(key) || filters.get(key).some(test);
   const isUnused = filters.boolean('dangling');
   const isNameFitting = nameTest(filters.get('name'), engines.active);
   return ({ engine, it }) => {
@@ -54,11 +53,11 @@ function networkTest(filters: Filters, engines: Cluster['engines']): (network: A
     const isEmpty = !isBuiltIn && Object.keys(it.Containers ?? {}).length === 0;
     return (
       isNameFitting(engine.view, it.Name) &&
-      allows('id', (value) => it.Id.startsWith(value)) &&
-      allows('driver', (value) => value === it.Driver) &&
-      allows('scope', (value) => value === it.Scope) &&
-      allows('type', (value) => (value === 'builtin') === isBuiltIn) &&
-      allows('node', (value) => value === engine.view.name || value === engine.view.id) &&
+      filters.allows('id', (value) => it.Id.startsWith(value)) &&
+      filters.allows('driver', (value) => value === it.Driver) &&
+      filters.allows('scope', (value) => value === it.Scope) &&
+      filters.allows('type', (value) => (value === 'builtin') === isBuiltIn) &&
+      filters.allows('node', (value) => value === engine.view.name || value === engine.view.id) &&
       matchesLabels(filters.get('label'), it.Labels) &&
       (isUnused === undefined || isUnused === isEmpty)
     );

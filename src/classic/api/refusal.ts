@@ -36,8 +36,3 @@ export function refusalOf(error: unknown): HttpResponse {
 export function missing(message: string): SwarmError {
   return new SwarmError(Code.NOT_FOUND, message);
 }
-
-/** An error with the status 400. */
-export function invalid(message: string): SwarmError {
-  return new SwarmError(Code.INVALID_ARGUMENT, message);
-}

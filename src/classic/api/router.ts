@@ -1,4 +1,4 @@
-import type { Clock, Logger } from '../../base/index.js';
+import { invalid, type Clock, type Logger } from '../../base/index.js';
 import {
   ApiVersion,
   isPassOn,
@@ -13,7 +13,7 @@ import { completeNew } from './new-containers.js';
 import { offeredVersion } from './engine-versions.js';
 import { EventFeed, type EventSource } from './event-feed.js';
 import { Execs } from './execs.js';
-import { describeError, invalid, plainError, refusalOf } from './refusal.js';
+import { describeError, plainError, refusalOf } from './refusal.js';
 import { ROUTES, type ClassicRoute } from './routes.js';
 
 export interface ClassicApiDeps {

@@ -1,10 +1,10 @@
+import { invalid } from '../../base/index.js';
 import { jsonResponse, type HttpRequest, type HttpResponse, type PassOn } from '../../engine-api/index.js';
 import type { Engine } from '../model/index.js';
 import { offeredVersion } from './engine-versions.js';
 import { passTo, type ApiContext, type ContextHandler } from './context.js';
 import { readEventFilters } from './event-text.js';
 import { hasName } from './image-list.js';
-import { invalid } from './refusal.js';
 
 /** `GET` and `HEAD /_ping` */
 export async function ping({ cluster }: ApiContext): Promise<HttpResponse> {

@@ -18,16 +18,14 @@ export function selectVolumes(query: URLSearchParams, engines: Cluster['engines'
   const isUnused = filters.boolean('dangling');
   const used = isUnused === undefined ? new Set<string>() : usedVolumes(engines);
   const isNameFitting = nameTest(filters.get('name'), engines.active);
-  const allows = (key: string, test: (value: string) => boolean): boolean =>
-    !filters.has(key) || filters.get(key).some(test);
   const byName = new Map<string, VolumeRecord>();
   for (const engine of engines.active) {
     for (const it of engine.view.volumes) {
       const shown = presentVolume({ engine, it });
       const isShown =
         isNameFitting(engine.view, it.Name) &&
-        allows('driver', (value) => value === it.Driver) &&
-        allows('node', (value) => value === engine.view.name || value === engine.view.id) &&
+        filters.allows('driver', (value) => value === it.Driver) &&
+        filters.allows('node', (value) => value === engine.view.name || value === engine.view.id) &&
         matchesLabels(filters.get('label'), it.Labels) &&
         (isUnused === undefined || isUnused !== used.has(shown.Name));
       if (isShown && !byName.has(shown.Name)) byName.set(shown.Name, shown);

@@ -1,5 +1,13 @@
-import { Code, SwarmError, type Clock, type Component, type Logger, type Random } from '../../base/index.js';
-import type { ContainerRecord, Engine, Engines, ImageRecord, NetworkRecord, VolumeRecord } from '../model/index.js';
+import { invalid, type Clock, type Component, type Logger, type Random } from '../../base/index.js';
+import {
+  withoutSlash,
+  type ContainerRecord,
+  type Engine,
+  type Engines,
+  type ImageRecord,
+  type NetworkRecord,
+  type VolumeRecord,
+} from '../model/index.js';
 import type { CpuShares, FilterName, PlacementRequest, Strategy } from '../placement/index.js';
 import { Builds } from './builds/builds.js';
 import { Containers } from './containers/containers.js';
@@ -7,7 +15,7 @@ import { findImages } from './images/image-name.js';
 import { Images } from './images/images.js';
 import { Inventory } from './look-up/inventory.js';
 import { Networks } from './networks.js';
-import { healthyOf } from './on-all.js';
+import { healthyOf, noHealthyNode } from './on-all.js';
 import { ANYWHERE, Placer } from './placer.js';
 import { drain } from './rescheduling/drain.js';
 import { Mover } from './rescheduling/mover.js';
@@ -51,7 +59,7 @@ export class ClassicCluster implements Cluster {
   ) {
     const { engines, clock, random, log } = deps;
     if (!(Number.isInteger(createRetries) && createRetries >= 0)) {
-      throw new SwarmError(Code.INVALID_ARGUMENT, `swarm.createretry can not be negative, ${createRetries} is invalid`);
+      throw invalid(`swarm.createretry can not be negative, ${createRetries} is invalid`);
     }
     const inventory = new Inventory(engines);
     const placer = new Placer({ strategy, filters, cpuShares }, engines, random);
@@ -188,7 +196,7 @@ export class ClassicCluster implements Cluster {
 
   #bestFor(request: PlacementRequest): Engine {
     const [engine] = this.#placer.choose(request);
-    if (engine === undefined) throw new SwarmError(Code.UNAVAILABLE, 'No healthy node available in the cluster');
+    if (engine === undefined) throw noHealthyNode();
     return engine;
   }
 
@@ -209,13 +217,8 @@ export class ClassicCluster implements Cluster {
     const isFree = passed.size === options.size;
     const engines = (isFree ? healthyOf(this.engines.active) : this.#placer.choose(request)).filter(isSystem);
     if (engines.length > 0) return { engines, passed };
-    throw new SwarmError(Code.UNAVAILABLE, 'No healthy node available in the cluster');
+    throw noHealthyNode();
   }
-}
-
-/** Engines treat `/web` as `web`, so the cluster must not have both. */
-function withoutSlash(name: string): string {
-  return name.replace(/^\//, '');
 }
 
 /** Operating systems that a platform may start with. */

@@ -1,8 +1,8 @@
 import { Code, isSwarmError, SwarmError, within, type Clock } from '../../base/index.js';
-import type { Engine, Engines, NetworkRecord } from '../model/index.js';
+import { textOf, type Engine, type Engines, type NetworkRecord } from '../model/index.js';
 import { readPlacement } from '../placement/index.js';
 import type { Inventory } from './look-up/inventory.js';
-import { healthyOf, isUnreachable, refreshAll } from './on-all.js';
+import { healthyOf, isUnreachable, noHealthyNode, refreshAll } from './on-all.js';
 import type { Placer } from './placer.js';
 import type { At } from './types.js';
 
@@ -35,7 +35,7 @@ export class Networks {
     const { request } = readPlacement('', config, {});
     const constraints = engine === undefined ? request.constraints : [...request.constraints, `node==${engine}`];
     const [chosen] = this.#placer.choose({ ...request, constraints });
-    if (chosen === undefined) throw new SwarmError(Code.UNAVAILABLE, 'No healthy node available in the cluster');
+    if (chosen === undefined) throw noHealthyNode();
     const given = { ...body, Name: name, Driver: textOf(body['Driver']) || DEFAULT_DRIVER };
     const answer = await chosen.api.json<{ readonly Id: string }>(
       { method: 'POST', path: '/networks/create', body: given },
@@ -122,9 +122,4 @@ export function isShared({ Scope }: NetworkRecord): boolean {
 export function splitName(text: string): { readonly engine: string | undefined; readonly name: string } {
   const at = text.indexOf('/');
   return at <= 0 ? { engine: undefined, name: text } : { engine: text.slice(0, at), name: text.slice(at + 1) };
-}
-
-/** A field of a request body as text; empty if it is anything else. */
-export function textOf(value: unknown): string {
-  return typeof value === 'string' ? value : '';
 }

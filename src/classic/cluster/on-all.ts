@@ -54,6 +54,10 @@ export function healthyOf(engines: readonly Engine[]): readonly Engine[] {
   return engines.filter(({ view }) => view.state === 'healthy');
 }
 
+export function noHealthyNode(): SwarmError {
+  return new SwarmError(Code.UNAVAILABLE, 'No healthy node available in the cluster');
+}
+
 /** The engine's name, or its address while the name is unknown. */
 export function nameOf({ view }: Engine): string {
   return view.name === '' ? view.addr : view.name;

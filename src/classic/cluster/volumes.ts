@@ -1,9 +1,9 @@
-import { Code, SwarmError, type Random } from '../../base/index.js';
-import type { Engine, Engines, VolumeRecord } from '../model/index.js';
+import type { Random } from '../../base/index.js';
+import { textOf, type Engine, type Engines, type VolumeRecord } from '../model/index.js';
 import { readPlacement } from '../placement/index.js';
 import type { Inventory } from './look-up/inventory.js';
-import { splitName, textOf } from './networks.js';
-import { healthyOf, onAll, refreshAll, throwRefusals } from './on-all.js';
+import { splitName } from './networks.js';
+import { healthyOf, noHealthyNode, onAll, refreshAll, throwRefusals } from './on-all.js';
 import type { Placer } from './placer.js';
 
 /**
@@ -37,7 +37,7 @@ export class Volumes {
     );
     throwRefusals(outcome);
     const [first] = outcome.done;
-    if (first === undefined) throw new SwarmError(Code.UNAVAILABLE, 'No healthy node available in the cluster');
+    if (first === undefined) throw noHealthyNode();
     return first.value;
   }
 

@@ -1,4 +1,4 @@
-import { aborted, Code, decodeText, errorText, SwarmError, type Disk } from '../../base/index.js';
+import { aborted, Code, decodeText, errorText, SwarmError, invalid, type Disk } from '../../base/index.js';
 import { addressesInFile } from './address-list.js';
 import type { AddressSource } from './polled-discovery.js';
 import type { Discovery } from './types.js';
@@ -33,8 +33,7 @@ export class FileAddresses implements AddressSource {
     const bytes = await this.#disk.readFile(this.#path).catch((error: unknown) => {
       throw new SwarmError(Code.NOT_FOUND, `failed to read '${this.#path}': ${errorText(error)}`, { cause: error });
     });
-    if (bytes.length > FILE_BYTES_MAX)
-      throw new SwarmError(Code.INVALID_ARGUMENT, `${this.#path} is longer than ${FILE_BYTES_MAX} bytes`);
+    if (bytes.length > FILE_BYTES_MAX) throw invalid(`${this.#path} is longer than ${FILE_BYTES_MAX} bytes`);
     return addressesInFile(decodeText(bytes, this.#path), this.#path);
   }
 

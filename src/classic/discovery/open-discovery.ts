@@ -1,4 +1,4 @@
-import { Code, SwarmError, type Clock, type Disk, type Logger, type Random } from '../../base/index.js';
+import { invalid, type Clock, type Disk, type Logger, type Random } from '../../base/index.js';
 import { readCertificates, readKeyPair, type NamedFile } from '../../ca/tls-files.js';
 import { joinKeys, type DiscoveryUrl, type Hub, type StoreKind } from './discovery-url.js';
 import { FileAddresses, NodesDiscovery } from './fixed-addresses.js';
@@ -150,8 +150,7 @@ async function storeTls(
   const missing = names.filter((name) => (settings.get(name) ?? '') === '');
   if (missing.length === names.length) return undefined;
   if (missing.length > 0) {
-    throw new SwarmError(
-      Code.INVALID_ARGUMENT,
+    throw invalid(
       `--discovery-opt: TLS needs ${names.join(', ')}, and ${missing.join(' and ')} ${missing.length === 1 ? 'is' : 'are'} missing`,
     );
   }

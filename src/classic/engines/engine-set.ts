@@ -5,6 +5,7 @@ import {
   errorText,
   LinkedController,
   SwarmError,
+  refusal,
   type Component,
   type Logger,
 } from '../../base/index.js';
@@ -120,7 +121,7 @@ export class EngineSet implements Engines, Component {
     }
     if (named.length > 1 && !this.#engines.has(name)) {
       const addrs = named.map(({ view }) => view.addr).join(', ');
-      throw new SwarmError(Code.FAILED_PRECONDITION, `several engines are called ${name}: give one of ${addrs}`);
+      throw refusal(`several engines are called ${name}: give one of ${addrs}`);
     }
     if (isInService) this.#outOfService.delete(engine.addr);
     else this.#outOfService.add(engine.addr);

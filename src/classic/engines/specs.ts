@@ -1,6 +1,6 @@
-import { Code, SwarmError, isObject } from '../../base/index.js';
+import { isObject, refusal } from '../../base/index.js';
 import { ApiVersion } from '../../engine-api/index.js';
-import type { ApiRange } from '../model/index.js';
+import { textOf, type ApiRange } from '../model/index.js';
 
 /** Smaller clock differences, in milliseconds, may come from the latency of the calls. */
 const SKEW_MS_MIN = 2_000;
@@ -39,15 +39,11 @@ export function readSpecs(addr: string, info: unknown, version: unknown): Specs 
   const isEngine =
     typeof ID === 'string' && ID !== '' && isCount(NCPU) && isCount(MemTotal) && !MANAGER_VERSION.test(told);
   if (!isEngine) {
-    throw new SwarmError(
-      Code.FAILED_PRECONDITION,
-      `cannot get resources for this engine, make sure ${addr} is a Docker Engine, not a Swarm manager`,
-    );
+    throw refusal(`cannot get resources for this engine, make sure ${addr} is a Docker Engine, not a Swarm manager`);
   }
   const api = isObject(version) ? textOf(version['ApiVersion']) : '';
   if (api !== '' && ApiVersion.parse(api).lessThan(OLDEST.api)) {
-    throw new SwarmError(
-      Code.FAILED_PRECONDITION,
+    throw refusal(
       `engine ${addr} is running an unsupported version of Docker Engine (${told}). Please upgrade to at least ${OLDEST.release}`,
     );
   }
@@ -92,10 +88,7 @@ function readLabels(who: string, info: Readonly<Record<string, unknown>>): Pick<
   for (const label of Array.isArray(info['Labels']) ? info['Labels'].map(String) : []) {
     const at = label.indexOf('=');
     if (at < 0) {
-      throw new SwarmError(
-        Code.FAILED_PRECONDITION,
-        `${who} contains an invalid label (${label}) not formatted as "key=value".`,
-      );
+      throw refusal(`${who} contains an invalid label (${label}) not formatted as "key=value".`);
     }
     const [key, value] = [label.slice(0, at), label.slice(at + 1)];
     // Constraints on `node` match the engine's name.
@@ -126,10 +119,6 @@ function nanosOf(time: string): bigint | undefined {
   if (Number.isNaN(seconds)) return undefined;
   const fraction = /\.(\d+)/.exec(time)?.[1] ?? '';
   return BigInt(seconds) * 1_000_000_000n + BigInt(fraction.slice(0, 9).padEnd(9, '0'));
-}
-
-function textOf(value: unknown): string {
-  return typeof value === 'string' ? value : '';
 }
 
 function isCount(value: unknown): value is number {

@@ -113,3 +113,13 @@ export interface VolumeRecord {
   readonly Labels: Readonly<Record<string, string>> | null;
   readonly [field: string]: unknown;
 }
+
+/** A field of a JSON document as a text; empty if it is anything else. */
+export function textOf(value: unknown): string {
+  return typeof value === 'string' ? value : '';
+}
+
+/** The name of a container without its leading slash. Engines treat `/web` as `web`, so the cluster must too. */
+export function withoutSlash(name: string): string {
+  return name.replace(/^\//, '');
+}

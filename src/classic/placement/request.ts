@@ -1,4 +1,4 @@
-import { Code, SwarmError } from '../../base/index.js';
+import { Code, SwarmError, invalid } from '../../base/index.js';
 import type { ContainerConfig, HostConfig } from '../model/index.js';
 import type { PlacementRequest } from './types.js';
 
@@ -133,7 +133,7 @@ function readList(labels: Readonly<Record<string, string>>, label: string): read
   const list = parseList(text);
   if (list !== undefined) return list;
   const example = JSON.stringify([label === POLICIES_LABEL ? 'on-node-failure' : 'node==n1']);
-  throw new SwarmError(Code.INVALID_ARGUMENT, `Label ${label} must hold a JSON array of texts, such as ${example}`);
+  throw invalid(`Label ${label} must hold a JSON array of texts, such as ${example}`);
 }
 
 function parseList(text: string): readonly string[] | undefined {

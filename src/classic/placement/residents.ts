@@ -1,5 +1,6 @@
 import {
   partsOf,
+  withoutSlash,
   type ContainerConfig,
   type ContainerRecord,
   type EngineView,
@@ -148,8 +149,4 @@ export class Residents {
  */
 export function mayMeanIds(text: string): boolean {
   return /[0-9a-f]{6}/.test(text);
-}
-
-function withoutSlash(name: string): string {
-  return name.startsWith('/') ? name.slice(1) : name;
 }

@@ -1,4 +1,4 @@
-import { Code, errorText, isSwarmError } from '../../base/index.js';
+import { Code, errorText, isSwarmError, joinHostPort } from '../../base/index.js';
 import { DockerClient, type EngineTls } from '../../platform/index.js';
 import { renderTable } from '../swarmctl/render/table.js';
 import { FatalError } from './flags.js';
@@ -93,7 +93,7 @@ function managerAddress(text: string): string {
   if (address.kind === 'unix') return `unix://${address.path}`;
   if (address.kind !== 'tcp') throw new FatalError(`--host ${text}: write tcp://HOST:PORT or unix:///path`);
   const host = address.host === '' ? '127.0.0.1' : address.host;
-  return `tcp://${host.includes(':') ? `[${host}]` : host}:${address.port}`;
+  return `tcp://${joinHostPort(host, address.port)}`;
 }
 
 /** Adds the docker CLI's environment variables, so that both programs reach the same manager. */

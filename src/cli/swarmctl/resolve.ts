@@ -13,7 +13,7 @@ import {
   type Task,
   type Volume,
 } from '../../api/index.js';
-import { Code, isSwarmError, SwarmError } from '../../base/index.js';
+import { Code, isSwarmError, SwarmError, refusal } from '../../base/index.js';
 import { CRON_OF_LABEL } from '../../features/automation/model/index.js';
 import { tasksByReplica } from '../../specs/service-progress.js';
 import { compareTasks } from './pages/task-order.js';
@@ -43,7 +43,7 @@ function ambiguous(
   const more = found.length > ids.length ? ', …' : '';
   const what = isName ? 'have that name' : 'have ids that begin so';
   const message = `${kind} ${given} is ambiguous: ${found.length} ${kind}s ${what} (${ids.join(', ')}${more})`;
-  return new SwarmError(Code.FAILED_PRECONDITION, message);
+  return refusal(message);
 }
 
 /** Docker's name for the node that answers the request. */

@@ -1,7 +1,16 @@
 import { setMaxListeners } from 'node:events';
 import { resolve } from 'node:path';
 
-import { canceled, Code, errorText, joinHostPort, splitHostPort, SwarmError, type Logger } from '../../base/index.js';
+import {
+  canceled,
+  Code,
+  errorText,
+  invalid,
+  joinHostPort,
+  splitHostPort,
+  SwarmError,
+  type Logger,
+} from '../../base/index.js';
 import { parseUnlockKey, tlsProblemOf } from '../../ca/index.js';
 import type { NodeOptions } from '../../node/index.js';
 import { NodeDisk, raisePriority } from '../../platform/index.js';
@@ -159,10 +168,7 @@ function unlockKeyOf(text: string): Uint8Array {
   try {
     return parseUnlockKey(text);
   } catch {
-    throw new SwarmError(
-      Code.INVALID_ARGUMENT,
-      '--unlock-key: invalid key string: write SWMKEY-1-… as swarmctl cluster unlock-key prints it',
-    );
+    throw invalid('--unlock-key: invalid key string: write SWMKEY-1-… as swarmctl cluster unlock-key prints it');
   }
 }
 

@@ -1,14 +1,6 @@
 import { hostname } from 'node:os';
 
-import {
-  canceled,
-  Code,
-  errorText,
-  isUnspecifiedHost,
-  joinHostPort,
-  splitHostPort,
-  SwarmError,
-} from '../../base/index.js';
+import { canceled, errorText, invalid, isUnspecifiedHost, joinHostPort, splitHostPort } from '../../base/index.js';
 import { createWebCertificate, parseCertificates, webFingerprint } from '../../ca/index.js';
 import { readKeyPair } from '../../ca/tls-files.js';
 import { Dashboard, managerAt, withSocket, type Grant, type Manager } from '../../dashboard/index.js';
@@ -94,10 +86,7 @@ function grantFor({ name, role, forMs }: Grant, isRoleGiven: boolean, node: Node
   if (passes?.has(name) !== true) return { name, role, forMs };
   const pass = passes.admit(name, undefined);
   if (!isRoleGiven || role === pass.user.role) return { name: pass.user.name, role, forMs, pass };
-  throw new SwarmError(
-    Code.INVALID_ARGUMENT,
-    `--role ${role}: user ${name} has the role ${pass.user.role}; leave the flag out, or use another name`,
-  );
+  throw invalid(`--role ${role}: user ${name} has the role ${pass.user.role}; leave the flag out, or use another name`);
 }
 
 /** Looks up the manager on every call, because the node may be promoted, demoted or replaced. */

@@ -1,4 +1,4 @@
-import { Code, SwarmError, type Disk } from '../../base/index.js';
+import { refusal, type Disk } from '../../base/index.js';
 import { ENGINE_NODE_DIRECTORY } from './engine.js';
 import type { DaemonFlags } from './flags.js';
 
@@ -22,8 +22,5 @@ export async function checkEarlierState(
     engineApi === undefined
       ? 'with --engine-api: add that flag again'
       : 'without --engine-api: leave that flag out (swarmctl manages its cluster)';
-  throw new SwarmError(
-    Code.FAILED_PRECONDITION,
-    `${stateDir} holds a node that was started ${remedy}, or choose another --state-dir for a new one`,
-  );
+  throw refusal(`${stateDir} holds a node that was started ${remedy}, or choose another --state-dir for a new one`);
 }

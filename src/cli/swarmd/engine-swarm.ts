@@ -1,4 +1,4 @@
-import { Code, SwarmError, within, type Clock, type Disk, type Logger } from '../../base/index.js';
+import { refusal, within, type Clock, type Disk, type Logger } from '../../base/index.js';
 import { DockerClient, type EngineInfo, type EngineTls } from '../../platform/index.js';
 import type { DaemonFlags } from './flags.js';
 
@@ -21,7 +21,7 @@ export async function checkEngineSwarm(
   const message =
     `the Docker Engine at ${engineAddr} is in a swarm itself: take over that swarm (--import-docker), ` +
     `take the engine out (docker -H ${engineAddr} swarm leave), or name another with --engine-addr`;
-  if (!(await disk.exists(`${nodeDir}/certificates`))) throw new SwarmError(Code.FAILED_PRECONDITION, message);
+  if (!(await disk.exists(`${nodeDir}/certificates`))) throw refusal(message);
   log.warn({}, message);
 }
 

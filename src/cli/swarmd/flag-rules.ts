@@ -1,5 +1,5 @@
 import { ABILITY_LABEL_PREFIX, parseGenericResources, resourceKind } from '../../api/index.js';
-import { Code, invalid, SwarmError, type Disk } from '../../base/index.js';
+import { invalid, refusal, type Disk } from '../../base/index.js';
 import { GPU_RESOURCE } from '../../features/devices/model/index.js';
 import type { DaemonFlags } from './flags.js';
 
@@ -147,8 +147,5 @@ export async function checkForcedState(
   disk: Pick<Disk, 'exists'>,
 ): Promise<void> {
   if (forceNewCluster !== true || (await disk.exists(`${nodeDir}/raft`))) return;
-  throw new SwarmError(
-    Code.FAILED_PRECONDITION,
-    `--force-new-cluster: ${nodeDir} holds no state of a manager to go on with: check --state-dir`,
-  );
+  throw refusal(`--force-new-cluster: ${nodeDir} holds no state of a manager to go on with: check --state-dir`);
 }

@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 
 import { Command } from 'commander';
 
-import { Code, NEVER, SwarmError } from '../../base/index.js';
+import { NEVER, refusal } from '../../base/index.js';
 import { CryptoRandom, PinoLogger, SystemClock } from '../../platform/index.js';
 import { overlayObstacle } from '../../platform/network/obstacle.js';
 import { networkProcessOf } from './executor.js';
@@ -17,7 +17,7 @@ export function removeNetworksCommand(parent: Command): Command {
     if (['state-dir', 'engine-addr'].includes(option.name())) command.addOption(option);
   return command.action(async (flags: { readonly stateDir: string; readonly engineAddr: string }) => {
     const obstacle = overlayObstacle();
-    if (obstacle !== undefined) throw new SwarmError(Code.FAILED_PRECONDITION, `remove-networks: ${obstacle}`);
+    if (obstacle !== undefined) throw refusal(`remove-networks: ${obstacle}`);
     const { ownerOfNetworks } = await import('../../platform/network-process/client.js');
     await removeNetworks(ownerOfNetworks() ?? resolve(flags.stateDir), flags.engineAddr);
     process.stdout.write("the swarm's networks are removed from this machine\n");

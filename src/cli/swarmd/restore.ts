@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 
-import { Code, SwarmError } from '../../base/index.js';
+import { invalid } from '../../base/index.js';
 import { StateFile } from '../../engine-api/index.js';
 import { openingSecrets } from '../../features/operator/manager/index.js';
 import { restore, type Restored } from '../../node/restore.js';
@@ -32,10 +32,10 @@ export async function restoreFromFlags(
   const file = flags.restore;
   if (file === undefined) {
     if (flags.restoreKey === undefined && flags.restoreKeyFile === undefined) return undefined;
-    throw new SwarmError(Code.INVALID_ARGUMENT, '--restore-key and --restore-key-file: of use only with --restore');
+    throw invalid('--restore-key and --restore-key-file: of use only with --restore');
   }
   if (flags.joinAddr !== undefined) {
-    throw new SwarmError(Code.INVALID_ARGUMENT, '--restore and --join-addr: only one of them');
+    throw invalid('--restore and --join-addr: only one of them');
   }
   const secret = await secretOf(flags, deps.disk);
   const stateDir = flags.engineApi === undefined ? flags.stateDir : `${flags.stateDir}/${ENGINE_NODE_DIRECTORY}`;
@@ -53,10 +53,7 @@ async function secretOf(flags: RestoreFlags, disk: World['deps']['disk']): Promi
   if (restoreKeyFile !== undefined && restoreKey === undefined) {
     return openingSecrets(await disk.readFile(resolve(restoreKeyFile)), `--restore-key-file ${restoreKeyFile}`);
   }
-  throw new SwarmError(
-    Code.INVALID_ARGUMENT,
-    '--restore: needs the key of the backup: --restore-key-file FILE or --restore-key KEY',
-  );
+  throw invalid('--restore: needs the key of the backup: --restore-key-file FILE or --restore-key KEY');
 }
 
 /** Saves start options for the Engine API, as after an init on this machine. */

@@ -8,7 +8,7 @@ import {
   type Version,
 } from '../../api/index.js';
 import type { JsonObject } from '../http/index.js';
-import { message, text, textMap, timeText, type MessageCodec } from './codec.js';
+import { message, text, textMap, timeText } from './codec.js';
 
 /** The fields that every object of the API starts with. */
 export function objectHeader(id: string, meta: Meta | undefined): Record<string, unknown> {
@@ -25,10 +25,10 @@ export function versionToJson(version: Version | undefined): { readonly Index?: 
 }
 
 /** Name and labels, which are plain fields of a spec in JSON. Labels are never null. */
-export const annotations: MessageCodec<Annotations> = {
-  fromJson: (json: JsonObject) =>
+export const annotations = {
+  fromJson: (json: JsonObject): Annotations =>
     create(AnnotationsSchema, { name: json.string('Name'), labels: json.stringMap('Labels') }),
-  toJson: (value) => ({ Name: value.name, Labels: value.labels }),
+  toJson: (value: Annotations | undefined) => ({ Name: value?.name ?? '', Labels: value?.labels ?? {} }),
 };
 
 export const driver = message(DriverSchema, (field) => [

@@ -1,6 +1,5 @@
 import {
   create,
-  AnnotationsSchema,
   DEFAULT_IPAM_DRIVER,
   DriverSchema,
   IPAMConfigSchema,
@@ -22,7 +21,7 @@ export function networkToJson(network: Network): Record<string, unknown> {
   return {
     ...objectHeader(network.id, network.meta),
     Spec: {
-      ...(spec?.annotations === undefined ? { Name: '', Labels: {} } : annotations.toJson(spec.annotations)),
+      ...annotations.toJson(spec?.annotations),
       ...(spec?.driverConfig === undefined ? {} : { DriverConfiguration: driver.toJson(spec.driverConfig) }),
       ...(spec?.ipv6Enabled === true ? { IPv6Enabled: true } : {}),
       ...(spec?.internal === true ? { Internal: true } : {}),
@@ -92,7 +91,7 @@ export function networkSpecFromJson(json: JsonObject): NetworkSpec {
   const ipam = json.object('IPAM');
   const configFrom = json.object('ConfigFrom')?.string('Network') ?? '';
   return create(NetworkSpecSchema, {
-    annotations: create(AnnotationsSchema, { name: json.string('Name'), labels: json.stringMap('Labels') }),
+    annotations: annotations.fromJson(json),
     driverConfig: create(DriverSchema, { name: json.string('Driver'), options: json.stringMap('Options') }),
     ipv6Enabled: json.boolean('EnableIPv6'),
     internal: json.boolean('Internal'),

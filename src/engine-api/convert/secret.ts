@@ -47,7 +47,7 @@ export function secretToJson(secret: Secret): Record<string, unknown> {
   return {
     ...objectHeader(secret.id, secret.meta),
     Spec: {
-      ...(spec?.annotations === undefined ? { Name: '', Labels: {} } : annotations.toJson(spec.annotations)),
+      ...annotations.toJson(spec?.annotations),
       ...(spec?.driver === undefined ? {} : { Driver: driver.toJson(spec.driver) }),
       ...(spec?.templating === undefined ? {} : { Templating: driver.toJson(spec.templating) }),
     },
@@ -60,7 +60,7 @@ export function configToJson(config: Config): Record<string, unknown> {
   return {
     ...objectHeader(config.id, config.meta),
     Spec: {
-      ...(spec?.annotations === undefined ? { Name: '', Labels: {} } : annotations.toJson(spec.annotations)),
+      ...annotations.toJson(spec?.annotations),
       ...(spec === undefined || spec.data.length === 0 ? {} : { Data: encodeBase64(spec.data) }),
       ...(spec?.templating === undefined ? {} : { Templating: driver.toJson(spec.templating) }),
     },

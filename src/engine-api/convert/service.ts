@@ -322,7 +322,7 @@ export function serviceSpecToJson(spec: ServiceSpec, version: ApiVersion): Recor
   // API 1.44 deprecates the list beside the template. A client that lacks it would drop the networks in an update.
   const networks = version.lessThan('1.44') ? task.networks : [...serviceNetworks(spec)];
   return {
-    ...(spec.annotations === undefined ? { Name: '', Labels: {} } : annotations.toJson(spec.annotations)),
+    ...annotations.toJson(spec.annotations),
     TaskTemplate: { ...taskSpecToJson({ ...task, networks }), ...runtimeToJson(task) },
     Mode: modeToJson(spec.mode),
     ...(spec.update === undefined ? {} : { UpdateConfig: updateConfig.toJson(spec.update) }),

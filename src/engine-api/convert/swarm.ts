@@ -154,7 +154,7 @@ function clusterSpecToJson(spec: ClusterSpec): Record<string, unknown> {
   const heartbeat = spec.dispatcher?.heartbeatPeriod;
   const expiry = caConfig?.nodeCertExpiry;
   return {
-    ...(spec.annotations === undefined ? { Name: '', Labels: {} } : annotations.toJson(spec.annotations)),
+    ...annotations.toJson(spec.annotations),
     Orchestration: { TaskHistoryRetentionLimit: spec.orchestration?.taskHistoryRetentionLimit ?? 0n },
     Raft: {
       ...((raft?.snapshotInterval ?? 0n) === 0n ? {} : { SnapshotInterval: raft?.snapshotInterval }),

@@ -18,7 +18,7 @@ export function taskToJson(task: Task): Record<string, unknown> {
   const { name, labels } = task.annotations ?? { name: '', labels: {} };
   return {
     ...objectHeader(task.id, task.meta),
-    ...(name === '' ? { Labels: labels } : annotations.toJson({ ...task.annotations, name, labels } as never)),
+    ...(name === '' ? { Labels: labels } : annotations.toJson(task.annotations)),
     Spec: taskSpecToJson(task.spec ?? create(TaskSpecSchema)),
     ...(task.serviceId === '' ? {} : { ServiceID: task.serviceId }),
     ...(task.slot === 0n ? {} : { Slot: task.slot }),

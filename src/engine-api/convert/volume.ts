@@ -1,6 +1,5 @@
 import {
   create,
-  AnnotationsSchema,
   CapacityRangeSchema,
   DriverSchema,
   TopologyRequirementSchema,
@@ -22,7 +21,7 @@ import {
 } from '../../api/index.js';
 import type { JsonObject } from '../http/index.js';
 import { int64, list, message, optional, text, textMap, texts, timeText, word, type MessageCodec } from './codec.js';
-import { objectHeader } from './common.js';
+import { annotations, objectHeader } from './common.js';
 
 const scope = word<Scope>([
   ['single', Scope.SINGLE_NODE],
@@ -119,7 +118,7 @@ export function volumeSpecFromJson(json: JsonObject): VolumeSpec | undefined {
   if (spec === undefined) return undefined;
   return {
     ...spec,
-    annotations: create(AnnotationsSchema, { name: json.string('Name'), labels: json.stringMap('Labels') }),
+    annotations: annotations.fromJson(json),
     driver: create(DriverSchema, { name: json.string('Driver'), options: json.stringMap('DriverOpts') }),
   };
 }

@@ -81,6 +81,11 @@ export class Filters {
     return this.#values.get(key) ?? [];
   }
 
+  /** Whether one of the key's values passes the test. A key without values allows everything. */
+  allows(key: string, test: (value: string) => boolean): boolean {
+    return !this.has(key) || this.get(key).some(test);
+  }
+
   /** The values of a label key as pairs. `k` without a value becomes an empty one, which matches any value. */
   labels(key: string): Record<string, string> {
     const pairs = this.get(key).map((value) => {

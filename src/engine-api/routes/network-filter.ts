@@ -11,17 +11,15 @@ export function networkFilter(filters: Filters): (network: Network) => boolean {
   for (const type of types) {
     if (type !== 'builtin' && type !== 'custom') throw new ApiError('system', `invalid filter: 'type'='${type}'`);
   }
-  const any = (key: string, matches: (given: string) => boolean): boolean =>
-    !filters.has(key) || filters.get(key).some(matches);
   return ({ id, spec, driverState }) => {
     const name = spec?.annotations?.name ?? '';
     const isOwn = OWN_NAMES.has(name);
     return (
-      any('driver', (given) => given === (driverState?.name ?? '')) &&
-      any('id', (given) => found(given, id)) &&
-      any('name', (given) => found(given, name)) &&
-      any('scope', (given) => given === 'swarm') &&
-      any('type', (given) => (given === 'builtin') === isOwn) &&
+      filters.allows('driver', (given) => given === (driverState?.name ?? '')) &&
+      filters.allows('id', (given) => found(given, id)) &&
+      filters.allows('name', (given) => found(given, name)) &&
+      filters.allows('scope', (given) => given === 'swarm') &&
+      filters.allows('type', (given) => (given === 'builtin') === isOwn) &&
       hasLabels(filters, 'label', spec?.annotations?.labels ?? {}) &&
       (dangling === undefined || dangling !== isOwn)
     );

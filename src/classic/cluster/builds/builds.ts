@@ -1,4 +1,4 @@
-import { Code, errorText, isSwarmError, SwarmError, toSwarmError, type Clock } from '../../../base/index.js';
+import { Code, errorText, invalid, isSwarmError, SwarmError, toSwarmError, type Clock } from '../../../base/index.js';
 import type { Engine } from '../../model/index.js';
 import { readBuildPlacement, type PlacementRequest } from '../../placement/index.js';
 import { systemOfImage } from '../engine-texts.js';
@@ -105,7 +105,7 @@ function readArgs(text: string | null): Readonly<Record<string, string | null>> 
   }
   if (value === null) return {};
   if (typeof value !== 'object' || Array.isArray(value)) {
-    throw new SwarmError(Code.INVALID_ARGUMENT, 'buildargs: must be a JSON object of names and values');
+    throw invalid('buildargs: must be a JSON object of names and values');
   }
   return value as Readonly<Record<string, string | null>>;
 }

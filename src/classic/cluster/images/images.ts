@@ -1,7 +1,7 @@
 import { canceled, Code, errorText, LinkedController, SwarmError, type Clock } from '../../../base/index.js';
 import type { Engine, EngineCall, Engines } from '../../model/index.js';
 import { systemOfImage, systemsOfLoad } from '../engine-texts.js';
-import { healthyOf, isUnreachable, nameOf, onAll, refreshAll, throwRefusals } from '../on-all.js';
+import { healthyOf, isUnreachable, nameOf, noHealthyNode, onAll, refreshAll, throwRefusals } from '../on-all.js';
 import { queryOf } from '../query.js';
 import { FanOut } from '../streams/fan-out.js';
 import { merge } from '../streams/merge.js';
@@ -120,7 +120,7 @@ export class Images {
 
   #healthy(): readonly Engine[] {
     const engines = healthyOf(this.#engines.active);
-    if (engines.length === 0) throw new SwarmError(Code.UNAVAILABLE, 'No healthy node available in the cluster');
+    if (engines.length === 0) throw noHealthyNode();
     return engines;
   }
 

@@ -1,4 +1,13 @@
-import { Code, errorText, isSwarmError, SwarmError, within, type Clock, type Logger } from '../../../base/index.js';
+import {
+  Code,
+  errorText,
+  isSwarmError,
+  SwarmError,
+  refusal,
+  within,
+  type Clock,
+  type Logger,
+} from '../../../base/index.js';
 import type { ContainerRecord, Engine, Engines, NetworkRecord } from '../../model/index.js';
 import type { Containers } from '../containers/containers.js';
 import { readOrder, type ContainerOrder } from '../containers/order.js';
@@ -159,10 +168,7 @@ export class Mover {
     const networks = orders.flatMap((order) => order.networks);
     const missing = networks.find((network) => !others.some(({ view }) => hasNetwork(view, network)));
     if (others.length > 0 && missing !== undefined) {
-      throw new SwarmError(
-        Code.FAILED_PRECONDITION,
-        `no other engine has the network ${missing.name}: create it there`,
-      );
+      throw refusal(`no other engine has the network ${missing.name}: create it there`);
     }
     const able = others.filter(({ view }) => networks.every((network) => hasNetwork(view, network)));
     const refused = new Set(group.flatMap(({ it }) => [...(this.#refused.get(it.swarmId) ?? [])]));

@@ -1,4 +1,4 @@
-import { Code, SwarmError, isObject } from '../../../base/index.js';
+import { Code, SwarmError, invalid, isObject } from '../../../base/index.js';
 
 /** Maximum number of clusters on one server, and of addresses in each. */
 const CLUSTERS_MAX = 10_000;
@@ -55,8 +55,7 @@ export class Clusters {
   register(token: string, address: string, ttl: string | null, nowMs: number): boolean {
     const addresses = this.#clusters.get(token);
     if (addresses === undefined) return false;
-    if (ttl !== null && !/^\d+$/.test(ttl))
-      throw new SwarmError(Code.INVALID_ARGUMENT, 'ttl must be a whole number of seconds, such as ?ttl=180');
+    if (ttl !== null && !/^\d+$/.test(ttl)) throw invalid('ttl must be a whole number of seconds, such as ?ttl=180');
     if (!addresses.has(address) && (this.addresses(token, nowMs)?.length ?? 0) >= ADDRESSES_MAX)
       throw new SwarmError(Code.RESOURCE_EXHAUSTED, `a cluster has no more than ${ADDRESSES_MAX} engines`);
     const seconds = Number(ttl ?? 0) === 0 ? DEFAULT_TTL_S : Math.min(Number(ttl), TTL_S_MAX);

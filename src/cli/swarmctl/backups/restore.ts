@@ -9,7 +9,7 @@ import {
   type Node,
   type Task,
 } from '../../../api/index.js';
-import { Code, errorText, SwarmError } from '../../../base/index.js';
+import { Code, errorText, SwarmError, refusal } from '../../../base/index.js';
 import { BACKUP_FAILURES, backupFailureOf, volumeMountsOf } from '../../../features/backups/model/index.js';
 import {
   DATA_KIND,
@@ -75,10 +75,7 @@ async function checkTarget({ control, call }: Session, { target, node }: Wish): 
   }
   const trouble = nodeTrouble(node);
   if (trouble !== undefined) {
-    throw new SwarmError(
-      Code.FAILED_PRECONDITION,
-      `node ${hostnameOf(node)} is ${trouble}: choose another with --node`,
-    );
+    throw refusal(`node ${hostnameOf(node)} is ${trouble}: choose another with --node`);
   }
   const [{ resources }, { services }] = await Promise.all([
     control.listResources({ filters: { kind: DATA_KIND } }, call),

@@ -12,7 +12,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { Code, SwarmError, refusal } from '../../../base/index.js';
 import { NAME_LENGTH_MAX, scheduleProblem } from '../../../features/automation/manager/index.js';
 import { volumeMountsOf } from '../../../features/backups/model/index.js';
 import {
@@ -65,10 +65,7 @@ export async function scheduleBackups(
   const { control, call } = session;
   const stack = old?.spec?.annotations?.labels[NAMESPACE_LABEL];
   if (stack !== undefined) {
-    throw new SwarmError(
-      Code.FAILED_PRECONDITION,
-      `stack ${stack} backs up ${volume} already: change its file, and deploy`,
-    );
+    throw refusal(`stack ${stack} backs up ${volume} already: change its file, and deploy`);
   }
   const name =
     old?.spec?.annotations?.name ?? serviceNameFor(volume.slice(0, NAME_LENGTH_MAX - '-backup'.length), 'backup');
@@ -77,8 +74,7 @@ export async function scheduleBackups(
   else {
     await onLatest(
       () => resolveService(session, old.id),
-      ({ id, meta }) =>
-        control.updateService({ serviceId: id, ...(meta?.version && { serviceVersion: meta.version }), spec }, call),
+      ({ id, meta }) => control.updateService({ serviceId: id, serviceVersion: meta?.version, spec }, call),
     );
   }
   await session.note(
@@ -138,7 +134,7 @@ async function findVolume({ control, call }: Session, volume: string): Promise<F
   const global = local.find(({ spec }) => spec?.mode.case?.startsWith('global'));
   if (global !== undefined) {
     const text = `service ${global.spec?.annotations?.name} has another volume ${volume} on each node, and a job backs up one`;
-    throw new SwarmError(Code.FAILED_PRECONDITION, `${text}: use a replicated service`);
+    throw refusal(`${text}: use a replicated service`);
   }
   const serviceIds = local.map(({ id }) => id);
   const { tasks } =

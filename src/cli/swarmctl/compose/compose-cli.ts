@@ -1,6 +1,6 @@
 import { dirname, join } from 'node:path';
 
-import { Code, decodeText, encodingOf, SwarmError } from '../../../base/index.js';
+import { decodeText, encodingOf, invalid } from '../../../base/index.js';
 import type { Session } from '../session.js';
 import type { DockerCommand, DockerResult } from './docker-command.js';
 import { mountedPayloads, noteStoredPayloads } from './payloads.js';
@@ -66,7 +66,7 @@ export class ComposeCli {
     const { printed, warnings } = await this.#config([`--project-name=${stack}`, ...selection], input);
     for (const warning of warnings) this.#judge(warning, remarks);
     if (Object.keys({ ...printed.services }).length === 0) {
-      throw new SwarmError(Code.INVALID_ARGUMENT, 'the project has no active service: add one, or use --profile');
+      throw invalid('the project has no active service: add one, or use --profile');
     }
     await noteStoredPayloads(this.session, printed, remarks);
     return {
@@ -90,7 +90,7 @@ export class ComposeCli {
   /** The names of all services, also of those whose profile is off. */
   async allServices(): Promise<readonly string[]> {
     const { code, out, err } = await this.#run(['--profile=*', 'config', '--services']);
-    if (code !== 0) throw new SwarmError(Code.INVALID_ARGUMENT, `with all profiles: ${failureText(messageOf(err))}`);
+    if (code !== 0) throw invalid(`with all profiles: ${failureText(messageOf(err))}`);
     return out.split('\n').filter(Boolean);
   }
 
@@ -189,7 +189,7 @@ export class ComposeCli {
     const args = ['compose', ...flags, ...this.invocation.variables, 'config', '--format=json'];
     const { code, out, err } = await this.docker.run(args, { input }, this.session.signal);
     const warnings = [...new Set(err.split('\n').filter(Boolean).map(messageOf))];
-    if (code !== 0) throw new SwarmError(Code.INVALID_ARGUMENT, failureText(warnings.join('; ')));
+    if (code !== 0) throw invalid(failureText(warnings.join('; ')));
     // Compose doubles every `$`, also in keys.
     return { printed: JSON.parse(out.replaceAll('$$', '$')) as Project, warnings };
   }

@@ -7,7 +7,7 @@ import {
   type DeploymentOrder,
   type Service,
 } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { refusal } from '../../../base/index.js';
 import { confirm } from '../confirm.js';
 import type { ImageSource, World } from '../program.js';
 import { oneLine } from '../render/text.js';
@@ -99,7 +99,7 @@ async function makeReady(
     await preview(session, { ...first, flags, spared }, world);
     return undefined;
   }
-  if (first.conflict !== undefined) throw new SwarmError(Code.FAILED_PRECONDITION, first.conflict);
+  if (first.conflict !== undefined) throw refusal(first.conflict);
   const built = await buildImages(tools, first);
   const prepared = (await pullNewImages(tools, first.project, first.site)) ? await prepare(tools, first) : first;
   const { project, file } = prepared;

@@ -3,7 +3,7 @@ import { pipeline } from 'node:stream/promises';
 
 import { extract, pack, type Header, type Pack } from 'tar-stream';
 
-import { Code, errorText, isSwarmError, SwarmError } from '../../../base/index.js';
+import { Code, errorText, invalid, isSwarmError, SwarmError } from '../../../base/index.js';
 
 /** Size limit for a file that is read into memory. Manifests are far smaller. */
 const FILE_BYTES_MAX = 4 * 2 ** 20;
@@ -35,7 +35,7 @@ export async function fileIn(archive: Bytes, name: string): Promise<Buffer | und
       const { name: found, size } = entry.header;
       if (found !== name) for await (const _ of entry);
       else if (size <= FILE_BYTES_MAX) return await buffer(entry);
-      else throw new SwarmError(Code.INVALID_ARGUMENT, `${name} has ${size} bytes, which is too much`);
+      else throw invalid(`${name} has ${size} bytes, which is too much`);
     }
     return undefined;
   } catch (error) {

@@ -8,7 +8,7 @@ import {
   type AlertTarget,
   type MuteAlertsResponse,
 } from '../../../api/index.js';
-import { Code, decodeText, isSwarmError, SwarmError } from '../../../base/index.js';
+import { Code, decodeText, isSwarmError, refusal } from '../../../base/index.js';
 import { forEach } from '../each.js';
 import type { Program } from '../program.js';
 import { ago } from '../render/human.js';
@@ -111,7 +111,7 @@ async function test(session: Session, [name = '']: readonly string[]): Promise<v
   const { error } = await atLeaderOrHere(session, (manager) => manager.testAlert({ name }, session.call));
   if (error !== '') {
     const text = `not delivered: ${error} (to correct the target: swarmctl alert add ${name} --url-file FILE)`;
-    throw new SwarmError(Code.FAILED_PRECONDITION, text);
+    throw refusal(text);
   }
   await session.note('The receiver took the message.');
 }

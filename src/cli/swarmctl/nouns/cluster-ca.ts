@@ -91,9 +91,11 @@ async function rotate(session: Session, flags: CaFlags): Promise<void> {
   await onLatest(
     () => theCluster(session),
     async ({ id: clusterId, meta, spec: present = create(ClusterSpecSchema) }) => {
-      const version = meta?.version === undefined ? {} : { clusterVersion: meta.version };
       const spec = await withRoot(session, present, flags);
-      await session.control.updateCluster({ clusterId, ...version, spec, rotation: {} }, session.call);
+      await session.control.updateCluster(
+        { clusterId, clusterVersion: meta?.version, spec, rotation: {} },
+        session.call,
+      );
     },
   );
   if (flags.detach !== true) await followRotation(session);

@@ -18,7 +18,7 @@ import {
   type ClusterSpec,
   type KeyRotationSchema,
 } from '../../../api/index.js';
-import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
+import { Code, isSwarmError, SwarmError, refusal } from '../../../base/index.js';
 import { formatUnlockKey } from '../../../ca/unlock-key.js';
 import { withLabels } from '../../../features/automation/model/index.js';
 import { KEEP_IMAGES_ALLOWED, KEEP_IMAGES_LABEL, parseKeepImages } from '../../../features/disks/model/index.js';
@@ -153,7 +153,7 @@ function addKeys(noun: Noun): void {
       const cluster = await find(session, given);
       if (flags.rotate === true) {
         if (cluster.spec?.encryptionConfig?.autoLockManagers !== true) {
-          throw new SwarmError(Code.FAILED_PRECONDITION, 'managers are not locked: there is no key to rotate');
+          throw refusal('managers are not locked: there is no key to rotate');
         }
         await change(session, cluster, specOf(cluster), { managerUnlockKey: true });
       }
@@ -296,9 +296,8 @@ async function showUnlockKey(session: Session, quiet: boolean): Promise<void> {
 }
 
 async function change(session: Session, cluster: Cluster, spec: ClusterSpec, rotation: Rotation): Promise<Cluster> {
-  const version = cluster.meta?.version === undefined ? {} : { clusterVersion: cluster.meta.version };
   const reply = await session.control.updateCluster(
-    { clusterId: cluster.id, ...version, spec, rotation },
+    { clusterId: cluster.id, clusterVersion: cluster.meta?.version, spec, rotation },
     session.call,
   );
   return reply.cluster ?? cluster;

@@ -1,5 +1,5 @@
 import { ServiceSchema, type Service } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { Code, SwarmError, refusal } from '../../../base/index.js';
 import {
   askByLabel,
   isCronJob,
@@ -45,7 +45,7 @@ export async function startRun(session: Session, given: string): Promise<Service
     (service) => {
       if (isCronJob(service)) return;
       const text = `service ${given} is no cron job: give it the label com.swarmkit.cron, such as com.swarmkit.cron="0 3 * * *"`;
-      throw new SwarmError(Code.FAILED_PRECONDITION, text);
+      throw refusal(text);
     },
   );
   // Objects written in the same transaction have the same timestamp.

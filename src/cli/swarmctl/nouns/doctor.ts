@@ -9,7 +9,7 @@ import {
   type ExamineResponse,
   type Finding,
 } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { counted, refusal } from '../../../base/index.js';
 import { momentWords } from '../../../features/explain/manager/index.js';
 import { dismiss, identified, listedWith, readFindings } from '../../../features/findings/manager/index.js';
 import { diagnose, hostnameOf } from '../../../features/operator/manager/index.js';
@@ -76,7 +76,7 @@ export function addDoctor(noun: Noun): void {
       const findings = await readFindings(operator, call);
       if (findings === undefined) {
         const text = `this manager runs ${STOCK_OR_OLDER}, which keeps no findings: upgrade it, or run swarmctl dashboard`;
-        throw new SwarmError(Code.FAILED_PRECONDITION, text);
+        throw refusal(text);
       }
       await dismiss(control, findings, id, call);
       await session.note('Dismissed. It comes back if it happens again.');
@@ -139,7 +139,7 @@ function renderDiagnosis(
   const parts = [paths, paths.ways];
   const hasGaps = parts.some(({ unchecked }) => unchecked.length > 0);
   const well = `The swarm is well.${hasGaps ? ' Some paths were not checked: see above.' : ''}`;
-  const summary = worries === 0 ? well : `${worries} finding${worries === 1 ? '' : 's'}.`;
+  const summary = worries === 0 ? well : `${counted(worries, 'finding')}.`;
   const coverage = parts
     .map((part) => [part.summary, ...part.unchecked].map(oneLine).join('\n  not checked: '))
     .join('\n');

@@ -8,7 +8,7 @@ import {
   type NodeSpec,
   type Task,
 } from '../../../api/index.js';
-import { Code, sleep, SwarmError } from '../../../base/index.js';
+import { Code, counted, sleep, SwarmError } from '../../../base/index.js';
 import {
   DRAIN_LABEL,
   drainedNode,
@@ -97,7 +97,7 @@ async function look(session: Session, given: string): Promise<DrainState> {
   if (node.spec?.availability === NodeSpec_Availability.DRAIN) {
     // A node that is down cannot report that its tasks have stopped.
     const isDrained = live.length === 0 || node.status?.state === NodeStatus_State.DOWN;
-    return { isDrained, isWanted: true, text: isDrained ? 'drained' : `${count(live)} stopping` };
+    return { isDrained, isWanted: true, text: isDrained ? 'drained' : `${counted(live.length, 'task')} stopping` };
   }
   const staying = live.filter((task) => task.desiredState <= TaskState.COMPLETE);
   const serviceIds = [...new Set(staying.map(({ serviceId }) => serviceId))].filter((id) => id !== '');
@@ -110,15 +110,11 @@ async function look(session: Session, given: string): Promise<DrainState> {
   );
   const reasons = new Set(replacements.map(({ status }) => status?.err ?? '').filter((err) => err !== ''));
   const parts = [
-    `${count(staying)} left`,
+    `${counted(staying.length, 'task')} left`,
     `${inProgress.length} being replaced`,
     ...[...waiting, ...reasons].slice(0, REASONS_MAX),
   ];
   return { isDrained: false, isWanted, text: parts.join(', ') };
-}
-
-function count(tasks: readonly Task[]): string {
-  return tasks.length === 1 ? '1 task' : `${tasks.length} tasks`;
 }
 
 /** Why the drain moves no task of some replicated services at present. */

@@ -30,9 +30,12 @@ function setHold(
       const annotations = spec.annotations ?? create(AnnotationsSchema);
       const { [HOLD_LABEL]: _, ...others } = annotations.labels;
       const labels = since === undefined ? others : { ...others, [HOLD_LABEL]: since };
-      const version = cluster.meta?.version === undefined ? {} : { clusterVersion: cluster.meta.version };
       await session.control.updateCluster(
-        { clusterId: cluster.id, ...version, spec: { ...spec, annotations: { ...annotations, labels } } },
+        {
+          clusterId: cluster.id,
+          clusterVersion: cluster.meta?.version,
+          spec: { ...spec, annotations: { ...annotations, labels } },
+        },
         session.call,
       );
       return wasHeld;

@@ -4,7 +4,6 @@ import { Option } from 'commander';
 import {
   onLatest,
   create,
-  AnnotationsSchema,
   NodeRole,
   NodeSchema,
   NodeSpec_Availability,
@@ -25,7 +24,7 @@ import type { Column } from '../render/table.js';
 import { resolveNode } from '../resolve.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
-import { changeLabels, type LabelFlags } from '../values/pairs.js';
+import { changeLabels, withLabels, type LabelFlags } from '../values/pairs.js';
 import { addDrainCommand } from './drain.js';
 import { addMachineCommands } from './node-machines.js';
 import { addNodePrune } from './prune.js';
@@ -146,16 +145,10 @@ async function changeNode(session: Session, given: string, change: (spec: NodeSp
     async ({ id: nodeId, meta, spec: present = create(NodeSpecSchema) }) => {
       const spec = change(present);
       if (equals(NodeSpecSchema, present, spec)) return false;
-      const version = meta?.version === undefined ? {} : { nodeVersion: meta.version };
-      await session.control.updateNode({ nodeId, ...version, spec }, session.call);
+      await session.control.updateNode({ nodeId, nodeVersion: meta?.version, spec }, session.call);
       return true;
     },
   );
   if (isChanged) await session.print(given);
   else await session.note(`node ${given}: nothing to change`);
-}
-
-function withLabels(spec: NodeSpec, flags: LabelFlags): NodeSpec {
-  const annotations = spec.annotations ?? create(AnnotationsSchema);
-  return { ...spec, annotations: { ...annotations, labels: changeLabels(annotations.labels, flags) } };
 }

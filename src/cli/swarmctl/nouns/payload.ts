@@ -17,7 +17,7 @@ import {
 } from '../../../api/index.js';
 import { VERSIONS_LABEL } from '../../../features/automation/model/index.js';
 
-import { Code, errorText, SwarmError } from '../../../base/index.js';
+import { Code, errorText, SwarmError, invalid } from '../../../base/index.js';
 import {
   EMPTY_DATA_WARNING,
   ONLY_LABELS,
@@ -80,8 +80,7 @@ const SECRETS: Kind<Secret> = {
     const annotations = { ...(spec?.annotations ?? create(AnnotationsSchema)), labels };
     const present = spec ?? create(SecretSpecSchema);
     const request = { secretId: id, spec: { ...present, annotations, data: data ?? present.data } };
-    const version = meta?.version === undefined ? {} : { secretVersion: meta.version };
-    return (await control.updateSecret({ ...request, ...version }, call)).secret;
+    return (await control.updateSecret({ ...request, secretVersion: meta?.version }, call)).secret;
   },
   list: async ({ control, call }) => (await control.listSecrets({}, call)).secrets,
   resolve: resolveSecret,
@@ -119,8 +118,7 @@ const CONFIGS: Kind<Config> = {
     const annotations = { ...(spec?.annotations ?? create(AnnotationsSchema)), labels };
     const present = spec ?? create(ConfigSpecSchema);
     const request = { configId: id, spec: { ...present, annotations, data: data ?? present.data } };
-    const version = meta?.version === undefined ? {} : { configVersion: meta.version };
-    return (await control.updateConfig({ ...request, ...version }, call)).config;
+    return (await control.updateConfig({ ...request, configVersion: meta?.version }, call)).config;
   },
   list: async ({ control, call }) => (await control.listConfigs({}, call)).configs,
   resolve: resolveConfig,
@@ -259,7 +257,7 @@ async function updatePayload<T extends Secret | Config>(
   const changed = await kind.update(session, object, labels, data).catch((error: unknown) => {
     // With the label, the refusal has another cause: these are old data, or a stock manager leads.
     if (errorText(error) !== ONLY_LABELS || VERSIONS_LABEL in labels) throw error;
-    throw new SwarmError(Code.INVALID_ARGUMENT, unversionedText(kind.noun, object.spec?.annotations?.name ?? given));
+    throw invalid(unversionedText(kind.noun, object.spec?.annotations?.name ?? given));
   });
   await warn(session, data?.length === 0 ? EMPTY_DATA_WARNING : payloadLabelWarning(changed?.spec));
   await session.printObject(kind.schema, changed ?? object, async () => (changed ?? object).id);

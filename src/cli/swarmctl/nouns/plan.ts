@@ -1,6 +1,7 @@
 import { Option } from 'commander';
 
 import { PlanServiceResponseSchema, RebalanceResponseSchema, type RebalanceResponse } from '../../../api/index.js';
+import { counted } from '../../../base/index.js';
 import { planText } from '../../../features/explain/manager/index.js';
 import type { Noun } from '../program.js';
 import { resolveService } from '../resolve.js';
@@ -94,7 +95,7 @@ function rebalanceText({ moves, more, notes }: RebalanceResponse, dryRun: boolea
       `${serviceName}.${slot}: ${fromHostname || fromNodeId} -> ${toHostname || toNodeId}`,
   );
   if (more) lines.push('… and more');
-  const many = moves.length === 1 ? '1 move' : `${moves.length} moves`;
+  const many = counted(moves.length, 'move');
   if (moves.length === 0) lines.push('spread evenly: nothing to move');
   else lines.push(dryRun ? `${many}, not begun` : `${many} begun; see swarmctl task ls`);
   return [...lines, ...notes].join('\n');

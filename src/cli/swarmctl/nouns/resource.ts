@@ -165,7 +165,7 @@ async function update(session: Session, given: string, flags: PayloadFlags & Lab
   const annotations = { ...present, labels: changeLabels(present.labels, flags) };
   const request = {
     resourceId,
-    ...(meta?.version === undefined ? {} : { resourceVersion: meta.version }),
+    resourceVersion: meta?.version,
     ...(changesLabels ? { annotations } : {}),
     ...(payload === undefined ? {} : { payload }),
   };

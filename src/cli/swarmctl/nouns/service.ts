@@ -15,7 +15,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '../../../api/index.js';
-import { Code, SwarmError, compareTexts, cutAt } from '../../../base/index.js';
+import { Code, SwarmError, compareTexts, cutAt, refusal } from '../../../base/index.js';
 import { isCronJob, labelWarnings, surroundingsOf, tasksWithRuns } from '../../../features/automation/manager/index.js';
 import { orderWarnings, updateWait } from '../../../features/start-order/model/index.js';
 import { askOlderManagerWarnings } from '../../../specs/label-losses.js';
@@ -163,10 +163,7 @@ async function restart(session: Session, given: string, flags: WaitFlags): Promi
   const service = await resolveService(session, given);
   if (isCronJob(service)) {
     const remedy = `start a run with ${session.command} service run ${given}`;
-    throw new SwarmError(
-      Code.FAILED_PRECONDITION,
-      `service ${given} is a cron job, and has no task to restart: ${remedy}`,
-    );
+    throw refusal(`service ${given} is a cron job, and has no task to restart: ${remedy}`);
   }
   const wait = updateWait(service);
   if (wait !== undefined) {
@@ -230,7 +227,7 @@ async function rollback(session: Session, given: string, flags: WaitFlags): Prom
   const reply = await session.control.updateService(
     {
       serviceId: service.id,
-      ...versionOf(service),
+      serviceVersion: service.meta?.version,
       spec: specOf(service),
       rollback: UpdateServiceRequest_Rollback.PREVIOUS,
     },
@@ -240,7 +237,7 @@ async function rollback(session: Session, given: string, flags: WaitFlags): Prom
 }
 
 async function send(session: Session, service: Service, spec: ServiceSpec): Promise<Service | undefined> {
-  const request = { serviceId: service.id, ...versionOf(service), spec };
+  const request = { serviceId: service.id, serviceVersion: service.meta?.version, spec };
   return (await session.control.updateService(request, session.call)).service;
 }
 
@@ -272,12 +269,6 @@ async function finish(
 function specOf(service: Service): ServiceSpec {
   if (service.spec === undefined) throw new SwarmError(Code.INTERNAL, `service ${service.id} has no spec`);
   return service.spec;
-}
-
-function versionOf({ meta }: Service): {
-  readonly serviceVersion?: NonNullable<NonNullable<Service['meta']>['version']>;
-} {
-  return meta?.version === undefined ? {} : { serviceVersion: meta.version };
 }
 
 async function list(session: Session, quiet: boolean): Promise<void> {

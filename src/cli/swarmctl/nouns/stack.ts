@@ -10,7 +10,7 @@ import {
   type Deployment,
   type Service,
 } from '../../../api/index.js';
-import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
+import { Code, isSwarmError, SwarmError, refusal } from '../../../base/index.js';
 import {
   askByLabel,
   checkVolumes,
@@ -237,7 +237,7 @@ async function finishByHand(session: Session, plan: RestorePlan, flags: Rollback
 /** Requests the rollback through a label on one service, which older leaders know too. */
 async function send(session: Session, services: readonly Service[], target: StackRevision): Promise<void> {
   const [first] = services;
-  if (first === undefined) throw new SwarmError(Code.FAILED_PRECONDITION, 'the stack has no service any more');
+  if (first === undefined) throw refusal('the stack has no service any more');
   await askByLabel(session, () => resolveService(session, first.id), {
     label: STACK_ROLLBACK_LABEL,
     value: String(target.number),

@@ -24,7 +24,7 @@ import { resolveSecret, resolveVolume } from '../resolve.js';
 import type { Session } from '../session.js';
 import { badValue, UsageError } from '../usage-error.js';
 import { parseChoice } from '../values/choice.js';
-import { changeLabels, parseLabels, type LabelFlags } from '../values/pairs.js';
+import { changeLabels, parseLabels, withLabels, type LabelFlags } from '../values/pairs.js';
 import {
   AVAILABILITIES,
   volumeAccessMode,
@@ -232,12 +232,6 @@ async function changeVolume(session: Session, given: string, change: (spec: Volu
     await session.note(`volume ${given}: nothing to change`);
     return;
   }
-  const version = volume.meta?.version === undefined ? {} : { volumeVersion: volume.meta.version };
-  await session.control.updateVolume({ volumeId: volume.id, ...version, spec }, session.call);
+  await session.control.updateVolume({ volumeId: volume.id, volumeVersion: volume.meta?.version, spec }, session.call);
   await session.print(given);
-}
-
-function withLabels(spec: VolumeSpec, flags: LabelFlags): VolumeSpec {
-  const annotations = spec.annotations ?? create(AnnotationsSchema);
-  return { ...spec, annotations: { ...annotations, labels: changeLabels(annotations.labels, flags) } };
 }

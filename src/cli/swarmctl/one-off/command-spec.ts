@@ -11,7 +11,7 @@ import {
   type ServiceSpec,
   type Task,
 } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { refusal } from '../../../base/index.js';
 import { ONE_OFF_OF_LABEL, oneOffPrefix } from '../../../features/automation/model/index.js';
 import {
   byLastUse,
@@ -46,10 +46,7 @@ export function commandSpec(service: Service, tasks: readonly Task[], wish: Comm
   const name = annotations?.name ?? '';
   const container = containerOfSpec(task);
   if (task === undefined || container === undefined) {
-    throw new SwarmError(
-      Code.FAILED_PRECONDITION,
-      `service ${name} runs no container, so it has no image for a command`,
-    );
+    throw refusal(`service ${name} runs no container, so it has no image for a command`);
   }
   const { resources } = task;
   const networks = task.networks.length > 0 ? task.networks : olderNetworks;

@@ -9,7 +9,7 @@ import {
   type ServiceSpec,
   type StackItem,
 } from '../../../api/index.js';
-import { Code, SILENT_LOGGER, SwarmError, type Random } from '../../../base/index.js';
+import { Code, SILENT_LOGGER, SwarmError, refusal, type Random } from '../../../base/index.js';
 import { PUBLISH_LABEL } from '../../../features/ports/model/index.js';
 import { unknownNameWarnings } from '../../../features/start-order/model/index.js';
 import { controlService } from '../../../manager/control-api/index.js';
@@ -64,10 +64,7 @@ export async function readStackFile(
   if (code === 0) return { items, messages };
   // It gives its reason last.
   for (const line of messages.slice(0, -1)) await session.note(line);
-  throw new SwarmError(
-    Code.FAILED_PRECONDITION,
-    `docker stack deploy: ${messages.at(-1) ?? 'it failed without a reason'}`,
-  );
+  throw refusal(`docker stack deploy: ${messages.at(-1) ?? 'it failed without a reason'}`);
 }
 
 /** Answers from a copy of the swarm. Only what services will refer to is created there. */

@@ -1,7 +1,7 @@
 import { lstatSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 
-import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
+import { Code, isSwarmError, SwarmError, refusal } from '../../../base/index.js';
 import { openTask, outputData, tunnelEnd, type TaskAction, type Tunnel } from '../../../rpc/index.js';
 import { withProgress } from '../byte-progress.js';
 import { oneLine } from '../render/text.js';
@@ -79,7 +79,7 @@ async function copyOut(job: Copy, source: string, target: string): Promise<void>
   const found = lstatSync(target, { throwIfNoEntry: false });
   // An earlier copy from the task may have made it.
   if (found?.isSymbolicLink() === true) {
-    throw new SwarmError(Code.FAILED_PRECONDITION, `${target} is a link: remove it, or name what it points to`);
+    throw refusal(`${target} is a link: remove it, or name what it points to`);
   }
   const there = { path: found === undefined ? resolve(target) : realpathSync(target), isFolder: found?.isDirectory() };
   const root = rootOf({ source, target }, statIn(tunnel).mode >= DIRECTORY_MODE, there);
@@ -123,7 +123,7 @@ interface Found {
 function rootOf({ source, target }: Record<'source' | 'target', string>, isFolder: boolean, there: Found): string {
   if (there.isFolder === true) return AS_CONTENT.test(source) ? there.path : join(there.path, basename(source));
   if (isFolder && there.isFolder === false) {
-    throw new SwarmError(Code.FAILED_PRECONDITION, `${target} is a file, and ${source} a folder: name another target`);
+    throw refusal(`${target} is a file, and ${source} a folder: name another target`);
   }
   if (!isFolder && AS_FOLDER.test(target)) throw noFolder(target);
   return there.path;

@@ -1,3 +1,4 @@
+import { AnnotationsSchema, create, type NodeSpec, type VolumeSpec } from '../../../api/index.js';
 import { cutAt } from '../../../base/index.js';
 import { AFTER_LABEL } from '../../../features/start-order/model/index.js';
 import { badValue } from '../usage-error.js';
@@ -48,4 +49,9 @@ export function changeLabels(present: Readonly<Record<string, string>>, flags: L
   };
   const removed = new Set(flags.rmLabel ?? []);
   return Object.fromEntries(Object.entries(labels).filter(([key]) => !removed.has(key)));
+}
+
+export function withLabels<T extends NodeSpec | VolumeSpec>(spec: T, flags: LabelFlags): T {
+  const annotations = spec.annotations ?? create(AnnotationsSchema);
+  return { ...spec, annotations: { ...annotations, labels: changeLabels(annotations.labels, flags) } };
 }

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { lstatSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 
-import { Code, SwarmError, type Clock } from '../../../base/index.js';
+import { refusal, type Clock, type SwarmError } from '../../../base/index.js';
 import type { EngineRequest } from '../../../platform/docker-client/client.js';
 import { DockerClient, SystemClock } from '../../../platform/index.js';
 
@@ -36,7 +36,7 @@ export function thisHost(): Host {
 }
 
 export function refused(text: string): SwarmError {
-  return new SwarmError(Code.FAILED_PRECONDITION, `setup: ${text}`);
+  return refusal(`setup: ${text}`);
 }
 
 function read(path: string): string | undefined {
