@@ -1,6 +1,7 @@
 import {
   explainOlderLeader,
   UpdateServiceRequest_Rollback,
+  nodeName,
   type Node,
   type NodeSpec,
   type Service,
@@ -127,7 +128,7 @@ async function planService(action: ServiceAction, context: ActionContext): Promi
 async function planNode(action: NodeAction, context: ActionContext): Promise<Plan> {
   const { swarm } = context;
   const [node, isOurs] = await Promise.all([nodeOf(action, context), isLeaderOurs(context)]);
-  const name = node.description?.hostname || node.id;
+  const name = nodeName(node);
   const tasks = [...swarm.tasksOfNode(node.id).values()].filter(isWanted);
   const labels = names(tasks.map((task) => taskLabel(swarm, task)).toSorted(), TASKS_NAMED);
   const others = [...swarm.nodes.values()].filter(

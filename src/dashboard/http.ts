@@ -1,7 +1,7 @@
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
 
-import { Code, errorText, invalid, toSwarmError } from '../base/index.js';
+import { Code, errorText, invalid, readJson, toSwarmError } from '../base/index.js';
 import type { HttpResponse, IncomingRequest } from '../engine-api/index.js';
 import type { Refusal } from './model/details.js';
 
@@ -24,12 +24,8 @@ export async function bodyOf(request: IncomingRequest): Promise<object> {
   const body = await request.body();
   request.signal.throwIfAborted();
   if (body.length > BODY_BYTES_MAX) throw invalid('the request is too large');
-  try {
-    const value: unknown = JSON.parse(new TextDecoder().decode(body));
-    if (typeof value === 'object' && value !== null) return value;
-  } catch {
-    // Falls through to the same refusal.
-  }
+  const value = readJson(new TextDecoder().decode(body));
+  if (typeof value === 'object' && value !== null) return value;
   throw invalid('the request must be an object in JSON');
 }
 

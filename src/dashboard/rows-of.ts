@@ -9,6 +9,7 @@ import {
   PortConfig_Protocol,
   PortConfig_PublishMode,
   RaftMemberStatus_Reachability,
+  nodeName,
   stackOf,
   taskState,
   UpdateStatus_UpdateState,
@@ -83,7 +84,7 @@ export function nodeRow(node: Node, before?: NodeRow): NodeRow {
   const { platform, resources, engine } = description ?? {};
   return {
     id: node.id,
-    name: description?.hostname || node.id,
+    name: nodeName(node),
     isManager: managerStatus !== undefined || node.role === NodeRole.MANAGER,
     ...(managerStatus?.leader === true ? { isLeader: true } : {}),
     ...(managerStatus?.reachability === RaftMemberStatus_Reachability.UNREACHABLE ? { isUnreachable: true } : {}),

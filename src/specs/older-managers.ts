@@ -1,4 +1,4 @@
-import { NodeRole, STOCK_OR_OLDER, type Node } from '../api/index.js';
+import { NodeRole, STOCK_OR_OLDER, nodeName, type Node } from '../api/index.js';
 import { hasAbility, LABELS_ABILITY } from './abilities.js';
 
 /** Whether the node runs stock Docker or a release without abilities. False until it has described itself. */
@@ -10,7 +10,7 @@ export function isStockOrOlder(node: Node): boolean {
 export function olderManagers(nodes: readonly Node[]): readonly string[] {
   return nodes
     .filter((node) => node.role === NodeRole.MANAGER && isStockOrOlder(node))
-    .map((node) => node.description?.hostname || node.id)
+    .map(nodeName)
     .sort();
 }
 

@@ -1,9 +1,11 @@
 import {
   createdMs,
+  hasEnded,
   hasFailed,
   isComplete,
   isJob,
-  isTerminal,
+  isOnNode,
+  isRunnable,
   isUpdating,
   nodeMatches,
   NodeSpec_Availability,
@@ -125,7 +127,7 @@ function nodesOfGlobal({ service, nodes }: ServiceView): ReadonlySet<string> | u
 /** Whether the task has completed a wanted slot, and is not about to be restarted. */
 function isDone(task: Task | undefined, service: Service, wantedNodes: ReadonlySet<string> | undefined): boolean {
   if (task === undefined || !isComplete(task) || wantedNodes?.has(task.nodeId) === false) return false;
-  return task.desiredState > TaskState.COMPLETE || staysComplete(service, task);
+  return !isRunnable(task) || staysComplete(service, task);
 }
 
 function slotsOf({ service, tasks }: ServiceView, dirty: (task: Task) => boolean): readonly Slot[] {
@@ -218,12 +220,12 @@ function endFailure(slots: readonly Slot[], desired: number, done: number): stri
 }
 
 /** Should run or complete, and has not ended. */
-function isWanted(task: Task): boolean {
-  return task.desiredState <= TaskState.COMPLETE && !isTerminal(taskState(task));
+export function isWanted(task: Task): boolean {
+  return isRunnable(task) && !hasEnded(task);
 }
 
 function isRunning(task: Task): boolean {
-  return taskState(task) === TaskState.RUNNING && task.desiredState <= TaskState.COMPLETE;
+  return taskState(task) === TaskState.RUNNING && isRunnable(task);
 }
 
 /** Ended without being stopped or removed. */
@@ -233,9 +235,7 @@ export function hasEndedItself(task: Task): boolean {
 
 /** Should stop but still runs, on a node that can report it. */
 export function isStopping(task: Task, node: Node | undefined): boolean {
-  const state = taskState(task);
-  const isOnNode = state >= TaskState.ASSIGNED && !isTerminal(state);
-  return isOnNode && task.desiredState > TaskState.COMPLETE && node?.status?.state === NodeStatus_State.READY;
+  return isOnNode(task) && !isRunnable(task) && node?.status?.state === NodeStatus_State.READY;
 }
 
 function errorOf({ status }: Task): string {

@@ -1,4 +1,4 @@
-import { Code, SwarmError, invalid } from '../../base/index.js';
+import { Code, SwarmError, invalid, readJson } from '../../base/index.js';
 import type { ContainerConfig, HostConfig } from '../model/index.js';
 import type { PlacementRequest } from './types.js';
 
@@ -137,12 +137,7 @@ function readList(labels: Readonly<Record<string, string>>, label: string): read
 }
 
 function parseList(text: string): readonly string[] | undefined {
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  const value = readJson(text);
   if (value === null) return [];
   return Array.isArray(value) && value.every((item) => typeof item === 'string') ? value : undefined;
 }

@@ -1,4 +1,4 @@
-import { isObject } from '../../base/index.js';
+import { cutAt, isObject } from '../../base/index.js';
 import { ApiError } from './api-error.js';
 
 const FALSE_VALUES = new Set(['', '0', 'no', 'false', 'none']);
@@ -89,8 +89,8 @@ export class Filters {
   /** The values of a label key as pairs. `k` without a value becomes an empty one, which matches any value. */
   labels(key: string): Record<string, string> {
     const pairs = this.get(key).map((value) => {
-      const at = value.indexOf('=');
-      return at < 0 ? [value, ''] : [value.slice(0, at), value.slice(at + 1)];
+      const [name, text = ''] = cutAt(value, '=');
+      return [name, text];
     });
     return Object.fromEntries(pairs) as Record<string, string>;
   }

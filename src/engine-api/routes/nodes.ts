@@ -12,6 +12,7 @@ import {
   type HttpResponse,
   type Route,
 } from '../http/index.js';
+import { commonFilters } from './common-filters.js';
 import { managerCall, type RouteContext } from './context.js';
 import { resolveNode } from './resolve.js';
 
@@ -32,9 +33,7 @@ async function listNodes(context: RouteContext, request: HttpRequest): Promise<H
   const { nodes } = await control.listNodes(
     {
       filters: {
-        idPrefixes: [...filters.get('id')],
-        namePrefixes: [...filters.get('name')],
-        labels: filters.labels('label'),
+        ...commonFilters(filters),
         nodeLabels: filters.labels('node.label'),
         roles: filters.get('role').flatMap(roleFilter),
         memberships: filters.get('membership').flatMap(membershipFilter),

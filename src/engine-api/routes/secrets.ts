@@ -9,6 +9,7 @@ import {
   type HttpRequest,
   type Route,
 } from '../http/index.js';
+import { commonFilters } from './common-filters.js';
 import { managerCall, type RouteContext } from './context.js';
 import { resolveConfig, resolveSecret } from './resolve.js';
 
@@ -125,18 +126,6 @@ export function configRoutes(context: RouteContext): readonly Route[] {
       },
     },
   ];
-}
-
-function commonFilters(filters: Filters): {
-  idPrefixes: string[];
-  namePrefixes: string[];
-  labels: Record<string, string>;
-} {
-  return {
-    idPrefixes: [...filters.get('id')],
-    namePrefixes: [...filters.get('name')],
-    labels: filters.labels('label'),
-  };
 }
 
 function idOf(request: HttpRequest): string {

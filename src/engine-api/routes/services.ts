@@ -28,6 +28,7 @@ import {
   type HttpResponse,
   type Route,
 } from '../http/index.js';
+import { commonFilters } from './common-filters.js';
 import { managerCall, type RouteContext } from './context.js';
 import { resolveNetworks } from './networks.js';
 import { portWarnings } from './port-warnings.js';
@@ -61,9 +62,7 @@ async function listServices(context: RouteContext, request: HttpRequest): Promis
   const { services } = await control.listServices(
     {
       filters: {
-        idPrefixes: [...filters.get('id')],
-        namePrefixes: [...filters.get('name')],
-        labels: filters.labels('label'),
+        ...commonFilters(filters),
         runtimes: filters.has('runtime') ? [...filters.get('runtime')] : ['container'],
       },
     },

@@ -1,7 +1,7 @@
 import {
   containerIdOf,
   createdMs,
-  isTerminal,
+  hasEnded,
   taskIdIn,
   taskName,
   taskState,
@@ -73,7 +73,7 @@ function inPlace(tx: ReadTransaction, name: string): readonly Task[] {
   const [service] = tx.find('service', by.name(name.slice(0, dot)));
   if (service === undefined) return [];
   const nodeIds = new Set([place, ...tx.find('node', by.name(place)).map(({ id }) => id)]);
-  const runs = (task: Task): number => Number(taskState(task) >= TaskState.STARTING && !isTerminal(taskState(task)));
+  const runs = (task: Task): number => Number(taskState(task) >= TaskState.STARTING && !hasEnded(task));
   return tx
     .find('task', by.service(service.id))
     .filter(({ slot, nodeId }) => `${slot}` === place || (slot === 0n && nodeIds.has(nodeId)))

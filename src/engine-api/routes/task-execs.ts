@@ -1,10 +1,9 @@
 import {
   containerIdOf,
   create,
-  isTerminal,
+  hasEnded,
   TaskExecSchema,
   taskName,
-  taskState,
   TerminalSizeSchema,
   type TerminalSize,
 } from '../../api/index.js';
@@ -30,7 +29,7 @@ export async function createExec(call: TaskCall): Promise<HttpResponse> {
     ...consoleSize(body),
   });
   if (exec.command.length === 0) throw new ApiError('invalid-parameter', 'No exec command specified');
-  if (isTerminal(taskState(task))) throw new ApiError('conflict', `container ${taskName(task)} is not running`);
+  if (hasEnded(task)) throw new ApiError('conflict', `container ${taskName(task)} is not running`);
   // Clients expect refusals here, not at the start.
   await ask(call, { case: 'inspect', value: '' });
   const id = execs.add({

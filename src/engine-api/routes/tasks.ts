@@ -9,6 +9,7 @@ import {
   type HttpResponse,
   type Route,
 } from '../http/index.js';
+import { commonFilters } from './common-filters.js';
 import { managerCall, type RouteContext } from './context.js';
 import { resolveNode, resolveService, resolveTask } from './resolve.js';
 
@@ -34,9 +35,7 @@ async function listTasks(context: RouteContext, request: HttpRequest): Promise<H
   const { tasks } = await control.listTasks(
     {
       filters: {
-        idPrefixes: [...filters.get('id')],
-        namePrefixes: [...filters.get('name')],
-        labels: filters.labels('label'),
+        ...commonFilters(filters),
         serviceIds,
         nodeIds,
         desiredStates: filters.get('desired-state').flatMap(stateFilter),

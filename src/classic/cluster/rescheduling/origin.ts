@@ -1,3 +1,4 @@
+import { readJson } from '../../../base/index.js';
 import type { ContainerRecord } from '../../model/index.js';
 
 /** Label of a container that replaces another one: an {@link Origin} as JSON. */
@@ -38,12 +39,7 @@ export function originOf(record: ContainerRecord): Origin | undefined {
 
 /** Anybody can write labels, so an invalid one is ignored. */
 function parseOrigin(text: string): Origin | undefined {
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  const value = readJson(text);
   const { swarmId, replaces, wasRunning, networks } = (value ?? {}) as Partial<Record<keyof Origin, unknown>>;
   if (typeof swarmId !== 'string' || !Array.isArray(replaces) || !replaces.every((id) => typeof id === 'string'))
     return undefined;

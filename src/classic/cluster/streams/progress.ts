@@ -1,4 +1,4 @@
-import { isObject } from '../../../base/index.js';
+import { isObject, readJson } from '../../../base/index.js';
 import type { ProgressLine } from '../types.js';
 
 /** A longer line is dropped. */
@@ -31,11 +31,6 @@ export function errorLine(message: string): ProgressLine {
 
 function* parseLine(text: string): Generator<ProgressLine, void, undefined> {
   if (text.trim() === '') return;
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
-    return;
-  }
+  const value = readJson(text);
   if (isObject(value)) yield value;
 }

@@ -5,6 +5,7 @@ import {
   Mount_Type,
   MountSchema,
   TaskState,
+  nodeName,
   taskState,
   type Node,
   type Task,
@@ -63,7 +64,7 @@ export async function restore(session: Session, wish: Wish, flags: RepositoryFla
   if (wish.snapshot === undefined && snapshot !== own.at(-1))
     await session.note('note: later snapshots are unfinished');
   await fill(session, wish, repository, snapshot);
-  await session.print(`${target} is on ${hostnameOf(node)}`);
+  await session.print(`${target} is on ${nodeName(node)}`);
   await session.note(`its files are verified; to use them, give the volume "name: ${target}" in its file, and deploy`);
 }
 
@@ -75,7 +76,7 @@ async function checkTarget({ control, call }: Session, { target, node }: Wish): 
   }
   const trouble = nodeTrouble(node);
   if (trouble !== undefined) {
-    throw refusal(`node ${hostnameOf(node)} is ${trouble}: choose another with --node`);
+    throw refusal(`node ${nodeName(node)} is ${trouble}: choose another with --node`);
   }
   const [{ resources }, { services }] = await Promise.all([
     control.listResources({ filters: { kind: DATA_KIND } }, call),
@@ -98,7 +99,7 @@ async function fill(session: Session, wish: Wish, repository: Repository, { id, 
   const mount = create(MountSchema, { type: Mount_Type.VOLUME, source: target, target: RESTORE_ROOT + path });
   const task = withContainer(repository.task, { mounts: [...(containerOfSpec(repository.task)?.mounts ?? []), mount] });
   const name = serviceNameFor(target.slice(0, NAME_PART_MAX), 'restore');
-  const halfFilled = `volume ${target} on ${hostnameOf(node)} may be half filled: do not use it, and remove it there with docker volume rm ${target}`;
+  const halfFilled = `volume ${target} on ${nodeName(node)} may be half filled: do not use it, and remove it there with docker volume rm ${target}`;
   let isFilled = false;
   try {
     await runOnce(session, { name, task, args: ['restore', id, path], nodeId: node.id }, async (ended) => {
@@ -126,15 +127,11 @@ async function assign(session: Session, { target, node }: Wish): Promise<void> {
   try {
     await patiently(session, () => session.data.assignData({ volumes: [target], nodeId: node.id }, session.stream));
   } catch (cause) {
-    const remedy = `before you deploy, run swarmctl data assign ${target} --node ${hostnameOf(node)}`;
+    const remedy = `before you deploy, run swarmctl data assign ${target} --node ${nodeName(node)}`;
     throw new SwarmError(
       Code.ABORTED,
       `${target} is restored, but the swarm has not recorded it (${errorText(cause)}): ${remedy}`,
       { cause },
     );
   }
-}
-
-function hostnameOf({ id, description }: Node): string {
-  return description?.hostname || id;
 }

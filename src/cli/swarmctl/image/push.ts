@@ -3,6 +3,7 @@ import {
   explainOlderLeader,
   OfferedNode_Answer,
   PushImageRequestSchema,
+  nodeName,
   type OfferedNode,
   type OfferImageRequest,
   type OfferImageResponse,
@@ -83,7 +84,7 @@ export async function sendImage(
 async function noteLeftOut(session: Session, image: string, asked: readonly string[]): Promise<void> {
   const ids = new Set(asked);
   const { nodes } = await session.control.listNodes({}, session.call);
-  const names = nodes.filter(({ id }) => !ids.has(id)).map(({ id, description }) => description?.hostname || id);
+  const names = nodes.filter(({ id }) => !ids.has(id)).map(nodeName);
   if (names.length === 0) return;
   const remedy = `for a stock node: docker save ${image} | ssh NODE docker load`;
   await session.note(oneLine(`not sent to ${names.sort().join(', ')}: stock, down or without Docker; ${remedy}`));

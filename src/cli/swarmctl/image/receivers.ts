@@ -1,4 +1,4 @@
-import { NodeStatus_State, runsArchitecture, type Node } from '../../../api/index.js';
+import { NodeStatus_State, nodeName, runsArchitecture, type Node } from '../../../api/index.js';
 import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
 import { oneLine } from '../render/text.js';
 import { resolveNode } from '../resolve.js';
@@ -21,7 +21,7 @@ export async function receiversOf(
   if (named.length > 0) {
     const nodes = await Promise.all(named.map((given) => resolveNode(session, given)));
     for (const node of nodes.filter(isForeign)) {
-      await session.note(oneLine(`warning: ${hostnameOf(node)} runs the image only with emulation: ${mismatch(node)}`));
+      await session.note(oneLine(`warning: ${nodeName(node)} runs the image only with emulation: ${mismatch(node)}`));
     }
     return { nodeIds: idsOf(nodes), skipped: [] };
   }
@@ -29,7 +29,7 @@ export async function receiversOf(
   const foreign = nodes.filter(isForeign);
   if (foreign.length === 0) return { nodeIds: [], skipped: [] };
   for (const node of foreign) {
-    await say(oneLine(`${hostnameOf(node)}: skipped: ${mismatch(node)}; if it emulates that, name it with --node`));
+    await say(oneLine(`${nodeName(node)}: skipped: ${mismatch(node)}; if it emulates that, name it with --node`));
   }
   const takers = nodes.filter(
     (node) => node.status?.state === NodeStatus_State.READY && hasAbility(node, CONTAINERS_ABILITY),
@@ -39,10 +39,6 @@ export async function receiversOf(
 
 function architectureOf({ description }: Node): string {
   return description?.platform?.architecture ?? '';
-}
-
-function hostnameOf({ id, description }: Node): string {
-  return description?.hostname || id;
 }
 
 function idsOf(nodes: readonly Node[]): readonly string[] {

@@ -1,4 +1,4 @@
-import { isTerminal, taskState, type LogMessage, type Task } from '../../../api/index.js';
+import { hasEnded, type LogMessage, type Task } from '../../../api/index.js';
 import { ignoreMissing } from '../../../base/index.js';
 import { CRON_OF_LABEL } from '../../../features/automation/model/index.js';
 import { nodeNames } from '../names.js';
@@ -43,7 +43,7 @@ export class LogSources {
     if (!this.session.flags.resolve) return { prefix: `${taskId}@${nodeId}❯ `, replica };
     const place = task === undefined || name === '' ? taskId : `${name}.${task.slot || taskId}`;
     const shortId = place.endsWith(taskId) ? '' : ` ${taskId.slice(0, SHORT_ID_LENGTH)}`;
-    const mark = task === undefined || isTerminal(taskState(task)) ? ` (ended${shortId})` : '';
+    const mark = task === undefined || hasEnded(task) ? ` (ended${shortId})` : '';
     return { prefix: `${oneLine(`${place}@${nodes.get(nodeId) ?? nodeId}`)}${mark}❯ `, replica };
   }
 

@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 
+import { readJson } from '../../../base/index.js';
 import { API_SOCKET, UNIT_FILES } from '../../swarmd/setup/units.js';
 import type { Build, DockerFacts, Facts, Member } from './machine.js';
 
@@ -94,11 +95,7 @@ export function parseBuild(text: string): Build | undefined {
 
 /** Undefined if the text is no JSON. */
 export function jsonOf(text: string): unknown {
-  try {
-    return (JSON.parse(text) as unknown) ?? undefined;
-  } catch {
-    return undefined;
-  }
+  return readJson(text) ?? undefined;
 }
 
 interface Info {

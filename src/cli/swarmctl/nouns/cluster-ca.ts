@@ -1,11 +1,11 @@
 import { Option } from 'commander';
 
 import {
+  isDown,
   onLatest,
   create,
   CAConfigSchema,
   ClusterSpecSchema,
-  NodeStatus_State,
   type Cluster,
   type ClusterSpec,
   type ExternalCA,
@@ -176,10 +176,6 @@ function progressText(waitsFor: readonly Node[]): string {
   const more = waitsFor.length > NAMED_MAX ? ` and ${waitsFor.length - NAMED_MAX} more` : '';
   const hint = waitsFor.some(isDown) ? ' Nodes that are down hold it up until they return or are removed.' : '';
   return `Root rotation: waiting for ${counted(waitsFor.length, 'node')}: ${names.join(', ')}${more}.${hint}`;
-}
-
-function isDown({ status }: Node): boolean {
-  return status?.state === NodeStatus_State.DOWN;
 }
 
 async function theCluster({ control, call }: Session): Promise<Cluster> {

@@ -2,7 +2,8 @@ import { Option } from 'commander';
 
 import {
   NodeSpec_Availability,
-  NodeStatus_State,
+  isDown,
+  isRunnable,
   taskState,
   TaskState,
   type NodeSpec,
@@ -96,10 +97,10 @@ async function look(session: Session, given: string): Promise<DrainState> {
   const live = tasks.filter((task) => taskState(task) <= TaskState.RUNNING);
   if (node.spec?.availability === NodeSpec_Availability.DRAIN) {
     // A node that is down cannot report that its tasks have stopped.
-    const isDrained = live.length === 0 || node.status?.state === NodeStatus_State.DOWN;
+    const isDrained = live.length === 0 || isDown(node);
     return { isDrained, isWanted: true, text: isDrained ? 'drained' : `${counted(live.length, 'task')} stopping` };
   }
-  const staying = live.filter((task) => task.desiredState <= TaskState.COMPLETE);
+  const staying = live.filter(isRunnable);
   const serviceIds = [...new Set(staying.map(({ serviceId }) => serviceId))].filter((id) => id !== '');
   const [replacements, waiting] = await Promise.all([
     newestReplacements(session, staying, serviceIds),

@@ -1,4 +1,4 @@
-import { isTerminal, taskState, taskStateName, type Task } from '../../../api/index.js';
+import { hasEnded, taskState, taskStateName, type Task } from '../../../api/index.js';
 import { timestampText } from '../render/json.js';
 import { entry, section, type PageLine } from '../render/page.js';
 import { words } from './service.js';
@@ -38,7 +38,7 @@ function containerStatusLines(task: Task): readonly PageLine[] {
   return [
     ...entry(1, 'Container ID', containerId),
     ...entry(1, 'PID', pid === 0 ? '' : pid),
-    ...entry(1, 'Exit code', isTerminal(taskState(task)) ? exitCode : ''),
+    ...entry(1, 'Exit code', hasEnded(task) ? exitCode : ''),
   ];
 }
 
