@@ -1,9 +1,8 @@
 import { assert, describe, expect, it } from 'vitest';
 
-import { TaskState, taskState, type Task } from '../../src/api/index.js';
+import { imageOfSpec, TaskState, taskState, type Task } from '../../src/api/index.js';
 import { aborted, NEVER, sleep } from '../../src/base/index.js';
 import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
-import { imageOfSpec } from '../../src/features/logins/model/index.js';
 import { SimCluster } from '../../src/sim/cluster.js';
 import { CONTROL_SOCKET } from '../../src/sim/machine.js';
 import { abilityLabels, CONTAINERS_ABILITY } from '../../src/specs/abilities.js';

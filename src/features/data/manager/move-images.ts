@@ -1,7 +1,14 @@
-import { isRunnable, isSwarmImage, NodeRole, taskState, TaskState, type Task } from '../../../api/index.js';
+import {
+  imageOfSpec,
+  isRunnable,
+  isSwarmImage,
+  NodeRole,
+  taskState,
+  TaskState,
+  type Task,
+} from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { imageOfSpec } from '../../logins/model/index.js';
 import type { DataDeps } from './deps.js';
 import { withOnlyTag } from './image-archive.js';
 import { RemoteVolume, type Tell } from './remote-volume.js';

@@ -1,6 +1,6 @@
-import { TaskState, taskState, type Task } from '../../../api/index.js';
+import { TaskState, imageOfSpec, taskState, type Task } from '../../../api/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { imageOfSpec, loginForImage, prefixesOf } from '../../logins/model/index.js';
+import { loginForImage, prefixesOf } from '../../logins/model/index.js';
 import type { Reason, TaskFacts } from './facts.js';
 
 export function awaitedLogin({ task, tx }: TaskFacts): readonly Reason[] {

@@ -1,8 +1,7 @@
 import { TemporaryError, type Executor, type ImageStore } from '../../../agent/exec/index.js';
-import { Images, isSwarmImage, type Task } from '../../../api/index.js';
+import { Images, imageOfSpec, isSwarmImage, type Task } from '../../../api/index.js';
 import { aborted, Code, errorText, orAborted, sleep, SwarmError, type Clock } from '../../../base/index.js';
 import { createClient, type RpcChannel, type SentPart } from '../../../rpc/index.js';
-import { imageOfSpec } from '../../logins/model/index.js';
 import { dataOf } from './image-offers.js';
 
 /** After an election, the agents of the managers need some seconds to reach the new leader. */

@@ -1,4 +1,4 @@
-import { create, ImagePartSchema, NodeRole, type ImagePart } from '../../../api/index.js';
+import { create, ImagePartSchema, NodeRole, imageOfSpec, type ImagePart } from '../../../api/index.js';
 import { Code, errorText, SwarmError } from '../../../base/index.js';
 import {
   callingNode,
@@ -9,7 +9,6 @@ import {
   type TunnelOpener,
 } from '../../../rpc/index.js';
 import { by, type MemoryStore } from '../../../store/index.js';
-import { imageOfSpec } from '../../logins/model/index.js';
 
 export interface FetchDeps {
   readonly store: Pick<MemoryStore, 'view'>;

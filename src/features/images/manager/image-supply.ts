@@ -1,9 +1,8 @@
-import { isSwarmImage, nameOf, NodeRole, NodeStatus_State, type Service } from '../../../api/index.js';
+import { imageOfSpec, isSwarmImage, nameOf, NodeRole, NodeStatus_State, type Service } from '../../../api/index.js';
 import { Code, isSwarmError, within, type Clock } from '../../../base/index.js';
 import { openTunnel, type TunnelOpener } from '../../../rpc/index.js';
 import { by, type Store } from '../../../store/index.js';
 import { runOf } from '../../automation/manager/index.js';
-import { imageOfSpec } from '../../logins/model/index.js';
 import type { Diagnosis } from '../../operator/manager/index.js';
 
 /** Time for a manager's engine to say whether it has an image. */

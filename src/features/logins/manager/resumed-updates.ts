@@ -1,4 +1,5 @@
 import {
+  imageOfSpec,
   msFromTimestamp,
   TaskState,
   taskState,
@@ -9,7 +10,7 @@ import {
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isHeld } from '../../automation/model/index.js';
 import { withMessage } from '../../start-order/model/index.js';
-import { imageOfSpec, loginForImage } from '../model/index.js';
+import { loginForImage } from '../model/index.js';
 
 /** The services whose update paused for want of a login that has come since, with the update going on. */
 export function resumedUpdates(tx: ReadTransaction, nowMs: number): readonly Service[] {

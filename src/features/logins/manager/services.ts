@@ -4,6 +4,7 @@ import {
   Registries,
   RegistryLoginSchema,
   STOCK_OR_OLDER,
+  imageOfSpec,
   timestampFromMs,
   type RegistryLogin,
 } from '../../../api/index.js';
@@ -18,7 +19,7 @@ import {
   type TlsIdentitySource,
 } from '../../../rpc/index.js';
 import { by, type ReadTransaction, type Store, type WriteTransaction } from '../../../store/index.js';
-import { imageOfSpec, loginAt, loginForImage, loginsOf, putLogin, registryPrefix, type Login } from '../model/index.js';
+import { loginAt, loginForImage, loginsOf, putLogin, registryPrefix, type Login } from '../model/index.js';
 import { askHelper, HELPER_TIMEOUT_MS, type HelperDeps } from './ask-helper.js';
 import { helperName, requestedLogin } from './requested-login.js';
 

@@ -1,4 +1,4 @@
-import { parseImageReference, type TaskSpec } from '../../../api/index.js';
+import { parseImageReference } from '../../../api/index.js';
 import { registryServer } from './registry-prefix.js';
 
 /** With this user name, the password is an identity token. Source: Docker's credential helpers. */
@@ -30,9 +30,4 @@ export function registryAuthOf({ username, password }: RegistryCredentials, imag
   // Engines want the URL alphabet with padding, which Node's base64url leaves out.
   const encoded = Buffer.from(JSON.stringify({ ...fields, serveraddress })).toString('base64');
   return encoded.replaceAll('+', '-').replaceAll('/', '_');
-}
-
-/** Empty unless the task is a container. */
-export function imageOfSpec(spec: TaskSpec | undefined): string {
-  return spec?.runtime.case === 'container' ? spec.runtime.value.image : '';
 }

@@ -1,7 +1,7 @@
-import { msFromTimestamp, type Secret, type ServiceSpec } from '../../../api/index.js';
+import { imageOfSpec, msFromTimestamp, type Secret, type ServiceSpec } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
 import { by, putInternalSecret, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import { imageOfSpec, type RegistryCredentials } from './registry-auth.js';
+import type { RegistryCredentials } from './registry-auth.js';
 import { prefixesOf } from './registry-prefix.js';
 
 const NAME_PREFIX = 'com.swarmkit.registry/';

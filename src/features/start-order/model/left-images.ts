@@ -1,7 +1,6 @@
-import { create, ResourceSchema, type Service, type Task } from '../../../api/index.js';
+import { create, ResourceSchema, imageOfSpec, type Service, type Task } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
 import { by, putResource, removeResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import { imageOfSpec } from '../../logins/model/index.js';
 import { incumbents } from './clearance.js';
 
 const KIND = { name: 'com.swarmkit.order', description: 'Images with which a service has waited' };

@@ -2,6 +2,7 @@ import {
   effectiveRestart,
   hasFailed,
   hasRolledItselfBack,
+  imageOfSpec,
   isComplete,
   isJob,
   isPaused,
@@ -14,7 +15,6 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { CRON_LABEL } from '../../../features/automation/model/index.js';
-import { imageOfSpec } from '../../../features/logins/model/index.js';
 import {
   isSameImage,
   staysComplete,
