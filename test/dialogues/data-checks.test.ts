@@ -201,7 +201,7 @@ it('advises a restore for a volume whose node was removed, and says what an assi
     'swarmctl data assign pg --node NODE goes on without a restore, and starts EMPTY unless NODE has the files';
   await run('advance 5s', 'lose w1', 'advance 1m', 'node rm --force w1', 'advance 10s');
   expect(remedy()).toBe(
-    `the node of pg was removed; no job backs it up, so restore it from a dump or another copy: see docs/operate/volume-backups.md; ${assign}`,
+    `the node of pg was removed; it has no backup of its own; if it is a database whose dump has one (see swarmctl data ls), follow docs/operate/volume-backups.md#databases; ${assign}`,
   );
   // Like the job of a restored volume, it has not run yet.
   await run(`${creation('job', ',com.swarmkit.backup.of=pg,com.swarmkit.cron=@yearly')} --replicas 0`);

@@ -43,6 +43,15 @@ it('does not call a restored volume empty', async () => {
   expect(await dialogue.answer('deploy --plan')).toContain('from volume pg to pg2, which has other files');
 });
 
+it('does not promise files in a volume that was forgotten', async () => {
+  await deploy('db:1', 'pg2');
+  await deploy('db:2', 'pg2');
+  expect(await dialogue.answer('data forget pg')).not.toContain('swarmctl:');
+  expect(await dialogue.answer('stack rollback shop --to 1 --dry-run')).toMatch(
+    /from volume pg2 to pg, .*starts EMPTY/,
+  );
+});
+
 it('does not ask before a rollback that keeps the volumes', async () => {
   await deploy('db:2', 'pg');
   dialogue.typed = 'n';

@@ -16,7 +16,6 @@ import {
 import { Code, isSwarmError, SwarmError, refusal } from '../../base/index.js';
 import { CRON_OF_LABEL } from '../../features/automation/model/index.js';
 import { tasksByReplica } from '../../specs/service-progress.js';
-import { compareTasks } from './pages/task-order.js';
 import type { Session } from './session.js';
 import { UsageError } from './usage-error.js';
 
@@ -141,10 +140,16 @@ async function newestInPlace({ control, call }: Session, given: string): Promise
   return presentOf(tasks.filter(isThere));
 }
 
+/** Completed tasks of a job's earlier runs stay, and do not count. */
 function presentOf(tasks: readonly Task[]): Task | undefined {
-  const inPlace = tasks.toSorted(compareTasks);
+  const run = tasks.reduce((last, task) => Math.max(last, runOf(task)), 0);
+  const inPlace = tasks.filter((task) => runOf(task) === run).sort((a, b) => createdMs(b) - createdMs(a));
   // After a clock change, the newest timestamp may not belong to the current task.
   return inPlace.find(({ desiredState }) => desiredState <= TaskState.COMPLETE) ?? inPlace[0];
+}
+
+function runOf({ jobIteration }: Task): number {
+  return Number(jobIteration?.index ?? 0n);
 }
 
 export function resolveSecret({ control, call }: Session, given: string): Promise<Secret> {

@@ -22,7 +22,7 @@ export function projectPlan(plan: StackPlan, project: Project): StackPlan {
 function asShown(change: FieldChange): readonly FieldChange[] {
   if (change.field === `annotations.labels["${AUTO_LABEL}"]`) return [];
   if (PAYLOADS.includes(change.field)) return asNewData(change) ?? [change];
-  return change.field === ENVIRONMENT ? withoutValues(change) : [change];
+  return withoutValues(change);
 }
 
 /** One short line for each secret or config of which the service gets another version; undefined if more changes. */
@@ -47,7 +47,9 @@ function referencesIn(json: string): readonly Record<'id' | 'name' | 'file', unk
   }));
 }
 
-function withoutValues(change: FieldChange): readonly FieldChange[] {
+/** For a change of the variables, one line for each, with its name alone. */
+export function withoutValues(change: FieldChange): readonly FieldChange[] {
+  if (change.field !== ENVIRONMENT) return [change];
   const [before, after] = [variablesIn(change.before), variablesIn(change.after)];
   return [...new Set([...before.keys(), ...after.keys()])]
     .filter((name) => before.get(name) !== after.get(name))

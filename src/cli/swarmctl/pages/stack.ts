@@ -6,8 +6,9 @@ import {
   type StackRevision,
 } from '../../../features/automation/manager/index.js';
 import { changesText, diffSpecs } from '../../../features/explain/manager/index.js';
+import { withoutValues } from '../compose/project-plan.js';
 
-/** Describes the effect of going back to a revision, with one line per change. */
+/** Describes the effect of going back to a revision, with one line per change, and no values of variables. */
 export function restoreText(
   names: Names,
   target: StackRevision,
@@ -17,9 +18,10 @@ export function restoreText(
   const lines = [
     ...changed.flatMap(({ earlier, now }) => [
       `${nameOf(now)}:`,
-      ...(earlier.spec === undefined ? [] : changesText(diffSpecs(asRemembered(names, now).spec, earlier.spec))).map(
-        (line) => `  ${line}`,
-      ),
+      ...(earlier.spec === undefined
+        ? []
+        : changesText(diffSpecs(asRemembered(names, now).spec, earlier.spec).flatMap(withoutValues))
+      ).map((line) => `  ${line}`),
     ]),
     ...created.map((service) => `${nameOf(service)}: is made again`),
     ...kept.map((service) => `${nameOf(service)}: ${prunes ? 'is removed' : 'stays'}, as the revision lacks it`),

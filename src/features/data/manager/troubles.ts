@@ -5,7 +5,7 @@ import { checkOf, dataOfTask, homeName, nodeTrouble, rejoinedAs } from '../model
 import { nodeName, withCompanions } from './rules.js';
 import { servicesOf } from './users.js';
 
-const BACKUP_GUIDE = 'docs/operate/volume-backups.md';
+const BACKUP_GUIDE = 'docs/operate/volume-backups.md#databases';
 
 type Trouble = Pick<Finding, 'code' | 'what' | 'why' | 'action'>;
 
@@ -90,11 +90,9 @@ function nodeRemedy(tx: ReadTransaction, record: DataRecord): string | undefined
   }
   if (trouble !== 'down' && trouble !== 'removed') return undefined;
   const { volume } = record;
-  const [restore = `no job backs it up, so restore it from a dump or another copy: see ${BACKUP_GUIDE}`] = backups(
-    tx,
-    volume,
-    'NODE',
-  );
+  const [
+    restore = `it has no backup of its own; if it is a database whose dump has one (see swarmctl data ls), follow ${BACKUP_GUIDE}`,
+  ] = backups(tx, volume, 'NODE');
   const state = trouble === 'down' ? `bring ${home} back; if it is lost:` : `the node of ${volume} was removed;`;
   return `${state} ${restore}; ${assignment(tx, volume, 'NODE')} goes on without a restore, and starts EMPTY unless NODE has the files`;
 }

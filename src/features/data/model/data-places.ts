@@ -76,7 +76,7 @@ export class DataPlaces {
       return `its volume ${volume} is on an earlier node named ${anew}: see swarmctl data assign ${volume} --node ${anew}`;
     }
     if (home === undefined) {
-      return `${this.#where(first)}, which has left the swarm: see swarmctl data assign ${volume} --node NODE`;
+      return `${this.#where(first)}, which has left the swarm: see swarmctl cluster doctor`;
     }
     const trouble = nodeTrouble(home.node);
     const moving = records.find(isMoving);

@@ -6,6 +6,7 @@ import { localVolumesOf, slotOfVolume, sourcesWith, volumePattern } from './loca
 const STATES = {
   new: 'which is new to the swarm: it starts EMPTY, unless its node already has a volume of that name',
   used: 'which has other files',
+  unrecorded: 'which has other files, or starts EMPTY if it was removed from its node',
   down: 'which has other files, and whose node is down',
   removed: 'whose node was removed',
 };
@@ -54,5 +55,6 @@ function stateOf(pattern: string, serviceId: string, { resources, tasks, nodes }
   if (nodeId === undefined) return 'new';
   const trouble = nodeTrouble(nodes.find(({ id }) => id === nodeId));
   if (trouble === 'removed' || trouble === 'down') return trouble;
-  return record?.isNew === true && last === undefined ? 'new' : 'used';
+  if (record === undefined) return 'unrecorded';
+  return record.isNew && last === undefined ? 'new' : 'used';
 }

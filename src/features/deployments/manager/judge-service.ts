@@ -206,7 +206,8 @@ function verdictOf(
   const failure = progress.failure ?? (endedTaskIds.length >= ENDS_MAX ? loopFailure(service, last) : undefined);
   const details = progress.reasons.join('; ');
   if (failure !== undefined) {
-    const error = last?.status?.err || details;
+    const hasQuit = progress.failure !== undefined && last !== undefined && isComplete(last);
+    const error = last?.status?.err || (hasQuit ? 'it exited with code 0, but a server must keep running' : details);
     return { state: FAILED, reason: error === '' ? failure : `${failure} (${error})` };
   }
   const isStuck = (task: Task): boolean => taskState(task) <= TaskState.READY && Boolean(task.status?.err);

@@ -107,7 +107,8 @@ function policyReason({ task, mates }: TaskFacts, service: Service): Reason | un
     return { kind: 'restart-policy', text: 'its service restarts tasks only when they fail' };
   }
   if (staysComplete(service, task) && mayRunOnce(service)) {
-    return { kind: 'restart-policy', text: `it ended by itself with 0, so it runs once (label ${RESTART_LABEL})` };
+    const why = `label ${RESTART_LABEL}, which Compose services without restart get`;
+    return { kind: 'restart-policy', text: `it ended by itself with 0, so it is not restarted (${why})` };
   }
   // There were at least this many restarts: older tasks may have been deleted.
   const attempts = mates.filter((mate) => mate.specVersion?.index === task.specVersion?.index).length;
