@@ -88,6 +88,11 @@ export function createdMs({ meta }: Pick<Task, 'meta'>): number {
   return msFromTimestamp(meta?.createdAt);
 }
 
+/** The number of the job's run that the task belongs to. It tells runs apart even if the clock was set back. */
+export function jobRunOf({ jobIteration }: Task): bigint {
+  return jobIteration?.index ?? 0n;
+}
+
 /** When a task, or any other object, was stored last. */
 export function updatedMs({ meta }: Pick<Task, 'meta'>): number {
   return msFromTimestamp(meta?.updatedAt);

@@ -2,6 +2,7 @@ import {
   TaskState,
   createdMs,
   findObjects,
+  jobRunOf,
   nameOf,
   type Config,
   type Lookup,
@@ -142,14 +143,10 @@ async function newestInPlace({ control, call }: Session, given: string): Promise
 
 /** Completed tasks of a job's earlier runs stay, and do not count. */
 function presentOf(tasks: readonly Task[]): Task | undefined {
-  const run = tasks.reduce((last, task) => Math.max(last, runOf(task)), 0);
-  const inPlace = tasks.filter((task) => runOf(task) === run).sort((a, b) => createdMs(b) - createdMs(a));
+  const run = tasks.reduce((last, task) => Math.max(last, Number(jobRunOf(task))), 0);
+  const inPlace = tasks.filter((task) => Number(jobRunOf(task)) === run).sort((a, b) => createdMs(b) - createdMs(a));
   // After a clock change, the newest timestamp may not belong to the current task.
   return inPlace.find(({ desiredState }) => desiredState <= TaskState.COMPLETE) ?? inPlace[0];
-}
-
-function runOf({ jobIteration }: Task): number {
-  return Number(jobIteration?.index ?? 0n);
 }
 
 export function resolveSecret({ control, call }: Session, given: string): Promise<Secret> {

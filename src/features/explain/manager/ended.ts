@@ -2,6 +2,7 @@ import {
   createdMs,
   effectiveRestart,
   isJob,
+  jobRunOf,
   isRunnable,
   RestartPolicy_RestartCondition,
   taskState,
@@ -59,7 +60,7 @@ function afterwards(facts: TaskFacts): readonly Reason[] {
   const { task, service, mates } = facts;
   if (task.serviceId === '') return [];
   const replacement = mates
-    .filter((mate) => createdMs(mate) > createdMs(task))
+    .filter((mate) => createdMs(mate) > createdMs(task) && jobRunOf(mate) >= jobRunOf(task))
     .sort((a, b) => createdMs(a) - createdMs(b))[0];
   if (replacement !== undefined) {
     return [
