@@ -48,7 +48,7 @@ function referencesIn(json: string): readonly Record<'id' | 'name' | 'file', unk
 }
 
 /** For a change of the variables, one line for each, with its name alone. */
-export function withoutValues(change: FieldChange): readonly FieldChange[] {
+export function withoutValues<C extends Pick<FieldChange, 'field' | 'before' | 'after'>>(change: C): readonly C[] {
   if (change.field !== ENVIRONMENT) return [change];
   const [before, after] = [variablesIn(change.before), variablesIn(change.after)];
   return [...new Set([...before.keys(), ...after.keys()])]
