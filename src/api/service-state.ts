@@ -1,4 +1,9 @@
-import { UpdateStatus_UpdateState, type Service, type ServiceSpec } from './messages.js';
+import {
+  UpdateStatus_UpdateState,
+  type ContainerSpec_PullOptions,
+  type Service,
+  type ServiceSpec,
+} from './messages.js';
 
 const { UPDATING, PAUSED, ROLLBACK_STARTED, ROLLBACK_PAUSED, ROLLBACK_COMPLETED } = UpdateStatus_UpdateState;
 
@@ -22,6 +27,13 @@ export function hasRolledItselfBack({ updateStatus, previousSpec }: Service): bo
   // A rollback by a user leaves a previous spec, to which the service can return.
   if (previousSpec !== undefined) return false;
   return state === ROLLBACK_STARTED || state === ROLLBACK_PAUSED || state === ROLLBACK_COMPLETED;
+}
+
+/** The spec with these credentials for its image, if there are any. */
+export function withPullOptions(spec: ServiceSpec, pullOptions: ContainerSpec_PullOptions | undefined): ServiceSpec {
+  if (pullOptions === undefined || spec.task?.runtime.case !== 'container') return spec;
+  const container = { ...spec.task.runtime.value, pullOptions };
+  return { ...spec, task: { ...spec.task, runtime: { case: 'container', value: container } } };
 }
 
 export const NAMESPACE_LABEL = 'com.docker.stack.namespace';

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 
-import { NodeStatus_State, OVERLAY_DRIVER, type Node } from '../api/index.js';
+import { isInMesh, NodeStatus_State, type Node } from '../api/index.js';
 import {
   canceled,
   errorText,
@@ -160,12 +160,8 @@ export class GossipRelay implements Component {
 }
 
 /** Whether the node runs a stock engine that is ready for overlay networks. */
-function gossips({ status, description }: Node): boolean {
-  const plugins = description?.engine?.plugins ?? [];
-  return (
-    status?.state === NodeStatus_State.READY &&
-    plugins.some(({ type, name }) => type === 'Network' && name === OVERLAY_DRIVER)
-  );
+function gossips(node: Node): boolean {
+  return node.status?.state === NodeStatus_State.READY && isInMesh(node);
 }
 
 /** Converts an IPv4-mapped IPv6 address, as dual-stack sockets report it, to plain IPv4. */

@@ -1,5 +1,6 @@
 /** Calls between programs, without a transport: services, clients, channels, and who may call. */
 export * from './authorization.js';
+export * from './control-lookups.js';
 export * from './csi-plugins.js';
 export * from './dial-manager.js';
 export * from './forwarding.js';

@@ -32,7 +32,7 @@ export class Networks {
   ): Promise<Readonly<Record<string, unknown>>> {
     const { engine, name } = splitName(textOf(body['Name']));
     const config = { Image: '', Labels: body['Labels'] as Readonly<Record<string, string>> | null };
-    const { request } = readPlacement('', config, {});
+    const request = readPlacement('', config, {});
     const constraints = engine === undefined ? request.constraints : [...request.constraints, `node==${engine}`];
     const [chosen] = this.#placer.choose({ ...request, constraints });
     if (chosen === undefined) throw noHealthyNode();

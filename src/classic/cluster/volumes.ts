@@ -56,7 +56,7 @@ export class Volumes {
   }
 
   #enginesFor(engine: string | undefined, labels: Readonly<Record<string, string>> | null): readonly Engine[] {
-    const { request } = readPlacement('', { Image: '', Labels: labels }, {});
+    const request = readPlacement('', { Image: '', Labels: labels }, {});
     if (engine !== undefined) return this.#placer.choose({ ...request, constraints: [`node==${engine}`] }).slice(0, 1);
     const { constraints, affinities, whitelists } = request;
     const isFree = constraints.length + affinities.length + whitelists.length === 0;

@@ -8,7 +8,6 @@ export {
   withConstraint,
   withImageAffinity,
   withOsTypes,
-  type PlacementReading,
 } from './request.js';
 export { residentsOf } from './residents.js';
 export { hostConfigForEngine, hostConfigFromEngine, withOvercommit } from './resources.js';

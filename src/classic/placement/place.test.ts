@@ -4,7 +4,6 @@ import { describe, expect, it, vi } from 'vitest';
 import { SeededRandom } from '../../sim/index.js';
 import type { EngineView } from '../model/index.js';
 import { place } from './place.js';
-import { strategyOf } from './ranking.js';
 import type { Strategy } from './types.js';
 import { ask, container, engine, GIB, placeAtOnce, places, world } from './world.test-helper.js';
 
@@ -78,10 +77,6 @@ describe('strategies', () => {
 
   it('places at random without regard to resources', () => {
     expect(Object.keys(count(placeInTurn('random', small, times(40, [100, 0])))).sort()).toEqual(['n1', 'n2']);
-  });
-
-  it('knows the old name of binpack', () => {
-    expect(['spread', 'binpacking', 'zzz'].map(strategyOf)).toEqual(['spread', 'binpack', undefined]);
   });
 });
 

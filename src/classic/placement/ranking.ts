@@ -1,6 +1,6 @@
 import { randomInt, type Random } from '../../base/index.js';
 import type { Candidate } from './candidate.js';
-import type { PlacementRequest, PlacementWorld, Strategy } from './types.js';
+import type { PlacementRequest, PlacementWorld } from './types.js';
 
 /** One point of health outweighs ten points of use, so that healthier engines always come first. */
 const HEALTH_WEIGHT = 10;
@@ -8,12 +8,6 @@ const HEALTH_WEIGHT = 10;
 interface Ranked {
   readonly candidate: Candidate;
   readonly weight: number;
-}
-
-/** Finds a strategy by its name on the command line; undefined if unknown. */
-export function strategyOf(name: string): Strategy | undefined {
-  if (name === 'binpacking') return 'binpack';
-  return (['spread', 'binpack', 'random'] as const).find((strategy) => strategy === name);
 }
 
 /**

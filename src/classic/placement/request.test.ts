@@ -16,7 +16,7 @@ const read = (config: Readonly<Record<string, unknown>>, hostConfig = {}) =>
 
 describe('readPlacement', () => {
   it('moves rules from the environment into labels, after those already there', () => {
-    const { request, reschedulePolicies } = read({
+    const request = read({
       Env: [
         'A=b',
         'constraint:node==n1',
@@ -32,7 +32,6 @@ describe('readPlacement', () => {
       affinities: ['image==redis'],
       whitelists: ['node==n1|n2'],
     });
-    expect(reschedulePolicies).toEqual(['on-node-failure']);
     expect(request.config).toEqual({
       Image: 'nginx',
       Env: ['A=b'],
@@ -48,16 +47,16 @@ describe('readPlacement', () => {
 
   it('reads the same rules from its own output', () => {
     const first = read({ Env: ['constraint:node!=~n1', 'reschedule:off'] });
-    expect(readPlacement('web', first.request.config, first.request.hostConfig)).toEqual(first);
+    expect(readPlacement('web', first.config, first.hostConfig)).toEqual(first);
   });
 
   it('leaves other variables alone, also those with a colon', () => {
     const Env = ['URL=http://a:80', 'constraint=x', 'PATH=/a:/b', 'toString:x'];
-    expect(read({ Env }).request.config['Env']).toEqual(Env);
+    expect(read({ Env }).config['Env']).toEqual(Env);
   });
 
   it('checks expressions only when a place is chosen', () => {
-    expect(read({ Env: ['constraint:nonsense'] }).request.constraints).toEqual(['nonsense']);
+    expect(read({ Env: ['constraint:nonsense'] }).constraints).toEqual(['nonsense']);
   });
 
   it.each([
@@ -72,7 +71,7 @@ describe('readPlacement', () => {
   });
 
   it('moves the limits of old clients into HostConfig', () => {
-    const { request } = read({ Memory: 5, CpuShares: 2, Cpuset: '0', MemorySwap: 0 }, { Memory: 0, MemorySwap: 7 });
+    const request = read({ Memory: 5, CpuShares: 2, Cpuset: '0', MemorySwap: 0 }, { Memory: 0, MemorySwap: 7 });
     expect(request.hostConfig).toEqual({ Memory: 5, MemorySwap: 7, CpuShares: 2, CpusetCpus: '0' });
     expect(request.config).toEqual({ Image: 'nginx', Labels: {} });
   });
@@ -88,7 +87,7 @@ it('reads build arguments, and leaves unset ones unset', () => {
 });
 
 describe('rules that creation adds', () => {
-  const plain = read({}).request;
+  const plain = read({});
 
   it('keeps a constraint in the labels', () => {
     const request = withConstraint(plain, 'node==~n1');
@@ -116,7 +115,7 @@ describe('rules that creation adds', () => {
     ['nginx@sha256:01', 'image==nginx@sha256:01'],
     ['06a1f75304ba', 'image==06a1f75304ba'],
   ])('for the image %s, not in the labels', (Image, affinity) => {
-    const request = withImageAffinity(read({ Image }).request);
+    const request = withImageAffinity(read({ Image }));
     expect(request.affinities).toEqual([affinity]);
     expect(request.config['Labels']).toEqual({});
   });

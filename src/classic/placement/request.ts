@@ -19,20 +19,13 @@ type Rules = Readonly<Record<Kind, readonly string[]>>;
 
 const RESCHEDULE_POLICIES = ['off', 'on-node-failure'];
 
-/** The placement rules of a create request. */
-export interface PlacementReading {
-  readonly request: PlacementRequest;
-  /** At most one: `off` or `on-node-failure`. */
-  readonly reschedulePolicies: readonly string[];
-}
-
 /**
  * Reads the placement rules of a container. Expressions are not checked until an engine is chosen.
- * @param config from a client, or from a container that is created again. `request.config` is the one to send on: it
+ * @param config from a client, or from a container that is created again. The result's is the one to send on: it
  * has the rules in labels, where the next call finds them.
  * @throws SwarmError Unknown for an invalid reschedule policy, InvalidArgument for a label that is not a list.
  */
-export function readPlacement(name: string, config: ContainerConfig, hostConfig: HostConfig): PlacementReading {
+export function readPlacement(name: string, config: ContainerConfig, hostConfig: HostConfig): PlacementRequest {
   const env = splitRules(config.Env ?? [], (entry) => entry);
   const labels = { ...config.Labels };
   const rules = mapKinds((kind) => [...readList(labels, LABELS[kind]), ...env.rules[kind]]);
@@ -42,7 +35,7 @@ export function readPlacement(name: string, config: ContainerConfig, hostConfig:
   }
   const own = env.rest.length === (config.Env ?? []).length ? config : { ...config, Env: env.rest };
   const read = withoutOldFields({ ...own, Labels: labels }, hostConfig);
-  return { request: requestOf(name, read, rules), reschedulePolicies: rules.reschedule };
+  return requestOf(name, read, rules);
 }
 
 /** Reads the placement rules of a build. @returns also the build arguments to send on. */

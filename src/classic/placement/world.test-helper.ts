@@ -107,7 +107,7 @@ export function container(name: string, sketch: ContainerSketch = {}): Container
 
 /** The request of a `docker run` with these rules, written as after `-e`. */
 export function ask(rules: readonly string[] = [], hostConfig: HostConfig = {}, name = ''): PlacementRequest {
-  return readPlacement(name, { Image: 'busybox', Env: rules }, hostConfig).request;
+  return readPlacement(name, { Image: 'busybox', Env: rules }, hostConfig);
 }
 
 export function world(engines: readonly EngineView[], more: Partial<PlacementWorld> = {}): PlacementWorld {

@@ -1,21 +1,16 @@
 import {
-  TaskState,
   createdMs,
   findObjects,
   jobRunOf,
   nameOf,
-  type Config,
-  type Lookup,
-  type Network,
+  TaskState,
   type Node,
-  type Resource,
-  type Secret,
   type Service,
   type Task,
-  type Volume,
 } from '../../api/index.js';
 import { Code, isSwarmError, SwarmError, refusal } from '../../base/index.js';
 import { CRON_OF_LABEL } from '../../features/automation/model/index.js';
+import { lookupsAt, type Named } from '../../rpc/index.js';
 import { tasksByReplica } from '../../specs/service-progress.js';
 import type { Session } from './session.js';
 import { UsageError } from './usage-error.js';
@@ -24,9 +19,13 @@ import { UsageError } from './usage-error.js';
 const MATCHES_SHOWN_MAX = 5;
 
 /** Finds the one object that a user means. */
-async function resolve<T extends { readonly id: string }>(kind: string, given: string, lookup: Lookup<T>): Promise<T> {
+export async function resolve<K extends keyof Named>(
+  { control, call }: Session,
+  kind: K,
+  given: string,
+): Promise<Named[K]> {
   if (given === '') throw new UsageError(`the id or name of a ${kind} must not be empty`);
-  const { by, objects } = await findObjects(given, lookup);
+  const { by, objects } = await findObjects(given, lookupsAt(control, call)[kind]);
   const [first] = objects;
   if (first === undefined) throw new SwarmError(Code.NOT_FOUND, `${kind} ${given} not found`);
   if (objects.length > 1) throw ambiguous(given, kind, objects, by === 'name');
@@ -51,11 +50,7 @@ const SELF = 'self';
 
 /** Finds a node by id, hostname or id prefix, or the node of the manager that answers. */
 export async function resolveNode(session: Session, given: string): Promise<Node> {
-  const { control, call } = session;
-  return resolve('node', given === SELF ? await ownNodeId(session) : given, {
-    get: async (nodeId) => (await control.getNode({ nodeId }, call)).node,
-    list: async (filters) => (await control.listNodes({ filters }, call)).nodes,
-  });
+  return resolve(session, 'node', given === SELF ? await ownNodeId(session) : given);
 }
 
 async function ownNodeId({ operator, call }: Session): Promise<string> {
@@ -68,11 +63,8 @@ async function ownNodeId({ operator, call }: Session): Promise<string> {
   }
 }
 
-export function resolveService({ control, call }: Session, given: string): Promise<Service> {
-  return resolve('service', given, {
-    get: async (serviceId) => (await control.getService({ serviceId }, call)).service,
-    list: async (filters) => (await control.listServices({ filters }, call)).services,
-  });
+export function resolveService(session: Session, given: string): Promise<Service> {
+  return resolve(session, 'service', given);
 }
 
 /**
@@ -80,13 +72,9 @@ export function resolveService({ control, call }: Session, given: string): Promi
  * service. If a service has only one place, its name is enough.
  */
 export async function resolveTask(session: Session, given: string): Promise<Task> {
-  const { control, call } = session;
   const inPlace = (await newestInPlace(session, given)) ?? (await onlyTaskOf(session, given));
   if (inPlace !== undefined) return inPlace;
-  return resolve('task', given, {
-    get: async (taskId) => (await control.getTask({ taskId }, call)).task,
-    list: async (filters) => (await control.listTasks({ filters }, call)).tasks,
-  }).catch(async (error: unknown) => {
+  return resolve(session, 'task', given).catch(async (error: unknown) => {
     if (!isSwarmError(error, Code.NOT_FOUND)) throw error;
     throw new SwarmError(Code.NOT_FOUND, error.message + (await taskHint(session, given)));
   });
@@ -147,39 +135,4 @@ function presentOf(tasks: readonly Task[]): Task | undefined {
   const inPlace = tasks.filter((task) => Number(jobRunOf(task)) === run).sort((a, b) => createdMs(b) - createdMs(a));
   // After a clock change, the newest timestamp may not belong to the current task.
   return inPlace.find(({ desiredState }) => desiredState <= TaskState.COMPLETE) ?? inPlace[0];
-}
-
-export function resolveSecret({ control, call }: Session, given: string): Promise<Secret> {
-  return resolve('secret', given, {
-    get: async (secretId) => (await control.getSecret({ secretId }, call)).secret,
-    list: async (filters) => (await control.listSecrets({ filters }, call)).secrets,
-  });
-}
-
-export function resolveConfig({ control, call }: Session, given: string): Promise<Config> {
-  return resolve('config', given, {
-    get: async (configId) => (await control.getConfig({ configId }, call)).config,
-    list: async (filters) => (await control.listConfigs({ filters }, call)).configs,
-  });
-}
-
-export function resolveNetwork({ control, call }: Session, given: string): Promise<Network> {
-  return resolve('network', given, {
-    get: async (networkId) => (await control.getNetwork({ networkId }, call)).network,
-    list: async (filters) => (await control.listNetworks({ filters }, call)).networks,
-  });
-}
-
-export function resolveVolume({ control, call }: Session, given: string): Promise<Volume> {
-  return resolve('volume', given, {
-    get: async (volumeId) => (await control.getVolume({ volumeId }, call)).volume,
-    list: async (filters) => (await control.listVolumes({ filters }, call)).volumes,
-  });
-}
-
-export function resolveResource({ control, call }: Session, given: string): Promise<Resource> {
-  return resolve('resource', given, {
-    get: async (resourceId) => (await control.getResource({ resourceId }, call)).resource,
-    list: async (filters) => (await control.listResources({ filters }, call)).resources,
-  });
 }

@@ -20,7 +20,7 @@ import {
   type Route,
 } from '../http/index.js';
 import { managerCall, type RouteContext } from './context.js';
-import { resolveService, resolveTask } from './resolve.js';
+import { resolve, resolveService } from './resolve.js';
 
 const CONTEXT_PREFIX = 'com.docker.swarm';
 
@@ -66,7 +66,7 @@ async function serviceLogs(context: RouteContext, request: HttpRequest): Promise
 async function taskLogs(context: RouteContext, request: HttpRequest): Promise<HttpResponse> {
   const given = parseOptions(request);
   const { control, options } = managerCall(context, request);
-  const task = await resolveTask(control, request.params['id'] ?? '', options);
+  const task = await resolve(control, 'task', request.params['id'] ?? '', options);
   const runtime = task.spec?.runtime;
   if (runtime?.case !== 'container') throw new ApiError('system', 'logs only supported on container tasks');
   const selector = create(LogSelectorSchema, { taskIds: [task.id] });

@@ -14,7 +14,7 @@ import {
 } from '../http/index.js';
 import { commonFilters } from './common-filters.js';
 import { managerCall, type RouteContext } from './context.js';
-import { resolveNode } from './resolve.js';
+import { resolve } from './resolve.js';
 
 const FILTERS = ['id', 'name', 'label', 'node.label', 'role', 'membership'];
 
@@ -66,7 +66,7 @@ function membershipFilter(given: string): readonly NodeSpec_Membership[] {
 
 async function inspectNode(context: RouteContext, request: HttpRequest): Promise<HttpResponse> {
   const { control, options } = managerCall(context, request);
-  return jsonResponse(200, nodeToJson(await resolveNode(control, request.params['id'] ?? '', options)));
+  return jsonResponse(200, nodeToJson(await resolve(control, 'node', request.params['id'] ?? '', options)));
 }
 
 async function updateNode(context: RouteContext, request: HttpRequest): Promise<HttpResponse> {
@@ -74,7 +74,7 @@ async function updateNode(context: RouteContext, request: HttpRequest): Promise<
   const index = versionParameter(request.query, (text) => `invalid node version '${text}'`);
   const { control, options } = managerCall(context, request);
   const spec = nodeSpecFromJson(body);
-  const node = await resolveNode(control, request.params['id'] ?? '', options);
+  const node = await resolve(control, 'node', request.params['id'] ?? '', options);
   await control.updateNode(
     {
       nodeId: node.id,
@@ -88,7 +88,7 @@ async function updateNode(context: RouteContext, request: HttpRequest): Promise<
 
 async function removeNode(context: RouteContext, request: HttpRequest): Promise<HttpResponse> {
   const { control, options } = managerCall(context, request);
-  const node = await resolveNode(control, request.params['id'] ?? '', options);
+  const node = await resolve(control, 'node', request.params['id'] ?? '', options);
   await control.removeNode({ nodeId: node.id, force: looseBoolean(request.query, 'force') }, options);
   return { status: 200 };
 }

@@ -11,7 +11,7 @@ import {
 } from '../http/index.js';
 import { commonFilters } from './common-filters.js';
 import { managerCall, type RouteContext } from './context.js';
-import { resolveConfig, resolveSecret } from './resolve.js';
+import { resolve } from './resolve.js';
 
 export function secretRoutes(context: RouteContext): readonly Route[] {
   return [
@@ -43,7 +43,7 @@ export function secretRoutes(context: RouteContext): readonly Route[] {
       path: '/secrets/:id',
       handler: async (request) => {
         const { control, options } = managerCall(context, request);
-        return jsonResponse(200, secretToJson(await resolveSecret(control, idOf(request), options)));
+        return jsonResponse(200, secretToJson(await resolve(control, 'secret', idOf(request), options)));
       },
     },
     {
@@ -54,7 +54,7 @@ export function secretRoutes(context: RouteContext): readonly Route[] {
         const index = versionOf(request, 'invalid secret version');
         const { control, options } = managerCall(context, request);
         const spec = secretSpecFromJson(body, request.version);
-        const { id: secretId } = await resolveSecret(control, idOf(request), options);
+        const { id: secretId } = await resolve(control, 'secret', idOf(request), options);
         await control.updateSecret({ secretId, secretVersion: { index }, spec }, options);
         return { status: 200 };
       },
@@ -64,7 +64,7 @@ export function secretRoutes(context: RouteContext): readonly Route[] {
       path: '/secrets/:id',
       handler: async (request) => {
         const { control, options } = managerCall(context, request);
-        const { id: secretId } = await resolveSecret(control, idOf(request), options);
+        const { id: secretId } = await resolve(control, 'secret', idOf(request), options);
         await control.removeSecret({ secretId }, options);
         return { status: 204 };
       },
@@ -99,7 +99,7 @@ export function configRoutes(context: RouteContext): readonly Route[] {
       path: '/configs/:id',
       handler: async (request) => {
         const { control, options } = managerCall(context, request);
-        return jsonResponse(200, configToJson(await resolveConfig(control, idOf(request), options)));
+        return jsonResponse(200, configToJson(await resolve(control, 'config', idOf(request), options)));
       },
     },
     {
@@ -110,7 +110,7 @@ export function configRoutes(context: RouteContext): readonly Route[] {
         const index = versionOf(request, 'invalid config version');
         const { control, options } = managerCall(context, request);
         const spec = configSpecFromJson(body, request.version);
-        const { id: configId } = await resolveConfig(control, idOf(request), options);
+        const { id: configId } = await resolve(control, 'config', idOf(request), options);
         await control.updateConfig({ configId, configVersion: { index }, spec }, options);
         return { status: 200 };
       },
@@ -120,7 +120,7 @@ export function configRoutes(context: RouteContext): readonly Route[] {
       path: '/configs/:id',
       handler: async (request) => {
         const { control, options } = managerCall(context, request);
-        const { id: configId } = await resolveConfig(control, idOf(request), options);
+        const { id: configId } = await resolve(control, 'config', idOf(request), options);
         await control.removeConfig({ configId }, options);
         return { status: 204 };
       },

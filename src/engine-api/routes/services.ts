@@ -4,6 +4,7 @@ import {
   nameServerWarnings,
   UpdateServiceRequest_Rollback,
   serviceNetworks,
+  withPullOptions,
   type ContainerSpec,
   type ContainerSpec_PullOptions,
   type Service,
@@ -244,12 +245,6 @@ function keptPullOptions(current: Service, from: string): ContainerSpec_PullOpti
 function containerOf(spec: ServiceSpec | undefined): ContainerSpec {
   if (spec?.task?.runtime.case !== 'container') throw new ApiError('system', 'service does not use container tasks');
   return spec.task.runtime.value;
-}
-
-function withPullOptions(spec: ServiceSpec, pullOptions: ContainerSpec_PullOptions | undefined): ServiceSpec {
-  if (pullOptions === undefined || spec.task?.runtime.case !== 'container') return spec;
-  const container = { ...spec.task.runtime.value, pullOptions };
-  return { ...spec, task: { ...spec.task, runtime: { case: 'container', value: container } } };
 }
 
 async function removeService(context: RouteContext, request: HttpRequest): Promise<HttpResponse> {

@@ -11,7 +11,7 @@ import {
 } from '../http/index.js';
 import { commonFilters } from './common-filters.js';
 import { managerCall, type RouteContext } from './context.js';
-import { resolveNode, resolveService, resolveTask } from './resolve.js';
+import { resolve, resolveService } from './resolve.js';
 
 const FILTERS = ['id', 'name', 'label', 'service', 'node', 'desired-state', 'runtime', '_up-to-date'];
 
@@ -30,7 +30,7 @@ async function listTasks(context: RouteContext, request: HttpRequest): Promise<H
     filters.get('service').map(async (given) => (await resolveService(control, given, false, options)).id),
   );
   const nodeIds = await Promise.all(
-    filters.get('node').map(async (given) => (await resolveNode(control, given, options)).id),
+    filters.get('node').map(async (given) => (await resolve(control, 'node', given, options)).id),
   );
   const { tasks } = await control.listTasks(
     {
@@ -59,5 +59,5 @@ function stateFilter(given: string): readonly TaskState[] {
 
 async function inspectTask(context: RouteContext, request: HttpRequest): Promise<HttpResponse> {
   const { control, options } = managerCall(context, request);
-  return jsonResponse(200, taskToJson(await resolveTask(control, request.params['id'] ?? '', options)));
+  return jsonResponse(200, taskToJson(await resolve(control, 'task', request.params['id'] ?? '', options)));
 }

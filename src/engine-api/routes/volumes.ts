@@ -16,7 +16,7 @@ import {
   type Route,
 } from '../http/index.js';
 import { managerCall, type RouteContext } from './context.js';
-import { resolveVolume } from './resolve.js';
+import { resolve } from './resolve.js';
 
 /** First API version with cluster volumes. */
 const CLUSTER_VOLUMES = '1.42';
@@ -72,7 +72,7 @@ function inspectVolume(context: RouteContext, request: HttpRequest): Promise<Htt
     async () => jsonResponse(200, await machineVolume(context, request, 'GET')),
     async () => {
       const { control, options } = managerCall(context, request);
-      return jsonResponse(200, volumeToJson(await resolveVolume(control, nameOf(request), options)));
+      return jsonResponse(200, volumeToJson(await resolve(control, 'volume', nameOf(request), options)));
     },
   );
 }
@@ -86,7 +86,7 @@ async function createVolume(context: RouteContext, request: HttpRequest): Promis
   const { control, options } = managerCall(context, request);
   const { volume } = await control.createVolume({ spec }, options);
   if (volume === undefined) throw new ApiError('system', 'unable to retrieve created volume');
-  return jsonResponse(201, volumeToJson(await resolveVolume(control, volume.id, options)));
+  return jsonResponse(201, volumeToJson(await resolve(control, 'volume', volume.id, options)));
 }
 
 /** Prunes only volumes of this machine, never cluster volumes. */
@@ -103,7 +103,7 @@ async function updateVolume(context: RouteContext, request: HttpRequest): Promis
   const index = versionParameter(request.query, (text) => `invalid swarm object version '${text}'`);
   const availability = volumeAvailabilityFromJson(await readJsonBody(request));
   const { control, options } = managerCall(context, request);
-  const { id: volumeId, spec = create(VolumeSpecSchema) } = await resolveVolume(control, nameOf(request), options);
+  const { id: volumeId, spec = create(VolumeSpecSchema) } = await resolve(control, 'volume', nameOf(request), options);
   const changed = availability === undefined ? spec : { ...spec, availability };
   await control.updateVolume({ volumeId, volumeVersion: { index }, spec: changed }, options);
   return { status: 200 };
@@ -123,7 +123,7 @@ async function removeVolume(context: RouteContext, request: HttpRequest): Promis
       },
       async () => {
         const { control, options } = managerCall(context, request);
-        const { id } = await resolveVolume(control, nameOf(request), options);
+        const { id } = await resolve(control, 'volume', nameOf(request), options);
         await control.removeVolume({ volumeId: id, force }, options);
       },
     );

@@ -19,15 +19,6 @@ export async function replaceFile(path: string, text: string): Promise<void> {
   await rename(`${path}.tmp`, path);
 }
 
-/** Parses the JSON of a file written by {@link replaceFile}. Undefined if a power failure has damaged it. */
-export function parseIfWhole(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-}
-
 /** Whether an error means that a file or process does not exist. */
 export function isMissing(error: unknown): boolean {
   const code = errorCode(error);

@@ -5,7 +5,7 @@ import { userInfo } from 'node:os';
 import type { Dependencies } from '../../agent/exec/index.js';
 import { containerSpec, healthCheckOf, hostPorts, volumeMounts } from '../../agent/exec/index.js';
 import type { ContainerSpec, PortConfig, Task, TaskExec } from '../../api/index.js';
-import { Code, SwarmError } from '../../base/index.js';
+import { Code, readJson, SwarmError } from '../../base/index.js';
 import type { Account } from '../../platform/accounts.js';
 import { capabilitySet, ownCapabilities } from './capabilities.js';
 import { checkBelowDirectory, dependencyFiles, writeDependencyFiles } from '../dependency-files.js';
@@ -13,7 +13,7 @@ import { checkKept } from '../kept-in-memory.js';
 import { makeDirectories } from '../../platform/make-directory.js';
 import { taskEnvironment, withVariables } from './environment.js';
 import { findExecutable } from './executable.js';
-import { parseIfWhole, readIfExists, replaceFile } from './files.js';
+import { readIfExists, replaceFile } from './files.js';
 import { hostAccount, hostnameOf } from './host.js';
 import { launchersOf } from './launchers.js';
 import { join } from 'node:path';
@@ -40,7 +40,7 @@ export interface TaskPlan {
 /** The stored plan of a task; undefined if it was not prepared. */
 export async function loadPlan(paths: TaskPaths): Promise<TaskPlan | undefined> {
   const text = await readIfExists(paths.plan);
-  return text === undefined ? undefined : (parseIfWhole(text) as TaskPlan | undefined);
+  return text === undefined ? undefined : (readJson(text) as TaskPlan | undefined);
 }
 
 /**

@@ -2,9 +2,9 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 
-import { Code, SwarmError, orAborted, sleep, NEVER } from '../../base/index.js';
+import { Code, NEVER, orAborted, readJson, sleep, SwarmError } from '../../base/index.js';
 import { withUsualPriority } from '../../platform/priority.js';
-import { isMissing, parseIfWhole, readIfExists, replaceFile } from './files.js';
+import { isMissing, readIfExists, replaceFile } from './files.js';
 import type { LiveDirectory } from './live-directory.js';
 import type { TaskPaths } from './paths.js';
 import { identify, isAlive, isOfEarlierBoot, signalGroup, type ProcessIdentity } from './system-process.js';
@@ -164,7 +164,7 @@ export class Supervisor {
       this.#state = { kind: 'absent' };
       return;
     }
-    const identity = parseIfWhole(text) as ProcessIdentity | undefined;
+    const identity = readJson(text) as ProcessIdentity | undefined;
     if (identity === undefined) {
       // Only a power failure damages the file, and it ended the process too.
       this.#state = { kind: 'exited', exit: await this.#readExit() };

@@ -2,7 +2,8 @@ import { readdir, readFile } from 'node:fs/promises';
 
 import type { TaskSample, UsageSample } from '../../agent/exec/index.js';
 import { measureMachine, TICK_MS } from '../../platform/machine-usage.js';
-import { parseIfWhole, readIfExists } from './files.js';
+import { readJson } from '../../base/index.js';
+import { readIfExists } from './files.js';
 import { taskPaths, type Directories } from './paths.js';
 import { fieldsAfterName, type ProcessIdentity } from './system-process.js';
 
@@ -15,7 +16,7 @@ export async function measureProcesses(directories: Directories): Promise<UsageS
   const tasks = new Map<string, TaskSample>();
   for (const taskId of await readdir(directories.tasks)) {
     const text = await readIfExists(taskPaths(directories, taskId).supervisor);
-    const supervisor = text === undefined ? undefined : (parseIfWhole(text) as ProcessIdentity | undefined);
+    const supervisor = text === undefined ? undefined : (readJson(text) as ProcessIdentity | undefined);
     const sample = supervisor === undefined ? undefined : sessions.get(supervisor.pid);
     if (sample !== undefined) tasks.set(taskId, sample);
   }

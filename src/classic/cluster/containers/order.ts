@@ -28,7 +28,7 @@ export function readOrder(
   const views = engines.map(({ view }) => view);
   const { networks, hostConfig, networkingConfig } = readNetworks(givenHost ?? {}, givenNetworks, views);
   const { [ORIGIN_LABEL]: _, ...labels } = (config as ContainerConfig).Labels ?? {};
-  const { request } = readPlacement(name, { ...config, Labels: labels }, hostConfig);
+  const request = readPlacement(name, { ...config, Labels: labels }, hostConfig);
   const ownLabels = {
     ...request.config.Labels,
     [SWARM_ID_LABEL]: swarmId,

@@ -10,7 +10,7 @@ import {
 } from '../../../api/index.js';
 import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
 import { backedUpBy, BACKUP_OF_LABEL } from '../../../features/backups/model/index.js';
-import { resolveNetwork, resolveSecret } from '../resolve.js';
+import { resolve } from '../resolve.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { parseBind } from '../values/mounts.js';
@@ -77,7 +77,7 @@ export function noJob(volume: string, jobs: readonly Service[], remedy: string):
 export async function taskFrom(session: Session, flags: RepositoryFlags): Promise<TaskSpec> {
   const { secret: given = '', image = RESTIC_IMAGE, network, bind = [] } = flags;
   const mounts = bind.map((text) => parseBind('--bind', text));
-  const secret = await resolveSecret(session, given).catch((error: unknown) => {
+  const secret = await resolve(session, 'secret', given).catch((error: unknown) => {
     if (!isSwarmError(error, Code.NOT_FOUND)) throw error;
     throw new SwarmError(
       Code.NOT_FOUND,
@@ -88,7 +88,7 @@ export async function taskFrom(session: Session, flags: RepositoryFlags): Promis
   const secrets = [{ secretId: secret.id, secretName: nameOf(secret), target }];
   return create(TaskSpecSchema, {
     runtime: { case: 'container', value: { image, secrets, mounts } },
-    networks: network === undefined ? [] : [{ target: (await resolveNetwork(session, network)).id }],
+    networks: network === undefined ? [] : [{ target: (await resolve(session, 'network', network)).id }],
   });
 }
 

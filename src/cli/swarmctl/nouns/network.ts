@@ -28,7 +28,7 @@ import { networkPage } from '../pages/network.js';
 import { listOption, type Noun, type Program } from '../program.js';
 import { renderPage } from '../render/page.js';
 import type { Column } from '../render/table.js';
-import { resolveNetwork } from '../resolve.js';
+import { resolve } from '../resolve.js';
 import type { Session } from '../session.js';
 import { badValue, UsageError } from '../usage-error.js';
 import { parseLabels, parseOptions } from '../values/pairs.js';
@@ -85,7 +85,7 @@ export function addNetworkCommands(program: Program): void {
     { usage: 'remove <networks...>', aliases: ['rm'], description: 'Remove networks' },
     (session, networks) =>
       forEach(session, networks, async (given) => {
-        const { id } = await resolveNetwork(session, given);
+        const { id } = await resolve(session, 'network', given);
         await session.control.removeNetwork({ networkId: id }, session.call);
         await session.print(given);
       }),
@@ -103,7 +103,7 @@ function addReaders(noun: Noun): void {
     (session, _args, flags) => list(session, flags.quiet === true),
   );
   noun.command({ usage: 'inspect <network>', description: 'Show a network' }, async (session, [given = '']) => {
-    const network = await resolveNetwork(session, given);
+    const network = await resolve(session, 'network', given);
     await session.printObject(NetworkSchema, network, async () =>
       renderPage(networkPage(network, session.clock.nowMs())),
     );

@@ -30,7 +30,7 @@ import { listOption, type Program } from '../program.js';
 import { ago, humanSize } from '../render/human.js';
 import { entry, pairs, renderPage, section } from '../render/page.js';
 import type { Column } from '../render/table.js';
-import { resolveConfig, resolveSecret } from '../resolve.js';
+import { resolve } from '../resolve.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { changeLabels, parseLabels, type LabelFlags } from '../values/pairs.js';
@@ -83,7 +83,7 @@ const SECRETS: Kind<Secret> = {
     return (await control.updateSecret({ ...request, secretVersion: meta?.version }, call)).secret;
   },
   list: async ({ control, call }) => (await control.listSecrets({}, call)).secrets,
-  resolve: resolveSecret,
+  resolve: (session, given) => resolve(session, 'secret', given),
   remove: ({ control, call }, secretId) => control.removeSecret({ secretId }, call),
   row: ({ id, meta, spec }, nowMs) => [
     id,
@@ -121,7 +121,7 @@ const CONFIGS: Kind<Config> = {
     return (await control.updateConfig({ ...request, configVersion: meta?.version }, call)).config;
   },
   list: async ({ control, call }) => (await control.listConfigs({}, call)).configs,
-  resolve: resolveConfig,
+  resolve: (session, given) => resolve(session, 'config', given),
   remove: ({ control, call }, configId) => control.removeConfig({ configId }, call),
   row: ({ id, meta, spec }, nowMs) => [
     id,

@@ -8,7 +8,7 @@ import { listOption, type Noun, type Program } from '../program.js';
 import { ago, humanSize } from '../render/human.js';
 import { entry, pairs, renderPage, section } from '../render/page.js';
 import type { Column } from '../render/table.js';
-import { resolveResource } from '../resolve.js';
+import { resolve } from '../resolve.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { changeLabels, parseLabels, type LabelFlags } from '../values/pairs.js';
@@ -129,7 +129,7 @@ export function addResourceCommands(program: Program): void {
 
 function addResourceChanges(noun: Noun): void {
   noun.command({ usage: 'inspect <resource>', description: 'Show a resource' }, async (session, [given = '']) => {
-    const resource = await resolveResource(session, given);
+    const resource = await resolve(session, 'resource', given);
     await session.printObject(ResourceSchema, resource, async () => page(session, resource));
   });
   noun.command<PayloadFlags & LabelFlags>(
@@ -147,7 +147,7 @@ function addResourceChanges(noun: Noun): void {
   );
   noun.command({ usage: 'remove <resources...>', aliases: ['rm'], description: 'Remove resources' }, (session, given) =>
     forEach(session, given, async (one) => {
-      const { id: resourceId } = await resolveResource(session, one);
+      const { id: resourceId } = await resolve(session, 'resource', one);
       await session.control.removeResource({ resourceId }, session.call);
       await session.print(one);
     }),
@@ -160,7 +160,7 @@ async function update(session: Session, given: string, flags: PayloadFlags & Lab
   if (!changesLabels && payload === undefined) {
     throw new UsageError('resource update: nothing to change; write --file, --label, --add-label or --rm-label');
   }
-  const { id: resourceId, meta, annotations: old } = await resolveResource(session, given);
+  const { id: resourceId, meta, annotations: old } = await resolve(session, 'resource', given);
   const present = old ?? create(AnnotationsSchema);
   const annotations = { ...present, labels: changeLabels(present.labels, flags) };
   const request = {

@@ -20,7 +20,7 @@ import { availabilityWord, volumePage } from '../pages/volume.js';
 import { listOption, repeatedOption, type Noun, type Program } from '../program.js';
 import { renderPage } from '../render/page.js';
 import type { Column } from '../render/table.js';
-import { resolveSecret, resolveVolume } from '../resolve.js';
+import { resolve } from '../resolve.js';
 import type { Session } from '../session.js';
 import { badValue, UsageError } from '../usage-error.js';
 import { parseChoice } from '../values/choice.js';
@@ -80,7 +80,7 @@ export function addVolumeCommands(program: Program): void {
     },
     (session, volumes, flags) =>
       forEach(session, volumes, async (given) => {
-        const { id } = await resolveVolume(session, given);
+        const { id } = await resolve(session, 'volume', given);
         await session.control.removeVolume({ volumeId: id, force: flags.force === true }, session.call);
         await session.print(given);
       }),
@@ -159,7 +159,7 @@ function addReaders(noun: Noun): void {
   noun.command(
     { usage: 'inspect <volume>', description: 'Show a volume and where it is' },
     async (session, [given = '']) => {
-      const volume = await resolveVolume(session, given);
+      const volume = await resolve(session, 'volume', given);
       await session.printObject(VolumeSchema, volume, async () => {
         const nodes = await nodeNames(
           session,
@@ -215,7 +215,7 @@ function secretsOf(session: Session, given: readonly string[]): Promise<VolumeSe
     given.map(async (text) => {
       const [key, name] = cutAt(text, '=');
       if (key === '' || name === undefined) throw badValue('--secret', text, 'write key=secret');
-      return create(VolumeSecretSchema, { key, secret: (await resolveSecret(session, name)).id });
+      return create(VolumeSecretSchema, { key, secret: (await resolve(session, 'secret', name)).id });
     }),
   );
 }
@@ -225,7 +225,7 @@ function availabilityOf(text: string): VolumeSpec_VolumeAvailability {
 }
 
 async function changeVolume(session: Session, given: string, change: (spec: VolumeSpec) => VolumeSpec): Promise<void> {
-  const volume = await resolveVolume(session, given);
+  const volume = await resolve(session, 'volume', given);
   const present = volume.spec ?? create(VolumeSpecSchema);
   const spec = change(present);
   if (equals(VolumeSpecSchema, present, spec)) {

@@ -1,6 +1,6 @@
 import type { Config, Secret } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
-import { resolveNetwork } from '../resolve.js';
+import { resolve } from '../resolve.js';
 import type { Session } from '../session.js';
 import { parseEnvironmentFile } from '../values/env-file.js';
 import { addedNames } from './container.js';
@@ -26,7 +26,7 @@ export async function lookUpReferences(session: Session, flags: ServiceFlags): P
   const secretNames = [...addedNames(flags, 'secret')];
   const configNames = [...addedNames(flags, 'config')];
   const [networks, secrets, configs] = await Promise.all([
-    Promise.all((flags.network ?? []).map((given) => resolveNetwork(session, given))),
+    Promise.all((flags.network ?? []).map((given) => resolve(session, 'network', given))),
     secretNames.length === 0
       ? []
       : control.listSecrets({ filters: { names: secretNames } }, call).then((r) => r.secrets),

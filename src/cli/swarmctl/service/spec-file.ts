@@ -2,7 +2,7 @@ import { fromJson, type JsonValue } from '@bufbuild/protobuf';
 
 import { ServiceSpecSchema, serviceNetworks, type ServiceSpec } from '../../../api/index.js';
 import { decodeText, errorText } from '../../../base/index.js';
-import { resolveNetwork } from '../resolve.js';
+import { resolve } from '../resolve.js';
 import type { Session } from '../session.js';
 import { asUsage, UsageError } from '../usage-error.js';
 
@@ -49,7 +49,10 @@ function specIn(json: unknown): object {
 async function withNetworkIds(session: Session, spec: ServiceSpec): Promise<ServiceSpec> {
   if (spec.task === undefined) return spec;
   const networks = await Promise.all(
-    serviceNetworks(spec).map(async (each) => ({ ...each, target: (await resolveNetwork(session, each.target)).id })),
+    serviceNetworks(spec).map(async (each) => ({
+      ...each,
+      target: (await resolve(session, 'network', each.target)).id,
+    })),
   );
   return spec.task.networks.length === 0 ? { ...spec, networks } : { ...spec, task: { ...spec.task, networks } };
 }

@@ -5,6 +5,7 @@ import {
   nameOf,
   ServiceSchema,
   VersionSchema,
+  withPullOptions,
   type ContainerSpec_PullOptions,
   type Deployment,
   type Service,
@@ -153,7 +154,7 @@ export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: Restor
     if (earlier.spec?.mode.case !== now.spec?.mode.case) {
       throw impossible(stack, target, `service ${nameOf(now)} has another mode now: remove it first`);
     }
-    const prepared = deps.prepare(withCredentials(specOf(earlier, now), now), now);
+    const prepared = deps.prepare(withPullOptions(specOf(earlier, now), credentialsOf(now)), now);
     const spec = withStoredRequests(prepared, now);
     // An object that is written twice in a transaction already has its new version, which the next change uses for its
     // own spec. Two specs with the same version would count as one.
@@ -228,14 +229,6 @@ function impossible(stack: string, { number }: StackRevision, why: string): Swar
   return new CannotGoBack(`stack ${stack} cannot go back to revision ${number}: ${why}`);
 }
 
-/** Revisions contain no registry credentials, so the current ones are kept. */
-function withCredentials(spec: ServiceSpec, now: Service): ServiceSpec {
-  const pullOptions = credentialsOf(now);
-  if (pullOptions === undefined || spec.task?.runtime.case !== 'container') return spec;
-  const value = { ...spec.task.runtime.value, pullOptions };
-  return { ...spec, task: { ...spec.task, runtime: { case: 'container', value } } };
-}
-
 /**
  * Somebody who has read the service may still update it after this change. Labels that they have read must not become
  * requests then.
@@ -245,6 +238,7 @@ function withStoredRequests(spec: ServiceSpec, now: Service): ServiceSpec {
   return withLabels(spec, Object.fromEntries(REQUEST_LABELS.map((label) => [label, labels[label]])));
 }
 
+/** Revisions contain no registry credentials, so the current ones are kept. */
 function credentialsOf({ spec }: Service): ContainerSpec_PullOptions | undefined {
   return containerOfSpec(spec?.task)?.pullOptions;
 }
