@@ -22,7 +22,7 @@ import {
   type Task,
 } from '../api/index.js';
 import { joinHostPort } from '../base/index.js';
-import { isCronJob, runOf, serviceProblem } from '../features/automation/manager/index.js';
+import { isCronJob, runOf } from '../features/automation/manager/index.js';
 import { privateAddressOf, privatePortsOf } from '../features/ports/model/index.js';
 import { isDrainingSafely } from '../features/rebalance/model/index.js';
 import { taskWait, updateWait } from '../features/start-order/model/index.js';
@@ -107,7 +107,6 @@ export function serviceRow(service: Service, before?: ServiceRow): ServiceRow {
   const iteration = jobStatus?.jobIteration?.index;
   const wait = updateWait(service);
   const endedMs = msFromTimestamp(updateStatus?.completedAt);
-  const wrongLabel = serviceProblem(spec);
   return standingFor(service, {
     id: service.id,
     name: nameOf(service),
@@ -130,7 +129,6 @@ export function serviceRow(service: Service, before?: ServiceRow): ServiceRow {
     networks: serviceNetworks(spec).map(({ target }) => target),
     ...labelFields(service),
     ...(previousSpec === undefined ? {} : { hasPrevious: true }),
-    ...(wrongLabel === undefined ? {} : { wrongLabel }),
   });
 }
 

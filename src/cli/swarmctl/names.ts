@@ -9,14 +9,14 @@ const SINGLE_LOOKUPS_MAX = 16;
 export type Names = ReadonlyMap<string, string>;
 
 /** The name of a node, or its hostname if it has none. */
-export function nodeName(node: Node): string {
+export function shownNodeName(node: Node): string {
   return nameOf(node) || (node.description?.hostname ?? '');
 }
 
 /** Names of these nodes. Omits nodes that no longer exist. Empty with `--no-resolve`. */
 export function nodeNames(session: Session, ids: Iterable<string>): Promise<Names> {
   const { control, call } = session;
-  return namesOf(session, ids, nodeName, {
+  return namesOf(session, ids, shownNodeName, {
     get: async (nodeId) => (await control.getNode({ nodeId }, call)).node,
     list: async () => (await control.listNodes({}, call)).nodes,
   });

@@ -60,8 +60,6 @@ export interface ServiceRow {
   readonly run?: { readonly of: string; readonly startedMs: number };
   /** Whether there is an earlier spec to roll back to. */
   readonly hasPrevious?: boolean;
-  /** Why its labels for automation have no effect. */
-  readonly wrongLabel?: string;
 }
 
 export interface TaskRow {

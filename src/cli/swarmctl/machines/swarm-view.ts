@@ -11,7 +11,7 @@ import {
 import { refusal, splitHostPort } from '../../../base/index.js';
 import { encryptsByDefault } from '../../../features/encryption/model/index.js';
 import { SSH_LABEL } from '../../../features/machines/model/index.js';
-import { nodeName } from '../names.js';
+import { shownNodeName } from '../names.js';
 import { managerAddresses } from '../pages/managers.js';
 import type { Session } from '../session.js';
 import type { Member } from './machine.js';
@@ -67,7 +67,7 @@ export function memberOf(node: Node): Member {
   const isReachable = managerStatus?.reachability === RaftMemberStatus_Reachability.REACHABLE;
   return {
     id,
-    name: nodeName(node),
+    name: shownNodeName(node),
     isReady: status?.state === NodeStatus_State.READY,
     manager: managerStatus && { isReachable, isLeader: managerStatus.leader },
   };
@@ -76,5 +76,5 @@ export function memberOf(node: Node): Member {
 function peerOf(node: Node): Peer {
   const manager = node.managerStatus?.addr ? splitHostPort(node.managerStatus.addr) : undefined;
   const host = manager?.host ?? node.status?.addr ?? '';
-  return { name: nodeName(node), host, managerPort: manager?.port, hasNetworks: isInMesh(node) };
+  return { name: shownNodeName(node), host, managerPort: manager?.port, hasNetworks: isInMesh(node) };
 }

@@ -13,7 +13,7 @@ import {
 } from '../../../api/index.js';
 import { Code, sleep, SwarmError } from '../../../base/index.js';
 import { certificatesOfFile, privateKeyOfFile } from '../../../ca/pem-files.js';
-import { nodeName } from '../names.js';
+import { shownNodeName } from '../names.js';
 import { repeatedOption, type Noun } from '../program.js';
 import { counted } from '../render/human.js';
 import { renderJson } from '../render/json.js';
@@ -172,7 +172,7 @@ async function unrotated(session: Session, cluster: Cluster): Promise<readonly N
 
 function progressText(waitsFor: readonly Node[]): string {
   if (waitsFor.length === 0) return 'Root rotation: every node has its new certificate.';
-  const names = waitsFor.slice(0, NAMED_MAX).map((node) => `${nodeName(node)}${isDown(node) ? ' (down)' : ''}`);
+  const names = waitsFor.slice(0, NAMED_MAX).map((node) => `${shownNodeName(node)}${isDown(node) ? ' (down)' : ''}`);
   const more = waitsFor.length > NAMED_MAX ? ` and ${waitsFor.length - NAMED_MAX} more` : '';
   const hint = waitsFor.some(isDown) ? ' Nodes that are down hold it up until they return or are removed.' : '';
   return `Root rotation: waiting for ${counted(waitsFor.length, 'node')}: ${names.join(', ')}${more}.${hint}`;

@@ -15,7 +15,7 @@ import {
 import { compareTexts } from '../../../base/index.js';
 import { activatedNode } from '../../../features/rebalance/model/index.js';
 import { forEach } from '../each.js';
-import { nodeName } from '../names.js';
+import { shownNodeName } from '../names.js';
 import { managerStatusText, nodePage } from '../pages/node.js';
 import { tasksTable } from '../pages/tasks.js';
 import { listOption, type Noun, type Program, type World } from '../program.js';
@@ -126,11 +126,13 @@ function addReaders(noun: Noun): void {
 
 async function list(session: Session, quiet: boolean): Promise<void> {
   const { nodes } = await session.control.listNodes({}, session.call);
-  const objects = nodes.toSorted((a, b) => compareTexts(nodeName(a), nodeName(b)) || compareTexts(a.id, b.id));
+  const objects = nodes.toSorted(
+    (a, b) => compareTexts(shownNodeName(a), shownNodeName(b)) || compareTexts(a.id, b.id),
+  );
   const rows = async (): Promise<readonly (readonly string[])[]> =>
     objects.map((node) => [
       node.id,
-      nodeName(node),
+      shownNodeName(node),
       NodeSpec_Membership[node.spec?.membership ?? 0] ?? '',
       NodeStatus_State[node.status?.state ?? 0] ?? '',
       NodeSpec_Availability[node.spec?.availability ?? 0] ?? '',

@@ -2,7 +2,7 @@ import { Option } from 'commander';
 
 import { explainOlderLeader, PruneResultSchema, type Node, type PruneResult } from '../../../api/index.js';
 import { compareTexts } from '../../../base/index.js';
-import { nodeName } from '../names.js';
+import { shownNodeName } from '../names.js';
 import { ReportedFailure, type Noun } from '../program.js';
 import { counted, humanSize } from '../render/human.js';
 import { messageJson, renderJson } from '../render/json.js';
@@ -41,14 +41,14 @@ async function prune(session: Session, given: readonly string[], flags: PruneFla
       )),
     );
     if (session.flags.json) continue;
-    for (const { node, result } of all.slice(at)) await show(session, oneLine(nodeName(node)), result, flags);
+    for (const { node, result } of all.slice(at)) await show(session, oneLine(shownNodeName(node)), result, flags);
   }
   if (session.flags.json) {
     await session.print(
       renderJson(
         all.map(({ node, result }) => ({
           nodeId: node.id,
-          name: nodeName(node),
+          name: shownNodeName(node),
           result: messageJson(PruneResultSchema, result),
         })),
       ),
@@ -65,7 +65,7 @@ async function chosenNodes(session: Session, given: readonly string[]): Promise<
       ? (await session.control.listNodes({}, session.call)).nodes
       : await Promise.all(given.map((name) => resolveNode(session, name)));
   return [...new Map(nodes.map((node) => [node.id, node])).values()].sort((a, b) =>
-    compareTexts(nodeName(a), nodeName(b)),
+    compareTexts(shownNodeName(a), shownNodeName(b)),
   );
 }
 

@@ -8,7 +8,7 @@ import {
   type ReadUsageResponse,
 } from '../../../api/index.js';
 import { sleep } from '../../../base/index.js';
-import { nodeName } from '../names.js';
+import { shownNodeName } from '../names.js';
 import type { Noun } from '../program.js';
 import { humanSize } from '../render/human.js';
 import { messageJson, renderJson } from '../render/json.js';
@@ -101,7 +101,7 @@ async function nodeRows({ control, call }: Session, usage: ReadUsageResponse): P
   const reports = new Map(usage.nodes.map((report) => [report.nodeId, report]));
   const { nodes } = await control.listNodes({}, call);
   return nodes
-    .map((node) => ({ name: nodeName(node), report: reports.get(node.id) }))
+    .map((node) => ({ name: shownNodeName(node), report: reports.get(node.id) }))
     .sort((a, b) => share(b.report?.machine) - share(a.report?.machine) || (a.name < b.name ? -1 : 1))
     .map(({ name, report }) => {
       const machine = report?.machine;

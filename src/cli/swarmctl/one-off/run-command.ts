@@ -15,7 +15,7 @@ import { ONE_OFF_ABILITY } from '../../../features/automation/model/index.js';
 import { updateWait } from '../../../features/start-order/model/index.js';
 import { openTask } from '../../../rpc/index.js';
 import { hasAbility } from '../../../specs/abilities.js';
-import { nodeName } from '../names.js';
+import { shownNodeName } from '../names.js';
 import { CommandExit } from '../program.js';
 import { oneLine } from '../render/text.js';
 import type { Session } from '../session.js';
@@ -41,7 +41,7 @@ export async function runCommand(session: Session, service: Service, wish: Comma
     const { node } = await session.control.getNode({ nodeId: task.nodeId }, session.call);
     if (node === undefined || hasAbility(node, ONE_OFF_ABILITY)) return attend(session, task);
     await session.note(
-      `swarmctl: node ${oneLine(nodeName(node))} runs processes, stock Docker or an older swarmd: the command gets no input`,
+      `swarmctl: node ${oneLine(shownNodeName(node))} runs processes, stock Docker or an older swarmd: the command gets no input`,
     );
     return conclude(session, await showLog(session, task));
   });

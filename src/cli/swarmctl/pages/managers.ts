@@ -1,18 +1,18 @@
 import { RaftMemberStatus_Reachability, type ManagerStatus, type Node } from '../../../api/index.js';
 import { compareTexts } from '../../../base/index.js';
-import { nodeName } from '../names.js';
+import { shownNodeName } from '../names.js';
 import { entry, section, type PageLine } from '../render/page.js';
 
 type Manager = Node & { readonly managerStatus: ManagerStatus };
 
 /** The managers of a cluster, and how many of them may fail before the quorum is lost. */
 export function managersSection(nodes: readonly Node[]): readonly PageLine[] {
-  const managers = nodes.filter(isManager).toSorted((a, b) => compareTexts(nodeName(a), nodeName(b)));
+  const managers = nodes.filter(isManager).toSorted((a, b) => compareTexts(shownNodeName(a), shownNodeName(b)));
   if (managers.length === 0) return [];
   const reachable = managers.filter(isReachable).length;
   const margin = reachable - (Math.floor(managers.length / 2) + 1);
   return section(0, 'Managers', [
-    ...managers.flatMap((manager) => entry(1, nodeName(manager), standing(manager))),
+    ...managers.flatMap((manager) => entry(1, shownNodeName(manager), standing(manager))),
     ...entry(1, 'Reachable', `${reachable} of ${managers.length}; ${marginText(margin)}`),
   ]);
 }

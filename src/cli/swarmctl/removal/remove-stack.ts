@@ -3,7 +3,7 @@ import { Code, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
 import { CRON_OF_LABEL, oneOffOf } from '../../../features/automation/model/index.js';
 import { nodeTrouble } from '../../../features/data/model/index.js';
 import { forEach } from '../each.js';
-import { nodeName } from '../names.js';
+import { shownNodeName } from '../names.js';
 import { oneLine } from '../render/text.js';
 import { patiently } from '../service/follow.js';
 import type { Session } from '../session.js';
@@ -117,7 +117,7 @@ async function untilEnded(
       hosts.some((node) => node.id === nodeId && nodeTrouble(node) !== 'down'),
     );
     if (stopping.length === 0) {
-      for (const name of hosts.map(nodeName).map(oneLine)) {
+      for (const name of hosts.map(shownNodeName).map(oneLine)) {
         await session.note(`swarmctl: warning: node ${name} is down, and may run tasks of the stack until it is back`);
       }
       return;
