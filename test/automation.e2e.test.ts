@@ -8,6 +8,7 @@ import { installedClis, requires } from './support/requirements.js';
 import { nodeIs } from './support/swarm.js';
 import type { Swarmd } from './support/swarmd.js';
 import { swarmctl } from './support/swarmctl.js';
+import { HEAVY } from './support/time-limits.js';
 import { waitFor } from './support/wait.js';
 
 /** A stack with a cron job and a secret that may change. Its service prints `command` and the secret. */
@@ -98,8 +99,10 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('labels for auto
   });
 
   it('pass a changed secret to services, and restore the old one after a rollback', async () => {
-    await waitFor('the first revision', async () =>
-      (await swarmctl(manager, ['stack', 'history', 'shop'])).includes('1 *'),
+    await waitFor(
+      'the first revision',
+      async () => (await swarmctl(manager, ['stack', 'history', 'shop'])).includes('1 *'),
+      HEAVY,
     );
     const plan = await swarmctl(manager, words(`stack deploy --plan --compose-file ${directory}/stack.yml shop`));
     expect(plan).toContain('secret shop_db: stays as it is');

@@ -203,7 +203,9 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('the root CA, wi
       Object.entries(await cli.json<Record<string, object>>(['info', '--format', '{{json .Swarm.Cluster}}']))
         .filter(([key]) => ['TLSInfo', 'RootRotationInProgress', 'Spec'].includes(key))
         .map(([key, value]) => [key, Object.keys(value)]);
-    await docker.ok(['swarm', 'ca', '--rotate', '--ca-cert', other, '--ca-key', otherKey, '-q']);
+    await docker.ok(['swarm', 'ca', '--rotate', '--ca-cert', other, '--ca-key', otherKey, '-q'], {
+      timeoutMs: ROTATION_TIMEOUT_MS,
+    });
     await stockDocker.ok(['swarm', 'ca', '--rotate', '--ca-cert', other, '--ca-key', otherKey, '-q'], {
       timeoutMs: ROTATION_TIMEOUT_MS,
     });

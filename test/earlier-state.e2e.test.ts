@@ -19,6 +19,12 @@ const RESTORED_ADDR = '127.0.0.94:24794';
 const KINDS = ['node', 'service', 'network', 'secret', 'config', 'volume', 'extension', 'resource'];
 const SHOWN = /^node |^swarmctl (?!cluster)/;
 
+/**
+ * Changes that lose nothing. The state of a stack's present revision follows its new tasks, and a volume's node is out
+ * of reach until it has connected again.
+ */
+const NOT_STORED = /^(.*com\.swarmkit\.stack\.(state|unproven)|data \S+\.(isUnavailable|sizeNote)):.*\n?/gm;
+
 const SLOW = { timeoutMs: 90_000 };
 
 interface Task {
@@ -150,8 +156,7 @@ requires({ cli: true })('what users stored with an earlier release', () => {
         await storedObjects(manager, stored.extensionId),
         (name) => !name.startsWith('task '),
       );
-      // The state of a stack's present revision follows its new tasks.
-      expect(changes.replace(/^.*com\.swarmkit\.stack\.(state|unproven):.*\n?/gm, '')).toBe('');
+      expect(changes.replace(NOT_STORED, '')).toBe('');
     });
 
     it('is restored from its backup at another address', async () => {

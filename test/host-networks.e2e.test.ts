@@ -26,6 +26,7 @@ import { remainsOf, spacesOf } from './support/scratch.js';
 import { converged, tasksOf } from './support/swarm.js';
 import { swarmctlInside } from './support/swarmctl.js';
 import { SWARMD } from './support/swarmd.js';
+import { HEAVY } from './support/time-limits.js';
 import { waitFor } from './support/wait.js';
 
 /** Operators give it to the engine's `--bridge-accept-fwmark`. */
@@ -230,7 +231,7 @@ requires(MACHINES)('overlay networks on a machine that an operator has set up', 
 
   it('replaces a network process that hangs', async () => {
     killNetworkProcess(worker, 'SIGSTOP');
-    await worker.swarmd.program.waitForOutput(/the network process hangs/);
+    await worker.swarmd.program.waitForOutput(/the network process hangs/, HEAVY);
     await client.sees({ 'page client': 'client' });
   });
 

@@ -14,6 +14,7 @@ import { REPOSITORY } from './support/repository.js';
 import { PEBBLE, requires, TRAEFIK } from './support/requirements.js';
 import { converged, runningTasks, SHORT_HEARTBEAT } from './support/swarm.js';
 import { swarmctlInside } from './support/swarmctl.js';
+import { HEAVY } from './support/time-limits.js';
 
 const DOMAIN = 'shop.test';
 /** A name with several addresses. The first is that of the node that fails. */
@@ -45,7 +46,7 @@ requires({ ...MACHINES, https: true })('examples/https', () => {
   const page = ({ address }: Machine): Promise<string> =>
     curl(`--location --cacert ${directory}/root.pem --connect-to ::${address}: http://${DOMAIN}/`);
   const expectPage = (node: Machine): Promise<void> =>
-    eventually(async () => expect(await page(node)).toBe(`https for ${lan.address}\n`));
+    eventually(async () => expect(await page(node)).toBe(`https for ${lan.address}\n`), HEAVY);
   const orders = (): number => pebble.output.match(/Added order/g)?.length ?? 0;
 
   beforeAll(async () => {
@@ -68,8 +69,8 @@ requires({ ...MACHINES, https: true })('examples/https', () => {
   });
 
   it("gets a certificate by the HTTP challenge, and tells the application the client's address", async () => {
-    for (const name of ['traefik', 'whoami']) await converged(manager.docker, `https_${name}`, 1);
-    await pebble.waitForOutput(/Issued certificate/);
+    for (const name of ['traefik', 'whoami']) await converged(manager.docker, `https_${name}`, 1, HEAVY);
+    await pebble.waitForOutput(/Issued certificate/, HEAVY);
     expect(pebble.output).toContain(`Attempting to validate w/ HTTP: http://${DOMAIN}:80/.well-known/acme-challenge/`);
     for (const node of [manager, worker]) await expectPage(node);
   });

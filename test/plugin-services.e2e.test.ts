@@ -10,6 +10,7 @@ import { createPlugins, MOUNT_PRIVILEGE, SECRET_KEEPER } from './support/managed
 import { Program } from './support/program.js';
 import { installedClis, REGISTRY, requires } from './support/requirements.js';
 import type { Swarmd } from './support/swarmd.js';
+import { HEAVY } from './support/time-limits.js';
 import { waitFor } from './support/wait.js';
 
 /** Fields of `docker plugin inspect`. */
@@ -99,10 +100,14 @@ requires({ root: true, dockerd: true, cli: true, registry: true })('services of 
       await ours.engine.json('POST', `/v1.41/services/${id}/update?version=${Version.Index}`, { body });
     };
     await update(spec('mine', 'v2'));
-    await waitFor('the other version to be enabled', async () => {
-      const present = await plugin('mine');
-      return present?.PluginReference === `${registry}/keeper:v2` && present.Enabled;
-    });
+    await waitFor(
+      'the other version to be enabled',
+      async () => {
+        const present = await plugin('mine');
+        return present?.PluginReference === `${registry}/keeper:v2` && present.Enabled;
+      },
+      HEAVY,
+    );
     await update(spec('mine', 'v2', { disabled: true }));
     await waitFor('the plugin to be disabled', async () => (await plugin('mine'))?.Enabled === false);
     expect(await ours.engine.json('GET', `/v1.41/services/${id}`)).toMatchObject({

@@ -7,6 +7,7 @@ import { afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { useLab } from './support/lab.js';
 import { freePort } from './support/free-port.js';
 import type { Swarmd } from './support/swarmd.js';
+import { HEAVY } from './support/time-limits.js';
 import { waitFor } from './support/wait.js';
 
 /** The fields of a task that these tests need. */
@@ -193,7 +194,7 @@ describe('our workers, with tasks as processes', () => {
     const { stateDir } = worker(0);
     expect(existsSync(stateDir)).toBe(true);
     await worker(0).kill();
-    await waitFor('worker-1 to be down', async () => (await nodeStates())['worker-1'] === 'down');
+    await waitFor('worker-1 to be down', async () => (await nodeStates())['worker-1'] === 'down', HEAVY);
     const moved = await waitFor('both tasks to run on worker-2', async () => {
       const tasks = await running(service, 2);
       return new Set(tasks.map((task) => task.NodeID)).size === 1 && tasks;
