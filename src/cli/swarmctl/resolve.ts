@@ -1,6 +1,7 @@
 import {
   createdMs,
   findObjects,
+  isRunnable,
   jobRunOf,
   nameOf,
   TaskState,
@@ -134,5 +135,5 @@ function presentOf(tasks: readonly Task[]): Task | undefined {
   const run = tasks.reduce((last, task) => Math.max(last, Number(jobRunOf(task))), 0);
   const inPlace = tasks.filter((task) => Number(jobRunOf(task)) === run).sort((a, b) => createdMs(b) - createdMs(a));
   // After a clock change, the newest timestamp may not belong to the current task.
-  return inPlace.find(({ desiredState }) => desiredState <= TaskState.COMPLETE) ?? inPlace[0];
+  return inPlace.find(isRunnable) ?? inPlace[0];
 }

@@ -7,6 +7,7 @@ import {
   hasRolledItselfBack,
   isComplete,
   isRunnable,
+  jobRunOf,
   msFromDuration,
   NodeStatus_State,
   statusMs,
@@ -136,7 +137,7 @@ function sortTasks(
   { startedMs }: Course,
 ): Tasks {
   const run = service.jobStatus?.jobIteration?.index ?? 0n;
-  const all = tasksOf(service.id).filter((task) => !isJob || (task.jobIteration?.index ?? 0n) === run);
+  const all = tasksOf(service.id).filter((task) => !isJob || jobRunOf(task) === run);
   const check = new DirtyCheck();
   // After the service has rolled itself back, the tasks that differ from it are the deployed ones.
   const deployed = all.filter((task) => check.isDirty(service, task, nodes.get(task.nodeId)) !== isOwn);

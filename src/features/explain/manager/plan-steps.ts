@@ -45,9 +45,9 @@ export function stepsFor(tx: ReadTransaction, service: Service, keepingOrder: Ke
   const tasks = tx.find('task', by.service(service.id)).filter((task) => task.desiredState <= TaskState.COMPLETE);
   switch (mode?.case) {
     case 'replicated':
-      return replicatedSteps(tx, service, tasks.filter(isRunnable), Number(mode.value.replicas), keepingOrder);
+      return replicatedSteps(tx, service, tasks.filter(isMeantToRun), Number(mode.value.replicas), keepingOrder);
     case 'global':
-      return globalSteps(tx, service, tasks.filter(isRunnable));
+      return globalSteps(tx, service, tasks.filter(isMeantToRun));
     case 'replicatedJob': {
       const total = Number(mode.value.totalCompletions);
       const atOnce = mode.value.maxConcurrent === 0n ? total : Math.min(total, Number(mode.value.maxConcurrent));
@@ -68,7 +68,7 @@ export function stepsFor(tx: ReadTransaction, service: Service, keepingOrder: Ke
   }
 }
 
-function isRunnable(task: Task): boolean {
+function isMeantToRun(task: Task): boolean {
   return task.desiredState <= TaskState.RUNNING;
 }
 

@@ -1,4 +1,4 @@
-import type { Finding, Service } from '../../../api/index.js';
+import { jobRunOf, type Finding, type Service } from '../../../api/index.js';
 import type { Component, Pace } from '../../../base/index.js';
 import { jobIteration } from '../../../manager/orchestrator/index.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
@@ -64,7 +64,7 @@ export class ServiceFindings implements Component {
     const iteration = jobIteration(service);
     const tasks = this.#reaped
       .addedTo(service.id, tx.find('task', by.service(service.id)))
-      .filter((task) => iteration === undefined || (task.jobIteration?.index ?? 0n) === iteration);
+      .filter((task) => iteration === undefined || jobRunOf(task) === iteration);
     const facts = { tx, service, tasks, slots: slotsOf(tasks), check: this.#check, nowMs };
     const { finding, shortage, isFinal } = judgeService(facts, this.#shortages.get(service.id));
     if (shortage !== undefined) shortages.set(service.id, shortage);
