@@ -2,6 +2,8 @@ export * from './data-label.js';
 export * from './data-pin.js';
 export * from './data-record.js';
 export * from './data-records.js';
+export * from './database-mounts.js';
+export * from './databases.js';
 export * from './labels.js';
 export * from './local-volumes.js';
 export * from './volume-handover.js';

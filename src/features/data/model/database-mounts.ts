@@ -1,0 +1,60 @@
+import { containerOfSpec, Mount_Type, type ContainerSpec, type Service } from '../../../api/index.js';
+import { cleanPath, databaseAt, DATABASES, type Database } from './databases.js';
+import { slotOfVolume, volumePattern } from './local-volumes.js';
+import { programOf, type Program } from './programs.js';
+
+/** A volume or a directory of the node that a container may write to. */
+export interface WrittenMount {
+  /** The name of the volume, or the path of the directory. */
+  readonly source: string;
+  readonly isVolume: boolean;
+  /** The directory within it where a database would have its files, with a slash at both ends. */
+  readonly directory: string;
+  /** The database that its path is meant for. */
+  readonly database: Database | undefined;
+}
+
+export function writtenMounts(container: ContainerSpec, program: Program = programOf(container)): WrittenMount[] {
+  const chosen = chosenDirectory(container, program);
+  return container.mounts.flatMap(({ type, source, target, readonly, volumeOptions }) => {
+    const isVolume = type === Mount_Type.VOLUME;
+    if (readonly || source === '' || !(isVolume || type === Mount_Type.BIND)) return [];
+    const path = cleanPath(target);
+    const below = `${chosen?.path}/`.startsWith(`${path}/`) ? chosen?.path.slice(path.length) : undefined;
+    const isServed = below !== undefined || path === program.serves?.commonPath;
+    return {
+      source: cleanPath(source),
+      isVolume,
+      directory: `/${volumeOptions?.subpath ?? ''}/${below ?? ''}/`.replace(/\/+/g, '/'),
+      database: databaseAt(path) ?? (isServed ? (program.serves ?? chosen?.database) : undefined),
+    };
+  });
+}
+
+/** The mounts by which a service writes to a local volume. */
+export function mountsOfVolume({ id, spec }: Pick<Service, 'id' | 'spec'>, volume: string): readonly WrittenMount[] {
+  const container = containerOfSpec(spec?.task);
+  return (container === undefined ? [] : writtenMounts(container)).filter(({ source, isVolume }) => {
+    const pattern = isVolume ? volumePattern(source, id, spec?.annotations) : undefined;
+    return pattern !== undefined && slotOfVolume(pattern, volume) !== undefined;
+  });
+}
+
+/** The database whose files the service writes into the volume, as far as its spec tells. */
+export function databaseIn(service: Pick<Service, 'id' | 'spec'>, volume: string): Database | undefined {
+  return mountsOfVolume(service, volume).find(({ database }) => database !== undefined)?.database;
+}
+
+/** A flag counts only for the database's own server, and a variable for any program. */
+function chosenDirectory({ env }: ContainerSpec, { commandLine, serves }: Program) {
+  const words = commandLine.split(/[\s'"=]+/);
+  for (const database of DATABASES) {
+    const values = database.directorySettings.toReversed().map((setting) => {
+      if (!setting.startsWith('-')) return env.findLast((one) => one.startsWith(`${setting}=`))?.split('=')[1];
+      return database === serves && words.includes(setting) ? words[words.indexOf(setting) + 1] : undefined;
+    });
+    const path = values.find((value) => value?.startsWith('/'));
+    if (path !== undefined) return { database, path: cleanPath(path) };
+  }
+  return undefined;
+}

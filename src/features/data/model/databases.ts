@@ -1,0 +1,88 @@
+import type { DataRecord } from '../../../api/index.js';
+
+/** A kind of database whose files must have only one server. */
+export interface Database {
+  /** Records store it, so it never changes. */
+  readonly name: string;
+  /** Its directory has all files of one of these lists. */
+  readonly marks: readonly (readonly string[])[];
+  /** A file that is not empty while its server runs. A copy of the files is of no use then. */
+  readonly liveFile?: string;
+  /** Where its images and packages keep the files. */
+  readonly paths: RegExp;
+  /** The same, but other programs use this path too, so it counts only for the database's own. */
+  readonly commonPath?: string;
+  /** The programs that open the files as a server. */
+  readonly programs: readonly string[];
+  /** The last part of the names of images that start such a program. */
+  readonly images: RegExp;
+  /** The variables and flags that give the server another directory. */
+  readonly directorySettings: readonly string[];
+}
+
+export const DATABASES: readonly Database[] = [
+  {
+    name: 'PostgreSQL',
+    marks: [['PG_VERSION']],
+    liveFile: 'postmaster.pid',
+    paths: /^\/(var\/lib\/(postgresql|pgsql)(\/(data|pgdata|\d+)(\/.*)?)?|bitnami\/postgresql|home\/postgres\/pgdata)$/,
+    programs: ['postgres', 'postmaster', 'patroni'],
+    images: /^(postgres|postgresql|postgis|pgvector|pgvecto-rs|pgautoupgrade|timescaledb|timescaledb-ha)$/,
+    directorySettings: ['PGDATA', '-D'],
+  },
+  {
+    name: 'MySQL or MariaDB',
+    marks: [['ibdata1'], ['aria_log_control']],
+    liveFile: 'ibtmp1',
+    paths: /^\/(var\/lib\/mysql|bitnami\/(mysql|mariadb))$/,
+    programs: ['mysqld', 'mysqld_safe', 'mariadbd', 'mariadbd-safe'],
+    images: /^(mysql|mysql-server|mariadb|percona|percona-server)$/,
+    directorySettings: ['--datadir'],
+  },
+  {
+    name: 'MongoDB',
+    marks: [['WiredTiger', 'mongod.lock']],
+    liveFile: 'mongod.lock',
+    paths: /^\/(data\/db|var\/lib\/mongo(db)?|bitnami\/mongodb)$/,
+    programs: ['mongod'],
+    images: /^(mongo|mongodb|mongodb-community-server|percona-server-mongodb)$/,
+    directorySettings: ['--dbpath'],
+  },
+  {
+    name: 'Redis or Valkey',
+    marks: [['dump.rdb'], ['appendonlydir'], ['appendonly.aof']],
+    paths: /^\/(var\/lib\/(redis|valkey)|bitnami\/(redis|valkey)(\/data)?)$/,
+    commonPath: '/data',
+    programs: ['redis-server', 'valkey-server'],
+    images: /^(redis|valkey|redis-stack|redis-stack-server)$/,
+    directorySettings: ['--dir'],
+  },
+  {
+    name: 'etcd',
+    marks: [['member/wal', 'member/snap']],
+    paths: /^\/(var\/lib\/etcd|etcd-data|bitnami\/etcd)$/,
+    programs: ['etcd'],
+    images: /^etcd$/,
+    directorySettings: ['ETCD_DATA_DIR', '--data-dir'],
+  },
+];
+
+export function databaseNamed(name: string): Database | undefined {
+  return DATABASES.find((database) => database.name === name);
+}
+
+/** The database that keeps its files at this path of a container. */
+export function databaseAt(target: string): Database | undefined {
+  const path = cleanPath(target);
+  return DATABASES.find(({ paths }) => paths.test(path));
+}
+
+/** The database whose server has started on the volume. Unknown until one has started under a leader that notes it. */
+export function databaseOf(record: DataRecord): Database | undefined {
+  return databaseNamed(record.database);
+}
+
+/** Without doubled and closing slashes. */
+export function cleanPath(path: string): string {
+  return path.replace(/\/+/g, '/').replace(/(.)\/$/, '$1');
+}

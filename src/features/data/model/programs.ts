@@ -1,0 +1,59 @@
+import { isSwarmImage, type ContainerSpec } from '../../../api/index.js';
+import { DATABASES, type Database } from './databases.js';
+
+/** What a container runs. */
+export interface Program {
+  /** The image without its tag. Empty for a built one, which is named after its service. */
+  readonly repository: string;
+  /** The command and its arguments, in one line. Empty if the image decides, and only a node knows that. */
+  readonly commandLine: string;
+  /** The database whose server it is known to be. */
+  readonly serves: Database | undefined;
+}
+
+/** Words that may stand before the program in a command: shells and other starters, their flags, and variables. */
+const STARTER = /^((ba|a|da)?sh|exec|env|tini|dumb-init|nice|then|do|else|.*entrypoint.*|-.*|\w+=.*|)$/;
+
+/** These take the name of a user, which is often that of the server too. */
+const USER_SWITCHES = ['gosu', 'su-exec', 'su', 'setuidgid'];
+
+/** A server that is only asked opens no files. */
+const QUESTION = /(^|\s)--(version|help)(\s|$)/;
+
+/** @param commandLine as the engine has put it together, with the entrypoint and the command of the image. */
+export function programOf({ image, command, args }: ContainerSpec, commandLine = ''): Program {
+  const repository = isSwarmImage(image) ? '' : image.replace(/@.*/, '').replace(/:[^/]*$/, '');
+  const line = commandLine || [...command, ...args].join(' ');
+  // The images of databases pass flags and the name of a settings file on to their server.
+  const isDefault = command.length === 0 && /^(-|$)|\.conf$/.test(args[0] ?? '') && !QUESTION.test(line);
+  const name = repository.slice(repository.lastIndexOf('/') + 1);
+  const byImage = isDefault ? DATABASES.find(({ images }) => images.test(name)) : undefined;
+  return { repository, commandLine: line, serves: serverIn(line) ?? byImage };
+}
+
+/** The database whose server this command line, which may be a script, starts. */
+export function serverIn(commandLine: string): Database | undefined {
+  const commands = commandLine.split(/[;&|\n]/).filter((command) => !QUESTION.test(command));
+  const started = commands.map(startedBy);
+  return DATABASES.find(({ programs }) => programs.some((program) => started.includes(program)));
+}
+
+/** Whether they differ at most in the image's tag, and in arguments that one of them adds. */
+export function isSameProgram(one: Program, other: Program): boolean {
+  const adds = (longer: Program, { commandLine }: Program): boolean =>
+    `${longer.commandLine} `.startsWith(`${commandLine} -`.trimStart());
+  return (
+    one.repository === other.repository &&
+    (one.commandLine === other.commandLine || adds(one, other) || adds(other, one))
+  );
+}
+
+function startedBy(command: string): string | undefined {
+  const words = command.split(/[\s'"]+/).map((word) => (word.includes('=') ? word : word.replace(/.*\//, '')));
+  for (let at = 0; at < words.length; at++) {
+    const word = words[at] ?? '';
+    if (USER_SWITCHES.includes(word)) at += words[at + 1] === '-' ? 2 : 1;
+    else if (!STARTER.test(word)) return word;
+  }
+  return undefined;
+}
