@@ -114,3 +114,8 @@ export function cutAt(text: string, separator: string): readonly [before: string
 export function shellQuoted(text: string): string {
   return `'${text.replaceAll("'", "'\\''")}'`;
 }
+
+/** The same for a command that people read: it has quotes only if it needs them. */
+export function shellWord(text: string): string {
+  return /^[\w/.:@%+=,-]+$/.test(text) ? text : shellQuoted(text);
+}

@@ -8,6 +8,9 @@ export interface WrittenMount {
   /** The name of the volume, or the path of the directory. */
   readonly source: string;
   readonly isVolume: boolean;
+  readonly target: string;
+  /** Whether a variable or flag tells a database to keep its files here. */
+  readonly isChosen: boolean;
   /** The directory within it where a database would have its files, with a slash at both ends. */
   readonly directory: string;
   /** The database that its path is meant for. */
@@ -25,6 +28,8 @@ export function writtenMounts(container: ContainerSpec, program: Program = progr
     return {
       source: cleanPath(source),
       isVolume,
+      target: path,
+      isChosen: below !== undefined,
       directory: `/${volumeOptions?.subpath ?? ''}/${below ?? ''}/`.replace(/\/+/g, '/'),
       database: databaseAt(path) ?? (isServed ? (program.serves ?? chosen?.database) : undefined),
     };
