@@ -2,6 +2,7 @@ import {
   isTerminal,
   NodeSpec_Availability,
   NodeStatus_State,
+  PortConfig_PublishMode,
   RestartPolicy_RestartCondition,
   TaskState,
   taskState,
@@ -104,7 +105,11 @@ export class RolloutRules implements StoreWatcher {
       return;
     }
     const config = settings(service);
-    if (config?.order === UpdateConfig_UpdateOrder.START_FIRST) throw wrong(task, 'is stopped before another runs');
+    const hasHostPort = service.spec?.endpoint?.ports.some(
+      ({ publishMode }) => publishMode === PortConfig_PublishMode.HOST,
+    );
+    if (config?.order === UpdateConfig_UpdateOrder.START_FIRST && hasHostPort !== true)
+      throw wrong(task, 'is stopped before another runs');
     const wanted = new Set(this.#tasks.ofService(service.id).filter(isWanted).map(slotOf));
     // A node that was lost or drained is not a slot of a global service any more. A slot whose task was lost with its
     // node may also not be restarted.

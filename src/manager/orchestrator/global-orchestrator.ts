@@ -9,6 +9,7 @@ import {
   type Task,
 } from '../../api/index.js';
 import type { Component, Pace } from '../../base/index.js';
+import { startsFirst } from '../../specs/update-order.js';
 import {
   type Batch,
   by,
@@ -25,7 +26,6 @@ import { ServiceWork, type ServiceRules } from './service-work.js';
 import { groupTasks } from './slot.js';
 import { isInvalidNode } from './task.js';
 import type { TaskFix } from './task-init.js';
-import { updateSettings } from './update-settings.js';
 
 const MODE = 'global';
 
@@ -151,7 +151,7 @@ class GlobalRules implements ServiceRules {
     const plan = planGlobal(service, [...this.#nodes.values()], tasks, rules);
     const factory = this.work.factory(service, context);
     for (const [nodeId, before] of plan.create) {
-      this.work.createTask(batch, factory, service, { slot: 0n, nodeId }, mayOverlap(service) ? [] : before);
+      this.work.createTask(batch, factory, service, { slot: 0n, nodeId }, awaited(batch, service, before));
       if (pace.isDue()) await pace.rest();
     }
     for (const task of plan.shutdown) {
@@ -185,7 +185,7 @@ class GlobalRules implements ServiceRules {
     }
     if (plan.create) {
       const factory = this.work.factory(service, context);
-      this.work.createTask(batch, factory, service, { slot: 0n, nodeId: node.id }, mayOverlap(service) ? [] : own);
+      this.work.createTask(batch, factory, service, { slot: 0n, nodeId: node.id }, awaited(batch, service, own));
     }
     for (const task of plan.shutdown) this.work.desire(batch, task, TaskState.SHUTDOWN);
     for (const task of plan.withdraw) this.work.desire(batch, task, TaskState.REMOVE);
@@ -199,9 +199,9 @@ interface NodeDecision {
   readonly context: RestartContext;
 }
 
-/** Whether the old and the new task may run on one node at the same time during a replacement. */
-function mayOverlap(service: Service): boolean {
-  return updateSettings(service, 0).startFirst;
+/** The earlier tasks on a node that have to stop before the new one starts. */
+function awaited(batch: Batch, service: Service, before: readonly Task[]): readonly Task[] {
+  return batch.update((tx) => startsFirst(tx, service, before)) ? [] : before;
 }
 
 function mayGetTask(node: Node | undefined): boolean {

@@ -1,6 +1,6 @@
 import { containerOfSpec, createdMs, TaskState, taskState, type Service, type Task } from '../../api/index.js';
 import { mayRunOnce } from '../../features/start-order/model/index.js';
-import { updateSettings } from './update-settings.js';
+import { asksToStartFirst } from '../../specs/update-order.js';
 
 /**
  * Whether an update puts the task in the place of one that was meant to go on. Then an end with 0 is a failure, such as
@@ -17,5 +17,5 @@ export function replacesServer(service: Service, slot: readonly Task[], taskId: 
 
 function looksLikeServer(service: Service): boolean {
   const [test = 'NONE'] = containerOfSpec(service.spec?.task)?.healthcheck?.test ?? [];
-  return test !== 'NONE' || (service.spec?.endpoint?.ports.length ?? 0) > 0 || updateSettings(service, 0).startFirst;
+  return test !== 'NONE' || (service.spec?.endpoint?.ports.length ?? 0) > 0 || asksToStartFirst(service);
 }

@@ -20,7 +20,7 @@ export type SlotOutcome =
   /** Nothing is left to wait for. */
   | { readonly kind: 'done' }
   /** A new task was created. The slot is done when it runs or has ended, and the old one has stopped. */
-  | { readonly kind: 'replaced'; readonly taskId: string }
+  | { readonly kind: 'replaced'; readonly taskId: string; readonly startsFirst: boolean }
   /** A matching task exists but does not run yet. The slot is done when it runs or has ended. */
   | { readonly kind: 'kept'; readonly taskId: string }
   /** The same, but the restart policy has made the task. The slot is also done when no node has room for it. */
@@ -32,6 +32,8 @@ export type SlotOutcome =
 interface SlotWork {
   readonly key: string;
   readonly kind: 'replaced' | 'kept' | 'restarted';
+  /** Whether old tasks run until this one does. */
+  readonly startsFirst?: boolean;
 }
 
 /** What was done before an update run began. Each task belongs to a different slot, and no such slot is dirty. */
@@ -152,7 +154,7 @@ export class UpdateRun {
       this.#unrelieved.add(key);
       return this.#pauseAfterSlot(monotonicMs);
     }
-    this.#works.set(outcome.taskId, { key, kind: outcome.kind });
+    this.#works.set(outcome.taskId, { key, ...outcome });
     if (outcome.kind === 'replaced') this.#created.set(outcome.taskId, undefined);
   }
 
@@ -200,13 +202,13 @@ export class UpdateRun {
       this.#queueAgain(work.key);
       return;
     }
-    if (isGivenUp && !hasEnded(task) && !this.settings.startFirst) {
+    if (isGivenUp && !hasEnded(task) && !work.startsFirst) {
       this.#bereft.add(work.key);
       return;
     }
     if (work.kind !== 'replaced') return this.#slotDone(work.key, monotonicMs);
     this.#created.set(task.id, monotonicMs);
-    if (!this.settings.startFirst) return this.#slotDone(work.key, monotonicMs);
+    if (!work.startsFirst) return this.#slotDone(work.key, monotonicMs);
     this.#pauseAfterSlot(monotonicMs);
     // If this task did not run, another one in its slot may run by now, and its event has already passed.
     this.#relieved.push(work.key);

@@ -1,12 +1,10 @@
 import {
   effectiveUpdate,
   msFromDuration,
-  UpdateConfig_UpdateOrder,
   UpdateStatus_UpdateState,
   type Service,
   type UpdateConfig_FailureAction,
 } from '../../api/index.js';
-import { holdsPrivatePort } from '../../features/ports/model/index.js';
 
 /** If the delay is not shorter than the monitoring time, monitoring lasts this much longer. Source: SwarmKit. */
 const MONITOR_EXTENSION_MS = 1_000;
@@ -23,7 +21,6 @@ export interface UpdateSettings {
   readonly failureAction: UpdateConfig_FailureAction;
   /** Share of failed slots above which the failure action is taken. */
   readonly failureRatioMax: number;
-  readonly startFirst: boolean;
 }
 
 /** Settings of the service's current update, which may be a rollback. */
@@ -38,7 +35,6 @@ export function updateSettings(service: Service, dirtySlots: number): UpdateSett
     lastMonitorMs: delayMs >= monitorMs ? delayMs + MONITOR_EXTENSION_MS : monitorMs,
     failureAction: config.failureAction,
     failureRatioMax: config.maxFailureRatio,
-    startFirst: config.order === UpdateConfig_UpdateOrder.START_FIRST && !holdsPrivatePort(service.spec?.task),
   };
 }
 

@@ -16,6 +16,7 @@ import {
 } from '../../api/index.js';
 import type { Instant, Pace, Random } from '../../base/index.js';
 import { isOfPresentVersion, type DirtyCheck } from '../../specs/task-dirty.js';
+import { startsFirst } from '../../specs/update-order.js';
 import type { Batch, ObjectEvent, ReadTransaction, WriteTransaction } from '../../store/index.js';
 import type { StoppingTask } from './delayed-starts.js';
 import { isPerNode } from './mode.js';
@@ -251,19 +252,20 @@ export class UpdateSupervisor {
     const runnable = tasks.filter(isRunnable);
     const clean = runnable.filter((task) => !this.#isTaskDirty(tx, run.service, task)).sort(byWorthOfKeeping);
     const [kept] = clean;
-    if (kept !== undefined && run.settings.startFirst && isRelievedBy(kept, runnable)) {
+    const isStartFirst = startsFirst(tx, run.service, tasks);
+    if (kept !== undefined && isStartFirst && isRelievedBy(kept, runnable)) {
       // The new task has failed and waits for its restart. The old one stays until another one runs.
       if (hasEnded(kept)) return { kind: 'unrelieved' };
       this.restarts.delays.hold(kept.id, { delayMs: 0, waitsFor: [] }, making.monotonicMs);
       run.mustRun(kept.id);
-      return { kind: 'replaced', taskId: kept.id };
+      return { kind: 'replaced', taskId: kept.id, startsFirst: true };
     }
     if (kept !== undefined) return this.#keepTask(tx, kept, tasks, making.monotonicMs);
     const created = making.factory.make(place, TaskState.READY);
     if (replacesServer(run.service, tasks, created.id)) run.mustRun(created.id);
-    const waitsFor = run.settings.startFirst ? [] : this.#stop(tx, tasks);
+    const waitsFor = isStartFirst ? [] : this.#stop(tx, tasks);
     this.restarts.createHeld(tx, created, { delayMs: 0, waitsFor }, making.monotonicMs);
-    return { kind: 'replaced', taskId: created.id };
+    return { kind: 'replaced', taskId: created.id, startsFirst: isStartFirst };
   }
 
   // Nothing is replaced on a node that was paused, drained or lost since the update began. It is checked later.

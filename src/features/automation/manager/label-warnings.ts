@@ -10,7 +10,7 @@ import { LABEL_PLACES, LABEL_RULES, type LabelRule } from '../../../specs/label-
 import { ALERTS_LABEL, wantsAlerts } from '../../alerts/model/index.js';
 import { backedUpBy, BACKUP_LABEL, BACKUP_OF_LABEL } from '../../backups/model/index.js';
 import { dataWarning } from '../../data/model/index.js';
-import { privatePortWarnings } from '../../ports/model/index.js';
+import { portOrderWarning } from '../../ports/model/index.js';
 import {
   CRON_DEADLINE_LABEL,
   CRON_LABEL,
@@ -44,11 +44,9 @@ const WARNINGS = new WeakMap<ServiceSpec, readonly string[]>();
 /** Warnings for labels of an accepted service that do not have the effect that their author expects. */
 export function labelWarnings(spec: ServiceSpec | undefined): readonly string[] {
   const problem = hasOwnLabels(spec?.annotations) ? serviceProblem(spec) : undefined;
-  return [
-    ...labelMistakes(spec),
-    ...privatePortWarnings(spec),
-    ...(problem === undefined ? [] : [`without effect: ${problem}`]),
-  ];
+  return [...labelMistakes(spec), portOrderWarning(spec), problem && `without effect: ${problem}`].filter(
+    (warning) => warning !== undefined,
+  );
 }
 
 /** The warnings for labels that are mistyped, misplaced or misleading, or that break their rule. */
@@ -74,11 +72,13 @@ export function labelMistakes(spec: ServiceSpec | undefined): readonly string[] 
   ].filter((warning) => warning !== undefined);
 }
 
-/** The warnings as one finding. Runs have none, because their job has it. The warning about volumes has its own. */
+/** The warnings as one finding. Runs have none, because their job has it. The warnings about the order of updates name no wrong label. */
 export function labelFindings(service: Service): readonly Finding[] {
   const { id, spec, meta } = service;
   if (spec === undefined || runOf(service) !== undefined) return [];
-  const warnings = WARNINGS.get(spec) ?? labelWarnings(spec).filter((warning) => warning !== dataWarning(spec));
+  const warnings =
+    WARNINGS.get(spec) ??
+    labelWarnings(spec).filter((warning) => ![dataWarning(spec), portOrderWarning(spec)].includes(warning));
   WARNINGS.set(spec, warnings);
   if (warnings.length === 0) return [];
   const name = spec.annotations?.name ?? '';

@@ -3,14 +3,13 @@ import {
   effectiveUpdate,
   isDrained,
   TaskState,
-  UpdateConfig_UpdateOrder,
   type Node,
   type Service,
   type Task,
 } from '../../../api/index.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
+import { startsFirst } from '../../../specs/update-order.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { holdsPrivatePort } from '../../ports/model/index.js';
 
 /** What happens to one slot, or to the node of a global service. */
 export interface PlanStep {
@@ -153,7 +152,7 @@ function updateSteps(
   );
   const config = effectiveUpdate(service.spec?.update);
   const parallelism = config.parallelism === 0n ? Math.max(1, dirty.length) : Number(config.parallelism);
-  const startFirst = config.order === UpdateConfig_UpdateOrder.START_FIRST && !holdsPrivatePort(service.spec?.task);
+  const startFirst = dirty.every((slot) => startsFirst(tx, { ...service, updateStatus: undefined }, slot));
   const steps = dirty.map((slot, at) => ({
     key: slot[0].slot === 0n ? slot[0].nodeId : String(slot[0].slot),
     nodeId: nodeOf(slot),

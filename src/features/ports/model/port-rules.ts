@@ -1,6 +1,13 @@
-import { needsIngress, UpdateConfig_UpdateOrder, wrongLabel, type ServiceSpec } from '../../../api/index.js';
+import {
+  needsIngress,
+  PortConfig_PublishMode,
+  UpdateConfig_UpdateOrder,
+  wrongLabel,
+  type ServiceSpec,
+} from '../../../api/index.js';
 import { keepsClientIp } from './client-ip.js';
 import { CLIENT_IP_LABEL, PUBLISH_LABEL } from './labels.js';
+import { publishedPorts } from './port-keys.js';
 import { holdsPrivatePort, parsePrivatePorts } from './private-ports.js';
 
 export function checkPrivatePorts(value: string, { endpoint }: ServiceSpec): void {
@@ -27,8 +34,16 @@ export function checkClientIp(value: string, spec: ServiceSpec): void {
   throw wrongLabel(CLIENT_IP_LABEL, value, `the service has no port in the routing mesh: ${remedy}`, '');
 }
 
-export function privatePortWarnings(spec: ServiceSpec | undefined): readonly string[] {
+/** Whether each task takes a fixed port of its node, in host mode or as a private port. Updates then stop first. */
+export function holdsPortOfNode(spec: ServiceSpec | undefined): boolean {
+  return (
+    spec !== undefined && (holdsPrivatePort(spec.task) || publishedPorts(spec, PortConfig_PublishMode.HOST).size > 0)
+  );
+}
+
+export function portOrderWarning(spec: ServiceSpec | undefined): string | undefined {
   const startsFirst = [spec?.update?.order, spec?.rollback?.order].includes(UpdateConfig_UpdateOrder.START_FIRST);
-  if (!startsFirst || !holdsPrivatePort(spec?.task)) return [];
-  return [`with label ${PUBLISH_LABEL}, old tasks stop first, as new ones need their ports: remove start-first`];
+  if (!startsFirst || !holdsPortOfNode(spec)) return undefined;
+  const cause = holdsPrivatePort(spec?.task) ? `label ${PUBLISH_LABEL}` : 'a port in host mode';
+  return `with ${cause}, old tasks stop first, as new ones need their ports: remove start-first`;
 }

@@ -46,7 +46,7 @@ export function privatePortsOf(spec: TaskSpec | undefined): readonly PrivatePort
   return 'ports' in parsed ? parsed.ports : NONE;
 }
 
-/** Whether a new task could not start on a node before the old one has stopped. Updates then stop first. */
+/** Whether a new task could not start on a node before the old one has stopped. */
 export function holdsPrivatePort(spec: TaskSpec | undefined): boolean {
   return privatePortsOf(spec).some(({ publishedPort }) => publishedPort !== 0);
 }
