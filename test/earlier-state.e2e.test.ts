@@ -4,11 +4,15 @@ import { beforeAll, describe, expect, it } from 'vitest';
 
 import { words, type DockerCli } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
+import { IN_FULL_RUN, inFullRunIf } from './support/long-tests.js';
+import { MACHINES } from './support/machines.js';
 import { dump, dumpInside } from './support/rafttool.js';
 import { recordedReleases, withoutCorrections } from './support/releases/releases.js';
 import { differences, storedObjects, type StoredObjects } from './support/releases/stored-objects.js';
+import { releasesWithStacks, StackHost } from './support/releases/stored-stacks.js';
 import { runningTasks, unpackState, type UnpackedState } from './support/releases/stored-state.js';
 import { installedClis, requires } from './support/requirements.js';
+import { runningTasks as tasksOf } from './support/swarm.js';
 import { swarmctl } from './support/swarmctl.js';
 import type { Swarmd } from './support/swarmd.js';
 import { waitFor } from './support/wait.js';
@@ -23,7 +27,7 @@ const SHOWN = /^node |^swarmctl (?!cluster)/;
  * Changes that lose nothing. The state of a stack's present revision follows its new tasks, and a volume's node is out
  * of reach until it has connected again.
  */
-const NOT_STORED = /^(.*com\.swarmkit\.stack\.(state|unproven)|data \S+\.(isUnavailable|sizeNote)):.*\n?/gm;
+const NOT_STORED = /^(.*com\.swarmkit\.stack\.(state|unproven)|data \S+\.(isUnavailable|sizeNote)):/;
 
 const SLOW = { timeoutMs: 90_000 };
 
@@ -39,7 +43,8 @@ interface ServiceState {
 /** Missing and changed values of the selected objects, one per line. Empty if nothing is lost. */
 function lost(before: StoredObjects, now: StoredObjects, isMeant: (name: string) => boolean): string {
   const names = Object.keys(before).filter(isMeant);
-  return withoutCorrections(names.flatMap((name) => differences(before[name], now[name], name))).join('\n');
+  const changes = names.flatMap((name) => differences(before[name], now[name], name));
+  return withoutCorrections(changes.filter((line) => !NOT_STORED.test(line))).join('\n');
 }
 
 async function unlock(manager: Swarmd, UnlockKey: string): Promise<void> {
@@ -156,7 +161,7 @@ requires({ cli: true })('what users stored with an earlier release', () => {
         await storedObjects(manager, stored.extensionId),
         (name) => !name.startsWith('task '),
       );
-      expect(changes.replace(NOT_STORED, '')).toBe('');
+      expect(changes).toBe('');
     });
 
     it('is restored from its backup at another address', async () => {
@@ -174,4 +179,52 @@ requires({ cli: true })('what users stored with an earlier release', () => {
       expect(lost(objects, await storedObjects(restored, extensionId), isMeant)).toBe('');
     });
   });
+});
+
+requires({ ...MACHINES, newestClients: true })('the stacks of an earlier release', () => {
+  for (const release of releasesWithStacks()) {
+    describe(release, inFullRunIf(release !== releasesWithStacks().at(-1)), () => {
+      const lab = useLab();
+      let machine: StackHost;
+      let stored: StoredObjects;
+
+      beforeAll(async () => {
+        machine = await StackHost.start(lab);
+        stored = await machine.open(release);
+      });
+
+      const database = async () => (await tasksOf(machine.host.docker, 'shop_db')).map(({ ID }) => ID);
+
+      it('run again on their volumes', async () => {
+        const reads = async (command: string, text: string) =>
+          waitFor(command, async () => (await machine.swarmctl(`task exec ${command}`)).includes(text), SLOW);
+        await reads('shop_db.1 cat /var/lib/postgresql/data/committed', 'sesame');
+        await reads('shop_web.1 env', 'VERSION=1');
+        await reads('plain_app.1 ls /notes', 'one');
+      });
+
+      it('have their revisions, deployments, recorded volumes and last backup', async () => {
+        expect(stored).toMatchObject({
+          'stack follow shop': { number: 3, origin: 'ROLLBACK', state: 'SUCCEEDED' },
+          'stack follow broken': { state: 'FAILED' },
+          'data shop_uploads': { backupJob: 'shop_uploads-backup', backedUpAt: expect.any(String) },
+        });
+        expect(lost(stored, await machine.objects(), () => true)).toBe('');
+      });
+
+      it('keep their database running through a deployment of the same project, and a rollback', async () => {
+        await machine.swarmctl('cluster release');
+        const before = await waitFor('the database', async () => (await database())[0], SLOW);
+        expect(await machine.swarmctl('stack deploy shop --yes')).toContain('service shop_web: stays as it is');
+        await machine.swarmctl('stack rollback shop --to 2 --yes');
+        expect(await machine.swarmctl('task exec shop_web.1 env')).toContain('VERSION=2');
+        expect(await database()).toEqual([before]);
+      });
+
+      it('can run their backup job', IN_FULL_RUN, async () => {
+        await machine.swarmctl('data backup shop_uploads');
+        expect(lost(stored, await machine.objects(), (name) => name === 'data shop_uploads')).toContain('backedUpAt');
+      });
+    });
+  }
 });

@@ -4,10 +4,12 @@ import { fileURLToPath } from 'node:url';
 /** Has one directory per recorded release, such as 0.1.0, and the list of corrections. */
 export const RELEASES = fileURLToPath(new URL('../../../testdata/releases/', import.meta.url));
 
+/** Oldest first. */
 export function recordedReleases(): readonly string[] {
   return readdirSync(RELEASES, { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
-    .map(({ name }) => name);
+    .map(({ name }) => name)
+    .sort(new Intl.Collator('en', { numeric: true }).compare);
 }
 
 /** Removes findings that `corrections.txt` allows. */
