@@ -35,6 +35,8 @@ export class Fleet {
   readonly closed = new Set<string>();
   /** The probes that nodes are sending. */
   readonly sending = new Map<FakeMachine, ProbePlan>();
+  /** The versions of builds; others have version 1. */
+  readonly versions = new Map<string, string>();
   /** The connection is lost after this many changes. */
   changesMax = Infinity;
   unlockKey = '';
@@ -141,7 +143,8 @@ export class FakeMachine implements Machine {
   async look(): Promise<Facts> {
     const { name, role, running, installed } = this;
     const state = role === undefined ? 'inactive' : this.isLocked ? 'locked' : 'active';
-    const docker = { version: '28.0.0', logDriver: 'json-file', swarmdVersion: running, state };
+    const swarmdVersion = running && `${this.fleet.versions.get(running) ?? 1}+abc`;
+    const docker = { version: '28.0.0', logDriver: 'json-file', swarmdVersion, state };
     const node = { nodeId: state === 'active' ? name : '', isManager: role === 'manager' && this.isUp };
     return {
       hostname: name,
@@ -174,7 +177,8 @@ export class FakeMachine implements Machine {
   doctor = async (): Promise<string> => `the report of ${this.name}`;
 
   async stage({ name }: PackageFile): Promise<Build> {
-    return (this.staged = { version: '1', build: name.split('/')[0]!, architecture: 'amd64' });
+    const build = name.split('/')[0]!;
+    return (this.staged = { version: this.fleet.versions.get(build) ?? '1', build, architecture: 'amd64' });
   }
 
   async unstage(): Promise<void> {

@@ -16,6 +16,21 @@ export function runs(facts: Facts, { build }: Build): boolean {
 }
 
 /**
+ * The machine's release, if the build is of an older one. What runs counts before what is installed, because only that
+ * has written the machine's state.
+ */
+export function newerRelease({ docker, installed }: Facts, { version }: Build): string | undefined {
+  const [own, offered] = [releaseIn(docker?.swarmdVersion ?? installed?.version), releaseIn(version)];
+  if (own === undefined || offered === undefined) return undefined;
+  return own.localeCompare(offered, 'en', { numeric: true }) > 0 ? own : undefined;
+}
+
+/** `0.11.0` of `0.11.0+82907e2`. */
+function releaseIn(version = ''): string | undefined {
+  return /^\d+\.\d+\.\d+/.exec(version)?.[0];
+}
+
+/**
  * Machines with a lower rank come first: managers that are down, because the others cannot be spared before, then
  * followers, the leader, and workers. So the leadership moves only once.
  */

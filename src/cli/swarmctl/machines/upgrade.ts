@@ -18,11 +18,14 @@ import { choosePackage } from './packages.js';
 import type { SshTarget } from './ssh-target.js';
 import { refuseAll, tell, waitUntilClear } from './steps.js';
 import { memberOf } from './swarm-view.js';
-import { absenceOf, kindOf, pauseOf, quorumObstacle, rankOf, runs, wayBack } from './upgrade-rules.js';
+import { absenceOf, kindOf, newerRelease, pauseOf, quorumObstacle, rankOf, runs, wayBack } from './upgrade-rules.js';
 
 /** Several elections fit into each. */
 const QUORUM_TIMEOUT_MS = 30_000;
 const RETURN_TIMEOUT_MS = 120_000;
+
+const DOWNGRADE_ADVICE =
+  'An older release ignores newer features, and may refuse a newer log. To upgrade instead, run "npm run package" in a newer checkout, or name a newer package with --package.';
 
 export interface UpgradeFlags {
   readonly package?: string;
@@ -54,7 +57,7 @@ export async function upgradeMachines(
     await tell(session, machine, 'checking the machine');
     seen.push({ machine, facts: await machine.look() });
   }
-  await new Upgrade(session, seen, flags.yes === true).run(packages);
+  await new Upgrade(session, seen, flags).run(packages);
 }
 
 class Upgrade {
@@ -67,10 +70,10 @@ class Upgrade {
   constructor(
     private readonly session: Session,
     private readonly seen: readonly Seen[],
-    acceptsPause: boolean,
+    private readonly flags: UpgradeFlags,
   ) {
     this.#managers = new Set(seen.filter(({ facts }) => facts.docker?.isManager).map(({ machine }) => machine));
-    this.#isPauseAccepted = acceptsPause;
+    this.#isPauseAccepted = flags.yes === true;
   }
 
   async run(packages: readonly PackageFile[]): Promise<void> {
@@ -115,6 +118,7 @@ class Upgrade {
     try {
       if (isStaged) await tell(session, machine, `copying ${file.name} to a temporary folder`);
       const build = isStaged ? await machine.stage(file) : known;
+      if (known === undefined) await this.#confirmDowngrades(file, build, [candidate, ...later]);
       this.#builds.set(file, build);
       let key = '';
       if (!runs(facts, build)) {
@@ -132,6 +136,23 @@ class Upgrade {
     } finally {
       if (isStaged || facts.hasStaged) await machine.unstage();
     }
+  }
+
+  /** Asks once for all machines of a package, before the first of them changes. */
+  async #confirmDowngrades(file: PackageFile, build: Build, queue: readonly Candidate[]): Promise<void> {
+    const { session, flags } = this;
+    const newer = queue.flatMap((candidate) => {
+      const release = candidate.file === file ? newerRelease(candidate.facts, build) : undefined;
+      return release === undefined ? [] : [`${candidate.machine.target.text} has ${release}`];
+    });
+    if (newer.length === 0) return;
+    await session.note(
+      oneLine(`This is a downgrade: ${file.name} is release ${build.version}, and ${newer.join(', ')}.`),
+    );
+    await session.note(DOWNGRADE_ADVICE);
+    // Scripts go back by naming the earlier package, as the message of a failed upgrade tells them to.
+    const isMeant = flags.yes === true || (flags.package !== undefined && !session.terminal.isInputTyped);
+    if (!isMeant) await confirm(session, `Go back to ${oneLine(build.version)}?`);
   }
 
   /** Returns the key that the machine needs if it comes back locked. */

@@ -47,7 +47,10 @@ export function addMachineCommands(noun: Noun, world: World): void {
     {
       usage: 'upgrade <hosts...>',
       description: 'Upgrade swarmd by ssh, one machine at a time and managers first',
-      options: [packageOption(), new Option('-y, --yes', 'do not ask in a swarm of one or two managers')],
+      options: [
+        packageOption(),
+        new Option('-y, --yes', 'do not ask before a downgrade, or in a swarm of one or two managers'),
+      ],
     },
     async (session, hosts, flags) => {
       const targets = [...new Set(hosts)].map(parseSshTarget);
