@@ -102,7 +102,7 @@ describe('plans, explanations and moves, with real nodes', () => {
       '3',
       'web',
     ]);
-    expect(update).toContain('~ replicated.replicas: "2" -> "3"');
+    expect(update).toContain('~ replicas: 2 -> 3');
     expect(await ok('service', 'ls', '-q')).not.toContain('\n\n');
   });
 });

@@ -119,3 +119,11 @@ export function shellQuoted(text: string): string {
 export function shellWord(text: string): string {
   return /^[\w/.:@%+=,-]+$/.test(text) ? text : shellQuoted(text);
 }
+
+/** Characters that move the cursor, change colours or change the writing direction. */
+export const CONTROL_CHARACTERS = /[\p{Control}\u200b-\u200f\u2028-\u202e\u2060-\u2069\ufeff]+/gu;
+
+/** One line that is safe to write to a terminal. */
+export function printable(line: string): string {
+  return line.replace(CONTROL_CHARACTERS, ' ');
+}

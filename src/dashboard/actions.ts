@@ -8,6 +8,7 @@ import {
   type ServiceSpec,
 } from '../api/index.js';
 import { Code, invalid, SwarmError, refusal } from '../base/index.js';
+import { specChanges } from '../features/explain/manager/index.js';
 import { activatedNode, drainedNode, safelyDrainedNode } from '../features/rebalance/model/index.js';
 import { checkVersion, serviceOf, versionOf, type ActionContext } from './action-context.js';
 import { planRun, startRun } from './cron-jobs.js';
@@ -16,8 +17,7 @@ import type { Action, Plan } from './model/details.js';
 import { isWanted } from './model/task-kind.js';
 import { count, names, shellWord, withSocket } from './model/text.js';
 import { taskLabel } from './model/verdict.js';
-import { planSteps, rebalanceSteps } from './plan-steps.js';
-import { specChanges } from './spec-changes.js';
+import { changeStep, planSteps, rebalanceSteps } from './plan-steps.js';
 import { planStackRollback, rollbackDoubts, rollStackBack } from './stacks.js';
 
 const NUMBER_MAX = 1_000_000;
@@ -104,9 +104,11 @@ async function planService(action: ServiceAction, context: ActionContext): Promi
   const { service, fields, doubts, plan } = await context.manager.unmasked(async (manager) => {
     const real = await serviceOf(action, { ...context, manager });
     const request = { serviceId: real.id, spec: changedSpec(action, real), rollback };
+    const { networks } = rollback ? await manager.control.listNetworks({}, callOf(context)) : { networks: [] };
+    const networkName = (id: string) => networks.find((network) => network.id === id)?.spec?.annotations?.name;
     return {
       service: real,
-      fields: rollback ? specChanges(real.spec, real.previousSpec) : [],
+      fields: rollback ? specChanges(real.spec, real.previousSpec, { networkName }).map(changeStep) : [],
       doubts: rollback ? await rollbackDoubts(real, { ...context, manager }) : [],
       plan: await manager.explain.planService(request, callOf(context)).catch(unlessUnknown),
     };

@@ -1,5 +1,5 @@
-import type { PlannedSlot, PlanServiceResponse, RebalanceResponse } from '../api/index.js';
-import { forecastLines } from '../features/explain/manager/index.js';
+import { HIDDEN, type PlannedSlot, type PlanServiceResponse, type RebalanceResponse } from '../api/index.js';
+import { forecastLines, type Change } from '../features/explain/manager/index.js';
 import { count } from './model/text.js';
 
 /** Maximum number of slots and changes that a plan lists; the others are only counted. */
@@ -21,6 +21,13 @@ export function planSteps(
   if (slots.length === 0 && fields.length === 0) return ['nothing would change'];
   if (kept === 0n) return told;
   return [...told, `${count(Number(kept), 'task')} ${kept === 1n ? 'stays as it is' : 'stay as they are'}`];
+}
+
+/** Such as `image: web:1 → web:2` or `variable MODE is added`. */
+export function changeStep({ kind, title, before, after }: Change): string {
+  const values = [before, after].filter((value) => value !== '' && value !== HIDDEN).join(' → ');
+  if (kind === 'changed') return values === '' ? `${title} changes` : `${title}: ${values}`;
+  return `${title} is ${kind}${values === '' ? '' : `: ${values}`}`;
 }
 
 export function rebalanceSteps({ moves, more }: RebalanceResponse): readonly string[] {

@@ -3,7 +3,6 @@ import { createHash } from 'node:crypto';
 import { msFromTimestamp, nameOf, stackOf, type Service } from '../api/index.js';
 import {
   askByLabel,
-  asRemembered,
   defaultTarget,
   isTooLargeToRecord,
   noRevisions,
@@ -13,6 +12,8 @@ import {
   readStack,
   readStacks,
   rollbackTarget,
+  serviceChanges,
+  servicePairs,
   servicesIn,
   stackSettings,
   type Stack,
@@ -27,9 +28,8 @@ import type { MaskedManager } from './mask.js';
 import type { Action, Plan } from './model/details.js';
 import type { StackDetail, StackRow } from './model/inventory.js';
 import { names, shellWord, withSocket } from './model/text.js';
-import { shortened } from './plan-steps.js';
+import { changeStep, shortened } from './plan-steps.js';
 import { asksTheSame } from './real-specs.js';
-import { specChanges } from './spec-changes.js';
 
 type Rollback = Extract<Action, { readonly kind: 'rollback-stack' }>;
 
@@ -82,22 +82,18 @@ function detailOf(stack: Stack): StackDetail {
 
 function revisionChanges(stack: Stack, before: StackRevision | undefined, revision: StackRevision): readonly string[] {
   const back = revision.from === undefined ? [] : [`back to revision ${revision.from}`];
-  const services = servicesIn(revision);
-  if (before === undefined) return [...back, `the oldest revision, with ${names(services.map(nameOf))}`];
-  const earlier = new Map(servicesIn(before).map((service) => [nameOf(service), service]));
-  const changes = services.flatMap((service) => {
-    const old = earlier.get(nameOf(service));
-    earlier.delete(nameOf(service));
-    return old === undefined ? [`${nameOf(service)} is new`] : serviceChanges(stack, old, service);
+  if (before === undefined) return [...back, `the oldest revision, with ${names(servicesIn(revision).map(nameOf))}`];
+  const changes = servicePairs(before, revision).flatMap(({ name, before: old, after }) => {
+    if (old === undefined || after === undefined) return [`${name} is ${old === undefined ? 'new' : 'removed'}`];
+    return changeSteps(stack, old, after);
   });
-  return [...back, ...changes, ...[...earlier.keys()].map((name) => `${name} is removed`)];
+  return [...back, ...changes];
 }
 
-function serviceChanges(stack: Stack, before: Service, after: Service): readonly string[] {
-  const changes = specChanges(asRemembered(stack.names, before).spec, asRemembered(stack.names, after).spec);
+function changeSteps(stack: Stack, before: Service, after: Service): readonly string[] {
   const name = nameOf(after);
   const short = name.startsWith(`${stack.name}_`) ? name.slice(stack.name.length + 1) : name;
-  return changes.map((change) => `${short}: ${change}`);
+  return serviceChanges(stack.names, before, after).map((change) => `${short}: ${changeStep(change)}`);
 }
 
 export async function planStackRollback(
@@ -111,7 +107,7 @@ export async function planStackRollback(
     const plan = planRestore(stack.names, target, stack.services);
     const { changed, created, kept } = plan;
     const steps = [
-      ...changed.flatMap(({ earlier, now }) => serviceChanges(stack, now, earlier)),
+      ...changed.flatMap(({ earlier, now }) => changeSteps(stack, now, earlier)),
       ...created.map((service) => `${nameOf(service)} is recreated`),
       ...kept.map((service) => `${nameOf(service)} ${prune ? 'is removed' : 'stays, although the revision lacks it'}`),
     ];

@@ -34,6 +34,9 @@ const REVISION_TONES = { new: 'note', good: 'ok', failed: 'failed' } as const;
 const LOG_LINES = 30;
 const LOG_TASKS_MAX = 200;
 
+/** The changes of a revision that show without a click. */
+const CHANGES_OPEN = 3;
+
 interface Standing {
   readonly services: readonly ServiceRow[];
   readonly problems: readonly Problem[];
@@ -173,9 +176,7 @@ function Revisions({ revisions, target, note, name, nowMs, canIn, act }: ObjectP
         <span class="since">
           <Since atMs={atMs} nowMs={nowMs} />
         </span>
-        {changes.map((change) => (
-          <p key={change}>{change}</p>
-        ))}
+        <RevisionChanges changes={changes} />
       </div>
       {!isPresent && (
         <div class="buttons">
@@ -195,6 +196,20 @@ function Revisions({ revisions, target, note, name, nowMs, canIn, act }: ObjectP
     <>
       {note !== undefined && <p class="notice">{note}</p>}
       {revisions.length > 0 && <ul class="revisions">{revisions.map(row)}</ul>}
+    </>
+  );
+}
+
+function RevisionChanges({ changes }: Pick<RevisionRow, 'changes'>): JSX.Element {
+  const lines = changes.map((change, at) => <p key={at}>{change}</p>);
+  if (lines.length <= CHANGES_OPEN + 1) return <>{lines}</>;
+  return (
+    <>
+      {lines.slice(0, CHANGES_OPEN)}
+      <details>
+        <summary>More changes</summary>
+        {lines.slice(CHANGES_OPEN)}
+      </details>
     </>
   );
 }

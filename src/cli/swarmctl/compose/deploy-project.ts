@@ -25,13 +25,14 @@ import { declare, printNotes, sparedServices } from './declare.js';
 import { pullNewImages } from './image-volumes.js';
 import { buildImages, deliverImages, newestImages, unbuiltImages, unpulledImages } from './images.js';
 import { prepare, type Prepared, type Tools } from './prepare.js';
-import { projectPlan } from './project-plan.js';
+import { projectSteps } from './project-plan.js';
 import { stackText } from './stack-file.js';
 import { openWorkplace } from './workplace.js';
 
 export interface DeployFlags extends ProjectFlags, WaitFlags {
   readonly plan?: boolean;
   readonly print?: boolean;
+  readonly showValues?: boolean;
   readonly yes?: boolean;
   readonly prune?: boolean;
   readonly takeOver?: boolean;
@@ -169,9 +170,13 @@ async function plan(
 function show(
   session: Session,
   { deployer, messages }: Planned,
-  { project, spared }: Omit<Deployment, 'text'>,
+  { project, spared, flags }: Omit<Deployment, 'text'>,
 ): Promise<void> {
-  return showPlan(session, projectPlan(deployer.plan, project), messages, spared);
+  return showPlan(session, deployer.plan, messages, {
+    showValues: flags.showValues,
+    spared,
+    adapt: projectSteps(project),
+  });
 }
 
 /** Creates the sources of bind mounts, and tells the swarm which volumes are here. */

@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 
-import { create, StackPlanSchema } from '../../../api/index.js';
-import { projectPlan } from './project-plan.js';
+import { create, PlannedStepSchema, PlanServiceResponseSchema } from '../../../api/index.js';
+import { shownPlan } from '../../../features/explain/manager/index.js';
+import { projectSteps } from './project-plan.js';
 
 const configs = (id: string, target = '/a'): string =>
   JSON.stringify([
@@ -17,9 +18,19 @@ it.each([
     { field: 'annotations.labels["com.swarmkit.auto"]', before: '"1-2 back to revision 1"' },
     { field: 'task.container.configs', before: configs('1'), after },
   ];
-  const { steps } = projectPlan(create(StackPlanSchema, { steps: [{ plan: { changes } }] }), {
-    name: 'shop',
-    services: {},
-  });
-  expect(steps[0]?.plan?.changes.map(({ field }) => field)).toEqual(fields);
+  expect(inJson(changes).map(({ field }) => field)).toEqual(fields);
 });
+
+it('gives each changed variable a field in JSON, without its value', () => {
+  const changes = [{ field: 'task.container.env', before: '["A=1","B=1","C=1"]', after: '["A=2","C=1","D=1"]' }];
+  expect(inJson(changes)).toMatchObject([
+    { field: 'task.container.env.A', before: '(hidden)', after: '(hidden)' },
+    { field: 'task.container.env.B', before: '(hidden)', after: '' },
+    { field: 'task.container.env.D', before: '', after: '(hidden)' },
+  ]);
+});
+
+function inJson(changes: { field: string; before?: string; after?: string }[]) {
+  const plan = shownPlan(create(PlanServiceResponseSchema, { changes }));
+  return projectSteps({ name: 'shop', services: {} })({ ...create(PlannedStepSchema), plan }).plan?.changes ?? [];
+}

@@ -24,7 +24,7 @@ describe('a plan', () => {
     expect({ code, lines: out.split('\n') }).toEqual({
       code: 0,
       lines: expect.arrayContaining([
-        '+ task.container.image: "nginx"',
+        '+ image: nginx',
         'slot 1: start on alpha',
         'slot 2: wait for a node: no suitable node (insufficient resources on 1 node)',
         '1 task finds no node',
@@ -39,7 +39,7 @@ describe('a plan', () => {
     await world.putTasks(TaskState.RUNNING);
     const byFlags = await world.run('service plan web --image nginx:2');
     expect(byFlags.out).toContain(
-      '~ task.container.image: "nginx:1" -> "nginx:2"\nslot 1 (wave 1): stop task1 on alpha, then start on alpha\n',
+      '~ image: nginx:1 -> nginx:2\nslot 1 (wave 1): stop task1 on alpha, then start on alpha\n',
     );
     world.terminal.files.set(
       '/spec.json',

@@ -1,12 +1,14 @@
 import { Option } from 'commander';
 
-import { PlanServiceResponseSchema, RebalanceResponseSchema, type RebalanceResponse } from '../../../api/index.js';
-import { counted } from '../../../base/index.js';
-import { planText } from '../../../features/explain/manager/index.js';
+import { RebalanceResponseSchema, type RebalanceResponse } from '../../../api/index.js';
+import { counted, errorText, printable, SwarmError, toSwarmError } from '../../../base/index.js';
+import { planText, shownPlan, withoutTemplate } from '../../../features/explain/manager/index.js';
+import { planJson } from '../pages/deploy-plan.js';
 import type { Noun } from '../program.js';
+import { renderJson } from '../render/json.js';
 import { resolveService } from '../resolve.js';
 import type { ServiceFlags } from '../service/flags.js';
-import { createOptions, serviceOptions, updateOptions } from '../service/options.js';
+import { createOptions, serviceOptions, showValuesOption, updateOptions } from '../service/options.js';
 import { lookUpReferences, withEnvironmentFiles } from '../service/references.js';
 import { readSpecFile } from '../service/spec-file.js';
 import { newServiceSpec, withFlags } from '../service/spec.js';
@@ -17,6 +19,7 @@ import { parseCount } from '../values/amounts.js';
 interface PlanFlags extends ServiceFlags {
   readonly file?: string;
   readonly rollback?: boolean;
+  readonly showValues?: boolean;
 }
 
 interface RebalanceFlags {
@@ -37,6 +40,7 @@ export function addPlanCommands(noun: Noun): void {
           'spec in JSON, from inspect --json or docker service inspect; flags are added to it',
         ),
         new Option('--rollback', 'plan a rollback to the previous spec'),
+        showValuesOption(),
         ...serviceOptions(),
         ...createOptions(),
         ...updateOptions(),
@@ -72,9 +76,11 @@ async function plan(session: Session, given: string | undefined, changes: PlanFl
   const answer = await session.explain.planService(request, session.call).catch(async (error: unknown) => {
     if (given === undefined && changes.file !== undefined)
       await session.note('planned as a new service; for an update, write: service plan SERVICE --file FILE');
-    throw error;
+    const text = changes.showValues === true ? errorText(error) : withoutTemplate(errorText(error));
+    throw text === errorText(error) ? error : new SwarmError(toSwarmError(error).code, text);
   });
-  await session.printObject(PlanServiceResponseSchema, answer, async () => planText(answer));
+  const shown = shownPlan(answer, changes.showValues);
+  await session.print(session.flags.json ? renderJson(planJson(shown)) : planText(shown));
 }
 
 async function rebalance(session: Session, given: readonly string[], flags: RebalanceFlags): Promise<void> {
@@ -98,5 +104,5 @@ function rebalanceText({ moves, more, notes }: RebalanceResponse, dryRun: boolea
   const many = counted(moves.length, 'move');
   if (moves.length === 0) lines.push('spread evenly: nothing to move');
   else lines.push(dryRun ? `${many}, not begun` : `${many} begun; see swarmctl task ls`);
-  return [...lines, ...notes].join('\n');
+  return [...lines, ...notes].map(printable).join('\n');
 }

@@ -151,7 +151,7 @@ it.each([false, true])(
 secret shop_key: stays as it is
 service shop web: is refused: name must be valid as a DNS name component
 service shop_api: changes
-  ~ task.container.image: "web:1" -> "web:2"
+  ~ image: web:1 -> web:2
   slot 1: start on alpha
 service shop_left: is not in the file, and stays without --prune
 service shop_web: stays as it is
@@ -302,5 +302,43 @@ describe('a replacement that finds no node', () => {
     const more = { Mode: { Replicated: { Replicas: 2 } }, UpdateConfig: { Parallelism: 0 } };
     const { code, out } = await plan((engine) => resize(engine, 'shop_web', 1, more));
     expect([code, out]).toEqual([0, expect.stringContaining('stop shop_web1 on alpha, then wait for a node')]);
+  });
+});
+
+describe.each([false, true])('a password in a stack file (older leader: %s)', (isOlder) => {
+  const deploy = (password: string) => async (engine: Engine) => {
+    const ContainerSpec = { Image: 'web:1', Args: ['--requirepass', password], Env: [`PW=${password}`] };
+    const { ID, Version } = await ask(engine, 'GET', '/services/shop_web');
+    const spec = { Name: 'shop_web', Labels: { ...STACK, url: password }, TaskTemplate: { ContainerSpec } };
+    await ask(engine, 'POST', `/services/${ID}/update?version=${Version.Index}`, { ...spec, Mode: { Global: {} } });
+  };
+
+  beforeEach(async () => {
+    world.isOlder = isOlder;
+    await world.putCluster();
+    await world.put('node', workerNode('node2', 'beta\u001b[31m\u009b'));
+    const label = '--label com.docker.stack.namespace=shop';
+    await world.run(`service create --name shop_web --image web:1 --env PW=old123 ${label} --mode global --detach`);
+  });
+
+  it('is in neither the text nor the JSON of the plan, and nor are the escapes in a name', async () => {
+    const [text, json] = [await plan(deploy('new456')), await plan(deploy('new456'), '--json')];
+    expect(text.out).toContain('  + label url: (hidden)\n  ~ variable PW: (hidden)\n  + command: (hidden)\n');
+    for (const { out, err } of [text, json]) {
+      expect(out).toContain('beta');
+      expect(out + err).not.toMatch(/old123|new456|(?!\n)\p{Cc}/u);
+    }
+  });
+
+  it('is not quoted by the refusal of a value that looks like a template', async () => {
+    // Only the planner that stands in for an older leader checks templates in this world.
+    world.isOlder = true;
+    const { code, out, err } = await plan(deploy('new{{word456}}'));
+    expect([code, err]).toEqual([1, expect.stringContaining('"PW=(hidden)": it is no valid template')]);
+    expect(out + err).not.toContain('word456');
+  });
+
+  it('is shown with --show-values', async () => {
+    expect((await plan(deploy('new456'), '--show-values')).out).toContain('~ variable PW: old123 -> new456');
   });
 });

@@ -2,7 +2,7 @@ import { Option } from 'commander';
 
 import type { DeployFlags, DeployWorld } from '../compose/deploy-project.js';
 import { repeatedOption, type Noun } from '../program.js';
-import { WAIT_OPTIONS } from '../service/options.js';
+import { showValuesOption, WAIT_OPTIONS } from '../service/options.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 
@@ -25,6 +25,7 @@ export function addDeployCommand(noun: Noun, world: DeployWorld): void {
         new Option('--take-over', 'replace a deployment of the stack that still runs, instead of waiting for it'),
         ...WAIT_OPTIONS(),
         new Option('--plan', 'only show what would change, and where tasks would go; builds nothing'),
+        showValuesOption(),
         new Option('--print', 'only show the stack file that the project becomes').conflicts('plan'),
         repeatedOption(
           '-c, --compose-file <path>',
@@ -41,7 +42,7 @@ export function addDeployCommand(noun: Noun, world: DeployWorld): void {
 }
 
 async function planStackFiles(session: Session, stack: string, flags: Flags, world: DeployWorld): Promise<void> {
-  const { composeFile: files = [], prune = false } = flags;
+  const { composeFile: files = [], prune = false, showValues = false } = flags;
   if (flags.plan !== true) {
     throw new UsageError(
       'stack deploy: add --plan to see what would change; docker stack deploy makes the change, or use --file for a Compose project',
@@ -49,5 +50,5 @@ async function planStackFiles(session: Session, stack: string, flags: Flags, wor
   }
   // Other commands start faster without the code of a manager.
   const { planFiles } = await import('../stack/plan-files.js');
-  await planFiles(session, { stack, files, prune }, world);
+  await planFiles(session, { stack, files, prune, showValues }, world);
 }

@@ -37,7 +37,7 @@ import { renderJson } from '../render/json.js';
 import { oneLine } from '../render/text.js';
 import { resolveService } from '../resolve.js';
 import { followService, patiently } from '../service/follow.js';
-import { WAIT_OPTIONS } from '../service/options.js';
+import { showValuesOption, WAIT_OPTIONS } from '../service/options.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { lookAtRecord, readDeployments } from '../stack/deployer.js';
@@ -51,6 +51,7 @@ import { addDeployCommand } from './stack-deploy.js';
 interface RollbackFlags extends WaitFlags {
   readonly to?: string;
   readonly dryRun?: boolean;
+  readonly showValues?: boolean;
   readonly prune?: boolean;
   readonly yes?: boolean;
 }
@@ -85,6 +86,7 @@ export function addStackCommands(program: Program, world: DeployWorld): void {
           'number of the revision; a new one that has run counts as good (default: the newest good one before the present)',
         ),
         new Option('--dry-run', 'only show what would change'),
+        showValuesOption(),
         new Option('--prune', 'remove services that the revision lacks'),
         new Option('-y, --yes', 'do not ask when a service changes to another volume; only a terminal is asked'),
         ...WAIT_OPTIONS(),
@@ -196,7 +198,7 @@ async function rollback(session: Session, name: string, flags: RollbackFlags, wo
   const target = rollbackTarget(stack, number);
   const plan = planRestore(names, target, services);
   const prune = flags.prune === true;
-  await session.print(restoreText(names, target, plan, prune));
+  await session.print(restoreText(names, target, plan, flags));
   const switches = await checkVolumes(session, plan);
   for (const text of switches) await session.note(oneLine(`warning: ${text}`));
   if (flags.dryRun === true) return;

@@ -1,14 +1,21 @@
-import { PlannedStep_Action, PlannedStep_Kind, type PlannedStep, type StackPlan } from '../../../api/index.js';
-import { compareTexts } from '../../../base/index.js';
-import { forecastLines, stepsText } from '../../../features/explain/manager/index.js';
+import {
+  PlannedStep_Action,
+  PlannedStep_Kind,
+  PlanServiceResponseSchema,
+  type PlannedStep,
+} from '../../../api/index.js';
+import { compareTexts, printable } from '../../../base/index.js';
+import { forecastLines, stepLines, type ShownPlan } from '../../../features/explain/manager/index.js';
+import { messageJson, renderJson } from '../render/json.js';
+
+export interface ShownStep extends PlannedStep {
+  readonly plan?: ShownPlan | undefined;
+}
 
 const { NETWORK, SECRET, CONFIG, SERVICE } = PlannedStep_Kind;
 const { CREATE, UPDATE, REMOVE, KEEP, NONE, REFUSE } = PlannedStep_Action;
 
 const KINDS = [NETWORK, SECRET, CONFIG, SERVICE];
-
-/** Written by the docker command. It repeats the image. */
-const IMAGE_LABEL = 'annotations.labels["com.docker.stack.image"]';
 
 const ACTIONS: Readonly<Record<PlannedStep['action'], string>> = {
   [CREATE]: 'new',
@@ -25,16 +32,35 @@ const SPARED = 'stays as it is, because its profile is not selected with --profi
  * What a deployment would do, object by object. Changes of volumes come last, where the user is asked.
  * @param spared the services whose profile is not selected.
  */
-export function deployPlanText({ steps }: StackPlan, spared: readonly string[] = []): string {
+export function deployPlanText(steps: readonly ShownStep[], spared: readonly string[] = []): string {
   const sorted = inOrder(steps);
   return [
     ...sorted.flatMap((step) => [...linesOf(step, spared), ...warningLines(step)]),
     ...forecastLines(steps.flatMap(({ action, plan }) => (action === NONE ? [] : (plan?.slots ?? [])))),
     ...sorted.flatMap(({ volumeSwitches }) => volumeSwitches.map((text) => `warning: ${text}`)),
-  ].join('\n');
+  ]
+    .map(printable)
+    .join('\n');
 }
 
-export function inOrder(steps: readonly PlannedStep[]): readonly PlannedStep[] {
+export function deployPlanJson(steps: readonly ShownStep[]): string {
+  const rows = inOrder(steps).map(({ kind, name, action, detail, stranded, volumeSwitches, plan }) => ({
+    kind: PlannedStep_Kind[kind].toLowerCase(),
+    name,
+    action: PlannedStep_Action[action].toLowerCase(),
+    ...(detail === '' ? {} : { detail }),
+    ...(stranded === 0 ? {} : { stranded }),
+    ...(volumeSwitches.length === 0 ? {} : { volumeSwitches }),
+    ...(plan === undefined ? {} : { plan: planJson(plan) }),
+  }));
+  return renderJson(rows);
+}
+
+export function planJson(plan: ShownPlan): object {
+  return { ...messageJson(PlanServiceResponseSchema, plan), differences: plan.differences };
+}
+
+function inOrder(steps: readonly ShownStep[]): readonly ShownStep[] {
   return steps.toSorted((a, b) => KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind) || compareTexts(a.name, b.name));
 }
 
@@ -42,18 +68,12 @@ function warningLines({ plan }: PlannedStep): readonly string[] {
   return plan?.warnings.map((warning) => `  warning: ${warning}`) ?? [];
 }
 
-function linesOf({ kind, name, action, detail, plan }: PlannedStep, spared: readonly string[]): readonly string[] {
+function linesOf({ kind, name, action, detail, plan }: ShownStep, spared: readonly string[]): readonly string[] {
   const fate = action === KEEP && spared.includes(name) ? SPARED : ACTIONS[action];
   const head = `${PlannedStep_Kind[kind].toLowerCase()} ${name}: ${fate}${detail === '' ? '' : `: ${detail}`}`;
   if (plan === undefined || action === NONE) return [head];
   // A new service needs no list of its fields.
-  const changes = action === CREATE ? [] : plan.changes.filter(({ field }) => field !== IMAGE_LABEL);
-  const shown = { ...plan, changes };
-  if (shown.changes.length === 0 && shown.slots.length === 0) return [head];
-  return [
-    head,
-    ...stepsText(shown)
-      .split('\n')
-      .map((line) => `  ${line}`),
-  ];
+  const shown = action === CREATE ? { ...plan, differences: [] } : plan;
+  if (shown.differences.length === 0 && shown.slots.length === 0) return [head];
+  return [head, ...stepLines(shown).map((line) => `  ${line}`)];
 }

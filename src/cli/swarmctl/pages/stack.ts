@@ -1,31 +1,28 @@
 import { nameOf } from '../../../api/index.js';
+import { printable } from '../../../base/index.js';
 import {
-  asRemembered,
+  serviceChanges,
   type Names,
   type RestorePlan,
   type StackRevision,
 } from '../../../features/automation/manager/index.js';
-import { changesText, diffSpecs } from '../../../features/explain/manager/index.js';
-import { withoutValues } from '../compose/project-plan.js';
+import { changeLine } from '../../../features/explain/manager/index.js';
 
-/** Describes the effect of going back to a revision, with one line per change, and no values of variables. */
+/** Describes the effect of going back to a revision, with one line per change. */
 export function restoreText(
   names: Names,
   target: StackRevision,
   { changed, created, kept }: RestorePlan,
-  prunes: boolean,
+  { prune = false, showValues = false }: { readonly prune?: boolean; readonly showValues?: boolean },
 ): string {
   const lines = [
     ...changed.flatMap(({ earlier, now }) => [
       `${nameOf(now)}:`,
-      ...(earlier.spec === undefined
-        ? []
-        : changesText(diffSpecs(asRemembered(names, now).spec, earlier.spec).flatMap(withoutValues))
-      ).map((line) => `  ${line}`),
+      ...serviceChanges(names, now, earlier, showValues).map((change) => `  ${changeLine(change)}`),
     ]),
     ...created.map((service) => `${nameOf(service)}: is made again`),
-    ...kept.map((service) => `${nameOf(service)}: ${prunes ? 'is removed' : 'stays'}, as the revision lacks it`),
+    ...kept.map((service) => `${nameOf(service)}: ${prune ? 'is removed' : 'stays'}, as the revision lacks it`),
   ];
   const head = `revision ${target.number} (${target.state})`;
-  return [lines.length === 0 ? `${head}: nothing to change` : `${head}:`, ...lines].join('\n');
+  return [lines.length === 0 ? `${head}: nothing to change` : `${head}:`, ...lines].map(printable).join('\n');
 }

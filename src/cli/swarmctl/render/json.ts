@@ -1,5 +1,7 @@
 import { ScalarType, type DescEnum, type DescField, type DescMessage } from '@bufbuild/protobuf';
 
+import { CONTROL_CHARACTERS } from '../../../base/index.js';
+
 /** Fields that are never printed, by message type: keys, secrets, credentials. */
 const HIDDEN: Readonly<Record<string, readonly string[]>> = {
   'docker.swarmkit.v1.SecretSpec': ['data'],
@@ -19,9 +21,10 @@ const NANO_DIGITS = 9;
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** A value as indented JSON text that ends with a line break. */
+/** A value as indented JSON text that ends with a line break. It escapes all that a terminal would obey. */
 export function renderJson(value: unknown): string {
-  return `${JSON.stringify(value, undefined, 2)}\n`;
+  const escape = (one: string): string => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return `${JSON.stringify(value, undefined, 2)}\n`.replace(CONTROL_CHARACTERS, (run) => run.replace(/[^\n]/g, escape));
 }
 
 /**

@@ -1,5 +1,4 @@
-/** Characters that move the cursor, change colours or change the writing direction. */
-const CONTROL = /[\p{Control}\u200b-\u200f\u2028-\u202e\u2060-\u2069\ufeff]+/gu;
+import { printable } from '../../../base/index.js';
 
 /** Characters that take two columns in a terminal. */
 const WIDE =
@@ -12,7 +11,7 @@ const ELLIPSIS = '…';
 
 /** The text on one line, without control characters: it may come from any node. */
 export function oneLine(text: string): string {
-  return text.replace(CONTROL, ' ').trim();
+  return printable(text).trim();
 }
 
 /** Number of columns that a text takes in a terminal. */

@@ -129,3 +129,7 @@ function logging(): readonly Option[] {
     listOption('--log-opt <list>', 'options of the log driver (key=value)'),
   ];
 }
+
+export function showValuesOption(): Option {
+  return new Option('--show-values', 'show the values that the plan hides; they may be passwords');
+}

@@ -46,3 +46,4 @@ export { MANAGERS_LABELS, ONLY_LABELS, unversionedText } from './payloads/payloa
 export { recordOf } from './cron/cron-record.js';
 export { scheduledSinceMs } from './cron/cron-state.js';
 export { cronProblem } from './problems.js';
+export { serviceChanges, servicePairs, type ServicePair } from './stacks/revision-changes.js';

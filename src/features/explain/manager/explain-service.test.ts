@@ -13,6 +13,7 @@ import {
 } from '../../../api/index.js';
 import { Code } from '../../../base/index.js';
 import { planText } from './plan-text.js';
+import { shownPlan } from './shown-plan.js';
 import { diffSpecs } from './spec-diff.js';
 import { ExplainWorld, testNode, testService, testSpec, testTask } from './world.test-helper.js';
 
@@ -301,29 +302,31 @@ describe('a difference of specs', () => {
 
 it('a plan reads as text', () => {
   const text = planText(
-    create(PlanServiceResponseSchema, {
-      changes: [
-        { field: 'task.container.image', before: '"a"', after: '"b"' },
-        { field: 'x', before: '1', after: '' },
-        { field: 'y', before: '', after: '2' },
-      ],
-      slots: [
-        { slot: '1', wave: 1n, stops: [{ taskId: 't1', hostname: 'h1' }], start: { hostname: 'h2' } },
-        {
-          slot: '2',
-          wave: 2n,
-          stops: [{ taskId: 't2', nodeId: 'n2' }],
-          start: { error: 'no suitable node', first: true },
-        },
-        { slot: '3', stops: [{ taskId: 't3', hostname: 'h3' }] },
-      ],
-      kept: 1n,
-      order: '2 tasks are replaced',
-      refusals: [{ hostname: 'h1', reason: 'needs 2 CPUs, has 1 free' }],
-    }),
+    shownPlan(
+      create(PlanServiceResponseSchema, {
+        changes: [
+          { field: 'task.container.image', before: '"a"', after: '"b"' },
+          { field: 'x', before: '1', after: '' },
+          { field: 'y', before: '', after: '2' },
+        ],
+        slots: [
+          { slot: '1', wave: 1n, stops: [{ taskId: 't1', hostname: 'h1' }], start: { hostname: 'h2' } },
+          {
+            slot: '2',
+            wave: 2n,
+            stops: [{ taskId: 't2', nodeId: 'n2' }],
+            start: { error: 'no suitable node', first: true },
+          },
+          { slot: '3', stops: [{ taskId: 't3', hostname: 'h3' }] },
+        ],
+        kept: 1n,
+        order: '2 tasks are replaced',
+        refusals: [{ hostname: 'h1', reason: 'needs 2 CPUs, has 1 free' }],
+      }),
+    ),
   );
   expect(text.split('\n')).toEqual([
-    '~ task.container.image: "a" -> "b"',
+    '~ image: a -> b',
     '- x: 1',
     '+ y: 2',
     'slot 1 (wave 1): stop t1 on h1, then start on h2',
@@ -335,5 +338,5 @@ it('a plan reads as text', () => {
     '  h1: needs 2 CPUs, has 1 free',
     'the nodes are a forecast: if several fit equally well, a task may start on any of them',
   ]);
-  expect(planText(create(PlanServiceResponseSchema))).toBe('nothing would change');
+  expect(planText(shownPlan(create(PlanServiceResponseSchema)))).toBe('nothing would change');
 });

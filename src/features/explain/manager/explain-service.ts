@@ -4,10 +4,13 @@ import {
   create,
   Explain,
   PlanServiceResponseSchema,
+  nameOf,
+  serviceNetworks,
   taskState,
   unlessInternal,
   type NodeVerdict,
   type PlanServiceResponse,
+  type Service,
 } from '../../../api/index.js';
 import { Code, invalid, Pace, SwarmError } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
@@ -18,6 +21,7 @@ import { withStartOrder } from './plan-order.js';
 import { completePlan, draftPlan, type ServicePlan, type Trial } from './plan-service.js';
 import { planText } from './plan-text.js';
 import { rebalanceHandler } from './rebalance.js';
+import { shownPlan } from './shown-plan.js';
 
 /** Explains why tasks wait, plans changes, and spreads tasks. Only the leader can answer. Never writes specs. */
 export class ExplainServer {
@@ -49,12 +53,15 @@ export class ExplainServer {
     const draft = store.view((tx) => draftPlan({ tx, ...change, keepingOrder }));
     const plan = await completePlan(draft, trial ?? (await scheduler.trial(signal)), new Pace(clock, signal));
     const warnings = [...warningsOf(change.after.spec)];
-    return store.view((tx) => withStartOrder(tx, change.after, { ...planMessage(tx, plan, storeVersion), warnings }));
+    return store.view((tx) => {
+      const networkNames = networkNamesOf(tx, [change.before, change.after]);
+      return withStartOrder(tx, change.after, { ...planMessage(tx, plan, storeVersion), warnings, networkNames });
+    });
   }
 
   /** The plan as text, for clients that can only show an error. */
   async planText(wish: ServiceWish, signal: AbortSignal): Promise<string> {
-    return planText(await this.plan(wish, signal));
+    return planText(shownPlan(await this.plan(wish, signal)));
   }
 
   /** The time that it takes reveals only the length of the data. */
@@ -84,6 +91,12 @@ export class ExplainServer {
       };
     });
   }
+}
+
+function networkNamesOf(tx: ReadTransaction, services: readonly (Service | undefined)[]): Record<string, string> {
+  const attachments = services.flatMap((service) => serviceNetworks(service?.spec));
+  const networks = attachments.flatMap(({ target }) => tx.get('network', target) ?? []);
+  return Object.fromEntries(networks.map((network) => [network.id, nameOf(network)]));
 }
 
 function verdictInit({ nodeId, hostname, refusal }: Verdict): Omit<NodeVerdict, '$typeName'> {

@@ -1,5 +1,8 @@
 export { ExplainServer } from './explain-service.js';
 export type { ExplainDeps } from './deps.js';
-export { changesText, forecastLines, planText, stepsText } from './plan-text.js';
+export { specChanges, type Change } from './changes.js';
+export { changeLine, forecastLines, planText, stepLines } from './plan-text.js';
+export { shownPlan, type ShownPlan } from './shown-plan.js';
+export { withoutTemplate } from './shown-values.js';
 export { diffSpecs } from './spec-diff.js';
 export { momentWords } from './words.js';

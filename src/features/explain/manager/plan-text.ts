@@ -1,18 +1,23 @@
-import type { PlannedSlot, PlanServiceResponse } from '../../../api/index.js';
-import type { FieldChange } from './spec-diff.js';
+import { HIDDEN, type PlannedSlot, type PlanServiceResponse } from '../../../api/index.js';
+import { printable } from '../../../base/index.js';
+import type { Change } from './changes.js';
+import type { ShownPlan } from './shown-plan.js';
+
+const SIGNS = { added: '+', changed: '~', removed: '-' } as const;
 
 /** Maximum number of slots and nodes that the text lists. It only counts the rest. */
 const SHOWN_MAX = 20;
 
 /** A plan as text for people, line by line. */
-export function planText(plan: PlanServiceResponse): string {
+export function planText(plan: ShownPlan): string {
+  const steps = plan.differences.length + plan.slots.length === 0 ? ['nothing would change'] : [];
   const warnings = plan.warnings.map((warning) => `warning: ${warning}`);
-  return [stepsText(plan), ...forecastLines(plan.slots), ...warnings].join('\n');
+  return [...steps, ...stepLines(plan), ...forecastLines(plan.slots), ...warnings].map(printable).join('\n');
 }
 
 /** The same without its closing remarks, as one part of a larger plan. */
-export function stepsText(plan: PlanServiceResponse): string {
-  return [...changeLines(plan), ...slotLines(plan.slots), ...countLines(plan), ...refusalLines(plan)].join('\n');
+export function stepLines(plan: ShownPlan): readonly string[] {
+  return [...plan.differences.map(changeLine), ...slotLines(plan.slots), ...countLines(plan), ...refusalLines(plan)];
 }
 
 /** Says that the nodes of a plan are not certain. Those of global services are: their slots are named after them. */
@@ -21,17 +26,10 @@ export function forecastLines(slots: readonly PlannedSlot[]): readonly string[] 
   return isChosen ? ['the nodes are a forecast: if several fit equally well, a task may start on any of them'] : [];
 }
 
-function changeLines({ changes, slots }: PlanServiceResponse): readonly string[] {
-  if (changes.length === 0 && slots.length === 0) return ['nothing would change'];
-  return changesText(changes);
-}
-
-/** Changed fields, one in each line. */
-export function changesText(changes: readonly FieldChange[]): readonly string[] {
-  return changes.map(({ field, before, after }) => {
-    if (before === '') return `+ ${field}: ${after}`;
-    return after === '' ? `- ${field}: ${before}` : `~ ${field}: ${before} -> ${after}`;
-  });
+/** Such as `~ image: web:1 -> web:2` or `+ variable MODE: (hidden)`. */
+export function changeLine({ kind, title, before, after }: Change): string {
+  const values = before === HIDDEN && after === HIDDEN ? [HIDDEN] : [before, after].filter((value) => value !== '');
+  return `${SIGNS[kind]} ${title}${values.length === 0 ? '' : `: ${values.join(' -> ')}`}`;
 }
 
 function slotLines(slots: readonly PlannedSlot[]): readonly string[] {

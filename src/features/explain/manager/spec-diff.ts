@@ -1,30 +1,50 @@
-import { toJson, type JsonValue } from '@bufbuild/protobuf';
+import { toJson, type JsonObject, type JsonValue } from '@bufbuild/protobuf';
 
-import { ServiceSpecSchema, type ServiceSpec } from '../../../api/index.js';
+import { HIDDEN, ServiceSpecSchema, type ServiceSpec } from '../../../api/index.js';
 import { unpinned } from '../../data/model/index.js';
 
-/** A changed field. Values are JSON; empty when the field is not set. */
+/** A changed field. Values are JSON; empty when the field is not set. They hold passwords: show `describeChanges`. */
 export interface FieldChange {
   readonly field: string;
   readonly before: string;
   readonly after: string;
 }
 
-/** Shown instead of a credential. */
-const HIDDEN = '(hidden)';
-
 /** Fields with credentials. */
 const HIDDEN_FIELDS: ReadonlySet<string> = new Set(['task.container.pullOptions.registryAuth']);
 
 /** The fields in which two specs differ, in the order of the spec. Fields at their defaults count as not set. */
 export function diffSpecs(before: ServiceSpec | undefined, after: ServiceSpec): readonly FieldChange[] {
-  const changes: FieldChange[] = [];
-  collect('', before && specJson(unpinned(before)), specJson(unpinned(after)), changes);
-  return changes.map((change) =>
+  return diffJson(before && specJson(unpinned(before)), specJson(unpinned(after))).map((change) =>
     HIDDEN_FIELDS.has(change.field)
       ? { ...change, before: hidden(change.before), after: hidden(change.after) }
       : change,
   );
+}
+
+/** `field` is the path that leads to the two values. */
+export function diffJson(before: JsonValue | undefined, after: JsonValue | undefined, field = ''): FieldChange[] {
+  const [old, now] = [before ?? {}, after ?? {}];
+  if (!isObject(old) || !isObject(now)) {
+    const texts = [textOf(before), textOf(after)] as const;
+    return texts[0] === texts[1] ? [] : [{ field, before: texts[0], after: texts[1] }];
+  }
+  const [olds, nows] = [new Map(Object.entries(old)), new Map(Object.entries(now))];
+  return [...new Set([...olds.keys(), ...nows.keys()])].flatMap((key) => {
+    const name = /^\w+$/.test(key) ? (field === '' ? key : `${field}.${key}`) : `${field}[${JSON.stringify(key)}]`;
+    return diffJson(olds.get(key), nows.get(key), name);
+  });
+}
+
+/** The names in the `field` of a change. */
+export function pathOf(field: string): readonly string[] {
+  return (field.match(/"(?:\\.|[^"\\])*"|\w+/g) ?? []).map((name) => (name[0] === '"' ? JSON.parse(name) : name));
+}
+
+/** The value in the `before` or `after` of a change. */
+export function valueOf(text: string): JsonValue | undefined {
+  if (text === '') return undefined;
+  return text === HIDDEN ? HIDDEN : (JSON.parse(text) as JsonValue);
 }
 
 function hidden(text: string): string {
@@ -45,32 +65,7 @@ function specJson(spec: ServiceSpec): JsonValue {
   return json;
 }
 
-function collect(
-  field: string,
-  before: JsonValue | undefined,
-  after: JsonValue | undefined,
-  into: FieldChange[],
-): void {
-  if (isObject(before) && (isObject(after) || after === undefined))
-    return collectKeys(field, before, after ?? {}, into);
-  if (isObject(after) && before === undefined) return collectKeys(field, {}, after, into);
-  const texts = [textOf(before), textOf(after)] as const;
-  if (texts[0] !== texts[1]) into.push({ field, before: texts[0], after: texts[1] });
-}
-
-function collectKeys(
-  field: string,
-  before: { readonly [key: string]: JsonValue },
-  after: { readonly [key: string]: JsonValue },
-  into: FieldChange[],
-): void {
-  for (const key of new Set([...Object.keys(before), ...Object.keys(after)])) {
-    const name = /^\w+$/.test(key) ? (field === '' ? key : `${field}.${key}`) : `${field}[${JSON.stringify(key)}]`;
-    collect(name, before[key], after[key], into);
-  }
-}
-
-function isObject(value: JsonValue | undefined): value is { readonly [key: string]: JsonValue } {
+export function isObject(value: JsonValue | undefined): value is JsonObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 

@@ -30,14 +30,15 @@ export async function readStack(access: ControlAccess, name: string): Promise<St
 }
 
 export async function readStacks({ control, call }: ControlAccess): Promise<readonly Stack[]> {
-  const [{ services }, { resources }, recorded, { secrets }, { configs }] = await Promise.all([
+  const [{ services }, { resources }, recorded, { secrets }, { configs }, { networks }] = await Promise.all([
     control.listServices({}, call),
     control.listResources({ filters: { kind: REVISION_KIND } }, call),
     control.listResources({ filters: { kind: DEPLOYMENT_KIND } }, call),
     control.listSecrets({}, call),
     control.listConfigs({}, call),
+    control.listNetworks({}, call),
   ]);
-  const objects = new Map([...secrets, ...configs].map((object) => [object.id, object]));
+  const objects = new Map([...secrets, ...configs, ...networks].map((object) => [object.id, object]));
   const names = { get: (_table: string, id: string) => objects.get(id) } as Names;
   const byStack = Map.groupBy(services, ({ spec }) => stackOf(spec) ?? '');
   byStack.delete('');

@@ -1,0 +1,28 @@
+import { nameOf, type Service } from '../../../../api/index.js';
+import { specChanges, type Change } from '../../../explain/manager/index.js';
+import type { Names } from '../references.js';
+import { asRemembered, servicesIn, type StackRevision } from './stack-revision.js';
+
+/** A service in two revisions. One of them may lack it. */
+export interface ServicePair {
+  readonly name: string;
+  readonly before: Service | undefined;
+  readonly after: Service | undefined;
+}
+
+/** The services of both revisions. Removed ones come last. */
+export function servicePairs(before: StackRevision, after: StackRevision): readonly ServicePair[] {
+  const [old, now] = [byName(before), byName(after)];
+  const names = new Set([...now.keys(), ...old.keys()]);
+  return [...names].map((name) => ({ name, before: old.get(name), after: now.get(name) }));
+}
+
+/** The differences in what a revision keeps of a service. */
+export function serviceChanges(names: Names, before: Service, after: Service, showValues = false): readonly Change[] {
+  const networkName = (id: string): string => names.get('network', id)?.spec?.annotations?.name ?? '(removed)';
+  return specChanges(asRemembered(names, before).spec, asRemembered(names, after).spec, { showValues, networkName });
+}
+
+function byName(revision: StackRevision): ReadonlyMap<string, Service> {
+  return new Map(servicesIn(revision).map((service) => [nameOf(service), service]));
+}
