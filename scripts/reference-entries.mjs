@@ -101,7 +101,7 @@ export const LABELS = {
   'data.shared': [
     'service',
     USER,
-    '`true`: the old and the new task of an update may both write to its volumes. So may other services, even if one of them [looks like this service under a new name](volumes.md#rename-a-service-or-stack)',
+    '`true`: the old and the new task of an update may both write to its volumes. So may its replicas and other services, even on [the files of a database](volumes.md#one-server-for-a-database)',
   ],
   drain: [
     'node',

@@ -185,7 +185,7 @@ export class Agent implements Component {
       sights,
       (name, fetch, signal) => this.#cleaner?.fetching(name, fetch, signal) ?? fetch(),
     );
-    this.#volumeGate = new VolumeGate({ sights, clock });
+    this.#volumeGate = new VolumeGate({ sights, files: executor.localVolumes?.files, clock });
     this.#worker = new Worker({
       swarmImages: this.#swarmImages,
       volumeGate: this.#volumeGate,

@@ -267,6 +267,8 @@ export class TaskManager {
       portStatus: portStatus ?? present.portStatus,
       ...(endedByItself && { endedByItself }),
     };
+    if (settlement.err !== undefined && (settlement.serverWait ?? present.serverWait))
+      status.serverWait = settlement.serverWait;
     if (sameStatus(status, present)) return;
     status.timestamp = timestampFromMs(this.#deps.clock.nowMs());
     this.#task = { ...this.#task, status };

@@ -1,6 +1,6 @@
-import { mayTransition, TaskState, taskStateName } from '../api/index.js';
+import { mayTransition, TaskState, taskStateName, type ServerWait } from '../api/index.js';
 import { Code, SwarmError, errorText, isSwarmError } from '../base/index.js';
-import { ExitError, TemporaryError } from './exec/index.js';
+import { ExitError, ServerWaitError, TemporaryError } from './exec/index.js';
 
 /** A controller call that advances a task. */
 export type Operation = 'prepare' | 'start' | 'wait' | 'shutdown';
@@ -52,7 +52,7 @@ export type Outcome =
   /** Aborted in favour of another step. */
   | { readonly kind: 'canceled' }
   /** Retry. `error` is shown in the status; undefined if it explains nothing, as with a time-out. */
-  | { readonly kind: 'temporary'; readonly error: string | undefined }
+  | { readonly kind: 'temporary'; readonly error: string | undefined; readonly serverWait?: ServerWait }
   | { readonly kind: 'fatal'; readonly error: string; readonly exitCode: number | undefined };
 
 /** Longest error text in a status, in characters, because the statuses of many tasks share one message. */
@@ -63,6 +63,7 @@ export function outcomeOf(error: unknown, aborted: boolean): Outcome {
   const text = errorText(error).slice(0, ERROR_TEXT_MAX);
   if (error instanceof ExitError) return { kind: 'fatal', error: text, exitCode: error.exitCode };
   if (aborted) return { kind: 'canceled' };
+  if (error instanceof ServerWaitError) return { kind: 'temporary', error: text, serverWait: error.wait };
   if (error instanceof TemporaryError) return { kind: 'temporary', error: text };
   if (isSwarmError(error, Code.CANCELED) || isSwarmError(error, Code.DEADLINE_EXCEEDED)) {
     return { kind: 'temporary', error: undefined };
@@ -75,6 +76,8 @@ export interface Settlement {
   readonly state: TaskState;
   readonly message?: string;
   readonly err?: string;
+  /** What `err` says, for programs. It goes when `err` is set without it. */
+  readonly serverWait?: ServerWait;
   /** Retry the same step after the delay. */
   readonly retry: boolean;
 }
@@ -86,8 +89,10 @@ export function settle(state: TaskState, step: Exclude<Step, { kind: 'pause' }>,
       return checked(state, { state: step.to, message: step.message, err: '', retry: false });
     case 'canceled':
       return { state, retry: false };
-    case 'temporary':
-      return outcome.error === undefined ? { state, retry: true } : { state, err: outcome.error, retry: true };
+    case 'temporary': {
+      const { error, serverWait } = outcome;
+      return { state, retry: true, ...(error !== undefined && { err: error }), ...(serverWait && { serverWait }) };
+    }
     case 'fatal':
       return checked(state, { state: failureState(state), err: outcome.error, retry: false });
   }

@@ -49,7 +49,7 @@ export interface WorkerDeps {
   /** The last description of this node, for templates. */
   readonly describe: () => NodeDescription | undefined;
   readonly swarmImages?: Pick<SwarmImages, 'stepFor'>;
-  readonly volumeGate?: Pick<VolumeGate, 'stepFor'>;
+  readonly volumeGate?: Pick<VolumeGate, 'stepFor' | 'serverStepFor' | 'release'>;
   /** CSI plugins of this machine. Absent: none. */
   readonly csiPlugins?: CsiPlugins;
   /** Called when a volume is no longer published or used on this node. */
@@ -257,6 +257,7 @@ export class Worker {
 
   #letGoOfVolumes(task: Task): void {
     for (const { id } of task.volumes) this.volumes.released(id, task.id);
+    this.#deps.volumeGate?.release(task.id);
   }
 
   async #applyTasks(items: Items, signal: AbortSignal): Promise<ReadonlySet<string>> {
@@ -302,6 +303,7 @@ export class Worker {
       const controller = this.#deps.executor.controller(expanded, dependencies);
       resolved = this.#withStatus(task, accepted(statusOf(task)));
       const checkVolumes = this.#deps.volumeGate?.stepFor(task);
+      const checkServers = this.#deps.volumeGate?.serverStepFor(expanded);
       const fetchImage = this.#deps.swarmImages?.stepFor(task);
       const mountVolumes: Step = (signal) => volumeMounts(expanded, dependencies, signal);
       manager = new TaskManager(resolved, controller, {
@@ -312,7 +314,12 @@ export class Worker {
         onStatus: this.#onStatus,
         beforePrepare: inOrder(fetchImage, checkVolumes),
         // A prune may have removed the container of a waiting task, and then its image.
-        beforeStart: inOrder(fetchImage, inOrder(task.volumes.length === 0 ? undefined : mountVolumes, checkVolumes)),
+        beforeStart: inOrder(
+          fetchImage,
+          task.volumes.length === 0 ? undefined : mountVolumes,
+          checkVolumes,
+          checkServers,
+        ),
         ...(isRestored ? { beforeCompletion: (signal) => orAborted(this.#assigned.promise, signal) } : {}),
       });
     } catch (error) {
@@ -455,9 +462,12 @@ export class Worker {
 
 type Step = (signal: AbortSignal) => Promise<unknown>;
 
-function inOrder(first: Step | undefined, second: Step | undefined): Step | undefined {
-  if (first === undefined || second === undefined) return first ?? second;
-  return (signal) => first(signal).then(() => second(signal));
+function inOrder(...some: readonly (Step | undefined)[]): Step | undefined {
+  const steps = some.filter((step) => step !== undefined);
+  if (steps.length < 2) return steps[0];
+  return async (signal) => {
+    for (const step of steps) await step(signal);
+  };
 }
 
 function accepted(status: TaskStatus): TaskStatus {

@@ -1,4 +1,12 @@
-import type { LocalVolume, LocalVolumes, Measurement, OpenVolume, Stamp, VolumeStamps } from '../agent/exec/index.js';
+import type {
+  LocalVolume,
+  LocalVolumes,
+  Measurement,
+  MountedFiles,
+  OpenVolume,
+  Stamp,
+  VolumeStamps,
+} from '../agent/exec/index.js';
 import { Code, OneAtATime, sleep, SwarmError, type Clock } from '../base/index.js';
 
 /** Time of a call to the engine, and to read one file. */
@@ -50,6 +58,18 @@ export class SimVolumes implements LocalVolumes {
       if (volume !== undefined) volume.stamp = stamp;
     },
     usersOf: async (name) => this.#usersOf(name),
+  };
+
+  /** Only tasks tell what they run, and all containers may write. */
+  readonly files: MountedFiles = {
+    namesIn: async (name) => [this.volumes.get(name)?.files ?? []],
+    commandLineOf: async () => '',
+    writersOf: async (name, signal) => {
+      const running = this.#usersOf(name).filter(({ isRunning }) => isRunning);
+      // The answer is old when it arrives.
+      await sleep(this.clock, CALL_MS, signal);
+      return running.map((user) => ({ ...user, commandLine: '' }));
+    },
   };
 
   constructor(private readonly clock: Clock) {}

@@ -1,14 +1,22 @@
 import { UpdateConfig_UpdateOrder, UpdateStatus_UpdateState, type Service, type Task } from '../api/index.js';
+import { dataOfTask, servedFiles, sharesData } from '../features/data/model/index.js';
 import { holdsPortOfNode } from '../features/ports/model/index.js';
 import type { ReadTransaction } from '../store/index.js';
 
 /**
  * Whether the new task of a slot starts before the old one stops. That needs the order `start-first`, and two tasks
  * that can run side by side. The orchestrators and the plans all ask here.
- * @param _slot the tasks that the new one replaces.
+ * @param slot the tasks that the new one replaces.
  */
-export function startsFirst(_tx: ReadTransaction, service: Service, _slot: readonly Task[]): boolean {
-  return asksToStartFirst(service) && !holdsPortOfNode(service.spec);
+export function startsFirst(tx: ReadTransaction, service: Service, slot: readonly Task[]): boolean {
+  return asksToStartFirst(service) && !holdsPortOfNode(service.spec) && !servesDatabase(tx, service, slot);
+}
+
+/** If only the node can tell, the new task waits there, and the leader stops the old one then. */
+function servesDatabase(tx: ReadTransaction, { id, spec }: Service, slot: readonly Task[]): boolean {
+  const isSoleWriter = (task: Task): boolean =>
+    dataOfTask(tx, task).some(({ writerServiceIds }) => writerServiceIds.join() === id);
+  return servedFiles(spec) !== undefined || (!sharesData(spec?.annotations) && slot.some(isSoleWriter));
 }
 
 /** Whether the order of the service's present update, which may be a rollback, is `start-first`. */

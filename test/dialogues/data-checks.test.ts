@@ -162,39 +162,6 @@ it('names the command for a machine that has joined anew', async () => {
   expect(runningOn()).toContain('w2');
 });
 
-describe('a second service on the volume', () => {
-  it.each([
-    ['the same program under a new name', '1m', creation('postgres')],
-    ['a newer version with other variables', '5s', creation('postgres', ' --env A=1').replace('db:1', 'db:2')],
-    ['the same program in another stack', '0s', creation('store_db', '', 'store')],
-  ])('is a finding if it is %s', async (_, pause, command) => {
-    await run(`advance ${pause}`, command, 'advance 10s');
-    expect(findings()).toMatchObject([{ code: 'data-two-writers', severity: 'critical' }]);
-    await run(/swarmctl ([^;]+)/.exec(findings()[0]?.action ?? '')?.[1] ?? '');
-    expect(findings()).toEqual([]);
-  });
-
-  it('is none if a slow deployment writes other services between the two', async () => {
-    for (const name of ['a', 'b', 'c']) {
-      await run(`service create --name ${name} --image app:1 --label com.docker.stack.namespace=shop`, 'advance 2s');
-    }
-    await run(creation('worker', ' --env ROLE=worker'), 'advance 10s');
-    expect(findings()).toEqual([]);
-  });
-
-  it.each([
-    ['comes with the same deployment', '0s', creation('worker')],
-    ['runs another command', '1m', creation('worker', ' --args work')],
-    ['runs another image', '1m', creation('worker').replace('db:1', 'worker:1')],
-    ['says that it shares', '1m', creation('worker', ',com.swarmkit.data.shared=true')],
-    ['shares among its own tasks', '1m', creation('worker', ' --replicas 2')],
-    ['is a job', '1m', creation('dump', ' --mode replicated-job')],
-  ])('is none if it %s', async (_, pause, command) => {
-    await run(`advance ${pause}`, command, 'advance 10s');
-    expect([findings(), runningOn().length > 1]).toEqual([[], true]);
-  });
-});
-
 it('advises a restore for a volume whose node was removed, and says what an assignment risks', async () => {
   const remedy = () => dialogue.world.store.view((tx) => dataRemedy(tx, waiting()));
   const assign =

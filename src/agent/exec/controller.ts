@@ -3,6 +3,7 @@ import type {
   LogMessage,
   LogSubscriptionOptions,
   PortStatus,
+  ServerWait,
   Task,
   TaskAccess,
 } from '../../api/index.js';
@@ -83,5 +84,15 @@ export function outOfMemoryExit(exitCode: number, { spec }: Task): ExitError {
 export class TemporaryError extends SwarmError {
   constructor(message: string, cause?: unknown) {
     super(Code.UNAVAILABLE, message, { cause });
+  }
+}
+
+/** The task would be a second server on the files of a database. Its status says so, for programs too. */
+export class ServerWaitError extends TemporaryError {
+  constructor(
+    message: string,
+    readonly wait: ServerWait,
+  ) {
+    super(message);
   }
 }

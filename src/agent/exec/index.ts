@@ -7,6 +7,7 @@ export * from './joined-network.js';
 export type * from './local-volumes.js';
 export * from './log-selection.js';
 export * from './log-throttle.js';
+export type * from './mounted-files.js';
 export * from './problems.js';
 export * from './usage.js';
 export * from './volume-paths.js';

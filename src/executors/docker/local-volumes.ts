@@ -20,6 +20,7 @@ import { measureDisk } from '../../platform/machine-usage.js';
 import { CheckedArchives } from './checked-archives.js';
 import { hasSecurityOption } from './engine-traits.js';
 import { containerPath, type Engine } from './engine.js';
+import { EngineFiles } from './mounted-files.js';
 import { measureFiles } from './volume-files.js';
 import { EngineStamps } from './volume-stamps.js';
 
@@ -53,6 +54,7 @@ interface ListedContainer {
 /** The named volumes of a Docker Engine. */
 export class EngineVolumes implements LocalVolumes {
   readonly stamps: EngineStamps;
+  readonly files: EngineFiles;
   readonly turns = new OneAtATime();
 
   /** @param stateDir holds the list of a large volume's files while it is copied. */
@@ -63,6 +65,10 @@ export class EngineVolumes implements LocalVolumes {
     this.stamps = new EngineStamps(engine, async (name, signal) =>
       (await this.#containersOf(name, signal)).map(userOf),
     );
+    this.files = new EngineFiles(engine, async (name, signal) => {
+      const volume = await engine.find<EngineVolume>(volumePath(name), signal);
+      return volume && this.#rootOf(volume);
+    });
   }
 
   async inspect(name: string, signal: AbortSignal): Promise<LocalVolume | undefined> {

@@ -1,5 +1,11 @@
 import { Code, SwarmError } from '../../base/index.js';
-import { TaskState, type TaskStatus, type UpdateTaskStatusRequest_TaskStatusUpdate } from '../../api/index.js';
+import {
+  ServerWaitSchema,
+  TaskState,
+  toBinary,
+  type TaskStatus,
+  type UpdateTaskStatusRequest_TaskStatusUpdate,
+} from '../../api/index.js';
 import type { ReadTransaction } from '../../store/index.js';
 
 /**
@@ -11,7 +17,7 @@ export const STATUS_TEXT_MAX = 16_384;
 /** Maximum number of ports in one status: twice the number of port numbers. */
 const PORTS_MAX = 2 * 65_536;
 
-/** Maximum size in bytes of a container id together with fields that this version does not know. */
+/** Maximum size in bytes of a container id together with the reason of a wait, and with fields that this version does not know. */
 const STATUS_EXTRA_BYTES_MAX = 65_536;
 
 const REPORTABLE: ReadonlySet<TaskState> = new Set(
@@ -59,7 +65,8 @@ function trimmed(taskId: string, status: TaskStatus): TaskStatus {
   const ports = status.portStatus?.ports ?? [];
   const containerId = status.runtimeStatus.case === 'container' ? status.runtimeStatus.value.containerId : '';
   const unknown = (status.$unknown ?? []).reduce((bytes, field) => bytes + field.data.length, 0);
-  if (ports.length > PORTS_MAX || containerId.length + unknown > STATUS_EXTRA_BYTES_MAX) {
+  const wait = status.serverWait === undefined ? 0 : toBinary(ServerWaitSchema, status.serverWait).length;
+  if (ports.length > PORTS_MAX || containerId.length + wait + unknown > STATUS_EXTRA_BYTES_MAX) {
     throw new SwarmError(Code.INVALID_ARGUMENT, `the status of task ${taskId} is too large`);
   }
   if (status.message.length <= STATUS_TEXT_MAX && status.err.length <= STATUS_TEXT_MAX) return status;

@@ -1,4 +1,5 @@
 import { BACKUP_FAILURES, PARTIAL_SUFFIX } from '../../../features/backups/model/index.js';
+import { DATABASES } from '../../../features/data/model/index.js';
 
 /** The name of the secret's file in a task. */
 export const SECRET_FILE = 'restic.env';
@@ -19,6 +20,8 @@ const OPEN_SECONDS = 90;
 
 /** Minutes to wait for the locks of other runs. The job's deadline usually ends the wait sooner. */
 const LOCK_MINUTES_MAX = 720;
+
+const LIVE_FILES = DATABASES.flatMap(({ liveFile }) => (liveFile ? `-name ${liveFile}` : [])).join(' -o ');
 
 const fail = (kind: keyof typeof BACKUP_FAILURES): string =>
   `fail ${BACKUP_FAILURES[kind].exitCode} "${BACKUP_FAILURES[kind].why}"`;
@@ -100,14 +103,13 @@ locked() {
 
 /**
  * Two jobs that create one repository at the same moment would damage it, so each waits for its turn and looks again.
- * The three files named below exist while PostgreSQL, MySQL or MariaDB, and MongoDB run.
  */
 const BACKUP = `
 files() { find "$path" ! -type d ! -name '*${PARTIAL_SUFFIX}' "$@"; }
 check_volume() {
   [ ! -e "$path/.swarmkit-restoring" ] || ${fail('halfRestored')}
   [ -n "$(files -type f -size +0c | head -n 1)" ] || ${fail('empty')}
-  live=$(find "$path" -maxdepth 3 -type f -size +0c \\( -name postmaster.pid -o -name ibtmp1 -o -name mongod.lock \\))
+  live=$(find "$path" -maxdepth 3 -type f -size +0c \\( ${LIVE_FILES} \\))
   [ -z "$live" ] || ${fail('database')} "$live"
 }
 forget() { locked forget --quiet --host "$host" --path "$path" --group-by '' "$@"; }

@@ -38,6 +38,7 @@ import { createOptions, serviceOptions, updateOptions, WAIT_OPTIONS } from '../s
 import { lookUpReferences, withEnvironmentFiles } from '../service/references.js';
 import { newServiceSpec, withFlags, withReplicas } from '../service/spec.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
+import { checkOneServer } from '../service/second-server.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { parseCount } from '../values/amounts.js';
@@ -154,6 +155,7 @@ async function createService(session: Session, given: ServiceFlags & WaitFlags):
   // Check the flags before asking the cluster.
   newServiceSpec(flags);
   const spec = newServiceSpec(flags, await lookUpReferences(session, flags));
+  await checkOneServer(session, spec);
   const { service } = await session.control.createService({ spec }, session.call);
   await warnOfPorts(session, service, flags);
   await finish(session, service, 'forward', given, timeoutMs);
@@ -237,6 +239,7 @@ async function rollback(session: Session, given: string, flags: WaitFlags): Prom
 }
 
 async function send(session: Session, service: Service, spec: ServiceSpec): Promise<Service | undefined> {
+  await checkOneServer(session, spec, service);
   const request = { serviceId: service.id, serviceVersion: service.meta?.version, spec };
   return (await session.control.updateService(request, session.call)).service;
 }

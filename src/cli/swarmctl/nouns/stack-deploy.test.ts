@@ -224,7 +224,6 @@ describe('beside a database that writes to a recorded volume', () => {
   it.each([
     ['shop', {}, 'shop_postgres would write to volume pg beside shop_db, which has left the file: add --prune'],
     ['shop', { Image: 'other:1' }, 'which has left the file'],
-    ['old', {}, 'beside old_db, which runs the same program: first run docker service rm old_db'],
   ])('refuses its successor (stack %s, %j)', async (stack, change, text) => {
     await putDatabase(stack);
     const { code, err } = await plan(async (engine) => void (await successor(engine, change)));

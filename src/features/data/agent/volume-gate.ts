@@ -1,19 +1,31 @@
 import { RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
-import { TemporaryError } from '../../../agent/exec/index.js';
+import { TemporaryError, type MountedFiles } from '../../../agent/exec/index.js';
 import { VolumeChecks, type Task, type VolumeSight } from '../../../api/index.js';
 import { aborted, backOffMs, Code, errorText, isSwarmError, sleep, type Clock } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 import { localVolumesOf } from '../model/index.js';
+import { ServerGate } from './server-gate.js';
 import type { VolumeSights } from './volume-sights.js';
 
 /** Added to the worker's own delay between attempts. */
 const BACK_OFF = { baseMs: -250, factorMs: 250, maxMs: 4_000 };
 
+type Step = (signal: AbortSignal) => Promise<void>;
+
+interface VolumeGateDeps {
+  readonly sights: VolumeSights | undefined;
+  readonly files: MountedFiles | undefined;
+  readonly clock: Clock;
+}
+
 /** Holds a task back until the leader has agreed that it may use what this node has under the names of its volumes. */
 export class VolumeGate {
   #channel: RpcChannel | undefined;
+  readonly #servers: ServerGate | undefined;
 
-  constructor(private readonly deps: { readonly sights: VolumeSights | undefined; readonly clock: Clock }) {}
+  constructor(private readonly deps: VolumeGateDeps) {
+    this.#servers = deps.files && new ServerGate(deps.files, () => this.#channel);
+  }
 
   /** Runs as long as a session. */
   async run(channel: RpcChannel, signal: AbortSignal): Promise<void> {
@@ -27,21 +39,31 @@ export class VolumeGate {
    * What has to succeed before the task is prepared, which would create a missing volume, and again before it starts,
    * when its container keeps the volume from being removed. Undefined for tasks without local volumes.
    */
-  stepFor(task: Task): ((signal: AbortSignal) => Promise<void>) | undefined {
+  stepFor(task: Task): Step | undefined {
     const { sights, clock } = this.deps;
     const volumes = localVolumesOf(task);
     if (sights === undefined || volumes.length === 0) return undefined;
-    let refusals = 0;
-    return async (signal) => {
-      const waitMs = backOffMs(refusals, BACK_OFF);
-      if (waitMs > 0) await sleep(clock, waitMs, signal);
+    return backingOff(clock, async (signal) => {
       const obstacle = await this.#obstacle(task, sights, signal).catch((error: unknown) =>
         // Stock and older leaders check nothing.
         isSwarmError(error, Code.UNIMPLEMENTED) ? '' : `cannot check its volume ${volumes[0]} yet: ${errorText(error)}`,
       );
-      refusals = obstacle === '' ? 0 : refusals + 1;
       if (obstacle !== '') throw new TemporaryError(obstacle);
-    };
+    });
+  }
+
+  /**
+   * What has to succeed last of all before the task starts: no other server has the files of its database.
+   * @param task with its templates expanded.
+   */
+  serverStepFor(task: Task): Step | undefined {
+    const step = this.#servers?.stepFor(task);
+    return step && backingOff(this.deps.clock, step);
+  }
+
+  /** The task has ended, or is removed. */
+  release(taskId: string): void {
+    this.#servers?.release(taskId);
   }
 
   async #obstacle({ id: taskId }: Task, seer: VolumeSights, signal: AbortSignal): Promise<string> {
@@ -54,4 +76,15 @@ export class VolumeGate {
       for (const volume of answer.unseenVolumes) sights.push(await seer.take(volume, signal));
     }
   }
+}
+
+function backingOff(clock: Clock, step: Step): Step {
+  let refusals = 0;
+  return async (signal) => {
+    const waitMs = backOffMs(refusals, BACK_OFF);
+    if (waitMs > 0) await sleep(clock, waitMs, signal);
+    refusals++;
+    await step(signal);
+    refusals = 0;
+  };
 }

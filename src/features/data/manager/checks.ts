@@ -18,6 +18,7 @@ import type { ReadTransaction } from '../../../store/index.js';
 import { checkOf, dataOfTask, dataRecord, isMoving, mustHandOver, putDataRecord } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { RemoteVolume } from './remote-volume.js';
+import { claimDatabase } from './server-claims.js';
 import { troubleText } from './troubles.js';
 
 /** Nodes choose both, and users paste the second into their shell. */
@@ -41,6 +42,10 @@ export function volumeChecksService(deps: DataDeps): BoundService {
         obstacles.push((await obstacleIn(task, record, sight, deps)) ?? '');
       }
       return { obstacle: obstacles.find((obstacle) => obstacle !== '') ?? '' };
+    },
+    claimDatabase: async (request, { peer }) => {
+      const wait = await deps.store.update((tx) => claimDatabase(tx, request, peer?.nodeId, deps.random));
+      return wait === undefined ? {} : { wait };
     },
   });
 }

@@ -24,11 +24,12 @@ import {
   overlapOf,
   pinFor,
   pinOf,
+  volumePatterns,
 } from '../model/index.js';
 import { nodesWithLeftovers } from './records.js';
 import { nodeName } from './rules.js';
+import { serverFindings } from './server-findings.js';
 import { troubleFinding } from './troubles.js';
-import { twinFinding } from './twins.js';
 import { isDeclaredAs } from './users.js';
 
 /** Our leader restores a pin at once. One that is missing for this long has another leader. */
@@ -44,16 +45,13 @@ export function dataFindings(tx: ReadTransaction, nowMs: number): readonly Findi
         elsewhere(tx, service, tasks) ??
         unpinned(tx, service, nowMs) ??
         leftBehind(tx, service, tasks) ??
-        overlapping(service);
+        overlapping(tx, service);
       const subject = nameOf(service);
       return found === undefined ? [] : { ...found, id: `data:${subject}`, subject, serviceId: service.id };
     }),
+    ...serverFindings(tx),
     ...dataRecords(tx)
-      .flatMap((record) => [
-        troubleFinding(tx, record, nowMs),
-        twinFinding(tx, record, services),
-        unsettled(tx, record, nowMs),
-      ])
+      .flatMap((record) => [troubleFinding(tx, record, nowMs), unsettled(tx, record, nowMs)])
       .filter((finding) => finding !== undefined),
   ];
 }
@@ -116,9 +114,10 @@ function leftBehind(tx: ReadTransaction, service: Service, tasks: readonly Task[
   };
 }
 
-function overlapping(service: Service): OfService {
+function overlapping(tx: ReadTransaction, service: Service): OfService {
   const why = overlapOf(service.spec);
-  if (why === undefined) return undefined;
+  // The old server of a database is stopped first.
+  if (why === undefined || volumePatterns(service).some((volume) => dataRecord(tx, volume)?.database)) return undefined;
   return {
     severity: 'warning',
     code: 'data-overlap',

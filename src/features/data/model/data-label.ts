@@ -9,6 +9,7 @@ import {
   volumePattern,
   volumePatterns,
 } from './local-volumes.js';
+import { servedFiles } from './servers.js';
 import { isLastingWriter } from './volume-rivals.js';
 
 /** @throws InvalidArgument unless the tasks of this service can stay with their volumes. */
@@ -25,6 +26,7 @@ export const OVERLAP_REMEDY = `use stop-first; or, if the program can share its 
 export function overlapOf(spec: ServiceSpec | undefined): string | undefined {
   const at = [spec?.update?.order, spec?.rollback?.order].indexOf(UpdateConfig_UpdateOrder.START_FIRST);
   if (at < 0 || !staysWithData(spec) || spec?.mode.case !== 'replicated') return undefined;
+  if (servedFiles(spec) !== undefined) return undefined;
   const [service, isAlone] = [{ id: 'id', spec }, spec.mode.value.replicas === 1n];
   const volume = volumePatterns(service).find(
     (pattern) => (isAlone || isPerSlot(pattern)) && isLastingWriter(service, volumeInSlot(pattern, 1n)),
@@ -36,6 +38,10 @@ export function overlapOf(spec: ServiceSpec | undefined): string | undefined {
 }
 
 export function dataWarning(spec: ServiceSpec | undefined): string | undefined {
+  const startsFirst = [spec?.update?.order, spec?.rollback?.order].includes(UpdateConfig_UpdateOrder.START_FIRST);
+  const served = startsFirst ? servedFiles(spec)?.database : undefined;
+  if (served !== undefined)
+    return `old tasks stop first, as the files of ${served.name} take one server: remove start-first`;
   const overlap = overlapOf(spec);
   return overlap && `${overlap}: ${OVERLAP_REMEDY}`;
 }

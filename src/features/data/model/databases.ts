@@ -6,6 +6,8 @@ export interface Database {
   readonly name: string;
   /** Its directory has all files of one of these lists. */
   readonly marks: readonly (readonly string[])[];
+  /** For a mark that is a single file: all else that the volume may have, or the file is only an upload or a copy. */
+  readonly onlyFiles?: RegExp;
   /** A file that is not empty while its server runs. A copy of the files is of no use then. */
   readonly liveFile?: string;
   /** Where its images and packages keep the files. */
@@ -23,7 +25,7 @@ export interface Database {
 export const DATABASES: readonly Database[] = [
   {
     name: 'PostgreSQL',
-    marks: [['PG_VERSION']],
+    marks: [['PG_VERSION', 'global', 'base']],
     liveFile: 'postmaster.pid',
     paths: /^\/(var\/lib\/(postgresql|pgsql)(\/(data|pgdata|\d+)(\/.*)?)?|bitnami\/postgresql|home\/postgres\/pgdata)$/,
     programs: ['postgres', 'postmaster', 'patroni'],
@@ -32,7 +34,10 @@ export const DATABASES: readonly Database[] = [
   },
   {
     name: 'MySQL or MariaDB',
-    marks: [['ibdata1'], ['aria_log_control']],
+    marks: [
+      ['ibdata1', 'mysql'],
+      ['aria_log_control', 'mysql'],
+    ],
     liveFile: 'ibtmp1',
     paths: /^\/(var\/lib\/mysql|bitnami\/(mysql|mariadb))$/,
     programs: ['mysqld', 'mysqld_safe', 'mariadbd', 'mariadbd-safe'],
@@ -51,6 +56,7 @@ export const DATABASES: readonly Database[] = [
   {
     name: 'Redis or Valkey',
     marks: [['dump.rdb'], ['appendonlydir'], ['appendonly.aof']],
+    onlyFiles: /\.(rdb|aof|acl|conf|log|pid)$|^(appendonlydir|lost\+found|\..*)$/,
     paths: /^\/(var\/lib\/(redis|valkey)|bitnami\/(redis|valkey)(\/data)?)$/,
     commonPath: '/data',
     programs: ['redis-server', 'valkey-server'],
@@ -59,7 +65,7 @@ export const DATABASES: readonly Database[] = [
   },
   {
     name: 'etcd',
-    marks: [['member/wal', 'member/snap']],
+    marks: [['wal', 'snap']],
     paths: /^\/(var\/lib\/etcd|etcd-data|bitnami\/etcd)$/,
     programs: ['etcd'],
     images: /^etcd$/,
@@ -69,6 +75,14 @@ export const DATABASES: readonly Database[] = [
 
 export function databaseNamed(name: string): Database | undefined {
   return DATABASES.find((database) => database.name === name);
+}
+
+/** The database whose files are among these: the names in a directory, and then those in each directory below it. */
+export function databaseWith(directories: readonly (readonly string[])[]): Database | undefined {
+  const isMarked = ({ marks, onlyFiles }: Database, names: readonly string[], at: number): boolean =>
+    marks.some((files) => files.every((file) => names.includes(file))) &&
+    (onlyFiles === undefined || (at === 0 && names.every((name) => onlyFiles.test(name))));
+  return DATABASES.find((database) => directories.some((names, at) => isMarked(database, names, at)));
 }
 
 /** The database that keeps its files at this path of a container. */

@@ -14,7 +14,7 @@ import {
 } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, LONG_STEP, refusal, type Pace, type SwarmError } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { DATA_KIND, dataRecordIn, dataResource, volumeSwitches } from '../../data/model/index.js';
+import { DATA_KIND, dataRecordIn, dataRecords, dataResource, volumeSwitches } from '../../data/model/index.js';
 import type { PermitsOf, Rehearsal, Rehearse, Writer } from './deps.js';
 import { itemName, itemsToWrite, successorsIn, undeclared } from './items.js';
 import { leftWaiting } from './left-waiting.js';
@@ -65,7 +65,7 @@ export async function planStack(
       before: swarm.services,
       after: tx.find('service', by.all()),
       written: new Set(items.filter(({ object }) => object.case === 'service').map(itemName)),
-      recordedVolumes: tx.find('resource', by.resourceKind(DATA_KIND)).map((one) => dataRecordIn(one).volume),
+      records: dataRecords(tx),
     });
     return create(StackPlanSchema, {
       steps: [...withStranded(steps, swarm, placedLate), ...kept],

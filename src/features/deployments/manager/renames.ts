@@ -1,5 +1,12 @@
-import { nameOf, stackOf, type Service } from '../../../api/index.js';
-import { areTwins, DATA_SHARED_LABEL, isLastingWriter, mountsVolume } from '../../data/model/index.js';
+import { nameOf, stackOf, type DataRecord, type Service } from '../../../api/index.js';
+import {
+  areTwins,
+  foreseenSecondServer,
+  isLastingWriter,
+  mountsVolume,
+  volumePatterns,
+  type DeclaredService,
+} from '../../data/model/index.js';
 
 export interface DeployedSwarm {
   readonly stack: string;
@@ -8,39 +15,42 @@ export interface DeployedSwarm {
   readonly after: readonly Service[];
   /** Names of the services that the deployment writes. */
   readonly written: ReadonlySet<string>;
-  readonly recordedVolumes: readonly string[];
+  readonly records: readonly DataRecord[];
 }
 
-/** One sentence for each service that would go on writing to a volume beside the one that takes its place. */
+/** One sentence for each service that the deployment would put on files which another one has to leave first. */
 export function rivalWriters(swarm: DeployedSwarm): readonly string[] {
-  const { after, written, recordedVolumes } = swarm;
-  const texts = new Map<string, string>();
-  for (const volume of recordedVolumes) {
-    const writers = after.filter((service) => isLastingWriter(service, volume));
-    const deployed = writers.filter((service) => written.has(nameOf(service)));
-    for (const old of writers.filter((service) => !deployed.includes(service))) {
-      const successor = deployed.find((one) => isSuccessor(one, old, volume, swarm));
-      if (successor !== undefined) texts.set(old.id, rivalText(successor, old, volume, swarm.stack));
+  const { stack, after, written } = swarm;
+  const before = new Map(swarm.before.map((service) => [service.id, service]));
+  const records = new Map(swarm.records.map((record) => [record.volume, record]));
+  const isWritten = (service: DeclaredService): boolean => written.has(nameOf(service));
+  const leftOn = after
+    .filter((old) => stackOf(old.spec) === stack && !isWritten(old) && volumePatterns(old).length > 0)
+    .flatMap((old) => swarm.records.flatMap(({ volume }) => (isLastingWriter(old, volume) ? { old, volume } : [])));
+  const pruning = (old: DeclaredService): string => `add --prune, which stops ${nameOf(old)} first`;
+
+  /** A volume of any kind of files, such as those of SQLite. The file has no place for both services. */
+  const besideLeft = (service: Service): string | undefined => {
+    const stored = before.get(service.id);
+    for (const { old, volume } of leftOn) {
+      if (!isLastingWriter(service, volume)) continue;
+      if (stored !== undefined && mountsVolume(stored, volume) && !areTwins(service, old, volume)) continue;
+      return (
+        `${nameOf(service)} would write to volume ${volume} beside ${nameOf(old)}, which has left the file: ` +
+        `${pruning(old)}. If both are meant to run, put it back into the file`
+      );
     }
-  }
-  return [...texts.values()];
-}
+    return undefined;
+  };
 
-/** Stacks may share a volume on purpose, so only the same program counts there. */
-function isSuccessor(service: Service, old: Service, volume: string, { stack, before }: DeployedSwarm): boolean {
-  const isNewUser = !before.some((one) => one.id === service.id && mountsVolume(one, volume));
-  const isTwin = areTwins(service, old, volume);
-  return stackOf(old.spec) === stack ? isNewUser || isTwin : isNewUser && isTwin;
-}
-
-function rivalText(successor: Service, old: Service, volume: string, stack: string): string {
-  const name = nameOf(old);
-  const [which, remedy] =
-    stackOf(old.spec) === stack
-      ? ['which has left the file', `add --prune, which stops ${name} first`]
-      : ['which runs the same program', `first run docker service rm ${name}, which keeps the volume`];
-  return (
-    `${nameOf(successor)} would write to volume ${volume} beside ${name}, ${which}: ${remedy}. ` +
-    `If both are meant to run, put ${DATA_SHARED_LABEL}: "true" under deploy.labels`
-  );
+  return after.filter(isWritten).flatMap((service) => {
+    if (volumePatterns(service).length === 0) return [];
+    const second = foreseenSecondServer(service, before.get(service.id), {
+      services: () => after,
+      recordOf: (volume) => records.get(volume),
+      wereDeclaredTogether: (...both) => both.every(isWritten),
+      handOver: (old) => (isWritten(old) ? '' : pruning(old)),
+    });
+    return second ?? besideLeft(service) ?? [];
+  });
 }

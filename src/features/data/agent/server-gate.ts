@@ -1,0 +1,150 @@
+import { RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
+import {
+  ServerWaitError,
+  TemporaryError,
+  type MountedFiles,
+  type WritingContainer,
+} from '../../../agent/exec/index.js';
+import {
+  create,
+  hasEnded,
+  RivalSchema,
+  Rivalry,
+  ServerWaitSchema,
+  taskIdIn,
+  taskName,
+  VolumeChecks,
+  type Rival,
+  type ServerWait,
+  type Task,
+} from '../../../api/index.js';
+import { Code, errorText, isSwarmError, OneAtATime } from '../../../base/index.js';
+import { createClient, type RpcChannel } from '../../../rpc/index.js';
+import {
+  databaseWith,
+  rivalryOf,
+  serverIn,
+  sharesData,
+  taskAsWriter,
+  waitText,
+  writesTo,
+  type Database,
+  type Writer,
+  type WrittenMount,
+} from '../model/index.js';
+
+type Files = WrittenMount & { readonly database: Database };
+
+interface Known {
+  /** With its templates expanded. */
+  readonly task: Task;
+  /** Set once the task may start, because its container does not run at once. */
+  admitted?: Writer;
+}
+
+/**
+ * Lets only one server start on the files of a database. The node finds the files and the rivals, and one task after
+ * the other gets its answer. The leader adds what only it knows: the present labels, and what was deployed together.
+ */
+export class ServerGate {
+  /** The tasks with a mount that they may write to, until they have ended. */
+  readonly #tasks = new Map<string, Known>();
+  readonly #turns = new OneAtATime();
+
+  constructor(
+    private readonly files: MountedFiles,
+    private readonly channel: () => RpcChannel | undefined,
+  ) {}
+
+  /** What has to succeed before the task's container starts. Call `release` when the task has ended. */
+  stepFor(task: Task): ((signal: AbortSignal) => Promise<void>) | undefined {
+    if (hasEnded(task) || taskAsWriter(task).mounts.length === 0) return undefined;
+    const known: Known = { task };
+    this.#tasks.set(task.id, known);
+    return async (signal) => {
+      const wait = await this.#admit(known, signal).catch((error: unknown) => {
+        throw new TemporaryError(`cannot check yet whether its files have another server: ${errorText(error)}`, error);
+      });
+      if (wait !== undefined) throw new ServerWaitError(waitText(wait), wait);
+    };
+  }
+
+  release(taskId: string): void {
+    this.#tasks.delete(taskId);
+  }
+
+  async #admit(known: Known, signal: AbortSignal): Promise<ServerWait | undefined> {
+    const { task } = known;
+    const writer = taskAsWriter(task, await this.files.commandLineOf(taskName(task), signal));
+    const databases: Files[] = [];
+    for (const mount of writer.mounts) {
+      const names = mount.isVolume ? await this.files.namesIn(mount.source, mount.directory, signal) : [];
+      const database = databaseWith(names) ?? mount.database;
+      if (database !== undefined) databases.push({ ...mount, database });
+    }
+    if (databases.length === 0) return undefined;
+    return this.#turns.run(async () => {
+      for (const files of databases) {
+        const running = await this.files.writersOf(files.source, signal);
+        // The agent has restarted while it waited for the container's health.
+        if (running.some((one) => one.isTask && taskIdIn(one.name) === task.id)) break;
+        const wait = await this.#ask(task, files, this.#rivalsOf(task, writer, files, running), signal);
+        if (wait !== undefined) return wait;
+      }
+      known.admitted = writer;
+      return undefined;
+    });
+  }
+
+  #rivalsOf({ id }: Task, writer: Writer, files: Files, running: readonly WritingContainer[]): Rival[] {
+    const lines = new Map(
+      running.flatMap(({ name, isTask, commandLine }) => (isTask ? [[taskIdIn(name), commandLine]] : [])),
+    );
+    const tasks = [...this.#tasks.values()].flatMap(({ task, admitted }) => {
+      const line = lines.get(task.id);
+      const other = admitted ?? (line === undefined ? undefined : taskAsWriter(task, line));
+      if (task.id === id || other === undefined || !writesTo(other, files)) return [];
+      return { taskId: task.id, name: `task ${taskName(task)}`, rivalry: rivalryOf(writer, other, files.database) };
+    });
+    const strangers = running
+      .filter(({ name, isTask }) => !isTask || !this.#tasks.has(taskIdIn(name)))
+      .map((one) => ({ name: `container ${one.name}`, rivalry: rivalryWithStranger(writer, one, files.database) }));
+    return [...tasks, ...strangers].flatMap((rival) =>
+      rival.rivalry === Rivalry.NONE ? [] : create(RivalSchema, rival),
+    );
+  }
+
+  async #ask(task: Task, files: Files, rivals: Rival[], signal: AbortSignal): Promise<ServerWait | undefined> {
+    const { source, isVolume, directory } = files;
+    const request = { taskId: task.id, source, isVolume, directory, database: files.database.name, rivals };
+    const channel = this.channel();
+    if (channel === undefined && rivals.length > 0) throw new TemporaryError('the node has no connection to a manager');
+    try {
+      const leader = channel && createClient(VolumeChecks, channel);
+      return (await leader?.claimDatabase(request, { signal, timeoutMs: RPC_TIMEOUT_MS }))?.wait;
+    } catch (error) {
+      if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
+    }
+    // Under stock and older leaders, the labels count that the services had when the tasks were made.
+    const isShared = (id: string): boolean => sharesData(this.#tasks.get(id)?.task.serviceAnnotations);
+    const rival = isShared(task.id) ? undefined : rivals.find(({ taskId }) => !isShared(taskId));
+    return (
+      rival &&
+      create(ServerWaitSchema, {
+        source,
+        isVolume,
+        database: request.database,
+        holder: rival.name,
+        holderTaskId: rival.taskId,
+        rivalry: rival.rivalry,
+      })
+    );
+  }
+}
+
+/** A plain container, as of `docker compose up`, or that of a task which the node no longer has and is about to remove. */
+function rivalryWithStranger({ program, isJob }: Writer, other: WritingContainer, database: Database): Rivalry {
+  if (program.serves === database && serverIn(other.commandLine) === database) return Rivalry.SERVERS;
+  const isSame = other.commandLine !== '' && other.commandLine === program.commandLine;
+  return !isJob && (other.isTask || isSame) ? Rivalry.SAME_PROGRAM : Rivalry.NONE;
+}

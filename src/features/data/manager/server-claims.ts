@@ -1,0 +1,132 @@
+import {
+  create,
+  createdMs,
+  Deployment_Origin,
+  isOnNode,
+  isRunnable,
+  nameOf,
+  Rivalry,
+  ServerWaitSchema,
+  stackOf,
+  TaskState,
+  type ClaimDatabaseRequest,
+  type DataRecord,
+  type ServerWait,
+  type Service,
+  type Task,
+} from '../../../api/index.js';
+import { refusal, type Random } from '../../../base/index.js';
+import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { deploymentsOf } from '../../deployments/model/index.js';
+import {
+  databaseNamed,
+  dataRecord,
+  isExcused,
+  localVolumesOf,
+  mountsOfVolume,
+  putDataRecord,
+  rivalryOf,
+  serviceAsWriter,
+  taskAsWriter,
+  writesTo,
+  type Database,
+  type Surroundings,
+} from '../model/index.js';
+
+/** Answers a node that is about to start a task on the files of a database. Returns why the task has to wait. */
+export function claimDatabase(
+  tx: WriteTransaction,
+  request: ClaimDatabaseRequest,
+  nodeId: string | undefined,
+  random: Random,
+): ServerWait | undefined {
+  const task = tx.get('task', request.taskId);
+  if (task === undefined || task.nodeId !== nodeId || !isOnNode(task)) {
+    throw refusal('the leader has not given the task to this node');
+  }
+  const isOwnVolume = request.isVolume && localVolumesOf(task).includes(request.source);
+  const found = isOwnVolume ? dataRecord(tx, request.source) : undefined;
+  const record = found?.nodeId === nodeId ? found : undefined;
+  const database = databaseNamed(request.database);
+  const wait =
+    runningRival(tx, task, request) ?? (record && database && absentRival(tx, task, request, record, database));
+  if (wait !== undefined) stopIfReplaced(tx, tx.get('task', wait.holderTaskId), task);
+  if (record !== undefined && database !== undefined) {
+    noteWriter(tx, random, record, database, wait?.holderServiceId ?? task.serviceId);
+  }
+  return wait;
+}
+
+export function surroundingsIn(tx: ReadTransaction): Surroundings {
+  return {
+    services: () => tx.find('service', by.all()),
+    wereDeclaredTogether: (...both) => {
+      const last = deploymentsOf(tx, stackOf(both[0].spec) ?? '').findLast(
+        ({ origin }) => origin === Deployment_Origin.DEPLOY,
+      );
+      return both.every(({ id }) => last?.services.some(({ serviceId }) => serviceId === id) === true);
+    },
+  };
+}
+
+function runningRival(tx: ReadTransaction, task: Task, request: ClaimDatabaseRequest): ServerWait | undefined {
+  for (const { taskId, name, rivalry } of request.rivals) {
+    const holder = tx.get('task', taskId);
+    const other = holder?.nodeId === task.nodeId ? tx.get('service', holder.serviceId) : undefined;
+    if (isExcused([tx.get('service', task.serviceId), other], rivalry, request, surroundingsIn(tx))) continue;
+    return waitFor(request, { holder: name, holderTaskId: taskId, holderServiceId: other?.id ?? '', rivalry });
+  }
+  return undefined;
+}
+
+/** A service keeps its files while its task is replaced. Otherwise a task that waits for them would take them then. */
+function absentRival(
+  tx: ReadTransaction,
+  task: Task,
+  request: ClaimDatabaseRequest,
+  record: DataRecord,
+  database: Database,
+): ServerWait | undefined {
+  const writers = presentWriters(tx, record);
+  if (writers.some(({ id }) => id === task.serviceId)) return undefined;
+  for (const other of writers) {
+    const rival = serviceAsWriter(other);
+    const rivalry = writesTo(rival, request) ? rivalryOf(taskAsWriter(task), rival, database) : Rivalry.NONE;
+    const both = [tx.get('service', task.serviceId), other] as const;
+    if (rivalry === Rivalry.NONE || isExcused(both, rivalry, request, surroundingsIn(tx))) continue;
+    return waitFor(request, { holder: `service ${nameOf(other)}`, holderServiceId: other.id, rivalry });
+  }
+  return undefined;
+}
+
+/** An update with start-first would wait for ever, if only the files have shown that this is a database. */
+function stopIfReplaced(tx: WriteTransaction, holder: Task | undefined, next: Task): void {
+  if (holder === undefined || !isRunnable(holder) || !isRunnable(next) || next.jobIteration !== undefined) return;
+  const isSameSlot = holder.serviceId === next.serviceId && holder.slot === next.slot && holder.nodeId === next.nodeId;
+  if (isSameSlot && createdMs(holder) < createdMs(next))
+    tx.update('task', { ...holder, desiredState: TaskState.SHUTDOWN });
+}
+
+function noteWriter(tx: WriteTransaction, random: Random, record: DataRecord, { name }: Database, id: string): void {
+  const writers = presentWriters(tx, { ...record, writerServiceIds: [...new Set([...record.writerServiceIds, id])] });
+  const writerServiceIds = writers.map((service) => service.id);
+  if (record.database === name && writerServiceIds.join() === record.writerServiceIds.join()) return;
+  putDataRecord(tx, random, { ...record, database: name, writerServiceIds });
+}
+
+/** Those of the record that still mean to keep a task running on the volume. */
+function presentWriters(tx: ReadTransaction, { volume, writerServiceIds }: DataRecord): readonly Service[] {
+  return writerServiceIds
+    .flatMap((id) => tx.get('service', id) ?? [])
+    .filter((service) => {
+      const mode = service.spec?.mode;
+      return mode?.case === 'replicated' && mode.value.replicas > 0n && mountsOfVolume(service, volume).length > 0;
+    });
+}
+
+function waitFor(
+  { source, isVolume, database }: ClaimDatabaseRequest,
+  holder: Partial<Pick<ServerWait, 'holder' | 'holderTaskId' | 'holderServiceId' | 'rivalry'>>,
+): ServerWait {
+  return { ...create(ServerWaitSchema, { source, isVolume, database }), ...holder };
+}
