@@ -8,8 +8,9 @@ export function objectName(tx: ReadTransaction, id: string): string {
   if (task !== undefined) return `${task.serviceAnnotations?.name}.${task.slot || task.nodeId}.${id}`;
   const names = [
     tx.get('node', id)?.description?.hostname,
-    tx.get('resource', id)?.annotations?.name,
     ...WITH_SPEC.map((table) => tx.get(table, id)?.spec?.annotations?.name),
+    // Last, because the record of a cron job has the id of its service.
+    tx.get('resource', id)?.annotations?.name,
   ];
   return names.find(Boolean) ?? id;
 }
