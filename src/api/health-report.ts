@@ -33,6 +33,12 @@ export function withoutHealthReport(text: string): string {
   return text.includes(REPORT_START) ? text.replace(REPORT, UNHEALTHY) : text;
 }
 
+/** Joins the parts of a finding's reason. One with a report comes last, because alerts drop all that follows it. */
+export function joinReasons(...parts: readonly (string | false | undefined)[]): string {
+  const texts = parts.flatMap((part) => part || []);
+  return texts.sort((a, b) => Number(a.includes(REPORT_START)) - Number(b.includes(REPORT_START))).join('; ');
+}
+
 /** What follows {@link UNHEALTHY} in a task's error; empty without a report. */
 export function healthReportIn(error: string): string {
   const at = error.indexOf(REPORT_START);

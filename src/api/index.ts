@@ -7,7 +7,7 @@ export * from './control-route.js';
 export * from './csi.js';
 export * from './find-objects.js';
 export { SEVERITY_ORDER, type Finding, type Severity } from './finding.js';
-export { unhealthyText, withoutHealthReport, type FailedProbe } from './health-report.js';
+export { joinReasons, unhealthyText, withoutHealthReport, type FailedProbe } from './health-report.js';
 export { HIDDEN, maskedSettings, maskedText, withoutValues } from './hidden-text.js';
 export * from './hidden-values.js';
 export * from './internal-secret.js';

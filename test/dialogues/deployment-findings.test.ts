@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 
-import type { Finding } from '../../src/api/index.js';
+import { unhealthyText, withoutHealthReport, type Finding } from '../../src/api/index.js';
 import { NEVER, SILENT_LOGGER } from '../../src/base/index.js';
 import { sightOf } from '../../src/features/alerts/manager/sight.js';
 import type { Target } from '../../src/features/alerts/manager/target.js';
@@ -86,6 +86,25 @@ it('has one finding for a failed migration, with the cause, the author and the w
   expect(found[0]?.event).toBeUndefined();
   await run('service scale shop_db=2', 'advance 20m');
   expect(await codes()).toEqual(['warning deployment-failed shop_migrate']);
+});
+
+it('keeps the rest of the reason where the report of a health check is left out, as in alerts', async () => {
+  await deploy({});
+  await deploy({ migrate: 'bad', web: 'web:2' });
+  const { store } = dialogue.world;
+  const [{ taskId = '' } = {}] = await findings();
+  const err = unhealthyText({ test: ['CMD', 'check'], exitCode: 1, output: 'denied; sesame' });
+  await dialogue.world.wait(
+    store.update((tx) => {
+      const task = tx.get('task', taskId);
+      if (task?.status !== undefined) tx.update('task', { ...task, status: { ...task.status, err } });
+    }),
+  );
+  const why = (await findings())[0]?.why ?? '';
+  expect(why).toContain('denied; sesame');
+  expect(withoutHealthReport(why)).toBe(
+    `shop_web is held back; no service is down; ${BY_ANN}; dockerexec: unhealthy container`,
+  );
 });
 
 it.each([

@@ -1,4 +1,12 @@
-import { createdMs, msFromTimestamp, nameOf, taskReason, type Finding, type Service } from '../../../api/index.js';
+import {
+  createdMs,
+  joinReasons,
+  msFromTimestamp,
+  nameOf,
+  taskReason,
+  type Finding,
+  type Service,
+} from '../../../api/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import {
   cronProblem,
@@ -73,7 +81,7 @@ function failure(job: Job, { name, failure: task, stopped, endedMs = 0 }: CronRu
   return {
     code: 'backup-failed',
     what: `the last backup of volume ${job.volume} ${stopped === undefined ? 'failed' : 'was stopped'}`,
-    why: `${cause}; ${lastSuccess(job)}`,
+    why: joinReasons(cause, lastSuccess(job)),
     action: known === undefined ? look : `${known.remedy}; ${look}`,
     sinceMs: endedMs,
     ...(task && { taskId: task.id }),

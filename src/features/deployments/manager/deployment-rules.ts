@@ -4,6 +4,7 @@ import {
   Deployment_State,
   hasRolledItselfBack,
   isJob,
+  joinReasons,
   msFromTimestamp,
   nameOf,
   stackOf,
@@ -153,7 +154,7 @@ function failure(deployment: Deployment, story: Story, { tx, shortages }: Judged
     code: 'deployment-failed',
     subject: member.name,
     what: down.length === 0 ? failed : `${failed}, and ${isOnlyDown ? 'is' : are(down)} down`,
-    why: why.filter(Boolean).join('; '),
+    why: joinReasons(...why),
     action: `see ${look}, correct it and deploy again${orBack(tx, deployment)}`,
     sinceMs: Math.min(own?.sinceMs ?? Infinity, msFromTimestamp(deployment.failedAt ?? deployment.endedAt)),
     serviceId: service.id,
@@ -185,11 +186,15 @@ function tellUndone(failed: Deployment, rollback: Deployment, { tx, findings }: 
     const own = findings.get(`service:${name}`);
     const isSameRun = (tx.get('service', serviceId)?.specVersion?.index ?? 0n) === specVersion;
     if (state !== FAILED || own?.code !== 'job-failed' || !isSameRun) continue;
-    findings.set(own.id, { ...own, severity: 'note', why: `${own.why}; its deployment has been rolled back` });
+    findings.set(own.id, {
+      ...own,
+      severity: 'note',
+      why: joinReasons(own.why, 'its deployment has been rolled back'),
+    });
   }
   const back = findings.get(`stack:${failed.stack}`);
   if (back?.code !== 'stack-went-back' || rollback.number !== failed.number + 1) return;
-  findings.set(back.id, { ...back, why: `${back.why}; ${whoDeployed(failed)}` });
+  findings.set(back.id, { ...back, why: joinReasons(back.why, whoDeployed(failed)) });
 }
 
 function whoDeployed(deployment: Deployment): string {

@@ -6,6 +6,7 @@ import {
   isComplete,
   isJob,
   isRunnable,
+  joinReasons,
   msFromTimestamp,
   nameOf,
   nodeName,
@@ -258,7 +259,10 @@ function withUpdate(cause: Cause, { tx, service }: ServiceFacts): Cause {
   const reason = automaticChange(service)?.reason;
   return {
     ...cause,
-    why: `${cause.why}; its update ${reason ? `(${reason}) ` : ''}is ${state === PAUSED ? 'paused' : 'under way'}`,
+    why: joinReasons(
+      cause.why,
+      `its update ${reason ? `(${reason}) ` : ''}is ${state === PAUSED ? 'paused' : 'under way'}`,
+    ),
     action: `${cause.action}; or go back: ${wayBackOf(tx, service)}`,
   };
 }
@@ -266,7 +270,7 @@ function withUpdate(cause: Cause, { tx, service }: ServiceFacts): Cause {
 /** A service has one finding, and a worse problem must not hide the wait. */
 function withWait(cause: Cause, { service, tasks }: ServiceFacts): Cause {
   const wait = waitOf(service, tasks);
-  return wait === undefined ? cause : { ...cause, why: `${cause.why}; it also ${wait.text}` };
+  return wait === undefined ? cause : { ...cause, why: joinReasons(cause.why, `it also ${wait.text}`) };
 }
 
 function causeIn(task: Task | undefined, { tx, service }: ServiceFacts): Cause {
