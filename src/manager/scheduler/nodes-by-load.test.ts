@@ -55,3 +55,15 @@ it('lets chance decide which of equal nodes begins', () => {
   const first = Array.from({ length: 50 }, () => byLoad.emptiestFirst(random).next().value?.node.id);
   expect(new Set(first)).toEqual(new Set(['n0', 'n1', 'n2']));
 });
+
+// If each task cost a step for each earlier one, this would take an hour.
+it('gives a lone node half a million tasks, one after the other', () => {
+  const byLoad = new NodesByLoad();
+  const info = { activeTasks: 0 };
+  byLoad.update(info as NodeInfo);
+  while (info.activeTasks < 500_000 && byLoad.emptiestFirst(NO_CHANCE).next().value === info) {
+    info.activeTasks += 1;
+    byLoad.update(info as NodeInfo);
+  }
+  expect(info.activeTasks).toBe(500_000);
+});

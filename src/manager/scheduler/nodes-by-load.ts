@@ -12,6 +12,8 @@ interface Seat {
  */
 export class NodesByLoad {
   readonly #levels: NodeInfo[][] = [];
+  /** No level below this one has a node. */
+  #lowest = 0;
   readonly #seats = new Map<NodeInfo, Seat>();
 
   /** Adds a node, or updates its number of tasks. */
@@ -24,6 +26,8 @@ export class NodesByLoad {
     const level = this.#levels[load] as NodeInfo[];
     this.#seats.set(info, { load, index: level.length });
     level.push(info);
+    this.#lowest = Math.min(this.#lowest, load);
+    this.#trim();
   }
 
   remove(info: NodeInfo): void {
@@ -31,6 +35,7 @@ export class NodesByLoad {
     if (seat === undefined) return;
     this.#leave(seat);
     this.#seats.delete(info);
+    this.#trim();
   }
 
   /**
@@ -38,7 +43,7 @@ export class NodesByLoad {
    * during its turn comes up again later.
    */
   *emptiestFirst(random: Random): Generator<NodeInfo, void, undefined> {
-    for (let load = 0; load < this.#levels.length; load += 1) {
+    for (let load = this.#lowest; load < this.#levels.length; load += 1) {
       const level = this.#levels[load] as NodeInfo[];
       if (level.length > 1) this.#swap(level, randomInt(random, level.length), level.length - 1);
       // Goes backwards: when a node leaves, the last one takes its place, and has already had its turn.
@@ -54,7 +59,12 @@ export class NodesByLoad {
     const level = this.#levels[load] as NodeInfo[];
     this.#swap(level, index, level.length - 1);
     level.pop();
+  }
+
+  /** Only after a node has its new place: otherwise each task of a lone node would rebuild all levels. */
+  #trim(): void {
     while (this.#levels.at(-1)?.length === 0) this.#levels.pop();
+    while (this.#levels[this.#lowest]?.length === 0) this.#lowest += 1;
   }
 
   #swap(level: NodeInfo[], one: number, other: number): void {
