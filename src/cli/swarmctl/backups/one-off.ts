@@ -7,7 +7,7 @@ import {
   type Task,
   type TaskSpec,
 } from '../../../api/index.js';
-import { errorText } from '../../../base/index.js';
+import { Code, errorText, isSwarmError, SwarmError } from '../../../base/index.js';
 import { backupFailureOf } from '../../../features/backups/model/index.js';
 import { awaitTask, singleRun, whyNotComplete, withJob } from '../one-off/job.js';
 import { oneLine } from '../render/text.js';
@@ -37,7 +37,14 @@ export function runOnce<T>(session: Session, oneOff: OneOff, use: (task: Task) =
     ...withContainer(task, { command: ENTRYPOINT, args: [...args], labels: {} }),
     placement: nodeId === undefined ? task.placement : create(PlacementSchema, { constraints: [`node.id==${nodeId}`] }),
   });
-  return withJob(session, spec, async (serviceId) => use(await awaitTask(session, serviceId)));
+  return withJob(session, spec, async (serviceId) => use(await awaitTask(session, serviceId))).catch(forAdmins);
+}
+
+/** The manager's own remedy is about the job, and would lead a user to the role deploy or to a label. */
+function forAdmins(error: unknown): never {
+  if (!isSwarmError(error, Code.PERMISSION_DENIED)) throw error;
+  const text = 'reading or restoring backups needs the role admin: let an admin run this command';
+  throw new SwarmError(Code.PERMISSION_DENIED, text, { cause: error });
 }
 
 /** What a task has printed. */

@@ -1,0 +1,29 @@
+import { expect, it } from 'vitest';
+
+import { Code, SwarmError } from '../../../base/index.js';
+import type { RpcChannel } from '../../../rpc/index.js';
+import { TestWorld, workerNode } from '../world.test-helper.js';
+
+it.each(['snapshots', 'restore shop_up --as shop_up2 --node alpha'])(
+  'data %s tells a user with a lesser role that it needs an admin',
+  async (command) => {
+    const world = new TestWorld();
+    await world.putCluster();
+    await world.put('node', workerNode('node1', 'alpha'));
+    world.terminal.files.set('/restic.env', 'RESTIC_PASSWORD=a');
+    expect(await world.run('secret create restic --file /restic.env')).toMatchObject({ code: 0 });
+    const manager = world.connect();
+    const refusal = new SwarmError(Code.PERMISSION_DENIED, 'it is in no stack: it needs the label');
+    world.channel = new Proxy(manager, {
+      get: (_target, name: 'unary') =>
+        name === 'unary'
+          ? (...call: Parameters<RpcChannel['unary']>) =>
+              call[0].name === 'CreateService' ? Promise.reject(refusal) : manager.unary(...call)
+          : (manager[name] as () => unknown).bind(manager),
+    });
+    expect(await world.run(`data ${command} --secret restic`)).toMatchObject({
+      code: 1,
+      err: 'swarmctl: reading or restoring backups needs the role admin: let an admin run this command\n',
+    });
+  },
+);
