@@ -36,6 +36,7 @@ test('a stack tells what each revision changed, and goes back as planned', async
   const planned = await plan(ROLLBACK);
   expect(planned.command).toBe('swarmctl stack rollback shop --to 1');
   expect(planned.steps).toEqual(expect.arrayContaining(['web: secret file: db → db.v1', 'web: health check changes']));
+  expect(planned.steps[0]).toBe('web: image: shop:new → shop:old');
   expect(planned.steps.filter((step) => step.includes('variable'))).toEqual(['web: variable MODE changes']);
   expect(await perform(ROLLBACK, planned)).toMatchObject({ status: 204 });
   expect(await get('/stacks')).toEqual([{ name: 'shop', revisions: 3, present: { number: 3, state: 'new' } }]);

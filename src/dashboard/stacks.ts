@@ -93,7 +93,11 @@ function revisionChanges(stack: Stack, before: StackRevision | undefined, revisi
 function changeSteps(stack: Stack, before: Service, after: Service): readonly string[] {
   const name = nameOf(after);
   const short = name.startsWith(`${stack.name}_`) ? name.slice(stack.name.length + 1) : name;
-  return serviceChanges(stack.names, before, after).map((change) => `${short}: ${changeStep(change)}`);
+  const changes = serviceChanges(stack.names, before, after);
+  // The page folds long lists, and the image tells versions apart best.
+  return changes
+    .toSorted((a, b) => Number(b.topic === 'image') - Number(a.topic === 'image'))
+    .map((change) => `${short}: ${changeStep(change)}`);
 }
 
 export async function planStackRollback(
