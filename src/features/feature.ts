@@ -26,6 +26,8 @@ export interface Label {
   readonly check?: (value: string, spec: ServiceSpec) => unknown;
   /** What happens to the service while a stock or older manager leads. Absent if nothing does. */
   readonly loss?: string;
+  /** The ability by which a manager shows that it knows the label, if the label is newer than abilities are. */
+  readonly ability?: string;
 }
 
 /** A service whose calls a follower forwards to the leader. */

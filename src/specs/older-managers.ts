@@ -1,4 +1,4 @@
-import { NodeRole, STOCK_OR_OLDER, nodeName, type Node } from '../api/index.js';
+import { NodeRole, STOCK_OR_OLDER, type Node } from '../api/index.js';
 import { hasAbility, LABELS_ABILITY } from './abilities.js';
 
 /** Whether the node runs stock Docker or a release without abilities. False until it has described itself. */
@@ -6,12 +6,11 @@ export function isStockOrOlder(node: Node): boolean {
   return node.description?.engine !== undefined && !hasAbility(node, LABELS_ABILITY);
 }
 
-/** The names of the stock and older managers among the nodes, sorted. */
-export function olderManagers(nodes: readonly Node[]): readonly string[] {
-  return nodes
-    .filter((node) => node.role === NodeRole.MANAGER && isStockOrOlder(node))
-    .map(nodeName)
-    .sort();
+/** The managers that have described themselves, and lack the ability. */
+export function managersWithout(nodes: readonly Node[], ability: string): readonly Node[] {
+  return nodes.filter(
+    (node) => node.role === NodeRole.MANAGER && node.description?.engine !== undefined && !hasAbility(node, ability),
+  );
 }
 
 export function olderManagersWords(names: readonly string[]): string {

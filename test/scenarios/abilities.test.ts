@@ -75,3 +75,30 @@ it('names wrong labels, and warns while a manager lacks this release', async () 
     'for b, c, new tasks may get no GPUs',
   );
 });
+
+it('lists cron jobs and rollbacks for a stock manager, and newer labels also for one of 0.9.0', async () => {
+  const { cluster, run, findings } = await swarm();
+  const add = 'service create -d --image sound --label com.docker.stack.namespace=shop --label com.swarmkit.';
+  await run(`${add}cron=@yearly --name nightly --replicas 0 --restart-condition none`);
+  await run(`${add}stack.on-failure=rollback --name web`);
+  await run(`${add}restart=unless-completed --name once`);
+  const whyWith = async (abilities: readonly string[]): Promise<string | undefined> => {
+    await cluster.wait(
+      cluster.store.update((tx) => {
+        const node = tx.get('node', cluster.manager.nodeId);
+        if (node) tx.update('node', { ...node, description: describedWith(abilities) });
+      }),
+    );
+    await cluster.step(6_000);
+    return (await findings()).find(({ code }) => code === 'older-managers')?.why;
+  };
+  expect(await whyWith(['labels', 'run-once'])).toBeUndefined();
+  expect(await whyWith(['labels'])).toBe(
+    'while such a manager leads: for once, tasks that have completed are restarted (com.swarmkit.restart)',
+  );
+  expect(await whyWith([])).toMatch(/for nightly, cron runs may not start.*for once, .*for web, a failed deployment/);
+});
+
+function describedWith(abilities: readonly string[]) {
+  return create(NodeDescriptionSchema, { hostname: 'old', engine: { labels: abilityLabels(abilities) } });
+}

@@ -1,3 +1,4 @@
+import { RUN_ONCE_ABILITY } from '../../specs/abilities.js';
 import type { Feature } from '../feature.js';
 import { AFTER_LABEL, checkRestartLabel, parseAfter, RESTART_LABEL, WAITS_LABEL } from './model/index.js';
 
@@ -9,7 +10,13 @@ export const startOrder: Feature = {
       check: (value) => parseAfter(value).length > 0,
       loss: 'new tasks start without waiting',
     },
-    [RESTART_LABEL]: { deploy: 'free', place: 'service', check: checkRestartLabel },
+    [RESTART_LABEL]: {
+      deploy: 'free',
+      place: 'service',
+      check: checkRestartLabel,
+      loss: 'tasks that have completed are restarted',
+      ability: RUN_ONCE_ABILITY,
+    },
     [WAITS_LABEL]: { deploy: 'admin' },
   },
 };

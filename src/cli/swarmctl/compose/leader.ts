@@ -12,8 +12,10 @@ export function checkLeader(project: Project, file: StackFile, nodes: readonly N
   if (leader === undefined || !isStockOrOlder(leader)) return;
   const cause = `the leader ${leader.description?.hostname ?? leader.id} is stock or older`;
   for (const [name, { labels, deploy }] of Object.entries(file.services)) {
-    for (const { label, loss } of LABEL_RULES) {
-      if (loss === undefined || (labels[label] ?? deploy.labels[label]) === undefined) continue;
+    for (const { label, loss, ability } of LABEL_RULES) {
+      // The plan only warns of newer labels.
+      if (loss === undefined || ability !== undefined || (labels[label] ?? deploy.labels[label]) === undefined)
+        continue;
       remarks.refuse(`services.${name}`, `${cause}, so ${loss} (${label}): upgrade or demote it`);
     }
   }

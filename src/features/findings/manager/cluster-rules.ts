@@ -11,8 +11,8 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { listOf } from '../../../base/index.js';
-import { lossesOf } from '../../../specs/label-losses.js';
-import { olderManagers, olderManagersWords } from '../../../specs/older-managers.js';
+import { lossesUnder, olderManagers } from '../../../specs/label-losses.js';
+import { olderManagersWords } from '../../../specs/older-managers.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { CRON_OF_LABEL, HOLD_LABEL } from '../../automation/model/index.js';
 import { loginLosses } from '../../logins/model/index.js';
@@ -39,15 +39,15 @@ export function holdFindings(tx: ReadTransaction): readonly Finding[] {
 }
 
 export function olderManagerFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
-  const managers = olderManagers(tx.find('node', by.all()));
-  if (managers.length === 0) return [];
-  const losses = tx
+  const older = olderManagers(tx.find('node', by.all()));
+  if (older.length === 0) return [];
+  const all = tx
     .find('service', by.all())
     .filter(({ spec }) => spec?.annotations?.labels[CRON_OF_LABEL] === undefined)
-    .flatMap(({ spec }) =>
-      [...lossesOf(spec), ...loginLosses(tx, spec)].map((loss) => ({ loss, name: spec?.annotations?.name ?? '' })),
-    );
+    .map(({ spec }) => ({ name: spec?.annotations?.name ?? '', ...lossesUnder(older, spec, loginLosses(tx, spec)) }));
+  const losses = all.flatMap(({ name, losses: own }) => own.map((loss) => ({ loss, name })));
   if (losses.length === 0) return [];
+  const managers = [...new Set(all.flatMap((one) => one.managers))].sort();
   const lines = [...Map.groupBy(losses, ({ loss }) => loss)].map(([loss, services]) => {
     return `for ${listOf(services.map(({ name }) => name))}, ${loss}`;
   });
