@@ -51,6 +51,17 @@ describe('a plan', () => {
     expect(json.order).toContain('1 task is replaced');
   });
 
+  test('hides passwords, also in JSON and in the answer to the label, unless values are asked for', async () => {
+    await world.run('service create --name web --image nginx:1 --args old123 --detach');
+    const change = 'web --args new456 --env PW=new456';
+    for (const command of ['plan', 'plan --json', 'update --label com.swarmkit.plan=true']) {
+      const { out, err } = await world.run(`service ${command} ${change}`);
+      expect(out + err).toContain('variable PW');
+      expect(out + err).not.toMatch(/old123|new456/);
+    }
+    expect((await world.run(`service plan --show-values ${change}`)).out).toContain('["old123"] -> ["new456"]');
+  });
+
   test('takes the output of docker service inspect, and counts only what was edited in it', async () => {
     await world.run('service create --name web --image nginx:1 --label tier=front --detach');
     await world.putTasks(TaskState.RUNNING);

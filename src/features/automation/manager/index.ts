@@ -25,7 +25,6 @@ export { referencedIds, referencesOf, withReferences, type Names } from './refer
 export { runResult } from './cron/run-result.js';
 export { defaultTarget, isTooLargeToRecord, planRestore, type RestorePlan } from './stacks/stack-restore.js';
 export {
-  asRemembered,
   markRevision,
   rememberedServices,
   REVISION_KIND,
