@@ -39,6 +39,7 @@ export * from './gen/swarmkit/v1/heartbeats_pb.js';
 export * from './gen/swarmkit/v1/images_pb.js';
 export * from './gen/swarmkit/v1/network_options_pb.js';
 export * from './gen/swarmkit/v1/notes_pb.js';
+export * from './gen/swarmkit/v1/standby_pb.js';
 export * from './gen/swarmkit/v1/operator_pb.js';
 export * from './gen/swarmkit/v1/paths_pb.js';
 export * from './gen/swarmkit/v1/problem_reports_pb.js';

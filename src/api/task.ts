@@ -75,6 +75,16 @@ export function isOnNode(task: Task): boolean {
   return state >= TaskState.ASSIGNED && state <= TaskState.RUNNING;
 }
 
+/** Whether the task is being prepared to replace one that still runs. It starts only after that one has stopped. */
+export function isStandingBy(task: Task): boolean {
+  return task.standby !== undefined && task.desiredState === TaskState.READY;
+}
+
+/** The task with the note that the one which it stands by for has to stop at once, to make room. */
+export function needingRoom(task: Task): Task {
+  return task.standby === undefined ? task : { ...task, standby: { ...task.standby, needsRoom: true } };
+}
+
 export function hasFailed(task: Task): boolean {
   return taskState(task) === TaskState.FAILED || taskState(task) === TaskState.REJECTED;
 }

@@ -208,11 +208,12 @@ function wordsOf(text: string): readonly string[] {
   return (text.match(/(?:"[^"]*"|[^\s"])+/g) ?? []).map((word) => word.replaceAll('"', ''));
 }
 
-/** How tasks of an image behave: `start=3s stop=10s ends=2s exit=1 unhealthy quits missing`. */
+/** How tasks of an image behave: `pull=1m start=3s stop=10s ends=2s exit=1 unhealthy quits missing`. */
 function scriptOf(words: readonly string[]): SimScript {
   const values = new Map(words.map((word): [string, string] => [word.split('=')[0] ?? '', word.split('=')[1] ?? '']));
   const timeOf = (key: string): number => parseMilliseconds(key, values.get(key) ?? '0s');
   return {
+    ...(values.has('pull') ? { prepareMs: timeOf('pull') } : {}),
     ...(values.has('start') ? { startMs: timeOf('start') } : {}),
     ...(values.has('stop') ? { shutdownMs: timeOf('stop') } : {}),
     ...(values.has('ends') ? { runMs: timeOf('ends') } : {}),

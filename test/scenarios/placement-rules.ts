@@ -20,6 +20,8 @@ import { TaskIndex } from './task-index.js';
 export class PlacementRules implements StoreWatcher {
   readonly #tasks = new TaskIndex();
   readonly #nodes = new Map<string, Node>();
+  /** By the id of a task that was prepared while the old one ran: the id of that one. */
+  readonly #replaced = new Map<string, string>();
   /** Tasks assigned to a node since the last commit. */
   readonly #placed: Task[] = [];
   /**
@@ -32,7 +34,7 @@ export class PlacementRules implements StoreWatcher {
     this.#tasks.clear();
     this.#nodes.clear();
     for (const node of tx.find('node', by.all())) this.#nodes.set(node.id, node);
-    for (const task of tx.find('task', by.all())) this.#tasks.set(task);
+    for (const task of tx.find('task', by.all())) this.#keep(task);
   }
 
   event(event: StoreEvent): void {
@@ -46,19 +48,32 @@ export class PlacementRules implements StoreWatcher {
     if (event.kind === 'remove') this.#tasks.delete(task.id);
     else {
       const before = this.#tasks.get(task.id);
-      this.#tasks.set(task);
+      this.#keep(task);
       if (taskState(task) === TaskState.ASSIGNED && (before === undefined || taskState(before) < TaskState.ASSIGNED)) {
         this.#placed.push(task);
       }
     }
   }
 
+  #keep(task: Task): void {
+    this.#tasks.set(task);
+    if (task.standby !== undefined) this.#replaced.set(task.id, task.standby.taskId);
+  }
+
+  /** A held task and the one that it replaces never run together. The latest counts instead of its old task. */
+  #holders(latest: Task): readonly Task[] {
+    const here = this.#tasks.onNode(latest.nodeId).filter(holds);
+    const ids = new Set(here.map(({ id }) => id));
+    const isBesideOld = (task: Task): boolean =>
+      task.desiredState !== TaskState.RUNNING && ids.has(this.#replaced.get(task.id) ?? '');
+    return here.filter((task) => task.id === latest.id || (task.id !== latest.standby?.taskId && !isBesideOld(task)));
+  }
+
   #check(): void {
     for (const task of this.#placed.splice(0)) {
       const node = this.#nodes.get(task.nodeId);
       if (node === undefined) continue;
-      const here = this.#tasks.onNode(task.nodeId).filter(holds);
-      if (isFilled(node, here, task)) this.seen.filled++;
+      if (isFilled(node, this.#holders(task), task)) this.seen.filled++;
     }
   }
 }

@@ -21,9 +21,9 @@ import { by, type ReadTransaction, type StoreEvent } from '../../src/store/index
 import { TaskIndex } from './task-index.js';
 
 /**
- * Checks updates and jobs at every commit. An update may not stop more slots at a time than its parallelism, and with
- * start-first it may not stop any before the replacement runs. A job may not run more tasks at a time, or in more
- * slots, than its spec allows, and never two in one slot.
+ * Checks updates and jobs at every commit. An update may not stop more slots at a time than its parallelism. It may
+ * not stop any before the replacement is prepared or, with start-first, runs. A job may not run more tasks at a time,
+ * or in more slots, than its spec allows, and never two in one slot.
  */
 export class RolloutRules implements StoreWatcher {
   readonly #tasks = new TaskIndex();
@@ -110,6 +110,8 @@ export class RolloutRules implements StoreWatcher {
     );
     if (config?.order === UpdateConfig_UpdateOrder.START_FIRST && hasHostPort !== true)
       throw wrong(task, 'is stopped before another runs');
+    const canStart = (other: Task): boolean => taskState(other) >= TaskState.READY || other.standby?.needsRoom === true;
+    if (!others.some(canStart)) throw wrong(task, 'is stopped before its replacement is prepared');
     const wanted = new Set(this.#tasks.ofService(service.id).filter(isWanted).map(slotOf));
     // A node that was lost or drained is not a slot of a global service any more. A slot whose task was lost with its
     // node may also not be restarted.

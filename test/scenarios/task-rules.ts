@@ -55,6 +55,8 @@ export class TaskRules implements StoreWatcher {
   readonly #stopSinceMs = new Map<string, number>();
   readonly #downSinceMs = new Map<string, number>();
   readonly #createdMs = new Map<string, number>();
+  /** By the id of a task that stood by: the id of the old one. */
+  readonly #replaced = new Map<string, string>();
   /** Monotonic time when a node was no longer down. */
   readonly #backMs = new Map<string, number>();
   readonly #touched = new Set<string>();
@@ -139,6 +141,7 @@ export class TaskRules implements StoreWatcher {
   #keep(task: Task): void {
     const isNew = this.#tasks.get(task.id) === undefined;
     this.#tasks.set(task);
+    if (task.standby !== undefined) this.#replaced.set(task.id, task.standby.taskId);
     if (task.desiredState > TaskState.RUNNING && (isNew || !this.#stopSinceMs.has(task.id))) {
       this.#stopSinceMs.set(task.id, this.#deps.clock.monotonicMs());
     }
@@ -182,8 +185,9 @@ export class TaskRules implements StoreWatcher {
     const nowMs = this.#deps.clock.monotonicMs();
     for (const other of this.#tasks.inSlot(slotOf(task))) {
       if (other.id === task.id || taskState(other) !== TaskState.RUNNING) continue;
-      // The predecessor was told to stop when this task was created. Older tasks may remain on unreachable nodes.
-      if (this.#stopSinceMs.get(other.id) !== this.#createdMs.get(task.id)) continue;
+      // The predecessor was told to stop for this task. Older tasks may remain on unreachable nodes.
+      const isReplaced = this.#replaced.get(task.id) === other.id;
+      if (!isReplaced && this.#stopSinceMs.get(other.id) !== this.#createdMs.get(task.id)) continue;
       // A slot that was removed and created again does not wait for its old task.
       if (other.desiredState !== TaskState.SHUTDOWN || this.#isStartFirst(task.serviceId)) continue;
       const state = this.#nodes.get(other.nodeId)?.status?.state;
@@ -212,6 +216,7 @@ export class TaskRules implements StoreWatcher {
     this.#tasks.delete(task.id);
     this.#stopSinceMs.delete(task.id);
     this.#createdMs.delete(task.id);
+    this.#replaced.delete(task.id);
     this.#touched.add(slotOf(task));
     require(isOver || isLost || old.desiredState === TaskState.REMOVE, task, 'was deleted while it was live');
   }

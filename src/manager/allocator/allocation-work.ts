@@ -1,4 +1,5 @@
 import {
+  needingRoom,
   hasEnded,
   isIngressNetwork,
   isRunnable,
@@ -339,7 +340,14 @@ export class AllocationWork implements Reconciler {
       if (attachments.kind === 'waiting') {
         this.#waiting.tasks.add(taskId, attachments.cause);
         const told = wave.waiting(task, attachments.reason);
-        if (told !== undefined) tx.update('task', told);
+        if (told === undefined) return;
+        // In a full network, a replacement can only get the address of the old task.
+        const [fullId, old] = [
+          networkOfAddress(attachments.cause),
+          task.standby && tx.get('task', task.standby.taskId),
+        ];
+        const needsRoom = fullId !== undefined && old?.networks.some(({ network }) => network?.id === fullId) === true;
+        tx.update('task', needsRoom ? needingRoom(told) : told);
         return;
       }
       const ready = wave.allocated(task, service, attachments.value);

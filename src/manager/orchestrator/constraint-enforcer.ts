@@ -1,6 +1,7 @@
 import {
   create,
   GenericResourcePool,
+  isStandingBy,
   type Node,
   NodeSpec_Availability,
   type Service,
@@ -99,7 +100,11 @@ function findViolators(
   let nanoCpus = node.description?.resources?.nanoCpus ?? 0n;
   const generic = new GenericResourcePool(node.description?.resources?.generic ?? []);
   const violators: Task[] = [];
-  for (const task of tasks.filter(mayBeRejected).sort(byAge)) {
+  const live = tasks.filter(mayBeRejected).sort(byAge);
+  const ids = new Set(live.map(({ id }) => id));
+  for (const task of live) {
+    // It takes nothing before the task that it replaces has left its room.
+    if (isStandingBy(task) && ids.has(task.standby?.taskId ?? '')) continue;
     const reserved = task.spec?.resources?.reservations;
     const fits =
       check.placementFits(serviceOf(task.serviceId)?.spec?.task ?? task.spec, node) &&

@@ -376,6 +376,6 @@ describe('updates', () => {
     expect(cluster.getService('s').updateStatus?.state).toBe(UpdateStatus_UpdateState.PAUSED);
     for (const id of ['n1', 'n2', 'n3']) await cluster.nodeState(id, NodeStatus_State.READY);
     await cluster.pass(1_000);
-    expect(cluster.running('s').map(image)).toEqual(['agent:1', 'agent:1']);
+    expect(cluster.running('s').map(image)).toEqual(['agent:1', 'agent:1', 'agent:1']);
   });
 });

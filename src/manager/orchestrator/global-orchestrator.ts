@@ -176,7 +176,7 @@ class GlobalRules implements ServiceRules {
 
   #applyNodePlan(batch: Batch, service: Service, node: Node, { own, plan, context }: NodeDecision): void {
     const eligible = !isInvalidNode(node) && mayGetTask(node) && this.work.check.fits(service, node);
-    const outOfDate = eligible && plan.shutdown.length > 0;
+    const outOfDate = eligible && (plan.shutdown.length > 0 || plan.incumbent !== undefined);
     if (outOfDate && (isPaused(service) || batch.update((tx) => this.work.order.holds(tx, service)))) return;
     if (outOfDate && this.work.updates.isTakingTurns(service.id)) {
       // The update will get to this node. Afterwards, the service is checked again for what the update missed.
@@ -185,7 +185,8 @@ class GlobalRules implements ServiceRules {
     }
     if (plan.create) {
       const factory = this.work.factory(service, context);
-      this.work.createTask(batch, factory, service, { slot: 0n, nodeId: node.id }, awaited(batch, service, own));
+      if (plan.incumbent !== undefined) this.work.createStandby(batch, factory, service, plan.incumbent);
+      else this.work.createTask(batch, factory, service, { slot: 0n, nodeId: node.id }, awaited(batch, service, own));
     }
     for (const task of plan.shutdown) this.work.desire(batch, task, TaskState.SHUTDOWN);
     for (const task of plan.withdraw) this.work.desire(batch, task, TaskState.REMOVE);

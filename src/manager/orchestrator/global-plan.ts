@@ -1,5 +1,6 @@
 import {
   isRunnable,
+  isStandingBy,
   type Node,
   NodeSpec_Availability,
   type Service,
@@ -10,6 +11,7 @@ import {
 import type { DirtyCheck } from '../../specs/task-dirty.js';
 import type { RestartHistory } from './restart-history.js';
 import { groupTasks, updatableTasks, type Slot } from './slot.js';
+import { incumbentIn } from './standby.js';
 import { isInvalidNode } from './task.js';
 
 /** Changes that give a global service one task on each eligible node. */
@@ -54,6 +56,8 @@ export function planGlobal(
 /** Changes that bring one service up to date on one node, outside of a rolling update. */
 export interface NodePlan {
   readonly create: boolean;
+  /** An outdated task that runs until its replacement is prepared. */
+  readonly incumbent?: Task | undefined;
   readonly shutdown: readonly Task[];
   /** Tasks that cannot start while the node is paused. An update would wait for them, and hold up all other nodes. */
   readonly withdraw: readonly Task[];
@@ -63,7 +67,7 @@ const NO_CHANGE: NodePlan = { create: false, shutdown: [], withdraw: [] };
 
 /**
  * Plans the changes on one node after the node has changed. If the service was updated while the node was paused, the
- * outdated task is replaced at once. This is not a rolling update, and sets no update status.
+ * outdated task is replaced now. This is not a rolling update, and sets no update status.
  */
 export function planNode(
   service: Service,
@@ -77,7 +81,9 @@ export function planNode(
   if (node.spec?.availability === NodeSpec_Availability.PAUSE) {
     return { ...NO_CHANGE, withdraw: tasks.filter((task) => isRunnable(task) && taskState(task) < TaskState.ASSIGNED) };
   }
-  const clean = (slot ?? []).filter((task) => !rules.check.isDirty(service, task, node));
-  const [kept] = clean;
-  return { ...NO_CHANGE, create: kept === undefined, shutdown: (slot ?? []).filter((task) => task !== kept) };
+  const isDirty = (task: Task): boolean => rules.check.isDirty(service, task, node);
+  const incumbent = incumbentIn(slot ?? [], isDirty);
+  const kept = slot?.find((task) => !isDirty(task) && (incumbent === undefined || isStandingBy(task)));
+  const shutdown = (slot ?? []).filter((task) => task !== kept && task !== incumbent);
+  return { ...NO_CHANGE, create: kept === undefined, incumbent, shutdown };
 }

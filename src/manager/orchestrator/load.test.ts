@@ -130,18 +130,19 @@ describe('many tasks', () => {
     const before = log.proposals;
     await cluster.setImage('s', 'web:2');
     await cluster.clock.settle();
-    // The user's own change, the status, and two changes for each of 2,000 slots.
-    expect(log.proposals - before).toBeLessThanOrEqual(23);
+    // The user's own change, the status, and a new task for each of 2,000 slots.
+    expect(log.proposals - before).toBeLessThanOrEqual(13);
+    await markAll(cluster, TaskState.READY, TaskState.READY);
     await markAll(cluster, TaskState.SHUTDOWN, TaskState.SHUTDOWN);
     const held = cluster.tasks('s').filter((task) => task.desiredState === TaskState.READY);
     expect(held).toHaveLength(0);
     expect(cluster.wanted('s')).toHaveLength(2_000);
-    // Besides the agents' own writes, there are only the starts.
-    expect(log.proposals - before).toBeLessThanOrEqual(23 + 10 + 12);
+    // Besides the agents' own writes, there are only the handovers, with two changes each, and the starts.
+    expect(log.proposals - before).toBeLessThanOrEqual(13 + 20 + 22 + 12);
     await cluster.stop();
   });
 
-  it('are updated ten at a time with two transactions for each wave', async () => {
+  it('are updated ten at a time with three transactions for each wave', async () => {
     const { cluster, log } = await loaded();
     cluster.start(...createOrchestrators(cluster.deps));
     const update = create(UpdateConfigSchema, { parallelism: 10n });
@@ -154,6 +155,7 @@ describe('many tasks', () => {
     const before = log.proposals;
     for (let wave = 0; wave < 30; wave++) {
       const written = log.proposals;
+      await markAll(cluster, TaskState.READY, TaskState.READY);
       await cluster.store.batch((batch) => {
         for (const task of cluster.tasks('s')) {
           if (task.desiredState !== TaskState.SHUTDOWN || task.status?.state !== TaskState.RUNNING) continue;
@@ -163,11 +165,11 @@ describe('many tasks', () => {
       });
       await cluster.clock.settle();
       await markAll(cluster, TaskState.RUNNING, TaskState.RUNNING);
-      // The agents write two of these: what stopped, and what runs.
-      agents += 2;
-      expect(log.proposals - written).toBeLessThanOrEqual(4);
+      // The agents write three of these: what is prepared, what stopped, and what runs.
+      agents += 3;
+      expect(log.proposals - written).toBeLessThanOrEqual(6);
     }
-    expect(log.proposals - before - agents).toBeLessThanOrEqual(60);
+    expect(log.proposals - before - agents).toBeLessThanOrEqual(90);
     expect(cluster.wanted('s').every((task) => task.specVersion !== undefined && task.specVersion.index > 0n)).toBe(
       true,
     );

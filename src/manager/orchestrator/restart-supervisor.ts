@@ -6,6 +6,7 @@ import {
   isJob,
   isOnNode,
   isRunnable,
+  isStandingBy,
   msFromDuration,
   stopGraceMs,
   TaskState,
@@ -24,6 +25,7 @@ import { isPerNode, jobIteration } from './mode.js';
 import type { StartOrder } from './order/start-order.js';
 import { RestartBackOff } from './restart-back-off.js';
 import { RestartHistory } from './restart-history.js';
+import { incumbentFor, standingBy } from './standby.js';
 import { createdAtMs, isInvalidNode, placeOf, slotKey, startedState, TaskFactory, type TaskPlace } from './task.js';
 
 export interface RestartContext extends Instant {
@@ -71,13 +73,20 @@ export class RestartSupervisor {
     tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN });
     if (!this.history.shouldRestart(service, task) || this.#isCovered(tx, service, task)) return;
     const node = tx.get('node', task.nodeId);
+    const incumbent = incumbentFor(tx, task);
+    const before = isStandingBy(task) ? tasksIn(tx, service, task).filter((other) => !isRunnable(other)) : [task];
     const hold = {
       delayMs: node !== undefined && isDrained(node) ? 0 : this.#delayMs(service, task, context.nowMs),
-      waitsFor: stoppingOf([task], () => node),
+      waitsFor: stoppingOf(before, (nodeId) => tx.get('node', nodeId)),
     };
     const replacement = this.#replacement(tx, service, task, context);
     this.history.record(service, replacement, { nowMs: context.nowMs, delayMs: hold.delayMs });
-    this.createHeld(tx, replacement, hold, context.monotonicMs);
+    this.createHeld(
+      tx,
+      incumbent === undefined ? replacement : standingBy(replacement, incumbent),
+      hold,
+      context.monotonicMs,
+    );
   }
 
   // A task that lost its node while it waited for its turn has made no attempt, so the policy does not apply.
@@ -120,7 +129,7 @@ export class RestartSupervisor {
     monotonicMs: number,
   ): void {
     if (hold.delayMs <= 0 && hold.waitsFor.length === 0) {
-      tx.create('task', taskWait(task) === undefined ? { ...task, desiredState: startedState(task) } : task);
+      tx.create('task', awaitsOthers(task) ? task : { ...task, desiredState: startedState(task) });
       return;
     }
     tx.create('task', { ...task, desiredState: TaskState.READY });
@@ -169,10 +178,15 @@ export function isLost(tx: ReadTransaction, task: Task): boolean {
   return task.nodeId !== '' && isInvalidNode(tx.get('node', task.nodeId));
 }
 
-/** Lets a held task run, unless it waits for another service. Harmless if it already may, or no longer should. */
+/** Lets a held task run, unless it waits for others. Harmless if it already may, or no longer should. */
 export function startNow(tx: WriteTransaction, task: Task): void {
-  if (taskWait(task) !== undefined) return;
+  if (awaitsOthers(task)) return;
   if (task.desiredState < startedState(task)) tx.update('task', { ...task, desiredState: startedState(task) });
+}
+
+/** Whether the task waits for another service, or for the handover from the old task. */
+function awaitsOthers(task: Task): boolean {
+  return taskWait(task) !== undefined || isStandingBy(task);
 }
 
 /** Delay before a task's replacement starts. */

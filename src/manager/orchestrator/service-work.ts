@@ -13,11 +13,13 @@ import {
   type WriteTransaction,
 } from '../../store/index.js';
 import type { OrchestratorDeps } from './deps.js';
+import { Handovers } from './handovers.js';
 import { StartOrder } from './order/start-order.js';
 import { RestartSupervisor, stoppingOf, tasksIn, type RestartContext } from './restart-supervisor.js';
 import type { Slot } from './slot.js';
+import { standingBy } from './standby.js';
 import { initializeTasks, type InitialTask, type TaskFix } from './task-init.js';
-import { TaskFactory, type TaskPlace } from './task.js';
+import { placeOf, TaskFactory, type TaskPlace } from './task.js';
 import { UpdateSupervisor } from './update-supervisor.js';
 
 /** A pass removes no further service after this many tasks, so that other work does not wait long. */
@@ -56,6 +58,7 @@ export class ServiceWork implements Reconciler {
   readonly restarts: RestartSupervisor;
   readonly updates: UpdateSupervisor;
   readonly order: StartOrder;
+  readonly #handovers: Handovers;
   readonly #dirtyServices = new Set<string>();
   /** Services that were never reconciled, as they were created. */
   readonly #asCreated = new Map<string, Service>();
@@ -80,6 +83,11 @@ export class ServiceWork implements Reconciler {
       reconcile: (serviceId) => this.serviceDirty(serviceId),
     });
     this.updates = new UpdateSupervisor(deps.random, this.check, this.restarts);
+    this.#handovers = new Handovers({
+      check: this.check,
+      delays: this.restarts.delays,
+      concerns: (service) => this.#rules.concerns(service),
+    });
     this.#rules = rulesFor(this);
     this.#load(tx);
   }
@@ -141,6 +149,14 @@ export class ServiceWork implements Reconciler {
     });
   }
 
+  /** Creates a task that takes over from the incumbent once it is prepared. */
+  createStandby(batch: Batch, factory: TaskFactory, service: Service, incumbent: Task): void {
+    batch.update((tx) => {
+      if (tx.get('service', service.id) === undefined) return;
+      tx.create('task', standingBy(factory.makeStarted(placeOf(service, incumbent)), incumbent));
+    });
+  }
+
   /** Raises the desired state; never lowers it. */
   desire(batch: Batch, task: Task, state: TaskState): void {
     batch.update((tx) => {
@@ -164,6 +180,7 @@ export class ServiceWork implements Reconciler {
     const initial: InitialTask[] = [];
     const tasks = tx.find('task', by.all());
     this.order.load(tx, services.values(), tasks);
+    this.#handovers.load(tasks);
     for (const task of tasks) {
       if (task.serviceId === '') continue;
       const service = services.get(task.serviceId);
@@ -180,13 +197,14 @@ export class ServiceWork implements Reconciler {
     if (event.table !== 'task' || event.kind === 'remove') return true;
     const task = event.object;
     if (hasEnded(task) || task.jobIteration !== undefined || this.updates.isRunning(task.serviceId)) return true;
-    if (event.kind === 'create' && followsData(task)) return true;
+    if (this.#handovers.concerns(task) || (event.kind === 'create' && followsData(task))) return true;
     const isAssignment = task.nodeId !== '' && (event.kind === 'create' || event.oldObject.nodeId !== task.nodeId);
     return isAssignment && this.#rules.concernsAssignment(task);
   };
 
   observe(event: ObjectEvent): void {
     this.restarts.observe(event);
+    this.#handovers.observe(event);
     this.updates.observe(event, this.deps.clock.monotonicMs());
     if (event.table === 'cluster' && event.kind !== 'remove') this.#cluster = event.object;
     if (event.table === 'service') this.#observeService(event);
@@ -229,6 +247,7 @@ export class ServiceWork implements Reconciler {
       await this.#initialize(batch, context, pace);
       await this.#removeServices(batch, pace);
       if (this.order.isBusy) await this.order.act(batch, context, pace);
+      if (this.#handovers.isBusy) await this.#handovers.act(batch, context.monotonicMs, pace);
       for (const taskId of this.restarts.startDue(batch, context.monotonicMs)) this.#restartTasks.add(taskId);
       await this.#restartFailed(batch, context, pace);
       const dirty = new Set(this.#dirtyServices);

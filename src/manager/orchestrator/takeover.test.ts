@@ -179,13 +179,11 @@ describe.each(MODES)('a new leader, %s', (_name, mode) => {
   });
 
   it('goes on with a rollback', async () => {
-    cluster.behaviour = (task) => (image(task) === 'web:2' ? 'reject' : 'run');
+    cluster.behaviour = (task) => (image(task) === 'web:2' ? 'fail' : 'run');
     await updating(mode, { failureAction: UpdateConfig_FailureAction.ROLLBACK, parallelism: 2n });
-    cluster.stops = false;
     await cluster.settle();
     expect(state()).toBe(State.ROLLBACK_STARTED);
     await takeOver();
-    cluster.stops = true;
     await cluster.pass(10_000);
     expect(state()).toBe(State.ROLLBACK_COMPLETED);
     expect(images()).toEqual(['web:1', 'web:1', 'web:1']);

@@ -4,6 +4,7 @@ import {
   hasEnded,
   isPaused,
   isRunnable,
+  isStandingBy,
   isUpdating,
   msFromTimestamp,
   NodeSpec_Availability,
@@ -23,6 +24,7 @@ import { isPerNode } from './mode.js';
 import { stoppingOf, tasksIn, type RestartContext, type RestartSupervisor } from './restart-supervisor.js';
 import { replacesServer } from './servers.js';
 import type { Slot } from './slot.js';
+import { incumbentIn, standingBy } from './standby.js';
 import { byLastChange, createdAtMs, hasNoRoom, isInvalidNode, isThrough, isUp, placeAt, TaskFactory } from './task.js';
 import { TimeHeap } from './time-heap.js';
 import { UpdateRun, type SlotOutcome } from './update-run.js';
@@ -253,6 +255,19 @@ export class UpdateSupervisor {
     const clean = runnable.filter((task) => !this.#isTaskDirty(tx, run.service, task)).sort(byWorthOfKeeping);
     const [kept] = clean;
     const isStartFirst = startsFirst(tx, run.service, tasks);
+    const incumbent = incumbentIn(tasks, (task) => this.#isTaskDirty(tx, run.service, task));
+    if (incumbent !== undefined && !isStartFirst) {
+      // One that has failed before this update began could not make it fail, so the update makes its own attempt.
+      const waiting = clean.find((task) => isStandingBy(task) && !hasEnded(task));
+      const standby = waiting ?? standingBy(making.factory.make(place, TaskState.READY), incumbent);
+      this.#stop(
+        tx,
+        runnable.filter((task) => task !== incumbent && task !== standby),
+      );
+      if (waiting === undefined) tx.create('task', standby);
+      if (replacesServer(run.service, tasks, standby.id)) run.mustRun(standby.id);
+      return { kind: 'replaced', taskId: standby.id, startsFirst: false };
+    }
     if (kept !== undefined && isStartFirst && isRelievedBy(kept, runnable)) {
       // The new task has failed and waits for its restart. The old one stays until another one runs.
       if (hasEnded(kept)) return { kind: 'unrelieved' };

@@ -308,10 +308,10 @@ describe('failures', () => {
     await cluster.pass(5_000);
     expect(status().state).toBe(State.PAUSED);
     expect(status().message).toMatch(/^update paused due to failure or early termination of task \w{25}$/);
-    expect(runningImages()).toEqual(['web:1', 'web:1', 'web:1']);
+    expect(runningImages()).toEqual(['web:1', 'web:1', 'web:1', 'web:1']);
     cluster.behaviour = () => 'run';
     await cluster.pass(20_000, 1_000);
-    expect(runningImages()).toEqual(['web:1', 'web:1', 'web:1']);
+    expect(runningImages()).toEqual(['web:1', 'web:1', 'web:1', 'web:1']);
   });
 
   it('goes on once the user updates a paused service', async () => {
@@ -448,7 +448,7 @@ describe('rollback', () => {
     await running(3, { update: config({ parallelism: 0n, order: START_FIRST }), rollback: config({}) });
     cluster.behaviour = (task) => {
       if (image(task) === 'web:1') return 'hang';
-      return task.slot === 1n ? 'reject' : 'run';
+      return task.slot === 1n ? 'fail' : 'run';
     };
     await update('web:2', config({ parallelism: 0n, failureAction: ROLLBACK }));
     await cluster.settle();
@@ -461,7 +461,8 @@ describe('rollback', () => {
 
   it('ends as paused, not as completed, when the rollback fails too', async () => {
     await running(2, { task: taskSpec('web:1'), rollback: config({ failureAction: ROLLBACK }) });
-    cluster.behaviour = () => 'reject';
+    const first = new Set(cluster.running('s').map(({ id }) => id));
+    cluster.behaviour = ({ id }) => (first.has(id) ? 'run' : 'fail');
     await update('web:2', config({ failureAction: ROLLBACK }));
     await cluster.pass(30_000, 500);
     expect(status().state).toBe(State.ROLLBACK_PAUSED);

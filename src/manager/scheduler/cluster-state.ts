@@ -1,4 +1,13 @@
-import { isInMesh, isRunnable, taskState, TaskState, type Node, type Task, type Volume } from '../../api/index.js';
+import {
+  isInMesh,
+  isRunnable,
+  isStandingBy,
+  taskState,
+  TaskState,
+  type Node,
+  type Task,
+  type Volume,
+} from '../../api/index.js';
 import { SetMap } from '../../base/index.js';
 import { DataPlaces } from '../../features/data/model/data-places.js';
 import type { ObjectEvent } from '../../store/index.js';
@@ -40,6 +49,8 @@ export class ClusterState {
   readonly #preassigned = new Set<string>();
   /** Tasks whose assignment to a node is not committed yet. */
   readonly #inFlight = new Set<string>();
+  /** The task that stands by, by the id of the old one. */
+  readonly #standbys = new Map<string, string>();
   /** Tasks on unknown nodes, by node id. */
   readonly #homeless = new SetMap<string, string>();
   /** Nodes that serve ports published in ingress mode. */
@@ -67,6 +78,37 @@ export class ClusterState {
 
   task(id: string): Task | undefined {
     return this.#tasks.get(id);
+  }
+
+  /** Whether any task stands by. */
+  get hasStandbys(): boolean {
+    return this.#standbys.size > 0;
+  }
+
+  /** Tasks that stand by, and have found no node. */
+  refusedStandbys(): readonly Task[] {
+    return [...this.#standbys.values()].flatMap((id) => (this.#refused.has(id) ? (this.#tasks.get(id) ?? []) : []));
+  }
+
+  /** The task that this one stands by for. */
+  incumbentFor(task: Task): Task | undefined {
+    return isStandingBy(task) ? this.#tasks.get(task.standby?.taskId ?? '') : undefined;
+  }
+
+  /** Judges as if the tasks that these stand by for had ended. */
+  inPlaceOf<T>(standbys: readonly Task[], judge: () => T): T {
+    const incumbents = standbys.flatMap((task) => this.incumbentFor(task) ?? []);
+    for (const task of incumbents) {
+      this.volumes.release(task);
+      this.#removeFromNode(task);
+    }
+    try {
+      return judge();
+    } finally {
+      const roomGrew = this.#roomGrew;
+      for (const task of incumbents) this.#settleTask(task);
+      this.#roomGrew = roomGrew;
+    }
   }
 
   /** Number of tasks that wait for their first decision. */
@@ -135,6 +177,7 @@ export class ClusterState {
     this.#preassigned.delete(taskId);
     if (task === undefined) return;
     this.#tasks.delete(taskId);
+    this.#noteStandby(task, undefined);
     this.#homeless.delete(task.nodeId, task.id);
     this.volumes.release(task);
     if (this.#removeFromNode(task)) this.#roomGrew = true;
@@ -193,10 +236,12 @@ export class ClusterState {
       old !== undefined &&
       this.#isWaiting(task.id) &&
       old.nodeId === task.nodeId &&
-      old.desiredState === task.desiredState;
+      old.desiredState === task.desiredState &&
+      isStandingBy(old) === isStandingBy(task);
     if (old !== undefined && !sameChances) this.removeTask(task.id);
     if (task.nodeId !== '') this.#preassigned.add(task.id);
     this.#tasks.set(task.id, task);
+    this.#noteStandby(old, task);
     if (this.#refused.has(task.id)) this.#refused.update(task);
     else this.#queue.set(task.id, task);
   }
@@ -211,9 +256,27 @@ export class ClusterState {
     const info = this.#nodes.get(task.nodeId);
     if (info === undefined) this.#homeless.add(task.nodeId, task.id);
     else if (info.addTask(task)) {
-      this.byLoad.update(info);
+      this.#noteYielding(task.id);
       if (!isRunnable(task)) this.#roomGrew = true;
     }
+    this.#noteStandby(old, task);
+  }
+
+  #noteStandby(before: Task | undefined, now: Task | undefined): void {
+    const incumbentId = (now?.standby ?? before?.standby)?.taskId;
+    if (incumbentId === undefined) return;
+    if (now !== undefined && isStandingBy(now)) this.#standbys.set(incumbentId, now.id);
+    else if (this.#standbys.get(incumbentId) === before?.id) this.#standbys.delete(incumbentId);
+    this.#noteYielding(incumbentId);
+  }
+
+  /** New tasks are spread as if those that they replace were gone. */
+  #noteYielding(taskId: string): void {
+    const task = this.#tasks.get(taskId);
+    const info = task && this.#nodes.get(task.nodeId);
+    if (task === undefined || info === undefined) return;
+    info.setYielding(task, this.#standbys.has(taskId) && isRunnable(task) && info.has(taskId));
+    this.byLoad.update(info);
   }
 
   /** Returns whether the task was there. */

@@ -3,6 +3,7 @@ import {
   create,
   isOnNode,
   isRunnable,
+  needingRoom,
   taskState,
   TaskState,
   TaskStatusSchema,
@@ -66,8 +67,8 @@ export function commitDecision(tx: WriteTransaction, decision: Decision, context
     case 'assign':
       return commitAssignment(tx, task, decision, context);
     case 'refuse':
-      if (statusOf(task).err === decision.error) return 'unchanged';
-      return write(tx, task, { err: decision.error }, context.nowMs);
+      if (statusOf(task).err === decision.error && decision.needsRoom !== true) return 'unchanged';
+      return write(tx, decision.needsRoom === true ? needingRoom(task) : task, { err: decision.error }, context.nowMs);
     case 'shut-down':
       return write(tx, task, { state: TaskState.SHUTDOWN, err: '' }, context.nowMs);
   }

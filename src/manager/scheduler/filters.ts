@@ -123,7 +123,7 @@ const hostPorts: Filter = {
 const maxReplicas: Filter = {
   name: 'max-replicas',
   applies: (required) => required.maxReplicas > 0,
-  passes: (required, info) => info.activeTasksOf(required.serviceId) < required.maxReplicas,
+  passes: (required, info) => info.replicasOf(required.serviceId) < required.maxReplicas,
   explain: () => 'max replicas per node limit exceed',
   detail: maxReplicasWords,
 };

@@ -1,4 +1,13 @@
-import { GenericResourcePool, isRunnable, type GenericResource, type Node, type Task } from '../../api/index.js';
+import {
+  GenericResourcePool,
+  isRunnable,
+  isStandingBy,
+  TaskState,
+  type GenericResource,
+  type Node,
+  type Task,
+} from '../../api/index.js';
+import { SetMap } from '../../base/index.js';
 import { isDiskFull } from '../../features/disks/model/index.js';
 import { hostPortsOf, reservationsOf } from './requirements.js';
 
@@ -12,6 +21,10 @@ export const FAILURES_MAX = 5;
 export class NodeInfo {
   readonly #tasks = new Map<string, Task>();
   readonly #activeByService = new Map<string, number>();
+  /** Tasks that should run, but for which a replacement stands by, on whichever node. By service. */
+  readonly #yielding = new SetMap<string, string>();
+  /** By the id of a task that stands by, or did: the id of the old one. */
+  readonly #standbys = new Map<string, string>();
   readonly #hostPorts = new Map<string, number>();
   /** Times of failures by service and version of its spec, oldest first. */
   readonly #failures = new Map<string, number[]>();
@@ -21,6 +34,7 @@ export class NodeInfo {
   #freeMemoryBytes = 0;
   #generic = new GenericResourcePool([]);
   #activeTasks = 0;
+  #yieldingTasks = 0;
 
   constructor(node: Node) {
     this.#node = node;
@@ -38,20 +52,53 @@ export class NodeInfo {
   }
 
   get freeNanoCpus(): number {
-    return this.#freeNanoCpus;
+    return this.#freeNanoCpus + this.#countedTwice('nanoCpus');
   }
 
   get freeMemoryBytes(): number {
-    return this.#freeMemoryBytes;
+    return this.#freeMemoryBytes + this.#countedTwice('memoryBytes');
   }
 
-  /** Number of tasks that should run, of all services. */
+  /** Number of tasks that should run and are not about to be replaced, of all services. */
   get activeTasks(): number {
-    return this.#activeTasks;
+    return this.#activeTasks - this.#yieldingTasks;
   }
 
   activeTasksOf(serviceId: string): number {
-    return this.#activeByService.get(serviceId) ?? 0;
+    return (this.#activeByService.get(serviceId) ?? 0) - this.#yielding.get(serviceId).size;
+  }
+
+  /** Number of tasks of the service that may run here at one time. Old ones count, as their replacements may fail. */
+  replicasOf(serviceId: string): number {
+    const pairs = this.#pairs().filter((pair) =>
+      pair.every((task) => task.serviceId === serviceId && isRunnable(task)),
+    );
+    return (this.#activeByService.get(serviceId) ?? 0) - pairs.length;
+  }
+
+  /** Records whether a replacement stands by for this task of the node. */
+  setYielding({ id, serviceId }: Task, isYielding: boolean): void {
+    if (this.#yielding.get(serviceId).has(id) === isYielding) return;
+    if (isYielding) this.#yielding.add(serviceId, id);
+    else this.#yielding.delete(serviceId, id);
+    this.#yieldingTasks += isYielding ? 1 : -1;
+  }
+
+  /** Old tasks and their replacements, where both are on this node. The two never run at the same time. */
+  #pairs(): readonly (readonly [Task, Task])[] {
+    return [...this.#standbys].flatMap(([id, oldId]) => {
+      const [task, old] = [this.#tasks.get(id), this.#tasks.get(oldId)];
+      return task === undefined || old === undefined ? [] : [[old, task] as const];
+    });
+  }
+
+  #countedTwice(kind: 'nanoCpus' | 'memoryBytes'): number {
+    if (this.#standbys.size === 0) return 0;
+    return this.#pairs().reduce((sum, pair) => sum + Math.min(...pair.map((task) => reservationsOf(task)[kind])), 0);
+  }
+
+  has(taskId: string): boolean {
+    return this.#tasks.has(taskId);
   }
 
   usesHostPort(port: string): boolean {
@@ -92,6 +139,9 @@ export class NodeInfo {
   addTask(task: Task): boolean {
     const old = this.#tasks.get(task.id);
     this.#tasks.set(task.id, task);
+    if (isStandingBy(task)) this.#standbys.set(task.id, task.standby?.taskId ?? '');
+    else if (task.desiredState !== TaskState.READY) this.#standbys.delete(task.id);
+    if (!isRunnable(task)) this.setYielding(task, false);
     if (old === undefined) {
       this.#take(task);
       if (isRunnable(task)) this.#count(task.serviceId, 1);
@@ -108,6 +158,8 @@ export class NodeInfo {
     const task = this.#tasks.get(taskId);
     if (task === undefined) return false;
     this.#tasks.delete(taskId);
+    this.#standbys.delete(taskId);
+    this.setYielding(task, false);
     if (isRunnable(task)) this.#count(task.serviceId, -1);
     const reserved = reservationsOf(task);
     this.#freeNanoCpus += reserved.nanoCpus;
@@ -162,7 +214,7 @@ export class NodeInfo {
 
   #count(serviceId: string, change: number): void {
     this.#activeTasks += change;
-    const active = this.activeTasksOf(serviceId) + change;
+    const active = (this.#activeByService.get(serviceId) ?? 0) + change;
     if (active > 0) this.#activeByService.set(serviceId, active);
     else this.#activeByService.delete(serviceId);
   }

@@ -1,4 +1,11 @@
-import { TaskState, type GenericResource, type Service, type Task, type VolumeAttachment } from '../../api/index.js';
+import {
+  isStandingBy,
+  TaskState,
+  type GenericResource,
+  type Service,
+  type Task,
+  type VolumeAttachment,
+} from '../../api/index.js';
 import type { ClusterState } from './cluster-state.js';
 import type { Pipeline } from './filters.js';
 import { GroupPlacement, type PlacementContext } from './group-placement.js';
@@ -21,7 +28,7 @@ export interface Assignment {
 export type Decision =
   | Assignment
   /** No node fits now; `error` says why. */
-  | { readonly kind: 'refuse'; readonly task: Task; readonly error: string }
+  | { readonly kind: 'refuse'; readonly task: Task; readonly error: string; readonly needsRoom?: boolean }
   /** It should not run any more and never got a node, so no agent can end it. */
   | { readonly kind: 'shut-down'; readonly task: Task };
 
@@ -93,9 +100,13 @@ function confirm(state: ClusterState, task: Task): readonly Decision[] {
   if (info !== undefined && (pipeline.passes(info) || fullHome(state, task, pipeline) === info)) {
     return [assign(state, task, info, pipeline.required, CONFIRMED)];
   }
-  const error = info === undefined ? '' : pipeline.explain([info]);
+  const inPlace = assignInPlace(state, task, pipeline, CONFIRMED);
+  if (inPlace !== undefined) return [inPlace];
+  const error = info === undefined ? '' : state.inPlaceOf([task], () => pipeline.explain([info]));
   state.refuse(task.id, error);
-  return info === undefined ? [] : [{ kind: 'refuse', task, error }];
+  return info === undefined
+    ? []
+    : [{ kind: 'refuse', task, error, ...(isInExchange(state, task) && { needsRoom: true }) }];
 }
 
 /** Checks one of these tasks first. If it would get the same error again, so would the others. */
@@ -105,7 +116,7 @@ function* confirmAgain(state: ClusterState, group: RefusedGroup): Generator<Deci
   const [sample] = tasks;
   if (info === undefined || sample === undefined) return;
   const error = state.pipeline(sample).explain([info]);
-  if (error !== '' && error === group.error) yield { decisions: [], effort: 1 };
+  if (error !== '' && error === group.error && !tasks.some(isStandingBy)) yield { decisions: [], effort: 1 };
   else yield* inChunks(tasks, (task) => confirm(state, task));
 }
 
@@ -128,13 +139,19 @@ function* placeGroup(
       decisions.push(assign(state, task, info, pipeline.required, CHOSEN));
     };
     if (!placement.place(take)) {
-      const error = noSuitableNode(pipeline, nodes);
+      const error = state.inPlaceOf([task], () => noSuitableNode(pipeline, nodes));
       yield { decisions, effort: placement.takeLooks() + nodes.length + decisions.length * EFFORT_PER_TASK };
-      if (error === told && !nodes.some(({ isFull }) => isFull)) return;
+      if (error === told && !state.hasStandbys && !nodes.some(({ isFull }) => isFull)) return;
+      let hasAsked = false;
       yield* inChunks([task, ...rest], (each) => {
+        const inPlace = assignInPlace(state, each, pipeline, CHOSEN);
+        if (inPlace !== undefined) return [inPlace];
         const home = fullHome(state, each, pipeline);
         if (home !== undefined) return [assign(state, each, home, pipeline.required, CHOSEN)];
-        return error === told ? [] : refuse(state, each, error, context);
+        // One answer holds for the group, and the room that one old task leaves may be enough.
+        const needsRoom = !hasAsked && isInExchange(state, each);
+        hasAsked ||= isStandingBy(each);
+        return error === told && !needsRoom ? [] : refuse(state, each, { error, needsRoom }, context);
       });
       return;
     }
@@ -143,6 +160,33 @@ function* placeGroup(
     decisions = [];
   }
   yield { decisions, effort: placement.takeLooks() + decisions.length * EFFORT_PER_TASK };
+}
+
+/** Gives a task that stands by the node of the old task, if it fits once that one has left its ports, room and volumes. */
+function assignInPlace(state: ClusterState, task: Task, pipeline: Pipeline, message: string): Assignment | undefined {
+  const info = state.node(state.incumbentFor(task)?.nodeId ?? '');
+  if (info === undefined) return undefined;
+  return state.inPlaceOf([task], () =>
+    pipeline.passes(info) || pipeline.lacksOnlyDisk(info)
+      ? assign(state, task, info, pipeline.required, message)
+      : undefined,
+  );
+}
+
+/**
+ * Whether the task and replacements of other services each need what the old task of another one holds, as when two
+ * services exchange their ports. Then one old task has to stop first, or all would wait for ever.
+ */
+function isInExchange(state: ClusterState, task: Task): boolean {
+  if (!isStandingBy(task) || task.standby?.needsRoom === true) return false;
+  const waiting = state.refusedStandbys().filter(({ serviceId }) => serviceId !== task.serviceId);
+  if (waiting.length === 0) return false;
+  const fits = (one: Task): boolean => {
+    const pipeline = state.pipeline(one);
+    return state.nodes.some((info) => (one.nodeId === '' || one.nodeId === info.node.id) && pipeline.passes(info));
+  };
+  const partners = state.inPlaceOf([task, ...waiting], () => waiting.filter(fits));
+  return partners.length > 0 && state.inPlaceOf([task, ...partners], () => fits(task));
 }
 
 /** The node of the task that this one replaces, if only its full disk speaks against it. */
@@ -161,13 +205,18 @@ function noSuitableNode(pipeline: Pipeline, nodes: readonly NodeInfo[]): string 
  * waits too: scaling also creates a new version, and then no update replaces the task. (SwarmKit forgets it, and it
  * stays PENDING for ever.)
  */
-function refuse(state: ClusterState, task: Task, error: string, context: PlacingContext): readonly Decision[] {
+function refuse(
+  state: ClusterState,
+  task: Task,
+  why: { readonly error: string; readonly needsRoom: boolean },
+  context: PlacingContext,
+): readonly Decision[] {
   if (context.service(task.serviceId) === undefined) {
     state.drop(task.id);
     return [];
   }
-  state.refuse(task.id, error);
-  return [{ kind: 'refuse', task, error }];
+  state.refuse(task.id, why.error);
+  return [{ kind: 'refuse', task, error: why.error, ...(why.needsRoom && { needsRoom: true }) }];
 }
 
 function assign(state: ClusterState, task: Task, info: NodeInfo, required: Requirements, message: string): Assignment {

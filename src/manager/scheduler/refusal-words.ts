@@ -102,7 +102,7 @@ function hostPortName(key: string): string {
 
 /** Number of replicas on the node, and how many are allowed. */
 export function maxReplicasWords(required: Requirements, info: NodeInfo): string {
-  return `has ${info.activeTasksOf(required.serviceId)} of at most ${required.maxReplicas} replicas per node`;
+  return `has ${info.replicasOf(required.serviceId)} of at most ${required.maxReplicas} replicas per node`;
 }
 
 /** Required plugins that the engine does not have. */

@@ -28,11 +28,13 @@ export interface TrialPlacement {
 /** Verdicts of all nodes on a task. */
 export function verdictsOn(state: ClusterState, task: Task): readonly NodeVerdict[] {
   const pipeline = state.pipeline(task);
-  return state.nodes.map((info) => ({
-    nodeId: info.node.id,
-    hostname: info.node.description?.hostname ?? '',
-    refusal: pipeline.refusal(info),
-  }));
+  return state.inPlaceOf([task], () =>
+    state.nodes.map((info) => ({
+      nodeId: info.node.id,
+      hostname: info.node.description?.hostname ?? '',
+      refusal: pipeline.refusal(info),
+    })),
+  );
 }
 
 /** Returns a function that checks whether a node would accept one more such task. */

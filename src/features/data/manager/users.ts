@@ -5,7 +5,9 @@ import {
   hasEnded,
   inheritReads,
   isOnNode,
+  isPaused,
   isRunnable,
+  isStandingBy,
   TaskSchema,
   TaskState,
   TaskStatusSchema,
@@ -66,7 +68,7 @@ export function liveTasksOf(tx: ReadTransaction, volumes: readonly string[]): re
 
 /** Stops the tasks that use the volumes on other nodes than this. Each gets a successor, whatever its restart policy. */
 export function evict(batch: Batch, volumes: readonly string[], nodeId: string, deps: DataDeps): void {
-  for (const task of batch.update((tx) => liveTasksOf(tx, volumes))) {
+  for (const task of leaving(batch, volumes)) {
     if (!isRunnable(task) || !isOnNode(task) || task.nodeId === nodeId) continue;
     batch.update((tx) => {
       tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN });
@@ -77,6 +79,23 @@ export function evict(batch: Batch, volumes: readonly string[], nodeId: string, 
       tx.create('task', { ...successorOf(withPresentPlacement(tx, task), deps), nodeId: isPerNode ? task.nodeId : '' });
     });
   }
+}
+
+/**
+ * The tasks on the volumes. Of two in a slot, the later one gets the successor: the new task while an update is under
+ * way, and the old one once the update has failed.
+ */
+function leaving(batch: Batch, volumes: readonly string[]): readonly Task[] {
+  return batch.update((tx) => {
+    for (const { serviceId, slot } of liveTasksOf(tx, volumes)) {
+      const service = tx.get('service', serviceId);
+      if (service === undefined || !isPaused(service)) continue;
+      for (const task of tx.find('task', by.slot(serviceId, slot)).filter(isStandingBy)) {
+        tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN });
+      }
+    }
+    return liveTasksOf(tx, volumes).toSorted((a, b) => Number(isStandingBy(a)) - Number(isStandingBy(b)));
+  });
 }
 
 /** A change of the constraints leaves a task alone if its node still fits. The next node must fit the new ones. */

@@ -3,6 +3,7 @@ import {
   hasEnded,
   isOnNode,
   isRunnable,
+  isStandingBy,
   msFromDuration,
   msFromTimestamp,
   TaskState,
@@ -20,6 +21,10 @@ export function heldReasons(facts: TaskFacts): readonly Reason[] {
   if (task.desiredState !== TaskState.READY) return [];
   const wait = taskWait(task);
   if (wait !== undefined) return [{ kind: 'start-order', text: `it ${wait.text}` }];
+  if (isStandingBy(task)) {
+    const text = `task ${task.standby?.taskId} keeps running until this one is prepared, with its image, and has its turn`;
+    return [{ kind: 'predecessor', text }];
+  }
   const reasons: Reason[] = [];
   const startsAtMs = delayEndMs(task);
   if (startsAtMs !== undefined && startsAtMs > nowMs && mates.some(hasEnded)) {

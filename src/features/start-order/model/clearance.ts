@@ -22,7 +22,7 @@ export function isCleared(service: Service, tasksOf: () => readonly Task[]): boo
 
 /** The tasks that show what a service runs now: those that should run, else the last one that did. */
 export function incumbents(tasks: readonly Task[]): readonly Task[] {
-  const cleared = tasks.filter(wasCleared);
+  const cleared = tasks.filter((task) => wasCleared(task) && task.standby === undefined);
   const wanted = cleared.filter(({ desiredState }) => desiredState <= TaskState.COMPLETE);
   return wanted.length > 0 ? wanted : cleared.sort((a, b) => createdMs(a) - createdMs(b)).slice(-1);
 }

@@ -1,0 +1,127 @@
+import { hasEnded, isRunnable, isStandingBy, TaskState, taskState, type Service, type Task } from '../../api/index.js';
+import { SetMap, type Pace } from '../../base/index.js';
+import { taskWait } from '../../features/start-order/model/index.js';
+import type { DirtyCheck } from '../../specs/task-dirty.js';
+import { startsFirst } from '../../specs/update-order.js';
+import type { Batch, ObjectEvent, ReadTransaction, WriteTransaction } from '../../store/index.js';
+import type { DelayedStarts } from './delayed-starts.js';
+import { isLost, stoppingOf, tasksIn } from './restart-supervisor.js';
+import { incumbentFor } from './standby.js';
+import { isThrough } from './task.js';
+import { updateSettings } from './update-settings.js';
+
+export interface HandoversDeps {
+  readonly check: DirtyCheck;
+  readonly delays: DelayedStarts;
+  readonly concerns: (service: Service) => boolean;
+}
+
+/**
+ * Nothing stops before its replacement can start. A new task stands by while the old one runs, and only when its node
+ * has prepared it, with the image, is the old one told to stop. All that matters is in the store, so this also holds
+ * for the retries of a paused update, and under the next leader.
+ */
+export class Handovers {
+  /** Tasks that stand by, by service. */
+  readonly #standbys = new SetMap<string, string>();
+  /** The task that stands by, by the id of the old one. */
+  readonly #byIncumbent = new Map<string, string>();
+  /** By service: new tasks that do not run yet, although the old ones were told to stop. */
+  readonly #underWay = new SetMap<string, string>();
+  /** By service: prepared tasks that wait for those under way, so that the update's parallelism holds. */
+  readonly #queued = new SetMap<string, string>();
+  readonly #due = new Set<string>();
+
+  constructor(private readonly deps: HandoversDeps) {}
+
+  /** Whether {@link observe} needs the changes of this task. */
+  concerns(task: Task): boolean {
+    return task.standby !== undefined || this.#byIncumbent.has(task.id) || this.#isUnderWay(task);
+  }
+
+  load(tasks: readonly Task[]): void {
+    for (const task of tasks) if (isStandingBy(task)) this.#note(task);
+  }
+
+  observe(event: ObjectEvent): void {
+    if (event.table === 'service') for (const id of this.#standbys.get(event.object.id)) this.#due.add(id);
+    if (event.table !== 'task') return;
+    const [task, isGone] = [event.object, event.kind === 'remove'];
+    if (isStandingBy(task) && !isGone) this.#note(task);
+    else if (task.standby !== undefined) this.#forget(task);
+    const standbyId = this.#byIncumbent.get(task.id);
+    if (standbyId !== undefined) this.#due.add(standbyId);
+    if (!this.#isUnderWay(task) || !(isGone || !isRunnable(task) || isThrough(task))) return;
+    this.#underWay.delete(task.serviceId, task.id);
+    for (const id of this.#queued.get(task.serviceId)) this.#due.add(id);
+  }
+
+  get isBusy(): boolean {
+    return this.#due.size > 0;
+  }
+
+  async act(batch: Batch, monotonicMs: number, pace: Pace): Promise<void> {
+    for (const id of this.#due) {
+      this.#due.delete(id);
+      batch.update((tx) => this.#look(tx, id, monotonicMs));
+      if (pace.isDue()) await pace.rest();
+    }
+  }
+
+  #look(tx: WriteTransaction, taskId: string, monotonicMs: number): void {
+    const task = tx.get('task', taskId);
+    const service = task && tx.get('service', task.serviceId);
+    if (task === undefined || service === undefined || !isStandingBy(task) || !this.deps.concerns(service)) return;
+    const incumbent = incumbentFor(tx, task);
+    if (incumbent !== undefined) {
+      // The service was changed again, or rolled back.
+      if (this.#isDirty(tx, service, task)) return tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN });
+      if (!canTakeOver(tx, task)) return;
+      if (!this.#hasTurn(tx, service)) return void this.#queued.add(service.id, task.id);
+      tx.update('task', { ...incumbent, desiredState: TaskState.SHUTDOWN });
+      this.#underWay.add(service.id, task.id);
+    }
+    this.#forget(task);
+    tx.update('task', { ...task, standby: undefined });
+    const before = tasksIn(tx, service, task).filter((other) => !isRunnable(other));
+    const waitsFor = stoppingOf(startsFirst(tx, service, before) ? [] : before, (nodeId) => tx.get('node', nodeId));
+    this.deps.delays.hold(task.id, { delayMs: 0, waitsFor }, monotonicMs);
+  }
+
+  // An outdated task may never run, and must not hold up the update that replaces it.
+  #hasTurn(tx: ReadTransaction, service: Service): boolean {
+    const { parallelism } = updateSettings(service, Infinity);
+    const underWay = [...(parallelism === Infinity ? [] : this.#underWay.get(service.id))];
+    if (underWay.length < parallelism) return true;
+    const tasks = underWay.flatMap((id) => tx.get('task', id) ?? []);
+    return tasks.filter((task) => !this.#isDirty(tx, service, task)).length < parallelism;
+  }
+
+  #isDirty(tx: ReadTransaction, service: Service, task: Task): boolean {
+    return this.deps.check.isDirty(service, task, tx.get('node', task.nodeId));
+  }
+
+  #isUnderWay({ id, serviceId }: Task): boolean {
+    return this.#underWay.get(serviceId).has(id);
+  }
+
+  #note({ id, serviceId, standby }: Task): void {
+    this.#standbys.add(serviceId, id);
+    this.#byIncumbent.set(standby?.taskId ?? '', id);
+    this.#due.add(id);
+  }
+
+  #forget({ id, serviceId, standby }: Task): void {
+    this.#standbys.delete(serviceId, id);
+    this.#queued.delete(serviceId, id);
+    const incumbentId = standby?.taskId ?? '';
+    if (this.#byIncumbent.get(incumbentId) === id) this.#byIncumbent.delete(incumbentId);
+  }
+}
+
+function canTakeOver(tx: ReadTransaction, task: Task): boolean {
+  if (hasEnded(task) || isLost(tx, task) || taskWait(task) !== undefined) return false;
+  return (
+    taskState(task) === TaskState.READY || (taskState(task) <= TaskState.PENDING && task.standby?.needsRoom === true)
+  );
+}
