@@ -31,6 +31,7 @@ interface SimUser {
   readonly volumes: readonly string[];
   readonly isTask: boolean;
   readonly isRunning: () => boolean;
+  processes?: readonly string[];
 }
 
 /** The local volumes of a simulated engine. A container that starts adds a file with its name to each of its volumes. */
@@ -68,7 +69,11 @@ export class SimVolumes implements LocalVolumes {
       const running = this.#usersOf(name).filter(({ isRunning }) => isRunning);
       // The answer is old when it arrives.
       await sleep(this.clock, CALL_MS, signal);
-      return running.map((user) => ({ ...user, commandLine: '' }));
+      return running.map((user) => ({
+        ...user,
+        commandLine: '',
+        processes: this.users.get(user.name)?.processes ?? [],
+      }));
     },
   };
 

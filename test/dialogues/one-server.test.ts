@@ -158,6 +158,13 @@ describe('a second service on the files', () => {
     expect(findings().find(({ code }) => code === 'data-second-server')?.action).not.toContain('service rm');
   });
 
+  it('waits if only the processes of the first one show its server, also while that is restarted', async () => {
+    await run(creation('shop_db', { image: 'mine:1', more: '--restart-delay 30s' }), 'advance 5s');
+    for (const user of volumes().users.values()) user.processes = ['sh /start', 'postgres -D /files'];
+    await run(creation('shop_postgres'), 'advance 20s', 'fail shop_db.1', 'advance 20s');
+    expect([mostWriters, runningNames()]).toEqual([1, []]);
+  });
+
   it('waits if it is a job that starts the server', async () => {
     await run(
       creation('shop_db'),

@@ -15,4 +15,6 @@ export interface WritingContainer {
   readonly name: string;
   readonly isTask: boolean;
   readonly commandLine: string;
+  /** The command lines of its processes, as far as the node can list them. They show what a script has started. */
+  readonly processes: readonly string[];
 }

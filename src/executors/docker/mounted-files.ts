@@ -34,16 +34,31 @@ export class EngineFiles implements MountedFiles {
       `${containerPath(taskName)}/json`,
       signal,
     );
-    return [found?.Path ?? '', ...(found?.Args ?? [])].join(' ');
+    // As the engine writes it in its list of containers, so that the two can be compared.
+    const args = (found?.Args ?? []).map((arg) => (arg.includes(' ') ? `'${arg}'` : arg));
+    return [found?.Path ?? '', ...args].join(' ');
   }
 
   async writersOf(source: string, signal: AbortSignal): Promise<readonly WritingContainer[]> {
     const running = await this.engine.call<ListedContainer[]>({ method: 'GET', path: '/containers/json' }, signal);
-    return running.flatMap(({ Names, Command, Labels, Mounts }) => {
-      if (!Mounts?.some(({ Name, Source, RW }) => RW && (Name || Source) === source)) return [];
-      const name = Names[0]?.slice(1) ?? '';
-      return { name, isTask: Labels['com.docker.swarm.task.name'] === name, commandLine: Command };
-    });
+    const writing = running.filter(({ Mounts }) =>
+      Mounts?.some((one) => one.RW && (one.Name || one.Source) === source),
+    );
+    return Promise.all(
+      writing.map(async ({ Names, Command, Labels }) => {
+        const name = Names[0]?.slice(1) ?? '';
+        const isTask = Labels['com.docker.swarm.task.name'] === name;
+        return { name, isTask, commandLine: Command, processes: await this.#processesOf(name, signal) };
+      }),
+    );
+  }
+
+  /** The engine needs the program `ps` for this, and the container may just have ended. */
+  async #processesOf(name: string, signal: AbortSignal): Promise<readonly string[]> {
+    const top = await this.engine
+      .find<{ readonly Processes: readonly (readonly string[])[] | null }>(`${containerPath(name)}/top`, signal)
+      .catch(() => undefined);
+    return top?.Processes?.map((columns) => columns.at(-1) ?? '') ?? [];
   }
 }
 

@@ -97,12 +97,10 @@ export class ServerGate {
   }
 
   #rivalsOf({ id }: Task, writer: Writer, files: Files, running: readonly WritingContainer[]): Rival[] {
-    const lines = new Map(
-      running.flatMap(({ name, isTask, commandLine }) => (isTask ? [[taskIdIn(name), commandLine]] : [])),
-    );
+    const containers = new Map(running.filter(({ isTask }) => isTask).map((one) => [taskIdIn(one.name), one]));
     const tasks = [...this.#tasks.values()].flatMap(({ task, admitted }) => {
-      const line = lines.get(task.id);
-      const other = admitted ?? (line === undefined ? undefined : taskAsWriter(task, line));
+      const container = containers.get(task.id);
+      const other = container === undefined ? admitted : runningWriter(task, container);
       if (task.id === id || other === undefined || !writesTo(other, files)) return [];
       return { taskId: task.id, name: `task ${taskName(task)}`, rivalry: rivalryOf(writer, other, files.database) };
     });
@@ -142,9 +140,18 @@ export class ServerGate {
   }
 }
 
+function runningWriter(task: Task, container: WritingContainer): Writer {
+  const writer = taskAsWriter(task, container.commandLine);
+  return { ...writer, program: { ...writer.program, serves: writer.program.serves ?? servedBy(container) } };
+}
+
+function servedBy({ commandLine, processes }: WritingContainer): Database | undefined {
+  return serverIn([commandLine, ...processes].join('\n'));
+}
+
 /** A plain container, as of `docker compose up`, or that of a task which the node no longer has and is about to remove. */
 function rivalryWithStranger({ program, isJob }: Writer, other: WritingContainer, database: Database): Rivalry {
-  if (program.serves === database && serverIn(other.commandLine) === database) return Rivalry.SERVERS;
+  if (program.serves === database && servedBy(other) === database) return Rivalry.SERVERS;
   const isSame = other.commandLine !== '' && other.commandLine === program.commandLine;
   return !isJob && (other.isTask || isSame) ? Rivalry.SAME_PROGRAM : Rivalry.NONE;
 }

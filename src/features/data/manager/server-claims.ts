@@ -8,6 +8,7 @@ import {
   Rivalry,
   ServerWaitSchema,
   stackOf,
+  taskState,
   TaskState,
   type ClaimDatabaseRequest,
   type DataRecord,
@@ -91,12 +92,24 @@ function absentRival(
   if (writers.some(({ id }) => id === task.serviceId)) return undefined;
   for (const other of writers) {
     const rival = serviceAsWriter(other);
-    const rivalry = writesTo(rival, request) ? rivalryOf(taskAsWriter(task), rival, database) : Rivalry.NONE;
+    if (!writesTo(rival, request)) continue;
+    const rivalry = seenRivalry(tx, task, other) || rivalryOf(taskAsWriter(task), rival, database);
     const both = [tx.get('service', task.serviceId), other] as const;
     if (rivalry === Rivalry.NONE || isExcused(both, rivalry, request, surroundingsIn(tx))) continue;
     return waitFor(request, { holder: `service ${nameOf(other)}`, holderServiceId: other.id, rivalry });
   }
   return undefined;
+}
+
+/** What the node has seen of the other service's last task. It knows more than the specs, such as the processes. */
+function seenRivalry(tx: ReadTransaction, { status }: Task, other: Service): Rivalry {
+  const runsAgain = tx
+    .find('task', by.service(other.id))
+    .some(
+      (task) =>
+        isRunnable(task) && taskState(task) === TaskState.RUNNING && task.id !== status?.serverWait?.holderTaskId,
+    );
+  return status?.serverWait?.holderServiceId === other.id && !runsAgain ? status.serverWait.rivalry : Rivalry.NONE;
 }
 
 /** An update with start-first would wait for ever, if only the files have shown that this is a database. */
