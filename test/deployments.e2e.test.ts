@@ -80,10 +80,14 @@ requires({ ...MACHINES, newestClients: true })('deployments with real programs',
   }
 
   /** `printed` grows while the command runs. */
-  function start(args: string, cwd?: string, { program = SWARMCTL, env = environment } = {}) {
-    const child = spawn(program, words(args), { cwd, env, stdio: ['ignore', 'pipe', 'pipe'], timeout: LONG.timeout });
+  function start(args: string, cwd?: string, { program = SWARMCTL, env = environment, hasTerminal = false } = {}) {
+    const options = { cwd, env, timeout: LONG.timeout };
+    const child = hasTerminal
+      ? spawn('script', ['--quiet', '--return', '--command', `${program} ${args}`, '/dev/null'], options)
+      : spawn(program, words(args), options);
     const command = {
       printed: '',
+      type: (line: string) => child.stdin.write(`${line}\n`),
       interrupt: () => child.kill('SIGINT'),
       says: (text: string) => eventually(async () => expect(command.printed).toContain(text), HEAVY),
       async ends(wanted: number): Promise<string> {
@@ -180,6 +184,23 @@ requires({ ...MACHINES, newestClients: true })('deployments with real programs',
     expect(await start('stack deploy safe --plan', folder).ends(0)).toBe('service safe_idle: stays as it is\n');
     await start('stack deploy safe --yes', folder).ends(0);
     expect(await network()).toBe(created);
+  });
+
+  it('asks again if another deployment comes between the plan and the answer', LONG, async () => {
+    const idle = { image: 'busybox', network_mode: 'host', deploy: { replicas: 0 } };
+    const [mine, theirs] = [lab.makeDirectory(), lab.makeDirectory()];
+    await writeFile(`${mine}/compose.yaml`, JSON.stringify({ services: { web: idle } }));
+    await writeFile(`${theirs}/compose.yaml`, JSON.stringify({ services: { web: idle, report: idle } }));
+    const asking = start('stack deploy team --prune', mine, { hasTerminal: true });
+    await asking.says('Deploy team?');
+    await start('stack deploy team --yes', theirs).ends(0);
+    asking.printed = '';
+    asking.type('y');
+    await asking.says('Deploy team?');
+    expect(asking.printed).toMatch(/team has changed since[^]*service team_report: is removed/);
+    asking.type('n');
+    await asking.ends(1);
+    expect(await host.docker.ok(words('service ls --filter name=team_'))).toContain('team_report');
   });
 
   it('deploys under a stock leader, twice, which has no default options for networks', LONG, async () => {

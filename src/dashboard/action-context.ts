@@ -35,8 +35,11 @@ export function versionOf(object: Service | Node): string {
 }
 
 export function checkVersion(present: string, planned: string): void {
-  if (present === planned) return;
-  throw new SwarmError(Code.ABORTED, 'somebody has changed it in the meantime: look at the new plan first');
+  if (present !== planned) throw changedMeanwhile();
+}
+
+export function changedMeanwhile(): SwarmError {
+  return new SwarmError(Code.ABORTED, 'somebody has changed it in the meantime: look at the new plan first');
 }
 
 export async function needOurLeader(context: ActionContext, wish: string): Promise<void> {

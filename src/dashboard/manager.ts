@@ -22,7 +22,7 @@ export interface StoredObjects {
 export interface Manager {
   readonly control: RpcClient<typeof Control>;
   readonly data: Pick<RpcClient<typeof Data>, 'listData'>;
-  readonly deployments: Pick<RpcClient<typeof Deployments>, 'rollbackStack'>;
+  readonly deployments: Pick<RpcClient<typeof Deployments>, 'planRollback' | 'rollbackStack'>;
   readonly watch: RpcClient<typeof Watch>;
   readonly explain: RpcClient<typeof Explain>;
   readonly operator: RpcClient<typeof Operator>;
@@ -35,10 +35,11 @@ export interface Manager {
 }
 
 export function managerAt(channel: RpcChannel, store?: Pick<Store, 'view' | 'watch'>): Manager {
+  const { planRollback, rollbackStack } = createClient(Deployments, channel);
   return {
     control: createClient(Control, channel),
     data: { listData: createClient(Data, channel).listData },
-    deployments: { rollbackStack: createClient(Deployments, channel).rollbackStack },
+    deployments: { planRollback, rollbackStack },
     watch: createClient(Watch, channel),
     explain: createClient(Explain, channel),
     operator: createClient(Operator, channel),

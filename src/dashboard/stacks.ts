@@ -1,17 +1,13 @@
 import { createHash } from 'node:crypto';
 
 import { msFromTimestamp, nameOf, stackOf, type Service } from '../api/index.js';
+import { refusal } from '../base/index.js';
 import {
-  askByLabel,
   defaultTarget,
-  isTooLargeToRecord,
   noRevisions,
-  checkVolumes,
-  planRestore,
   presentRevision,
   readStack,
   readStacks,
-  rollbackTarget,
   serviceChanges,
   servicePairs,
   servicesIn,
@@ -19,11 +15,11 @@ import {
   type Stack,
   type StackRevision,
 } from '../features/automation/manager/index.js';
-import { STACK_ROLLBACK_LABEL } from '../features/automation/model/index.js';
+import { planRollback, type PlannedRollback } from '../features/deployments/manager/index.js';
 import { deployedBy, isFinished } from '../features/deployments/model/index.js';
 import { sameProgram } from '../specs/task-dirty.js';
-import { checkVersion, needOurLeader, serviceOf, versionOf, type ActionContext } from './action-context.js';
-import { callOf, isLeaderOurs, unlessUnknown, type Manager } from './manager.js';
+import { changedMeanwhile, needOurLeader, type ActionContext } from './action-context.js';
+import { callOf, isLeaderOurs, type Manager } from './manager.js';
 import type { MaskedManager } from './mask.js';
 import type { Action, Plan } from './model/details.js';
 import type { StackDetail, StackRow } from './model/inventory.js';
@@ -100,16 +96,13 @@ function changeSteps(stack: Stack, before: Service, after: Service): readonly st
     .map((change) => `${short}: ${changeStep(change)}`);
 }
 
-export async function planStackRollback(
-  { stack: name, revision, prune = false }: Rollback,
-  context: ActionContext,
-): Promise<Plan> {
+export async function planStackRollback(action: Rollback, context: ActionContext): Promise<Plan> {
+  const { stack: name, revision, prune = false } = action;
   await needOurLeader(context, 'roll stacks back');
-  return context.manager.unmasked(async ({ control }) => {
-    const stack = await readStack({ control, call: callOf(context) }, name);
-    const target = rollbackTarget(stack, revision);
-    const plan = planRestore(stack.names, target, stack.services);
-    const { changed, created, kept } = plan;
+  return context.manager.unmasked(async (manager) => {
+    const { stack, target, changes, basis, volumeSwitches, obstacle } = await planned(action, { ...context, manager });
+    if (obstacle !== '') throw refusal(obstacle);
+    const { changed, created, kept } = changes;
     const steps = [
       ...changed.flatMap(({ earlier, now }) => changeSteps(stack, now, earlier)),
       ...created.map((service) => `${nameOf(service)} is recreated`),
@@ -126,35 +119,32 @@ export async function planStackRollback(
       ),
       steps: steps.length === 0 ? ['nothing would change'] : shortened(steps, STEPS_MAX),
       warnings: [
-        ...(await checkVolumes({ control, call: callOf(context) }, plan)),
+        ...volumeSwitches,
         ...(target.state === 'good' ? [] : [`revision ${revision} ${doubt}`]),
         ...running.map((one) => `this takes over from the deployment by ${deployedBy(one) || 'somebody'}`),
       ],
-      version: stackVersion(stack),
+      version: basis,
     };
   });
 }
 
 export async function rollStackBack(action: Rollback, version: string, context: ActionContext<Manager>): Promise<void> {
-  const access = { ...context.manager, call: callOf(context) };
-  const stack = await readStack(access, action.stack);
-  checkVersion(stackVersion(stack), version);
-  const target = rollbackTarget(stack, action.revision);
-  const [plan, prune] = [planRestore(stack.names, target, stack.services), action.prune === true];
-  if (!isTooLargeToRecord(plan)) {
-    const request = { stack: stack.name, revision: target.number, prune, ...inNameOf(context, version) };
-    if (await context.manager.deployments.rollbackStack(request, access.call).catch(unlessUnknown)) return;
-  }
-  const wish = { label: STACK_ROLLBACK_LABEL, value: String(target.number) };
-  await askByLabel(access, () => serviceOf({ service: stack.services[0]?.id ?? '' }, context), wish);
-  for (const { id } of prune ? plan.kept : []) await access.control.removeService({ serviceId: id }, access.call);
+  // To the leader, an empty basis means that any state will do.
+  if (version === '') throw changedMeanwhile();
+  const { actor, nowMs } = context;
+  const id = createHash('sha256').update(`${actor.name} ${nowMs} ${version}`).digest('hex');
+  const account = `${actor.name.replace(/\p{Cc}/gu, ' ').slice(0, ACTOR_LENGTH_MAX)} (dashboard)`;
+  const outcome = await (await planned(action, context)).send({ id, account }, version);
+  if (outcome.case === 'outdated') throw changedMeanwhile();
 }
 
 /** The leader judges the rollback by the role of the user. A link has a name, but no user. */
-function inNameOf({ actor: { name, isUser }, nowMs }: ActionContext<Manager>, version: string) {
-  const id = createHash('sha256').update(`${name} ${nowMs} ${version}`).digest('hex');
-  const account = `${name.replace(/\p{Cc}/gu, ' ').slice(0, ACTOR_LENGTH_MAX)} (dashboard)`;
-  return { user: isUser ? name : '', order: { id, account } };
+function planned(
+  { stack, revision, prune = false }: Rollback,
+  context: ActionContext<Manager>,
+): Promise<PlannedRollback> {
+  const user = context.actor.isUser ? context.actor.name : '';
+  return planRollback({ ...context.manager, call: callOf(context) }, { stack, revision, prune, user });
 }
 
 /** Why the previous spec of a service may not be what the user wants back, and which revision of its stack may be. */
@@ -175,9 +165,4 @@ export async function rollbackDoubts(service: Service, context: ActionContext<Ma
   const command = withSocket(`swarmctl stack rollback ${shellWord(name)} --to ${other.number}`, context.socket);
   const [doubt = 'its previous spec is in no revision that has run'] = same;
   return [`${doubt}; for its last other version that ran, roll its stack back: ${command}`];
-}
-
-function stackVersion({ services }: Stack): string {
-  const versions = services.map((service) => `${service.id} ${versionOf(service)}`).sort();
-  return createHash('sha256').update(versions.join()).digest('hex');
 }

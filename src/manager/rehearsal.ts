@@ -40,6 +40,11 @@ export async function rehearse(swarm: StoreSnapshot, deps: RehearsalDeps, signal
   return {
     store,
     context,
+    limitTransactions: () =>
+      store.setProposer({
+        headIndex: () => store.version,
+        propose: (_actions, outcome) => outcome.committed(store.version + 1n),
+      }),
     plan: (serviceId, spec) => {
       removeOrphans();
       return explain.plan({ serviceId, spec, rollback: false }, signal, noting(trial, waiting));

@@ -18,9 +18,9 @@ import type { Program, World } from '../../src/cli/swarmctl/program.js';
 import { WAIT_OPTIONS } from '../../src/cli/swarmctl/service/options.js';
 import { planStack } from '../../src/cli/swarmctl/stack/deployer.js';
 import { followStack } from '../../src/cli/swarmctl/stack/follow-stack.js';
-import { deadlineOf, newOrder } from '../../src/cli/swarmctl/stack/order.js';
+import { newOrder } from '../../src/cli/swarmctl/stack/order.js';
 import { showPlan } from '../../src/cli/swarmctl/stack/show-plan.js';
-import { submit } from '../../src/cli/swarmctl/stack/submit.js';
+import { submitAgreed } from '../../src/cli/swarmctl/stack/submit-agreed.js';
 import { VERSIONS_LABEL } from '../../src/features/automation/model/index.js';
 import { AFTER_LABEL } from '../../src/features/start-order/model/index.js';
 
@@ -48,12 +48,11 @@ export class DialogueStack {
     const options = [...WAIT_OPTIONS(), new Option('--prune'), new Option('--take-over'), new Option('--plan')];
     program.command<DeployFlags>({ usage: 'deploy', description: '', options }, async (session, _args, flags) => {
       const declared = create(DeclaredStackSchema, { items: [...this.#items.values()], prune: flags.prune === true });
-      const deployer = await planStack(session, { stack: STACK, declared, claims: {} }, world.files.random);
-      if (flags.plan === true) return showPlan(session, deployer.plan, []);
-      const [order, deadlineMs] = [await newOrder(session, world), deadlineOf(session, flags)];
-      const submission = { stack: STACK, order, takeOver: flags.takeOver === true, deadlineMs };
-      const accepted = await submit(session, deployer, submission);
-      if (flags.detach !== true) await followStack(session, accepted, { look: deployer.look, deadlineMs });
+      const plan = () => planStack(session, { stack: STACK, declared, claims: {} }, world.files.random);
+      if (flags.plan === true) return showPlan(session, (await plan()).plan, []);
+      const agree = async () => ({ deployer: await plan() });
+      const sent = await submitAgreed(session, { stack: STACK, order: await newOrder(session, world), flags, agree });
+      if (flags.detach !== true) await followStack(session, sent.accepted, sent);
     });
     return program;
   }

@@ -110,6 +110,17 @@ it('removes on the way back what the deployment has added', async () => {
   expect(stored('shop_extra')).toBeUndefined();
 });
 
+it('does not roll back by a plan that is outdated', async () => {
+  await deploy({});
+  await deploy({ web: 'web:2' });
+  const action = { kind: 'rollback-stack', stack: 'shop', revision: 1, prune: true } as const;
+  const { version } = await plan(action);
+  await deploy({ web: 'web:2', extra: 'extra:1' } as Images);
+  for (const given of [version, ''])
+    expect(await served.visit('POST /do', cookie, { action, version: given })).toMatchObject({ status: 409 });
+  expect(stored('shop_extra')).toBeDefined();
+});
+
 it('lists a deployment once, and beside it only the changes that users made', async () => {
   await deploy({});
   await run('service update shop_db --env PASSWORD=other', 'advance 30s');

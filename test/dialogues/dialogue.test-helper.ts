@@ -182,7 +182,7 @@ export class ServiceDialogue {
   }
 
   /** The user's answer to every question. Undefined: there is no terminal. */
-  typed: string | undefined;
+  typed: string | (() => string | Promise<string>) | undefined;
 
   readonly #terminal: Terminal = {
     columns: undefined,
@@ -196,7 +196,7 @@ export class ServiceDialogue {
     write: async (data) => this.#trace.say(typeof data === 'string' ? data : new TextDecoder().decode(data)),
     writeError: async (data) => this.#trace.say(typeof data === 'string' ? data : new TextDecoder().decode(data)),
     readHidden: async () => '',
-    readLine: async () => this.typed ?? '',
+    readLine: async () => (typeof this.typed === 'function' ? this.typed() : (this.typed ?? '')),
     readInput: async () => new Uint8Array(),
     // The content of every file is its path, but for one empty file.
     readFile: async (path) => new TextEncoder().encode(path === 'empty' ? '' : path),

@@ -1,8 +1,15 @@
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
+import { Deployments } from '../../src/api/index.js';
+import { NEVER } from '../../src/base/index.js';
+import { stackFindings } from '../../src/features/automation/manager/index.js';
 import { localVolumeSources } from '../../src/features/data/model/index.js';
+import { createClient } from '../../src/rpc/index.js';
 import { by } from '../../src/store/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
+
+const LABEL = '--add-label com.swarmkit.stack.rollback=1';
+const SWITCH = 'shop_db changes from volume pg2 to pg, which has other files';
 
 let dialogue: ServiceDialogue;
 
@@ -17,11 +24,19 @@ beforeEach(async () => {
 
 afterEach(() => dialogue.stop());
 
-async function deploy(image: string, volume: string): Promise<void> {
+async function deploy(image: string, volume: string, more = ''): Promise<void> {
   const labels = 'com.swarmkit.data=stay com.swarmkit.stack.on-failure=rollback';
-  await dialogue.answer(`declare db ${image} volume=${volume} ${labels}`);
+  await dialogue.answer(`declare db ${image} volume=${volume} ${labels} ${more}`.trim());
   await dialogue.answer('deploy');
 }
+
+function rollBackUnchecked() {
+  const { world } = dialogue;
+  const request = { stack: 'shop', revision: 1, order: { id: 'back' } };
+  return world.wait(createClient(Deployments, world.channel()).rollbackStack(request, { signal: NEVER }));
+}
+
+const findings = () => dialogue.world.store.view((tx) => stackFindings(tx, dialogue.world.clock.nowMs()));
 
 const mounted = () =>
   dialogue.world.store.view((tx) => localVolumeSources(tx.find('service', by.name('shop_db'))[0]?.spec?.task));
@@ -62,6 +77,7 @@ it('goes back by itself to the volume that was in use before the failed deployme
   await deploy('db:bad', 'pg2');
   await dialogue.answer('advance 1m');
   expect(mounted()).toEqual(['pg']);
+  expect(findings()).toMatchObject([{ code: 'stack-went-back', why: expect.stringContaining(SWITCH) }]);
 });
 
 it('does not go back by itself to a volume that an earlier deployment has left', async () => {
@@ -70,4 +86,50 @@ it('does not go back by itself to a volume that an earlier deployment has left',
   await deploy('db:bad', 'pg2');
   await dialogue.answer('advance 1m');
   expect(mounted()).toEqual(['pg2']);
+});
+
+describe('a revision whose volume was on a node that is removed', () => {
+  const REFUSAL = /shop_db changes from volume pg2 to pg, whose node was removed, so its running tasks would stop/;
+
+  async function leaveFirstNode(): Promise<void> {
+    for (const command of ['nodes w2', 'cluster hold']) await dialogue.answer(command);
+    await deploy('db:1', 'pg2', 'on=w2');
+    for (const command of ['lose w1', 'advance 20s', 'node rm --force w1']) await dialogue.answer(command);
+  }
+
+  it('is refused by label', async () => {
+    await leaveFirstNode();
+    expect(await dialogue.answer(`service update shop_db ${LABEL}`)).toMatch(REFUSAL);
+    expect(mounted()).toEqual(['pg2']);
+  });
+
+  it('is refused to a client that makes no checks', async () => {
+    await leaveFirstNode();
+    await expect(rollBackUnchecked()).rejects.toThrow(REFUSAL);
+    expect(mounted()).toEqual(['pg2']);
+  });
+
+  it('is not chosen by the automatic rollback, and a finding says why', async () => {
+    await dialogue.answer('declare web web:1');
+    await deploy('db:1', 'pg');
+    await dialogue.answer('advance 1m');
+    await dialogue.answer('declare web db:bad');
+    await leaveFirstNode();
+    await dialogue.answer('cluster release');
+    await dialogue.answer('advance 1m');
+    expect(mounted()).toEqual(['pg2']);
+    expect(findings()).toMatchObject([{ code: 'stack-cannot-go-back', why: expect.stringMatching(REFUSAL) }]);
+  });
+});
+
+it('warns a client that makes no checks of the other volume', async () => {
+  await deploy('db:1', 'pg2');
+  const { outcome } = await rollBackUnchecked();
+  expect(outcome.value).toMatchObject({ volumeSwitches: [SWITCH] });
+});
+
+it('warns of the other volume after a rollback by label', async () => {
+  await deploy('db:1', 'pg2');
+  expect(await dialogue.answer(`service update shop_db ${LABEL}`)).toContain(`warning: ${SWITCH}`);
+  expect(mounted()).toEqual(['pg']);
 });

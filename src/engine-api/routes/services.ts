@@ -11,7 +11,7 @@ import {
   type ServiceSpec,
 } from '../../api/index.js';
 import { errorText } from '../../base/index.js';
-import { labelWarnings } from '../../features/automation/manager/index.js';
+import { labelWarnings, rollbackWarnings } from '../../features/automation/manager/index.js';
 import { loginLosses } from '../../features/logins/model/index.js';
 import { orderWarnings } from '../../features/start-order/model/index.js';
 import { askOlderManagerWarnings } from '../../specs/label-losses.js';
@@ -187,6 +187,7 @@ async function updateService(context: RouteContext, request: HttpRequest): Promi
   const spec = carryOver(request.version, resolved, current.spec);
   const pullOptions = registryAuth(request) ?? keptPullOptions(current, request.query.get('registryAuthFrom') ?? '');
   const rollback = rollbackOption(request.query.get('rollback') ?? '');
+  const ofRollback = await rollbackWarnings({ control, call: options }, spec, current);
   await control.updateService(
     {
       serviceId: current.id,
@@ -198,6 +199,7 @@ async function updateService(context: RouteContext, request: HttpRequest): Promi
   );
   const samePorts = sameEndpointSpec(spec.endpoint, current.spec?.endpoint);
   const warnings = [
+    ...ofRollback,
     ...digestWarnings(request, spec),
     ...labelWarnings(spec),
     ...nameServerWarnings(spec),

@@ -169,8 +169,9 @@ describe('the control connection', () => {
     const parts = () => ReadableStream.from([{ stack: 'shop', user: 'ann' }, { user: 'bob' }, {}]);
     await done(client.planStack(parts(), CALL));
     await done(client.deployStack(parts(), CALL));
+    await done(client.planRollback({ stack: 'shop', user: 'ann' }, CALL));
     await done(client.rollbackStack({ stack: 'shop', user: 'ann' }, CALL));
-    expect(received).toMatchObject(Array.from({ length: 7 }, () => ({ user })));
+    expect(received).toMatchObject(Array.from({ length: 8 }, () => ({ user })));
     expect(await world.audit(user)).toEqual(['stack deploy shop: ok', 'stack rollback shop: ok']);
   });
 

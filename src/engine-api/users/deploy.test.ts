@@ -191,7 +191,8 @@ test("an admin's bind mount cannot be kept, entered or brought back", async () =
   }
   const cookie = await world.logIn('deploy');
   const click = async (action: object) => {
-    const { version } = await world.read<Plan>('POST /plan', cookie, action);
+    // A plan that is refused has no version.
+    const { version = 'none' } = await world.read<Partial<Plan>>('POST /plan', cookie, action);
     return world.visit('POST /do', cookie, { action, version });
   };
   expect(await click({ kind: 'rollback', service })).toMatchObject(refusal('previous spec'));

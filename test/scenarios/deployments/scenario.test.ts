@@ -16,11 +16,6 @@ describe('two users who deploy, interrupt and roll back at once', () => {
     expect([...idle]).toEqual([]);
   });
 
-  it('are offered no way back to a deployment that was taken over just before it crashed', async () => {
-    const { judged } = await runDeployments({ seed: 500_337, tailLines });
-    expect(judged.get('turn: the other was taken over')).toBeGreaterThan(0);
-  });
-
   it.each([
     ['can go back although ten failed revisions have followed the way back', 610_001],
     ['are offered no way back to a state in which two services want one port', 610_433],

@@ -3,9 +3,9 @@ import { Program, type World } from '../../../src/cli/swarmctl/program.js';
 import type { Session } from '../../../src/cli/swarmctl/session.js';
 import { planStack } from '../../../src/cli/swarmctl/stack/deployer.js';
 import { followStack } from '../../../src/cli/swarmctl/stack/follow-stack.js';
-import { deadlineOf, newOrder } from '../../../src/cli/swarmctl/stack/order.js';
+import { newOrder } from '../../../src/cli/swarmctl/stack/order.js';
 import { showPlan } from '../../../src/cli/swarmctl/stack/show-plan.js';
-import { submit } from '../../../src/cli/swarmctl/stack/submit.js';
+import { submitAgreed } from '../../../src/cli/swarmctl/stack/submit-agreed.js';
 import { FakeTerminal } from '../../../src/cli/swarmctl/terminal.test-helper.js';
 import { SIM_BACKUP_CRYPTO } from '../../../src/sim/backup-crypto.js';
 import { SimDisk } from '../../../src/sim/index.js';
@@ -69,12 +69,14 @@ export class Shell {
 
   async #deploy(session: Session, world: World, { file, prune, takeOver, timeout }: Deploy): Promise<void> {
     const wish = { stack: STACK, declared: declare(file, this.style, prune), claims: {} };
-    const deployer = await planStack(session, wish, world.files.random);
-    await showPlan(session, deployer.plan, []);
-    const deadlineMs = deadlineOf(session, timeout === undefined ? {} : { timeout });
-    const order = await newOrder(session, world);
-    const accepted = await submit(session, deployer, { stack: STACK, order, takeOver, deadlineMs });
-    await followStack(session, accepted, { look: deployer.look, deadlineMs });
+    const agree = async () => {
+      const deployer = await planStack(session, wish, world.files.random);
+      await showPlan(session, deployer.plan, []);
+      return { deployer };
+    };
+    const flags = { yes: true, takeOver, ...(timeout !== undefined && { timeout }) };
+    const sent = await submitAgreed(session, { stack: STACK, order: await newOrder(session, world), flags, agree });
+    await followStack(session, sent.accepted, sent);
   }
 
   #start(given: Pick<Command, 'user' | 'line' | 'deploy'>, run: (world: World) => Promise<number>): Command {

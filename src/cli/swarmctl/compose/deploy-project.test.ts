@@ -5,6 +5,7 @@ import {
   create,
   Explain,
   Mount_Type,
+  nameOf,
   NodeSchema,
   TaskSchema,
   TaskState,
@@ -14,6 +15,7 @@ import {
 import { Code, NEVER, SwarmError } from '../../../base/index.js';
 import { allDeployments } from '../../../features/deployments/model/index.js';
 import { bindService, createClient } from '../../../rpc/index.js';
+import { by } from '../../../store/index.js';
 import { groupMember, TestWorld, workerNode } from '../world.test-helper.js';
 import type { DockerResult } from './docker-command.js';
 
@@ -144,6 +146,59 @@ it('sends nothing if the user says no', async () => {
   Object.assign(world.terminal, { isInputTyped: true, typed: ['n'] });
   expect(await world.run('stack deploy shop')).toMatchObject({ code: 1 });
   expect(changes()).toEqual(['build', 'tag']);
+});
+
+describe('a stack that changes after the plan', () => {
+  const addService = async (name: string): Promise<void> => {
+    const annotations = { name, labels: { 'com.docker.stack.namespace': 'shop' } };
+    const task = { runtime: { case: 'container' as const, value: { image: 'x' } } };
+    const spec = { annotations, task, mode: { case: 'replicated' as const, value: {} } };
+    await createClient(Control, world.connect()).createService({ spec }, { signal: NEVER });
+  };
+  const names = () => world.store.view((tx) => tx.find('service', by.all())).map(nameOf);
+
+  /** Adds a service during each of the first pushes, which come between the plan and the deployment. */
+  async function interfere(times: number): Promise<void> {
+    const docker = await world.openDocker();
+    const run: typeof docker.run = async (args, ...rest) => {
+      if (args[0] === 'push' && names().length < times) await addService(`shop_s${names().length}`);
+      return docker.run(args, ...rest);
+    };
+    world.openDocker = async () => ({ ...docker, run });
+  }
+
+  it.each([
+    ['y', false, []],
+    ['n', false, ['shop_theirs']],
+    ['n', true, ['shop_theirs']],
+  ])('is planned anew, and the second answer counts: %s (older leader: %s)', async (second, isOlder, left) => {
+    answers['config'] = config({ web: { image: 'web' } });
+    const typed = ['y', second];
+    const readLine = async () => {
+      if (typed.length === 2) await addService('shop_theirs');
+      return typed.shift() ?? '';
+    };
+    Object.assign(world.terminal, { isInputTyped: true, readLine });
+    world.isOlder = isOlder;
+    const { code, out, err } = await world.run('stack deploy shop --prune --detach');
+    expect(out).toBe('service shop_theirs: is removed\n');
+    expect(err).toContain('shop has changed since the plan was made; this is the new plan');
+    expect([code, typed, names()]).toEqual([second === 'y' ? 0 : 1, [], left]);
+  });
+
+  it('is planned anew and deployed with --yes, and not built again', async () => {
+    await interfere(1);
+    const { code, out } = await world.run('stack deploy shop --prune --yes --detach');
+    expect([code, out, names()]).toEqual([0, 'service shop_s0: is removed\n', []]);
+    expect(changes().filter((change) => change === 'build')).toHaveLength(1);
+  });
+
+  it('is given up if it never stops changing', async () => {
+    await interfere(Infinity);
+    const { code, err } = await world.run('stack deploy shop --prune --yes');
+    expect([code, names().length]).toEqual([1, 20]);
+    expect(err).toContain('20 times in a row, so no service was changed');
+  });
 });
 
 it.each<[string, typeof answers]>([

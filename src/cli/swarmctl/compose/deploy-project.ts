@@ -1,24 +1,17 @@
-import {
-  create,
-  DeclaredStackSchema,
-  isSwarmImage,
-  nameOf,
-  stackOf,
-  type DeploymentOrder,
-  type Service,
-} from '../../../api/index.js';
+import { isSwarmImage, nameOf, stackOf, type Service } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
 import { confirm } from '../confirm.js';
 import type { ImageSource, World } from '../program.js';
 import { oneLine } from '../render/text.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
-import { planStack, type Deployer } from '../stack/deployer.js';
+import { emptyWish, planStack, type Deployer } from '../stack/deployer.js';
 import { followStack } from '../stack/follow-stack.js';
-import { deadlineOf, newOrder } from '../stack/order.js';
+import { newOrder } from '../stack/order.js';
 import { readStackFile } from '../stack/read-stack-file.js';
 import { showPlan } from '../stack/show-plan.js';
-import { submit } from '../stack/submit.js';
+import { submitAgreed, type Agreed, type Agreement, type Sent } from '../stack/submit-agreed.js';
+import { PlanOutdated } from '../stack/submit.js';
 import { UsageError } from '../usage-error.js';
 import { ComposeCli, type ProjectFlags } from './compose-cli.js';
 import { declare, printNotes, sparedServices } from './declare.js';
@@ -64,36 +57,45 @@ export async function deployProject(
 ): Promise<void> {
   // A wrong time-out must not be found only after the build.
   timeoutOf(flags);
-  const isPreview = isOnlyShown(flags);
-  if (!isPreview && flags.yes !== true && !session.terminal.isInputTyped) {
+  if (!isOnlyShown(flags) && flags.yes !== true && !session.terminal.isInputTyped) {
     throw new UsageError('stack deploy: there is no terminal to ask at: add --yes, or --plan to see what would change');
   }
-  const ready = await makeReady(session, stack, flags, world).catch(async (error: unknown) => {
-    if (session.signal.aborted && !isPreview) await session.note('swarmctl: stopped; no service was changed');
-    throw error;
-  });
-  if (ready === undefined) return;
-  const { deployer, order } = ready;
-  const deadlineMs = deadlineOf(session, flags);
-  const accepted = await submit(session, deployer, { stack, order, takeOver: flags.takeOver === true, deadlineMs });
-  if (flags.detach !== true) await followStack(session, accepted, { look: deployer.look, deadlineMs });
+  const sent = await send(session, stack, flags, world);
+  if (sent !== undefined && flags.detach !== true) await followStack(session, sent.accepted, sent);
 }
 
-/** Does all that comes before the leader gets the deployment. Undefined after a preview. */
-async function makeReady(
+/** Goes on until the leader has accepted the deployment. Undefined after a preview. */
+async function send(
   session: Session,
   stack: string,
   flags: DeployFlags,
   world: DeployWorld,
-): Promise<{ readonly deployer: Deployer; readonly order: DeploymentOrder } | undefined> {
-  using workplace = await openWorkplace(session, world);
-  const { docker, engine, isAdmin } = workplace;
+): Promise<Sent | undefined> {
+  const stopped = async (error: unknown): Promise<never> => {
+    if (session.signal.aborted && !isOnlyShown(flags)) await session.note('swarmctl: stopped; no service was changed');
+    throw error;
+  };
+  using workplace = await openWorkplace(session, world).catch(stopped);
+  const ready = await makeReady({ ...workplace, session }, stack, flags, world).catch(stopped);
+  if (ready === undefined) return undefined;
+  const { order } = ready;
+  const agree = (isFirst: boolean) => ready.agree(isFirst).catch(stopped);
+  return submitAgreed(session, { stack, order, flags, agree });
+}
+
+/** Does all that comes before the plan. Undefined after a preview. */
+async function makeReady(
+  workplace: Omit<Tools, 'compose'>,
+  stack: string,
+  flags: DeployFlags,
+  world: DeployWorld,
+): Promise<Pick<Agreement, 'order' | 'agree'> | undefined> {
+  const { session, docker, isAdmin } = workplace;
   // An empty plan is refused for a stack that is not the user's, and so before the build.
-  const nothing = { stack, declared: create(DeclaredStackSchema), claims: {} };
-  if (!isAdmin && flags.print !== true) await planStack(session, nothing, world.files.random);
+  if (!isAdmin && flags.print !== true) await planStack(session, emptyWish(stack), world.files.random);
   const absolute = (path: string): string => world.files.absolute(path);
   const compose = await ComposeCli.open(session, { ...flags, stack }, { docker, absolute });
-  const tools = { ...workplace, session, compose };
+  const tools = { ...workplace, compose };
   const first = await prepare(tools);
   const spared = await sparedBy(compose, first, flags);
   if (isOnlyShown(flags)) {
@@ -103,20 +105,44 @@ async function makeReady(
   if (first.conflict !== undefined) throw refusal(first.conflict);
   const built = await buildImages(tools, first);
   const prepared = (await pullNewImages(tools, first.project, first.site)) ? await prepare(tools, first) : first;
-  const { project, file } = prepared;
-  const text = stackText(file, new Map([...built, ...(await newestImages(tools, project, built))]));
-  const ordering = newOrder(session, world, compose.invocation.directory);
-  const deployment = { ...prepared, flags, spared, text };
+  const images = new Map([...built, ...(await newestImages(tools, prepared.project, built))]);
+  const order = await newOrder(session, world, compose.invocation.directory);
+  const agree = async (isFirst: boolean): Promise<Agreed> => {
+    // What the project becomes depends on what runs.
+    const now = isFirst ? prepared : await prepare(tools, prepared);
+    const left = isFirst ? spared : await sparedBy(compose, now, flags);
+    return agreeOn(
+      tools,
+      { ...now, flags, spared: left, text: stackText(now.file, images) },
+      { built, isFirst },
+      world,
+    );
+  };
+  return { order, agree };
+}
+
+/** Shows the plan, asks, and then delivers the images. */
+async function agreeOn(
+  tools: Tools,
+  deployment: Deployment,
+  { built, isFirst }: { readonly built: ReadonlyMap<string, string>; readonly isFirst: boolean },
+  world: DeployWorld,
+): Promise<Agreed> {
+  const { session, docker, engine } = tools;
+  const { project, flags, site, claims, directories } = deployment;
   // A registry knows the digest of a built image only after the push, so such a project is planned again then.
   const isPushed = [...built.values()].some((image) => !isSwarmImage(image));
   const shown = await plan(session, deployment, isPushed ? undefined : engine, world);
   await show(session, shown, deployment);
-  if (flags.yes !== true) await confirm(session, `Deploy ${stack}?`);
+  if (flags.yes !== true)
+    await confirm(session, `Deploy ${project.name}?`, isFirst ? undefined : 'no service was changed');
   await deliverImages(tools, built);
   const { deployer, messages } = isPushed ? await plan(session, deployment, engine, world) : shown;
+  if (isPushed && (await shown.deployer.isOutdated())) throw new PlanOutdated(project.name);
   for (const line of messages) if (!shown.messages.includes(line)) await session.note(line);
-  await prepareMachine(tools, prepared);
-  return { deployer, order: await ordering };
+  // Compose creates the sources of bind mounts too.
+  for (const path of directories) docker.makeDirectory(path);
+  return { deployer, claim: { volumes: claims, nodeId: site.nodeId, node: site.hostnames.get(site.nodeId) ?? '' } };
 }
 
 /** Without `--prune` these only word the plan, so a profile that Compose cannot read is then no obstacle. */
@@ -177,11 +203,4 @@ function show(
     spared,
     adapt: projectSteps(project),
   });
-}
-
-/** Creates the sources of bind mounts, and tells the swarm which volumes are here. */
-async function prepareMachine({ session, docker }: Tools, { site, claims, directories }: Prepared): Promise<void> {
-  for (const path of directories) docker.makeDirectory(path);
-  const claim = { volumes: [...claims], nodeId: site.nodeId, keepOutdated: true };
-  if (claims.length > 0) await session.data.assignData(claim, session.call);
 }

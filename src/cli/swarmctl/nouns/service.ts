@@ -16,7 +16,13 @@ import {
   type ServiceSpec,
 } from '../../../api/index.js';
 import { Code, SwarmError, compareTexts, cutAt, refusal } from '../../../base/index.js';
-import { isCronJob, labelWarnings, surroundingsOf, tasksWithRuns } from '../../../features/automation/manager/index.js';
+import {
+  isCronJob,
+  labelWarnings,
+  rollbackWarnings,
+  surroundingsOf,
+  tasksWithRuns,
+} from '../../../features/automation/manager/index.js';
 import { orderWarnings, updateWait } from '../../../features/start-order/model/index.js';
 import { askOlderManagerWarnings } from '../../../specs/label-losses.js';
 import type { Aim } from '../../../specs/service-progress.js';
@@ -241,7 +247,10 @@ async function rollback(session: Session, given: string, flags: WaitFlags): Prom
 async function send(session: Session, service: Service, spec: ServiceSpec): Promise<Service | undefined> {
   await checkOneServer(session, spec, service);
   const request = { serviceId: service.id, serviceVersion: service.meta?.version, spec };
-  return (await session.control.updateService(request, session.call)).service;
+  const warnings = await rollbackWarnings(session, spec, service);
+  const reply = await session.control.updateService(request, session.call);
+  for (const warning of warnings) await session.note(`swarmctl: warning: ${warning}`);
+  return reply.service;
 }
 
 /** Prints the service, then follows its progress unless detached. */

@@ -5,56 +5,35 @@ import {
   Deployment_State,
   HIDDEN,
   msFromTimestamp,
-  nameOf,
   timestampFromMs,
   type Deployment,
-  type Service,
 } from '../../../api/index.js';
-import { Code, isSwarmError, SwarmError, refusal } from '../../../base/index.js';
+import { Code, SwarmError } from '../../../base/index.js';
 import {
-  askByLabel,
-  checkVolumes,
   noRevisions,
-  isTooLargeToRecord,
-  planRestore,
   presentRevision,
   readStack,
   readStacks,
   rollbackTarget,
-  type RestorePlan,
   type Stack,
-  type StackRevision,
 } from '../../../features/automation/manager/index.js';
-import { STACK_ROLLBACK_LABEL } from '../../../features/automation/model/index.js';
 import { deployedBy, isFinished } from '../../../features/deployments/model/index.js';
 import type { DeployWorld } from '../compose/deploy-project.js';
-import { confirm } from '../confirm.js';
 import { historySummary, historyText } from '../pages/revision-changes.js';
-import { restoreText } from '../pages/stack.js';
 import type { Program } from '../program.js';
 import { ago } from '../render/human.js';
 import { renderJson } from '../render/json.js';
 import { oneLine } from '../render/text.js';
-import { resolveService } from '../resolve.js';
-import { followService, patiently } from '../service/follow.js';
 import { showValuesOption, WAIT_OPTIONS } from '../service/options.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { lookAtRecord, readDeployments } from '../stack/deployer.js';
 import { followStack } from '../stack/follow-stack.js';
-import { deadlineOf, newOrder } from '../stack/order.js';
-import { orUnsure } from '../stack/submit.js';
+import { deadlineOf } from '../stack/order.js';
+import { rollBack, type RollbackFlags } from '../stack/rollback.js';
 import { parseCount } from '../values/amounts.js';
 import { addDailyCommands } from './stack-daily.js';
 import { addDeployCommand } from './stack-deploy.js';
-
-interface RollbackFlags extends WaitFlags {
-  readonly to?: string;
-  readonly dryRun?: boolean;
-  readonly showValues?: boolean;
-  readonly prune?: boolean;
-  readonly yes?: boolean;
-}
 
 export function addStackCommands(program: Program, world: DeployWorld): void {
   const noun = program.noun('stack', 'Stacks: deploy a Compose project, follow it, roll it back');
@@ -193,55 +172,6 @@ async function rollback(session: Session, name: string, flags: RollbackFlags, wo
   // A wrong time-out must not be found only after the question.
   timeoutOf(flags);
   const number = flags.to === undefined ? undefined : Number(parseCount('--to', flags.to));
-  const stack = await readWithRevisions(session, name);
-  const { services, names } = stack;
-  const target = rollbackTarget(stack, number);
-  const plan = planRestore(names, target, services);
-  const prune = flags.prune === true;
-  await session.print(restoreText(names, target, plan, flags));
-  const switches = await checkVolumes(session, plan);
-  for (const text of switches) await session.note(oneLine(`warning: ${text}`));
-  if (flags.dryRun === true) return;
-  if (switches.length > 0 && flags.yes !== true && session.terminal.isInputTyped) {
-    await confirm(session, `Roll ${name} back?`);
-  }
-  const deadlineMs = deadlineOf(session, flags);
-  const request = { stack: name, revision: target.number, prune, order: await newOrder(session, world) };
-  const isLarge = isTooLargeToRecord(plan);
-  const ask = () => patiently(session, () => session.deployments.rollbackStack(request, session.call));
-  const accepted = isLarge
-    ? undefined
-    : await orUnsure(session, name, ask()).then(
-        ({ outcome }) => outcome.value,
-        (error: unknown) => {
-          if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
-        },
-      );
-  if (accepted === undefined) {
-    await send(session, services, target);
-    return finishByHand(session, plan, flags);
-  }
-  if (flags.detach !== true) await followStack(session, accepted, { look: lookAtRecord(session), deadlineMs });
-}
-
-/** What the leader leaves to the client after a rollback that was requested by a label. */
-async function finishByHand(session: Session, plan: RestorePlan, flags: RollbackFlags): Promise<void> {
-  if (flags.prune === true) {
-    for (const { id } of plan.kept) await session.control.removeService({ serviceId: id }, session.call);
-  }
-  if (flags.detach === true) return;
-  for (const service of [...plan.changed.map(({ now }) => now), ...plan.created]) {
-    const { id } = await resolveService(session, nameOf(service));
-    await followService(session, id, { aim: 'forward', timeoutMs: timeoutOf(flags) });
-  }
-}
-
-/** Requests the rollback through a label on one service, which older leaders know too. */
-async function send(session: Session, services: readonly Service[], target: StackRevision): Promise<void> {
-  const [first] = services;
-  if (first === undefined) throw refusal('the stack has no service any more');
-  await askByLabel(session, () => resolveService(session, first.id), {
-    label: STACK_ROLLBACK_LABEL,
-    value: String(target.number),
-  });
+  const target = rollbackTarget(await readWithRevisions(session, name), number);
+  await rollBack(session, { stack: name, revision: target.number }, flags, world);
 }

@@ -2,6 +2,7 @@ import {
   create,
   DeclaredStackSchema,
   encodedLength,
+  OutdatedPlanSchema,
   StackItemSchema,
   type Acceptance,
   type DeclaredStack,
@@ -11,9 +12,12 @@ import {
   type StackPlan,
 } from '../../../api/index.js';
 import { Code, isSwarmError, SwarmError, type Random } from '../../../base/index.js';
+import { basisOf } from '../../../features/deployments/manager/index.js';
 import { DEPLOYMENT_KIND, deploymentResourceName, deploymentsIn } from '../../../features/deployments/model/index.js';
+import type { CallOptions } from '../../../rpc/index.js';
 import { patiently } from '../service/follow.js';
 import type { Session } from '../session.js';
+import { stackSurroundings } from './swarm-copy.js';
 
 /** Items of one message. A manager takes messages of 4 MiB, and an item may have 1.5. */
 const MESSAGE_BYTES_MAX = 2 ** 20;
@@ -24,6 +28,8 @@ const CALL_TIMEOUT_MS = 120_000;
 /** A stack that is planned, and the way to deploy it. */
 export interface Deployer {
   readonly plan: StackPlan;
+  /** Whether the stack is no longer in the state for which it was planned. */
+  isOutdated(): Promise<boolean>;
   /** Repeating it with the same order does no harm. */
   deploy(order: DeploymentOrder, takeOver: boolean): Promise<Acceptance['outcome']>;
   /** The record of a deployment as it is now. */
@@ -41,24 +47,52 @@ export interface DeclaredWish {
 
 /** Has the leader plan the stack. In the place of a stock or older one, this program does its work. */
 export async function planStack(session: Session, wish: DeclaredWish, random: Random): Promise<Deployer> {
-  const { stack, declared, claims } = wish;
-  const call = { signal: session.signal, timeoutMs: CALL_TIMEOUT_MS };
   try {
-    return {
-      plan: await patiently(session, () =>
-        session.deployments.planStack(inMessages({ stack, claims }, declared), call),
-      ),
+    const plan = await askForPlan(session, wish);
+    const { stack, declared } = wish;
+    const { basis } = plan;
+    const deployer: Deployer = {
+      plan,
+      isOutdated: async () => (await askForPlan(session, emptyWish(stack))).basis !== basis,
       deploy: async (order, takeOver) => {
-        const send = () => session.deployments.deployStack(inMessages({ stack, order, takeOver }, declared), call);
+        const head = { stack, order, takeOver, basis };
+        const send = () => session.deployments.deployStack(inMessages(head, declared), longCall(session));
         return (await patiently(session, send)).outcome;
       },
       look: lookAtRecord(session),
     };
+    return basis === '' ? await boundHere(session, stack, deployer) : deployer;
   } catch (error) {
     if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
     const { planForOlderLeader } = await import('./older-leader.js');
-    return planForOlderLeader(session, wish, random);
+    return boundHere(session, wish.stack, await planForOlderLeader(session, wish, random));
   }
+}
+
+export function emptyWish(stack: string): DeclaredWish {
+  return { stack, declared: create(DeclaredStackSchema), claims: {} };
+}
+
+export function longCall({ signal }: Session): CallOptions {
+  return { signal, timeoutMs: CALL_TIMEOUT_MS };
+}
+
+function askForPlan(session: Session, { stack, declared, claims }: DeclaredWish): Promise<StackPlan> {
+  const ask = () => session.deployments.planStack(inMessages({ stack, claims }, declared), longCall(session));
+  return patiently(session, ask);
+}
+
+/** A stock or older leader checks no basis. So this program does, just before it sends the deployment. */
+async function boundHere(session: Session, stack: string, deployer: Omit<Deployer, 'isOutdated'>): Promise<Deployer> {
+  const readBasis = async () => basisOf(stack, await patiently(session, () => stackSurroundings(session, stack)));
+  const basis = await readBasis();
+  const isOutdated = async () => (await readBasis()) !== basis;
+  return {
+    ...deployer,
+    isOutdated,
+    deploy: async (order, takeOver) =>
+      (await isOutdated()) ? { case: 'outdated', value: create(OutdatedPlanSchema) } : deployer.deploy(order, takeOver),
+  };
 }
 
 export function lookAtRecord(session: Session): Look {

@@ -35,7 +35,11 @@ const { CREATED, UPDATED, REMOVED } = DeployedService_Change;
  * A stock or older leader knows no deployments. So the leader's planner and judge run here, the changes are made one
  * by one, and the record exists only in this process.
  */
-export async function planForOlderLeader(session: Session, wish: DeclaredWish, random: Random): Promise<Deployer> {
+export async function planForOlderLeader(
+  session: Session,
+  wish: DeclaredWish,
+  random: Random,
+): Promise<Omit<Deployer, 'isOutdated'>> {
   const { clock, signal } = session;
   const { stack, declared } = wish;
   const swarm = await wholeSwarm(session, stack);

@@ -65,8 +65,9 @@ function readsTokens(method: DescMethod): boolean {
 
 function resultIn(outcome: Outcome): string {
   if ('error' in outcome) return resultOf(outcome.error);
-  const isBusy = (outcome.reply as Partial<Acceptance> | undefined)?.outcome?.case === 'busy';
-  return isBusy ? 'failed: another deployment runs' : 'ok';
+  const answer = (outcome.reply as Partial<Acceptance> | undefined)?.outcome?.case;
+  if (answer === 'outdated') return 'failed: the stack has changed since the plan';
+  return answer === 'busy' ? 'failed: another deployment runs' : 'ok';
 }
 
 function takesStream({ methodKind }: DescMethod): boolean {

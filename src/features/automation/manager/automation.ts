@@ -20,7 +20,6 @@ import { withPresentData } from './references.js';
 import { keptByRequest } from './request-labels.js';
 import { goBack, goBackIfWanted, withoutRollback } from './stacks/stack-requests.js';
 import type { Restore, RestoreDeps } from './stacks/stack-restore.js';
-import type { StackRevision } from './stacks/stack-revision.js';
 import { StackRevisions } from './stacks/stacks.js';
 
 /**
@@ -101,8 +100,8 @@ export class Automation {
     goBackIfWanted(tx, requested, change.before, this.#restoring);
   }
 
-  /** Rolls the stack back, and returns the revision that it has gone back to. */
-  goBack(tx: WriteTransaction, stack: string, revision: number, makeRoom: Restore['makeRoom']): StackRevision {
+  /** Rolls the stack back, and returns one sentence for each volume that takes the place of another. */
+  goBack(tx: WriteTransaction, stack: string, revision: number, makeRoom: Restore['makeRoom']): readonly string[] {
     return goBack(tx, { stack, wish: String(revision), makeRoom }, this.#restoring);
   }
 

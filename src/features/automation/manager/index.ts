@@ -17,13 +17,16 @@ export {
   presentRevision,
   readStack,
   readStacks,
+  readVolumeFacts,
   rollbackTarget,
-  checkVolumes,
+  type ControlAccess,
   type Stack,
 } from './stacks/read-stacks.js';
 export { referencedIds, referencesOf, withReferences, type Names } from './references.js';
 export { runResult } from './cron/run-result.js';
-export { defaultTarget, isTooLargeToRecord, planRestore, type RestorePlan } from './stacks/stack-restore.js';
+export { checkRollback, TOO_LARGE_REMEDY } from './stacks/rollback-checks.js';
+export { rollbackWarnings } from './stacks/rollback-warnings.js';
+export { cannotGoBack, CannotGoBack, defaultTarget, planRestore } from './stacks/stack-restore.js';
 export {
   markRevision,
   rememberedServices,
@@ -31,17 +34,18 @@ export {
   revisionsOf,
   servicesIn,
   sortedRevisions,
+  type RestorePlan,
   type StackRevision,
 } from './stacks/stack-revision.js';
 export { deployedService } from './stacks/deployment-records.js';
-export { finishWriting, startWriting } from './stacks/whole-deployments.js';
+export { finishWriting, rememberPresent, startWriting } from './stacks/whole-deployments.js';
 export { digestOf } from './stacks/stack-deployments.js';
 export { runningMs } from './stacks/stack-health.js';
 export { haveSameMeaning } from './stacks/same-meaning.js';
 export { stackSettings } from './stacks/stack-settings.js';
 export { stackFindings } from './stacks/stack-findings.js';
 export { EMPTY_DATA_WARNING, payloadFindings, payloadLabelWarning } from './payloads/payload-findings.js';
-export { MANAGERS_LABELS, ONLY_LABELS, unversionedText } from './payloads/payload-versions.js';
+export { MANAGERS_LABELS, ONLY_LABELS, unversionedText, versionOf } from './payloads/payload-versions.js';
 export { recordOf } from './cron/cron-record.js';
 export { scheduledSinceMs } from './cron/cron-state.js';
 export { cronProblem } from './problems.js';

@@ -1,47 +1,26 @@
-import type { MessageInitShape } from '@bufbuild/protobuf';
-
 import {
+  create,
   DeclaredStackSchema,
-  DeployedService_Change,
-  Deployment_Origin,
   Deployments,
   encodedLength,
-  isJob,
-  nameOf,
-  type AcceptanceSchema,
+  RollbackPlanSchema,
   type DeclaredStack,
-  type Deployment,
   type DeploymentOrder,
   type DeployStackRequest,
+  type RollbackPlan,
   type RollbackStackRequest,
   type StackItem,
   type StackPlan,
   type StoreSnapshot,
 } from '../../../api/index.js';
-import { invalid, orAborted, Pace, WakeUp, type Component } from '../../../base/index.js';
+import { Code, invalid, isSwarmError, Pace, type Component } from '../../../base/index.js';
 import { checkSecretDriver, type ControlContext } from '../../../manager/control-api/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
-import {
-  by,
-  isTooLarge,
-  runReconciler,
-  type ReadTransaction,
-  type Store,
-  type WriteTransaction,
-} from '../../../store/index.js';
-import {
-  deployedService,
-  digestOf,
-  finishWriting,
-  servicesIn,
-  startWriting,
-  type Automation,
-} from '../../automation/manager/index.js';
-import { deploymentsOf, isInTheWay, putDeployment, servicesOfStack } from '../model/index.js';
+import { by, runReconciler, type Store } from '../../../store/index.js';
+import type { Automation } from '../../automation/manager/index.js';
+import { basisOf } from './basis.js';
 import type { Rehearsal, Rehearse } from './deps.js';
-import { itemsToWrite, removalOf, undeclared } from './items.js';
-import { checkTakeOver } from './left-waiting.js';
-import { splitIntoParts, storePart, writeItems } from './parts.js';
+import { Intake, type Outcome } from './intake.js';
 import { planStack, refusalOf, type StackWish } from './plan-stack.js';
 import { DeploymentWatch, type WatchDeps } from './watch.js';
 
@@ -50,10 +29,6 @@ const STACK_BYTES_MAX = 64 * 2 ** 20;
 
 /** Of what a client says about itself. Every record keeps it. */
 const ORDER_TEXT_MAX = 200;
-
-const { CREATED, UPDATED, UNCHANGED } = DeployedService_Change;
-
-type Acceptance = MessageInitShape<typeof AcceptanceSchema>;
 
 export interface DeploymentDeps extends Omit<WatchDeps, 'arriving'>, Pick<ControlContext, 'secretDrivers'> {
   readonly store: Store & { save(): StoreSnapshot };
@@ -66,15 +41,15 @@ export interface DeploymentDeps extends Omit<WatchDeps, 'arriving'>, Pick<Contro
 /** The Deployments service, and the component that follows what it has accepted. */
 export class DeploymentServer implements Component {
   readonly #deps: DeploymentDeps;
-  readonly #arriving = new Set<string>();
-  readonly #wakeUp = new WakeUp();
+  readonly #intake: Intake;
 
   constructor(deps: DeploymentDeps) {
     this.#deps = { ...deps, log: deps.log.child({ module: 'deployments' }) };
+    this.#intake = new Intake(this.#deps);
   }
 
   run(signal: AbortSignal): Promise<void> {
-    const deps = { ...this.#deps, arriving: this.#arriving, wakeUp: this.#wakeUp };
+    const deps = { ...this.#deps, arriving: this.#intake.arriving, wakeUp: this.#intake.wakeUp };
     return runReconciler((tx) => new DeploymentWatch(deps, tx), deps, signal);
   }
 
@@ -85,8 +60,13 @@ export class DeploymentServer implements Component {
         await this.#deps.readBarrier(signal);
         return this.#plan(wish, signal);
       },
-      deployStack: async (requests, { signal }) => this.#deploy(await gathered(requests), signal),
-      rollbackStack: (request, { signal }) => this.#rollBack(request, signal),
+      deployStack: async (requests, { signal }) => ({ outcome: await this.#deploy(await gathered(requests), signal) }),
+      planRollback: (request, { signal }) => this.#planRollback(request, signal),
+      rollbackStack: async (request, { signal }) => {
+        checkOrder(request.order);
+        await this.#deps.readBarrier(signal);
+        return { outcome: await this.#intake.rollBack(request, signal) };
+      },
     });
   }
 
@@ -98,116 +78,45 @@ export class DeploymentServer implements Component {
       if (isNew) await checkSecretDriver(this.#deps, object.value, signal);
     }
     const rehearse: Rehearse = (swarm, successorOf) => this.#deps.rehearse(swarm, successorOf, signal);
-    return planStack(store.save(), wish, { rehearse, permitsOf, pace: new Pace(clock, signal) });
+    const swarm = store.save();
+    const plan = await planStack(swarm, wish, { rehearse, permitsOf, pace: new Pace(clock, signal) });
+    return { ...plan, basis: basisOf(wish.stack, swarm) };
   }
 
-  async #deploy(request: DeployStackRequest & StackWish, signal: AbortSignal): Promise<Acceptance> {
+  async #deploy(request: DeployStackRequest & StackWish, signal: AbortSignal): Promise<Outcome> {
     const { store, readBarrier } = this.#deps;
-    const { stack, declared } = request;
     checkOrder(request.order);
     await readBarrier(signal);
-    const known = store.view((tx) => this.#knownAnswer(tx, request));
-    if (known !== undefined) return known;
+    const known = () => store.view((tx) => this.#intake.knownAnswer(tx, request));
+    const early = known();
+    if (early !== undefined) return early;
     const refusal = refusalOf(await this.#plan(request, signal));
-    if (refusal !== undefined) throw refusal;
     signal.throwIfAborted();
-    try {
-      return await this.#accept(request, Deployment_Origin.DEPLOY, signal, (tx, begun) =>
-        this.#finish(tx, writeItems(tx, begun, itemsToWrite(tx, stack, declared), this.#deps)),
-      );
-    } catch (error) {
-      if (!isTooLarge(error)) throw error;
-      return await this.#deployInParts(request, signal);
-    }
+    if (refusal === undefined) return this.#intake.deploy(request, signal);
+    // The cause may be a change during the plan, of which the user should see the new plan.
+    const late = known();
+    if (late === undefined) throw refusal;
+    return late;
   }
 
-  async #deployInParts(request: DeployStackRequest & StackWish, signal: AbortSignal): Promise<Acceptance> {
-    const { store, random } = this.#deps;
-    const id = request.order?.id ?? '';
-    const parts = store.view((tx) => splitIntoParts(tx, itemsToWrite(tx, request.stack, request.declared)));
-    this.#arriving.add(id);
-    try {
-      for (const [at, items] of parts.entries()) {
-        await orAborted(
-          store.update((tx) => storePart(tx, random, { id, at, items })),
-          signal,
-        );
-      }
-      return await this.#accept(request, Deployment_Origin.DEPLOY, signal, (tx, begun) => {
-        const deployment = { ...begun, parts: parts.length };
-        putDeployment(tx, random, deployment);
-        return deployment;
-      });
-    } finally {
-      this.#arriving.delete(id);
-      this.#wakeUp.notify();
-    }
-  }
-
-  async #rollBack(request: RollbackStackRequest, signal: AbortSignal): Promise<Acceptance> {
-    const { automation, permitsOf, readBarrier } = this.#deps;
-    const { stack, user, revision, prune } = request;
-    checkOrder(request.order);
+  /** Makes the rollback on a copy of the swarm, so the plan is refused for whatever the rollback would be. */
+  async #planRollback(request: RollbackStackRequest, signal: AbortSignal): Promise<RollbackPlan> {
+    const { store, permitsOf, readBarrier, rehearse } = this.#deps;
     await readBarrier(signal);
-    return this.#accept({ ...request, takeOver: true }, Deployment_Origin.ROLLBACK, signal, (tx, begun) => {
-      permitsOf(tx, user, stack)?.rollback(revision);
-      const before = new Map(servicesOfStack(tx, stack).map((service) => [service.id, digestOf(service)]));
-      let pruned = begun;
-      const target = automation.goBack(tx, stack, revision, (wanted) => {
-        const kept = servicesIn(wanted).map(nameOf);
-        const removed = prune ? undeclared(tx, stack, []).filter((name) => !kept.includes(name)) : [];
-        pruned = writeItems(tx, begun, removed.map(removalOf), this.#deps);
-      });
-      const names = new Set(servicesIn(target).map(nameOf));
-      // Jobs do not go back, so what came of their last run is no part of this.
-      const services = servicesOfStack(tx, stack)
-        .filter((service) => names.has(nameOf(service)) && !isJob(service))
-        .map((service) => {
-          const digest = before.get(service.id);
-          return deployedService(
-            service,
-            digest === undefined ? CREATED : digest === digestOf(service) ? UNCHANGED : UPDATED,
-          );
-        });
-      return this.#finish(tx, { ...pruned, services: [...pruned.services, ...services] });
-    });
-  }
-
-  /** One transaction decides whether it is this deployment's turn, and writes it. */
-  #accept(
-    request: Turn,
-    origin: Deployment_Origin,
-    signal: AbortSignal,
-    write: (tx: WriteTransaction, begun: Deployment) => Deployment,
-  ): Promise<Acceptance> {
-    const { store, random, clock } = this.#deps;
-    const { stack, user, order } = request;
-    const decided = store.update((tx): Acceptance => {
-      const known = this.#knownAnswer(tx, request);
-      if (known !== undefined) return known;
-      if (request.declared !== undefined) checkTakeOver(tx, stack, request.declared);
-      const begun = startWriting(tx, { stack, origin, user, order }, { random, nowMs: clock.nowMs() });
-      return { outcome: { case: 'accepted', value: write(tx, begun) } };
-    });
-    return orAborted(decided, signal);
-  }
-
-  /** The answer to a repeated call, and to one whose turn has not come. */
-  #knownAnswer(tx: ReadTransaction, { stack, user, order, takeOver }: Turn): Acceptance | undefined {
-    this.#deps.permitsOf(tx, user, stack);
-    const deployments = deploymentsOf(tx, stack);
-    const own = deployments.find((deployment) => deployment.order?.id === order?.id);
-    if (own !== undefined) return { outcome: { case: 'accepted', value: own } };
-    const other = takeOver ? undefined : deployments.findLast(isInTheWay);
-    return other && { outcome: { case: 'busy', value: other } };
-  }
-
-  #finish(tx: WriteTransaction, deployment: Deployment): Deployment {
-    return finishWriting(tx, deployment, { random: this.#deps.random, nowMs: this.#deps.clock.nowMs() });
+    const swarm = store.save();
+    const rehearsal = await rehearse(swarm, () => undefined, signal);
+    rehearsal.limitTransactions();
+    const intake = new Intake({ ...rehearsal.context, store: rehearsal.store, permitsOf });
+    const plan = create(RollbackPlanSchema, { basis: basisOf(request.stack, swarm) });
+    try {
+      const outcome = await intake.rollBack({ ...request, order: undefined, basis: '' }, signal);
+      return { ...plan, volumeSwitches: outcome.case === 'accepted' ? outcome.value.volumeSwitches : [] };
+    } catch (error) {
+      if (!isSwarmError(error) || signal.aborted || error.code === Code.PERMISSION_DENIED) throw error;
+      return { ...plan, obstacle: error.message };
+    }
   }
 }
-
-type Turn = Pick<DeployStackRequest, 'stack' | 'user' | 'order' | 'takeOver' | 'declared'>;
 
 /** The first message, with the items of all. */
 async function gathered<T extends { readonly declared?: DeclaredStack | undefined }>(

@@ -8,6 +8,7 @@ import type {
 } from '../../../api/index.js';
 import type { ChangeContext } from '../../../manager/control-api/index.js';
 import type { Objects, ReadTransaction, Store } from '../../../store/index.js';
+import type { Automation } from '../../automation/manager/index.js';
 
 export type NamedTable = 'service' | 'network' | 'secret' | 'config';
 
@@ -40,7 +41,9 @@ export interface Outcome {
 /** A copy of a swarm, in which changes can be tried one after the other. */
 export interface Rehearsal {
   readonly store: Store;
-  readonly context: ChangeContext;
+  readonly context: ChangeContext & { readonly automation: Automation };
+  /** From now on, the store refuses a transaction that would be too large for the log. */
+  limitTransactions(): void;
   /** Plans a change of a service. Its tasks find the nodes as the changes planned before leave them. */
   plan(serviceId: string, spec: ServiceSpec): Promise<PlanServiceResponse>;
   /** Places the planned tasks that found no node, now that later changes may have made room. Returns those that fit. */

@@ -1,7 +1,9 @@
 /** Deployments of whole stacks: the leader plans them, writes them, and follows them to their end. */
+export { basisOf } from './basis.js';
 export { DeploymentServer, type DeploymentDeps } from './deployment-server.js';
 export type { Rehearsal } from './deps.js';
 export { itemName, itemsToWrite } from './items.js';
 export { judgeDeployment } from './judge.js';
 export { planStack, refusalOf } from './plan-stack.js';
+export { planRollback, type PlannedRollback } from './rollback-client.js';
 export { wishFor } from './write-service.js';

@@ -27,6 +27,10 @@ export function guardedDeployments(client: Client, guard: Guard, planRefused: Pl
       return plan;
     },
     deployStack: async (requests, options) => client.deployStack(streamOf(await checked(requests, guard)), options),
+    planRollback: async (request, options) => {
+      allow(guard, request.stack);
+      return client.planRollback({ ...request, user: guard.user.name }, options);
+    },
     rollbackStack: async (request, options) => {
       allow(guard, request.stack);
       return client.rollbackStack({ ...request, user: guard.user.name }, options);

@@ -1,11 +1,12 @@
-import { stackOf, taskState, TaskState, type Control, type Deployment, type Service } from '../../../../api/index.js';
-import { Code, refusal, SwarmError } from '../../../../base/index.js';
+import { stackOf, type Control, type Deployment, type Service } from '../../../../api/index.js';
+import { Code, SwarmError } from '../../../../base/index.js';
 import type { CallOptions, RpcClient } from '../../../../rpc/index.js';
-import { DATA_KIND, mountsLocalVolumes, staysWithData, volumeSwitches } from '../../../data/model/index.js';
+import { DATA_KIND } from '../../../data/model/index.js';
 import { DEPLOYMENT_KIND, deploymentsIn } from '../../../deployments/model/index.js';
 import type { Names } from '../references.js';
-import { defaultTarget, type RestorePlan } from './stack-restore.js';
-import { isPresent, REVISION_KIND, sortedRevisions, type StackRevision } from './stack-revision.js';
+import { withLocalVolumes, type VolumeFacts } from './rollback-checks.js';
+import { defaultTarget } from './stack-restore.js';
+import { isPresent, REVISION_KIND, sortedRevisions, type RestorePlan, type StackRevision } from './stack-revision.js';
 
 /** How a client, such as swarmctl or the dashboard, reaches a manager. */
 export interface ControlAccess {
@@ -79,26 +80,13 @@ export function rollbackTarget({ name, services, revisions, names }: Stack, numb
   return target;
 }
 
-/**
- * One sentence for each volume that a rollback puts in the place of another.
- * @throws SwarmError if a running task would stop for a volume whose node was removed.
- */
-export async function checkVolumes({ control, call }: ControlAccess, plan: RestorePlan): Promise<readonly string[]> {
-  const changed = plan.changed.filter(({ now }) => mountsLocalVolumes(now));
-  if (changed.length === 0) return [];
+export async function readVolumeFacts({ control, call }: ControlAccess, plan: RestorePlan): Promise<VolumeFacts> {
+  const serviceIds = withLocalVolumes(plan).map(({ now }) => now.id);
+  if (serviceIds.length === 0) return { resources: [], tasks: [], nodes: [] };
   const [{ resources }, { tasks }, { nodes }] = await Promise.all([
     control.listResources({ filters: { kind: DATA_KIND } }, call),
-    control.listTasks({ filters: { serviceIds: changed.map(({ now }) => now.id) } }, call),
+    control.listTasks({ filters: { serviceIds } }, call),
     control.listNodes({}, call),
   ]);
-  return changed.flatMap(({ now, earlier }) => {
-    const switches = volumeSwitches(now, earlier.spec, { resources, tasks, nodes });
-    const lost = switches.find(({ isLost }) => isLost);
-    const runs = tasks.some((task) => task.serviceId === now.id && taskState(task) === TaskState.RUNNING);
-    if (lost === undefined || !runs || !staysWithData(earlier.spec)) return switches.map(({ text }) => text);
-    const remedy = `choose another revision, or deploy the earlier version with the present volumes. If a node has the files: swarmctl data assign ${lost.volume} --node NODE`;
-    throw refusal(
-      `nothing was changed: in that revision ${lost.text}, so its running tasks would stop and none could start: ${remedy}`,
-    );
-  });
+  return { resources, tasks, nodes };
 }

@@ -7,14 +7,20 @@ import {
   type ServiceSpec,
 } from '../../../../api/index.js';
 import type { ReadTransaction } from '../../../../store/index.js';
-import { sourcesWith } from '../../../data/model/index.js';
 import { publishedPorts } from '../../../ports/model/index.js';
 import { withDataOf, withDueData } from '../payloads/payload-fallback.js';
 import { isCrashing } from './stack-deployments.js';
 import { recoveryMs, runningMs, STEADY_MS } from './stack-health.js';
 import type { Member, StackRecord } from './stack-record.js';
-import { planRestore, type RestorePlan } from './stack-restore.js';
-import { asRemembered, isSameService, servicesIn, type RevisionMark, type StackRevision } from './stack-revision.js';
+import { planRestore } from './stack-restore.js';
+import {
+  asRemembered,
+  isSameService,
+  servicesIn,
+  type RevisionMark,
+  type RestorePlan,
+  type StackRevision,
+} from './stack-revision.js';
 
 /** A stack at one moment. Its record is up to date. */
 export interface StackView {
@@ -56,22 +62,9 @@ export function remedyFor(view: StackView, failed: Member): Remedy {
     // The task history also knows of crashes while an earlier release led.
     if (restored.some((each) => isCrashing(record, each) || recoveryMs(tx, each, nowMs) !== undefined)) continue;
     if (isBroken(view, service) && !mendsCause) break;
-    const older = plan.changed.flatMap(olderVolumes).join(' and ');
-    if (older !== '') {
-      return {
-        kind: 'refuse',
-        why: `the last good revision, ${target.number}, mounts ${older}, which an earlier deployment has left`,
-      };
-    }
     return changed.size === 0 ? { kind: 'none' } : { kind: 'go-back', target, plan };
   }
   return { kind: 'refuse', why: 'no earlier revision with that service has stayed healthy' };
-}
-
-/** Volumes that the service had neither before its last update nor after it. They may be those that a restore has replaced. */
-function olderVolumes({ earlier, now }: RestorePlan['changed'][number]): readonly string[] {
-  const recent = [now.spec, now.previousSpec].flatMap((spec) => sourcesWith(spec?.task, 'plain'));
-  return sourcesWith(earlier.spec?.task, 'plain').filter((volume) => !recent.includes(volume));
 }
 
 /** Good revisions, newest first, without those that a rollback has left behind. */

@@ -8,12 +8,18 @@ import { wrongLabel } from '../labels.js';
 import { defaultTarget, restoreStack, type Restore, type RestoreDeps } from './stack-restore.js';
 import { revisionsOf, type StackRevision } from './stack-revision.js';
 
-const PREVIOUS = 'previous';
+export const PREVIOUS = 'previous';
 
 /** The spec of a stack's service as stored: without requests for a rollback. */
 export function withoutRollback(spec: ServiceSpec): ServiceSpec {
   const wish = spec.annotations?.labels[STACK_ROLLBACK_LABEL];
   return wish === undefined ? spec : withLabels(spec, { [STACK_ROLLBACK_LABEL]: undefined });
+}
+
+export function rollbackWishIn(requested: ServiceSpec | undefined, before: Service | undefined): string | undefined {
+  const wish = requested?.annotations?.labels[STACK_ROLLBACK_LABEL];
+  // A manager that does not know the label has stored it. It is then in every request and means nothing.
+  return wish === before?.spec?.annotations?.labels[STACK_ROLLBACK_LABEL] ? undefined : wish;
 }
 
 /** Rolls the stack back if the request asks for it. */
@@ -23,11 +29,8 @@ export function goBackIfWanted(
   before: Service | undefined,
   deps: RestoreDeps,
 ): void {
-  const wish = requested?.annotations?.labels[STACK_ROLLBACK_LABEL];
-  const stack = stackOf(requested);
-  // A manager that does not know the label has stored it. It is then in every request and means nothing.
-  if (wish === undefined || wish === before?.spec?.annotations?.labels[STACK_ROLLBACK_LABEL]) return;
-  if (stack === undefined) return;
+  const [wish, stack] = [rollbackWishIn(requested, before), stackOf(requested)];
+  if (wish === undefined || stack === undefined) return;
   if (wish !== PREVIOUS && !/^[1-9]\d{0,8}$/.test(wish)) {
     throw wrongLabel(STACK_ROLLBACK_LABEL, wish, `must be the number of a revision, or ${PREVIOUS}`);
   }
@@ -39,7 +42,7 @@ export function goBack(
   tx: WriteTransaction,
   { stack, wish, ...rest }: Pick<Restore, 'stack' | 'before' | 'makeRoom'> & { readonly wish: string },
   deps: RestoreDeps,
-): StackRevision {
+): readonly string[] {
   const revisions = revisionsOf(tx, stack);
   const target =
     wish === PREVIOUS
@@ -53,8 +56,7 @@ export function goBack(
     );
   }
   const reason = `somebody took stack ${stack} ${STACK_ROLLBACK_REASON} ${target.number}`;
-  restoreStack(tx, { stack, target, reason, ...rest }, deps);
-  return target;
+  return restoreStack(tx, { stack, target, reason, ...rest }, deps);
 }
 
 function listed(stack: string, revisions: readonly StackRevision[]): string {

@@ -12,7 +12,7 @@ import {
   type ServiceSpec,
 } from '../../../../api/index.js';
 import { Code, errorText, newId, SwarmError, type Random } from '../../../../base/index.js';
-import { by, TRANSACTION_CHANGES_MAX, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
+import { by, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
 import { areTwins, DATA_KIND, dataRecordIn } from '../../../data/model/index.js';
 import { servicesOfStack } from '../../../deployments/model/index.js';
 import { keepingWayBack } from '../../../start-order/model/index.js';
@@ -20,6 +20,7 @@ import { changedByItself, withLabels } from '../../model/index.js';
 import { REQUEST_LABELS } from '../labels.js';
 import { asFallback } from '../payloads/payload-fallback.js';
 import { referencedIds, withPresentNames, type Names } from '../references.js';
+import { checkRollback, volumeFactsIn } from './rollback-checks.js';
 import { failedUpdateMs } from './stack-health.js';
 import { causeFor, withCause } from './stack-order.js';
 import {
@@ -29,11 +30,9 @@ import {
   recordRevision,
   revisionsOf,
   servicesIn,
+  type RestorePlan,
   type StackRevision,
 } from './stack-revision.js';
-
-/** Number of changes in a transaction besides services: the old and the new revision, and their kind or the stack's record. */
-const OTHER_CHANGES = 3;
 
 /** What a rollback needs from the Control service and from the rules for single services. */
 export interface RestoreDeps {
@@ -42,14 +41,6 @@ export interface RestoreDeps {
   readonly check: (tx: ReadTransaction, spec: ServiceSpec, serviceId: string) => void;
   /** Adds what managers write into a spec. */
   readonly prepare: (spec: ServiceSpec, old: Service | undefined) => ServiceSpec;
-}
-
-/** What a rollback to a revision changes. */
-export interface RestorePlan {
-  readonly changed: readonly { readonly earlier: Service; readonly now: Service }[];
-  readonly created: readonly Service[];
-  /** Services that are not in the revision. They are kept. */
-  readonly kept: readonly Service[];
 }
 
 /** Compares a revision with the current services. Jobs are left unchanged, because a changed job would run again. */
@@ -103,13 +94,6 @@ export function wayBackOf(
   return { wayBack: target?.number ?? 0, wayBackPrunes: kept.some((service) => !isJob(service)) };
 }
 
-/** A rollback takes one transaction. With more services, that has no room for the record of a deployment. */
-const RECORDED_SERVICES_MAX = 180;
-
-export function isTooLargeToRecord({ changed, created, kept }: RestorePlan): boolean {
-  return changed.length + created.length + kept.length > RECORDED_SERVICES_MAX;
-}
-
 /** A refusal that trying again does not change. */
 export class CannotGoBack extends SwarmError {
   constructor(message: string) {
@@ -129,15 +113,17 @@ export interface Restore {
   readonly makeRoom?: ((target: StackRevision) => void) | undefined;
 }
 
-/** Rolls a stack back in one transaction. @throws CannotGoBack if it cannot be restored completely. */
-export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: RestoreDeps): void {
+/**
+ * Rolls a stack back in one transaction. Returns one sentence for each volume that takes the place of another.
+ * @throws CannotGoBack if it cannot be restored completely.
+ */
+export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: RestoreDeps): readonly string[] {
   const { stack, target, before, failure } = wanted;
   const services = servicesOfStack(tx, stack);
-  const { changed, created } = failure ?? planRestore(tx, target, services);
-  if (changed.length + created.length + OTHER_CHANGES > TRANSACTION_CHANGES_MAX) {
-    const most = TRANSACTION_CHANGES_MAX - OTHER_CHANGES;
-    throw impossible(stack, target, `${changed.length + created.length} services would change, and ${most} may`);
-  }
+  const plan = failure ?? planRestore(tx, target, services);
+  const { changed, created } = plan;
+  const { switches, obstacle } = checkRollback(plan, volumeFactsIn(tx, plan), failure !== undefined);
+  if (obstacle !== undefined) throw cannotGoBack(stack, target, obstacle);
   const newest = revisionsOf(tx, stack).at(-1);
   if (newest === undefined || !isPresent(tx, newest, services)) {
     recordRevision(tx, deps.random, { stack, services, state: failure === undefined ? 'new' : 'failed' });
@@ -152,7 +138,7 @@ export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: Restor
         });
   for (const { earlier, now } of changed) {
     if (earlier.spec?.mode.case !== now.spec?.mode.case) {
-      throw impossible(stack, target, `service ${nameOf(now)} has another mode now: remove it first`);
+      throw cannotGoBack(stack, target, `service ${nameOf(now)} has another mode now: remove it first`);
     }
     const prepared = deps.prepare(withPullOptions(specOf(earlier, now), credentialsOf(now)), now);
     const spec = withStoredRequests(prepared, now);
@@ -170,7 +156,7 @@ export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: Restor
   }
   const made = created.map((earlier) => {
     if (tx.find('service', by.name(nameOf(earlier))).length > 0) {
-      throw impossible(stack, target, `service ${nameOf(earlier)} belongs to something else now`);
+      throw cannotGoBack(stack, target, `service ${nameOf(earlier)} belongs to something else now`);
     }
     const spec = deps.prepare(specOf(earlier), undefined);
     const service = create(ServiceSchema, { id: newId(deps.random), spec, specVersion: create(VersionSchema) });
@@ -184,6 +170,7 @@ export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: Restor
   const left = failure && planRestore(tx, target, after);
   const isWhole = left === undefined || left.changed.length + left.created.length === 0;
   recordRevision(tx, deps.random, { stack, services: after, ...(isWhole && { from: target.number }) });
+  return switches;
 }
 
 function checkRestored(
@@ -197,7 +184,7 @@ function checkRestored(
   try {
     check(tx, service.spec, id);
   } catch (error) {
-    throw impossible(stack, target, `service ${nameOf(service)}: ${errorText(error)}`);
+    throw cannotGoBack(stack, target, `service ${nameOf(service)}: ${errorText(error)}`);
   }
 }
 
@@ -216,7 +203,7 @@ function checkNoTwins(
       const twin = kept.find((other) => areTwins(service, other, volume));
       if (twin === undefined) continue;
       const remedy = `swarmctl stack rollback ${stack} --to ${target.number} --prune removes ${nameOf(twin)} first`;
-      throw impossible(
+      throw cannotGoBack(
         stack,
         target,
         `${nameOf(service)} would write to volume ${volume} beside ${nameOf(twin)}: ${remedy}`,
@@ -225,7 +212,7 @@ function checkNoTwins(
   }
 }
 
-function impossible(stack: string, { number }: StackRevision, why: string): SwarmError {
+export function cannotGoBack(stack: string, { number }: StackRevision, why: string): SwarmError {
   return new CannotGoBack(`stack ${stack} cannot go back to revision ${number}: ${why}`);
 }
 

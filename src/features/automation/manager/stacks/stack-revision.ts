@@ -59,6 +59,14 @@ export interface StackRevision {
   readonly bytes: number;
 }
 
+/** What a rollback to a revision changes. */
+export interface RestorePlan {
+  readonly changed: readonly { readonly earlier: Service; readonly now: Service }[];
+  readonly created: readonly Service[];
+  /** Services that are not in the revision. They are kept. */
+  readonly kept: readonly Service[];
+}
+
 /** The existing revisions of a stack, oldest first. */
 export function revisionsOf(tx: ReadTransaction, stack: string): readonly StackRevision[] {
   return sortedRevisions(tx.find('resource', by.resourceKind(REVISION_KIND)), stack);

@@ -106,13 +106,13 @@ export function takeBack(tx: WriteTransaction, look: Look, name: string): number
   }
   const { target, plan } = remedy;
   const reason = `stack ${stack} went ${STACK_ROLLBACK_REASON} ${target.number}, as the update of ${name} failed`;
-  restoreStack(tx, { stack, target, reason, failure: plan }, deps);
+  const switches = restoreStack(tx, { stack, target, reason, failure: plan }, deps);
   // Services that are made again must not count as the next deployment.
   const after = followed(tx, record, { stack, services: servicesOfStack(tx, stack), nowMs });
   const wentBack = {
     revision: target.number,
     deployment: after.last.number,
-    why: whyFailed(view, name),
+    why: [whyFailed(view, name), ...switches].join('; '),
     atMs: nowMs,
     isData: isOnlyData(tx, plan),
   };

@@ -28,8 +28,8 @@ interface Moment {
 }
 
 /**
- * Begins a deployment that comes whole, before its first change. What the stack is now becomes a revision, so that there
- * is a way back. Deployments that still run are overtaken. The caller stores the result.
+ * Begins a deployment that comes whole, before its first change. Deployments that still run are overtaken. The caller
+ * stores the result.
  */
 export function startWriting(
   tx: WriteTransaction,
@@ -37,6 +37,21 @@ export function startWriting(
   { random, nowMs }: Moment,
 ): Deployment {
   const { stack } = begun;
+  const last = rememberPresent(tx, stack, { random, nowMs });
+  const earlier = deploymentsOf(tx, stack);
+  const number = Math.max(last, earlier.at(-1)?.number ?? 0) + 1;
+  const startedAt = timestampFromMs(nowMs);
+  const deployment = create(DeploymentSchema, { ...begun, number, startedAt, state: Deployment_State.WRITING });
+  const what = begun.origin === Deployment_Origin.ROLLBACK ? 'a rollback' : 'another deployment';
+  const reason = `${what} by ${deployedBy(deployment) || 'somebody'} has taken over`;
+  for (const other of earlier.filter((one) => !isFinished(one))) {
+    putDeployment(tx, random, { ...other, state: Deployment_State.OVERTAKEN, reason, endedAt: startedAt });
+  }
+  return deployment;
+}
+
+/** Makes a revision of what the stack is now, so that there is a way back. Returns the number of its last deployment. */
+export function rememberPresent(tx: WriteTransaction, stack: string, { random, nowMs }: Moment): number {
   const view = viewOf(tx, { stack, nowMs });
   const earlier = deploymentsOf(tx, stack);
   if (view.services.length > 0 && earlier.at(-1)?.state !== Deployment_State.WRITING) {
@@ -48,15 +63,7 @@ export function startWriting(
     if (mark !== undefined && !isEarly && present.bytes <= REVISIONS_BYTES_MAX) markRevision(tx, present, mark);
     storeRecord(tx, random, stack, view.record);
   }
-  const number = Math.max(view.record.last.number, earlier.at(-1)?.number ?? 0) + 1;
-  const startedAt = timestampFromMs(nowMs);
-  const deployment = create(DeploymentSchema, { ...begun, number, startedAt, state: Deployment_State.WRITING });
-  const what = begun.origin === Deployment_Origin.ROLLBACK ? 'a rollback' : 'another deployment';
-  const reason = `${what} by ${deployedBy(deployment) || 'somebody'} has taken over`;
-  for (const other of earlier.filter((one) => !isFinished(one))) {
-    putDeployment(tx, random, { ...other, state: Deployment_State.OVERTAKEN, reason, endedAt: startedAt });
-  }
-  return deployment;
+  return view.record.last.number;
 }
 
 /** Stores the deployment after its last change, with the revision that the stack is now. */

@@ -1,0 +1,80 @@
+import { nameOf, taskState, TaskState, type StoreSnapshot } from '../../../../api/index.js';
+import { by, TRANSACTION_CHANGES_MAX, type ReadTransaction } from '../../../../store/index.js';
+import {
+  DATA_KIND,
+  mountsLocalVolumes,
+  sourcesWith,
+  staysWithData,
+  volumeSwitches,
+} from '../../../data/model/index.js';
+import type { RestorePlan } from './stack-revision.js';
+
+/** Services that one rollback may change or create. Its transaction needs three more changes for the stack's records. */
+const SERVICES_MAX = TRANSACTION_CHANGES_MAX - 3;
+
+/** The way on for a rollback that does not fit into one transaction. */
+export const TOO_LARGE_REMEDY = 'deploy the files of that version with swarmctl stack deploy, which has no such limit';
+
+/** The records of volumes, the nodes, and the tasks of the services that change. */
+export type VolumeFacts = Pick<StoreSnapshot, 'resources' | 'tasks' | 'nodes'>;
+
+export interface RollbackVerdict {
+  /** One sentence for each volume that a service would mount in the place of another. */
+  readonly switches: readonly string[];
+  /** Why the rollback must not be made. */
+  readonly obstacle: string | undefined;
+}
+
+/**
+ * The checks that every rollback of a stack must pass, whoever asks for it.
+ * @param isAutomatic nobody reads its warning, so it may only return to a volume that was in use just before.
+ */
+export function checkRollback(plan: RestorePlan, facts: VolumeFacts, isAutomatic = false): RollbackVerdict {
+  const tasks = Map.groupBy(facts.tasks, ({ serviceId }) => serviceId);
+  const switches = withLocalVolumes(plan).flatMap(({ now, earlier }) => {
+    const own = tasks.get(now.id) ?? [];
+    const mustStop = staysWithData(earlier.spec) && own.some((task) => taskState(task) === TaskState.RUNNING);
+    return volumeSwitches(now, earlier.spec, { ...facts, tasks: own }).map((one) => ({ ...one, mustStop }));
+  });
+  const lost = switches.find(({ isLost, mustStop }) => isLost && mustStop);
+  return {
+    switches: switches.map(({ text }) => text),
+    obstacle: tooMany(plan) ?? (isAutomatic ? leftVolumes(plan) : undefined) ?? (lost && lostVolume(lost)),
+  };
+}
+
+export function withLocalVolumes({ changed }: RestorePlan): RestorePlan['changed'] {
+  return changed.filter(({ now }) => mountsLocalVolumes(now));
+}
+
+export function volumeFactsIn(tx: ReadTransaction, plan: RestorePlan): VolumeFacts {
+  return {
+    resources: [...tx.find('resource', by.resourceKind(DATA_KIND))],
+    tasks: withLocalVolumes(plan).flatMap(({ now }) => tx.find('task', by.service(now.id))),
+    nodes: [...tx.find('node', by.all())],
+  };
+}
+
+function tooMany({ changed, created }: RestorePlan): string | undefined {
+  const count = changed.length + created.length;
+  return count > SERVICES_MAX
+    ? `${count} services would change, and ${SERVICES_MAX} may: ${TOO_LARGE_REMEDY}`
+    : undefined;
+}
+
+function lostVolume({ text, volume }: { readonly text: string; readonly volume: string }): string {
+  const remedy = `choose another revision, or deploy the earlier version with the present volumes. If a node has the files: swarmctl data assign ${volume} --node NODE`;
+  return `${text}, so its running tasks would stop and none could start: ${remedy}`;
+}
+
+/** Volumes that a service had neither before its last update nor after it. A restore may have replaced them. */
+function leftVolumes({ changed }: RestorePlan): string | undefined {
+  const [first] = changed.flatMap(({ earlier, now }) => {
+    const recent = [now.spec, now.previousSpec].flatMap((spec) => sourcesWith(spec?.task, 'plain'));
+    const left = sourcesWith(earlier.spec?.task, 'plain').filter((volume) => !recent.includes(volume));
+    return left.length === 0
+      ? []
+      : `${nameOf(now)} mounts ${left.join(' and ')} there, which an earlier deployment has left`;
+  });
+  return first;
+}

@@ -1,0 +1,29 @@
+import { stackOf, type Service, type ServiceSpec } from '../../../../api/index.js';
+import { isSwarmError } from '../../../../base/index.js';
+import { readStack, readVolumeFacts, rollbackTarget, type ControlAccess } from './read-stacks.js';
+import { checkRollback } from './rollback-checks.js';
+import { PREVIOUS, rollbackWishIn } from './stack-requests.js';
+import { planRestore } from './stack-restore.js';
+
+/**
+ * The warnings of the rollback that an update asks for by its label. Call it before the update: the Control service's
+ * answer has no room for them.
+ */
+export async function rollbackWarnings(
+  access: ControlAccess,
+  spec: ServiceSpec,
+  before: Service,
+): Promise<readonly string[]> {
+  const [wish, name] = [rollbackWishIn(spec, before), stackOf(spec)];
+  if (wish === undefined || name === undefined) return [];
+  try {
+    const stack = await readStack(access, name);
+    const target = rollbackTarget(stack, wish === PREVIOUS ? undefined : Number(wish));
+    const plan = planRestore(stack.names, target, stack.services);
+    return checkRollback(plan, await readVolumeFacts(access, plan)).switches;
+  } catch (error) {
+    // The update gives the reason in its own words.
+    if (isSwarmError(error)) return [];
+    throw error;
+  }
+}

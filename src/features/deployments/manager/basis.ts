@@ -1,0 +1,34 @@
+import { hash } from 'node:crypto';
+
+import { stackOf, type StoreSnapshot } from '../../../api/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { digestOf, runOf, versionOf } from '../../automation/manager/index.js';
+import { oneOffOf } from '../../automation/model/index.js';
+
+type Kind = 'services' | 'networks' | 'secrets' | 'configs';
+
+/** Objects of a swarm. Those of other stacks may be among them. */
+type Contents = { readonly [K in Kind]?: Readonly<StoreSnapshot[K]> };
+
+/**
+ * Identifies what users have made of a stack. A plan holds for as long as this stays the same. The swarm's own
+ * bookkeeping does not change it: runs of cron jobs, the status of updates, pins, and the removal of old secrets.
+ */
+export function basisOf(stack: string, { services = [], networks = [], secrets = [], configs = [] }: Contents): string {
+  const members = services
+    .filter(({ spec }) => stackOf(spec) === stack && oneOffOf(spec?.annotations) === undefined)
+    .filter((service) => runOf(service) === undefined)
+    .map((service) => `${service.id} ${digestOf(service)}`);
+  const payloads = [...secrets, ...configs].filter((payload) => versionOf(payload) === undefined);
+  const others = [...networks, ...payloads].filter(({ spec }) => stackOf(spec) === stack).map(({ id }) => id);
+  return hash('sha256', [...members, ...others].sort().join(), 'base64url');
+}
+
+export function basisIn(tx: ReadTransaction, stack: string): string {
+  return basisOf(stack, {
+    services: tx.find('service', by.all()),
+    networks: tx.find('network', by.all()),
+    secrets: tx.find('secret', by.all()),
+    configs: tx.find('config', by.all()),
+  });
+}

@@ -1,0 +1,197 @@
+import {
+  create,
+  DeployedService_Change,
+  Deployment_Origin,
+  isJob,
+  nameOf,
+  OutdatedPlanSchema,
+  type Acceptance,
+  type DeclaredStack,
+  type Deployment,
+  type DeployStackRequest,
+  type RollbackStackRequest,
+  type StackItem,
+} from '../../../api/index.js';
+import { errorText, orAborted, refusal, WakeUp } from '../../../base/index.js';
+import { isTooLarge, type ReadTransaction, type Store, type WriteTransaction } from '../../../store/index.js';
+import {
+  CannotGoBack,
+  deployedService,
+  digestOf,
+  finishWriting,
+  rememberPresent,
+  servicesIn,
+  startWriting,
+  TOO_LARGE_REMEDY,
+  type Automation,
+} from '../../automation/manager/index.js';
+import { deploymentsOf, isInTheWay, putDeployment, servicesOfStack } from '../model/index.js';
+import { basisIn } from './basis.js';
+import { itemsToWrite, removalOf, undeclared } from './items.js';
+import { checkTakeOver } from './left-waiting.js';
+import { splitIntoParts, storePart, writeItems, type WriteDeps } from './parts.js';
+
+const { CREATED, UPDATED, UNCHANGED } = DeployedService_Change;
+const { DEPLOY, ROLLBACK } = Deployment_Origin;
+
+export type Outcome = Acceptance['outcome'];
+
+export interface IntakeDeps extends WriteDeps {
+  readonly store: Store;
+  readonly automation: Automation;
+}
+
+type Turn = Pick<DeployStackRequest, 'stack' | 'user' | 'order' | 'takeOver' | 'declared' | 'basis'>;
+
+type Write = (tx: WriteTransaction, begun: Deployment) => Deployment;
+
+/** Accepts deployments and rollbacks into a store, which may be that of a rehearsal. */
+export class Intake {
+  /** Ids of the orders whose parts are still being stored. */
+  readonly arriving = new Set<string>();
+  /** Tells that such an order is accepted or given up. */
+  readonly wakeUp = new WakeUp();
+
+  constructor(private readonly deps: IntakeDeps) {}
+
+  /** The answer to a repeated call, to one whose turn has not come, and to one whose plan is outdated. */
+  knownAnswer(tx: ReadTransaction, { stack, user, order, takeOver, basis }: Turn): Outcome | undefined {
+    this.deps.permitsOf(tx, user, stack);
+    const deployments = deploymentsOf(tx, stack);
+    // This comes first, because the first call has changed the basis.
+    const own = order && deployments.find((deployment) => deployment.order?.id === order.id);
+    if (own !== undefined) return { case: 'accepted', value: own };
+    const other = takeOver ? undefined : deployments.findLast(isInTheWay);
+    if (other !== undefined) return { case: 'busy', value: other };
+    if (basis === '' || basis === basisIn(tx, stack)) return undefined;
+    return { case: 'outdated', value: create(OutdatedPlanSchema) };
+  }
+
+  async deploy(request: Turn & { readonly declared: DeclaredStack }, signal: AbortSignal): Promise<Outcome> {
+    const itemsIn = (tx: ReadTransaction) => itemsToWrite(tx, request.stack, request.declared);
+    try {
+      return await this.#accept(request, DEPLOY, signal, (tx, begun) =>
+        this.#finish(tx, writeItems(tx, begun, itemsIn(tx), this.deps)),
+      );
+    } catch (error) {
+      if (!isTooLarge(error)) throw error;
+      const later = this.deps.store.view(itemsIn);
+      return await this.#acceptInParts(request, DEPLOY, signal, { now: (_tx, begun) => begun, later });
+    }
+  }
+
+  async rollBack(request: RollbackStackRequest, signal: AbortSignal): Promise<Outcome> {
+    let removals: readonly StackItem[] = [];
+    try {
+      return await this.#accept({ ...request, takeOver: true }, ROLLBACK, signal, (tx, begun) => {
+        const restored = this.#restore(tx, begun, request, (items) => {
+          removals = items;
+          return writeItems(tx, begun, items, this.deps);
+        });
+        return this.#finish(tx, restored);
+      });
+    } catch (error) {
+      if (!isTooLarge(error)) throw error;
+      return await this.#rollBackInSteps(request, removals, signal);
+    }
+  }
+
+  /** The services still go back in one transaction. The records and the removals get transactions of their own. */
+  async #rollBackInSteps(
+    request: RollbackStackRequest,
+    later: readonly StackItem[],
+    signal: AbortSignal,
+  ): Promise<Outcome> {
+    const { store, random, clock } = this.deps;
+    const { stack, revision } = request;
+    const now: Write = (tx, begun) => this.#restore(tx, begun, request, () => begun);
+    await orAborted(
+      store.update((tx) => rememberPresent(tx, stack, { random, nowMs: clock.nowMs() })),
+      signal,
+    );
+    try {
+      return await this.#acceptInParts({ ...request, takeOver: true }, ROLLBACK, signal, { now, later });
+    } catch (error) {
+      if (error instanceof CannotGoBack && later.length > 0) {
+        const remedy = 'so large a rollback removes services last: remove that one first, with swarmctl service rm';
+        throw refusal(`${error.message}. But ${remedy}`);
+      }
+      if (!isTooLarge(error)) throw error;
+      throw refusal(`stack ${stack} cannot go back to revision ${revision}: ${errorText(error)}: ${TOO_LARGE_REMEDY}`);
+    }
+  }
+
+  /** @param prune gets the removals before any service goes back, and returns the record with those that it has made. */
+  #restore(
+    tx: WriteTransaction,
+    begun: Deployment,
+    request: RollbackStackRequest,
+    prune: (removals: readonly StackItem[]) => Deployment,
+  ): Deployment {
+    const { stack, user, revision } = request;
+    this.deps.permitsOf(tx, user, stack)?.rollback(revision);
+    const before = new Map(servicesOfStack(tx, stack).map((service) => [service.id, digestOf(service)]));
+    let [pruned, names] = [begun, new Set<string>()];
+    const switches = this.deps.automation.goBack(tx, stack, revision, (target) => {
+      names = new Set(servicesIn(target).map(nameOf));
+      const lacking = undeclared(tx, stack, []).filter((name) => !names.has(name));
+      if (request.prune) pruned = prune(lacking.map(removalOf));
+    });
+    // Jobs do not go back, so what came of their last run is no part of this.
+    const services = servicesOfStack(tx, stack)
+      .filter((service) => names.has(nameOf(service)) && !isJob(service))
+      .map((service) => {
+        const digest = before.get(service.id);
+        const change = digest === undefined ? CREATED : digest === digestOf(service) ? UNCHANGED : UPDATED;
+        return deployedService(service, change);
+      });
+    return { ...pruned, services: [...pruned.services, ...services], volumeSwitches: [...switches] };
+  }
+
+  /** Stores the items for later before it accepts the deployment, so that any leader can write them. */
+  async #acceptInParts(
+    request: Turn,
+    origin: Deployment_Origin,
+    signal: AbortSignal,
+    { now, later }: { readonly now: Write; readonly later: readonly StackItem[] },
+  ): Promise<Outcome> {
+    const { store, random } = this.deps;
+    const id = request.order?.id ?? '';
+    const parts = store.view((tx) => splitIntoParts(tx, later));
+    this.arriving.add(id);
+    try {
+      for (const [at, items] of parts.entries()) {
+        await orAborted(
+          store.update((tx) => storePart(tx, random, { id, at, items })),
+          signal,
+        );
+      }
+      return await this.#accept(request, origin, signal, (tx, begun) => {
+        const deployment = { ...now(tx, begun), parts: parts.length };
+        putDeployment(tx, random, deployment);
+        return deployment;
+      });
+    } finally {
+      this.arriving.delete(id);
+      this.wakeUp.notify();
+    }
+  }
+
+  /** One transaction decides whether it is this deployment's turn and its plan still holds, and writes it. */
+  #accept(request: Turn, origin: Deployment_Origin, signal: AbortSignal, write: Write): Promise<Outcome> {
+    const { store, random, clock } = this.deps;
+    const { stack, user, order } = request;
+    const decided = store.update((tx): Outcome => {
+      const known = this.knownAnswer(tx, request);
+      if (known !== undefined) return known;
+      if (request.declared !== undefined) checkTakeOver(tx, stack, request.declared);
+      const begun = startWriting(tx, { stack, origin, user, order }, { random, nowMs: clock.nowMs() });
+      return { case: 'accepted', value: write(tx, begun) };
+    });
+    return orAborted(decided, signal);
+  }
+
+  #finish(tx: WriteTransaction, deployment: Deployment): Deployment {
+    return finishWriting(tx, deployment, { random: this.deps.random, nowMs: this.deps.clock.nowMs() });
+  }
+}

@@ -1,0 +1,120 @@
+import type { MessageInitShape } from '@bufbuild/protobuf';
+
+import {
+  create,
+  OutdatedPlanSchema,
+  type Acceptance,
+  type DeploymentOrderSchema,
+  type Deployments,
+  type Explain,
+} from '../../../api/index.js';
+import { Code, isSwarmError, refusal } from '../../../base/index.js';
+import type { RpcClient } from '../../../rpc/index.js';
+import {
+  askByLabel,
+  cannotGoBack,
+  checkRollback,
+  planRestore,
+  readStack,
+  readVolumeFacts,
+  rollbackTarget,
+  type ControlAccess,
+  type RestorePlan,
+  type Stack,
+  type StackRevision,
+} from '../../automation/manager/index.js';
+import { STACK_ROLLBACK_LABEL } from '../../automation/model/index.js';
+import { basisOf } from './basis.js';
+
+/** With more services, an older leader has no room for the record of a rollback in its transaction. */
+const OLDER_RECORDED_SERVICES_MAX = 180;
+
+/** How swarmctl and the dashboard reach a manager. */
+export interface RollbackAccess extends ControlAccess {
+  readonly deployments: Pick<RpcClient<typeof Deployments>, 'planRollback' | 'rollbackStack'>;
+  readonly explain: RpcClient<typeof Explain>;
+}
+
+export interface RollbackWish {
+  readonly stack: string;
+  readonly revision: number;
+  readonly prune: boolean;
+  /** The user whose role must allow it. */
+  readonly user?: string;
+}
+
+type Order = MessageInitShape<typeof DeploymentOrderSchema>;
+
+export interface PlannedRollback {
+  readonly stack: Stack;
+  readonly target: StackRevision;
+  readonly changes: RestorePlan;
+  readonly basis: string;
+  readonly volumeSwitches: readonly string[];
+  /** Empty if the rollback would be accepted. */
+  readonly obstacle: string;
+  /**
+   * Repeating it with the same order does no harm. The outcome has no case if an older leader has rolled back without a
+   * record.
+   * @param basis that of the plan which the user has seen.
+   */
+  send(order: Order, basis: string): Promise<Acceptance['outcome']>;
+}
+
+/** Has the leader try the rollback. */
+export async function planRollback(access: RollbackAccess, wish: RollbackWish): Promise<PlannedRollback> {
+  const { deployments, call } = access;
+  const plan = await deployments.planRollback(wish, call).catch(unlessUnknown);
+  // If the stack changes before it is read, the basis is the older of the two, and the leader refuses it.
+  const stack = await readStack(access, wish.stack);
+  const target = rollbackTarget(stack, wish.revision);
+  const read = { stack, target, changes: planRestore(stack.names, target, stack.services) };
+  if (plan === undefined) return planForOlderLeader(access, wish, read);
+  const { basis, volumeSwitches, obstacle } = plan;
+  const send: PlannedRollback['send'] = async (order, seen) =>
+    (await deployments.rollbackStack({ ...wish, order, basis: seen }, call)).outcome;
+  return { ...read, basis, volumeSwitches, obstacle, send };
+}
+
+/** An older leader makes no checks, so the leader's run here. */
+async function planForOlderLeader(
+  access: RollbackAccess,
+  wish: RollbackWish,
+  read: Pick<PlannedRollback, 'stack' | 'target' | 'changes'>,
+): Promise<PlannedRollback> {
+  const { stack, target, changes } = read;
+  const verdict = checkRollback(changes, await readVolumeFacts(access, changes));
+  const obstacle = verdict.obstacle === undefined ? '' : cannotGoBack(stack.name, target, verdict.obstacle).message;
+  const send: PlannedRollback['send'] = async (order, seen) => {
+    const now = await readStack(access, stack.name);
+    const own = now.deployments.find((deployment) => deployment.order?.id === order.id);
+    if (own !== undefined) return { case: 'accepted', value: own };
+    if (basisOf(stack.name, now) !== seen) return { case: 'outdated', value: create(OutdatedPlanSchema) };
+    if (obstacle !== '') throw refusal(obstacle);
+    const fits = Object.values(changes).flat().length <= OLDER_RECORDED_SERVICES_MAX;
+    const answer =
+      fits && (await access.deployments.rollbackStack({ ...wish, order }, access.call).catch(unlessUnknown));
+    return answer ? answer.outcome : rollBackByLabel(access, wish, changes);
+  };
+  return { ...read, basis: basisOf(stack.name, stack), volumeSwitches: verdict.switches, obstacle, send };
+}
+
+async function rollBackByLabel(
+  access: RollbackAccess,
+  { stack, revision, prune }: RollbackWish,
+  { kept }: RestorePlan,
+): Promise<Acceptance['outcome']> {
+  const anyService = async () => {
+    const [first] = (await readStack(access, stack)).services;
+    if (first === undefined) throw refusal(`stack ${stack} has no service any more`);
+    return first;
+  };
+  await askByLabel(access, anyService, { label: STACK_ROLLBACK_LABEL, value: String(revision) });
+  for (const { id } of prune ? kept : []) await access.control.removeService({ serviceId: id }, access.call);
+  return { case: undefined };
+}
+
+function unlessUnknown(error: unknown): undefined {
+  if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
+  return undefined;
+}
