@@ -1,6 +1,7 @@
 import { nameServerWarnings, type TaskSpec } from '../api/index.js';
 import type { Clock, Component, Logger, Random } from '../base/index.js';
 import { labelWarnings } from '../features/automation/manager/index.js';
+import { ownerWarnings } from '../features/data/model/index.js';
 import { ExplainServer, type ExplainDeps } from '../features/explain/manager/index.js';
 import { loginLosses } from '../features/logins/model/index.js';
 import { Rebalancer } from '../features/rebalance/manager/index.js';
@@ -42,6 +43,7 @@ export function createPlanning(deps: PlanningDeps): Planning {
     warningsOf: (spec) => [
       ...labelWarnings(spec),
       ...nameServerWarnings(spec),
+      ...deps.store.view((tx) => ownerWarnings(tx, { id: '', spec })),
       ...deps.store.view((tx) => olderManagerWarnings(spec, tx.find('node', by.all()), loginLosses(tx, spec))),
     ],
     mover: rebalancer,

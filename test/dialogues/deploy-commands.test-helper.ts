@@ -24,20 +24,26 @@ import { submitAgreed } from '../../src/cli/swarmctl/stack/submit-agreed.js';
 import { VERSIONS_LABEL } from '../../src/features/automation/model/index.js';
 import { AFTER_LABEL } from '../../src/features/start-order/model/index.js';
 
-const STACK = 'shop';
-
-/** The file of the stack `shop`. A dialogue has no docker command, so it writes the specs itself. */
+/** The file of a stack, at first that of `shop`. A dialogue has no docker command, so it writes the specs itself. */
 export class DialogueStack {
-  readonly #items = new Map<string, StackItem>();
+  readonly #files = new Map<string, Map<string, StackItem>>();
+  /** The stack that `declare` and `deploy` are about. */
+  name = 'shop';
+
+  get #items(): Map<string, StackItem> {
+    const items = this.#files.get(this.name) ?? new Map<string, StackItem>();
+    this.#files.set(this.name, items);
+    return items;
+  }
 
   /** `web web:2 replicas=2 after=migrate healthy`. A name alone takes the service out of the file. */
   declare([name = '', image, ...words]: readonly string[]): void {
     if (image === undefined) return void this.#items.delete(name);
     const given = new Map(words.map((word) => word.split(/=(.*)/)).map(([key = '', value]) => [key, value] as const));
-    this.#items.set(name, serviceItem(name, image, given));
+    this.#items.set(name, serviceItem(this.name, name, image, given));
     const data = given.get('key');
     if (data === undefined) return;
-    const annotations = { name: `${STACK}_key`, labels: { [NAMESPACE_LABEL]: STACK, [VERSIONS_LABEL]: '3' } };
+    const annotations = { name: `${this.name}_key`, labels: { [NAMESPACE_LABEL]: this.name, [VERSIONS_LABEL]: '3' } };
     const value = { annotations, data: new TextEncoder().encode(data) };
     this.#items.set('secret', create(StackItemSchema, { object: { case: 'secret', value } }));
   }
@@ -48,28 +54,38 @@ export class DialogueStack {
     const options = [...WAIT_OPTIONS(), new Option('--prune'), new Option('--take-over'), new Option('--plan')];
     program.command<DeployFlags>({ usage: 'deploy', description: '', options }, async (session, _args, flags) => {
       const declared = create(DeclaredStackSchema, { items: [...this.#items.values()], prune: flags.prune === true });
-      const plan = () => planStack(session, { stack: STACK, declared, claims: {} }, world.files.random);
+      const plan = () => planStack(session, { stack: this.name, declared, claims: {} }, world.files.random);
       if (flags.plan === true) return showPlan(session, (await plan()).plan, []);
       const agree = async () => ({ deployer: await plan() });
-      const sent = await submitAgreed(session, { stack: STACK, order: await newOrder(session, world), flags, agree });
+      const sent = await submitAgreed(session, {
+        stack: this.name,
+        order: await newOrder(session, world),
+        flags,
+        agree,
+      });
       if (flags.detach !== true) await followStack(session, sent.accepted, sent);
     });
     return program;
   }
 }
 
-function serviceItem(name: string, image: string, given: ReadonlyMap<string, string | undefined>): StackItem {
+function serviceItem(
+  stack: string,
+  name: string,
+  image: string,
+  given: ReadonlyMap<string, string | undefined>,
+): StackItem {
   const labels = Object.entries({
-    [NAMESPACE_LABEL]: STACK,
+    [NAMESPACE_LABEL]: stack,
     [AFTER_LABEL]: given.get('after'),
     ...Object.fromEntries([...given].filter(([key]) => key.includes('.'))),
   }).flatMap(([key, value]) => (value === undefined ? [] : [[key, value] as const]));
-  const secret = { secretName: `${STACK}_key`, target: { case: 'file', value: { name: 'key' } } } as const;
+  const secret = { secretName: `${stack}_key`, target: { case: 'file', value: { name: 'key' } } } as const;
+  const [source, target = '/data'] = given.get('volume')?.split(':') ?? [];
+  const options = given.has('external') ? { volumeOptions: {} } : {};
   const container = {
     image,
-    mounts: given.has('volume')
-      ? [{ type: Mount_Type.VOLUME, source: given.get('volume') ?? '', target: '/data' }]
-      : [],
+    mounts: source === undefined ? [] : [{ type: Mount_Type.VOLUME, source, target, ...options }],
     secrets: given.has('key') ? [secret] : [],
     ...(given.has('healthy') ? { healthcheck: { test: ['CMD', 'true'] } } : {}),
   };
@@ -80,7 +96,7 @@ function serviceItem(name: string, image: string, given: ReadonlyMap<string, str
     failureAction: given.has('goes-back') ? UpdateConfig_FailureAction.ROLLBACK : UpdateConfig_FailureAction.PAUSE,
   };
   const value = create(ServiceSpecSchema, {
-    annotations: { name: `${STACK}_${name}`, labels: Object.fromEntries(labels) },
+    annotations: { name: `${stack}_${name}`, labels: Object.fromEntries(labels) },
     task: {
       runtime: { case: 'container', value: container },
       placement: { constraints: given.has('on') ? [`node.hostname==${given.get('on')}`] : [] },

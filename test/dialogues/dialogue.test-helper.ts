@@ -87,6 +87,7 @@ export class ServiceDialogue {
       }
     },
     ...volumeCommands(this.#cluster, this.#trace),
+    file: ([stack = '']) => void (this.#stack.name = stack),
     declare: (words) => this.#stack.declare(words),
     interrupt: () => {
       this.#interruption.abort(new Error('interrupted'));

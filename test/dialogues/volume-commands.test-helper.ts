@@ -1,3 +1,4 @@
+import { dataFindings } from '../../src/features/data/manager/index.js';
 import { DISK_STATES, type SimVolumes } from '../../src/sim/local-volumes.js';
 import { by } from '../../src/store/index.js';
 import type { ServiceWorld } from '../scenarios/service-world.js';
@@ -24,6 +25,11 @@ export function volumeCommands(
             ].join(' '),
           );
         }
+      }
+    },
+    'data-findings': () => {
+      for (const { severity, code, what, why, action } of world.store.view((tx) => dataFindings(tx, 0))) {
+        trace.say(`${severity} ${code}: ${what}\n  why: ${why}\n  do: ${action}`);
       }
     },
     unpacking: ([node = '', state]) => {

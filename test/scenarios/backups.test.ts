@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 
 import { Control, create, Mount_Type, RestartPolicy_RestartCondition, ServiceSpecSchema } from '../../src/api/index.js';
 import { runsOf } from '../../src/features/automation/manager/index.js';
-import { lastBackupOf } from '../../src/features/backups/model/index.js';
+import { lastBackups } from '../../src/features/backups/model/index.js';
 import { createClient } from '../../src/rpc/index.js';
 import type { SimScript } from '../../src/sim/index.js';
 import { by } from '../../src/store/index.js';
@@ -30,7 +30,7 @@ afterEach(() => world.stop());
 const control = () => createClient(Control, world.channel());
 const job = () => world.store.view((tx) => tx.find('service', by.name('job'))[0]);
 const untilMinute = (minute: number) => world.pass(startMs + minute * 60_000 - world.clock.nowMs());
-const last = (volume = 'files') => world.store.view((tx) => lastBackupOf(tx, volume));
+const last = (volume = 'files') => world.store.view((tx) => lastBackups(tx)(volume));
 
 async function deploy(
   image: string,

@@ -12,10 +12,12 @@ import {
 } from '../../api/index.js';
 import { errorText } from '../../base/index.js';
 import { labelWarnings, rollbackWarnings } from '../../features/automation/manager/index.js';
+import { databasesLeftBy } from '../../features/data/manager/index.js';
+import { mountsLocalVolumes, ownerWarnings } from '../../features/data/model/index.js';
 import { loginLosses } from '../../features/logins/model/index.js';
 import { orderWarnings } from '../../features/start-order/model/index.js';
 import { askOlderManagerWarnings } from '../../specs/label-losses.js';
-import { sameEndpointSpec } from '../../specs/task-dirty.js';
+import { sameEndpointSpec, sameTaskSpec } from '../../specs/task-dirty.js';
 import { carryOver, serviceSpecFromJson, serviceToJson } from '../convert/index.js';
 import {
   ApiError,
@@ -136,7 +138,19 @@ async function warningsOfNew(context: RouteContext, request: HttpRequest, spec: 
     ...ofPorts,
     ...ofManagers,
     ...ofOrder,
+    ...volumeWarnings(context, spec, undefined),
   ]);
+}
+
+/** They come last, so that the docker command ends with them. */
+function volumeWarnings({ node }: RouteContext, spec: ServiceSpec, current: Service | undefined): readonly string[] {
+  const warnings = node.store()?.view((tx) => {
+    const mayLeave =
+      current !== undefined && mountsLocalVolumes(current) && !sameTaskSpec(spec.task, current.spec?.task);
+    const left = mayLeave ? databasesLeftBy(tx, { ...current, spec, previousSpec: current.spec }) : [];
+    return [...ownerWarnings(tx, { id: current?.id ?? '', spec }), ...left.map(({ text }) => text)];
+  });
+  return warnings ?? [];
 }
 
 function managerWarnings(context: RouteContext, request: HttpRequest, spec: ServiceSpec): Promise<readonly string[]> {
@@ -188,7 +202,7 @@ async function updateService(context: RouteContext, request: HttpRequest): Promi
   const pullOptions = registryAuth(request) ?? keptPullOptions(current, request.query.get('registryAuthFrom') ?? '');
   const rollback = rollbackOption(request.query.get('rollback') ?? '');
   const ofRollback = await rollbackWarnings({ control, call: options }, spec, current);
-  await control.updateService(
+  const { service: stored } = await control.updateService(
     {
       serviceId: current.id,
       serviceVersion: { index },
@@ -207,6 +221,7 @@ async function updateService(context: RouteContext, request: HttpRequest): Promi
     ...(await managerWarnings(context, request, spec)),
     ...(await orderWarnings(control, spec, options)),
     ...(samePorts ? [] : await portWarnings(context, request, spec)),
+    ...volumeWarnings(context, stored?.spec ?? spec, current),
   ];
   return jsonResponse(200, warningsToJson(warnings));
 }

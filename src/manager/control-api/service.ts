@@ -17,6 +17,7 @@ import {
 import { invalid, newId, refusal } from '../../base/index.js';
 import { asByPerson } from '../../features/automation/model/index.js';
 import { checkOneNodePerVolume, withDataPin } from '../../features/data/model/local-data.js';
+import { checkVolumeOwners } from '../../features/data/model/volume-owner.js';
 import { PLAN_LABEL } from '../../features/explain/model/index.js';
 import { holdsPrivatePort } from '../../features/ports/model/index.js';
 import { keepingWayBack } from '../../features/start-order/model/index.js';
@@ -157,6 +158,7 @@ function checkedNew(tx: ReadTransaction, control: ChangeContext, requested: Serv
   checkReferences(tx, spec);
   checkName(tx, spec.annotations?.name ?? '');
   const service = newService(control, spec);
+  checkVolumeOwners(tx, service);
   checkOrder(tx, service);
   checkSize(service);
   return service;
@@ -185,6 +187,7 @@ function checkedUpdate(
     : updated(old, spec, serviceVersion, nowMs);
   const safe = keepingWayBack(old, changed, () => tx.find('task', by.service(serviceId)));
   const service = withMemory(tx, control, safe);
+  checkVolumeOwners(tx, service);
   if (!rollback) checkOrder(tx, service, old);
   checkIngress(tx, service.spec);
   checkSize(service);

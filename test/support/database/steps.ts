@@ -32,10 +32,10 @@ export const STEPS = {
   },
 
   'renames the stack': async ({ site }) => {
-    const [old, { stack }] = [site.serviceName, site.project];
+    const { stack } = site.project;
     site.project.stack += 'x';
     site.project.port++;
-    await refused(site, await site.deployment(), `beside ${old}, which runs the same program`);
+    await refused(site, await site.deployment(), `belongs to stack ${stack}`);
     await site.manager.docker.ok(words(`stack rm ${stack}`));
     await site.command(await site.deployment());
   },

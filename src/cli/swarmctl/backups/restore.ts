@@ -123,9 +123,10 @@ function mayHaveWritten(task: Task): boolean {
   return [undefined, BACKUP_FAILURES.notRestored].some((failure) => failure === backupFailureOf(task));
 }
 
-async function assign(session: Session, { target, node }: Wish): Promise<void> {
+async function assign(session: Session, { volume, target, node }: Wish): Promise<void> {
+  const request = { volumes: [target], nodeId: node.id, restoredFrom: volume };
   try {
-    await patiently(session, () => session.data.assignData({ volumes: [target], nodeId: node.id }, session.stream));
+    await patiently(session, () => session.data.assignData(request, session.stream));
   } catch (cause) {
     const remedy = `before you deploy, run swarmctl data assign ${target} --node ${nodeName(node)}`;
     throw new SwarmError(

@@ -1,6 +1,7 @@
 import { isSwarmImage, nameOf, stackOf, type Service } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
 import { confirm } from '../confirm.js';
+import { tellLeftDatabases } from '../left-databases.js';
 import type { ImageSource, World } from '../program.js';
 import { oneLine } from '../render/text.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
@@ -61,7 +62,8 @@ export async function deployProject(
     throw new UsageError('stack deploy: there is no terminal to ask at: add --yes, or --plan to see what would change');
   }
   const sent = await send(session, stack, flags, world);
-  if (sent !== undefined && flags.detach !== true) await followStack(session, sent.accepted, sent);
+  if (sent === undefined) return;
+  await (flags.detach === true ? tellLeftDatabases(session, { stack }) : followStack(session, sent.accepted, sent));
 }
 
 /** Goes on until the leader has accepted the deployment. Undefined after a preview. */

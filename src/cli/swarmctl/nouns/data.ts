@@ -98,7 +98,7 @@ export function addDataCommands(program: Program): void {
     assign,
   );
   noun.command(
-    { usage: 'forget <volumes...>', description: 'Forget the node of volumes; removes no files' },
+    { usage: 'forget <volumes...>', description: 'Forget volumes that you no longer need; removes no files' },
     (session, volumes) =>
       forEach(session, volumes, async (volume) => {
         await session.data.forgetData({ volume }, session.call).catch(explain);

@@ -23,6 +23,7 @@ import { resolveNode } from '../resolve.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { parseMilliseconds } from '../values/duration.js';
+import { tellOfDrain, volumesOn } from './node-volumes.js';
 
 /** Poll interval while a drain is in progress. */
 const LOOK_PERIOD_MS = 500;
@@ -53,14 +54,19 @@ export function addDrainCommand(noun: Noun, changeNode: ChangeNode): void {
       ],
     },
     async (session, nodes, flags) => {
+      const drain = async (given: string, change: (spec: NodeSpec) => NodeSpec): Promise<void> => {
+        const volumes = await volumesOn(session, await resolveNode(session, given));
+        await changeNode(session, given, change);
+        await tellOfDrain(session, volumes);
+      };
       if (flags.wait !== true) {
         if (flags.timeout !== undefined) throw new UsageError('--timeout: only with --wait');
-        await forEach(session, nodes, (given) => changeNode(session, given, drainedNode));
+        await forEach(session, nodes, (given) => drain(given, drainedNode));
         return;
       }
       const timeoutMs = flags.timeout === undefined ? undefined : parseMilliseconds('--timeout', flags.timeout);
       await forEach(session, nodes, async (given) => {
-        await changeNode(session, given, safelyDrainedNode);
+        await drain(given, safelyDrainedNode);
         await follow(session, given, timeoutMs);
       });
     },

@@ -12,7 +12,7 @@ import {
   NodeStatus_State,
   type NodeSpec,
 } from '../../../api/index.js';
-import { compareTexts } from '../../../base/index.js';
+import { Code, compareTexts, isSwarmError } from '../../../base/index.js';
 import { activatedNode } from '../../../features/rebalance/model/index.js';
 import { forEach } from '../each.js';
 import { shownNodeName } from '../names.js';
@@ -27,6 +27,7 @@ import { UsageError } from '../usage-error.js';
 import { changeLabels, withLabels, type LabelFlags } from '../values/pairs.js';
 import { addDrainCommand } from './drain.js';
 import { addMachineCommands } from './node-machines.js';
+import { tellOfRefusedRemoval, tellOfRemoval, volumesOn } from './node-volumes.js';
 import { addNodePrune } from './prune.js';
 import { addNodeTop } from './top.js';
 
@@ -88,13 +89,20 @@ export function addNodeCommands(program: Program, world: World): void {
       description: 'Remove nodes from the cluster',
       options: [new Option('-f, --force', 'even if the node is up')],
     },
-    (session, nodes, flags) =>
-      forEach(session, nodes, async (given) => {
-        const { id } = await resolveNode(session, given);
-        await session.control.removeNode({ nodeId: id, force: flags.force === true }, session.call);
-        await session.print(given);
-      }),
+    (session, nodes, flags) => forEach(session, nodes, (given) => remove(session, given, flags.force === true)),
   );
+}
+
+async function remove(session: Session, given: string, force: boolean): Promise<void> {
+  const volumes = await volumesOn(session, await resolveNode(session, given));
+  try {
+    await session.control.removeNode({ nodeId: volumes.node.id, force }, session.call);
+  } catch (error) {
+    if (isSwarmError(error, Code.FAILED_PRECONDITION)) await tellOfRefusedRemoval(session, volumes);
+    throw error;
+  }
+  await session.print(given);
+  await tellOfRemoval(session, volumes);
 }
 
 function addReaders(noun: Noun): void {

@@ -23,10 +23,12 @@ import {
   surroundingsOf,
   tasksWithRuns,
 } from '../../../features/automation/manager/index.js';
+import { mountsLocalVolumes } from '../../../features/data/model/index.js';
 import { orderWarnings, updateWait } from '../../../features/start-order/model/index.js';
 import { askOlderManagerWarnings } from '../../../specs/label-losses.js';
 import type { Aim } from '../../../specs/service-progress.js';
 import { forEach } from '../each.js';
+import { endingWithLeftDatabases, tellLeftDatabases } from '../left-databases.js';
 import { networkNames } from '../names.js';
 import { cronLines, nextRunText } from '../pages/cron.js';
 import { NO_COUNTS, modeName, replicasText, type Counts } from '../pages/replicas.js';
@@ -126,9 +128,10 @@ function addChanges(noun: Noun): void {
     { usage: 'remove <services...>', aliases: ['rm'], description: 'Remove services and their tasks' },
     (session, services) =>
       forEach(session, services, async (given) => {
-        const { id } = await resolveService(session, given);
-        await session.control.removeService({ serviceId: id }, session.call);
+        const service = await resolveService(session, given);
+        await session.control.removeService({ serviceId: service.id }, session.call);
         await session.print(given);
+        if (mountsLocalVolumes(service)) await tellLeftDatabases(session, { service: nameOf(service) });
       }),
   );
 }
@@ -275,7 +278,9 @@ async function finish(
     await session.note(`swarmctl: warning: ${warning}`);
   }
   await session.print(session.flags.json ? renderJson(messageJson(ServiceSchema, service)) : service.id);
-  if (detach !== true) await followService(session, service.id, { aim, timeoutMs });
+  const wait = detach === true ? Promise.resolve() : followService(session, service.id, { aim, timeoutMs });
+  const hadVolumes = mountsLocalVolumes({ spec: service.previousSpec }) || mountsLocalVolumes(service);
+  await (hadVolumes ? endingWithLeftDatabases(session, { service: nameOf(service) }, wait) : wait);
 }
 
 function specOf(service: Service): ServiceSpec {

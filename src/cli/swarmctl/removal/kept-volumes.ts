@@ -1,6 +1,6 @@
 import { containerOfSpec, Mount_Type, type DataVolume, type Service, type Task } from '../../../api/index.js';
-import { Code, isSwarmError } from '../../../base/index.js';
 import { byLastUse, localVolumesOf, mountsVolume, sourcesWith } from '../../../features/data/model/index.js';
+import { recordedVolumes } from '../left-databases.js';
 import { nodeNames } from '../names.js';
 import type { Session } from '../session.js';
 
@@ -50,14 +50,4 @@ function remoteVolumes({ command }: Session, { spec }: Service): readonly string
       ({ source }) => `kept cluster volume ${source}; see ${command} volume ls, and ${command} volume rm`,
     ),
   ];
-}
-
-/** A stock leader has no records, and not every role may read them. The tasks then tell where the volumes are. */
-async function recordedVolumes({ data, call }: Session): Promise<readonly DataVolume[]> {
-  try {
-    return (await data.listData({}, call)).volumes;
-  } catch (error) {
-    if (isSwarmError(error, Code.UNIMPLEMENTED) || isSwarmError(error, Code.PERMISSION_DENIED)) return [];
-    throw error;
-  }
 }

@@ -1,5 +1,5 @@
 import { stackOf, type Service, type ServiceSpec } from '../../../api/index.js';
-import { refusal } from '../../../base/index.js';
+import { Code, isSwarmError, refusal } from '../../../base/index.js';
 import { foreseenSecondServer, serviceAsWriter } from '../../../features/data/model/index.js';
 import type { Session } from '../session.js';
 
@@ -14,5 +14,10 @@ export async function checkOneServer(session: Session, spec: ServiceSpec, before
     // Only the leader knows. If they were not, the node holds the task back.
     wereDeclaredTogether: (one, other) => stackOf(one.spec) !== undefined && stackOf(one.spec) === stackOf(other.spec),
   });
-  if (obstacle !== undefined) throw refusal(`nothing was changed: ${obstacle}`);
+  if (obstacle === undefined) return;
+  // What the leader would refuse comes first, such as the volume of another stack.
+  await session.explain.planService({ serviceId: service.id, spec }, session.call).catch((error: unknown) => {
+    if (isSwarmError(error, Code.FAILED_PRECONDITION)) throw error;
+  });
+  throw refusal(`nothing was changed: ${obstacle}`);
 }

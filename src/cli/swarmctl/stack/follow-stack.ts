@@ -11,6 +11,7 @@ import {
 } from '../../../api/index.js';
 import { Code, errorText, sleep, SwarmError } from '../../../base/index.js';
 import { isFinished, standingOf, wayBackCommand } from '../../../features/deployments/model/index.js';
+import { endingWithLeftDatabases } from '../left-databases.js';
 import { messageJson, renderJson } from '../render/json.js';
 import { oneLine } from '../render/text.js';
 import { patiently } from '../service/follow.js';
@@ -36,7 +37,11 @@ export interface Following {
 }
 
 /** Shows the progress of a deployment until it has ended. Unless it has succeeded, tells what runs now, and throws. */
-export async function followStack(session: Session, accepted: Deployment, following: Following): Promise<void> {
+export function followStack(session: Session, accepted: Deployment, following: Following): Promise<void> {
+  return endingWithLeftDatabases(session, { stack: accepted.stack }, untilVerdict(session, accepted, following));
+}
+
+async function untilVerdict(session: Session, accepted: Deployment, following: Following): Promise<void> {
   const { clock, signal } = session;
   const view = new ProgressView(session.terminal);
   const startMs = clock.monotonicMs();

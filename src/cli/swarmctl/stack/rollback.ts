@@ -3,6 +3,7 @@ import { refusal } from '../../../base/index.js';
 import type { RestorePlan } from '../../../features/automation/manager/index.js';
 import { planRollback, type PlannedRollback } from '../../../features/deployments/manager/index.js';
 import { confirm } from '../confirm.js';
+import { endingWithLeftDatabases, tellLeftDatabases } from '../left-databases.js';
 import { restoreText } from '../pages/stack.js';
 import type { World } from '../program.js';
 import { oneLine } from '../render/text.js';
@@ -50,8 +51,10 @@ export async function rollBack(
     if (answer.case === 'outdated') throw new PlanOutdated(stack);
     return { outcome: answer, changes: planned.changes };
   });
-  if (flags.detach === true) return;
-  if (outcome.case !== 'accepted') return followServices(session, changes, flags);
+  if (flags.detach === true) return tellLeftDatabases(session, { stack });
+  if (outcome.case !== 'accepted') {
+    return endingWithLeftDatabases(session, { stack }, followServices(session, changes, flags));
+  }
   await followStack(session, outcome.value, { look: lookAtRecord(session), deadlineMs: deadlineOf(session, flags) });
 }
 

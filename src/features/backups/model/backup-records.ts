@@ -30,20 +30,25 @@ export interface LastBackup {
   readonly hasFailed: boolean;
 }
 
-/** How the backups of a volume are doing; undefined if no job backs it up. Of several jobs, the most recent counts. */
-export function lastBackupOf(tx: ReadTransaction, volume: string): LastBackup | undefined {
-  return tx
-    .find('service', by.all())
-    .filter((service) => backedUpBy(service) === volume)
-    .map((job) => {
-      const { succeeded, failed } = backupsBy(tx, job);
-      return {
-        job: job.spec?.annotations?.name ?? '',
-        succeededMs: succeeded?.endedMs,
-        hasFailed: failed !== undefined,
-      };
-    })
-    .sort((a, b) => (b.succeededMs ?? 0) - (a.succeededMs ?? 0) || (a.job < b.job ? -1 : 1))[0];
+/**
+ * Tells how the backups of a volume are doing; undefined if no job backs it up. Of several jobs, the most recent counts.
+ * It reads the services once, however many volumes it is asked about.
+ */
+export function lastBackups(tx: ReadTransaction): (volume: string) => LastBackup | undefined {
+  let jobs: ReadonlyMap<string | undefined, readonly Service[]> | undefined;
+  return (volume) => {
+    jobs ??= Map.groupBy(tx.find('service', by.all()), backedUpBy);
+    return (jobs.get(volume) ?? [])
+      .map((job) => {
+        const { succeeded, failed } = backupsBy(tx, job);
+        return {
+          job: job.spec?.annotations?.name ?? '',
+          succeededMs: succeeded?.endedMs,
+          hasFailed: failed !== undefined,
+        };
+      })
+      .sort((a, b) => (b.succeededMs ?? 0) - (a.succeededMs ?? 0) || (a.job < b.job ? -1 : 1))[0];
+  };
 }
 
 /** The last run that has backed up the job's present volume, and the last that has failed since. */

@@ -29,7 +29,8 @@ export async function assign(wish: AssignDataRequest, deps: DataDeps, signal: Ab
       return volumes.map((volume) => {
         const used = byLastUse(tasksOfVolume(tx, volume)).map((task) => task.nodeId);
         const record = assigned(dataRecord(tx, volume) ?? create(DataRecordSchema, { volume }), nodeId, used);
-        const [accepted, sight] = [{ ...record, isNew: true }, sights.get(volume)];
+        const restoredFrom = wish.restoredFrom || record.restoredFrom;
+        const [accepted, sight] = [{ ...record, isNew: true, restoredFrom }, sights.get(volume)];
         return sight === undefined ? accepted : judged(accepted, sight);
       });
     });

@@ -18,7 +18,7 @@ import {
 } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import { removeResource } from '../../../store/index.js';
-import { dataResourceName, nodeTrouble } from '../model/index.js';
+import { dataResourceName, nodeTrouble, putDataRecord } from '../model/index.js';
 import { assign } from './assign.js';
 import { volumeChecksService } from './checks.js';
 import { VolumeClaims } from './claims.js';
@@ -27,7 +27,7 @@ import { DataKeeper } from './keeper.js';
 import { DataListing } from './listing.js';
 import { Move } from './move.js';
 import type { Tell } from './remote-volume.js';
-import { checkForgetting, planMove } from './rules.js';
+import { afterForgetting, planMove } from './rules.js';
 import { Stamper } from './stamper.js';
 import { servicesOf } from './users.js';
 
@@ -80,8 +80,9 @@ export class DataServer implements Component {
       forgetData: async ({ volume }) => {
         using _ = this.#claims.claim([volume]);
         await store.update((tx) => {
-          checkForgetting(tx, volume);
-          removeResource(tx, dataResourceName(volume));
+          const rest = afterForgetting(tx, volume);
+          if (rest === undefined) removeResource(tx, dataResourceName(volume));
+          else putDataRecord(tx, this.#deps.random, rest);
         });
         return {};
       },

@@ -10,6 +10,7 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
+import { lastBackups } from '../../backups/model/index.js';
 import {
   byLastUse,
   DATA_LABEL,
@@ -25,10 +26,14 @@ import {
   pinFor,
   pinOf,
   volumePatterns,
+  volumeUsers,
 } from '../model/index.js';
+import { leftFinding } from './left-databases.js';
+import { copyFinding } from './owner-findings.js';
 import { nodesWithLeftovers } from './records.js';
 import { nodeName } from './rules.js';
 import { serverFindings } from './server-findings.js';
+import { strandedFindings } from './stranded-volumes.js';
 import { troubleFinding } from './troubles.js';
 import { isDeclaredAs } from './users.js';
 
@@ -38,6 +43,7 @@ const UNPINNED_MS = 10_000;
 /** What is wrong with local volumes. A service that waits for the node of its volume has its usual finding. */
 export function dataFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   const services = tx.find('service', by.all()).filter(mountsLocalVolumes);
+  const [records, users, backupOf] = [dataRecords(tx), volumeUsers(tx), lastBackups(tx)];
   return [
     ...services.flatMap((service) => {
       const tasks = tx.find('task', by.service(service.id));
@@ -50,9 +56,15 @@ export function dataFindings(tx: ReadTransaction, nowMs: number): readonly Findi
       return found === undefined ? [] : { ...found, id: `data:${subject}`, subject, serviceId: service.id };
     }),
     ...serverFindings(tx),
-    ...dataRecords(tx)
-      .flatMap((record) => [troubleFinding(tx, record, nowMs), unsettled(tx, record, nowMs)])
+    ...records
+      .flatMap((record) => [
+        troubleFinding(tx, record, { users, backupOf }, nowMs),
+        copyFinding(record, users),
+        leftFinding(tx, record, users, nowMs),
+        unsettled(tx, record, nowMs),
+      ])
       .filter((finding) => finding !== undefined),
+    ...strandedFindings(tx, records, users, nowMs),
   ];
 }
 

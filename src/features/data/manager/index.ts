@@ -1,4 +1,5 @@
 /** Local volumes that tasks stay with: the Data service, moves, and findings. */
 export { dataFindings } from './findings.js';
+export { databasesLeftBy } from './left-databases.js';
 export { dataRemedy } from './troubles.js';
 export { DataServer } from './data-server.js';

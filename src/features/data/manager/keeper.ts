@@ -20,6 +20,8 @@ import {
   putDataRecord,
   recordVolume,
   volumePatterns,
+  volumeUsers,
+  withUses,
 } from '../model/index.js';
 import type { VolumeClaims } from './claims.js';
 import type { DataDeps } from './deps.js';
@@ -32,7 +34,10 @@ import { Visits } from './visits.js';
 /** For a node that cannot clean up, such as while a container mounts the half copy. */
 const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 30_000, perLaneMax: 4 };
 
-/** Records the volumes of labelled services, keeps the pins, and cleans up after moves that no command drives any more. */
+/**
+ * Records the volumes of labelled services with their stacks and uses, keeps the pins, and cleans up after moves that no
+ * command drives any more.
+ */
 export class DataKeeper implements Component {
   constructor(
     private readonly deps: DataDeps,
@@ -91,6 +96,18 @@ export class DataKeeper implements Component {
       keepOptionVolumes(batch, id, this.deps);
       repin(batch, id);
       if (pace.isDue()) await pace.rest();
+    }
+    this.#noteUses(batch);
+  }
+
+  #noteUses(batch: Batch): void {
+    const users = batch.update(volumeUsers);
+    for (const record of batch.update(dataRecords)) {
+      if (this.claims.has(record.volume)) continue;
+      batch.update((tx) => {
+        const next = withUses(tx, record, users);
+        if (!isDeepStrictEqual(next, record)) putDataRecord(tx, this.deps.random, next);
+      });
     }
   }
 

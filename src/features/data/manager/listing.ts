@@ -9,13 +9,13 @@ import {
   type ListDataRequest,
 } from '../../../api/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { lastBackupOf } from '../../backups/model/index.js';
-import { checkOf, dataRecords, homeName, nodeTrouble } from '../model/index.js';
+import { lastBackups, type LastBackup } from '../../backups/model/index.js';
+import { checkOf, dataRecords, homeName, nodeTrouble, ownerOf, volumeUsers, type VolumeUsers } from '../model/index.js';
 import type { DataDeps } from './deps.js';
+import { leftDatabase } from './left-databases.js';
 import { nodesWithLeftovers } from './records.js';
 import { nodeName } from './rules.js';
 import { VolumeSurvey, type Sight } from './survey.js';
-import { isDeclared, servicesOf } from './users.js';
 
 const TROUBLES: Readonly<Record<VolumeTrouble, string | undefined>> = {
   [VolumeTrouble.NONE]: undefined,
@@ -40,23 +40,35 @@ export class DataListing {
     const { store } = this.deps;
     if (ageMsMax !== undefined) await this.#survey.refresh(store.view(dataRecords), ageMsMax, signal);
     const sightOf = (record: DataRecord) => (ageMsMax === undefined ? { note: '' } : this.#survey.sightOf(record));
-    return store.view((tx) => dataRecords(tx).map((record) => listed(tx, record, sightOf(record))));
+    return store.view((tx) => {
+      const [users, backupOf] = [volumeUsers(tx), lastBackups(tx)];
+      return dataRecords(tx).map((record) => listed(tx, record, users, sightOf(record), backupOf(record.volume)));
+    });
   }
 }
 
-function listed(tx: ReadTransaction, record: DataRecord, sight: Sight): DataVolume {
+function listed(
+  tx: ReadTransaction,
+  record: DataRecord,
+  users: VolumeUsers,
+  sight: Sight,
+  backup: LastBackup | undefined,
+): DataVolume {
   const { volume, nodeId, earlierNodeIds } = record;
   const obstacles = obstaclesOf(tx, record, sight);
   const leftovers = record.movingTo === '' ? nodesWithLeftovers(record) : [];
   const pending = leftovers.map((id) => `clean-up pending on ${nodeName(tx, id)}`);
-  const backup = lastBackupOf(tx, volume);
+  const left = leftDatabase(tx, record, users);
+  const unused = left === undefined ? [] : [`left by ${left.service}`];
   return create(DataVolumeSchema, {
     name: volume,
     nodeId,
     hostname: homeName(record, tx.get('node', nodeId)),
-    state: [...(obstacles.length === 0 ? ['ready'] : obstacles), ...pending].join(', '),
+    state: [...(obstacles.length === 0 ? ['ready'] : obstacles), ...pending, ...unused].join(', '),
     isUnavailable: obstacles.length > 0,
-    services: servicesOf(tx, [volume]).filter(isDeclared).map(nameOf).sort(),
+    services: users.declaring(volume).map(nameOf).sort(),
+    stack: ownerOf(volume, record, users) ?? '',
+    ...(left && { left }),
     earlierHostnames: earlierNodeIds.flatMap((id) => tx.get('node', id)?.description?.hostname ?? []),
     ...(sight.size && { sizeBytes: sight.size.bytes, measuredAt: timestampFromMs(sight.size.atMs) }),
     sizeNote: sight.note,

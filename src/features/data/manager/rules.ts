@@ -27,6 +27,8 @@ import {
   staysWithData,
   volumeInSlot,
   volumePatterns,
+  volumeUsers,
+  withUses,
 } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { nodesWithLeftovers } from './records.js';
@@ -103,16 +105,18 @@ export function checkNoStrayTask(
   );
 }
 
-export function checkForgetting(tx: ReadTransaction, volume: string): void {
+/** What stays of a record that is forgotten: nothing, unless a service that has left a database in it still needs it. */
+export function afterForgetting(tx: ReadTransaction, volume: string): DataRecord | undefined {
   const record = requiredRecord(tx, volume);
   if (record.movingTo !== '') throw beingMoved(volume);
   const keeper = servicesOf(tx, [volume]).find((service) => keepsRecords(tx, service) && needs(tx, service, volume));
   if (keeper !== undefined) {
+    if (withUses(tx, record, volumeUsers(tx)).isLeft) return { ...record, uses: [], isLeft: false };
     throw refusal(`service ${nameOf(keeper)} stays with volume ${volume}: first remove it, or its label ${DATA_LABEL}`);
   }
   const waiting = record.arriving ? record.unsettledNodeIds : nodesWithLeftovers(record);
   const nodeId = waiting.find((id) => tx.get('node', id) !== undefined);
-  if (nodeId === undefined) return;
+  if (nodeId === undefined) return undefined;
   throw refusal(
     `${nodeName(tx, nodeId)} has yet to clean up after a move of ${volume}: bring it back, or remove the node`,
   );

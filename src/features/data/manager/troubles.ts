@@ -1,9 +1,9 @@
 import { VolumeTrouble, type DataRecord, type Finding, type Task } from '../../../api/index.js';
+import { shellWord } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { lastBackupOf } from '../../backups/model/index.js';
-import { checkOf, dataOfTask, homeName, nodeTrouble, rejoinedAs } from '../model/index.js';
+import { lastBackups } from '../../backups/model/index.js';
+import { checkOf, dataOfTask, homeName, nodeTrouble, rejoinedAs, type VolumeUsers } from '../model/index.js';
 import { nodeName, withCompanions } from './rules.js';
-import { servicesOf } from './users.js';
 
 const BACKUP_GUIDE = 'docs/operate/volume-backups.md#databases';
 
@@ -15,12 +15,37 @@ export function troubleText(tx: ReadTransaction, record: DataRecord): string | u
   return trouble && `${trouble.what}; ${trouble.action}`;
 }
 
-/** A volume that no service mounts may have been removed on purpose. */
-export function troubleFinding(tx: ReadTransaction, record: DataRecord, nowMs: number): Finding | undefined {
+/** A volume that no service mounts may have been removed on purpose. Its node may have been removed without a thought. */
+export function troubleFinding(
+  tx: ReadTransaction,
+  record: DataRecord,
+  { users, backupOf }: { readonly users: VolumeUsers; readonly backupOf: ReturnType<typeof lastBackups> },
+  nowMs: number,
+): Finding | undefined {
   const { volume, nodeId } = record;
-  const trouble = volumeTrouble(tx, record) ?? rejoined(tx, record);
-  if (trouble === undefined || servicesOf(tx, [volume]).length === 0) return undefined;
-  return { ...trouble, id: `data-volume:${volume}`, severity: 'critical', subject: volume, sinceMs: nowMs, nodeId };
+  const about = { id: `data-volume:${volume}`, subject: volume, sinceMs: nowMs, nodeId };
+  const isMounted = users.of(volume).length > 0;
+  const trouble = isMounted ? (volumeTrouble(tx, record) ?? rejoined(tx, record)) : undefined;
+  if (trouble !== undefined) return { ...trouble, ...about, severity: 'critical' };
+  if (tx.get('node', nodeId) !== undefined) return undefined;
+  const lost = nodeRemoved(record, isMounted, backupOf(volume) !== undefined);
+  return { ...lost, ...about, severity: isMounted ? 'critical' : 'warning' };
+}
+
+function nodeRemoved(record: DataRecord, isMounted: boolean, hasBackup: boolean): Trouble {
+  const [name, home] = [shellWord(record.volume), homeName(record, undefined)];
+  return {
+    code: 'data-node-removed',
+    what: `volume ${record.volume} is on ${home}, which was removed from the swarm`,
+    why: isMounted ? 'the tasks that need its files wait' : 'no service uses it, and the swarm cannot reach its files',
+    action: [
+      `if that machine still has the files, let it join again, and run swarmctl data assign ${name} --node NODE`,
+      hasBackup
+        ? `to restore its backup: swarmctl data restore ${name} --as NEW --node NODE`
+        : `to restore a database from its dump, follow ${BACKUP_GUIDE}`,
+      ...(isMounted ? [] : [`if you do not need it: swarmctl data forget ${name}`]),
+    ].join('; '),
+  };
 }
 
 /** What to do for a task that waits because of one of its volumes. Correcting its service would not help. */
@@ -60,7 +85,7 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord): Trouble | undef
 
 /** A job that has not run yet counts too: a restored volume has the snapshots of the one that it came from. */
 function backups(tx: ReadTransaction, volume: string, home: string): readonly string[] {
-  if (lastBackupOf(tx, volume) === undefined) return [];
+  if (lastBackups(tx)(volume) === undefined) return [];
   return [`to restore its backup: swarmctl data restore ${volume} --as NEW --node ${home}`];
 }
 

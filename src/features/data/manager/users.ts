@@ -17,9 +17,9 @@ import {
 } from '../../../api/index.js';
 import { newId } from '../../../base/index.js';
 import { by, type Batch, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import { CRON_OF_LABEL, oneOffOf } from '../../automation/model/index.js';
 import { MOVE_LABEL, MOVE_REASON_LABEL } from '../../rebalance/model/index.js';
 import {
+  isDeclared,
   localVolumesOf,
   localVolumeSources,
   mountsVolume,
@@ -35,11 +35,6 @@ import type { DataDeps } from './deps.js';
 
 export function servicesOf(tx: ReadTransaction, volumes: readonly string[]): readonly Service[] {
   return tx.find('service', by.all()).filter((service) => volumes.some((volume) => mountsVolume(service, volume)));
-}
-
-/** A cron job stands for its runs, which may be of an earlier spec, and a service for its one-off commands. */
-export function isDeclared({ spec }: Service): boolean {
-  return (spec?.annotations?.labels[CRON_OF_LABEL] ?? oneOffOf(spec?.annotations)) === undefined;
 }
 
 /** Whether the service needs records of its volumes. A run needs them only until its tasks have ended. */

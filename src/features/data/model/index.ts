@@ -11,5 +11,8 @@ export * from './programs.js';
 export * from './server-texts.js';
 export * from './servers.js';
 export * from './volume-handover.js';
+export * from './volume-owner.js';
 export * from './volume-rivals.js';
 export * from './volume-switch.js';
+export * from './volume-users.js';
+export * from './volume-uses.js';

@@ -17,6 +17,7 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { DATA_KIND, dataRecordIn, dataRecords, dataResource, volumeSwitches } from '../../data/model/index.js';
 import type { PermitsOf, Rehearsal, Rehearse, Writer } from './deps.js';
 import { itemName, itemsToWrite, successorsIn, undeclared } from './items.js';
+import { withLeftDatabases } from './left-databases.js';
 import { leftWaiting } from './left-waiting.js';
 import { rivalWriters } from './renames.js';
 import { withStranded } from './stranded.js';
@@ -68,7 +69,7 @@ export async function planStack(
       records: dataRecords(tx),
     });
     return create(StackPlanSchema, {
-      steps: [...withStranded(steps, swarm, placedLate), ...kept],
+      steps: [...withStranded(withLeftDatabases(steps, swarm, tx), swarm, placedLate), ...kept],
       obstacles: [...obstacles],
     });
   });

@@ -13,7 +13,7 @@ import {
 } from '../../../../api/index.js';
 import { Code, errorText, newId, SwarmError, type Random } from '../../../../base/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
-import { areTwins, DATA_KIND, dataRecordIn } from '../../../data/model/index.js';
+import { areTwins, checkVolumeOwners, DATA_KIND, dataRecordIn } from '../../../data/model/index.js';
 import { servicesOfStack } from '../../../deployments/model/index.js';
 import { keepingWayBack } from '../../../start-order/model/index.js';
 import { changedByItself, withLabels } from '../../model/index.js';
@@ -164,7 +164,7 @@ export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: Restor
     return service;
   });
   // Services may have exchanged their ports, so all of them must exist before any is checked.
-  for (const { id } of [...changed.map(({ now }) => now), ...made]) checkRestored(tx, id, { stack, target }, deps);
+  for (const { id } of [...changed.map(({ now }) => now), ...made]) checkRestored(tx, id, services, wanted, deps);
   const after = servicesOfStack(tx, stack);
   checkNoTwins(tx, made, after, wanted);
   const left = failure && planRestore(tx, target, after);
@@ -176,6 +176,7 @@ export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: Restor
 function checkRestored(
   tx: ReadTransaction,
   id: string,
+  before: readonly Service[],
   { stack, target }: { readonly stack: string; readonly target: StackRevision },
   { check }: RestoreDeps,
 ): void {
@@ -183,6 +184,7 @@ function checkRestored(
   if (service?.spec === undefined) return;
   try {
     check(tx, service.spec, id);
+    checkVolumeOwners(tx, service, before);
   } catch (error) {
     throw cannotGoBack(stack, target, `service ${nameOf(service)}: ${errorText(error)}`);
   }

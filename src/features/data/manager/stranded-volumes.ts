@@ -1,0 +1,38 @@
+import type { DataRecord, Finding } from '../../../api/index.js';
+import { listOf, shellWord } from '../../../base/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { homeName, nodeTrouble, rejoinedAs, type VolumeUsers } from '../model/index.js';
+
+/**
+ * One note for each node that is drained or down and has volumes. It is no warning, because the node's own finding and
+ * those of the waiting services raise the alerts.
+ */
+export function strandedFindings(
+  tx: ReadTransaction,
+  records: readonly DataRecord[],
+  users: VolumeUsers,
+  nowMs: number,
+): readonly Finding[] {
+  return [...Map.groupBy(records, ({ nodeId }) => nodeId)].flatMap(([nodeId, own]): Finding | [] => {
+    const node = tx.get('node', nodeId);
+    const [trouble, first] = [nodeTrouble(node), own[0]];
+    if (first === undefined || (trouble !== 'drained' && trouble !== 'down')) return [];
+    if (rejoinedAs(first, node, () => tx.find('node', by.all())) !== undefined) return [];
+    const [home, volumes] = [homeName(first, node), own.map(({ volume }) => volume)];
+    const isNeeded = volumes.some((volume) => users.declaring(volume).length > 0);
+    return {
+      id: `data-node:${nodeId}`,
+      severity: 'note',
+      code: 'data-stranded',
+      subject: home,
+      what: `${home} is ${trouble}, and has ${volumes.length === 1 ? 'volume' : 'the volumes'} ${listOf(volumes)}`,
+      why: isNeeded ? 'no task that needs those files can run elsewhere' : 'no service uses those files at present',
+      action:
+        trouble === 'drained'
+          ? `swarmctl node activate ${shellWord(home)}, or before you remove the node: swarmctl data move ${volumes.map(shellWord).join(' ')} --to NODE`
+          : `bring ${home} back; if it is lost, swarmctl data ls shows the last backups`,
+      sinceMs: nowMs,
+      nodeId,
+    };
+  });
+}

@@ -1,0 +1,167 @@
+import {
+  containerOfSpec,
+  create,
+  createdMs,
+  Mount_Type,
+  nameOf,
+  NAMESPACE_LABEL,
+  stackOf,
+  VolumeUseSchema,
+  type DataRecord,
+  type Mount,
+  type Service,
+  type VolumeUse,
+} from '../../../api/index.js';
+import { compareTexts, refusal } from '../../../base/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import { dataRecord } from './data-records.js';
+import { databaseIn } from './database-mounts.js';
+import { cleanPath, databaseOf } from './databases.js';
+import { slotOfVolume, staysWithData, volumeInSlot, volumePattern, volumePatterns } from './local-volumes.js';
+import { sharesData } from './servers.js';
+import { isDeclared, volumeUsers, type VolumeUsers } from './volume-users.js';
+
+const RENAME_GUIDE = 'docs/deploy/volumes.md#rename-a-service-or-a-stack';
+
+type Declared = Pick<Service, 'id' | 'spec'>;
+
+/** A service names a volume of another stack as if it were its own. */
+export interface ForeignVolume {
+  readonly volume: string;
+  readonly owner: string;
+  /** The stack of the service. */
+  readonly stack: string;
+  /** Whether the owner has or had a service of the same name that mounts the volume at the same path. */
+  readonly isCopy: boolean;
+  readonly hasDatabase: boolean;
+}
+
+/**
+ * Refuses a volume of another stack to a second copy of that stack's project. A copy that has it already keeps it.
+ * @param before the services of its stack before the change, if the store has the change already.
+ */
+export function checkVolumeOwners(tx: ReadTransaction, service: Declared, before?: readonly Service[]): void {
+  for (const [foreign, users] of foreignVolumes(tx, service)) {
+    if (!foreign.isCopy) continue;
+    const { volume, stack, owner } = foreign;
+    const record = dataRecord(tx, volume);
+    const hasIt = (mate: Service): boolean =>
+      stackOf(mate.spec) === stack && asForeign(mate, volume, record, users)?.isCopy === true;
+    if ((before ?? users.of(volume)).some(hasIt)) continue;
+    throw refusal(
+      `volume ${volume} belongs to stack ${owner}, and ${stack} is a second copy of that project: ` +
+        `${ownVolumeAdvice(foreign)}. A stack that is only renamed keeps its volumes: see ${RENAME_GUIDE}`,
+    );
+  }
+}
+
+/** For a service that names a volume which another stack owns and uses. */
+export function ownerWarnings(tx: ReadTransaction, service: Declared): readonly string[] {
+  return foreignVolumes(tx, service)
+    .filter(([foreign, users]) => isUsedByOwner(foreign, users))
+    .map(([one]) => `volume ${one.volume} belongs to stack ${one.owner}, which uses it too: ${ownVolumeAdvice(one)}`);
+}
+
+/** The services of second copies that use a volume beside its owner, because no leader has refused them. */
+export function copiesOn(record: DataRecord, users: VolumeUsers): readonly (readonly [Service, ForeignVolume])[] {
+  const others = users.declaring(record.volume).filter(({ spec }) => stackOf(spec) !== record.stack);
+  return others.flatMap((service) => {
+    const foreign = asForeign(service, record.volume, record, users);
+    return foreign?.isCopy === true && isUsedByOwner(foreign, users) ? [[service, foreign] as const] : [];
+  });
+}
+
+/** Both stacks often have one file, so a new name in that file would take the owner off its data. */
+export function ownVolumeAdvice({ volume, owner, stack, hasDatabase }: ForeignVolume): string {
+  const prefix = [`${owner}_`, `${stack}_`].find((one) => volume.startsWith(one)) ?? '';
+  const usual = `${stack}_${volume.slice(prefix.length)}`;
+  const name = usual === volume ? `${usual}-copy` : usual;
+  const own = `give ${stack} its own volume, with "name: ${name}" in a Compose file that ${owner} does not use`;
+  return hasDatabase ? own : `${own}; or, if both are meant to have the same files, declare it "external: true" there`;
+}
+
+/**
+ * The stack that the record names, while it exists. Otherwise one that declares the volume: the one after which it is
+ * named, or else the first that came.
+ */
+export function ownerOf(volume: string, record: DataRecord | undefined, users: VolumeUsers): string | undefined {
+  if (record !== undefined && record.stack !== '' && users.hasStack(record.stack)) return record.stack;
+  const services = users.declaring(volume);
+  // Such a volume is about to get a record. Of any other, each node has its own.
+  if (record === undefined && !services.some(({ spec }) => staysWithData(spec))) return undefined;
+  const [first] = services
+    .filter((service) => claimedPaths(service, volume).length > 0)
+    .map((service) => ({ stack: stackOf(service.spec) ?? '', sinceMs: createdMs(service) }))
+    .map((one) => ({ ...one, fit: volume.startsWith(`${one.stack}_`) ? one.stack.length : 0 }))
+    .sort((a, b) => b.fit - a.fit || a.sinceMs - b.sinceMs || compareTexts(a.stack, b.stack));
+  return first?.stack;
+}
+
+export function usesOf(service: Declared, volume: string): readonly VolumeUse[] {
+  const who = { service: nameOf(service), stack: stackOf(service.spec) ?? '' };
+  return mountsOf(service, volume).map(({ target }) => create(VolumeUseSchema, { ...who, target: cleanPath(target) }));
+}
+
+/** Reads the other services only if a volume is not known to be the stack's own. */
+function foreignVolumes(tx: ReadTransaction, service: Declared): readonly (readonly [ForeignVolume, VolumeUsers])[] {
+  const stack = stackOf(service.spec);
+  if (stack === undefined || !isDeclared(service)) return [];
+  let users: VolumeUsers | undefined;
+  return [...new Set(volumePatterns(service))].flatMap((pattern) => {
+    const volume = volumeInSlot(pattern, 1n);
+    const record = dataRecord(tx, volume);
+    if (record?.stack === stack) return [];
+    users ??= volumeUsers(tx);
+    const foreign = asForeign(service, volume, record, users);
+    return foreign === undefined ? [] : [[foreign, users] as const];
+  });
+}
+
+function asForeign(
+  service: Declared,
+  volume: string,
+  record: DataRecord | undefined,
+  users: VolumeUsers,
+): ForeignVolume | undefined {
+  const [stack, paths] = [stackOf(service.spec), claimedPaths(service, volume)];
+  if (stack === undefined || paths.length === 0 || sharesData(service.spec?.annotations)) return undefined;
+  const owner = ownerOf(volume, record, users);
+  if (owner === undefined || owner === stack) return undefined;
+  const ofOwner = users.declaring(volume).filter(({ spec }) => stackOf(spec) === owner);
+  const original = `${owner}_${nameOf(service).slice(nameOf(service).startsWith(`${stack}_`) ? stack.length + 1 : 0)}`;
+  if (ofOwner.some((one) => nameOf(one) === original && sharesData(one.spec?.annotations))) return undefined;
+  const uses = [...(record?.uses ?? []), ...ofOwner.flatMap((one) => usesOf(one, volume))];
+  const database = (record && databaseOf(record)) ?? databaseIn(service, volume);
+  return {
+    volume,
+    owner,
+    stack,
+    isCopy: uses.some((use) => use.stack === owner && use.service === original && paths.includes(use.target)),
+    hasDatabase: database !== undefined || uses.some(({ serverDirectory }) => serverDirectory !== ''),
+  };
+}
+
+function isUsedByOwner({ volume, owner }: ForeignVolume, users: VolumeUsers): boolean {
+  return users.declaring(volume).some(({ spec }) => stackOf(spec) === owner);
+}
+
+/** Where the service of a stack mounts the volume, unless as an external one. */
+function claimedPaths(service: Declared, volume: string): readonly string[] {
+  if (stackOf(service.spec) === undefined) return [];
+  return mountsOf(service, volume).flatMap((mount) => (isExternal(mount) ? [] : cleanPath(mount.target)));
+}
+
+/**
+ * `docker stack` gives every named volume options, and all but the external ones the label of the stack. A mount from
+ * the flags of `service update` has no options.
+ */
+function isExternal({ volumeOptions }: Mount): boolean {
+  return volumeOptions !== undefined && volumeOptions.labels[NAMESPACE_LABEL] === undefined;
+}
+
+function mountsOf({ id, spec }: Declared, volume: string): readonly Mount[] {
+  return (containerOfSpec(spec?.task)?.mounts ?? []).filter(({ type, source }) => {
+    const pattern = type === Mount_Type.VOLUME ? volumePattern(source, id, spec?.annotations) : undefined;
+    return pattern !== undefined && slotOfVolume(pattern, volume) !== undefined;
+  });
+}

@@ -1,0 +1,69 @@
+import { nameOf, stackOf, type Service } from '../../../api/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { CRON_OF_LABEL, oneOffOf } from '../../automation/model/index.js';
+import { isPerSlot, mountsVolume, volumePatterns } from './local-volumes.js';
+
+/** Cache by stored service: every round of findings and every change of a service asks for all. */
+const PATTERNS = new WeakMap<Service, readonly string[]>();
+
+/** Which services mount which local volume. Build it once for a round over many volumes. */
+export class VolumeUsers {
+  readonly #byVolume = new Map<string, Service[]>();
+  /** Services with a volume for each slot, by the part of its name that stands before the slot. */
+  readonly #byStem = new Map<string, Service[]>();
+  readonly #byName = new Map<string, Service>();
+  readonly #stacks = new Set<string | undefined>();
+
+  constructor(services: readonly Service[]) {
+    for (const service of services) {
+      this.#byName.set(nameOf(service), service);
+      if (isDeclared(service)) this.#stacks.add(stackOf(service.spec));
+      for (const pattern of patternsOf(service)) {
+        if (isPerSlot(pattern)) add(this.#byStem, pattern.slice(0, pattern.indexOf('{{')), service);
+        else add(this.#byVolume, pattern, service);
+      }
+    }
+  }
+
+  of(volume: string): readonly Service[] {
+    const ofSlots = [...volume.matchAll(/[1-9]/g)]
+      .flatMap(({ index }) => this.#byStem.get(volume.slice(0, index)) ?? [])
+      .filter((service) => mountsVolume(service, volume));
+    return [...new Set([...(this.#byVolume.get(volume) ?? []), ...ofSlots])];
+  }
+
+  /** Without runs of cron jobs and one-off commands. */
+  declaring(volume: string): readonly Service[] {
+    return this.of(volume).filter(isDeclared);
+  }
+
+  /** Any service, also one without volumes. */
+  named(name: string): Service | undefined {
+    return this.#byName.get(name);
+  }
+
+  hasStack(stack: string): boolean {
+    return this.#stacks.has(stack);
+  }
+}
+
+export function volumeUsers(tx: ReadTransaction): VolumeUsers {
+  return new VolumeUsers(tx.find('service', by.all()));
+}
+
+/** A cron job stands for its runs, which may be of an earlier spec, and a service for its one-off commands. */
+export function isDeclared({ spec }: Pick<Service, 'spec'>): boolean {
+  return (spec?.annotations?.labels[CRON_OF_LABEL] ?? oneOffOf(spec?.annotations)) === undefined;
+}
+
+function patternsOf(service: Service): readonly string[] {
+  const patterns = PATTERNS.get(service) ?? volumePatterns(service);
+  PATTERNS.set(service, patterns);
+  return patterns;
+}
+
+function add(lists: Map<string, Service[]>, key: string, service: Service): void {
+  const list = lists.get(key);
+  if (list === undefined) lists.set(key, [service]);
+  else list.push(service);
+}

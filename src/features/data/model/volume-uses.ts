@@ -1,0 +1,125 @@
+import {
+  create,
+  createdMs,
+  isJob,
+  nameOf,
+  stackOf,
+  VolumeUseSchema,
+  type DataRecord,
+  type Service,
+  type VolumeUse,
+} from '../../../api/index.js';
+import { compareTexts } from '../../../base/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { CRON_LABEL } from '../../automation/model/index.js';
+import { byLastUse } from './data-records.js';
+import { mountsOfVolume } from './database-mounts.js';
+import { databaseOf } from './databases.js';
+import { localVolumesOf, storageIn } from './local-volumes.js';
+import { isSameProgram } from './programs.js';
+import { serviceAsWriter } from './servers.js';
+import { ownerOf, usesOf } from './volume-owner.js';
+import type { VolumeUsers } from './volume-users.js';
+
+/** Keeps a record small, however many services mount its volume. */
+const USES_MAX = 64;
+
+/**
+ * The record with the stack and the uses that the present services give it. The leader stores that, and those who read
+ * a record right after a change of a service call this too.
+ */
+export function withUses(tx: ReadTransaction, record: DataRecord, users: VolumeUsers): DataRecord {
+  const { volume } = record;
+  const stack = ownerOf(volume, record, users) ?? record.stack;
+  const services = users.declaring(volume);
+  const last = lastServer(record);
+  const heirs = last === undefined ? [] : services.filter((service) => goesOnServing(service, last, record));
+  if (last !== undefined && heirs.length === 0 && hasFiles(tx, record)) return { ...record, stack, isLeft: true };
+  const servers = serversAmong(services, heirs, { ...record, stack });
+  const others = services.flatMap((service) =>
+    usesOf(service, volume).filter(
+      (use) => !servers.some((one) => one.service === use.service && one.target === use.target),
+    ),
+  );
+  const hasOwner = services.some(({ spec }) => stackOf(spec) === stack);
+  const earlier = hasOwner || stack === '' ? [] : record.uses.filter((use) => use.stack === stack);
+  const rest = [...others, ...earlier.map((use) => ({ ...use, serverDirectory: '' }))].sort(
+    (a, b) =>
+      Number(b.stack === stack) - Number(a.stack === stack) ||
+      compareTexts(a.service, b.service) ||
+      compareTexts(a.target, b.target),
+  );
+  return { ...record, stack, uses: [...servers, ...rest].slice(0, USES_MAX), isLeft: false };
+}
+
+/** The mount by which the volume's database is served, or last was. */
+export function lastServer({ uses }: DataRecord): VolumeUse | undefined {
+  return uses.find(({ serverDirectory }) => serverDirectory !== '');
+}
+
+/** A service that mounted the volume beside the server, such as one that archives its log, does not take its place. */
+function goesOnServing(service: Service, last: VolumeUse, record: DataRecord): boolean {
+  const earlier = record.uses.find((use) => use.service === nameOf(service));
+  if (earlier?.serverDirectory === '' && !isKnownServer(service)) return false;
+  return lastingMounts(service, record.volume).some(
+    ({ target, directory, isChosen }) => directory === last.serverDirectory && (target === last.target || isChosen),
+  );
+}
+
+/**
+ * The mount of the database's server, and then those of services that run the same program, as during a rename. A
+ * service of the volume's own stack counts first, so that a copy which gets its own volume leaves nothing behind.
+ */
+function serversAmong(
+  services: readonly Service[],
+  heirs: readonly Service[],
+  { volume, stack, writerServiceIds }: DataRecord,
+): readonly VolumeUse[] {
+  const candidates = services.flatMap((service) => {
+    const mounts = lastingMounts(service, volume);
+    const atUsualPath = mounts.find(({ database }) => database !== undefined);
+    const [isHeir, hasWritten] = [heirs.includes(service), writerServiceIds.includes(service.id)];
+    const mount = atUsualPath ?? (isHeir || hasWritten ? mounts[0] : undefined);
+    const signs = [
+      stackOf(service.spec) === stack,
+      isKnownServer(service),
+      atUsualPath !== undefined,
+      isHeir,
+      hasWritten,
+    ];
+    return mount === undefined ? [] : { service, mount, rank: signs.reduce((sum, sign) => 2 * sum + Number(sign), 0) };
+  });
+  const [best] = candidates.sort(
+    (a, b) =>
+      b.rank - a.rank || createdMs(a.service) - createdMs(b.service) || compareTexts(a.service.id, b.service.id),
+  );
+  if (best === undefined) return [];
+  const { program } = serviceAsWriter(best.service);
+  return candidates
+    .filter(({ service }) => isSameProgram(serviceAsWriter(service).program, program))
+    .map(({ service, mount: { target, directory } }) =>
+      create(VolumeUseSchema, {
+        service: nameOf(service),
+        stack: stackOf(service.spec) ?? '',
+        target,
+        serverDirectory: directory,
+      }),
+    );
+}
+
+/** A volume with driver options can have the same files under any name, so nobody can tell that they were left. */
+function lastingMounts(service: Service, volume: string): ReturnType<typeof mountsOfVolume> {
+  const runsOnce = isJob(service) || service.spec?.annotations?.labels[CRON_LABEL] !== undefined;
+  return runsOnce || storageIn(service, volume) !== 'plain' ? [] : mountsOfVolume(service, volume);
+}
+
+function isKnownServer(service: Service): boolean {
+  return serviceAsWriter(service).program.serves !== undefined;
+}
+
+/** A record that an earlier release has made, or that of a stock node, may know nothing of the files. */
+function hasFiles(tx: ReadTransaction, record: DataRecord): boolean {
+  if (record.isLeft || !record.isNew || databaseOf(record) !== undefined) return true;
+  const tasks = tx.find('task', by.node(record.nodeId)).filter((task) => localVolumesOf(task).includes(record.volume));
+  return byLastUse(tasks).length > 0;
+}

@@ -1,0 +1,171 @@
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+
+import { containerOfSpec, Data, nameOf, type Service } from '../../src/api/index.js';
+import { NEVER } from '../../src/base/index.js';
+import { databasesLeftBy, dataFindings } from '../../src/features/data/manager/index.js';
+import { dataRecord, dataRecords, putDataRecord, VolumeUsers } from '../../src/features/data/model/index.js';
+import { createClient } from '../../src/rpc/index.js';
+import { SeededRandom } from '../../src/sim/index.js';
+import { by } from '../../src/store/index.js';
+import { ServiceDialogue } from './dialogue.test-helper.js';
+
+const PATH = '/var/lib/postgresql/data';
+const STAY = 'com.swarmkit.data=stay';
+
+let dialogue: ServiceDialogue;
+
+beforeEach(async () => {
+  dialogue = new ServiceDialogue();
+  await dialogue.start();
+  await run('nodes w1');
+});
+
+afterEach(() => dialogue.stop());
+
+async function run(...commands: readonly string[]): Promise<void> {
+  for (const command of commands) expect(await dialogue.answer(command)).not.toContain('swarmctl:');
+}
+
+const declareDb = (volume: string, more = ''): string =>
+  `declare db postgres:17 volume=${volume}:${PATH} ${STAY}${more}`;
+const lastLineOf = async (command: string) => (await dialogue.answer(command)).trimEnd().split('\n').at(-1);
+const findings = () => dialogue.world.store.view((tx) => dataFindings(tx, dialogue.world.clock.nowMs()));
+const codes = () => findings().map(({ code }) => code);
+const service = (name: string) => dialogue.world.store.view((tx) => tx.find('service', by.name(name))[0]) as Service;
+const ownerOf = (volume: string) => dialogue.world.store.view((tx) => dataRecord(tx, volume)?.stack);
+
+/** Changes the swarm as an earlier release does, which checks no owner and notes none. */
+async function underEarlierLeader(change: (service: Service) => Service | undefined): Promise<void> {
+  const { world } = dialogue;
+  await world.stepDown();
+  await world.store.update((tx) => {
+    for (const next of tx.find('service', by.all()).flatMap((one) => change(one) ?? [])) tx.update('service', next);
+    for (const record of dataRecords(tx)) {
+      putDataRecord(tx, new SeededRandom(1), { ...record, stack: '', uses: [], database: '', writerServiceIds: [] });
+    }
+  });
+  world.lead();
+  await run('advance 1m');
+}
+
+function withSource(one: Service, source: string): Service {
+  const spec = structuredClone(one.spec);
+  for (const mount of containerOfSpec(spec?.task)?.mounts ?? []) mount.source = source;
+  return { ...one, spec };
+}
+
+describe('a copy that got the volume before the upgrade', () => {
+  const declareWeb = (volume: string, image = 'web:1') => `declare web ${image} volume=${volume}:/uploads ${STAY}`;
+
+  beforeEach(async () => {
+    await run('file staging', declareWeb('mine'), 'deploy', 'file shop', declareWeb('shop_up'), 'deploy');
+    await underEarlierLeader((one) => (nameOf(one) === 'staging_web' ? withSource(one, 'shop_up') : undefined));
+    await run('file staging');
+  });
+
+  it('is not taken for the owner although it is older, and can be deployed again, with a finding', async () => {
+    await run(declareWeb('shop_up', 'web:2'), 'deploy', 'file shop', declareWeb('shop_up', 'web:2'), 'deploy');
+    expect(ownerOf('shop_up')).toBe('shop');
+    expect(findings()).toMatchObject([
+      { code: 'data-two-stacks', what: expect.stringContaining('stack staging uses') },
+    ]);
+  });
+
+  it('loses the finding with the printed remedy, and cannot roll back onto the volume', async () => {
+    await run(declareWeb('shop_up', 'web:2'), 'deploy', 'advance 1m');
+    const [, name = ''] = /"name: (\w+)"/.exec(findings()[0]?.action ?? '') ?? [];
+    await run(declareWeb(name, 'web:2'), 'deploy', 'advance 1m');
+    expect(findings()).toEqual([]);
+    for (const command of ['stack rollback staging --yes', 'service rollback staging_web']) {
+      expect(await dialogue.answer(command)).toContain('volume shop_up belongs to stack shop');
+    }
+  });
+});
+
+it('gives the database of a copy its own volume without calling that of production left', async () => {
+  await run(declareDb('shop_pg'), 'deploy', 'file staging', declareDb('mine'), 'deploy');
+  await underEarlierLeader((one) => (nameOf(one) === 'staging_db' ? withSource(one, 'shop_pg') : undefined));
+  const finding = findings().find(({ code }) => code === 'data-two-stacks');
+  expect(finding).toMatchObject({ severity: 'critical', action: expect.stringContaining('"name: staging_pg"') });
+  expect(finding?.action).not.toMatch(/shared|external| rm /);
+  await run(declareDb('staging_pg'), 'deploy', 'data forget mine', 'advance 1m');
+  expect(findings()).toEqual([]);
+});
+
+it('refuses a copy the volumes of slots, also before they have a record', async () => {
+  await run(declareDb('pg{{.Task.Slot}}', ' on=nowhere'), 'deploy --detach');
+  await run('file staging', declareDb('pg{{.Task.Slot}}'));
+  expect(await dialogue.answer('deploy')).toContain('volume pg1 belongs to stack shop');
+});
+
+it('leaves volumes alone that no service stays with, because each node has its own', async () => {
+  await run('declare web web:1 volume=cache', 'deploy', 'file staging', 'declare web web:1 volume=cache', 'deploy');
+  expect(findings()).toEqual([]);
+});
+
+it('knows a database that has not restarted since the upgrade', async () => {
+  await run(declareDb('pg'), 'deploy');
+  await underEarlierLeader(() => undefined);
+  await run(declareDb('pgdata'));
+  expect(await lastLineOf('deploy')).toContain('warning: shop_db has left its database in volume pg on w1');
+});
+
+it('says nothing of a volume that never had a task, or has no database', async () => {
+  await run('data assign pg --node w1 --yes', declareDb('pg', ' replicas=0'), `declare web web:1 volume=up ${STAY}`);
+  await run('deploy', declareDb('pgdata'), `declare web web:1 volume=up2 ${STAY}`);
+  expect(await lastLineOf('deploy')).toContain('shop is deployed');
+  expect(findings()).toEqual([]);
+});
+
+it('does not take a service that was beside the server for its successor', async () => {
+  await run(declareDb('pg'), `declare archiver walg:1 volume=pg:${PATH}`, 'deploy', declareDb('pgdata'), 'deploy');
+  expect(codes()).toEqual(['data-left']);
+});
+
+it('takes a service with the same program for the new name of the server, once the old one is removed', async () => {
+  const create = (name: string) => `service create --name ${name} --image own:1 --volume pg:${PATH} --label ${STAY}`;
+  await run(create('db'), 'advance 10s', `${create('pg')} --replicas 0`);
+  expect(await dialogue.answer('service rm db')).not.toContain('volume pg');
+  expect(findings()).toEqual([]);
+});
+
+it('follows a server that is told its new path, and not one that looks into another directory', async () => {
+  await run(`service create --name db --image postgres:17 --volume pg:${PATH} --label ${STAY}`, 'advance 10s');
+  await run('service rm db', `service create --name db --image postgres:17 --volume pg:/pg --env PGDATA=/pg`);
+  await run('advance 10s');
+  expect(findings()).toEqual([]);
+  expect(await dialogue.answer('service update db --env PGDATA=/pg/new')).toContain(
+    'it now looks into /new/ of the volume, not /. To go back, run swarmctl service rollback db',
+  );
+});
+
+it('forgets only the left database of a volume that its service still needs', async () => {
+  await run(declareDb('pg'), 'deploy', `declare db postgres:18 volume=pg:/var/lib/postgresql ${STAY}`, 'deploy');
+  expect(codes()).toEqual(['data-left']);
+  await run('data forget pg', 'advance 1m');
+  expect([findings(), ownerOf('pg')]).toEqual([[], 'shop']);
+  expect(await dialogue.answer('data forget pg')).toContain('service shop_db stays with volume pg');
+});
+
+it('only notes the volume whose restored backup has taken its place', async () => {
+  await run(declareDb('pg'), 'deploy', declareDb('pg2'));
+  const restored = { volumes: ['pg2'], nodeId: 'w1', restoredFrom: 'pg' };
+  const assigning = createClient(Data, dialogue.world.channel()).assignData(restored, { signal: NEVER });
+  await run('advance 5s');
+  await assigning;
+  expect(await lastLineOf('deploy')).toMatch(/^note: volume pg on w1 keeps .* restored pg2.* data forget pg$/);
+  expect(findings()).toMatchObject([{ code: 'data-left', severity: 'note' }]);
+});
+
+it('tells the docker command of a left database before the store of its manager has the change', async () => {
+  await run(declareDb('pg'), 'deploy');
+  const left = dialogue.world.store.view((tx) => databasesLeftBy(tx, withSource(service('shop_db'), 'pgdata')));
+  expect(left).toMatchObject([{ service: 'shop_db', text: expect.stringContaining('it now uses pgdata') }]);
+});
+
+it('finds the users of a volume by its name, and by a pattern with a slot', async () => {
+  await run(declareDb('app1_pg{{.Task.Slot}}x'), 'declare web web:1 volume=app1_pg12x', 'deploy --detach');
+  const users = new VolumeUsers([service('shop_db'), service('shop_web')]);
+  const names = ['app1_pg12x', 'app1_pg3x', 'app1_pg3', 'app2_pg3x'].map((volume) => users.of(volume).map(nameOf));
+  expect(names).toEqual([['shop_web', 'shop_db'], ['shop_db'], [], []]);
+});
