@@ -233,6 +233,7 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
       'user add',
       'image build',
       'image tag',
+      'image remove',
       'image push',
       'stack deploy',
       'task exec',

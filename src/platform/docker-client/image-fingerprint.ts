@@ -29,6 +29,13 @@ export function imageInspection(name: string) {
   return { method: 'GET', path, query: { manifests: true }, version: '1.48' } as const;
 }
 
+/** The calls that inspect each platform of an image that has several. */
+export function platformInspections(image: ImageInspect) {
+  const platforms = platformsOf(image).map(({ ImageData }) => JSON.stringify(ImageData?.Platform));
+  const call = { ...imageInspection(image.Id), version: '1.49' } as const;
+  return platforms.length > 1 ? platforms.map((platform) => ({ ...call, query: { platform } })) : [];
+}
+
 /** The architectures that the engine has of an image. The first is the only one that a classic store reads. */
 export function imageArchitectures(image: ImageInspect): readonly string[] {
   const all = platformsOf(image).map(({ ImageData }) => ImageData?.Platform?.architecture ?? '');

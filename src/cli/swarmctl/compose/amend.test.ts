@@ -53,7 +53,7 @@ it('leaves a service as release 0.9.0 has deployed it, and says so', () => {
 
 it.each([
   ['variables', specOf({ mounts: [TMPFS], env: ['A=1'] })],
-  ['image', specOf({ mounts: [TMPFS] }, 'shop_db', { 'com.docker.stack.image': 'old' })],
+  ['image', specOf({ mounts: [TMPFS], image: 'old' })],
 ])('completes it when its %s change', (_what, deployed) => {
   expect(amend(LOST, PLAIN, deployed).spec).toEqual(specOf(EXACT));
 });

@@ -11,7 +11,7 @@ import {
   type ServiceSpec,
 } from '../../../api/index.js';
 import { mountsOf } from './mounts.js';
-import { deployedContainer, deployedImage, IMAGE_LABEL, type Site } from './placement.js';
+import { deployedContainer, type Site } from './placement.js';
 import type { Member } from './project.js';
 import type { Remarks } from './remarks.js';
 
@@ -42,8 +42,7 @@ export function amended(
     ),
     oomScoreAdj,
   };
-  const hasSameImage = deployedImage(member, site) === (spec.annotations?.labels[IMAGE_LABEL] ?? '');
-  const stays = deployed !== undefined && hasSameImage && isDeepStrictEqual(essenceOf(needed), essenceOf(deployed));
+  const stays = deployed !== undefined && isDeepStrictEqual(essenceOf(needed), essenceOf(deployed));
   const late = {
     tmpfs: !isDeepStrictEqual(needed.mounts, exact.mounts),
     oom_score_adj: needed.oomScoreAdj !== oomScoreAdj,
@@ -69,9 +68,9 @@ export function amendedKeys(member: Member): readonly string[] {
 }
 
 /** If this differs from what is deployed, the tasks are replaced anyway. */
-function essenceOf({ env, command, args, mounts, oomScoreAdj }: ContainerSpec): unknown {
+function essenceOf({ image, env, command, args, mounts, oomScoreAdj }: ContainerSpec): unknown {
   const mounted = mounts.map(({ target, source, tmpfsOptions }) => `${target} ${source} ${tmpfsOptions?.mode ?? 0}`);
-  return [env.toSorted(), [...command], [...args], mounted.sort(), oomScoreAdj];
+  return [image, env.toSorted(), [...command], [...args], mounted.sort(), oomScoreAdj];
 }
 
 /** `docker stack` orders the uses of one secret or config by chance, which would replace tasks every other time. */

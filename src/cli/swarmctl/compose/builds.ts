@@ -3,6 +3,12 @@ import { isDeepStrictEqual } from 'node:util';
 import { isSwarmImage, parseImageReference, SWARM_IMAGE_DOMAIN } from '../../../api/index.js';
 import { isJob, membersOf, type Member, type Project } from './project.js';
 
+/** The name of an image for each service. */
+export type Images = ReadonlyMap<string, string>;
+
+/** By service: the image that it gets from this machine, under the name that it has in the swarm. */
+export type BuiltImages = ReadonlyMap<string, { readonly name: string; readonly architectures: readonly string[] }>;
+
 /** An image that comes from this machine. */
 export interface LocalImage {
   /** Its name on this machine's engine. */
@@ -22,6 +28,30 @@ export function localImagesOf(project: Project): readonly LocalImage[] {
     const builder = source.service.build === undefined ? undefined : source.name;
     return [{ name: localNameOf(source), builder, repository: repositoryOf(source), users }];
   });
+}
+
+/** What overrides the keys of a service for one build. */
+export interface RunImage {
+  readonly image: string;
+  readonly build: { readonly tags: readonly string[] };
+}
+
+/**
+ * By service: a name that only this run builds, which `service:` contexts then use too. The image gets its usual name
+ * as well, because Dockerfiles may begin with that.
+ */
+export function runImagesOf(project: Project, runId: string): ReadonlyMap<string, RunImage> {
+  const contexts = membersOf(project).flatMap(({ service }) => Object.values(service.build?.additional_contexts ?? {}));
+  const builders = membersOf(project).filter(
+    (one) =>
+      one.service.build !== undefined && (sourceOf(one)?.name === one.name || contexts.includes(`service:${one.name}`)),
+  );
+  return new Map(
+    builders.map((member, at) => [
+      member.name,
+      { image: `${SWARM_IMAGE_DOMAIN}/building:${runId}-${at}`, build: { tags: [localNameOf(member)] } },
+    ]),
+  );
 }
 
 /** Undefined if the image does not come from this machine. */
@@ -64,12 +94,13 @@ export function withBuildersFirst(project: Project, deployed: (member: Member) =
   return { ...project, services: Object.fromEntries(members.map(({ name, service }) => [name, service])) };
 }
 
-/** Services with the same build share one image, so that a migration runs the very code that follows it. */
+/** Services with the same build or name share one image, so that a migration runs the very code that follows it. */
 function sourceOf(member: Member): Member | undefined {
-  const builders = membersOf(member.project).filter(({ service }) => service.build !== undefined);
-  const builder =
-    member.service.build === undefined ? builders.find((one) => localNameOf(one) === localNameOf(member)) : member;
-  if (builder === undefined) return member.service.pull_policy === 'never' ? member : undefined;
+  const members = membersOf(member.project);
+  const builders = members.filter(({ service }) => service.build !== undefined);
+  const hasSameName = (one: Member): boolean => localNameOf(one) === localNameOf(member);
+  const builder = member.service.build === undefined ? builders.find(hasSameName) : member;
+  if (builder === undefined) return members.find((one) => one.service.pull_policy === 'never' && hasSameName(one));
   const recipe = ({ service }: Member): unknown => [service.build, service.platform, service.image];
   const alike = builders.filter((one) => isDeepStrictEqual(recipe(one), recipe(builder)));
   return alike.find((one) => !isJob(one)) ?? alike[0];

@@ -1,8 +1,8 @@
-import { dirname, join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
 
 import { decodeText, encodingOf, invalid } from '../../../base/index.js';
 import type { Session } from '../session.js';
-import type { DockerCommand, DockerResult } from './docker-command.js';
+import type { DockerCommand, DockerResult, RunOptions } from './docker-command.js';
 import { mountedPayloads, noteStoredPayloads } from './payloads.js';
 import { mapValues, type Mount, type Named, type Payload, type Project, type ProjectService } from './project.js';
 import type { Remarks } from './remarks.js';
@@ -14,7 +14,14 @@ export interface ProjectFlags {
   readonly envFile?: readonly string[];
 }
 
+/** Compose takes the first that exists of each list. */
 const DEFAULT_FILES = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
+const OVERRIDE_FILES = [
+  'compose.override.yml',
+  'compose.override.yaml',
+  'docker-compose.override.yml',
+  'docker-compose.override.yaml',
+];
 
 /** Far more than any compose file or file of variables. */
 const FILE_BYTES_MAX = 16 * 2 ** 20;
@@ -113,15 +120,41 @@ export class ComposeCli {
     return (await this.#config(this.invocation.selection, this.invocation.input)).printed.name;
   }
 
-  /** Shows the progress. Returns whether it succeeded. */
-  async build(services: readonly string[]): Promise<boolean> {
-    return (await this.#run(['build', '--', ...services], true)).code === 0;
+  /** The value of a variable in the shell or in the project's files of variables. Empty if it is not set. */
+  async variable(name: string): Promise<string> {
+    return (await this.#values([name]))[name] ?? '';
   }
 
-  #run(words: readonly string[], isShown = false): Promise<DockerResult> {
+  /**
+   * Shows the progress. Returns whether it succeeded.
+   * @param override a last Compose file.
+   */
+  async build(services: readonly string[], override: object): Promise<boolean> {
+    const last = this.docker.lend(JSON.stringify(override));
+    const words = ['build', '--', ...services];
+    if (this.invocation.selection.some((flag) => flag.startsWith('--file='))) {
+      return (await this.#run([`--file=${last}`, ...words], { isShown: true })).code === 0;
+    }
+    // With --file, Compose would no longer read the .env of the present folder.
+    const variables = { COMPOSE_FILE: [...(await this.#foundFiles()), last].join('\n'), COMPOSE_PATH_SEPARATOR: '\n' };
+    return (await this.#run(words, { isShown: true, variables })).code === 0;
+  }
+
+  /** The files that Compose reads if the command names none. */
+  async #foundFiles(): Promise<readonly string[]> {
+    const { directory } = this.invocation;
+    const sample = await this.#sample({ environment: ['COMPOSE_FILE', 'COMPOSE_PATH_SEPARATOR'] }, '.');
+    const { COMPOSE_FILE, COMPOSE_PATH_SEPARATOR } = sample.environment ?? {};
+    if (COMPOSE_FILE) return COMPOSE_FILE.split(COMPOSE_PATH_SEPARATOR || delimiter);
+    return [DEFAULT_FILES, OVERRIDE_FILES].flatMap(
+      (names) => names.map((name) => join(directory, name)).find((path) => this.docker.exists(path)) ?? [],
+    );
+  }
+
+  #run(words: readonly string[], options: RunOptions = {}): Promise<DockerResult> {
     const { stack, selection, variables, input } = this.invocation;
     const args = ['compose', `--project-name=${stack}`, ...selection, ...variables, ...words];
-    return this.docker.run(args, { input, isShown }, this.session.signal);
+    return this.docker.run(args, { ...options, input }, this.session.signal);
   }
 
   /**
@@ -175,8 +208,8 @@ export class ComposeCli {
   }
 
   /** What Compose makes of a service with these keys, in the project's folder and with its variables. */
-  async #sample(keys: object): Promise<ProjectService> {
-    const { stack, directory } = this.invocation;
+  async #sample(keys: object, directory = this.invocation.directory): Promise<ProjectService> {
+    const { stack } = this.invocation;
     const args = [`--project-name=${stack}`, `--project-directory=${directory}`, '--file=-'];
     const { printed } = await this.#config(args, JSON.stringify({ services: { s: { image: 'i', ...keys } } }));
     return printed.services['s'] ?? {};

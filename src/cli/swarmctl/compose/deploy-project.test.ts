@@ -81,7 +81,7 @@ it('pushes before it deploys, and passes values only by standard input', async (
   expect(calls.at(-1)?.input).toMatch(/"hub.example\/web:\w{12}"[^]*"KEY": "se\$\$ame"/);
   expect(calls.slice(-2).map(({ line }) => line)).toEqual([
     expect.stringMatching(/^push/),
-    expect.stringContaining('--resolve-image changed'),
+    expect.stringContaining('stack deploy'),
   ]);
   expect(calls.map(({ line }) => line).join()).not.toContain('se$');
 });

@@ -2,7 +2,7 @@ import { isSwarmImage, nameOf, stackOf, type Service } from '../../../api/index.
 import { refusal } from '../../../base/index.js';
 import { confirm } from '../confirm.js';
 import { tellLeftDatabases } from '../left-databases.js';
-import type { ImageSource, World } from '../program.js';
+import type { World } from '../program.js';
 import { oneLine } from '../render/text.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
@@ -14,10 +14,12 @@ import { showPlan } from '../stack/show-plan.js';
 import { submitAgreed, type Agreed, type Agreement, type Sent } from '../stack/submit-agreed.js';
 import { PlanOutdated } from '../stack/submit.js';
 import { UsageError } from '../usage-error.js';
+import type { Images } from './builds.js';
 import { ComposeCli, type ProjectFlags } from './compose-cli.js';
 import { declare, printNotes, sparedServices } from './declare.js';
+import { ImageFinder } from './image-finder.js';
 import { pullNewImages } from './image-volumes.js';
-import { buildImages, deliverImages, newestImages, unbuiltImages, unpulledImages } from './images.js';
+import { buildImages, deliverImages, namesOf, unbuiltImages } from './images.js';
 import { prepare, type Prepared, type Tools } from './prepare.js';
 import { projectSteps } from './project-plan.js';
 import { stackText } from './stack-file.js';
@@ -101,22 +103,23 @@ async function makeReady(
   const first = await prepare(tools);
   const spared = await sparedBy(compose, first, flags);
   if (isOnlyShown(flags)) {
-    await preview(session, { ...first, flags, spared }, world);
+    await preview(tools, { ...first, flags, spared }, world);
     return undefined;
   }
   if (first.conflict !== undefined) throw refusal(first.conflict);
-  const built = await buildImages(tools, first);
-  const prepared = (await pullNewImages(tools, first.project, first.site)) ? await prepare(tools, first) : first;
-  const images = new Map([...built, ...(await newestImages(tools, prepared.project, built))]);
+  const built = await buildImages(tools, first, world.files.random);
+  const learnsVolumes = await pullNewImages({ ...tools, built }, first.project, first.site);
+  const prepared = learnsVolumes || built.size > 0 ? await prepare(tools, first, built) : first;
+  const images = namesOf(built);
   const order = await newOrder(session, world, compose.invocation.directory);
   const agree = async (isFirst: boolean): Promise<Agreed> => {
     // What the project becomes depends on what runs.
-    const now = isFirst ? prepared : await prepare(tools, prepared);
+    const now = isFirst ? prepared : await prepare(tools, prepared, built);
     const left = isFirst ? spared : await sparedBy(compose, now, flags);
     return agreeOn(
       tools,
       { ...now, flags, spared: left, text: stackText(now.file, images) },
-      { built, isFirst },
+      { images, isFirst },
       world,
     );
   };
@@ -127,19 +130,20 @@ async function makeReady(
 async function agreeOn(
   tools: Tools,
   deployment: Deployment,
-  { built, isFirst }: { readonly built: ReadonlyMap<string, string>; readonly isFirst: boolean },
+  { images, isFirst }: { readonly images: Images; readonly isFirst: boolean },
   world: DeployWorld,
 ): Promise<Agreed> {
-  const { session, docker, engine } = tools;
+  const { session, docker } = tools;
   const { project, flags, site, claims, directories } = deployment;
+  const finder = new ImageFinder(tools, deployment, { ...flags, built: images, isPreview: false });
   // A registry knows the digest of a built image only after the push, so such a project is planned again then.
-  const isPushed = [...built.values()].some((image) => !isSwarmImage(image));
-  const shown = await plan(session, deployment, isPushed ? undefined : engine, world);
+  const isPushed = [...images.values()].some((image) => !isSwarmImage(image));
+  const shown = await plan(session, deployment, finder, world);
   await show(session, shown, deployment);
   if (flags.yes !== true)
     await confirm(session, `Deploy ${project.name}?`, isFirst ? undefined : 'no service was changed');
-  await deliverImages(tools, built);
-  const { deployer, messages } = isPushed ? await plan(session, deployment, engine, world) : shown;
+  await deliverImages(tools, { stack: project.name, images, plan: shown.deployer.plan }, finder);
+  const { deployer, messages } = isPushed ? await plan(session, deployment, finder, world) : shown;
   if (isPushed && (await shown.deployer.isOutdated())) throw new PlanOutdated(project.name);
   for (const line of messages) if (!shown.messages.includes(line)) await session.note(line);
   // Compose creates the sources of bind mounts too.
@@ -164,31 +168,32 @@ function isOnlyShown({ plan: isPlan, print }: DeployFlags): boolean {
   return isPlan === true || print === true;
 }
 
-async function preview(session: Session, prepared: Omit<Deployment, 'text'>, world: DeployWorld): Promise<void> {
+async function preview(tools: Tools, prepared: Omit<Deployment, 'text'>, world: DeployWorld): Promise<void> {
+  const { session } = tools;
   const images = unbuiltImages(prepared);
   if (images.size > 0) {
     await session.note(`note: not built, so changed sources do not show: ${[...images.keys()].join(', ')}`);
   }
   if (prepared.conflict !== undefined) await session.note(`note: ${oneLine(prepared.conflict)}`);
-  const text = stackText(prepared.file, new Map([...unpulledImages(prepared), ...images]));
+  const text = stackText(prepared.file, images);
   if (prepared.flags.print === true) {
     for (const note of printNotes(prepared.project)) await session.note(note);
     return session.print(text);
   }
-  await show(session, await plan(session, { ...prepared, text }, undefined, world), prepared);
+  const finder = new ImageFinder(tools, prepared, { ...prepared.flags, built: images, isPreview: true });
+  await show(session, await plan(session, { ...prepared, text }, finder, world), prepared);
 }
 
-/** @param engine looks up the digests of new images. */
 async function plan(
   session: Session,
   deployment: Deployment,
-  engine: ImageSource | undefined,
+  { find }: ImageFinder,
   world: DeployWorld,
 ): Promise<Planned> {
   const { project, site, claims, flags, text } = deployment;
   const stack = project.name;
   const dockerFlags = [...(flags.withRegistryAuth === true ? ['--with-registry-auth'] : []), '--compose-file', '-'];
-  const { items, messages } = await readStackFile(session, { stack, flags: dockerFlags, input: text, engine }, world);
+  const { items, messages } = await readStackFile(session, { stack, flags: dockerFlags, input: text, find }, world);
   const claimed = Object.fromEntries(claims.map((volume) => [volume, site.nodeId]));
   const { declared, notes } = declare(items, deployment, flags.prune === true ? deployment.spared : undefined);
   const wish = { stack, declared, claims: claimed };

@@ -34,6 +34,8 @@ export interface FoundFile {
 
 export interface RunOptions {
   readonly input?: string | undefined;
+  /** They are added to the command's environment. */
+  readonly variables?: Environment;
   /** Sends all output to the user's standard error instead of the result. */
   readonly isShown?: boolean;
 }

@@ -7,7 +7,7 @@ import { openTask } from '../../../rpc/index.js';
 import { isStockOrOlder } from '../../../specs/older-managers.js';
 import type { ImageSource } from '../program.js';
 import type { Session } from '../session.js';
-import { localImagesOf } from './builds.js';
+import { localImagesOf, type BuiltImages } from './builds.js';
 import type { DockerCommand } from './docker-command.js';
 import { isWithin, volumeKeyFor } from './mounts.js';
 import { deployedAs, deployedContainer, isConstrained, type Site } from './placement.js';
@@ -21,6 +21,7 @@ interface Tools {
   readonly session: Session;
   readonly docker: DockerCommand;
   readonly engine: ImageSource;
+  readonly built?: BuiltImages;
 }
 
 /** What the engine says about an image or a container. */
@@ -111,9 +112,12 @@ async function declaredFor(tools: Tools, member: Member, site: Site): Promise<re
   return Object.keys(found?.Config?.Volumes ?? {}).map(cleaned);
 }
 
-function localImageOf({ engine, session }: Tools, { name, service, project }: Member): Promise<Inspected | undefined> {
+function localImageOf(
+  { engine, session, built }: Tools,
+  { name, service, project }: Member,
+): Promise<Inspected | undefined> {
   const own = localImagesOf(project).find(({ users }) => users.some((user) => user.name === name));
-  const path = `/images/${encodeURIComponent(own?.name ?? service.image ?? '')}/json`;
+  const path = `/images/${encodeURIComponent(built?.get(name)?.name ?? own?.name ?? service.image ?? '')}/json`;
   return unlessRefused(session, engine.json<Inspected>({ method: 'GET', path }, session.signal));
 }
 

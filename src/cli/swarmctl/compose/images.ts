@@ -1,44 +1,60 @@
-import { isSwarmImage, parseImageReference } from '../../../api/index.js';
-import { errorText, isSwarmError } from '../../../base/index.js';
-import { imageFingerprint, type ImageInspect } from '../../../platform/docker-client/index.js';
+import { isSwarmImage, type StackPlan } from '../../../api/index.js';
+import { errorText, isSwarmError, NEVER, newId, within, type Random } from '../../../base/index.js';
+import { imageArchitectures, platformInspections, type ImageInspect } from '../../../platform/docker-client/index.js';
 import { findImage, localImage, sendImage } from '../image/push.js';
 import { oneLine } from '../render/text.js';
-import { localImagesOf } from './builds.js';
+import { localImagesOf, runImagesOf, type BuiltImages, type Images, type LocalImage, type RunImage } from './builds.js';
+import { contentTag, earlierTags, type WholeImage } from './content-name.js';
+import type { ImageFinder } from './image-finder.js';
 import { deployedImage, type Site } from './placement.js';
 import type { Prepared, Tools } from './prepare.js';
-import { membersOf, type Project } from './project.js';
 import { refusal } from './surroundings.js';
 
-/** As many as docker shows of an id. */
-const TAG_DIGITS = 12;
+/** Time to remove the names of a run, also after Ctrl-C. */
+const CLEAN_UP_MS = 20_000;
 
-/** The name of an image for each service. */
-export type Images = ReadonlyMap<string, string>;
-
-/** Builds, and tags each image by its content: an unchanged one replaces no task. */
-export async function buildImages(tools: Tools, { project, site }: Prepared): Promise<Images> {
-  const { session, docker, engine } = tools;
+/**
+ * Builds, and tags each image by its content: an unchanged one replaces no task. Other deployments may build the same
+ * names on this engine meanwhile, so the results are found by names that only this run has.
+ */
+export async function buildImages(tools: Tools, { project, site }: Prepared, random: Random): Promise<BuiltImages> {
   const local = localImagesOf(project);
   const builders = local.flatMap(({ builder }) => builder ?? []);
-  if (builders.length > 0) await build(tools, site, builders);
-  const images = new Map<string, string>();
-  for (const { name, repository, users } of local) {
-    const image = await localImage(engine, name, session.signal);
-    const tagged = await contentName(tools, repository, image);
-    const { code, err } = await docker.run(['tag', image.Id, tagged], {}, session.signal);
-    if (code !== 0) throw refusal(session, `docker tag ${name}: ${err}`);
-    for (const user of users) images.set(user.name, tagged);
+  const own = runImagesOf(project, newId(random));
+  try {
+    if (builders.length > 0) await build(tools, site, builders, own);
+    const images = new Map<string, { name: string; architectures: readonly string[] }>();
+    for (const one of local) {
+      const source = own.get(one.builder ?? '')?.image ?? one.name;
+      const whole = await wholeImage(tools, await localImage(tools.engine, source, tools.session.signal));
+      const image = {
+        name: await tagByContent(tools, one, site, whole),
+        architectures: imageArchitectures(whole.image),
+      };
+      for (const user of one.users) images.set(user.name, image);
+    }
+    return images;
+  } finally {
+    await removeNames(tools, own);
   }
-  return images;
+}
+
+export function namesOf(built: BuiltImages): Images {
+  return new Map([...built].map(([service, { name }]) => [service, name]));
 }
 
 /** Through a context, an admin builds on the manager, which lacks the images of the user's own machine. */
-async function build({ session, compose, isAdmin }: Tools, site: Site, services: readonly string[]): Promise<void> {
+async function build(
+  { session, compose, isAdmin }: Tools,
+  site: Site,
+  services: readonly string[],
+  own: ReadonlyMap<string, RunImage>,
+): Promise<void> {
   const manager = site.isRemote === true && isAdmin ? oneLine(site.hostnames.get(site.nodeId) ?? '') : undefined;
   const machine =
     manager === undefined ? 'this machine' : `${manager}, the manager of context ${session.flags.context}`;
   await session.note(`building on ${machine}`);
-  if (await compose.build(services)) return;
+  if (await compose.build(services, { services: Object.fromEntries(own) })) return;
   const remedy =
     manager === undefined
       ? ''
@@ -46,12 +62,41 @@ async function build({ session, compose, isAdmin }: Tools, site: Site, services:
   throw refusal(session, `docker compose build failed on ${manager ?? machine}, and no service was changed${remedy}`);
 }
 
-/** Up to release 0.9.0 the tag stood for one platform. An image that has such a tag already keeps it. */
-async function contentName({ session, engine }: Tools, repository: string, image: ImageInspect): Promise<string> {
-  const named = (one: ImageInspect): string => `${repository}:${imageFingerprint(one).slice(0, TAG_DIGITS)}`;
-  const [name, earlier] = [named(image), named({ ...image, Manifests: [] })];
-  const tagged = name === earlier ? undefined : await findImage(engine, earlier, session.signal);
-  return tagged !== undefined && named(tagged) === name ? earlier : name;
+/** After a failed build some names are missing, so the result does not count. */
+async function removeNames({ session, docker }: Tools, own: ReadonlyMap<string, RunImage>): Promise<void> {
+  const names = [...own.values()].map(({ image }) => image);
+  if (names.length === 0) return;
+  const remove = (signal: AbortSignal) => docker.run(['rmi', '--no-prune', ...names], {}, signal);
+  await within(session.clock, CLEAN_UP_MS, NEVER, remove).catch(() => undefined);
+}
+
+/**
+ * A name that a service has stays if it stands for the same content, whichever release gave it. An image that has the
+ * name already keeps it, because the nodes have that one.
+ */
+async function tagByContent(tools: Tools, local: LocalImage, site: Site, built: WholeImage): Promise<string> {
+  const { session, docker, engine } = tools;
+  const { repository, users } = local;
+  const tag = contentTag(built);
+  const give = async (name: string, { Id }: ImageInspect): Promise<string> => {
+    const { code, err } = await docker.run(['tag', Id, name], {}, session.signal);
+    if (code !== 0) throw refusal(session, `docker tag ${local.name}: ${err}`);
+    return name;
+  };
+  const deployed = users.map((user) => deployedImage(user, site)).filter((name) => name.startsWith(`${repository}:`));
+  for (const name of new Set([...deployed, `${repository}:${tag}`])) {
+    const known = await findImage(engine, name, session.signal);
+    if (known !== undefined && contentTag(await wholeImage(tools, known)) === tag) return give(name, known);
+    const isEarlierName = earlierTags(built).some((one) => name === `${repository}:${one}`);
+    if (known === undefined && isEarlierName) return give(name, built.image);
+  }
+  return give(`${repository}:${tag}`, built.image);
+}
+
+async function wholeImage({ session, engine }: Tools, image: ImageInspect): Promise<WholeImage> {
+  const inspected = platformInspections(image).map((call) => engine.json<ImageInspect>(call, session.signal));
+  // Engines before 28.1 refuse the call.
+  return { image, parts: await Promise.all(inspected).catch(() => []) };
 }
 
 /** In place of a build: the images that the services have now. */
@@ -66,51 +111,52 @@ export function unbuiltImages({ project, site }: Prepared): Images {
   );
 }
 
-/** In place of {@link newestImages}: the digests that it found the last time. */
-export function unpulledImages({ project, site }: Prepared): Images {
-  const pinned = membersOf(project).filter((one) => deployedImage(one, site).startsWith(`${one.service.image}@`));
-  return new Map(pinned.map((one) => [one.name, deployedImage(one, site)]));
-}
-
-/** The present digests for services whose `pull_policy` asks for new images. The others keep theirs. */
-export async function newestImages(
-  { session, docker, engine }: Tools,
-  project: Project,
-  built: Images,
-): Promise<Images> {
-  const images = new Map<string, string>();
-  for (const { name, service } of membersOf(project)) {
-    const { image = '', pull_policy = '' } = service;
-    if (built.has(name) || image.includes('@') || !/^(always|daily|weekly|every_)/.test(pull_policy)) continue;
-    // Only the docker command has the user's logins.
-    const { code } = await docker.run(['pull', '--', image], { isShown: true }, session.signal);
-    if (code !== 0) throw refusal(session, `services.${name}.pull_policy: cannot pull ${image}: see docker login`);
-    const { RepoDigests } = await localImage(engine, image, session.signal);
-    const digest = RepoDigests?.find((one) => repositoryOf(one) === repositoryOf(image))?.split('@')[1];
-    if (digest !== undefined) images.set(name, `${image}@${digest}`);
-  }
-  return images;
-}
-
 /** Brings the built images to their registry, or to the nodes. */
-export async function deliverImages({ session, docker, engine }: Tools, built: Images): Promise<void> {
-  for (const image of new Set(built.values())) {
+export async function deliverImages(
+  tools: Tools,
+  { stack, images, plan }: { readonly stack: string; readonly images: Images; readonly plan: StackPlan },
+  finder: ImageFinder,
+): Promise<void> {
+  const { session, docker } = tools;
+  for (const [image, users] of Map.groupBy(images.keys(), (service) => images.get(service) ?? '')) {
+    if (await finder.isPublished(image)) continue;
     await session.note(`sending ${image}`);
-    if (!isSwarmImage(image)) {
-      const { code } = await docker.run(['push', image], { isShown: true }, session.signal);
-      if (code !== 0) throw refusal(session, `docker push ${image} failed, and no service was changed`);
+    if (isSwarmImage(image)) {
+      const services = users.map((name) => `${stack}_${name}`);
+      await sendToNodes(tools, image, startingNodes(plan, services));
       continue;
     }
-    // A broken node or an election must not prevent the deployment: a node asks for the image when it gets a task.
-    const say = (line: string): Promise<void> => session.note(`  ${oneLine(line)}`);
-    await sendImage(session, { name: image, nodes: [], say }, engine).catch((error: unknown) => {
-      if (!isSwarmError(error) || session.signal.aborted) throw error;
-      return say(`${errorText(error)}; nodes get it when they need it`);
-    });
+    const { code } = await docker.run(['push', image], { isShown: true }, session.signal);
+    if (code !== 0) throw refusal(session, `docker push ${image} failed, and no service was changed`);
+    finder.notePush(image);
   }
 }
 
-function repositoryOf(image: string): string {
-  const { domain, path } = parseImageReference(image);
-  return `${domain}/${path}`;
+/**
+ * An election, a silent node or a broken one that gets no task must not prevent the deployment: the manager has the
+ * image, and a node asks for it when it gets a task.
+ */
+async function sendToNodes({ session, engine }: Tools, name: string, needing: ReadonlySet<string>): Promise<void> {
+  const say = (line: string): Promise<void> => session.note(`  ${oneLine(line)}`);
+  const sent = await sendImage(session, { name, nodes: [], say }, engine).catch(async (error: unknown) => {
+    if (!isSwarmError(error) || session.signal.aborted) throw error;
+    await say(errorText(error));
+  });
+  const failed = [...(sent?.refusers ?? [])].flatMap(([id, hostname]) => (needing.has(id) ? oneLine(hostname) : []));
+  if (failed.length > 0) {
+    const remedy = `mend what is named above, or run ${session.command} node drain NODE, and deploy again`;
+    throw refusal(
+      session,
+      `${failed.join(', ')} would run ${name} but cannot take it, and no service was changed: ${remedy}`,
+    );
+  }
+  if (sent === undefined || sent.hasFailed) {
+    await session.note(`warning: not every node has ${name}: a node asks a manager for it when it gets a task`);
+  }
+}
+
+/** The ids of the nodes on which the plan starts tasks of these services. */
+function startingNodes({ steps }: StackPlan, services: readonly string[]): ReadonlySet<string> {
+  const slots = steps.flatMap(({ name, plan }) => (services.includes(name) ? (plan?.slots ?? []) : []));
+  return new Set(slots.flatMap(({ start }) => start?.nodeId ?? []));
 }

@@ -11,6 +11,7 @@ import {
 } from '../../../api/index.js';
 import { slotOfVolume, volumePattern } from '../../../features/data/model/index.js';
 import { CONTAINERS_ABILITY } from '../../../specs/abilities.js';
+import { IMAGE_LABEL } from '../stack/stack-images.js';
 import { copiedArchitecturesOf, isBuiltForThisMachine, repositoryFor } from './builds.js';
 import { hostPathsOf, isWithin, localVolumesOf } from './mounts.js';
 import { hasAddress } from './ports.js';
@@ -38,10 +39,9 @@ export interface Site {
   readonly looseVolumes?: ReadonlySet<string>;
   /** The architectures of images that are on this machine and are not built, by their names there. */
   readonly imageArchitectures?: ReadonlyMap<string, string>;
+  /** After the build, by service: the architecture of the nodes for its image. */
+  readonly builtArchitectures?: ReadonlyMap<string, string>;
 }
-
-/** Holds the image of a service as the stack file named it. */
-export const IMAGE_LABEL = 'com.docker.stack.image';
 
 /** Every node has its own, and any will do. */
 const COMMON_PATHS = ['/etc/localtime', '/etc/timezone', '/etc/ssl/certs', '/usr/share/zoneinfo', '/lib/modules'];
@@ -114,10 +114,20 @@ export function constraintsOf(member: Member, site: Site, remarks: Remarks): rea
   const [os = 'linux', architecture] = service.platform?.split('/') ?? [];
   if (os === 'windows') constraints.push('node.platform.os==windows');
   else if (os !== 'linux') remarks.refuse(`services.${name}.platform`, `no node runs ${os}: use an image for linux`);
-  const needed = architecture ?? (isBuiltForThisMachine(member) ? site.architecture : undefined);
+  const needed = architecture ?? (isBuiltForThisMachine(member) ? builtArchitecture(member, site) : undefined);
   constraints.push(...(needed === undefined ? copiedArchitecture(member, site, remarks) : [onArchitecture(needed)]));
   if (isSwarmImage(repositoryFor(member) ?? '')) constraints.push(TAKES_IMAGES);
   return constraints;
+}
+
+function builtArchitecture(member: Member, site: Site): string {
+  return site.builtArchitectures?.get(member.name) ?? earlierArchitecture(member, site) ?? site.architecture;
+}
+
+/** Ours follows the constraints of the file. */
+function earlierArchitecture(member: Member, site: Site): string | undefined {
+  const constraints = deployedAs(member, site)?.spec?.task?.placement?.constraints ?? [];
+  return constraints.flatMap((one) => /^node\.platform\.arch==(\w+)/.exec(one)?.[1] ?? []).at(-1);
 }
 
 /**
@@ -129,7 +139,7 @@ function copiedArchitecture(member: Member, site: Site, remarks: Remarks): reado
   const written = member.service.deploy?.placement?.constraints ?? [];
   if (all === undefined || written.some((one) => one.includes('node.platform.arch'))) return [];
   const deployed = deployedAs(member, site);
-  const earlier = deployed?.spec?.task?.placement?.constraints.join().match(/node\.platform\.arch==(\w+)/)?.[1];
+  const earlier = earlierArchitecture(member, site);
   // Without the image, as in a plan on a machine that lacks it, the earlier deployment knows best.
   const [first = earlier ?? site.architecture] = all;
   const architecture = all.some((one) => runsArchitecture(site.architecture, one)) ? site.architecture : first;

@@ -3,7 +3,8 @@ import { Code, isSwarmError } from '../../../base/index.js';
 import { withBackups } from '../backups/compose-jobs.js';
 import { ReportedFailure } from '../program.js';
 import type { Session } from '../session.js';
-import { localImagesOf } from './builds.js';
+import { builtArchitecturesOf } from './architectures.js';
+import { localImagesOf, type BuiltImages } from './builds.js';
 import type { ComposeCli } from './compose-cli.js';
 import { noteEditedFiles } from './edited-files.js';
 import { withImageVolumes } from './image-volumes.js';
@@ -46,15 +47,16 @@ export interface Prepared {
  * Reads and translates the project, and changes nothing. Prints all obstacles in one message, or else the notes.
  * @param earlier the result from before the images were there. Its project is not read again, nor its notes printed.
  */
-export async function prepare(tools: Tools, earlier?: Prepared): Promise<Prepared> {
+export async function prepare(tools: Tools, earlier?: Prepared, built: BuiltImages = new Map()): Promise<Prepared> {
   const { session, compose, engine, address, isAdmin } = tools;
   const swarm = await readSite(session, engine, { address, directory: compose.invocation.directory });
   const remarks = new Remarks();
   const written = earlier?.written ?? (await withBackups(tools, await readProject(tools, swarm, remarks), remarks));
-  const mounted = await withImageVolumes(tools, written, swarm, remarks);
+  const mounted = await withImageVolumes({ ...tools, built }, written, swarm, remarks);
   const site = {
     ...swarm,
     imageArchitectures: await imageArchitecturesOf(tools, mounted),
+    builtArchitectures: await builtArchitecturesOf(tools, { project: mounted, site: swarm, built }, remarks),
     looseVolumes: await looseVolumesOf(session, mounted, swarm, remarks),
   };
   const project = await withItsFiles(tools, mounted, site, remarks);

@@ -34,7 +34,8 @@ export function processDocker(memory = '/dev/shm'): DockerCommand {
     // Attestations would give an unchanged image a new digest with each build. sudo drops PWD, which many projects use.
     const env = { BUILDX_NO_DEFAULT_ATTESTATIONS: '1', PWD: process.cwd(), ...environment };
     return {
-      run: (args, options, signal) => spawnDocker(args, { ...options, input: options.input ?? '', env }, signal),
+      run: (args, { input = '', variables, ...options }, signal) =>
+        spawnDocker(args, { ...options, input, env: { ...env, ...variables } }, signal),
       reach: (other) => {
         const engine = relayedEngine(other);
         return { docker: commandWith(other), engine, [Symbol.dispose]: () => engine[Symbol.dispose]() };

@@ -15,7 +15,7 @@ export type Amount = string | number;
 
 export interface ProjectService {
   readonly image?: string;
-  readonly build?: { readonly platforms?: readonly string[] };
+  readonly build?: { readonly platforms?: readonly string[]; readonly additional_contexts?: Named<string> };
   readonly pull_policy?: string;
   readonly platform?: string;
   readonly command?: readonly string[] | null;

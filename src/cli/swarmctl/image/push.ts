@@ -42,18 +42,27 @@ export async function pushImage(
   if (hasFailed) throw new ReportedFailure();
 }
 
+interface Sending {
+  readonly exact: string;
+  readonly asked: readonly string[];
+  readonly hasFailed: boolean;
+  /** The names of the nodes that have answered with an error, by id. */
+  readonly refusers: Names;
+}
+
 /** `nodes` empty: all that can receive images. `say` gets a line for each. */
 export async function sendImage(
   session: Session,
   { name, nodes, say }: { readonly name: string; readonly nodes: readonly string[]; readonly say: Session['print'] },
   source: ImageSource,
-): Promise<{ readonly exact: string; readonly asked: readonly string[]; readonly hasFailed: boolean }> {
+): Promise<Sending> {
   const image = await localImage(source, name, session.signal);
   const layers = [...(image.RootFS?.Layers ?? [])];
   const architectures = imageArchitectures(image);
   const { nodeIds, skipped } = await receiversOf(session, nodes, architectures, say);
   const exact = exactName(name, image);
-  if (skipped.length > 0 && nodeIds.length === 0) return { exact, asked: skipped, hasFailed: true };
+  const refusers = new Map<string, string>();
+  if (skipped.length > 0 && nodeIds.length === 0) return { exact, asked: skipped, hasFailed: true, refusers };
   const identity = { name: exact, imageId: image.Id, fingerprint: imageFingerprint(image), layers };
   const classicArchitecture = architectures.length > 1 ? (architectures[0] ?? '') : '';
   const offer = await offered(session, { ...identity, classicArchitecture, nodeIds: [...nodeIds] });
@@ -62,12 +71,11 @@ export async function sendImage(
     offer.nodes.map(({ nodeId }) => nodeId),
   );
   const ready = offer.nodes.filter(({ answer }) => answer === OfferedNode_Answer.READY);
-  let hasFailed = offer.nodes.length === 0;
   if (offer.nodes.length === 0) await session.note('no node can receive images: that needs swarmd --executor docker');
   for (const node of offer.nodes) {
     const text = answerText(node);
     if (text !== undefined) await say(`${nameOf(node, names)}: ${text}`);
-    hasFailed ||= node.answer === OfferedNode_Answer.NONE || node.answer === OfferedNode_Answer.REFUSED;
+    if (node.answer === OfferedNode_Answer.REFUSED) refusers.set(node.nodeId, nameOf(node, names));
   }
   if (ready.length > 0) {
     const present = Math.min(...ready.map(({ layersPresent }) => layersPresent));
@@ -75,10 +83,12 @@ export async function sendImage(
     const parts = partsOf(offer.offerId, withProgress(session, archive, `${name} to ${ready.length} nodes`));
     for (const { nodeId, error } of (await session.images.pushImage(parts, session.stream)).nodes) {
       await say(`${nameOf({ nodeId }, names)}: ${error === '' ? 'received' : error}`);
-      hasFailed ||= error !== '';
+      if (error !== '') refusers.set(nodeId, nameOf({ nodeId }, names));
     }
   }
-  return { exact, asked: [...offer.nodes.map(({ nodeId }) => nodeId), ...skipped], hasFailed };
+  const isSilent = offer.nodes.some(({ answer }) => answer === OfferedNode_Answer.NONE);
+  const hasFailed = offer.nodes.length === 0 || isSilent || refusers.size > 0;
+  return { exact, asked: [...offer.nodes.map(({ nodeId }) => nodeId), ...skipped], hasFailed, refusers };
 }
 
 async function noteLeftOut(session: Session, image: string, asked: readonly string[]): Promise<void> {

@@ -1,13 +1,11 @@
 import {
-  containerOfSpec,
   Control,
   create,
-  isSwarmImage,
   StackItemSchema,
   type NetworkAttachmentConfig,
-  type Service,
   type ServiceSpec,
   type StackItem,
+  type StoreSnapshot,
 } from '../../../api/index.js';
 import { Code, SILENT_LOGGER, SwarmError, refusal, type Random } from '../../../base/index.js';
 import { PUBLISH_LABEL } from '../../../features/ports/model/index.js';
@@ -15,66 +13,68 @@ import { unknownNameWarnings } from '../../../features/start-order/model/index.j
 import { controlService } from '../../../manager/control-api/index.js';
 import { createClient, LocalChannel, type RpcClient } from '../../../rpc/index.js';
 import type { RunDocker } from '../compose/docker-command.js';
-import type { ImageSource } from '../program.js';
 import { oneLine } from '../render/text.js';
 import type { Session } from '../session.js';
+import { withExactImages, type FindImage } from './stack-images.js';
 import { stackSurroundings, storeOf } from './swarm-copy.js';
 import { translatorEngine } from './translator-engine.js';
 
-/** The docker command's warning about an image that it found in no registry. */
-const NO_DIGEST = /image (\S+) could not be accessed on a registry[^]*?versions of the image\./g;
+const FIND_NOTHING: FindImage = async () => ({ policy: 'keep', answer: { kind: 'unasked' } });
 
 export interface StackSource {
   readonly stack: string;
   /** Flags and standard input of `docker stack deploy`. */
   readonly flags: readonly string[];
   readonly input?: string;
-  /** Looks up the digests of new images. Without it, they get none. */
-  readonly engine?: ImageSource | undefined;
+  /** Without it no registry is asked, and new image names get no digest. */
+  readonly find?: FindImage;
 }
 
 export interface ReadStack {
   readonly items: readonly StackItem[];
-  /** What the docker command has warned of. */
+  /** What the docker command has warned of, and remarks about images. */
   readonly messages: readonly string[];
 }
 
 /**
  * Turns a stack file into specs: `docker stack deploy` deploys it to an Engine API that only takes notes. So the file
- * means exactly what it means to the installed docker command.
+ * means exactly what it means to the installed docker command. Only its choice of images is replaced.
  */
 export async function readStackFile(
   session: Session,
-  { stack, flags, input, engine }: StackSource,
+  { stack, flags, input, find = FIND_NOTHING }: StackSource,
   deps: { readonly docker: RunDocker; readonly files: { readonly random: Random }; readonly version: string },
 ): Promise<ReadStack> {
   const { clock, signal } = session;
   const { random } = deps.files;
   const items: StackItem[] = [];
-  const control = await notingControl(session, stack, random, items);
-  const api = translatorEngine(control, engine, { clock, random, version: deps.version });
-  // As under Compose, a tag that has moved in its registry replaces no task.
-  const command = ['stack', 'deploy', '--resolve-image', engine === undefined ? 'never' : 'changed'];
+  const swarm = await stackSurroundings(session, stack);
+  const control = notingControl(session, swarm, random, items);
+  const api = translatorEngine(control, { clock, random, version: deps.version });
+  const command = ['stack', 'deploy', '--resolve-image', 'never'];
   const run = (...more: readonly string[]) =>
     deps.docker(api, [...command, ...more, ...flags, '--', stack], signal, input);
   const first = await run('--detach');
   // Earlier docker commands never wait, and lack the flag.
   const { code, err } = first.code !== 0 && first.err.includes('unknown flag: --detach') ? await run() : first;
   const messages = messagesIn(err, items);
-  if (code === 0) return { items, messages };
+  if (code === 0) {
+    const exact = await withExactImages(items, swarm.services, { find, command: session.command });
+    return { items: exact.items, messages: [...messages, ...exact.messages] };
+  }
   // It gives its reason last.
   for (const line of messages.slice(0, -1)) await session.note(line);
   throw refusal(`docker stack deploy: ${messages.at(-1) ?? 'it failed without a reason'}`);
 }
 
 /** Answers from a copy of the swarm. Only what services will refer to is created there. */
-async function notingControl(
+function notingControl(
   session: Session,
-  stack: string,
+  swarm: StoreSnapshot,
   random: Random,
   items: StackItem[],
-): Promise<RpcClient<typeof Control>> {
-  const store = storeOf(session, await stackSurroundings(session, stack));
+): RpcClient<typeof Control> {
+  const store = storeOf(session, swarm);
   const refuse = (): never => {
     throw new SwarmError(Code.UNIMPLEMENTED, 'a copy of the swarm has no certificates');
   };
@@ -87,8 +87,8 @@ async function notingControl(
     items.push(create(StackItemSchema, { object } as StackItem));
     return {} as never;
   };
-  const noteService = (spec: ServiceSpec, old?: Service): Promise<never> =>
-    note({ case: 'service', value: withPlatformsOf(old, withNetworkNames(spec, newNetworks)) });
+  const noteService = (spec: ServiceSpec): Promise<never> =>
+    note({ case: 'service', value: withNetworkNames(spec, newNetworks) });
   return {
     ...copy,
     createNetwork: async (request, call) => {
@@ -103,11 +103,7 @@ async function notingControl(
     updateSecret: ({ spec }) => note({ case: 'secret', value: spec }),
     updateConfig: ({ spec }) => note({ case: 'config', value: spec }),
     createService: ({ spec }) => noteService(spec as ServiceSpec),
-    updateService: ({ serviceId = '', spec }) =>
-      noteService(
-        spec as ServiceSpec,
-        store.view((tx) => tx.get('service', serviceId)),
-      ),
+    updateService: ({ spec }) => noteService(spec as ServiceSpec),
   };
 }
 
@@ -122,29 +118,14 @@ function withNetworkNames(spec: ServiceSpec, names: ReadonlyMap<string, string>)
   };
 }
 
-/** The docker command learns an image's platforms only together with its digest, and forgets them in the next deployment. */
-function withPlatformsOf(old: Service | undefined, spec: ServiceSpec): ServiceSpec {
-  const { task } = spec;
-  const before = old?.spec?.task;
-  if (task?.placement?.platforms.length !== 0 || containerOfSpec(task)?.image !== containerOfSpec(before)?.image)
-    return spec;
-  return {
-    ...spec,
-    task: { ...task, placement: { ...task.placement, platforms: before?.placement?.platforms ?? [] } },
-  };
-}
-
 function messagesIn(err: string, items: readonly StackItem[]): readonly string[] {
-  const text = err.replaceAll(NO_DIGEST, (_warning, image: string) =>
-    isSwarmImage(image) ? '' : `warning: no registry gave the digest of ${image}: nodes may run different versions`,
-  );
   // The copy lacks the new services. The plan names those that are really missing.
   const mistaken = new Set(
     items.flatMap(({ object }) =>
       object.case === 'service' ? unknownNameWarnings(object.value, () => undefined) : [],
     ),
   );
-  return [...new Set(text.split('\n').filter((line) => line !== '' && !mistaken.has(line)))]
+  return [...new Set(err.split('\n').filter((line) => line !== '' && !mistaken.has(line)))]
     .map(oneLine)
     .flatMap(withPortRemedy);
 }

@@ -1,11 +1,9 @@
-import { CA, isSwarmImage, Logs, Tunnels, type Control } from '../../../api/index.js';
+import { CA, Logs, Tunnels, type Control } from '../../../api/index.js';
 import { Code, SILENT_LOGGER, SwarmError, type Clock, type Random } from '../../../base/index.js';
 import {
   engineRoutes,
   EventLog,
-  jsonResponse,
   Router,
-  type HttpHandler,
   type LocalSwarm,
   type RouteContext,
   type SystemInfo,
@@ -13,15 +11,10 @@ import {
 import { createClient, LocalChannel, type RpcClient } from '../../../rpc/index.js';
 import { MemoryStore } from '../../../store/index.js';
 import { API_VERSION, MIN_API_VERSION } from '../../product.js';
-import type { ImageSource } from '../program.js';
 
-/**
- * The Engine API of a manager that consists of this Control client, for the docker command.
- * @param engine looks up the digests of images.
- */
+/** The Engine API of a manager that consists of this Control client, for the docker command. */
 export function translatorEngine(
   control: RpcClient<typeof Control>,
-  engine: ImageSource | undefined,
   { clock, random, version }: { readonly clock: Clock; readonly random: Random; readonly version: string },
 ): Pick<Router, 'handle'> {
   const log = SILENT_LOGGER;
@@ -56,27 +49,11 @@ export function translatorEngine(
     claimAttachment: async () => undefined,
     joinedNetworks: () => [],
   };
-  const routes = engineRoutes(context, new EventLog({ node, clock, log })).map((route) =>
-    route.path === '/distribution/*' && engine !== undefined ? { ...route, handler: lookUpAt(engine) } : route,
-  );
+  const routes = engineRoutes(context, new EventLog({ node, clock, log }));
   return new Router(
     { apiVersion: API_VERSION, minApiVersion: MIN_API_VERSION, productVersion: version },
     { log, routes },
   );
-}
-
-function lookUpAt(engine: ImageSource): HttpHandler {
-  return async ({ params, headers, signal }) => {
-    const path = params['*'] ?? '';
-    if (isSwarmImage(path.replace(/\/json$/, ''))) throw new SwarmError(Code.NOT_FOUND, 'no registry has this image');
-    const auth = headers.get('x-registry-auth');
-    const request = {
-      method: 'GET',
-      path: `/distribution/${path}`,
-      headers: auth === undefined ? {} : { 'X-Registry-Auth': auth },
-    } as const;
-    return jsonResponse(200, await engine.json<object>(request, signal));
-  };
 }
 
 function managerOf(control: RpcClient<typeof Control>, clock: Clock): LocalSwarm {

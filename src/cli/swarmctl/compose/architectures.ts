@@ -1,0 +1,71 @@
+import { imageOfSpec, runsArchitecture, taskState, TaskState } from '../../../api/index.js';
+import { imageArchitectures } from '../../../platform/docker-client/index.js';
+import type { ImageSource } from '../image/image-source.js';
+import { findImage } from '../image/push.js';
+import type { Session } from '../session.js';
+import { isBuiltForThisMachine, type BuiltImages } from './builds.js';
+import type { ComposeCli } from './compose-cli.js';
+import { deployedAs, type Site } from './placement.js';
+import { isGlobal, membersOf, replicasOf, type Member, type Project } from './project.js';
+import type { Remarks } from './remarks.js';
+
+/** Compose builds for it, but does not print it with the project. */
+const PLATFORM_VARIABLE = 'DOCKER_DEFAULT_PLATFORM';
+
+interface Tools {
+  readonly session: Session;
+  readonly compose: ComposeCli;
+  readonly engine: ImageSource;
+}
+
+/**
+ * By service: the architecture of the nodes for the image that it has got from this machine. Refuses an image that no
+ * node can run. A service is left out if its tasks show that its present nodes run such images.
+ */
+export async function builtArchitecturesOf(
+  tools: Tools,
+  { project, site, built }: { readonly project: Project; readonly site: Site; readonly built: BuiltImages },
+  remarks: Remarks,
+): Promise<ReadonlyMap<string, string>> {
+  const present = [...new Set(site.nodes.flatMap(({ description }) => description?.platform?.architecture ?? []))];
+  const found = new Map<string, string>();
+  for (const member of membersOf(project)) {
+    const { architectures } = built.get(member.name) ?? {};
+    if (architectures === undefined) continue;
+    const fits = (node: string): boolean => architectures.some((one) => runsArchitecture(node, one));
+    if (!fits(site.architecture) && (await runsAlready(tools, member, site, architectures))) continue;
+    found.set(member.name, fits(site.architecture) ? site.architecture : (architectures[0] ?? ''));
+    if (fits(site.architecture) || present.some(fits) || waitsForNodes(member)) continue;
+    const variable = isBuiltForThisMachine(member) ? await tools.compose.variable(PLATFORM_VARIABLE) : '';
+    const misfit = `its image is for ${architectures.join(' and ')}, and the nodes are ${present.sort().join(' and ')}`;
+    remarks.refuse(`services.${member.name}`, `${misfit}: ${remedyFor(member, variable)}`);
+  }
+  return found;
+}
+
+/** The file itself asks for the platform, and for no task while no node has it. */
+function waitsForNodes(member: Member): boolean {
+  return !isBuiltForThisMachine(member) && (isGlobal(member.service) || replicasOf(member.service) === 0);
+}
+
+function remedyFor({ service }: Member, variable: string): string {
+  if (variable !== '') return `it was built with ${PLATFORM_VARIABLE}=${variable}, so unset that in your shell or .env`;
+  return service.build === undefined
+    ? 'build or pull the image for their platform'
+    : 'name their platform in platform or build.platforms';
+}
+
+/** A node may emulate other processors, and nothing else tells. */
+async function runsAlready(
+  { session, engine }: Tools,
+  member: Member,
+  site: Site,
+  architectures: readonly string[],
+): Promise<boolean> {
+  const id = deployedAs(member, site)?.id;
+  if (id === undefined) return false;
+  const { tasks } = await session.control.listTasks({ filters: { serviceIds: [id] } }, session.call);
+  const task = tasks.find((one) => taskState(one) === TaskState.RUNNING && one.desiredState === TaskState.RUNNING);
+  const image = task && (await findImage(engine, imageOfSpec(task.spec), session.signal));
+  return image !== undefined && imageArchitectures(image).every((one) => architectures.includes(one));
+}

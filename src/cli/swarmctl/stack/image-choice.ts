@@ -1,0 +1,118 @@
+import { parseImageReference, type ImageReference, type Platform } from '../../../api/index.js';
+
+/** An image as a spec names it. */
+export interface ExactImage {
+  /** With a digest, unless no registry gave one. */
+  readonly image: string;
+  readonly platforms: readonly Platform[];
+}
+
+export type RegistryAnswer =
+  | { readonly kind: 'found'; readonly digest: string; readonly platforms: readonly Platform[] }
+  /** `denied`: many registries say so about a repository that does not exist, too. */
+  | { readonly kind: 'missing' | 'denied' | 'unasked' }
+  | { readonly kind: 'failed'; readonly reason: string };
+
+/** How the stack uses one image name. */
+export interface ImageUse {
+  /** As {@link plainName} writes it. */
+  readonly name: string;
+  /** What the services have that were deployed with this name and still have it. The one changed last comes first. */
+  readonly held: readonly ExactImage[];
+  /** Whether the file gives the name to a service that does not have it now. */
+  readonly hasNewUser: boolean;
+}
+
+export interface ImageFacts {
+  /** `follow`: a service asks for the newest image. `built`: the tag is a hash of what this deployment has built. */
+  readonly policy: 'keep' | 'follow' | 'built';
+  readonly answer: RegistryAnswer;
+  /** What the manager's engine has under a name for which no registry gave a digest. */
+  readonly local?: { readonly nodeId: string; readonly fingerprint: string } | undefined;
+}
+
+/**
+ * The one image that all services with this name run. A name keeps what the stack has. It gets the registry's present
+ * image if it is new or followed, if its services differ, or if a service joins others that have no digest.
+ */
+export function chooseImage(use: ImageUse, { policy, answer }: ImageFacts): ExactImage {
+  const { name, held } = use;
+  if (answer.kind === 'found' && (policy === 'follow' || !isSettled(use))) {
+    return { image: name.includes('@') ? name : `${name}@${answer.digest}`, platforms: answer.platforms };
+  }
+  return held.find(({ image }) => digestOf(image) !== undefined) ?? held[0] ?? { image: name, platforms: [] };
+}
+
+/** Whether the stack itself tells which image the name stands for. */
+export function isSettled({ held, hasNewUser }: ImageUse): boolean {
+  const digests = new Set(held.map(({ image }) => digestOf(image)));
+  return digests.size === 1 && !(hasNewUser && digests.has(undefined));
+}
+
+/** What the user has to know about the choice. */
+export function imageRemarks(use: ImageUse, facts: ImageFacts, command: string): readonly string[] {
+  const { name, held, hasNewUser } = use;
+  const { policy, answer, local } = facts;
+  const digest = digestOf(chooseImage(use, facts).image);
+  if (answer.kind === 'found') {
+    if (policy !== 'keep' || name.includes('@')) return [];
+    const remedy = 'to deploy what the registry has now, set pull_policy: always on a service with this image';
+    if (digest === undefined)
+      return [`note: ${name} was deployed without a digest, so its tasks may differ: ${remedy}`];
+    if (digest !== answer.digest) return [`note: the tag ${name} has moved, and the stack keeps its image: ${remedy}`];
+    const movesSome = held.some(({ image }) => digestOf(image) !== digest);
+    return movesSome ? [`note: the services with ${name} could run different images, so all get the newest`] : [];
+  }
+  // A name that is absent from its registry on purpose is reported once.
+  const isKnown = !hasNewUser && (digest !== undefined || local !== undefined);
+  const effect = 'only nodes that have the image already can run it';
+  switch (answer.kind) {
+    case 'missing':
+      return isKnown
+        ? []
+        : [`warning: ${name} does not exist in its registry, so ${effect}: correct the name, or push it`];
+    case 'denied': {
+      const remedy = `correct the name, or run ${command} registry login`;
+      return isKnown ? [] : [`warning: the registry lacks ${name} or wants a login for it, so ${effect}: ${remedy}`];
+    }
+    case 'failed':
+      return hasNewUser && digest === undefined
+        ? [`warning: no registry gave the digest of ${name}, so nodes may run different versions: ${answer.reason}`]
+        : [];
+    case 'unasked':
+      return [];
+  }
+}
+
+/** One spelling for each name, which is the docker command's: `redis:latest` for `docker.io/library/redis`. */
+export function plainName(image: string): string {
+  const reference = referenceIn(image);
+  if (reference === undefined) return image;
+  const { domain, path, digest, tag = digest === undefined ? 'latest' : undefined } = reference;
+  const repository = domain === 'docker.io' ? path.replace(/^library\/(?=[^/]+$)/, '') : `${domain}/${path}`;
+  return `${repository}${tag === undefined ? '' : `:${tag}`}${digest === undefined ? '' : `@${digest}`}`;
+}
+
+/** Whether an image is the named one, with or without a digest. */
+export function isImageOf(image: string, name: string): boolean {
+  const plain = plainName(image);
+  return plain === name || plain.startsWith(`${name}@`);
+}
+
+/** Whether two spellings stand for the same. Earlier releases wrote a followed `latest` without its tag. */
+export function isSameImage(deployed: string, wanted: string): boolean {
+  return [wanted, wanted.replace(':latest@', '@')].some((one) => plainName(one) === plainName(deployed));
+}
+
+export function digestOf(image: string): string | undefined {
+  return image.split('@')[1];
+}
+
+/** Undefined for an id, and for a wrong name, which the leader refuses. */
+export function referenceIn(image: string): ImageReference | undefined {
+  try {
+    return parseImageReference(image);
+  } catch {
+    return undefined;
+  }
+}
