@@ -203,6 +203,28 @@ requires({ ...MACHINES, newestClients: true })('deployments with real programs',
     expect(await host.docker.ok(words('service ls --filter name=team_'))).toContain('team_report');
   });
 
+  it('takes over a network of docker stack deploy, and refuses a change with a remedy that works', LONG, async () => {
+    const folder = lab.makeDirectory();
+    const web = { image: 'busybox', command: server(), healthcheck: { ...HEALTH, retries: 30 }, networks: ['back'] };
+    const write = (back: object) =>
+      writeFile(`${folder}/compose.yaml`, JSON.stringify({ services: { web }, networks: { back } }));
+    const inspect = (name: string, format: string) => host.docker.ok(['network', 'inspect', name, '--format', format]);
+    await write({});
+    await start('stack deploy --detach -c compose.yaml nets', folder, { program: `${home}/docker` }).ends(0);
+    await write({ labels: { team: 'red' } });
+    expect(await start('stack deploy nets --yes', folder).ends(0)).toContain('network nets_back: changes: new labels');
+    expect(await inspect('nets_back', '{{.Labels.team}}')).toBe('red');
+
+    await write({ internal: true });
+    const refusal = await start('stack deploy nets --yes', folder).ends(1);
+    expect(refusal).toContain('nothing was changed: network nets_back: internal is true in the file, but false');
+    const name = /"name: (\S+)"/.exec(refusal)?.[1] ?? '';
+    await write({ internal: true, name });
+    await start('stack deploy nets --yes', folder).ends(0);
+    expect(await inspect(name, '{{.Internal}}')).toBe('true');
+    expect(await start('task exec nets_web.1 ip route').ends(0)).not.toContain('default');
+  });
+
   it('deploys under a stock leader, twice, which has no default options for networks', LONG, async () => {
     const { docker, dockerd, address } = await startMachine(lab, await lab.network(), 'stock');
     await docker.ok(words(`swarm init --advertise-addr ${address}`));

@@ -91,6 +91,13 @@ export function createNetwork(tx: WriteTransaction, { random }: ChangeContext, s
   return written(tx, 'network', network.id);
 }
 
+/** Gives a network the labels of this spec. The copies on nodes that run its tasks keep theirs. */
+export function relabelNetwork(tx: WriteTransaction, old: Network, spec: NetworkSpec): void {
+  validateNetworkSpec(spec);
+  const annotations = old.spec?.annotations && { ...old.spec.annotations, labels: spec.annotations?.labels ?? {} };
+  tx.update('network', { ...old, spec: old.spec && { ...old.spec, annotations } });
+}
+
 /** The network's own values win. None of them turns encryption off. */
 function withDefaultOptions(spec: NetworkSpec, defaults: NetworkOptions): NetworkSpec {
   if (Object.keys(defaults).length === 0 || networkDriverScope(spec.driverConfig) !== 'global') return spec;

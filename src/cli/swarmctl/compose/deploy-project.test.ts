@@ -148,6 +148,27 @@ it('sends nothing if the user says no', async () => {
   expect(changes()).toEqual(['build', 'tag']);
 });
 
+it.each([false, true])('refuses a changed network, and keeps an unchanged one (older leader: %s)', async (isOlder) => {
+  world.isOlder = isOlder;
+  const deploy = (Internal: boolean) => {
+    const Labels = { 'com.docker.stack.namespace': 'shop' };
+    const body = Buffer.from(JSON.stringify({ Name: 'shop_back', Driver: 'overlay', Labels, Internal }));
+    world.docker = async (engine, _args, signal) => {
+      const headers = new Map([['content-type', 'application/json']]);
+      const request = { method: 'POST', path: '/v1.47/networks/create', query: new URLSearchParams(), headers, signal };
+      await engine.handle({ ...request, body: async () => body, chunks: () => ReadableStream.from([]) });
+      return { code: 0, err: '' };
+    };
+    return world.run('stack deploy shop --yes --detach --take-over');
+  };
+  expect(await deploy(false)).toMatchObject({ code: 0, out: 'network shop_back: new\n' });
+  expect(await deploy(false)).toMatchObject({ code: 0, out: '' });
+  expect(await deploy(true)).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('network shop_back: internal is true'),
+  });
+});
+
 describe('a stack that changes after the plan', () => {
   const addService = async (name: string): Promise<void> => {
     const annotations = { name, labels: { 'com.docker.stack.namespace': 'shop' } };

@@ -1,11 +1,12 @@
 import { ENCRYPTED_OPTION, MTU_OPTION } from '../../../api/index.js';
+import type { Site } from './placement.js';
 import { mapValues, picked, type Member, type Named, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** The key under which the stack file declares the network of the machine. */
 const HOST = 'swarmkit-host';
 
-export function translateNetworks({ networks, services }: Project, remarks: Remarks): Named<object> {
+export function translateNetworks({ networks, services }: Project, site: Site, remarks: Remarks): Named<object> {
   const declared = mapValues(networks, (network, key) => {
     const { name, external, driver = 'overlay', driver_opts = {} } = network;
     if (external === true) return { name, external };
@@ -17,8 +18,8 @@ export function translateNetworks({ networks, services }: Project, remarks: Rema
       if (network.driver === 'overlay' || option === MTU_OPTION || option === ENCRYPTED_OPTION) continue;
       remarks.refuse(`networks.${key}.driver_opts.${option}`, 'the network becomes an overlay network: remove it');
     }
-    // Plain containers can join every network that Compose makes.
-    const attachable = network.driver !== 'overlay';
+    // Plain containers can join every network that Compose makes. One that docker stack deploy has made stays as it is.
+    const attachable = network.driver !== 'overlay' && site.closedNetworks?.has(name) !== true;
     const kept = picked(network, ['attachable', 'driver_opts', 'internal', 'ipam', 'labels']);
     return { name, driver: 'overlay', attachable, ...kept };
   });

@@ -35,6 +35,8 @@ export interface Site {
   readonly nodes: readonly Node[];
   /** The volumes whose node the swarm knows. */
   readonly records: readonly DataRecord[];
+  /** Names of the swarm's networks that plain containers cannot join. */
+  readonly closedNetworks?: ReadonlySet<string>;
   /** Names of the project's local volumes that tie no service to a node. */
   readonly looseVolumes?: ReadonlySet<string>;
   /** The architectures of images that are on this machine and are not built, by their names there. */

@@ -1,3 +1,4 @@
+import { networkName } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import { DATA_KIND, dataRecordIn } from '../../../features/data/model/index.js';
 import type { ImageSource } from '../program.js';
@@ -45,10 +46,11 @@ export async function readSite(
 ): Promise<Site> {
   const { control, call, signal } = session;
   const isRemote = session.flags.context !== undefined;
-  const [{ nodes }, { services }, { resources }] = await Promise.all([
+  const [{ nodes }, { services }, { resources }, { networks }] = await Promise.all([
     control.listNodes({}, call),
     control.listServices({}, call),
     control.listResources({ filters: { kind: DATA_KIND } }, call),
+    control.listNetworks({}, call),
   ]);
   const { Swarm, Architecture } = await engine
     .json<Info>({ method: 'GET', path: '/info' }, signal)
@@ -70,6 +72,7 @@ export async function readSite(
     nodes,
     services,
     records,
+    closedNetworks: new Set(networks.filter(({ spec }) => spec?.attachable !== true).map(networkName)),
   };
 }
 

@@ -36,7 +36,7 @@ export function translate(project: Project, site: Site, remarks: Remarks): Stack
     services: mapValues(project.services, (service, name) =>
       translateService({ name, service, project }, site, remarks),
     ),
-    networks: translateNetworks(project, remarks),
+    networks: translateNetworks(project, site, remarks),
     volumes: project.volumes ?? {},
     secrets: mapValues(project.secrets, translatePayload),
     configs: mapValues(project.configs, translatePayload),

@@ -4,6 +4,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import {
   DataRecordSchema,
   Mount_Type,
+  NetworkSchema,
   SecretSchema,
   ServiceSchema,
   TaskSchema,
@@ -340,4 +341,25 @@ describe.each([false, true])('a password in a stack file (older leader: %s)', (i
   it('is shown with --show-values', async () => {
     expect((await plan(deploy('new456'), '--show-values')).out).toContain('~ variable PW: old123 -> new456');
   });
+});
+
+it.each([false, true])('warns of a change that docker ignores in a network (older leader: %s)', async (isOlder) => {
+  world.isOlder = isOlder;
+  for (const name of ['shop_back', 'shop_front', 'shop_outer']) {
+    await world.put('network', create(NetworkSchema, { id: name, spec: { annotations: { name, labels: STACK } } }));
+  }
+  const { code, out } = await plan(async (engine) => {
+    const filters = JSON.stringify({ label: { 'com.docker.stack.namespace=shop': true } });
+    expect(await ask(engine, 'GET', `/networks?filters=${filters}`)).toEqual([]);
+    await ask(engine, 'GET', '/networks/shop_outer');
+    await ask(engine, 'POST', '/networks/create', { Name: 'shop_front', Driver: 'overlay', Labels: STACK });
+    await ask(engine, 'POST', '/networks/create', {
+      Name: 'shop_back',
+      Driver: 'overlay',
+      Labels: STACK,
+      Internal: true,
+    });
+  });
+  expect(out).toMatch(/^network shop_back: stays as it is: warning: internal is true in the file, .*\n$/);
+  expect(code).toBe(0);
 });

@@ -3,6 +3,7 @@ import {
   DeclaredStackSchema,
   encodedLength,
   OutdatedPlanSchema,
+  PlannedStep_Kind,
   StackItemSchema,
   type Acceptance,
   type DeclaredStack,
@@ -17,7 +18,8 @@ import { DEPLOYMENT_KIND, deploymentResourceName, deploymentsIn } from '../../..
 import type { CallOptions } from '../../../rpc/index.js';
 import { patiently } from '../service/follow.js';
 import type { Session } from '../session.js';
-import { stackSurroundings } from './swarm-copy.js';
+import { unchangeableNetworks } from './stored-networks.js';
+import { stackSurroundings, storeOf } from './swarm-copy.js';
 
 /** Items of one message. A manager takes messages of 4 MiB, and an item may have 1.5. */
 const MESSAGE_BYTES_MAX = 2 ** 20;
@@ -61,11 +63,11 @@ export async function planStack(session: Session, wish: DeclaredWish, random: Ra
       },
       look: lookAtRecord(session),
     };
-    return basis === '' ? await boundHere(session, stack, deployer) : deployer;
+    return basis === '' ? await checkedHere(session, wish, deployer) : deployer;
   } catch (error) {
     if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
     const { planForOlderLeader } = await import('./older-leader.js');
-    return boundHere(session, wish.stack, await planForOlderLeader(session, wish, random));
+    return checkedHere(session, wish, await planForOlderLeader(session, wish, random));
   }
 }
 
@@ -82,13 +84,22 @@ function askForPlan(session: Session, { stack, declared, claims }: DeclaredWish)
   return patiently(session, ask);
 }
 
-/** A stock or older leader checks no basis. So this program does, just before it sends the deployment. */
-async function boundHere(session: Session, stack: string, deployer: Omit<Deployer, 'isOutdated'>): Promise<Deployer> {
-  const readBasis = async () => basisOf(stack, await patiently(session, () => stackSurroundings(session, stack)));
-  const basis = await readBasis();
-  const isOutdated = async () => (await readBasis()) !== basis;
+/** A stock or older leader compares no networks, and checks no basis. So this program does both. */
+async function checkedHere(
+  session: Session,
+  { stack, declared }: DeclaredWish,
+  deployer: Omit<Deployer, 'isOutdated'>,
+): Promise<Deployer> {
+  const read = () => patiently(session, () => stackSurroundings(session, stack));
+  const swarm = await read();
+  const isOutdated = async () => basisOf(stack, await read()) !== basisOf(stack, swarm);
+  const networks = storeOf(session, swarm).view((tx) => unchangeableNetworks(tx, stack, declared.items));
+  const steps = deployer.plan.steps.map((step) =>
+    step.kind === PlannedStep_Kind.NETWORK ? (networks.get(step.name) ?? step) : step,
+  );
   return {
     ...deployer,
+    plan: { ...deployer.plan, steps },
     isOutdated,
     deploy: async (order, takeOver) =>
       (await isOutdated()) ? { case: 'outdated', value: create(OutdatedPlanSchema) } : deployer.deploy(order, takeOver),

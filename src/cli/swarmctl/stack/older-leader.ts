@@ -109,8 +109,9 @@ async function writeOther(
   item: StackItem,
 ): Promise<DeployedService[]> {
   const [{ object }, name] = [item, by.name(itemName(item))];
-  if (object.case === 'network') await control.createNetwork({ spec: object.value }, call);
-  else if (object.case === 'secret') {
+  if (object.case === 'network') {
+    if (tx.find('network', name).length === 0) await control.createNetwork({ spec: object.value }, call);
+  } else if (object.case === 'secret') {
     const [[old], spec] = [tx.find('secret', name), object.value];
     if (old === undefined) await control.createSecret({ spec }, call);
     else await control.updateSecret({ secretId: old.id, secretVersion: old.meta?.version, spec }, call);

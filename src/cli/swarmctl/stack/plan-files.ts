@@ -1,10 +1,19 @@
-import { create, DeclaredStackSchema, PlannedStep_Action, PlannedStep_Kind } from '../../../api/index.js';
+import {
+  create,
+  DeclaredStackSchema,
+  PlannedStep_Action,
+  PlannedStep_Kind,
+  type PlannedStep,
+} from '../../../api/index.js';
+import { itemName } from '../../../features/deployments/manager/index.js';
 import type { ShownStep } from '../pages/deploy-plan.js';
 import type { World } from '../program.js';
 import type { Session } from '../session.js';
 import { planStack } from './deployer.js';
 import { readStackFile } from './read-stack-file.js';
 import { showPlan } from './show-plan.js';
+import { unchangeableNetworks } from './stored-networks.js';
+import { stackSurroundings, storeOf } from './swarm-copy.js';
 
 interface FilesToPlan {
   readonly stack: string;
@@ -21,9 +30,19 @@ export async function planFiles(
 ): Promise<void> {
   const flags = files.flatMap((file) => ['--compose-file', file]);
   const { items, messages } = await readStackFile(session, { stack, flags }, world);
-  const declared = create(DeclaredStackSchema, { items: [...items], prune });
+  const copy = storeOf(session, await stackSurroundings(session, stack));
+  const ignored = copy.view((tx) => unchangeableNetworks(tx, stack, items));
+  const sent = items.filter((item) => item.object.case !== 'network' || !ignored.has(itemName(item)));
+  const declared = create(DeclaredStackSchema, { items: sent, prune });
   const { plan } = await planStack(session, { stack, declared, claims: {} }, world.files.random);
-  await showPlan(session, plan, messages, { showValues, adapt: withoutRetry });
+  const steps = [...[...ignored.values()].map(asWarning), ...plan.steps];
+  await showPlan(session, { ...plan, steps }, messages, { showValues, adapt: withoutRetry });
+}
+
+/** The docker command leaves a network as it is, whatever the file says. */
+function asWarning(step: PlannedStep): PlannedStep {
+  if (step.action !== PlannedStep_Action.REFUSE) return step;
+  return { ...step, action: PlannedStep_Action.NONE, detail: `warning: ${step.detail}` };
 }
 
 /** Only swarmctl's own deployments give a failed service another try. */

@@ -5,17 +5,18 @@ import {
   type NetworkAttachmentConfig,
   type ServiceSpec,
   type StackItem,
-  type StoreSnapshot,
 } from '../../../api/index.js';
 import { Code, SILENT_LOGGER, SwarmError, refusal, type Random } from '../../../base/index.js';
 import { PUBLISH_LABEL } from '../../../features/ports/model/index.js';
 import { unknownNameWarnings } from '../../../features/start-order/model/index.js';
 import { controlService } from '../../../manager/control-api/index.js';
 import { createClient, LocalChannel, type RpcClient } from '../../../rpc/index.js';
+import type { MemoryStore } from '../../../store/index.js';
 import type { RunDocker } from '../compose/docker-command.js';
 import { oneLine } from '../render/text.js';
 import type { Session } from '../session.js';
 import { withExactImages, type FindImage } from './stack-images.js';
+import { askingForNetworks } from './stored-networks.js';
 import { stackSurroundings, storeOf } from './swarm-copy.js';
 import { translatorEngine } from './translator-engine.js';
 
@@ -49,8 +50,9 @@ export async function readStackFile(
   const { random } = deps.files;
   const items: StackItem[] = [];
   const swarm = await stackSurroundings(session, stack);
-  const control = notingControl(session, swarm, random, items);
-  const api = translatorEngine(control, { clock, random, version: deps.version });
+  const store = storeOf(session, swarm);
+  const engine = translatorEngine(notingControl(session, store, random, items), { clock, random, version: deps.version });
+  const api = await askingForNetworks(engine, store, stack);
   const command = ['stack', 'deploy', '--resolve-image', 'never'];
   const run = (...more: readonly string[]) =>
     deps.docker(api, [...command, ...more, ...flags, '--', stack], signal, input);
@@ -70,11 +72,10 @@ export async function readStackFile(
 /** Answers from a copy of the swarm. Only what services will refer to is created there. */
 function notingControl(
   session: Session,
-  swarm: StoreSnapshot,
+  store: MemoryStore,
   random: Random,
   items: StackItem[],
 ): RpcClient<typeof Control> {
-  const store = storeOf(session, swarm);
   const refuse = (): never => {
     throw new SwarmError(Code.UNIMPLEMENTED, 'a copy of the swarm has no certificates');
   };

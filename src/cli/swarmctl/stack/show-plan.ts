@@ -1,4 +1,4 @@
-import type { StackPlan } from '../../../api/index.js';
+import { PlannedStep_Action, PlannedStep_Kind, type PlannedStep, type StackPlan } from '../../../api/index.js';
 import { printable } from '../../../base/index.js';
 import { refusalOf } from '../../../features/deployments/manager/index.js';
 import { shownPlan, withoutTemplate } from '../../../features/explain/manager/index.js';
@@ -23,7 +23,7 @@ export async function showPlan(
   messages: readonly string[],
   { showValues = false, spared, adapt = (step) => step }: PlanView = {},
 ): Promise<void> {
-  const steps = plan.steps.map((step) => {
+  const steps = plan.steps.filter(isWorthShowing).map((step) => {
     const detail = showValues ? step.detail : withoutTemplate(step.detail);
     return adapt({ ...step, detail, plan: step.plan && shownPlan(step.plan, showValues) });
   });
@@ -32,4 +32,8 @@ export async function showPlan(
   for (const line of messages) if (!warnings.has(line)) await session.note(printable(line));
   const refusal = refusalOf({ ...plan, steps });
   if (refusal !== undefined) throw refusal;
+}
+
+function isWorthShowing({ kind, action, detail }: PlannedStep): boolean {
+  return kind !== PlannedStep_Kind.NETWORK || action !== PlannedStep_Action.NONE || detail !== '';
 }

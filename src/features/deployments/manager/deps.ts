@@ -38,6 +38,11 @@ export interface Outcome {
   readonly member?: DeployedService;
 }
 
+export function warned(outcome: Outcome, warning: string | undefined): Outcome {
+  if (warning === undefined) return outcome;
+  return { ...outcome, detail: `${outcome.detail ? `${outcome.detail}; ` : ''}warning: ${warning}` };
+}
+
 /** A copy of a swarm, in which changes can be tried one after the other. */
 export interface Rehearsal {
   readonly store: Store;

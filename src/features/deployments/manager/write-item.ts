@@ -9,12 +9,11 @@ import {
   VersionSchema,
   type Config,
   type ConfigSpec,
-  type NetworkSpec,
   type Secret,
   type SecretSpec,
   type StackItem,
 } from '../../../api/index.js';
-import { createNetwork, createPayload, removeService, updatePayload } from '../../../manager/control-api/index.js';
+import { createPayload, removeService, updatePayload } from '../../../manager/control-api/index.js';
 import { by, type WriteTransaction } from '../../../store/index.js';
 import {
   deployedService,
@@ -22,7 +21,9 @@ import {
   MANAGERS_LABELS,
   payloadLabelWarning,
 } from '../../automation/manager/index.js';
-import type { Outcome, Writer } from './deps.js';
+import { warned, type Outcome, type Writer } from './deps.js';
+import { checkSameDrivers, checkSameVolumes } from './fixed-settings.js';
+import { writeNetwork } from './write-network.js';
 import { writeService } from './write-service.js';
 
 const { NONE, CREATE, UPDATE, REMOVE } = PlannedStep_Action;
@@ -35,22 +36,15 @@ export function writeItem(tx: WriteTransaction, { object }: StackItem, writer: W
     case 'secret':
     case 'config':
       return writePayload(tx, object.case, object.value, writer);
-    case 'service':
-      return writeService(tx, object.value, writer);
+    case 'service': {
+      const [old] = tx.find('service', by.name(object.value.annotations?.name ?? ''));
+      return warned(writeService(tx, object.value, writer), old && checkSameVolumes(tx, old, object.value));
+    }
     case 'removal':
       return remove(tx, object.value, writer);
     case undefined:
       return { action: NONE };
   }
-}
-
-/** Networks cannot change. */
-function writeNetwork(tx: WriteTransaction, spec: NetworkSpec, { stack, context, permits }: Writer): Outcome {
-  const [old] = tx.find('network', by.name(spec.annotations?.name ?? ''));
-  if (old !== undefined && stackOf(old.spec) === stack) return { action: NONE };
-  permits?.change('network', undefined, spec);
-  createNetwork(tx, context, spec);
-  return { action: CREATE };
 }
 
 function writePayload(
@@ -70,13 +64,9 @@ function writePayload(
   const isEmpty = given.data.length === 0 && !('driver' in given && given.driver !== undefined);
   const warning = isEmpty ? EMPTY_DATA_WARNING : payloadLabelWarning(written.spec);
   if (written.id !== old.id) return warned({ action: UPDATE, detail: 'new data' }, warning);
+  checkSameDrivers(tx, table, old, given);
   const isSame = isDeepStrictEqual(usersLabels(old), usersLabels(written));
   return warned(isSame ? { action: NONE } : { action: UPDATE, detail: 'new labels' }, warning);
-}
-
-function warned(outcome: Outcome, warning: string | undefined): Outcome {
-  if (warning === undefined) return outcome;
-  return { ...outcome, detail: `${outcome.detail === undefined ? '' : `${outcome.detail}; `}warning: ${warning}` };
 }
 
 function usersLabels({ spec }: Secret | Config): ReadonlyMap<string, string> {

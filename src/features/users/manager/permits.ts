@@ -18,7 +18,7 @@ export function permitsOf(tx: ReadTransaction, name: string, stack: string) {
   const asker = { user, facts: factsIn(tx) };
   return {
     change<T extends NamedTable>(table: T, old: Objects[T] | undefined, spec: Objects[T]['spec']): void {
-      if (old === undefined) return judgeNew(asker, table, spec);
+      if (old === undefined || table === 'network') return judgeNew(asker, table, spec);
       if (table === 'secret' || table === 'config') return judgePayloadUpdate(asker, table, old.id, spec);
       const request = create(UpdateServiceRequestSchema, { serviceId: old.id });
       judgeServiceUpdate(asker, { ...request, spec: spec as Service['spec'] });
