@@ -172,6 +172,28 @@ requires({ ...MACHINES, newestClients: true })('deployments with real programs',
     expect(await count()).toBe(250);
   });
 
+  it('takes over a network of docker stack deploy, and refuses a change with a remedy that works', LONG, async () => {
+    const folder = lab.makeDirectory();
+    const web = { image: 'busybox', command: server(), healthcheck: { ...HEALTH, retries: 30 }, networks: ['back'] };
+    const write = (back: object) =>
+      writeFile(`${folder}/compose.yaml`, JSON.stringify({ services: { web }, networks: { back } }));
+    const inspect = (name: string, format: string) => host.docker.ok(['network', 'inspect', name, '--format', format]);
+    await write({});
+    await start('stack deploy --detach -c compose.yaml nets', folder, { program: `${home}/docker` }).ends(0);
+    await write({ labels: { team: 'red' } });
+    expect(await start('stack deploy nets --yes', folder).ends(0)).toContain('network nets_back: changes: new labels');
+    expect(await inspect('nets_back', '{{.Labels.team}}')).toBe('red');
+
+    await write({ internal: true });
+    const refusal = await start('stack deploy nets --yes', folder).ends(1);
+    expect(refusal).toContain('nothing was changed: network nets_back: internal is true in the file, but false');
+    const name = /"name: (\S+)"/.exec(refusal)?.[1] ?? '';
+    await write({ internal: true, name });
+    await start('stack deploy nets --yes', folder).ends(0);
+    expect(await inspect(name, '{{.Internal}}')).toBe('true');
+    expect(await start('task exec nets_web.1 ip route').ends(0)).not.toContain('default');
+  });
+
   it("gives a project's network the swarm's default options, and sees no difference in them", LONG, async () => {
     const folder = lab.makeDirectory();
     const services = { idle: { image: 'busybox', deploy: { replicas: 0 } } };
@@ -203,28 +225,6 @@ requires({ ...MACHINES, newestClients: true })('deployments with real programs',
     expect(await host.docker.ok(words('service ls --filter name=team_'))).toContain('team_report');
   });
 
-  it('takes over a network of docker stack deploy, and refuses a change with a remedy that works', LONG, async () => {
-    const folder = lab.makeDirectory();
-    const web = { image: 'busybox', command: server(), healthcheck: { ...HEALTH, retries: 30 }, networks: ['back'] };
-    const write = (back: object) =>
-      writeFile(`${folder}/compose.yaml`, JSON.stringify({ services: { web }, networks: { back } }));
-    const inspect = (name: string, format: string) => host.docker.ok(['network', 'inspect', name, '--format', format]);
-    await write({});
-    await start('stack deploy --detach -c compose.yaml nets', folder, { program: `${home}/docker` }).ends(0);
-    await write({ labels: { team: 'red' } });
-    expect(await start('stack deploy nets --yes', folder).ends(0)).toContain('network nets_back: changes: new labels');
-    expect(await inspect('nets_back', '{{.Labels.team}}')).toBe('red');
-
-    await write({ internal: true });
-    const refusal = await start('stack deploy nets --yes', folder).ends(1);
-    expect(refusal).toContain('nothing was changed: network nets_back: internal is true in the file, but false');
-    const name = /"name: (\S+)"/.exec(refusal)?.[1] ?? '';
-    await write({ internal: true, name });
-    await start('stack deploy nets --yes', folder).ends(0);
-    expect(await inspect(name, '{{.Internal}}')).toBe('true');
-    expect(await start('task exec nets_web.1 ip route').ends(0)).not.toContain('default');
-  });
-
   it('deploys under a stock leader, twice, which has no default options for networks', LONG, async () => {
     const { docker, dockerd, address } = await startMachine(lab, await lab.network(), 'stock');
     await docker.ok(words(`swarm init --advertise-addr ${address}`));
@@ -234,7 +234,10 @@ requires({ ...MACHINES, newestClients: true })('deployments with real programs',
     await writeFile(`${folder}/key`, 'sesame');
     for (const version of ['1', '2']) {
       const web = { image: 'busybox', command: server(), healthcheck: HEALTH, network_mode: 'host', secrets: ['key'] };
-      const project = { services: { web: { ...web, environment: { version } } }, secrets: { key: { file: 'key' } } };
+      const idle = { image: 'busybox', deploy: { replicas: 0 }, networks: ['default', 'fixed'] };
+      const networks = { fixed: { ipam: { config: [{ subnet: '10.77.0.0/24' }] } } };
+      const services = { web: { ...web, environment: { version } }, idle };
+      const project = { services, networks, secrets: { key: { file: 'key' } } };
       await writeFile(`${folder}/compose.yaml`, JSON.stringify(project));
       await start('stack deploy shop --yes', folder, { env }).ends(0);
       const id = await docker.ok(words('ps --quiet --filter name=shop_web'));

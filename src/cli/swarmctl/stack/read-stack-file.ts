@@ -51,7 +51,11 @@ export async function readStackFile(
   const items: StackItem[] = [];
   const swarm = await stackSurroundings(session, stack);
   const store = storeOf(session, swarm);
-  const engine = translatorEngine(notingControl(session, store, random, items), { clock, random, version: deps.version });
+  const engine = translatorEngine(notingControl(session, store, random, items), {
+    clock,
+    random,
+    version: deps.version,
+  });
   const api = await askingForNetworks(engine, store, stack);
   const command = ['stack', 'deploy', '--resolve-image', 'never'];
   const run = (...more: readonly string[]) =>
