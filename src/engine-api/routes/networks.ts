@@ -63,7 +63,8 @@ async function inspectNetwork(context: RouteContext, request: HttpRequest): Prom
   return jsonResponse(200, {
     ...networkResourceToJson(found.network),
     Containers: joined === undefined ? containers : { ...containers, ...balancerToJson(joined, containers) },
-    ...(joined === undefined ? {} : joinedNetworkToJson(joined, isVerbose)),
+    // The node's own copy lacks the labels that a deployment has changed since.
+    ...(joined === undefined ? {} : joinedNetworkToJson({ ...joined, network: found.network }, isVerbose)),
     ...(await addressStatus(context, request, found.network.id)),
   });
 }
