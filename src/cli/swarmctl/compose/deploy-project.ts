@@ -84,7 +84,7 @@ async function send(
   if (ready === undefined) return undefined;
   const { order } = ready;
   const agree = (isFirst: boolean) => ready.agree(isFirst).catch(stopped);
-  return submitAgreed(session, { stack, order, flags, agree });
+  return await submitAgreed(session, { stack, order, flags, agree });
 }
 
 /** Does all that comes before the plan. Undefined after a preview. */

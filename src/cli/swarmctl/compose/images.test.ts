@@ -283,6 +283,18 @@ describe('an image of a registry', () => {
   });
 });
 
+it('keeps the engine and the lent files until the stack is sent', async () => {
+  const events: string[] = [];
+  const command = await world.openDocker();
+  world.openDocker = async () => ({ ...command, [Symbol.dispose]: () => void events.push('closed') });
+  world.docker = (...call) => {
+    events.push('read');
+    return deployStack(...call);
+  };
+  await deploy();
+  expect(events).toEqual(['read', 'closed']);
+});
+
 it('copies an image for all services with its name if one has pull_policy: never', async () => {
   services = { web: { image: 'mine' }, worker: { image: 'mine:latest', pull_policy: 'never' } };
   images.set('mine', result);
