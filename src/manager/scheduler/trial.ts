@@ -58,6 +58,7 @@ export class PlacementTrial {
   constructor(deps: { readonly random: Random; readonly nowMs: number }) {
     this.#random = deps.random;
     this.#nowMs = deps.nowMs;
+    this.#state.data.ignoresStoppingTasks = true;
   }
 
   /** Adds an object of the cluster. */

@@ -26,6 +26,8 @@ interface NodeInfo {
 
 /** The scheduler's view of the records of local volumes. */
 export class DataPlaces {
+  /** For plans: a task that is stopping will leave its volumes by itself, so it stands in nobody's way. */
+  ignoresStoppingTasks = false;
   readonly #records = new Map<string, DataRecord>();
   /** Those with local volumes. */
   readonly #services = new Map<string, Service>();
@@ -86,7 +88,7 @@ export class DataPlaces {
       return `${this.#where(first)}, but ${this.#where(apart)}: bring them together with swarmctl data move`;
     }
     if (trouble !== undefined) return `${this.#where(first)}, which is ${trouble}`;
-    const busy = this.#stillInUse(task, home, records);
+    const busy = this.ignoresStoppingTasks ? undefined : this.#stillInUse(task, home, records);
     return busy && `${this.#where(busy)}, where an earlier task is still stopping`;
   }
 
