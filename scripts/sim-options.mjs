@@ -11,7 +11,7 @@ export const SIMULATORS = {
   mistakes: { seeds: 100, about: 'a user who makes mistakes and corrects them' },
   migrations: { seeds: 100, about: 'a user whose migrations fail' },
   deployments: { seeds: 100, about: 'two users who deploy, interrupt and roll back at once' },
-  data: { seeds: 100, about: 'tasks that stay with their volumes, and moves that fail' },
+  data: { seeds: 100, about: 'a careless user with a database, and moves of volumes that fail' },
   crowds: { seeds: 100, about: 'many tasks that compete for room' },
   volumes: { seeds: 100, about: 'cluster volumes with faulty plugins' },
   'raft-core': { seeds: 1_000, about: 'the Raft core on a faulty network' },

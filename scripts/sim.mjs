@@ -1,5 +1,5 @@
 // Runs the simulators over new seeds: `npm run sim -- --help`.
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -27,6 +27,8 @@ const runs = options.only.map((name) => {
 const busy = new Map();
 
 const directory = mkdtempSync(join(tmpdir(), 'swarmkit-sim-'));
+/** The product reads its version from two folders above its code. */
+const code = join(directory, 'dist', 'sim');
 process.on('exit', () => rmSync(directory, { recursive: true, force: true }));
 onInterrupt(() => {
   say('interrupted');
@@ -61,8 +63,9 @@ async function bundle() {
     platform: 'node',
     logLevel: 'silent',
   });
-  await made.write({ dir: directory, entryFileNames: '[name].mjs', chunkFileNames: '[name].mjs', sourcemap: true });
+  await made.write({ dir: code, entryFileNames: '[name].mjs', chunkFileNames: '[name].mjs', sourcemap: true });
   await made.close();
+  copyFileSync(`${root}package.json`, join(directory, 'package.json'));
 }
 
 /** Runs one process after the other until no seeds are left. Usually one is enough. */
@@ -72,7 +75,7 @@ async function runProcesses() {
     let isReady = false;
     const { error } = await runChild(
       NODE,
-      [...(options.trace ? ['--enable-source-maps'] : []), `${directory}/simulators.mjs`],
+      [...(options.trace ? ['--enable-source-maps'] : []), `${code}/simulators.mjs`],
       {
         stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
         isKilled: true,

@@ -1,12 +1,13 @@
 import { writeFile } from 'node:fs/promises';
 
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 
-import { randomInt } from '../src/base/index.js';
 import { SeededRandom } from '../src/sim/index.js';
+import { handOf, MOVES } from './scenarios/careless/catalogue.js';
+import { composeFile, firstProject, IMAGE, mount, PASSWORD, type Keys } from './scenarios/careless/project.js';
+import { otherNode } from './scenarios/careless/steps.js';
+import { CarelessUser } from './scenarios/careless/user.js';
 import { Site } from './support/database/site.js';
-import { STEPS, type StepName } from './support/database/steps.js';
-import { RowWriter } from './support/database/writer.js';
 import { useLab } from './support/lab.js';
 import { MACHINES } from './support/machines.js';
 import { requires } from './support/requirements.js';
@@ -14,76 +15,104 @@ import { startResticServer } from './support/restic-image.js';
 
 const LONG = { timeout: 480_000 };
 
-/** With `DATA_SEEDS=7,8`, each seed takes all steps in an order of its own. */
+/** With `DATA_SEEDS=7,8`, each seed makes its hand of moves, one after the other in the same swarm. */
 const SEEDS = process.env['DATA_SEEDS']?.split(',').map(Number);
 
-const SHORT_RUN: readonly StepName[] = [
-  "scales to 0, and prunes at the engine's socket",
-  'renames the service',
-  "scales to 0, and prunes at the swarm's socket",
-  'interrupts a move',
-  'loses the power of its node',
+/** Without seeds: these, or those of `DATA_MOVES`, which separates them by semicolons. */
+const SHORT_RUN = process.env['DATA_MOVES']?.split(';') ?? [
+  'scales to 2 and back with docker',
+  'mistypes the image with docker',
+  'scales to 0, and prunes',
+  'is disturbed in a move',
+  'loses the power of the host',
 ];
 
+/** Never within a test. */
+const SCHEDULE = '0 0 29 2 *';
+
 requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })(
-  'PostgreSQL that takes rows all the time',
+  'PostgreSQL with a careless user keeps every acknowledged row',
   () => {
-    describe.each(SEEDS ?? [1])('keeps every acknowledged row (seed %i)', (seed) => {
-      const lab = useLab();
-      const random = new SeededRandom(seed);
-      let site: Site;
-      let writer: RowWriter;
+    const lab = useLab();
+    const notes: string[] = [];
+    const project = firstProject(false);
+    let site: Site;
+    let user: CarelessUser;
 
-      beforeAll(async () => {
-        site = await Site.start(lab);
-        await site.command(await site.deployment());
-        writer = new RowWriter(() => ({ address: site.manager.namespace.address, port: site.project.port }));
-        await writer.writesAgain();
-      }, LONG.timeout);
+    beforeAll(async () => {
+      site = await Site.start(lab, () => (user?.project ?? project).port);
+      const note = (line: string): void => void notes.push(`${new Date().toISOString().slice(11, 21)} ${line}\n`);
+      user = new CarelessUser(site, project, new SeededRandom(1), { lingerMs: [3_000], troubles: [], note });
+      await user.begin();
+    }, LONG.timeout);
 
-      afterAll(() => writer?.[Symbol.asyncDispose]());
-
-      it.each(SEEDS === undefined ? SHORT_RUN : shuffledSteps(random))('when the user %s', LONG, async (name) => {
-        await STEPS[name]({ site, writer, random });
-        await writer.writesAgain();
-        expect(await writer.missing()).toEqual([]);
-        expect(overlapsIn(await writer.query("SELECT pg_read_file('/var/lib/postgresql/data/journal')"))).toEqual([]);
-      });
-
-      it('of its last backup when its node is destroyed', LONG, async () => {
-        using repository = await startResticServer(site.network.address);
-        await writeFile(`${site.directory}/restic.env`, `RESTIC_REPOSITORY=${repository.url}\nRESTIC_PASSWORD=p\n`);
-        const { project } = site;
-        const [home, other] = await site.homeAndOther();
-        await site.command(`data assign dumps --node ${home.name} --yes`);
-        project.job = 'dump';
-        await site.command(await site.deployment());
-        const rows = [...writer.acknowledged];
-        await site.command(`service run ${project.stack}_dump`);
-        await site.command('data backup dumps');
-        expect(await writer.missing()).toEqual([]);
-        await writer[Symbol.asyncDispose]();
-
-        await home.cutPower();
-        await site.command(`node rm --force ${home.name}`);
-        await site.command(`data restore dumps --as dumps2 --node ${other.name}`);
-        Object.assign(project, { job: 'load', volumes: { pg: 'pg2', dumps: 'dumps2' } });
-        await site.command(await site.deployment('--prune'));
-        expect(rows.length).toBeGreaterThan(0);
-        expect(await writer.missing(rows)).toEqual([]);
-        process.stdout.write(`seed ${seed}: ${writer.acknowledged.length} rows kept, ${rows.length} restored\n`);
+    beforeEach(({ onTestFinished, task }) => {
+      notes.length = 0;
+      onTestFinished(() => {
+        if (task.result?.state === 'fail' || process.env['DATA_TRACE'] === '1') process.stderr.write(notes.join(''));
       });
     });
+
+    afterAll(() => site?.[Symbol.asyncDispose]());
+
+    it.each(SEEDS === undefined ? SHORT_RUN : [])('when the user %s', LONG, async (name) => {
+      const moves = MOVES.filter((move) => move.name === name);
+      expect(moves).toHaveLength(1);
+      await user.live(moves);
+    });
+
+    it.each(SEEDS ?? [])('in seed %i', LONG, async (seed) => {
+      const moves = handOf(seed, (deck) => new SeededRandom(deck));
+      user.random = new SeededRandom(seed);
+      await user.live(moves);
+      const names = moves.map(({ name }) => name).join('; ');
+      process.stdout.write(`seed ${seed}: ${site.writer.acknowledged.length} rows kept: ${names}\n`);
+    });
+
+    it('of its last backup when its node is destroyed', LONG, async () => {
+      using repository = await startResticServer(site.network.address);
+      await writeFile(`${site.directory}/restic.env`, `RESTIC_REPOSITORY=${repository.url}\nRESTIC_PASSWORD=p\n`);
+      const [{ home, volume }, other, { stack, service }] = [user, otherNode(user), user.project];
+      await user.succeed(`data assign dumps --node ${home}`);
+      await deployWith(
+        'dump',
+        {
+          command: 'pg_dump --format custom --compress 0 --file /dumps/all',
+          deploy: { replicas: 0, labels: { 'com.swarmkit.cron': SCHEDULE } },
+        },
+        { name: 'dumps', labels: { 'com.swarmkit.backup': SCHEDULE } },
+      );
+      const rows = site.writer.acknowledged.filter((row) => row.volume === volume);
+      await user.succeed(`service run ${stack}_dump --timeout 4m`);
+      await user.succeed('data backup dumps --timeout 4m');
+      await site.judge(user.project);
+      await site.writer[Symbol.asyncDispose]();
+
+      await site.cutPower(home);
+      await user.succeed(`node rm --force ${home}`);
+      await user.succeed(`data restore dumps --as dumps2 --node ${other}`);
+      user.project = { ...user.project, volumeSuffix: '-restored' };
+      await deployWith(
+        'load',
+        {
+          command: 'pg_restore --dbname postgres --single-transaction /dumps/all',
+          depends_on: { [service]: { condition: 'service_healthy' } },
+          deploy: { mode: 'replicated-job' },
+        },
+        { name: 'dumps2' },
+      );
+      expect(rows.length).toBeGreaterThan(0);
+      expect(await site.writer.missing(rows)).toEqual([]);
+    });
+
+    /** Deploys the project with a job that is a client of the database, and has a volume for dumps. */
+    async function deployWith(name: string, job: Keys, dumps: Keys): Promise<void> {
+      const { stack, service } = user.project;
+      const { services, volumes } = composeFile(user.project);
+      const environment = { PGHOST: service, PGUSER: 'postgres', PGPASSWORD: PASSWORD };
+      const client = { image: IMAGE, user: 'root', environment, volumes: [mount('dumps', '/dumps')], ...job };
+      const path = await site.save({ services: { ...services, [name]: client }, volumes: { ...volumes, dumps } });
+      await user.succeed(`stack deploy ${stack} --file ${path} --prune --timeout 4m`);
+    }
   },
 );
-
-function shuffledSteps(random: SeededRandom): readonly StepName[] {
-  const left = Object.keys(STEPS) as StepName[];
-  return Array.from({ length: left.length }, () => left.splice(randomInt(random, left.length), 1)).flat();
-}
-
-/** The servers that ended after another had begun. One that lost its power notes no end. */
-function overlapsIn(journal: string): readonly string[] {
-  const lines = journal.trim().split('\n');
-  return lines.filter((line, at) => line.startsWith('ended') && lines[at - 1] !== line.replace('ended', 'began'));
-}

@@ -1,4 +1,5 @@
 import {
+  containerOfSpec,
   isTerminal,
   NodeSpec_Availability,
   NodeStatus_State,
@@ -18,6 +19,7 @@ import { WAITS_LABEL } from '../../src/features/start-order/model/index.js';
 import { byLastChange } from '../../src/manager/orchestrator/task.js';
 import type { StoreWatcher } from '../../src/sim/observer.js';
 import { by, type ReadTransaction, type StoreEvent } from '../../src/store/index.js';
+import { DATA_PATH } from './careless/project.js';
 import { TaskIndex } from './task-index.js';
 
 /**
@@ -108,7 +110,8 @@ export class RolloutRules implements StoreWatcher {
     const hasHostPort = service.spec?.endpoint?.ports.some(
       ({ publishMode }) => publishMode === PortConfig_PublishMode.HOST,
     );
-    if (config?.order === UpdateConfig_UpdateOrder.START_FIRST && hasHostPort !== true)
+    const hasDatabase = containerOfSpec(task.spec)?.mounts.some(({ target }) => target === DATA_PATH);
+    if (config?.order === UpdateConfig_UpdateOrder.START_FIRST && hasHostPort !== true && hasDatabase !== true)
       throw wrong(task, 'is stopped before another runs');
     const canStart = (other: Task): boolean => taskState(other) >= TaskState.READY || other.standby?.needsRoom === true;
     if (!others.some(canStart)) throw wrong(task, 'is stopped before its replacement is prepared');

@@ -65,6 +65,10 @@ export class ServiceWorld {
   readonly store: MemoryStore;
   /** Behaviour of each task. */
   script: SimScripts = () => ({});
+  readonly tasks = new TaskRules({
+    clock: this.clock,
+    wasGiven: (nodeId, taskId) => this.#given.has(`${nodeId} ${taskId}`),
+  });
   readonly placement = new PlacementRules();
   readonly rollouts = new RolloutRules();
   readonly #random = new CountingRandom();
@@ -78,8 +82,7 @@ export class ServiceWorld {
   /** @param watchers additional watchers. The rules for tasks, placement and rollouts are always checked. */
   constructor(watchers: readonly StoreWatcher[], proposer?: Proposer) {
     this.store = new MemoryStore({}, { clock: this.clock, ...(proposer && { proposer }) });
-    const wasGiven = (nodeId: string, taskId: string): boolean => this.#given.has(`${nodeId} ${taskId}`);
-    const rules = [new TaskRules({ clock: this.clock, wasGiven }), this.placement, this.rollouts];
+    const rules = [this.tasks, this.placement, this.rollouts];
     this.#observer = new Observer([...watchers, ...rules], (error) => (this.#failure ??= { error }));
     this.#observer.follow(this.store);
   }

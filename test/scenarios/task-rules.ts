@@ -47,6 +47,8 @@ export interface TaskRulesDeps {
  * only increase. No task is deleted too early. A slot with stop-first never has two active tasks.
  */
 export class TaskRules implements StoreWatcher {
+  /** The ids of tasks that a user deletes with `task rm`, which takes live ones too. */
+  readonly deletedByHand = new Set<string>();
   readonly #deps: TaskRulesDeps;
   readonly #tasks = new TaskIndex();
   readonly #nodes = new Map<string, Node>();
@@ -218,7 +220,8 @@ export class TaskRules implements StoreWatcher {
     this.#createdMs.delete(task.id);
     this.#replaced.delete(task.id);
     this.#touched.add(slotOf(task));
-    require(isOver || isLost || old.desiredState === TaskState.REMOVE, task, 'was deleted while it was live');
+    const isAsked = old.desiredState === TaskState.REMOVE || this.deletedByHand.has(task.id);
+    require(isOver || isLost || isAsked, task, 'was deleted while it was live');
   }
 
   #checkSlots(): void {

@@ -24,19 +24,28 @@ for name in postgres initdb psql pg_isready pg_dump pg_restore; do
   ln -s "$home/bin/$name" bin
 done
 cp --parents --recursive --dereference "$home/lib/plpgsql.so" "$home/lib/dict_snowball.so" "/usr/share/postgresql/\${home##*/}" .
-cp /bin/busybox ../start bin
-for name in sh cat chmod head mv sleep sync; do ln -s busybox "bin/$name"; done
+cp /bin/busybox ../start ../serve bin
+for name in sh cat chmod false head mv sleep sync; do ln -s busybox "bin/$name"; done
 printf 'root:x:0:0::/:/bin/sh\\npostgres:x:999:999::/:/bin/sh\\n' >etc/passwd
 printf 'root:x:0:\\npostgres:x:999:\\n' >etc/group
 chmod -R a+rX .
 chown 999:999 tmp var/run/postgresql var/lib/postgresql/data
 tar -cf ../image.tar .`;
 
-const SETTINGS = ['USER postgres', 'ENV PGDATA=/var/lib/postgresql/data', 'STOPSIGNAL SIGINT', 'CMD ["/bin/start"]'];
+const SETTINGS = ['USER postgres', 'ENV PGDATA=/var/lib/postgresql/data', 'STOPSIGNAL SIGINT', 'CMD ["/bin/serve"]'];
 
-/** Gives engines an image with this machine's PostgreSQL. */
-export async function importPostgres(name: string, directory: string, engines: readonly DockerCli[]): Promise<void> {
+/**
+ * Gives engines an image with this machine's PostgreSQL.
+ * @param script the command of the image, in which /bin/start is the server.
+ */
+export async function importPostgres(
+  name: string,
+  directory: string,
+  engines: readonly DockerCli[],
+  script = 'exec /bin/start',
+): Promise<void> {
   await writeFile(`${directory}/start`, START, { mode: 0o755 });
+  await writeFile(`${directory}/serve`, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
   const { code, stderr } = await runCommand('sh', ['-ec', COLLECT], { cwd: directory, ...HEAVY });
   if (code !== 0) throw new Error(`cannot make an image of PostgreSQL: ${stderr}`);
   const args = ['import', ...SETTINGS.map((setting) => `--change=${setting}`), `${directory}/image.tar`, name];

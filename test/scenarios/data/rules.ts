@@ -1,6 +1,7 @@
 import assert from 'node:assert';
 
-import type { Task } from '../../../src/api/index.js';
+import { containerOfSpec, type Task } from '../../../src/api/index.js';
+import { DATA_PATH, IMAGE, isStaging } from '../careless/project.js';
 import type { ServiceWorld } from '../service-world.js';
 
 export const NODES = ['w1', 'w2', 'w3'] as const;
@@ -10,13 +11,15 @@ export const NODES = ['w1', 'w2', 'w3'] as const;
  * file when it starts, so a volume with other files than the last task left is the wrong one.
  */
 export class DataRules {
-  readonly seen = { starts: 0, moves: 0, handovers: 0, waits: 0 };
+  readonly seen = { starts: 0, moves: 0, handovers: 0 };
+  /** The volumes that production's server has had, in order. */
+  readonly written: string[] = [];
   /** By volume: what its last task left, and where. */
   readonly #latest = new Map<string, { readonly node: string; readonly files: string }>();
-  /** By task: the name of its service. */
-  readonly #names = new Map<string, string>();
-  /** Services that the user has left running beside their successors. */
-  readonly #leftRunning = new Set<string>();
+  /** Those that have started, by id. */
+  readonly #tasks = new Map<string, Task>();
+  /** Volumes whose next task may start on any files. */
+  readonly #forgotten = new Set<string>();
   /** By node and volume: the contents that it may have at rest. Undefined stands for no volume. */
   readonly #allowed = new Map<string, Set<string | undefined>>();
   /** By node and volume: the user has asked for a move there. */
@@ -28,32 +31,30 @@ export class DataRules {
     return this.#latest.get(volume)?.node;
   }
 
-  /** Call it just before the task writes. */
-  starts(task: Task): void {
-    const { users } = this.world.host(task.nodeId).executor.localVolumes;
-    const name = task.serviceAnnotations?.name ?? '';
-    this.#names.set(task.id, name);
-    for (const volume of users.get(task.id)?.volumes ?? []) {
-      const [latest, files = ''] = [this.#latest.get(volume), this.#filesOf(task.nodeId, volume)];
-      const what = `task ${task.id} of ${name} starts with ${volume} on ${task.nodeId}`;
-      const isMoved = latest !== undefined && latest.node !== task.nodeId;
-      assert(!isMoved || this.#invited.has(`${task.nodeId} ${volume}`), `${what}, but its data are on ${latest?.node}`);
-      assert(files === (latest?.files ?? ''), `${what}, which lacks data`);
-      for (const [id, user] of users) {
-        const other = this.#names.get(id) ?? '';
-        if (id === task.id || !user.volumes.includes(volume) || programOf(other) !== programOf(name)) continue;
-        assert(!user.isRunning() || this.#leftRunning.has(other), `${what}, while ${id} still has the files open`);
-      }
-      this.seen.starts++;
-      if (isMoved) this.seen.moves++;
-      const earlier = files.split(' ').map((id) => this.#names.get(id) ?? '');
-      if (!earlier.includes(name) && earlier.map(programOf).includes(programOf(name))) this.seen.handovers++;
-      this.#wrote(task.nodeId, volume, `${files} ${task.id}`.trim());
-    }
+  /** The ids of the database servers that run. */
+  servers(): readonly string[] {
+    return NODES.flatMap((node) => this.world.host(node).executor.running()).filter((id) =>
+      isServer(this.#tasks.get(id)),
+    );
   }
 
-  leavesRunning(service: string): void {
-    this.#leftRunning.add(service);
+  /** Call it when a node gets the task, and its result just before the task writes. */
+  judgeOf(task: Task): () => void {
+    const removed = this.world.store.view((tx) =>
+      [...this.#tasks.values()].filter(({ serviceId }) => !tx.get('service', serviceId)),
+    );
+    const isPredecessor = (other: Task): boolean =>
+      programOf(other) === programOf(task) &&
+      other.slot === task.slot &&
+      (other.serviceId === task.serviceId || removed.includes(other));
+    const sharesDatabase = (other: Task): boolean =>
+      isServer(other) && databaseOf(task) !== '' && databaseOf(other) === databaseOf(task);
+    return () => this.#starts(task, isServer(task) ? sharesDatabase : isPredecessor);
+  }
+
+  /** The user has told the swarm to forget where the volume is. */
+  forgotten(volume: string): void {
+    this.#forgotten.add(volume);
   }
 
   /** The user has removed the volume, and perhaps made another. Tasks still need the files that it had. */
@@ -71,11 +72,9 @@ export class DataRules {
   }
 
   /** From now on the files of this node count, as they are. */
-  assigned(volumes: readonly string[], node: string): void {
-    for (const volume of volumes) {
-      this.#checkWhole(node, volume);
-      this.#wrote(node, volume, this.#filesOf(node, volume) ?? '');
-    }
+  assigned(volume: string, node: string): void {
+    this.#checkWhole(node, volume);
+    this.#wrote(node, volume, this.#filesOf(node, volume) ?? '');
   }
 
   /** With all nodes up and no move under way, each volume is whole, and none was replaced unasked. */
@@ -90,8 +89,42 @@ export class DataRules {
     this.#invited.clear();
   }
 
+  #starts(task: Task, isRival: (other: Task) => boolean): void {
+    const { users } = this.world.host(task.nodeId).executor.localVolumes;
+    const name = task.serviceAnnotations?.name ?? '';
+    const volumes = users.get(task.id)?.volumes ?? [];
+    this.#tasks.set(task.id, task);
+    for (const volume of volumes) {
+      const files = this.#filesOf(task.nodeId, volume) ?? '';
+      if (this.#forgotten.delete(volume)) this.#wrote(task.nodeId, volume, files);
+      const latest = this.#latest.get(volume);
+      const what = `task ${task.id} of ${name} starts with ${volume} on ${task.nodeId}`;
+      assert(!isStaging(name) || volume.includes('staging'), `${what}, which is production's`);
+      const isMoved = latest !== undefined && latest.node !== task.nodeId;
+      assert(!isMoved || this.#invited.has(`${task.nodeId} ${volume}`), `${what}, but its data are on ${latest?.node}`);
+      assert(files === (latest?.files ?? ''), `${what}, which lacks data`);
+      for (const [id, user] of users) {
+        const other = this.#tasks.get(id);
+        if (other === undefined || other === task || !user.volumes.includes(volume) || !isRival(other)) continue;
+        assert(!user.isRunning(), `${what}, while ${id} still has the files open`);
+      }
+      this.seen.starts++;
+      if (isMoved) this.seen.moves++;
+      const last = files
+        .split(' ')
+        .map((id) => this.#tasks.get(id))
+        .findLast(isServer);
+      if (isServer(task) && last !== undefined && last.serviceId !== task.serviceId) this.seen.handovers++;
+      this.#wrote(task.nodeId, volume, `${files} ${task.id}`.trim());
+    }
+    const volume = databaseOf(task);
+    if (isServer(task) && name.startsWith('shop') && this.written.at(-1) !== volume) this.written.push(volume);
+  }
+
   #checkWhole(node: string, volume: string): void {
     const files = this.#filesOf(node, volume);
+    // A task that was prepared and never started leaves an empty volume.
+    if (files === '' && !this.#latest.has(volume)) return;
     assert(this.#allowedOn(node, volume).has(files), `${volume} on ${node} is damaged, lost or left over: ${files}`);
   }
 
@@ -112,7 +145,19 @@ export class DataRules {
   }
 }
 
-/** Names of services are `STACK_PROGRAM-NUMBER`. */
-function programOf(service: string): string {
-  return service.split(/[_-]/)[1] ?? '';
+function programOf(task: Task | undefined): string | undefined {
+  return containerOfSpec(task?.spec)?.image;
+}
+
+/** The volume in which a server keeps its files. Empty if it has none. */
+function databaseOf(task: Task): string {
+  return containerOfSpec(task.spec)?.mounts.find(({ target }) => target === DATA_PATH)?.source ?? '';
+}
+
+/** With another command or a read-only volume, the image serves nothing. */
+function isServer(task: Task | undefined): boolean {
+  const container = containerOfSpec(task?.spec);
+  return (
+    container?.image === IMAGE && container.args.length === 0 && !container.mounts.some(({ readonly }) => readonly)
+  );
 }

@@ -3,12 +3,14 @@ import { expect, it } from 'vitest';
 import { runData } from './scenario.js';
 
 const REPLAYED = process.env['SIM_SEED'];
-const SEEDS = REPLAYED === undefined ? [1, 2, 3, 4, 5, 6] : [Number(REPLAYED)];
+const SEEDS = REPLAYED === undefined ? [1, 2, 3, 4, 5, 6, 7, 8] : [Number(REPLAYED)];
 
-it(`a task starts only on the files that the last one left, and alone (${SEEDS.map((seed) => `seed ${seed}`).join(', ')})`, async () => {
-  const runs = [];
-  for (const seed of SEEDS) runs.push(await runData({ seed, tailLines: Number(process.env['SIM_TAIL'] ?? 60) }));
-  expect(runs.filter(({ moves }) => moves === 0)).toEqual([]);
-  if (REPLAYED !== undefined) return;
-  expect([runs.some(({ handovers }) => handovers > 0), runs.some(({ waits }) => waits > 0)]).toEqual([true, true]);
+it(`a careless user loses no data, and all runs after the corrections (${SEEDS.map((seed) => `seed ${seed}`).join(', ')})`, async () => {
+  const happened = new Set<string>();
+  for (const seed of SEEDS) {
+    const { seen = {} } = await runData({ seed, tailLines: Number(process.env['SIM_TAIL'] ?? 60) });
+    for (const [what, count] of Object.entries(seen)) if (count !== 0) happened.add(what);
+  }
+  const wanted = REPLAYED === undefined ? ['starts', 'moves', 'handovers', 'remedies', 'leftVolumes'] : ['starts'];
+  expect([...happened]).toEqual(expect.arrayContaining(wanted));
 });

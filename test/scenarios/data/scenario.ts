@@ -1,39 +1,45 @@
 import { SeededRandom } from '../../../src/sim/index.js';
+import { MOVES } from '../careless/catalogue.js';
+import { firstProject } from '../careless/project.js';
+import { CarelessUser } from '../careless/user.js';
 import { runSeed, type SeedOptions } from '../seed-run.test-helper.js';
-import { MISHAPS } from './mishaps.js';
-import { calmMove, troubledMove } from './moves.js';
+import { faultsOf, ownMovesOf } from './faults.js';
 import type { DataRules } from './rules.js';
-import { DataUser } from './user.js';
+import { SimStage } from './stage.js';
 
-const ROUNDS = 3;
-const MOVES_PER_ROUND = 3;
+const MOVES_PER_SEED = 10;
+const LINGER_MS = [300, 2_000, 6_000, 6_000, 25_000];
 
-/** A user renames services and moves volumes while leaders and nodes fail, makes mistakes, and corrects them. */
+type Seen = DataRules['seen'] & CarelessUser['seen'];
+
+/** The careless user makes random moves while leaders, nodes and disks fail, and corrects them. */
 export async function runData(
   options: SeedOptions,
-): Promise<{ readonly trace: readonly string[] } & DataRules['seen']> {
-  let seen = { starts: 0, moves: 0, handovers: 0, waits: 0 };
+): Promise<{ readonly trace: readonly string[]; readonly seen?: Seen }> {
+  let seen: Seen | undefined;
   const { trace } = await runSeed(options, async (note) => {
-    const user = new DataUser(new SeededRandom(options.seed), note);
+    const random = new SeededRandom(options.seed);
+    const stage = new SimStage(random.fork(), note);
+    const [shared, faults] = [MOVES.filter(({ needsEngine }) => needsEngine !== true), faultsOf(stage)];
+    const troubles = [...shared.filter(({ turn }) => turn === undefined), ...times(6, faults)];
+    const habits = { lingerMs: LINGER_MS, troubles, note: note && ((line: string) => stage.note(line)) };
+    const user = new CarelessUser(stage, firstProject(true), random, habits);
+    // Moves of volumes have the most states in which a fault can meet them.
+    const disturbed = shared.filter(({ name }) => name === 'is disturbed in a move');
+    const moves = [...shared, ...faults, ...times(2, ownMovesOf(stage)), ...times(12, disturbed)];
     try {
-      await live(user);
-      seen = user.rules.seen;
+      await stage.start();
+      await user.begin();
+      await user.live(Array.from({ length: MOVES_PER_SEED }, () => user.pick(moves)));
+      seen = { ...stage.rules.seen, ...user.seen };
     } finally {
-      await user.stop();
+      stage.note('# the end');
+      await stage.world.stop();
     }
   });
-  return { trace, ...seen };
+  return { trace, ...(seen && { seen }) };
 }
 
-async function live(user: DataUser): Promise<void> {
-  await user.start();
-  // It leaves sources that later moves have to replace.
-  await calmMove(user);
-  for (let round = 0; round < ROUNDS; round++) {
-    for (let move = 0; move < MOVES_PER_ROUND; move++) await troubledMove(user);
-    await user.recover();
-    await user.pick(MISHAPS)(user);
-    await user.recover();
-  }
-  await calmMove(user);
+function times<T>(count: number, items: readonly T[]): readonly T[] {
+  return Array.from({ length: count }, () => items).flat();
 }

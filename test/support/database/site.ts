@@ -1,66 +1,62 @@
+import assert from 'node:assert';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { symlink, writeFile } from 'node:fs/promises';
+import { setTimeout as delay } from 'node:timers/promises';
 
-import { runCommand, words, type CommandResult } from '../docker-cli.js';
+import { Operator, type Finding } from '../../../src/api/index.js';
+import { NEVER } from '../../../src/base/index.js';
+import { readFindings } from '../../../src/features/findings/manager/index.js';
+import { SystemClock } from '../../../src/platform/clock.js';
+import { dialControlSocket } from '../../../src/platform/rpc/index.js';
+import { createClient } from '../../../src/rpc/index.js';
+import { IMAGE, serviceNameOf, volumesOf, type Project } from '../../scenarios/careless/project.js';
+import type { Answer, Outcome, Running, Stage } from '../../scenarios/careless/stage.js';
+import { words } from '../docker-cli.js';
 import type { Lab } from '../lab.js';
 import type { TestNetwork } from '../network.js';
 import { importPostgres } from '../postgres-image.js';
 import { Program } from '../program.js';
 import { NEWEST_CLI, NEWEST_PLUGINS } from '../requirements.js';
 import { importRestic } from '../restic-image.js';
-import { nodeIs } from '../swarm.js';
-import { SWARMCTL } from '../swarmctl.js';
+import { containersOf, nodeIs } from '../swarm.js';
+import { SWARMCTL, swarmctlInside } from '../swarmctl.js';
 import { SWARMD } from '../swarmd.js';
 import { Host } from '../traffic/host.js';
-import { PASSWORD } from './writer.js';
+import { waitFor } from '../wait.js';
+import { folderOf, lastSignedMs, SERVER, trespassersOn } from './journal.js';
+import { RowWriter } from './writer.js';
 
 const COMMAND_MS = 300_000;
+const RECOVERY_MS = 180_000;
 
-/** Never within a test. */
-const SCHEDULE = '0 0 29 2 *';
-
-/** A server that needs some seconds to stop, and notes in its volume when it begins and ends. */
-const SERVER = `echo "began $$HOSTNAME" >>/var/lib/postgresql/data/journal
-/bin/start & server=$$!
-trap 'sleep 3; kill -INT $$server; wait $$server; echo "ended $$HOSTNAME" >>/var/lib/postgresql/data/journal; exit' INT
-wait`;
-
-/** What the user has written into the Compose file. */
-export interface Project {
-  stack: string;
-  service: string;
-  /** Each stack has its own, so that only its volume can stand in the way of another. */
-  port: number;
-  version: number;
-  volumes: { readonly pg: string; readonly dumps: string };
-  /** The job beside the database: none, one that writes a dump, or one that loads it. */
-  job?: 'dump' | 'load';
-}
-
-/** A manager and two workers with real engines, and a Compose project with PostgreSQL. */
-export class Site {
-  readonly project: Project = {
-    stack: 's0',
-    service: 'db',
-    port: 5432,
-    version: 1,
-    volumes: { pg: 'pg', dumps: 'dumps' },
-  };
+/** A manager and two workers with real engines, and a client that writes rows into PostgreSQL. */
+export class Site implements Stage {
+  readonly nodes: readonly string[];
+  readonly writer: RowWriter;
+  /** By volume, also while it is gone. */
+  readonly #homes = new Map<string, Host>();
+  readonly #commands = new Set<Program>();
 
   private constructor(
-    readonly lab: Lab,
+    private readonly lab: Lab,
     readonly network: TestNetwork,
-    readonly manager: Host,
-    readonly workers: readonly Host[],
+    private readonly manager: Host,
+    private readonly workers: readonly [Host, Host],
     readonly directory: string,
-  ) {}
+    port: () => number,
+  ) {
+    this.nodes = workers.map(({ name }) => name);
+    this.writer = new RowWriter(() => ({ address: manager.namespace.address, port: port() }));
+  }
 
-  static async start(lab: Lab): Promise<Site> {
+  /** @param port where production is published now. */
+  static async start(lab: Lab, port: () => number): Promise<Site> {
     const network = await lab.network();
     const start = async (name: string): Promise<Host> => Host.start(lab, name, await network.namespace(), SWARMD);
     const [manager, ...workers] = await Promise.all([start('m1'), start('w1'), start('w2')]);
     const engines = workers.map(({ docker }) => docker);
     await Promise.all([
-      importPostgres('postgres:17', lab.makeDirectory(), engines),
+      importPostgres(IMAGE, lab.makeDirectory(), engines, SERVER),
       importRestic(lab.makeDirectory(), engines),
     ]);
     const { address } = manager.namespace;
@@ -73,85 +69,151 @@ export class Site {
     const directory = lab.makeDirectory('p');
     await symlink(NEWEST_CLI, `${directory}/docker`);
     await symlink(NEWEST_PLUGINS, `${directory}/cli-plugins`);
-    return new Site(lab, network, manager, workers, directory);
+    return new Site(lab, network, manager, workers, directory, port);
   }
 
-  get serviceName(): string {
-    return `${this.project.stack}_${this.project.service}`;
+  get written(): readonly string[] {
+    return this.writer.volumes;
   }
 
-  /** Saves the project, and returns the arguments that deploy it. */
-  async deployment(flags = ''): Promise<string> {
+  async save(file: object): Promise<string> {
     const path = `${this.directory}/compose.yaml`;
-    await writeFile(path, JSON.stringify(composeFile(this.project)));
-    return `stack deploy ${this.project.stack} --file ${path} --yes ${flags}`;
+    await writeFile(path, JSON.stringify(file));
+    return path;
   }
 
-  tryCommand(line: string): Promise<CommandResult> {
-    return runCommand(SWARMCTL, words(line.trim()), { env: this.#environment(), timeoutMs: COMMAND_MS });
-  }
-
-  /** Runs a command of swarmctl that must succeed. */
-  async command(line: string): Promise<string> {
-    const { code, stdout, stderr } = await this.tryCommand(line);
-    if (code !== 0) throw new Error(`swarmctl ${line}: exit code ${code}\n${stdout}${stderr}`);
-    return stdout;
-  }
-
-  background(line: string): Program {
-    const program = new Program({ name: line, command: SWARMCTL, args: words(line.trim()), env: this.#environment() });
-    this.lab.keepKilled(program).start();
-    return program;
-  }
-
-  /** The worker that has the database's volume, and the other one. */
-  async homeAndOther(): Promise<readonly [Host, Host]> {
-    const listed = JSON.parse(await this.command('data ls --json')) as readonly { name: string; hostname: string }[];
-    const home = listed.find(({ name }) => name === this.project.volumes.pg)?.hostname;
-    return (this.workers[0]?.name === home ? this.workers : this.workers.toReversed()) as [Host, Host];
-  }
-
-  #environment(): Record<string, string> {
+  swarmctl(args: readonly string[]): Running {
     const { socketPath, controlSocket } = this.manager.swarmd;
     const PATH = `${this.directory}:${process.env['PATH']}`;
-    return { PATH, DOCKER_CONFIG: this.directory, DOCKER_HOST: `unix://${socketPath}`, SWARM_SOCKET: controlSocket };
+    const env = {
+      PATH,
+      DOCKER_CONFIG: this.directory,
+      DOCKER_HOST: `unix://${socketPath}`,
+      SWARM_SOCKET: controlSocket,
+    };
+    const program = new Program({ name: args.join(' '), command: SWARMCTL, args, env });
+    program.start();
+    this.#commands.add(program);
+    return {
+      get text() {
+        return program.output;
+      },
+      get isOver() {
+        return !program.isRunning;
+      },
+      interrupt: (isKilled) => (isKilled ? program.kill() : program.stop('SIGINT')),
+      end: async () => {
+        const code = await program.end(COMMAND_MS);
+        // The last output may arrive after the end.
+        await delay(50);
+        return { code, text: program.output };
+      },
+    };
   }
-}
 
-function composeFile({ service, port, version, volumes, job }: Project): object {
-  const database = {
-    image: 'postgres:17',
-    command: ['sh', '-c', SERVER],
-    environment: { POSTGRES_PASSWORD: PASSWORD, PGDATA: '/var/lib/postgresql/data/files', VERSION: `${version}` },
-    ports: [`${port}:5432`],
-    volumes: ['pg:/var/lib/postgresql/data'],
-    healthcheck: { test: 'pg_isready --host 127.0.0.1', interval: '2s', retries: 60, timeout: '30s' },
-    deploy: { update_config: { monitor: '1s' }, restart_policy: { delay: '1s' } },
-  };
-  const client = {
-    image: 'postgres:17',
-    user: 'root',
-    environment: { PGHOST: service, PGUSER: 'postgres', PGPASSWORD: PASSWORD },
-    volumes: ['dumps:/dumps'],
-  };
-  const jobs = {
-    dump: {
-      ...client,
-      command: 'pg_dump --format custom --compress 0 --file /dumps/all',
-      deploy: { replicas: 0, labels: { 'com.swarmkit.cron': SCHEDULE } },
-    },
-    load: {
-      ...client,
-      command: 'pg_restore --dbname postgres --single-transaction /dumps/all',
-      depends_on: { [service]: { condition: 'service_healthy' } },
-      deploy: { mode: 'replicated-job' },
-    },
-  };
-  return {
-    services: { [service]: database, ...(job && { [job]: jobs[job] }) },
-    volumes: {
-      pg: { name: volumes.pg },
-      dumps: { name: volumes.dumps, ...(job === 'dump' && { labels: { 'com.swarmkit.backup': SCHEDULE } }) },
-    },
-  };
+  async docker(args: readonly string[], stdin = ''): Promise<Outcome> {
+    const { code, stdout, stderr } = await this.manager.docker.run(args, { stdin, timeoutMs: COMMAND_MS });
+    return { code, text: stdout + stderr };
+  }
+
+  request(method: string, path: string, body?: object, node?: string): Promise<Answer> {
+    const host = node === undefined ? this.manager : this.#host(node);
+    return host.docker.engine.request(method, path, { body, timeoutMs: COMMAND_MS });
+  }
+
+  async findings(): Promise<readonly Finding[]> {
+    const channel = dialControlSocket(this.manager.swarmd.controlSocket, { clock: new SystemClock() });
+    try {
+      return (await readFindings(createClient(Operator, channel), { signal: NEVER }, true)) ?? [];
+    } finally {
+      channel.close();
+    }
+  }
+
+  pass(ms: number): Promise<void> {
+    return delay(ms);
+  }
+
+  async until(what: string, holds: () => Promise<boolean> | boolean): Promise<void> {
+    await waitFor(what, holds, { timeoutMs: RECOVERY_MS });
+  }
+
+  homeOf(volume: string): string {
+    const known = this.#homes.get(volume) ?? this.workers[0];
+    const home = this.workers.find((host) => lastSignedMs(host, volume) > lastSignedMs(known, volume)) ?? known;
+    this.#homes.set(volume, home);
+    return home.name;
+  }
+
+  /** Stops swarmd and then the engine, as systemd does. The server must get its time to stop. */
+  async shutDown(node: string): Promise<void> {
+    const host = this.#host(node);
+    const folder = folderOf(host, this.written.at(-1) ?? '');
+    if (existsSync(folder)) writeFileSync(`${folder}/slow`, '');
+    await host.setLiveRestore(false);
+    await host.swarmd.stop();
+    await host.dockerd.stop();
+    await host.cutPower();
+    rmSync(`${folder}/slow`, { force: true });
+    assert(!existsSync(`${folder}/stopping`), 'the server was killed within its grace period');
+  }
+
+  async cutPower(node: string): Promise<void> {
+    await this.#host(node).cutPower();
+  }
+
+  boot(node: string): Promise<void> {
+    return this.#host(node).boot();
+  }
+
+  async wipe(node: string, volume: string, isMadeAnew: boolean): Promise<void> {
+    const host = this.#host(node);
+    const engine = this.lab.cli(NEWEST_CLI, host.dockerd);
+    await this.until('the server to stop', async () => (await host.containers()).size === 0);
+    await engine.ok(words('container prune --force'));
+    await engine.ok(words(`volume rm ${volume}`));
+    if (isMadeAnew) await engine.ok(words(`volume create ${volume}`));
+  }
+
+  givesUp(volume: string): void {
+    this.writer.acknowledged = this.writer.acknowledged.filter((row) => row.volume !== volume);
+  }
+
+  async watchServer(): Promise<() => Promise<void>> {
+    const look = async () => ({ tasks: await this.#tasks(), failures: this.writer.failures });
+    const before = await look();
+    return async () =>
+      assert.deepEqual(await look(), before, 'a wrong image has stopped the server, or lost a request');
+  }
+
+  async isAtRest(project: Project): Promise<boolean> {
+    const own = await Promise.all(this.workers.map(({ docker }) => containersOf(docker, serviceNameOf(project))));
+    if (own.flat().length === 0 || (await this.#tasks()).length !== 1) return false;
+    const rows = this.writer.acknowledged.length;
+    await delay(300);
+    if (this.writer.acknowledged.length === rows || this.written.at(-1) !== volumesOf(project)[0]) return false;
+    const { stdout } = await swarmctlInside(['--socket', this.manager.swarmd.controlSocket, 'data', 'ls']);
+    return !/moving|arriving|clean-up/.test(stdout);
+  }
+
+  async judge(project: Project): Promise<void> {
+    assert.deepEqual(this.workers.flatMap(trespassersOn), [], 'a server was not alone, or had the files of production');
+    await this.writer.writesAgain();
+    const rows = this.writer.acknowledged.filter(({ volume }) => volume === volumesOf(project)[0]);
+    assert.deepEqual(await this.writer.missing(rows), [], 'acknowledged rows are lost');
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const command of this.#commands) command.killNow();
+    await this.writer[Symbol.asyncDispose]();
+  }
+
+  /** The ids of the tasks whose containers run. */
+  async #tasks(): Promise<readonly string[]> {
+    return (await Promise.all(this.workers.map((host) => host.containers()))).flatMap((tasks) => [...tasks.keys()]);
+  }
+
+  #host(node: string): Host {
+    return this.workers[this.nodes.indexOf(node)] as Host;
+  }
 }

@@ -1,0 +1,99 @@
+/** Commands that change nothing. The user does not take them for remedies. */
+export const READING = list(`node ls, node inspect, node top, service plan, service ls, service inspect, service ps,
+  service top, service logs, stack ls, stack history, stack follow, stack ps, stack logs, task ls, task why, task inspect,
+  task logs, network ls, network inspect, cluster ls, cluster inspect, cluster doctor, cluster backup, secret ls,
+  secret inspect, config ls, config inspect, volume ls, volume inspect, data ls, data snapshots, extension inspect,
+  resource ls, resource inspect, registry ls, alert ls, user ls, audit, watch, version, completion`);
+
+/** Why a command, route or key has no move. Each is named in full, so that a new one falls into no group by itself. */
+export const REASONS: Readonly<Record<string, readonly string[]>> = {
+  'It only reads.': READING,
+
+  'The last test of database.e2e.test.ts does it, after it has destroyed the node.': list(
+    'service run, data backup, data restore',
+  ),
+
+  'It needs ssh and systemd, which the tests in test/machine have.': list('node add, node upgrade'),
+
+  'It changes who manages or belongs to the swarm. The simulator quorum and the chaos test do that.': list(
+    `node promote, node demote, cluster join-token, cluster unlock-key, cluster ca, POST /swarm/init, POST /swarm/join,
+    POST /swarm/leave, POST /swarm/unlock, POST /swarm/update`,
+  ),
+
+  'It concerns people and messages, and reaches no task or volume.': list(
+    `cluster dismiss, alert add, alert remove, alert test, alert mute, alert unmute, user add, user update, user renew,
+    user remove, dashboard open, dashboard link, POST /auth`,
+  ),
+
+  'It stores an object for other programs, which no task uses.': list(
+    'extension create, extension remove, resource create, resource update, resource remove',
+  ),
+
+  'It concerns cluster volumes, which have the simulator volumes.': list(
+    `volume create, volume activate, volume pause, volume drain, volume update, volume remove, PUT /volumes/:name`,
+  ),
+
+  'It concerns secrets and configs. At worst they replace a task, and the simulator mistakes gets them wrong.': list(
+    `secret create, secret update, secret remove, config create, config update, config remove, POST /secrets/create,
+    POST /secrets/:id/update, DELETE /secrets/:id, POST /configs/create, POST /configs/:id/update, DELETE /configs/:id,
+    secrets, configs, services.*.secrets, services.*.configs`,
+  ),
+
+  'It shapes a network, and decides neither where a task runs nor what it mounts. The simulator networks covers those.':
+    list(
+      `network create, POST /networks/create, POST /networks/:id/connect, POST /networks/:id/disconnect, networks,
+      services.*.networks, services.*.network_mode, services.*.links, services.*.networks.*.aliases,
+      services.*.networks.*.driver_opts, networks.*.attachable, networks.*.driver, networks.*.driver_opts,
+      networks.*.external, networks.*.internal, networks.*.ipam, networks.*.labels, networks.*.name,
+      networks.*.ipam.config, networks.*.ipam.driver, networks.*.ipam.config.*.subnet, services.*.ports.*.host_ip`,
+    ),
+
+  'It makes or fetches an image. To a node, a mistake in it is the same as the mistyped image.': list(
+    `image push, registry login, registry logout, POST /build, POST /build/*, POST /commit, POST /session, POST /grpc,
+    POST /images/*, services.*.build, services.*.pull_policy`,
+  ),
+
+  'The user works inside a container with it. What happens to the files there is up to the user.': list(
+    `task exec, task attach, task cp, POST /containers/:id/exec, POST /containers/:id/attach, POST /containers/:id/resize,
+    POST /containers/:id/wait, PUT /containers/:id/archive, POST /exec/:id/start, POST /exec/:id/resize, POST /exec/*,
+    PUT /containers/*`,
+  ),
+
+  'It goes to the engine, and concerns what the swarm does not run: plain containers and plugins.': list(
+    'POST /containers/create, POST /plugins/*, DELETE /plugins/*',
+  ),
+
+  'It carries the calls of swarmctl, whose commands are listed one by one.': ['POST /swarmkit/control'],
+
+  'Compose applies or drops it before swarmctl sees the project.': list(
+    `version, services.*.attach, services.*.develop, services.*.env_file, services.*.extends, services.*.label_file,
+    services.*.profiles`,
+  ),
+
+  'It needs hardware or Windows. Without them no node fits, as with the wrong platform.': list(
+    `services.*.devices, services.*.gpus, services.*.gpus.*.capabilities, services.*.gpus.*.count,
+    services.*.gpus.*.driver, services.*.deploy.resources.reservations.devices.*.capabilities,
+    services.*.deploy.resources.reservations.devices.*.count, services.*.deploy.resources.reservations.devices.*.driver,
+    services.*.credential_spec, services.*.isolation`,
+  ),
+
+  'The engine gets it as it is. A wrong value ends the task, as the mistyped command does.': list(
+    `services.*.entrypoint, services.*.user, services.*.read_only, services.*.privileged, services.*.init,
+    services.*.logging, services.*.sysctls, services.*.ulimits, services.*.oom_score_adj, services.*.cpus,
+    services.*.mem_limit, services.*.pids_limit`,
+  ),
+
+  'It puts the files outside a plain local volume, where the swarm keeps no record of them.': list(
+    `services.*.volumes.*.bind, services.*.volumes.*.bind.create_host_path, services.*.volumes.*.bind.propagation,
+    services.*.volumes.*.bind.selinux, services.*.volumes.*.tmpfs, services.*.volumes.*.tmpfs.mode,
+    services.*.volumes.*.tmpfs.size, volumes.*.driver_opts`,
+  ),
+
+  'The judges know a database by the name of its volume, and cannot follow it into a folder there.': [
+    'services.*.volumes.*.volume.subpath',
+  ],
+};
+
+function list(text: string): readonly string[] {
+  return text.split(/,\s+/);
+}

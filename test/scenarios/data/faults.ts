@@ -1,0 +1,78 @@
+import assert from 'node:assert';
+
+import { dataRecords, putDataRecord } from '../../../src/features/data/model/index.js';
+import { acceptLoss, MOVE_MOMENTS } from '../careless/command-moves.js';
+import { volumesOf } from '../careless/project.js';
+import { disturb, otherNode } from '../careless/steps.js';
+import type { CarelessUser, Move } from '../careless/user.js';
+import { NODES } from './rules.js';
+import type { SimStage } from './stage.js';
+
+/** What goes wrong by itself, on any node. */
+export function faultsOf(stage: SimStage): readonly Move[] {
+  const { world } = stage;
+  const fault = (name: string, make: (user: CarelessUser, node: string) => Promise<unknown> | void): Move => ({
+    name,
+    covers: [],
+    make: async (user) => make(user, user.pick(NODES)),
+  });
+  return [
+    fault('gets a new leader', () => stage.changeLeader()),
+    fault('loses a node', (user, node) => user.powerOff(node, false)),
+    fault('loses a node for a moment', (user, node) => user.powerOff(node, false).then(() => user.boot(node))),
+    fault('has tasks that crash', (_user, node) => {
+      const { executor } = world.host(node);
+      for (const id of executor.running()) executor.crash(id, 1);
+    }),
+    fault('has a bad disk', (user, node) => {
+      const { localVolumes } = world.host(node).executor;
+      localVolumes.disk = user.pick(['full', 'faulty'] as const);
+      user.correctLater(`disk ${node}`, async () => (localVolumes.disk = 'well'));
+    }),
+  ];
+}
+
+/** Moves that need the simulator's store, files or further services. */
+export function ownMovesOf(stage: SimStage): readonly Move[] {
+  return [
+    {
+      name: 'is disturbed in the move of a replica',
+      covers: [],
+      make(user) {
+        const line = `data move kv0-${user.pick([1, 2])} --to ${user.pick(NODES)} --detach ${user.pick(['--replace', ''])}`;
+        return disturb(user, user.start(line), MOVE_MOMENTS);
+      },
+    },
+    { name: 'assigns the volumes to the wrong node', covers: [], turn: 'alone', make: wrongAssignment },
+    { name: 'restores the swarm from before a move', covers: [], turn: 'alone', make: (user) => restore(user, stage) },
+  ];
+}
+
+/** The tasks start on the wrong node's files. Assigning the volumes back brings all data back. */
+async function wrongAssignment(user: CarelessUser): Promise<void> {
+  const volumes = volumesOf(user.project);
+  for (const node of [otherNode(user), user.home]) {
+    for (const volume of volumes) user.stage.givesUp(volume, node);
+    await user.succeed(`data assign ${volumes.join(' ')} --node ${node}`);
+    await user.stage.pass(8_000);
+  }
+}
+
+async function restore(user: CarelessUser, stage: SimStage): Promise<void> {
+  const { store } = stage.world;
+  const [backup, node, { stack }] = [store.view(dataRecords), otherNode(user), user.project];
+  const scale = (count: number) =>
+    user.succeed(`service scale --detach ${user.service}=${count} ${stack}_dump=${count}`);
+  await user.succeed(`data move ${volumesOf(user.project).join(' ')} --to ${node} --replace --detach`);
+  await user.settle();
+  await scale(0);
+  await stage.pass(10_000);
+  await stage.changeLeader(() =>
+    store.update((tx) => {
+      for (const record of backup) putDataRecord(tx, user.random, record);
+    }),
+  );
+  await scale(1);
+  await acceptLoss(user, user.volume, ([first]) => first);
+  assert.equal(user.home, node, 'the first way on does not lead to the newest files');
+}

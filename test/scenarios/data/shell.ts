@@ -1,0 +1,94 @@
+import { Control } from '../../../src/api/index.js';
+import type { Random } from '../../../src/base/index.js';
+import { runSwarmctl } from '../../../src/cli/swarmctl/commands.js';
+import type { World } from '../../../src/cli/swarmctl/program.js';
+import { translatorEngine } from '../../../src/cli/swarmctl/stack/translator-engine.js';
+import { FakeTerminal } from '../../../src/cli/swarmctl/terminal.test-helper.js';
+import type { Router } from '../../../src/engine-api/index.js';
+import { createClient, type RpcChannel } from '../../../src/rpc/index.js';
+import { SIM_BACKUP_CRYPTO } from '../../../src/sim/backup-crypto.js';
+import { SimDisk } from '../../../src/sim/index.js';
+import type { Running } from '../careless/stage.js';
+import type { ServiceWorld } from '../service-world.js';
+import { runDocker, simulatedTools } from './docker.js';
+import { NODES } from './rules.js';
+
+/** Time-out of a command, in virtual time. */
+const COMMAND_MS_MAX = 3_600_000;
+
+/** The real swarmctl and the real Engine API, which reach whoever leads. */
+export class Shell {
+  readonly files = new Map<string, object>();
+  readonly api: Pick<Router, 'handle'>;
+  #leader: RpcChannel | undefined;
+
+  readonly #channel: RpcChannel = {
+    unary: (...call) => this.#connect().unary(...call),
+    serverStream: (...call) => this.#connect().serverStream(...call),
+    clientStream: (...call) => this.#connect().clientStream(...call),
+    bidiStream: (...call) => this.#connect().bidiStream(...call),
+    close: () => undefined,
+  };
+
+  constructor(
+    private readonly world: ServiceWorld,
+    private readonly random: Random,
+  ) {
+    const deps = { clock: world.clock, random, version: '' };
+    this.api = translatorEngine(createClient(Control, this.#channel), deps);
+  }
+
+  /** Ends the calls to a leader that steps down. */
+  disconnect(): void {
+    this.#leader?.close();
+    this.#leader = undefined;
+  }
+
+  swarmctl(args: readonly string[]): Running {
+    const [terminal, interruption] = [new FakeTerminal(), new AbortController()];
+    terminal.write = (data) => terminal.writeError(data);
+    let isOver = false;
+    const code = runSwarmctl(args, this.#surroundings(terminal, interruption.signal)).finally(() => (isOver = true));
+    return {
+      get text() {
+        return terminal.err;
+      },
+      get isOver() {
+        return isOver;
+      },
+      interrupt: async () => interruption.abort(new Error('interrupted')),
+      end: async () => {
+        await this.world.clock.runUntil(() => isOver, COMMAND_MS_MAX);
+        await this.world.pass(0);
+        return { code: await code, text: terminal.err };
+      },
+    };
+  }
+
+  #connect(): RpcChannel {
+    return (this.#leader ??= this.world.channel());
+  }
+
+  #surroundings(terminal: FakeTerminal, signal: AbortSignal): World {
+    const tools = simulatedTools(this.files, NODES[0]);
+    const absent = (): never => {
+      throw new Error('the simulator has no contexts and no browser');
+    };
+    return {
+      version: '',
+      environment: {},
+      terminal,
+      clock: this.world.clock,
+      signal,
+      files: { disk: new SimDisk(), random: this.random, crypto: SIM_BACKUP_CRYPTO, absolute: (path) => path },
+      describeClient: async () => ({ account: 'ann@laptop', commit: '' }),
+      dial: () => this.#channel,
+      socketProblem: async () => undefined,
+      openDocker: async () => tools,
+      openEngine: () => tools,
+      docker: (api, args, _signal, input) => runDocker(api, args, input),
+      web: { openDashboard: absent },
+      dialContext: absent,
+    };
+  }
+}

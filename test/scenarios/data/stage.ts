@@ -1,0 +1,212 @@
+import assert from 'node:assert';
+
+import { containerOfSpec, taskState, TaskState, type Finding, type Task } from '../../../src/api/index.js';
+import { NEVER, randomInt, SILENT_LOGGER, type Random } from '../../../src/base/index.js';
+import { dataRecords } from '../../../src/features/data/model/index.js';
+import { FindingsWatch } from '../../../src/features/findings/manager/index.js';
+import type { SimScript } from '../../../src/sim/index.js';
+import { by } from '../../../src/store/index.js';
+import { DialogueTrace } from '../../dialogues/trace.test-helper.js';
+import { MISTYPED_IMAGE, serviceNameOf, volumesOf, type Project } from '../careless/project.js';
+import type { Answer, Outcome, Running, Stage } from '../careless/stage.js';
+import type { Note } from '../seed-run.test-helper.js';
+import { ServiceWorld } from '../service-world.js';
+import { request, runDocker } from './docker.js';
+import { DataRules, NODES } from './rules.js';
+import { Shell } from './shell.js';
+
+/** Longer than a move, the retries of its clean-up and a restart after many failures together. */
+const WAIT_MS_MAX = 150_000;
+const LOOK_MS_MIN = 200;
+
+const STOP_MS = [0, 500, 3_000];
+
+/** The components of a leader and three real agents. */
+export class SimStage implements Stage {
+  readonly nodes = NODES;
+  readonly world: ServiceWorld;
+  readonly rules: DataRules;
+  readonly #shell: Shell;
+  readonly #trace: DialogueTrace | undefined;
+  #broken: Error | undefined;
+
+  constructor(
+    private readonly random: Random,
+    private readonly print: Note | undefined,
+  ) {
+    this.world = new ServiceWorld(print === undefined ? [] : [{ event: (event) => this.#trace?.event(event) }]);
+    this.#trace = print && new DialogueTrace(this.world.clock);
+    this.rules = new DataRules(this.world);
+    this.#shell = new Shell(this.world, random);
+    this.world.script = (task) => this.#script(task);
+  }
+
+  get written(): readonly string[] {
+    return this.rules.written;
+  }
+
+  async start(): Promise<void> {
+    await this.world.start();
+    for (const node of NODES) await this.world.addNode(node, {}, {});
+    await this.pass(1_000);
+  }
+
+  /** Adds a line to the trace, after what has happened in the swarm. */
+  note(line: string): void {
+    for (const one of [...(this.#trace?.take() ?? []), line]) this.print?.(one);
+  }
+
+  async save(file: object): Promise<string> {
+    const path = `/shop/compose${this.#shell.files.size}.yaml`;
+    this.#shell.files.set(path, file);
+    return path;
+  }
+
+  swarmctl(args: readonly string[]): Running {
+    if (args[0] === 'data' && args[1] === 'move') {
+      const named = args.filter((arg) => /^(pg|wal|kv)/.test(arg));
+      const together = named.flatMap((volume) => ['pg', 'wal'].map((kind) => volume.replace(/^(pg|wal)/, kind)));
+      this.rules.asksForMove(together, args[args.indexOf('--to') + 1] ?? '', args.includes('--replace') ? named : []);
+    }
+    if (args[0] === 'task' && args[1] === 'remove') {
+      const named = this.world.store
+        .view((tx) => tx.find('task', by.all()))
+        .filter(({ serviceAnnotations, slot }) => args.includes(`${serviceAnnotations?.name}.${slot}`));
+      for (const { id } of named) this.world.tasks.deletedByHand.add(id);
+    }
+    return this.#shell.swarmctl(args);
+  }
+
+  async docker(args: readonly string[], input?: string): Promise<Outcome> {
+    const { code, err } = await this.world.wait(runDocker(this.#shell.api, args, input));
+    return { code, text: err };
+  }
+
+  request(method: string, path: string, body?: object): Promise<Answer> {
+    return this.world.wait(request(this.#shell.api, method, path, body));
+  }
+
+  findings(): Promise<readonly Finding[]> {
+    const { store, clock } = this.world;
+    return this.world.wait(
+      new FindingsWatch({ store, clock, log: SILENT_LOGGER, examine: async () => [] }).list(NEVER),
+    );
+  }
+
+  async pass(ms: number): Promise<void> {
+    await this.world.pass(ms);
+    if (this.#broken !== undefined) throw this.#broken;
+  }
+
+  async until(what: string, holds: () => Promise<boolean> | boolean): Promise<void> {
+    await this.pass(0);
+    for (let waitedMs = 0; !(await holds()); ) {
+      assert(waitedMs < WAIT_MS_MAX, `waited in vain for ${what}`);
+      const stepMs = Math.max(LOOK_MS_MIN, Math.floor(waitedMs / 3));
+      await this.pass(stepMs);
+      waitedMs += stepMs;
+    }
+  }
+
+  homeOf(volume: string): string {
+    return this.rules.nodeOf(volume) ?? NODES[0];
+  }
+
+  /** The engine stops its containers, and the agent may still report that. */
+  async shutDown(node: string): Promise<void> {
+    const { executor } = this.world.host(node);
+    for (const id of executor.running()) executor.stopFromOutside(id);
+    executor.stopEngine('ended');
+    await this.pass(randomInt(this.random, 2_000));
+    await this.cutPower(node);
+    this.world.host(node).executor.startEngine();
+  }
+
+  cutPower(node: string): Promise<void> {
+    return this.world.loseNode(node);
+  }
+
+  async boot(node: string): Promise<void> {
+    this.world.startNode(node);
+    await this.pass(1_000);
+  }
+
+  async changeLeader(meanwhile?: () => Promise<unknown>): Promise<void> {
+    this.#shell.disconnect();
+    await this.world.stepDown();
+    await meanwhile?.();
+    this.world.lead();
+    this.#shell.disconnect();
+  }
+
+  async wipe(node: string, volume: string, isMadeAnew: boolean): Promise<void> {
+    const { executor } = this.world.host(node);
+    const { localVolumes } = executor;
+    const users = () => [...localVolumes.users].filter(([, { volumes }]) => volumes.includes(volume));
+    await this.until(`the tasks of ${volume} to stop`, () => users().every(([, { isRunning }]) => !isRunning()));
+    await this.pass(5_000);
+    for (const [name] of users()) executor.lose(name);
+    localVolumes.volumes.delete(volume);
+    if (isMadeAnew) await this.world.wait(localVolumes.create(volume, {}, NEVER));
+    this.rules.removed(node, volume);
+  }
+
+  givesUp(volume: string, node?: string): void {
+    if (node === undefined) this.rules.forgotten(volume);
+    else this.rules.assigned(volume, node);
+  }
+
+  async watchServer(): Promise<() => Promise<void>> {
+    const before = this.rules.servers();
+    return async () => assert.deepEqual(this.rules.servers(), before, 'a wrong image has stopped the server');
+  }
+
+  async isAtRest(project: Project): Promise<boolean> {
+    const [tasks, records] = this.world.store.view((tx) => [tx.find('task', by.all()), dataRecords(tx)] as const);
+    const running = NODES.flatMap((node) => this.world.host(node).executor.running());
+    const names = tasks
+      .filter((task) => running.includes(task.id) && taskState(task) === TaskState.RUNNING)
+      .flatMap(({ desiredState, serviceAnnotations }) =>
+        desiredState === TaskState.RUNNING ? (serviceAnnotations?.name ?? '') : [],
+      );
+    const wanted = [serviceNameOf(project), ...['dump', 'kv', 'kv'].map((name) => `${project.stack}_${name}`)];
+    return (
+      running.length === wanted.length &&
+      names.sort().join() === wanted.join() &&
+      this.written.at(-1) === volumesOf(project)[0] &&
+      records.every(
+        ({ movingTo, arriving, unsettledNodeIds }) => !movingTo && !arriving && unsettledNodeIds.length === 0,
+      )
+    );
+  }
+
+  async judge(project: Project): Promise<void> {
+    const servers = this.rules.servers();
+    await this.pass(6_000);
+    assert(await this.isAtRest(project), 'all ran after the last correction, but not for long');
+    assert.deepEqual(this.rules.servers(), servers, 'the server was replaced after all had come to rest');
+    this.rules.atRest();
+  }
+
+  #script(task: Task): SimScript {
+    const container = containerOfSpec(task.spec);
+    const [program] = container?.args ?? [];
+    const fails = program === 'false' || container?.mounts.some(({ readonly }) => readonly) === true;
+    const judge = this.rules.judgeOf(task);
+    return {
+      startMs: 500,
+      shutdownMs: STOP_MS[randomInt(this.random, STOP_MS.length)] ?? 0,
+      ...(container?.image === MISTYPED_IMAGE && { prepareError: 'No such image' }),
+      ...(program === 'postgress' && { startError: 'executable file not found' }),
+      ...(fails && { runMs: 300, exitCode: 1 }),
+      unhealthy: container?.healthcheck?.test.includes('false') === true,
+      onStart: () => {
+        try {
+          judge();
+        } catch (error) {
+          this.#broken ??= error as Error;
+        }
+      },
+    };
+  }
+}
