@@ -26,7 +26,7 @@ export class LeftVolumes {
 
   async mustBeTold(): Promise<void> {
     if (this.#leftSince(this.#told).length === 0) return;
-    const served = await this.#servedByCopies();
+    const served = await this.#served();
     const untold = (): readonly string[] => this.#leftSince(this.#told).filter((volume) => !served.includes(volume));
     await this.stage.until(`a word about the rows that are left in ${untold().join(', ')}`, async () => {
       for (const { what } of await this.stage.findings()) this.#tell(what, untold());
@@ -34,11 +34,10 @@ export class LeftVolumes {
     });
   }
 
-  /** The rows are not left while a server that the user has made by hand has them. */
-  async #servedByCopies(): Promise<readonly string[]> {
+  /** The rows are not left while a service mounts them as its database: a copy made by hand, or one on its way back. */
+  async #served(): Promise<readonly string[]> {
     const services = JSON.parse((await this.stage.request('GET', '/services')).text) as readonly ShownService[];
     return services
-      .filter(({ Spec }) => Spec.Name.startsWith('hand'))
       .flatMap(({ Spec }) => Spec.TaskTemplate.ContainerSpec.Mounts ?? [])
       .flatMap(({ Source, Target }) => (Target === DATA_PATH ? Source : []));
   }

@@ -8,8 +8,10 @@ export async function withoutHarm(user: CarelessUser, mistake: () => Promise<unk
   await mistake();
   await user.linger();
   await judge();
+  const { remedies } = user.seen;
   await user.settle();
-  await judge();
+  // A printed rollback leads to the last good revision. That may be older than what runs, and then replaces the task.
+  if (user.seen.remedies === remedies) await judge();
 }
 
 /** Lets troubles happen soon after a command has printed one of these lines, and waits for its end. */
