@@ -26,6 +26,7 @@ export interface Answer {
 export interface ShownService {
   readonly Spec: {
     readonly Name: string;
+    readonly Mode: { readonly Global?: object };
     readonly Labels?: Readonly<Record<string, string>>;
     readonly TaskTemplate: {
       readonly ContainerSpec: { readonly Mounts?: readonly { Source: string; Target: string }[] };

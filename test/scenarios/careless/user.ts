@@ -280,7 +280,10 @@ export class CarelessUser {
 
   async #redeploy(): Promise<void> {
     const stackOf = ({ Spec }: ShownService): string | undefined => Spec.Labels?.[NAMESPACE_LABEL];
-    const strays = (await this.services()).filter((service) => stackOf(service) !== this.project.stack);
+    const services = await this.services();
+    // No update changes the mode of a service.
+    for (const { Spec } of services) if (Spec.Mode.Global !== undefined) await this.run(`service rm ${Spec.Name}`);
+    const strays = services.filter((service) => stackOf(service) !== this.project.stack);
     const removal = (one: ShownService): string =>
       stackOf(one) ? `stack rm ${stackOf(one)}` : `service rm ${one.Spec.Name}`;
     for (const line of new Set(strays.map(removal))) await this.run(line);
