@@ -215,7 +215,9 @@ requires({ ...MACHINES, newestClients: true })('the stacks of an earlier release
       it('keep their database running through a deployment of the same project, and a rollback', async () => {
         await machine.swarmctl('cluster release');
         const before = await waitFor('the database', async () => (await database())[0], SLOW);
-        expect(await machine.swarmctl('stack deploy shop --yes')).toContain('service shop_web: stays as it is');
+        expect(await machine.swarmctl('stack deploy shop --yes')).toMatch(
+          /service shop_web: changes\n.*label com.docker.stack.image.content.*\n {2}1 task stays as it is/,
+        );
         await machine.swarmctl('stack rollback shop --to 2 --yes');
         expect(await machine.swarmctl('task exec shop_web.1 env')).toContain('VERSION=2');
         expect(await database()).toEqual([before]);
