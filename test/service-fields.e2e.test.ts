@@ -224,7 +224,8 @@ function ofContainer(container: Json): Json {
   const mounts = (HostConfig?.['Mounts'] as Json[] | undefined)?.filter((mount) => !isPayload(mount));
   return {
     // Environment variables for resources have no defined order.
-    Config: { ...Config, Env: env === null ? null : distinct(env) },
+    // A stock agent does not tell the engine the grace period.
+    Config: { ...Config, StopTimeout: undefined, Env: env === null ? null : distinct(env) },
     HostConfig: { ...HostConfig, Mounts: mounts?.length === 0 ? undefined : mounts },
     Mounts: distinct((Mounts as unknown as Json[]).filter((mount) => !isPayload(mount))),
     Name,

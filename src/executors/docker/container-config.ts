@@ -9,6 +9,7 @@ import {
   ContainerSpec_Isolation,
   Mount_Type,
   nsFromDuration,
+  stopGraceMs,
   parseImageReference,
   PortConfig_Protocol,
   type ContainerSpec,
@@ -74,6 +75,8 @@ function configOf(task: Task, container: ContainerSpec, surroundings: ContainerS
     Image: imageName(container.image),
     Labels: containerLabels(task),
     StopSignal: container.stopSignal,
+    // For an engine that stops, as at a reboot.
+    StopTimeout: stopSeconds(task),
     Tty: container.tty,
     OpenStdin: container.openStdin,
     // The end of the client's input is the end of a one-off command's.
@@ -86,6 +89,12 @@ function configOf(task: Task, container: ContainerSpec, surroundings: ContainerS
     ...(container.healthcheck === undefined ? {} : { Healthcheck: healthcheckOf(container.healthcheck) }),
     ...invocation(container),
   };
+}
+
+/** The task's grace period as the engine takes it: in whole seconds, and -1 for no limit. */
+export function stopSeconds(task: Task): number {
+  const graceMs = stopGraceMs(task);
+  return graceMs < 0 ? -1 : Math.ceil(graceMs / 1000);
 }
 
 /** A list under its key. Empty lists are omitted, as in containers created by the engine's own agent. */

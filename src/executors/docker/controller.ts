@@ -12,9 +12,9 @@ import {
   type Dependencies,
 } from '../../agent/exec/index.js';
 import {
+  isStandingBy,
   Mount_Type,
   pullFailure,
-  stopGraceMs,
   taskName,
   TaskState,
   taskState,
@@ -40,11 +40,12 @@ import type { ContainerInspect } from '../../platform/docker-client/index.js';
 import type { SentPart, TunnelPart } from '../../rpc/index.js';
 import { hasBoundFiles, removeBoundFiles, writeBoundFiles } from './bound-files.js';
 import { ContainerAccess } from './container-access.js';
-import { createRequest, type BoundFile, type ClusterVolume } from './container-config.js';
+import { createRequest, imageName, stopSeconds, type BoundFile, type ClusterVolume } from './container-config.js';
 import { ContainerLog } from './container-logs.js';
 import type { EngineNetworks } from './engine-networks.js';
 import { containerPath, type Engine } from './engine.js';
 import type { Grants } from './grants.js';
+import { checkArchitecture } from './image-fitness.js';
 import { pullImage } from './image-puller.js';
 import { checkMounts, checkMountVersions, volumeRequests } from './mounts.js';
 import { networkMode } from './networks.js';
@@ -237,7 +238,7 @@ export class DockerController implements Controller {
   }
 
   async #stop(signal: AbortSignal): Promise<void> {
-    const query = { t: Math.ceil(stopGraceMs(this.#task) / 1000) };
+    const query = { t: stopSeconds(this.#task) };
     await this.#engine.callIfPresent({ method: 'POST', path: `${containerPath(this.#name)}/stop`, query }, signal);
   }
 
@@ -321,13 +322,15 @@ export class DockerController implements Controller {
 
   /** Creates the container, and before it its networks and volumes and the image. */
   async #make(signal: AbortSignal): Promise<void> {
-    const { mounts } = containerSpec(this.#task);
+    const { mounts, image } = containerSpec(this.#task);
     checkMountVersions(mounts, await this.#engine.client.version(signal));
     await this.#networks.make(signal);
     for (const body of volumeRequests(mounts)) {
       await this.#engine.call({ method: 'POST', path: '/volumes/create', body }, signal);
     }
     const failure = await orAborted((this.#pull ??= this.#tryPull()), signal);
+    // Other tasks may just try, as some images name the wrong processor.
+    if (isStandingBy(this.#task)) await checkArchitecture(this.#engine, imageName(image), signal);
     try {
       await this.#create(await this.#clusterVolumes(signal), signal);
     } catch (error) {

@@ -37,6 +37,8 @@ export class Engine {
   /** The engine's data directory. `/` until the engine has reported it. */
   dataDir = '/';
 
+  #architecture: string | undefined;
+
   aroundPull: FetchWatcher = (_name, pull) => pull();
 
   constructor(
@@ -80,15 +82,27 @@ export class Engine {
   async info(signal: AbortSignal): Promise<EngineInfo> {
     const info = await this.call<EngineInfo>({ method: 'GET', path: '/info', version: INFO_VERSION }, signal);
     this.dataDir = info.DockerRootDir ?? this.dataDir;
+    this.#architecture = info.Architecture;
     return info;
   }
 
-  /** Makes a call that reports its progress, and waits for its end. Throws if the engine reports an error. */
-  async progress(request: EngineRequest, signal: AbortSignal): Promise<void> {
+  /** The engine's processor, such as `x86_64`. */
+  async architecture(signal: AbortSignal): Promise<string> {
+    return this.#architecture ?? (await this.info(signal)).Architecture ?? '';
+  }
+
+  /** Makes a call that reports its progress, and returns its lines of text. Throws if the engine reports an error. */
+  async progress(request: EngineRequest, signal: AbortSignal): Promise<readonly string[]> {
     try {
-      for await (const { error } of jsonMessages<{ readonly error?: string }>(this.client.stream(request, signal))) {
+      const lines: string[] = [];
+      const messages = jsonMessages<{ readonly error?: string; readonly stream?: string }>(
+        this.client.stream(request, signal),
+      );
+      for await (const { error, stream } of messages) {
         if (error !== undefined) throw new SwarmError(Code.UNKNOWN, error);
+        if (stream !== undefined) lines.push(stream.trim());
       }
+      return lines;
     } catch (error) {
       const isAway = isSwarmError(error, Code.UNAVAILABLE) && error.details['status'] === undefined;
       throw isAway ? new TemporaryError(error.message, error) : error;

@@ -20,7 +20,7 @@ import type {
   Health,
   HealthCheck,
 } from '../../agent/exec/index.js';
-import { create, ContainerStatusSchema, Mount_Type, PortStatusSchema, stopGraceMs } from '../../api/index.js';
+import { create, ContainerStatusSchema, isStandingBy, Mount_Type, PortStatusSchema, stopGraceMs } from '../../api/index.js';
 import type { ContainerStatus, LogSubscriptionOptions, PortStatus, Task } from '../../api/index.js';
 import { Code, LinkedController, SwarmError, canceled, sleep } from '../../base/index.js';
 import { makeDirectories } from '../../platform/make-directory.js';
@@ -184,6 +184,7 @@ export class ProcessController implements Controller {
     await this.#host.ready();
     const plan = await this.#loadPlan();
     if (plan !== undefined && (plan.bootId === bootId() || (await this.#supervisor.isStarted()))) return;
+    if (isStandingBy(this.#task)) this.#checkBindSources();
     signal.throwIfAborted();
     await makeDirectories(this.#paths.dir, 0o700);
     this.#plan = await makePlan(this.#task, this.#dependencies, this.#host, this.#paths, signal);
@@ -196,7 +197,8 @@ export class ProcessController implements Controller {
     }
     if (!(await this.#supervisor.isStarted())) {
       await this.#prepare(signal);
-      await this.#checkBeforeStart();
+      this.#checkBindSources();
+      await this.#host.ports.check(this.#plan?.ports ?? []);
       signal.throwIfAborted();
       await this.#supervisor.start(this.#plan?.environment ?? {});
     }
@@ -216,7 +218,7 @@ export class ProcessController implements Controller {
     return this.#plan;
   }
 
-  async #checkBeforeStart(): Promise<void> {
+  #checkBindSources(): void {
     const missing = containerSpec(this.#task).mounts.find(
       ({ type, source }) => type === Mount_Type.BIND && !existsSync(source),
     );
@@ -226,7 +228,6 @@ export class ProcessController implements Controller {
         `invalid bind mount source, source path not found: ${missing.source}`,
       );
     }
-    await this.#host.ports.check(this.#plan?.ports ?? []);
   }
 
   /** Probes until the process ends or becomes unhealthy (which stops it) or, with `once`, healthy. */

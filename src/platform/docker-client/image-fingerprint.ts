@@ -1,5 +1,7 @@
 import { createHash } from 'node:crypto';
 
+import { Code, SwarmError } from '../../base/index.js';
+
 /** The answer to `GET /images/NAME/json`. */
 export interface ImageInspect {
   readonly Id: string;
@@ -40,6 +42,20 @@ export function platformInspections(image: ImageInspect) {
 export function imageArchitectures(image: ImageInspect): readonly string[] {
   const all = platformsOf(image).map(({ ImageData }) => ImageData?.Platform?.architecture ?? '');
   return [...new Set([image.Architecture ?? '', ...all])];
+}
+
+/**
+ * Whether the engine has all layers of the image, for at least one platform. The containerd store also lists and
+ * exports images that lack some, without a word. Other stores, and engines before 28, show no manifests.
+ */
+export function isWholeImage(image: ImageInspect): boolean {
+  return (image.Manifests ?? []).length === 0 || platformsOf(image).length > 0;
+}
+
+/** The refusal to send such an image. */
+export function brokenImage(name: string): SwarmError {
+  const remedy = 'remove it and the images that share its layers with docker image rm, then pull or build it again';
+  return new SwarmError(Code.FAILED_PRECONDITION, `the sending engine lacks layers of image ${name}: ${remedy}`);
 }
 
 function platformsOf({ Manifests }: ImageInspect): readonly Manifest[] {

@@ -2,8 +2,6 @@
 export interface Inspected {
   readonly Config: { readonly Labels: Readonly<Record<string, string>>; readonly [field: string]: unknown };
   readonly HostConfig: Readonly<Record<string, unknown>>;
-  /** In seconds. Compose tells the engine, and a swarm keeps it in the service's spec. */
-  readonly stopTimeout: number;
 }
 
 /** Where a command runs: in a container of the case's first service, on its host, or on another machine. */

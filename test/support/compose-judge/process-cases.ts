@@ -121,7 +121,7 @@ export const PROCESS_CASES: Readonly<Record<string, Case>> = {
       },
       inspect(({ Config: { Labels } }) => [Labels['price'], Labels['filed']], ['$5', 'yes']),
       inspect(({ HostConfig }) => HostConfig['LogConfig'], { Type: 'json-file', Config: { 'max-size': '1m' } }),
-      inspect(({ Config, stopTimeout }) => [Config['StopSignal'], stopTimeout], ['SIGUSR1', 63]),
+      inspect(({ Config }) => [Config['StopSignal'], Config['StopTimeout']], ['SIGUSR1', 63]),
     ],
   },
   'hardware, and the network of the host': {

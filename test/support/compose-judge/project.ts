@@ -87,7 +87,7 @@ export class TriedProject {
     const view = await inside(host, id);
     const variables = Object.entries(this.#variables()).map(([name, value]) => `${name}='${value}';`);
     const see = async (sight: Sight): Promise<string> => {
-      if ('inspect' in sight) return JSON.stringify(sight.inspect(await this.#inspect(service, id)));
+      if ('inspect' in sight) return JSON.stringify(sight.inspect(await this.#inspect(id)));
       const [from, command] =
         'inside' in sight
           ? [view, sight.inside]
@@ -131,15 +131,7 @@ export class TriedProject {
     return first.Id;
   }
 
-  async #inspect(service: string, id: string): Promise<Inspected> {
-    const { host, name, runner } = this.setting;
-    const container = await host.engine.engine.json<Inspected>('GET', `/containers/${id}/json`);
-    if (runner === 'compose') return { ...container, stopTimeout: Number(container.Config['StopTimeout']) };
-    const { Spec } = await host.docker.engine.json<Declared>('GET', `/services/${name}_${service}`);
-    return { ...container, stopTimeout: Spec.TaskTemplate.ContainerSpec.StopGracePeriod / 1e9 };
+  #inspect(id: string): Promise<Inspected> {
+    return this.setting.host.engine.engine.json<Inspected>('GET', `/containers/${id}/json`);
   }
-}
-
-interface Declared {
-  readonly Spec: { readonly TaskTemplate: { readonly ContainerSpec: { readonly StopGracePeriod: number } } };
 }

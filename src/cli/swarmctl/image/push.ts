@@ -11,9 +11,11 @@ import {
 } from '../../../api/index.js';
 import { Code, ignoreMissing, SwarmError } from '../../../base/index.js';
 import {
+  brokenImage,
   imageArchitectures,
   imageFingerprint,
   imageInspection,
+  isWholeImage,
   type ImageInspect,
 } from '../../../platform/docker-client/index.js';
 import { withProgress } from '../byte-progress.js';
@@ -78,6 +80,7 @@ export async function sendImage(
     if (node.answer === OfferedNode_Answer.REFUSED) refusers.set(node.nodeId, nameOf(node, names));
   }
   if (ready.length > 0) {
+    if (!isWholeImage(image)) throw brokenImage(name);
     const present = Math.min(...ready.map(({ layersPresent }) => layersPresent));
     const archive = await archiveOf(source, exact, layers, present, session.signal);
     const parts = partsOf(offer.offerId, withProgress(session, archive, `${name} to ${ready.length} nodes`));

@@ -46,7 +46,11 @@ export class SwarmImages {
   /** Serves the tunnel through which the leader reads an image of this node. */
   async *send(name: string, signal: AbortSignal): AsyncGenerator<SentPart, void, undefined> {
     const { images } = this.deps.executor;
-    if (images === undefined || !isSwarmImage(name) || !(await images.has(name, signal))) {
+    if (
+      images === undefined ||
+      !isSwarmImage(name) ||
+      !(await (images.canSave?.(name, signal) ?? images.has(name, signal)))
+    ) {
       throw new SwarmError(Code.NOT_FOUND, 'it is not there');
     }
     yield { case: 'ready', value: {} };
