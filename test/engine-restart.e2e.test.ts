@@ -1,8 +1,11 @@
+import { existsSync } from 'node:fs';
+
 import { beforeAll, expect, it } from 'vitest';
 
-import type { DockerCli } from './support/docker-cli.js';
+import { words, type DockerCli } from './support/docker-cli.js';
 import type { Dockerd } from './support/dockerd.js';
 import { useLab } from './support/lab.js';
+import { IN_FULL_RUN } from './support/long-tests.js';
 import { installedClis, requires } from './support/requirements.js';
 import { BRISK, containersOf, converged, nodeIs, SHORT_HEARTBEAT } from './support/swarm.js';
 import { waitFor } from './support/wait.js';
@@ -58,5 +61,25 @@ requires({ root: true, dockerd: true, cli: true })('an engine that keeps its con
     await dockerd.start();
     await nodeIs(docker, 'ours', 'Ready', away);
     await waitFor('the old container to end', async () => (await containersOf(engine, 'talker')).length === 0, away);
+  });
+});
+
+requires({ root: true, dockerd: true, cli: true })('an engine that stops its containers', () => {
+  const lab = useLab();
+
+  it('gives each task its signal and its grace period', IN_FULL_RUN, async () => {
+    const cliPath = installedClis()[0]?.path ?? '';
+    const dockerd = await lab.dockerd('stopping');
+    const ours = lab.swarmd('ours', { executor: 'docker', args: ['--engine-addr', `unix://${dockerd.socketPath}`] });
+    await ours.start();
+    const docker = lab.cli(cliPath, ours);
+    await docker.ok(['swarm', 'init', ...(await lab.initFlags())]);
+    const directory = lab.makeDirectory('marks');
+    const flags = `--stop-signal USR1 --stop-grace-period 60s --mount type=bind,source=${directory},target=/marks`;
+    const script = 'trap "sleep 12; touch /marks/saved; exit" USR1; touch /marks/ready; sleep 9999 & wait';
+    await docker.ok([...words(`service create --detach --name slow ${flags} busybox sh -c`), script]);
+    await waitFor('the task', () => existsSync(`${directory}/ready`));
+    await dockerd.stop();
+    expect(existsSync(`${directory}/saved`)).toBe(true);
   });
 });

@@ -143,6 +143,17 @@ requires({ root: true, dockerd: true, netns: true, cli: true, newestEngine: true
     expect(answers).toEqual(['received', 'has it already', 'received'].map((text) => `containerd: ${text}`));
   });
 
+  it('that lacks a layer is not sent, and does not count as there', async () => {
+    const sender = await lab.dockerd('whole', ENGINES.containerd);
+    await sender.engine.request('POST', '/images/load', { body: await indexArchive('holed:1', 'x') });
+    await engines.containerd.engine.request('POST', '/images/load', {
+      body: await indexArchive('holed:1', 'x', false),
+    });
+    await expect(push('containerd', 'holed:1', ['classic'])).rejects.toThrow('lacks layers of image holed:1');
+    expect(await push(sender, 'holed:1', ['containerd'])).toEqual(['containerd: received']);
+    expect(await push(sender, 'holed:1', ['containerd'])).toEqual(['containerd: has it already']);
+  });
+
   it('that a registry refuses is rejected with the reason, and without the credentials', async () => {
     for (const { State, Err } of await run(`${await refusingRegistry()}/private:1`)) {
       expect(State).toBe('rejected');
@@ -194,7 +205,7 @@ async function imageArchive(
 }
 
 /** An image for this machine and for s390x, of which only the second has the command. */
-async function indexArchive(tag: string, command: string): Promise<Buffer> {
+async function indexArchive(tag: string, command: string, hasLayer = true): Promise<Buffer> {
   const files: Record<string, string | Buffer> = { 'oci-layout': '{"imageLayoutVersion":"1.0.0"}' };
   const blob = (kind: string, content: Buffer | object) => {
     const mediaType = `application/vnd.oci.image.${kind}`;
@@ -205,7 +216,8 @@ async function indexArchive(tag: string, command: string): Promise<Buffer> {
     files[`blobs/sha256/${hash}`] = data;
     return { mediaType, digest: `sha256:${hash}`, size: data.length };
   };
-  const layer = blob('layer.v1.tar', await tarOf({ file: 'both' }));
+  const layer = blob('layer.v1.tar', await tarOf({ file: tag }));
+  if (!hasLayer) delete files[`blobs/${layer.digest.replace(':', '/')}`];
   const manifests = Object.entries({ [ARCHITECTURE]: 'same', s390x: command }).map(([architecture, word]) => {
     const platform = { os: 'linux', architecture };
     const rootfs = { type: 'layers', diff_ids: [layer.digest] };

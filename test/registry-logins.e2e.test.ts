@@ -1,7 +1,9 @@
 import { writeFileSync } from 'node:fs';
+import { setTimeout } from 'node:timers/promises';
 
-import { beforeAll, expect, it } from 'vitest';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
 
+import { busyboxTar } from './support/busybox-image.js';
 import { words, type DockerCli } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import { MACHINES, startMachine, type Machine } from './support/machines.js';
@@ -25,6 +27,7 @@ requires({ ...MACHINES, registry: true })('registry logins', () => {
   const directory = lab.makeDirectory('registry');
   const managers = new Map<string, Swarmd>();
   let registry: string;
+  let own: Machine;
   let stock: Machine;
   /** The only manager with an engine, and a client of it that has no login. */
   let m3: Swarmd;
@@ -63,11 +66,10 @@ requires({ ...MACHINES, registry: true })('registry logins', () => {
     const network = await lab.network();
     registry = `${network.address}:5000`;
     startRegistry();
-    const [own, other] = await Promise.all([
+    [own, stock] = await Promise.all([
       startMachine(lab, network, 'own', { imageStore: 'containerd' }),
       startMachine(lab, network, 'stock'),
     ]);
-    stock = other;
     const env = { PATH: `${directory}:${process.env['PATH']}` };
     const m1 = lab.swarmd('m1', { env });
     const m2 = lab.swarmd('m2', { env });
@@ -116,6 +118,61 @@ requires({ ...MACHINES, registry: true })('registry logins', () => {
     await docker.ok(words(`service create ${flags} ${registry}/shop/db:1 sleep 3000`), SLOW);
     await converged(docker, 'db', 1, SLOW);
     expect(await docker.ok(words('service inspect db'))).toContain('/shop/db:1@sha256:');
+  });
+
+  it('lose no request to a wrong image, on our node and on a stock one', async () => {
+    const good = `${registry}/shop/web:1`;
+    const file = `${directory}/site.json`;
+    const deploy = (image: string): Promise<string> => {
+      const command = ['sh', '-c', 'echo ok >/tmp/index.html; httpd -f -p 8099 -h /tmp'];
+      const deployed = { mode: 'global', update_config: { parallelism: 2 }, restart_policy: { delay: '1s' } };
+      const web = { image, command, stop_signal: 'KILL', networks: ['host'], deploy: deployed };
+      writeFileSync(
+        file,
+        JSON.stringify({ version: '3.8', services: { web }, networks: { host: { external: true } } }),
+      );
+      return docker.ok(words(`stack deploy --compose-file ${file} site`), SLOW);
+    };
+    const errors = async (image: string) =>
+      (await tasksOf(docker, 'site_web')).filter((task) => task.Image.startsWith(image) && task.Error !== '');
+    const failsOn = (image: string, node: string, error: RegExp) =>
+      waitFor(
+        `a second failure of ${image} on ${node}`,
+        async () => (await errors(image)).filter((task) => task.Node === node && error.test(task.Error)).length > 1,
+        SLOW,
+      );
+    await deploy(good);
+    const ids = async () => (await converged(docker, 'site_web', 2, SLOW)).map(({ ID }) => ID).sort();
+    const before = await ids();
+    const ask = () =>
+      Promise.all(
+        [own, stock].map(({ address }) => fetch(`http://${address}:8099/`).then((answer) => answer.text(), String)),
+      );
+    await waitFor('the site', async () => (await ask()).join('') === 'ok\nok\n');
+    const answers: string[] = [];
+    const asking = new AbortController();
+    const asked = (async () => {
+      for (; !asking.signal.aborted; await setTimeout(20)) answers.push(...(await ask()));
+    })();
+    onTestFinished(() => asking.abort());
+
+    const update = docker.refused(words(`service update --quiet --image ${good}-typo site_web`));
+    expect(await update).toContain('update paused due to failure');
+    for (const node of ['m3', 'stock']) await failsOn(`${good}-typo`, node, /No such image/);
+    await deploy(`${good}.1`);
+    for (const node of ['m3', 'stock']) await failsOn(`${good}.1`, node, /No such image/);
+    const foreign = `${registry}/shop/foreign:1`;
+    await own.engine.ok(words(`import --platform linux/s390x ${await busyboxTar()} ${foreign}`), SLOW);
+    await deploy(foreign);
+    await failsOn(foreign, 'm3', /is for s390x, but this node is/);
+    await deploy(good);
+
+    expect(await ids()).toEqual(before);
+    asking.abort();
+    await asked;
+    expect(new Set(answers)).toEqual(new Set(['ok\n']));
+    process.stdout.write(`${answers.length} requests answered\n`);
+    await docker.ok(words('stack rm site'));
   });
 
   it('give a stock worker the new token of a new leader, and leave its running task alone', async () => {

@@ -16,6 +16,7 @@ import {
   DEPLOYMENT_KIND,
   deploymentResourceName,
   deploymentsIn,
+  witnessOf,
 } from '../features/deployments/model/index.js';
 import { upstreamOf } from '../features/start-order/model/index.js';
 import { hiddenDeployment } from '../features/users/manager/index.js';
@@ -84,7 +85,14 @@ export function deploymentRows(
       tasksOf: (id: string) => byService.get(id) ?? [],
     };
     const ranks = startRanks(services);
-    return deployments.map((one) => deploymentRow(hiddenDeployment(quoted, one), ranks)).reverse();
+    const withWitness = (member: DeployedService): DeployedService => {
+      const witness = witnessOf(member, quoted.tasksOf(member.serviceId));
+      return { ...member, endedTaskIds: witness === undefined ? [] : [witness.id] };
+    };
+    return deployments
+      .map((one) => hiddenDeployment(quoted, one))
+      .map((one) => deploymentRow({ ...one, services: one.services.map(withWitness) }, ranks))
+      .reverse();
   });
 }
 

@@ -181,3 +181,13 @@ it('shows where a volume without a record was used while its task finds no node'
   await run('service update db --constraint node.labels.a==b', 'advance 10s');
   expect(await served.read('GET /volumes', cookie)).toMatchObject([{ id: 'named pg', nodes: ['w1'] }]);
 });
+
+it('keeps the reason of a failure, and a task that shows it, while a crash loop deletes the first tasks', async () => {
+  await deploy({});
+  await deploy({ web: 'crash' }, '10m');
+  const web = (await deployments())[0]?.services.find(({ name }) => name === 'shop_web');
+  expect(web).toMatchObject({ state: 'failed', reason: expect.stringContaining('non-zero exit (3)') });
+  expect(dialogue.world.store.view((tx) => tx.get('task', web?.task ?? ''))?.status?.err).toContain('exit (3)');
+  expect(await dialogue.answer('stack follow shop')).toMatch(/more: swarmctl task why shop_web\.1\n/);
+  expect(await dialogue.answer('task why shop_web.1')).toContain('exit (3)');
+});

@@ -23,14 +23,16 @@ const DAY_MS = 86_400_000;
 /**
  * Dialogues whose output depends on the wall clock: a delay printed as a time of day, and windows that clock changes
  * reset. Those about automation print ages and times. A rollback that replaces nothing monitors the tasks that seem
- * newer than its start.
+ * newer than its start. A new leader takes what is left of a restart delay from the wall clock.
  */
 const TIMELY = new Set([
+  'leader_changes_held.txt',
   'order_chain.txt',
   'order_third.txt',
   'restart_policy.txt',
   'restart_window.txt',
   'restart_window_short.txt',
+  'update_keeps_database.txt',
 ]);
 const timeless = files.filter((name) => !TIMELY.has(name) && !/^(cron|stack|stock|versions)/.test(name));
 

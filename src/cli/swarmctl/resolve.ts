@@ -2,6 +2,7 @@ import {
   createdMs,
   findObjects,
   isRunnable,
+  isStandingBy,
   jobRunOf,
   nameOf,
   TaskState,
@@ -71,9 +72,11 @@ export function resolveService(session: Session, given: string): Promise<Service
 /**
  * Finds a task by its place in a service, id or id prefix. A place is `web.2`, or `agent.HOSTNAME` for a global
  * service. If a service has only one place, its name is enough.
+ * @param wanted which of the two to take while a new task stands by for the old one.
  */
-export async function resolveTask(session: Session, given: string): Promise<Task> {
-  const inPlace = (await newestInPlace(session, given)) ?? (await onlyTaskOf(session, given));
+export async function resolveTask(session: Session, given: string, wanted: 'old' | 'new' = 'old'): Promise<Task> {
+  const tasks = await tasksInPlace(session, given);
+  const inPlace = presentOf(tasks.length > 0 ? tasks : await tasksOfOnlyPlace(session, given), wanted);
   if (inPlace !== undefined) return inPlace;
   return resolve(session, 'task', given).catch(async (error: unknown) => {
     if (!isSwarmError(error, Code.NOT_FOUND)) throw error;
@@ -95,10 +98,10 @@ async function taskHint(session: Session, given: string): Promise<string> {
   return `: write it like ${name}.${place}; ${session.command} service ps ${name} lists the tasks`;
 }
 
-async function onlyTaskOf(session: Session, name: string): Promise<Task | undefined> {
+async function tasksOfOnlyPlace(session: Session, name: string): Promise<readonly Task[]> {
   const [service] = (await session.control.listServices({ filters: { names: [name] } }, session.call)).services;
   const [only, ...others] = service === undefined ? [] : (await placesOf(session, service)).places.values();
-  return only === undefined || others.length > 0 ? undefined : presentOf(only);
+  return only === undefined || others.length > 0 ? [] : only;
 }
 
 /** The tasks that are not being removed, by their slot or node. For a cron job, those of its last run. */
@@ -113,27 +116,28 @@ async function placesOf(
   return { name: nameOf(service), places: tasksByReplica(service, kept) };
 }
 
-/** The newest task at a place of a service. The last dot separates service and place; ids have no dots. */
-async function newestInPlace({ control, call }: Session, given: string): Promise<Task | undefined> {
+/** The tasks at a place of a service. The last dot separates service and place; ids have no dots. */
+async function tasksInPlace({ control, call }: Session, given: string): Promise<readonly Task[]> {
   const dot = given.lastIndexOf('.');
-  if (dot <= 0) return undefined;
+  if (dot <= 0) return [];
   const [name, place] = [given.slice(0, dot), given.slice(dot + 1)];
   const [{ services }, { nodes }] = await Promise.all([
     control.listServices({ filters: { names: [name] } }, call),
     control.listNodes({ filters: { names: [place] } }, call),
   ]);
-  if (services.length === 0) return undefined;
+  if (services.length === 0) return [];
   const nodeIds = new Set([place, ...nodes.map(({ id }) => id)]);
   const { tasks } = await control.listTasks({ filters: { serviceIds: services.map(({ id }) => id) } }, call);
   // Slots of jobs start at 0, so slot 0 does not always mean a global service.
   const isThere = ({ slot, nodeId }: Task): boolean => `${slot}` === place || (slot === 0n && nodeIds.has(nodeId));
-  return presentOf(tasks.filter(isThere));
+  return tasks.filter(isThere);
 }
 
 /** Completed tasks of a job's earlier runs stay, and do not count. */
-function presentOf(tasks: readonly Task[]): Task | undefined {
+function presentOf(tasks: readonly Task[], wanted: 'old' | 'new'): Task | undefined {
   const run = tasks.reduce((last, task) => Math.max(last, Number(jobRunOf(task))), 0);
   const inPlace = tasks.filter((task) => Number(jobRunOf(task)) === run).sort((a, b) => createdMs(b) - createdMs(a));
   // After a clock change, the newest timestamp may not belong to the current task.
-  return inPlace.find(isRunnable) ?? inPlace[0];
+  const runnable = inPlace.filter(isRunnable);
+  return runnable.find((task) => isStandingBy(task) === (wanted === 'new')) ?? runnable[0] ?? inPlace[0];
 }

@@ -20,7 +20,14 @@ import type {
   Health,
   HealthCheck,
 } from '../../agent/exec/index.js';
-import { create, ContainerStatusSchema, isStandingBy, Mount_Type, PortStatusSchema, stopGraceMs } from '../../api/index.js';
+import {
+  create,
+  ContainerStatusSchema,
+  isStandingBy,
+  Mount_Type,
+  PortStatusSchema,
+  stopGraceMs,
+} from '../../api/index.js';
 import type { ContainerStatus, LogSubscriptionOptions, PortStatus, Task } from '../../api/index.js';
 import { Code, LinkedController, SwarmError, canceled, sleep } from '../../base/index.js';
 import { makeDirectories } from '../../platform/make-directory.js';

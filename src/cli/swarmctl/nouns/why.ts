@@ -16,7 +16,7 @@ export function addWhyCommand(noun: Noun): void {
 }
 
 async function why(session: Session, [given = '']: readonly string[]): Promise<void> {
-  const { id } = await resolveTask(session, given);
+  const { id } = await resolveTask(session, given, 'new');
   const answer = await session.explain.explainTask({ taskId: id }, session.call);
   await session.printObject(ExplainTaskResponseSchema, answer, async () => text(session, answer));
 }

@@ -3,14 +3,15 @@ import {
   Deployment_Origin,
   Deployment_State,
   DeploymentSchema,
+  isRunnable,
   NAMESPACE_LABEL,
   PortConfig_Protocol,
   type DeployedService,
   type Deployment,
   type Service,
 } from '../../../api/index.js';
-import { Code, errorText, sleep, SwarmError } from '../../../base/index.js';
-import { isFinished, standingOf, wayBackCommand } from '../../../features/deployments/model/index.js';
+import { Code, errorText, shellWord, sleep, SwarmError } from '../../../base/index.js';
+import { isFinished, standingOf, wayBackCommand, witnessOf } from '../../../features/deployments/model/index.js';
 import { endingWithLeftDatabases } from '../left-databases.js';
 import { messageJson, renderJson } from '../render/json.js';
 import { oneLine } from '../render/text.js';
@@ -102,21 +103,30 @@ async function conclude(session: Session, deployment: Deployment): Promise<void>
 
 async function tellFailure(session: Session, deployment: Deployment): Promise<void> {
   const { stack, services, number } = deployment;
-  const witnesses = services.flatMap(({ name, state, endedTaskIds }) =>
-    state === DeployedService_State.FAILED ? endedTaskIds.slice(-1).map((taskId) => ({ name, taskId })) : [],
+  const failed = services.filter(
+    ({ state, endedTaskIds }) => state === DeployedService_State.FAILED && endedTaskIds.length > 0,
   );
-  for (const { name, taskId } of witnesses) {
-    const lines = await lastLines(session, taskId);
-    if (lines.length > 0) await session.note([`last lines of ${name}:`, ...lines].join('\n  '));
+  const next = (await readDeployments(session, stack)).find((one) => one.number > number && number > 0);
+  const goesBack = next?.origin === Deployment_Origin.AUTOMATIC_ROLLBACK;
+  const subjects: string[] = [];
+  for (const member of failed) {
+    const request = { filters: { serviceIds: [member.serviceId] } };
+    const { tasks } = await patiently(session, () => session.control.listTasks(request, session.call));
+    const witness = witnessOf(member, tasks);
+    const lines = witness === undefined ? [] : await lastLines(session, witness.id);
+    if (lines.length > 0) await session.note([`last lines of ${member.name}:`, ...lines].join('\n  '));
+    // Restarts delete the failed task, so its place lasts longer. After a rollback, the place tells nothing of it.
+    const isUndone =
+      goesBack || !tasks.some((task) => isRunnable(task) && task.specVersion?.index === witness?.specVersion?.index);
+    subjects.push(witness !== undefined && isUndone ? witness.id : `${member.name}.${member.endedSlot}`);
   }
   for (const member of services) {
     const standing = standingOf(member);
     if (standing !== undefined) await session.note(`${member.name} ${standing}`);
   }
-  for (const { taskId } of witnesses) await session.note(`more: ${session.command} task why ${taskId}`);
-  const next = (await readDeployments(session, stack)).find((one) => one.number > number && number > 0);
+  for (const subject of subjects) await session.note(`more: ${session.command} task why ${shellWord(subject)}`);
   const back = wayBackCommand(deployment, session.command);
-  if (next?.origin === Deployment_Origin.AUTOMATIC_ROLLBACK) {
+  if (goesBack) {
     await session.note(`the swarm is rolling it back: see ${session.command} stack follow ${stack}`);
   } else if (back !== undefined) await session.note(`to go back: ${back}`);
 }

@@ -15,11 +15,11 @@ import {
   type Service,
 } from '../../../api/index.js';
 import { listOf } from '../../../base/index.js';
-import type { ReadTransaction } from '../../../store/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
 import { ALERTS_LABEL, wantsAlerts } from '../../alerts/model/index.js';
 import { digestOf, revisionsOf } from '../../automation/manager/index.js';
 import { waitInVain } from '../../start-order/model/index.js';
-import { allDeployments, cameWhole, deployedBy, wayBackCommand } from '../model/index.js';
+import { allDeployments, cameWhole, deployedBy, wayBackCommand, witnessOf } from '../model/index.js';
 import { wasOrdered } from './way-back.js';
 
 const { FAILED, HELD_BACK } = DeployedService_State;
@@ -131,7 +131,7 @@ function failure(deployment: Deployment, story: Story, { tx, shortages }: Judged
   const { stack } = deployment;
   const { first, others, held, stuck } = story;
   const { member, service, own } = first;
-  const task = tx.get('task', own?.taskId ?? member.endedTaskIds.at(-1) ?? '');
+  const task = tx.get('task', own?.taskId ?? '') ?? witnessOf(member, tx.find('task', by.service(member.serviceId)));
   const down = [...shortages].flatMap(([id, { downSinceMs }]) => {
     const short = downSinceMs === undefined ? undefined : tx.get('service', id);
     return short !== undefined && stackOf(short.spec) === stack ? [nameOf(short)] : [];
@@ -141,7 +141,7 @@ function failure(deployment: Deployment, story: Story, { tx, shortages }: Judged
   const also = others.map((other) => other.member.name);
   const waiting = held.map(({ subject }) => subject);
   const why = [
-    own?.why ?? ((task && taskReason(task)) || 'its tasks do not run'),
+    own?.why ?? ((task && taskReason(task)) || member.maskedReason || 'its tasks do not run'),
     also.length > 0 && `${listOf(also, NAMES_MAX)} failed too`,
     waiting.length > 0 && `${are(waiting)} held back`,
     down.length === 0 && 'no service is down',

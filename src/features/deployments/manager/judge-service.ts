@@ -13,6 +13,7 @@ import {
   statusMs,
   TaskState,
   taskState,
+  textMask,
   UpdateConfig_FailureAction,
   updatedMs,
   UpdateStatus_UpdateState,
@@ -78,9 +79,9 @@ interface Tasks {
 export function judgeService(member: DeployedService, sight: Sight, course: Course): DeployedService {
   if (member.change === DeployedService_Change.REMOVED) return judgeRemoval(member, sight);
   const service = sight.serviceOf(member.serviceId);
-  if (service === undefined) return { ...member, state: OVERTAKEN, reason: 'it was removed' };
+  if (service === undefined) return overtaken(member, 'it was removed');
   const isOwn = digestOf(service) === member.digest;
-  if (!isOwn && !hasRolledItselfBack(service)) return { ...member, state: OVERTAKEN, reason: 'it was changed again' };
+  if (!isOwn && !hasRolledItselfBack(service)) return overtaken(member, 'it was changed again');
   const tasks = sortTasks(member, service, isOwn, sight, course);
   const view = { service: withoutSpareMonitoring(service, course), tasks: tasks.all, nodes: [...sight.nodes.values()] };
   const progress = judgeProgress(view, aimOf(member, service, isOwn));
@@ -96,9 +97,17 @@ export function judgeService(member: DeployedService, sight: Sight, course: Cour
   };
   if (!isOwn && tasks.all.some((task) => lacksAllocation(task, sight))) {
     const reason = 'its update failed, and its old version cannot start: another service may have its port now';
-    return { ...counted, state: FAILED, reason };
+    return { ...counted, state: FAILED, reason, maskedReason: reason };
   }
-  return { ...counted, ...verdictOf(counted, service, tasks, progress) };
+  const verdict = verdictOf(counted, service, tasks, progress);
+  const specs =
+    verdict.reason === '' || counted.endedTaskIds.length === 0 ? [] : [...new Set(tasks.all.map(({ spec }) => spec))];
+  const maskedReason = specs.length === 0 ? '' : textMask([service, ...specs], service.spec?.task)(verdict.reason);
+  return { ...counted, ...verdict, maskedReason };
+}
+
+function overtaken(member: DeployedService, reason: string): DeployedService {
+  return { ...member, state: OVERTAKEN, reason, maskedReason: reason };
 }
 
 /** A rollback to the deployed spec is no failure if a user has asked for it, or if it came before the deployment. */

@@ -1,3 +1,4 @@
 export * from './deployment.js';
 export * from './deployments.js';
 export * from './quiet.js';
+export * from './witness.js';

@@ -47,12 +47,16 @@ export function hiddenDeployment(swarm: Quoted, deployment: Deployment): Deploym
   };
 }
 
-/** Once the task that a reason may quote is gone, nobody knows what to hide, and so all of it is hidden. */
-function maskOf(swarm: Quoted, { serviceId, reason, endedTaskIds }: DeployedService): (text: string) => string {
+/**
+ * Once the task that a reason may quote is gone, nobody knows what to hide. Then the reason that the leader masked at
+ * the time stands in for it. If there is none, all of it is hidden.
+ */
+function maskOf(swarm: Quoted, member: DeployedService): (text: string) => string {
+  const { serviceId, reason, maskedReason, endedTaskIds } = member;
   if (reason === '') return (text) => text;
   const [service, tasks, quoted] = [swarm.serviceOf(serviceId), swarm.tasksOf(serviceId), endedTaskIds.at(-1)];
   if (service === undefined || (quoted !== undefined && !tasks.some(({ id }) => id === quoted))) {
-    return (text) => text && HIDDEN;
+    return (text) => (maskedReason === '' ? text && HIDDEN : text.replaceAll(reason, () => maskedReason));
   }
   const specs = new Set(tasks.map(({ spec }) => spec));
   return textMask([service, ...specs], service.spec?.task);
