@@ -77,7 +77,7 @@ describe('a second replica of a database', () => {
     const answer = await dialogue.answer('service scale shop_db=2');
     expect(answer).toContain('2 replicas of shop_db would serve the PostgreSQL files in volume pg');
     expect(answer).not.toContain('shared');
-    expect(await dialogue.answer(creation('other_db', { more: '--replicas 2' }))).toContain('nothing was changed');
+    expect(await dialogue.answer(creation('other_pg', { more: '--replicas 2' }))).toContain('nothing was changed');
   });
 
   it('waits, and the first one runs on when the advice is followed', async () => {
@@ -148,12 +148,12 @@ describe('a second service on the files', () => {
 
   it('does not take the files while the first one is restarted, updated or without power', async () => {
     await run(creation('shop_db', { more: '--restart-delay 30s' }), 'advance 5s');
-    await createUnforeseen('store_db');
+    await createUnforeseen('store_pg');
     await run('fail shop_db.1', 'advance 1m', 'service update shop_db --env A=1', 'advance 1m');
     await run('lose w1', 'advance 1m', 'change-leader', 'return w1', 'advance 2m');
     expect([mostWriters, runningNames()]).toEqual([1, ['shop_db']]);
     expect(
-      tasks().filter((task) => task.serviceAnnotations?.name === 'store_db' && task.status?.runtimeStatus.value?.pid),
+      tasks().filter((task) => task.serviceAnnotations?.name === 'store_pg' && task.status?.runtimeStatus.value?.pid),
     ).toEqual([]);
     expect(findings().find(({ code }) => code === 'data-second-server')?.action).not.toContain('service rm');
   });
