@@ -40,6 +40,7 @@ import { UsageReports } from '../features/usage/agent/usage-reports.js';
 import type { CsiPlugins } from '../rpc/index.js';
 import { abilityLabels, LABELS_ABILITY, RUN_ONCE_ABILITY } from '../specs/abilities.js';
 import { NetworkAttachments } from './attachments.js';
+import { CopyMark, saysCopy, type CopyMarkDeps } from './copy-mark.js';
 import type { AgentDatabase } from './database.js';
 import { RPC_TIMEOUT_MS, callWithin } from './deadline.js';
 import { TemporaryError, type Executor } from './exec/index.js';
@@ -79,7 +80,7 @@ export interface AgentOptions {
 }
 
 /** The agent closes none of these, except the channels of its connections. */
-export interface AgentDeps {
+export interface AgentDeps extends Pick<CopyMarkDeps, 'copyFile' | 'onCopy'> {
   /**
    * Opens a connection to a manager, with a fresh channel for each session. The signal aborts when that takes too long.
    */
@@ -153,6 +154,7 @@ export class Agent implements Component {
   readonly #journal: Journal;
   readonly #reporter: Reporter;
   readonly #problems: ProblemReporter;
+  readonly #copy: CopyMark;
   readonly #logs: LogSubscriptions;
   readonly #leftovers: Leftovers;
   readonly #cleaner: Cleaner | undefined;
@@ -171,6 +173,7 @@ export class Agent implements Component {
     const { log } = this.#deps;
     this.#reporter = new Reporter({ clock, log });
     this.#problems = new ProblemReporter(this.#deps);
+    this.#copy = new CopyMark(this.#deps);
     this.#journal = new Journal({
       database,
       clock,
@@ -228,7 +231,9 @@ export class Agent implements Component {
     try {
       await this.#describeAtLast(signal);
       await this.#cleaner?.open();
-      await this.#worker.init(await this.#deps.database.load(), signal);
+      await this.#copy.load();
+      const stored = await this.#deps.database.load();
+      await this.#worker.init(this.#copy.isSet ? stored.map((one) => ({ ...one, assigned: false })) : stored, signal);
       await runTogether(signal, [
         (inner) => this.#journal.run(inner),
         (inner) => this.#worker.volumes.run(inner),
@@ -259,7 +264,7 @@ export class Agent implements Component {
   }
 
   async #sessions(signal: AbortSignal): Promise<never> {
-    for (;;) {
+    while (!this.#copy.isSet) {
       signal.throwIfAborted();
       if (this.#absences >= ABSENCES_MAX) await this.#describeAtLast(signal);
       const waitMs = backOffMs(this.#failures, SESSION_BACK_OFF, this.#deps.random);
@@ -271,7 +276,8 @@ export class Agent implements Component {
         await this.#runSession(life.signal);
       } catch (error) {
         signal.throwIfAborted();
-        if (life.signal.aborted) continue;
+        if (saysCopy(error)) await this.#copy.set(error);
+        if (life.signal.aborted || saysCopy(error)) continue;
         const root = await this.#deps.catchUpWithRoot?.(signal);
         if (root === 'caught-up') continue;
         if (root !== 'behind' && this.#isFatal(error)) throw error;
@@ -287,6 +293,8 @@ export class Agent implements Component {
         );
       }
     }
+    await this.#worker.assign([], signal);
+    return this.#copy.report(this.#description?.hostname ?? '', signal);
   }
 
   #isFatal(error: unknown): boolean {

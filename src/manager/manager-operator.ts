@@ -1,4 +1,4 @@
-import { Tunnels, type Finding, type ProblemReport } from '../api/index.js';
+import { Tunnels, type Finding, type NodeCopy, type ProblemReport } from '../api/index.js';
 import type { Clock, Disk, Logger } from '../base/index.js';
 import { rootIssuer, type KeyFiles, type SecurityConfig } from '../ca/index.js';
 import type { RaftGroup } from '../consensus/group/index.js';
@@ -33,6 +33,7 @@ export interface ManagerOperatorDeps {
   readonly security: SecurityConfig;
   readonly keyFiles: Pick<KeyFiles, 'kek'>;
   readonly networkProblems: () => ReadonlyMap<string, ProblemReport>;
+  readonly nodeCopies: () => readonly NodeCopy[];
   readonly disks: UsageServer['disks'];
   readonly paths: () => PathChecks;
   readonly localServices: () => readonly BoundService[];
@@ -59,6 +60,7 @@ export function managerOperator(deps: ManagerOperatorDeps): {
     version: deps.productVersion ?? '',
     ...(deps.dashboardLink === undefined ? {} : { dashboardLink: deps.dashboardLink }),
     networkProblems: deps.networkProblems,
+    nodeCopies: deps.nodeCopies,
     pathFindings: () => findingsResponse(deps.paths().findings).findings,
     security: () => securityFacts(deps),
     figures: async () => ({

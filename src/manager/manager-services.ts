@@ -53,6 +53,7 @@ export interface ManagerServices {
   /** Components behind the services; only the leader runs them. */
   readonly components: readonly Component[];
   readonly networkProblems: Dispatcher['networkProblems'];
+  readonly nodeCopies: Dispatcher['copies'];
   /** Numbers of open agent sessions and watches, and of this manager's automatic actions. */
   readonly figures: () => {
     readonly sessions: number;
@@ -129,6 +130,7 @@ export function createServices(deps: ServicesDeps): ManagerServices {
       metrics.collector({ store, log }),
     ],
     networkProblems: () => dispatcher.networkProblems(),
+    nodeCopies: () => dispatcher.copies(),
     figures: () => ({
       sessions: dispatcher.sessionCount,
       watchers: watch.watchers,

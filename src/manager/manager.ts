@@ -203,6 +203,7 @@ export class Manager implements Component {
       group: raft,
       meter,
       networkProblems,
+      nodeCopies: () => services.nodeCopies(),
       disks: () => services.features.usage.disks(),
       paths: () => services.features.paths,
       localServices: () => services.local,

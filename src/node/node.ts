@@ -164,7 +164,7 @@ export class Node implements SwarmNode {
       managers: this.#remotes.weights(),
       agentReady: this.#agentReady,
       hasManager: this.#life?.manager !== undefined,
-      managerRefusal: this.#life?.refusal,
+      refusal: this.#life?.refusal,
       controlReady: serving !== undefined,
       listenAddr: serving?.listenAddr ?? '',
       advertiseAddr: serving?.advertiseAddr ?? '',
@@ -317,6 +317,8 @@ export class Node implements SwarmNode {
         executor,
         ...(csiPlugins === undefined ? {} : { csiPlugins }),
         database,
+        copyFile: { disk: this.#deps.disk, path: `${this.#options.stateDir}/worker/copy-of-a-node` },
+        onCopy: (text) => this.#refuse(life, text),
         imageFile: { disk: this.#deps.disk, path: `${this.#options.stateDir}/worker/images.json` },
         clock,
         random,
@@ -330,7 +332,13 @@ export class Node implements SwarmNode {
         tlsInfo: () => security.tlsInfo,
       },
     );
-    return { security, agent, renewer, manager: undefined };
+    const life: Life = { security, agent, renewer, manager: undefined };
+    return life;
+  }
+
+  #refuse(life: Life, text: string | undefined): void {
+    life.refusal = text;
+    this.#changed();
   }
 
   #createManager(security: SecurityConfig, newRootCa: RootCA | undefined): Manager {
@@ -382,10 +390,7 @@ export class Node implements SwarmNode {
       ...this.#deps,
       command: () => this.#deps.recoverLine?.(this.unlockKey() !== undefined) ?? 'swarmd recover',
       knowsOtherManagers: () => this.#otherManagers(life.security).length > 0,
-      onRefusal: (text: string | undefined) => {
-        life.refusal = text;
-        this.#changed();
-      },
+      onRefusal: (text: string | undefined) => this.#refuse(life, text),
     };
     return new ManagerSupervisor({
       security: life.security,

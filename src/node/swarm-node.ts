@@ -20,8 +20,8 @@ export interface NodeView {
    * one.
    */
   readonly hasManager: boolean;
-  /** Why the manager does not start although the agent runs, with the remedy. */
-  readonly managerRefusal?: string | undefined;
+  /** Why the manager does not start, or the agent of a copied machine does not register, with the remedy. */
+  readonly refusal?: string | undefined;
   /** Whether the local manager's control API is ready. */
   readonly controlReady: boolean;
   /** Actual and advertised address of the remote API. Empty unless this node is a manager. */

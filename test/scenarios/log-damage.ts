@@ -107,7 +107,7 @@ export class LogDamage {
       const memberId = life?.node.group()?.status().memberId;
       if (this.#retired.has(memberId ?? 0n)) throw new Error(`${name} is member ${memberId} again, without its log`);
       if (memberId !== undefined) this.#open.delete(machine);
-      if (life?.node.view().managerRefusal === undefined) continue;
+      if (life?.node.view().refusal === undefined) continue;
       if (!this.#open.has(machine)) throw new Error(`${name} refuses a log that nobody has damaged`);
       if (!this.#busy.has(life) && this.#random.float() < COMMAND_SHARE) void this.#command(machine, life);
     }

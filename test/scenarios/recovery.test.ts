@@ -24,7 +24,7 @@ class World extends QuorumWorld {
     this.cluster.crash(machine, 'process', { kind: 'kept' });
     await damage(machine, kind);
     const { node } = this.cluster.start(machine, options);
-    await this.cluster.until(() => node.view().managerRefusal !== undefined, 10_000, 'the refusal');
+    await this.cluster.until(() => node.view().refusal !== undefined, 10_000, 'the refusal');
     return memberId;
   }
 
@@ -61,7 +61,7 @@ describe('a manager with a damaged log', () => {
     for (const [at, kind] of DAMAGES.entries()) {
       const old = await world.break(machine, kind);
       const found = ['checksum of the header', 'a record is damaged', '.snap is damaged', 'the log is missing'][at];
-      expect(machine.life?.node.view().managerRefusal).toContain(found);
+      expect(machine.life?.node.view().refusal).toContain(found);
       if (at === 0) await world.step(60_000);
       const files = await filesOf(machine, RAFT);
       expect(await world.recover(machine)).toBe(`${RAFT}.damaged-${at + 1}`);
@@ -144,7 +144,7 @@ describe('a manager with a damaged log', () => {
     const old = await world.break(machine);
     await world.cluster.wait(world.operator.insist('demote', setRole(machine.nodeId, NodeRole.WORKER)));
     expect(await world.removed()).toEqual([old]);
-    expect(machine.life?.node.view()).toMatchObject({ role: 'swarm-worker', managerRefusal: undefined });
+    expect(machine.life?.node.view()).toMatchObject({ role: 'swarm-worker', refusal: undefined });
     await expect(world.recover(machine)).rejects.toThrow('holds a worker');
   });
 
@@ -170,7 +170,7 @@ describe('a manager with a damaged log', () => {
     await world.cluster.wait(world.operator.insist('remove', removeNode(nodeId)));
     const { node } = world.cluster.start(machine);
     await world.step(30_000);
-    expect(node.view().managerRefusal).toBeUndefined();
+    expect(node.view().refusal).toBeUndefined();
   });
 
   it.each([...recordedReleases().slice(0, 1), ...recordedReleases().slice(-1)])(

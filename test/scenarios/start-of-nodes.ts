@@ -130,7 +130,7 @@ export class StartOfNodes implements StoreWatcher {
   #isStranded({ life, nodeId }: SimMachine): boolean {
     const members = this.#cluster.leader?.life?.node.group()?.status().members;
     if (life === undefined || nodeId === '' || members === undefined) return false;
-    const isDamaged = life.node.view().managerRefusal !== undefined;
+    const isDamaged = life.node.view().refusal !== undefined;
     if (!isDamaged && members.some((member) => member.nodeId === nodeId)) return false;
     const known = life.node.group()?.status().members ?? life.node.view().managers.flatMap(({ peer }) => peer ?? []);
     const others = known.filter((peer) => peer.nodeId !== nodeId);

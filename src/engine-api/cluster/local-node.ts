@@ -331,9 +331,9 @@ export class LocalNode {
     const { error } = runner.status();
     if (error === TEXTS.locked || error === TEXTS.certificatesExpired) return new ApiError('unavailable', error);
     const node = runner.node();
-    const { managerRefusal, hasManager } = node?.view() ?? {};
+    const { refusal, hasManager } = node?.view() ?? {};
     const usual = node === undefined ? TEXTS.noSwarm : hasManager ? TEXTS.noControl : TEXTS.worker;
-    return new ApiError('unavailable', managerRefusal ?? setbackOf(runner) ?? usual);
+    return new ApiError('unavailable', refusal ?? setbackOf(runner) ?? usual);
   }
 
   #run(start: SavedStart, extra: Partial<NodeOptions>, how: { readonly isResumed?: boolean } = {}): NodeRunner {
@@ -391,7 +391,7 @@ export class LocalNode {
     );
     const refused = Promise.withResolvers<never>();
     using _changes = this.subscribe(() => {
-      if (this.#activeNode()?.view().managerRefusal !== undefined) refused.reject(this.#notManager());
+      if (this.#activeNode()?.view().refusal !== undefined) refused.reject(this.#notManager());
     });
     try {
       return (await Promise.race([this.#runner?.ready.then(() => true), late, refused.promise])) === true;
@@ -405,7 +405,7 @@ export class LocalNode {
     if (runner === undefined) return;
     if (!forceNewCluster) throw alreadyInSwarm(runner);
     if (runner.status().state === 'locked') throw new ApiError('unavailable', TEXTS.locked);
-    if (runner.view()?.managerRefusal !== undefined) throw this.#notManager();
+    if (runner.view()?.refusal !== undefined) throw this.#notManager();
     if (!(await this.#isManagerNode(runner))) throw new ApiError('unavailable', TEXTS.worker);
   }
 

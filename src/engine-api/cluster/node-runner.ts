@@ -59,7 +59,7 @@ export class NodeRunner {
 
   /** The state that users see, with the text of the last error. */
   status(): { readonly state: LocalNodeState; readonly error: string } {
-    const refusal = this.node()?.view().managerRefusal;
+    const refusal = this.node()?.view().refusal;
     if (refusal !== undefined) return { state: 'error', error: refusal };
     switch (this.#state.kind) {
       case 'starting':

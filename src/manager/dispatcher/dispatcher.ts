@@ -13,6 +13,7 @@ import {
   type AssignmentsRequest,
   type HeartbeatRequest,
   type HeartbeatResponse,
+  type NodeCopy,
   type PingSchedule,
   type ProblemReport,
   type ReportedProblem,
@@ -38,6 +39,7 @@ import {
   type DispatcherSettings,
 } from './options.js';
 import { pingSchedules } from './ping-schedules.js';
+import { machineOf, Presence } from './presence.js';
 import { checkReports } from './status-check.js';
 import { assignmentMessages, sessionMessages, taskMessages } from './streams.js';
 
@@ -89,6 +91,11 @@ export class Dispatcher implements Component {
     return this.#state.term.registry.sessionOf(nodeId)?.problemReport?.problems ?? [];
   }
 
+  /** The machines that were refused as copies of nodes, and still call; none if this manager is not the leader. */
+  copies(): readonly NodeCopy[] {
+    return this.#state.kind === 'running' ? this.#state.term.copies.list(this.#deps.clock.monotonicMs()) : [];
+  }
+
   service(): BoundService {
     return bindService(DispatcherService, {
       session: (request, context) => this.#session(request, context),
@@ -128,6 +135,12 @@ export class Dispatcher implements Component {
         };
         return {};
       },
+      reportCopy: async ({ hostname }, context) => {
+        const { copies } = await this.#running(context.signal);
+        const now = { monotonicMs: this.#deps.clock.monotonicMs(), wallMs: this.#deps.clock.nowMs() };
+        copies.report(callingNode(context), machineOf(this.#callerIp(context), hostname), now);
+        return {};
+      },
     });
   }
 
@@ -156,12 +169,15 @@ export class Dispatcher implements Component {
     const term = await this.#soonRunning(context.signal);
     const nodeId = callingNode(context);
     const registration = { nodeId, addr: this.#callerIp(context), description: request.description };
+    const machine = machineOf(registration.addr, request.description?.hostname);
+    term.refuseSecondMachine(nodeId, machine);
     let session = request.sessionId === '' ? undefined : term.registry.sessionOf(nodeId);
     if (session?.sessionId === request.sessionId) await term.markReady(registration, context.signal);
     else session = await term.register(registration, context.signal);
     // The node may resume through a manager that forwards no reports, and could then never withdraw this one.
     session.problemReport = undefined;
     using stream = session.open('session', context.signal);
+    session.presence = new Presence(machine, stream.signal, this.#deps.clock.monotonicMs(), term.registry.periodMs);
     yield* sessionMessages(session, stream, this.#deps.store, term.facts);
   }
 

@@ -2,6 +2,7 @@ import {
   encodedLength,
   isOnNode,
   NodeDescriptionSchema,
+  NodeRole,
   NodeStatus_State as NodeState,
   msFromDuration,
   type NodeDescription,
@@ -21,10 +22,12 @@ import {
 } from '../../base/index.js';
 import { by, type ObjectEvent, type StoreEvent, type Subscription, type WatchOptions } from '../../store/index.js';
 import { writeNodeUnknown, writeTaskOrphaned, type NodeUpdate } from './changes.js';
+import { Copies } from './copies.js';
 import { EventRouter } from './event-router.js';
 import { NodeRegistry } from './node-registry.js';
 import type { NodeSession } from './node-session.js';
 import type { DispatcherDependencies, DispatcherSettings } from './options.js';
+import type { Machine } from './presence.js';
 import { currentFacts, nextFacts, type SessionFacts } from './session-facts.js';
 import { MustDisconnect } from './streams.js';
 import { DispatcherWriters } from './writers.js';
@@ -55,6 +58,7 @@ export interface Registration {
 /** One period of leadership. Its state is built from the store at the start, and dropped at the end. */
 export class LeaderTerm {
   readonly registry: NodeRegistry;
+  readonly copies = new Copies();
   readonly router = new EventRouter();
   readonly writers: DispatcherWriters;
   readonly #settings: DispatcherSettings;
@@ -125,6 +129,18 @@ export class LeaderTerm {
       await Promise.allSettled(parts);
       await this.#stop(writers, () => writing.abort(canceled('the dispatcher')));
     }
+  }
+
+  /** Throws if another machine has the node's session. The copy of a manager ends by itself, before its agent matters. */
+  refuseSecondMachine(nodeId: string, machine: Machine): void {
+    const { store, clock } = this.#deps;
+    if (store.view((tx) => tx.get('node', nodeId))?.role !== NodeRole.WORKER) return;
+    const now = { monotonicMs: clock.monotonicMs(), wallMs: clock.nowMs() };
+    const denial = this.copies.judge(nodeId, machine, this.registry.sessionOf(nodeId)?.presence, now);
+    if (denial === undefined) return;
+    // The node must not count as down because it was kept waiting.
+    if (!denial.isCopy) this.registry.expect(nodeId, now.monotonicMs);
+    throw denial.error;
   }
 
   /** Registers a node; resolves once it is stored as READY. */

@@ -149,13 +149,13 @@ export class NodeRegistry {
   beat(nodeId: string, sessionId: string, nowMs: number): number {
     const node = this.#registeredNode(nodeId);
     validSession(node, sessionId);
-    return this.#extend(node, nowMs);
+    return this.#beat(node, nowMs);
   }
 
   /** As {@link beat}, for the many heartbeats of one session. They stop counting when it ends. */
   beatsOf(session: NodeSession): (nowMs: number) => number {
     const node = this.#registeredNode(session.nodeId);
-    return (nowMs) => (node.session === session ? this.#extend(node, nowMs) : this.#periodMs);
+    return (nowMs) => (node.session === session ? this.#beat(node, nowMs) : this.#periodMs);
   }
 
   /** Ends the node's session, so that it registers again. It must still do so within its grace period. */
@@ -216,6 +216,12 @@ export class NodeRegistry {
     const node = this.#nodes.get(nodeId);
     if (node === undefined) throw notRegistered();
     return node;
+  }
+
+  #beat(node: TrackedNode, nowMs: number): number {
+    const periodMs = this.#extend(node, nowMs);
+    node.session?.presence?.beat(nowMs, periodMs);
+    return periodMs;
   }
 
   #extend({ deadline, patientUntilMs }: TrackedNode, nowMs: number): number {

@@ -1,5 +1,6 @@
 import type { ProblemReport } from '../../api/index.js';
 import { Code, LinkedController, SwarmError, WakeUp } from '../../base/index.js';
+import type { Presence } from './presence.js';
 
 /** Purpose of a stream. A session has at most one of each kind. */
 export type StreamKind = 'session' | 'assignments' | 'tasks' | 'pings';
@@ -34,6 +35,8 @@ export class SessionStream implements Disposable {
 export class NodeSession {
   /** The node's newest report of its network problems. */
   problemReport: (ProblemReport & { readonly sequence: bigint }) | undefined;
+  /** The machine that has last called for this session. */
+  presence: Presence | undefined;
   readonly #streams = new Map<StreamKind, SessionStream>();
   #ended: SwarmError | undefined;
 

@@ -4,6 +4,7 @@ import { diagnoseManager } from './diagnose-manager.js';
 import { diagnoseNodes } from './diagnose-nodes.js';
 import type { Diagnosis } from './diagnosis.js';
 import { diagnoseNetworks } from './network-problems.js';
+import { diagnoseCopies } from './node-copies.js';
 
 export type { Diagnosis } from './diagnosis.js';
 
@@ -12,6 +13,10 @@ export function diagnose(response: ExamineResponse, nowMs: number): readonly Dia
   const { self, members } = response;
   if (self === undefined) return [];
   const reports = reportsOf(response);
+  // If two managers claim to lead, the newer term counts.
+  const [leader] = [self, ...members.map(({ examination }) => examination)]
+    .flatMap((examination) => (examination?.role === 'leader' ? [examination] : []))
+    .sort((a, b) => Number(b.term - a.term));
   const findings = [
     ...diagnoseGroup(response),
     ...diagnoseManager(self, { nowMs, name: reports[0]?.name ?? '', clockDifference: undefined }),
@@ -21,7 +26,8 @@ export function diagnose(response: ExamineResponse, nowMs: number): readonly Dia
         : diagnoseManager(examination, { nowMs, name: reports[at + 1]?.name ?? '', clockDifference }),
     ),
     ...diagnoseNodes(response),
-    ...diagnoseNetworks(response),
+    ...diagnoseNetworks(leader),
+    ...diagnoseCopies(leader),
   ];
   return findings.toSorted((a, b) => SEVERITY_ORDER.indexOf(a.severity) - SEVERITY_ORDER.indexOf(b.severity));
 }

@@ -60,6 +60,7 @@ export interface Observed {
   readonly cluster: Cluster | undefined;
   readonly nodes: NodeCounts;
   readonly networkProblems: NodeProblems;
+  readonly copiedNodes: Examination['copiedNodes'];
   readonly pathFindings: Examination['pathFindings'];
   /** Hostnames of the members' nodes, by node id. */
   readonly hostnames: ReadonlyMap<string, string>;
@@ -89,6 +90,7 @@ export function examination(observed: Observed): Examination {
     loopDelayMax: durationFromMs(figures.loopDelayMaxMs),
     nodes: observed.nodes,
     networkProblems: observed.networkProblems,
+    copiedNodes: observed.copiedNodes,
     pathFindings: observed.pathFindings,
   });
 }

@@ -2,7 +2,7 @@ import {
   create,
   msFromTimestamp,
   NodeProblemsSchema,
-  type ExamineResponse,
+  type Examination,
   type NodeProblem,
   type NodeProblems,
   type ProblemReport,
@@ -30,11 +30,7 @@ export function listProblems(tx: ReadTransaction, reports: ReadonlyMap<string, P
   return create(NodeProblemsSchema, { listed, total: BigInt(total), nodes: reports.size });
 }
 
-/** The network problems that the leader knows. If two managers claim to lead, the newer term counts. */
-export function diagnoseNetworks({ self, members }: ExamineResponse): readonly Diagnosis[] {
-  const [leader] = [self, ...members.map(({ examination }) => examination)]
-    .flatMap((examination) => (examination?.role === 'leader' ? [examination] : []))
-    .sort((a, b) => Number(b.term - a.term));
+export function diagnoseNetworks(leader: Examination | undefined): readonly Diagnosis[] {
   if (leader?.networkProblems === undefined) return [];
   const { listed, total, nodes } = leader.networkProblems;
   const findings = listed.map(findingOf);

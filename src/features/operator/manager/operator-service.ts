@@ -7,6 +7,7 @@ import {
   type Examination,
   type ExamineResponse,
   type ListFindingsResponse,
+  type NodeCopy,
   type ProblemReport,
 } from '../../../api/index.js';
 import { invalid, refusal } from '../../../base/index.js';
@@ -16,6 +17,7 @@ import { askMember, type AskDeps } from './ask-members.js';
 import { backupPieces, type BackupSourceDeps } from './backup-source.js';
 import { countNodes, examination, type ManagerFigures, type SecurityFacts } from './examine.js';
 import { listProblems } from './network-problems.js';
+import { listCopiedNodes } from './node-copies.js';
 
 /** Maximum number of members that are asked at once. In practice, a group has at most seven. */
 const MEMBERS_MAX = 32;
@@ -26,6 +28,7 @@ export interface OperatorDeps extends AskDeps, BackupSourceDeps {
   readonly figures: () => Promise<ManagerFigures>;
   /** By node id. */
   readonly networkProblems?: () => ReadonlyMap<string, ProblemReport>;
+  readonly nodeCopies?: () => readonly NodeCopy[];
   readonly pathFindings?: () => Examination['pathFindings'];
   readonly listFindings?: (fresh: boolean, signal: AbortSignal) => Promise<ListFindingsResponse>;
   /** Creates links to the dashboard; undefined if it is not served. */
@@ -112,6 +115,7 @@ async function examineSelf(deps: OperatorDeps): Promise<Examination> {
     cluster,
     nodes,
     networkProblems: deps.store.view((tx) => listProblems(tx, deps.networkProblems?.() ?? new Map())),
+    copiedNodes: deps.store.view((tx) => listCopiedNodes(tx, deps.nodeCopies?.() ?? [])),
     pathFindings: deps.pathFindings?.() ?? [],
     hostnames,
   });

@@ -1,0 +1,111 @@
+import { create, NodeCopySchema, timestampFromMs, type NodeCopy } from '../../api/index.js';
+import { Code, SwarmError } from '../../base/index.js';
+import type { Machine, Presence } from './presence.js';
+
+/** An agent has one heartbeat under way at most, so only the second one is certain to be sent after a claim. */
+const PROVING_BEATS = 2;
+
+/** A machine that has not called for this long is gone. Agents call every ten seconds, or more often. */
+const GONE_MS = 30_000;
+
+/** Machines that are remembered for one node. Further ones are refused all the same, but never named. */
+const CLAIMS_MAX = 32;
+
+/** A machine that asks for the place of the one that has the node's session. */
+interface Claim extends Machine {
+  /** The holder when the machine asked, and the number of its heartbeats then. */
+  seen: { readonly holder: Presence; readonly beats: number } | undefined;
+  lastMs: number;
+  /** By the wall clock. Set once the two have been seen to run at the same time. */
+  copySinceMs: number | undefined;
+  hasStopped: boolean;
+}
+
+export interface Now {
+  readonly monotonicMs: number;
+  readonly wallMs: number;
+}
+
+/** Why a machine gets no session. */
+export interface Denial {
+  readonly error: SwarmError;
+  /** False while it may be the node itself, whose earlier connection is half open. */
+  readonly isCopy: boolean;
+}
+
+/**
+ * Tells the copy of a machine from a node that has come back at another address. Both present the node's certificate
+ * while its session looks alive, but only beside a copy do the heartbeats of that session go on.
+ */
+export class Copies {
+  /** By node id. */
+  readonly #claims = new Map<string, Claim[]>();
+
+  /** Undefined if the machine may have the node's session. */
+  judge(nodeId: string, machine: Machine, holder: Presence | undefined, now: Now): Denial | undefined {
+    const isContested = holder !== undefined && !isSame(holder.machine, machine);
+    const denial = isContested ? deny(this.#claimOf(nodeId, machine, now), holder, now) : undefined;
+    if (denial === undefined) this.#keep(nodeId, (claim) => !isSame(claim, machine));
+    return denial;
+  }
+
+  /** Notes a copy that knows what it is. It may have learnt that from an earlier leader. */
+  report(nodeId: string, machine: Machine, now: Now): void {
+    const claim = this.#claimOf(nodeId, machine, now);
+    claim.copySinceMs ??= now.wallMs;
+    claim.hasStopped = true;
+  }
+
+  /** The copies that still call. */
+  list(monotonicMs: number): readonly NodeCopy[] {
+    return [...this.#claims.keys()].flatMap((nodeId) =>
+      this.#calling(nodeId, monotonicMs).flatMap(({ addr, hostname, hasStopped, copySinceMs }) =>
+        copySinceMs === undefined
+          ? []
+          : [create(NodeCopySchema, { nodeId, addr, hostname, hasStopped, since: timestampFromMs(copySinceMs) })],
+      ),
+    );
+  }
+
+  #claimOf(nodeId: string, machine: Machine, { monotonicMs }: Now): Claim {
+    const claims = this.#calling(nodeId, monotonicMs);
+    const known = claims.find((claim) => isSame(claim, machine));
+    const claim = known ?? { ...machine, seen: undefined, lastMs: 0, copySinceMs: undefined, hasStopped: false };
+    claim.lastMs = monotonicMs;
+    if (known === undefined && claims.length < CLAIMS_MAX) this.#claims.set(nodeId, [...claims, claim]);
+    return claim;
+  }
+
+  #calling(nodeId: string, monotonicMs: number): readonly Claim[] {
+    return this.#keep(nodeId, ({ lastMs }) => monotonicMs - lastMs < GONE_MS);
+  }
+
+  #keep(nodeId: string, isKept: (claim: Claim) => boolean): readonly Claim[] {
+    const claims = this.#claims.get(nodeId)?.filter(isKept) ?? [];
+    if (claims.length > 0) this.#claims.set(nodeId, claims);
+    else this.#claims.delete(nodeId);
+    return claims;
+  }
+}
+
+function deny(claim: Claim, holder: Presence, now: Now): Denial | undefined {
+  const { addr } = holder.machine;
+  const isAlive = holder.isAlive(now.monotonicMs);
+  if (claim.seen?.holder !== holder) claim.seen = { holder, beats: holder.beats };
+  if (isAlive && holder.beats >= claim.seen.beats + PROVING_BEATS) {
+    claim.copySinceMs ??= now.wallMs;
+    const text = `this node runs already at ${addr}, and this machine has a copy of its state`;
+    const remedy = 'To make it a node of its own, run "docker swarm leave" here, and join again';
+    return { error: new SwarmError(Code.ALREADY_EXISTS, `${text}. ${remedy}`), isCopy: true };
+  }
+  // A known copy does not take over while the node merely restarts or reconnects.
+  const isCopy = claim.copySinceMs !== undefined;
+  if (!isAlive && !isCopy) return undefined;
+  const text = `this node has a session from ${addr}: waiting to see whether that machine still runs`;
+  return { error: new SwarmError(Code.UNAVAILABLE, text), isCopy };
+}
+
+/** A machine that reboots, or gets a new name, is back at once. */
+function isSame(a: Machine, b: Machine): boolean {
+  return a.addr === b.addr;
+}
