@@ -173,7 +173,7 @@ requires(MACHINES)('users', () => {
     await lone.stop();
   });
 
-  it('lose shells, streams and logins when they are removed under another leader', async () => {
+  it('lose shells, commands, streams and logins when they are removed under another leader', async () => {
     // The next leader must not count m1 as down while it starts again.
     await socket.ok(words('swarm update --dispatcher-heartbeat 30s'));
     await m1.stop();
@@ -184,11 +184,16 @@ requires(MACHINES)('users', () => {
     await waitFor("the agent's new session", () => ok('ci', 'exec shop_web.1 echo back'));
     const streams = [
       words('service logs -f shop_web'),
-      [...words('exec shop_web.1 sh -c'), 'echo started; sleep 3000'],
+      [...words('exec shop_web.1 sh -c'), 'echo started; sleep 3001; true'],
     ].map((args) => lab.keepKilled(new Program({ name: args.join(' '), command: newest, args, env: envOf('ci', m3) })));
     const args = words('--context default service logs -f shop_web');
     const ours = lab.keepKilled(new Program({ name: 'swarmctl', command: SWARMCTL, args, env: envOf('ci', m3) }));
-    streams.push(ours);
+    const commands = ['task exec -T shop_web.1', 'stack run -T shop web'].map((name) => {
+      const all = [...words(`--context default ${name} sh -c`), 'echo started; sleep 3002; true'];
+      return lab.keepKilled(new Program({ name, command: SWARMCTL, args: all, env: envOf('ci', m3) }));
+    });
+    streams.push(ours, ...commands);
+    await ok('ci', 'exec --detach shop_web.1 sleep 3003');
     for (const stream of streams) stream.start();
     for (const stream of streams) await stream.waitForOutput(/started/);
     await expect(swarmctl(m2, words('dashboard link ci --role admin'))).rejects.toThrow('has the role deploy');
@@ -200,7 +205,13 @@ requires(MACHINES)('users', () => {
     });
     const viewer = () => fetch(`${base}/viewer`, { headers: { cookie: login.headers.get('set-cookie') ?? '' } });
     expect(await (await viewer()).json()).toMatchObject({ name: 'ci', role: 'deploy' });
+    const sleepers = async () =>
+      (await socket.ok(words('exec shop_web.1 ps -o args'))).match(/^sleep 300[1-3]/gm) ?? [];
+    expect(await sleepers()).toHaveLength(3);
+    expect(await socket.ok(words('service ls'))).toContain('shop_web-run-');
     await swarmctl(m2, words('user rm ci'));
+    await waitFor('the end of the commands', async () => (await sleepers()).length === 0);
+    await waitFor('the end of the job', async () => !(await socket.ok(words('ps'))).includes('shop_web-run-'));
     await waitFor('the end of the streams', () => streams.every(({ isRunning }) => !isRunning));
     expect(ours.output).toContain('swarmctl: context default: user ci was removed');
     await waitFor('the end of the login', async () => (await viewer()).status === 401);
@@ -241,6 +252,11 @@ requires(MACHINES)('users', () => {
       words(`user add cd --role deploy --stack shop --ports 9000 --network proxy --out ${directory}/cd`),
     );
     expect(await through(envOf('cd', m2), 'service restart shop_web --detach')).toMatch(/^0: /);
+    const bound = '--label com.docker.stack.namespace=shop --mount type=bind,source=/tmp,target=/tmp --replicas 0';
+    await socket.ok(words(`service create --detach --no-resolve-image --name shop_zoo ${bound} busybox`));
+    expect(await through(envOf('cd', m2), 'stack rm shop')).toMatch(/^1: .*nothing was removed.*shop_zoo.*bind mount/);
+    await socket.ok(words('service inspect shop_web'));
+    await socket.ok(words('service rm shop_zoo'));
     expect(await through(envOf('cd', m2), 'stack rm shop')).toMatch(/^0: /);
     expect(await socket.ok(words('service ls --quiet'))).toBe('');
   });

@@ -13,7 +13,7 @@ import { LoginKeeper, registryServices } from '../features/logins/manager/index.
 import { PathChecks } from '../features/paths/manager/index.js';
 import { TunnelServer } from '../features/tunnels/manager/index.js';
 import { usageReadings, UsageServer } from '../features/usage/manager/index.js';
-import { ManagerUsers, permitsOf, type ManagerUsersDeps } from '../features/users/manager/index.js';
+import { ManagerUsers, permitsOf, UsersOneOffs, type ManagerUsersDeps } from '../features/users/manager/index.js';
 import { LocalChannel, type BoundService } from '../rpc/index.js';
 import type { MemoryStore } from '../store/index.js';
 import type { AgentRequests } from './agent-requests/index.js';
@@ -90,7 +90,12 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
       findings: () => alerts.findings(),
       readings: () => alertReadings(alerts),
     },
-    { services: users.services(), onEveryManager: users, findings: () => users.findings() },
+    {
+      services: users.services(),
+      onLeader: [new UsersOneOffs(base)],
+      onEveryManager: users,
+      findings: () => users.findings(),
+    },
     { services: [paths.service()], onLeader: [paths], findings: () => paths.findings },
     { services: cleanup.services(), onLeader: [cleanup] },
   ];

@@ -1,12 +1,16 @@
 import { X509Certificate } from 'node:crypto';
 
-import { assert, expect, it } from 'vitest';
+import { assert, describe, expect, it } from 'vitest';
 
+import { Control } from '../../src/api/index.js';
+import { NEVER } from '../../src/base/index.js';
 import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
 import { userFindings } from '../../src/features/users/manager/user-findings.js';
 import { Node } from '../../src/node/index.js';
+import { createClient, LocalChannel } from '../../src/rpc/index.js';
 import type { SimCluster } from '../../src/sim/cluster.js';
 import { CONTROL_SOCKET, type SimMachine } from '../../src/sim/machine.js';
+import { by } from '../../src/store/index.js';
 import { earlierProgram } from './earlier-program.js';
 import { swarm } from './operated-swarm.js';
 
@@ -115,4 +119,97 @@ it('removes a user while an earlier release leads', async () => {
   expect(await run('user rm ci', ours)).toMatchObject({ code: 0, err: expect.stringContaining('serves no users') });
   expect(pass?.signal.aborted).toBe(true);
   expect((await run('audit', ours)).err).toContain('keeps no audit log');
+});
+
+/** The control connection of the user ci. */
+function channelOf(machine: SimMachine): LocalChannel {
+  const node = machine.life?.node;
+  const offer = node?.users()?.controlFor({ pass: admit(machine), address: '192.0.2.9' });
+  assert(offer);
+  return new LocalChannel(offer.services, () => offer.peer);
+}
+
+async function withStack(grant: string) {
+  const { cluster } = await swarm();
+  const { run } = admin(cluster);
+  await run(`user add ci ${grant} --out ci`);
+  await run('service create --name shop_web --image a --label com.docker.stack.namespace=shop --detach');
+  const names = () => cluster.view((tx) => tx.find('service', by.all()).map(({ spec }) => spec?.annotations?.name));
+  return { cluster, run, names };
+}
+
+describe('the one-off command of a user', () => {
+  const DEPLOY = '--role deploy --stack shop,blog';
+
+  async function started(grant: string) {
+    const world = await withStack(grant);
+    const { cluster } = world;
+    const job = (name: string) => ({
+      // A client cannot pass its command off as that of another user.
+      annotations: { name, labels: { 'com.swarmkit.one-off.of': 'shop_web', 'com.swarmkit.one-off.by': 'ann' } },
+      mode: { case: 'replicatedJob', value: { maxConcurrent: 1n, totalCompletions: 1n } } as const,
+      task: { runtime: { case: 'container', value: { image: 'a' } } } as const,
+    });
+    const control = createClient(Control, channelOf(cluster.manager));
+    await cluster.wait(control.createService({ spec: job('shop_web-run-a') }, { signal: NEVER }));
+    await cluster.step(5_000);
+    const running = () => [...cluster.machines.values()].flatMap(({ executor }) => executor.running()).length;
+    expect(running()).toBe(2);
+    return { ...world, running };
+  }
+
+  it.each([
+    [DEPLOY, 'user rm ci', 1],
+    [DEPLOY, 'user renew ci --out ci', 1],
+    [DEPLOY, 'user update ci --role view', 1],
+    [DEPLOY, 'user update ci --stack-rm shop', 1],
+    [DEPLOY, 'user update ci --stack-rm blog', 2],
+    [DEPLOY, 'user update ci --role admin', 2],
+    [DEPLOY, 'user add ann --role view --out ann', 2],
+    ['--role admin', 'user rm ci', 1],
+    ['--role admin', 'user update ci --role deploy --stack-add shop', 2],
+  ])('with %s, after %s, leaves %i tasks', async (grant, command, tasks) => {
+    const { cluster, run, running, names } = await started(grant);
+    expect(await run(command)).toMatchObject({ code: 0 });
+    await cluster.step(5_000);
+    expect([running(), names().length]).toEqual([tasks, tasks]);
+  });
+
+  it('is stopped by the next leader if an earlier release has led meanwhile', async () => {
+    const { cluster, run, names } = await started(DEPLOY);
+    const { manager } = cluster;
+    const lead = async (program: SimMachine['program']) => {
+      await cluster.stop(manager);
+      manager.program = program;
+      cluster.start(manager);
+      await cluster.step(20_000);
+    };
+    const present = manager.program;
+    await lead(earlierProgram('0.10.0'));
+    await run('user rm ci');
+    await cluster.step(5_000);
+    expect(names()).toHaveLength(2);
+    await lead(present);
+    expect(names()).toEqual(['shop_web']);
+  });
+});
+
+it("removes nothing of a stack that has a service with an admin's rights, and all of it afterwards", async () => {
+  const { cluster, run, names } = await withStack('--role deploy --stack shop');
+  await run('service create --name shop_zoo --image a --label com.docker.stack.namespace=shop --bind /a:/a --detach');
+  const shell = new TestWorld();
+  shell.channel = channelOf(cluster.manager);
+  expect(await cluster.wait(shell.run('stack rm shop'))).toMatchObject({
+    code: 1,
+    out: '',
+    err: expect.stringMatching(/nothing was removed; an admin can run: swarmctl stack rm shop.*shop_zoo.*bind mount/),
+  });
+  expect(names()).toHaveLength(2);
+  await run('service rm shop_zoo');
+  shell.channel = channelOf(cluster.manager);
+  const removal = shell.run('stack rm shop');
+  await cluster.step(5_000);
+  await shell.clock.advance(5_000);
+  expect(await cluster.wait(removal)).toMatchObject({ code: 0, out: 'removed service shop_web\n' });
+  expect(names()).toEqual([]);
 });

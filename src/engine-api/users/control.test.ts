@@ -72,6 +72,7 @@ function textOf(value: unknown): string {
 /** Objects of `plantMarkers`. None is in a stack of the user `deploy`. */
 const FOREIGN = {
   serviceId: 'web',
+  serviceIds: ['web'],
   taskId: 'failed',
   nodeId: 'node1',
   secretId: 'new',

@@ -10,6 +10,7 @@ import {
 } from '../../platform/docker-client/index.js';
 import { inputData, type SentPart, type TunnelPart } from '../../rpc/index.js';
 import { containerPath } from './engine.js';
+import { killExec } from './kill-exec.js';
 
 type Parts = AsyncGenerator<SentPart, void, undefined>;
 
@@ -51,6 +52,11 @@ export class ContainerAccess {
         const exec = await this.#inspectExec(action.value);
         yield { case: 'ready', value: { answer: JSON.stringify({ Pid: exec.Pid }) } };
         return yield* exitOf(exec);
+      }
+      case 'killExec': {
+        const { Running, Pid } = await this.#inspectExec(action.value);
+        if (Running) await killExec(Pid, this.container.Id);
+        return yield READY;
       }
       case 'statPath':
         return yield* this.#readArchive('HEAD', action.value);

@@ -30,6 +30,7 @@ export class TaskCommands {
   async *serve(task: Task, action: AccessAction, input: AsyncIterable<TunnelPart>, signal: AbortSignal): Parts {
     if (action.case === 'exec' && !action.value.tty) return yield* this.#exec(action.value, input, signal);
     if (action.case === 'inspectExec') return yield* this.#inspect(action.value);
+    if (action.case === 'killExec') return yield this.#kill(action.value);
     if (action.case === 'inspect') {
       const answer = JSON.stringify(asContainer(task, await this.supervisor.isRunning()));
       return yield { case: 'ready', value: { answer } };
@@ -95,9 +96,20 @@ export class TaskCommands {
     return String(child.pid);
   }
 
-  #inspect(execId: string): readonly SentPart[] {
+  #child(execId: string): ChildProcess {
     const child = this.#children.get(execId);
     if (child === undefined) throw new SwarmError(Code.NOT_FOUND, 'the node does not know this command any more');
+    return child;
+  }
+
+  #kill(execId: string): SentPart {
+    // Its group follows, in `#watch`.
+    this.#child(execId).kill('SIGKILL');
+    return { case: 'ready', value: {} };
+  }
+
+  #inspect(execId: string): readonly SentPart[] {
+    const child = this.#child(execId);
     return [{ case: 'ready', value: { answer: JSON.stringify({ Pid: child.pid }) } }, ...exitOf(child)];
   }
 }

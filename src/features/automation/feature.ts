@@ -19,6 +19,7 @@ export const automation: Feature = {
     [model.STACK_ROLLBACK_LABEL]: { deploy: 'checked', place: 'service', example: '4' },
     [model.VERSIONS_LABEL]: { deploy: 'checked', example: '3' },
     [model.ONE_OFF_OF_LABEL]: { deploy: 'checked', place: 'service' },
+    [model.ONE_OFF_BY_LABEL]: { deploy: 'checked', place: 'service' },
     [model.HOLD_LABEL]: { deploy: 'admin' },
     // Managers write the rest. Clients may send back those that concern only the object itself.
     [model.AUTO_LABEL]: { deploy: 'free', place: 'service' },

@@ -73,7 +73,7 @@ export function addUserCommands(program: Program, files: BackupFiles): void {
   const quiet = new Option('-q, --quiet', 'only print names');
   noun.command({ usage: 'ls', aliases: ['list'], description: 'List users', options: [quiet] }, list);
   noun.command(
-    { usage: 'remove <name...>', aliases: ['rm'], description: 'Remove users, and end their connections' },
+    { usage: 'remove <name...>', aliases: ['rm'], description: 'Remove users, and end their connections and commands' },
     (session, names) =>
       forEach(session, names, async (name) =>
         report(session, name, await session.userAccess.removeUser({ name }, session.call).catch(explainNoUsers)),

@@ -1,5 +1,5 @@
 import { isOnNode, NAMESPACE_LABEL, stackOf, type Annotations, type Service, type Task } from '../../../api/index.js';
-import { Code, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
+import { Code, isSwarmError, shellWord, sleep, SwarmError } from '../../../base/index.js';
 import { CRON_OF_LABEL, oneOffOf } from '../../../features/automation/model/index.js';
 import { nodeTrouble } from '../../../features/data/model/index.js';
 import { forEach } from '../each.js';
@@ -14,8 +14,14 @@ const LOOK_PERIOD_MS = 250;
 /** A wait that takes longer gets a note. */
 const SLOW_END_MS = 2_000;
 
-/** A removal, by what the user reads, such as `secret shop_db`. */
-type Removals = ReadonlyMap<string, () => Promise<unknown>>;
+interface Removal {
+  readonly kind: 'service' | 'secret' | 'config' | 'network';
+  readonly id: string;
+  readonly remove: () => Promise<unknown>;
+}
+
+/** By what the user reads, such as `secret shop_db`. */
+type Removals = ReadonlyMap<string, Removal>;
 
 /**
  * Removes what `docker stack rm` does, and waits until the tasks have ended. Each step reads what is left, so the
@@ -35,10 +41,12 @@ export async function removeStack(session: Session, stack: string, timeoutMs: nu
   if (services.length + rest.size === 0 && !tasks.some(isOnNode)) {
     await session.note(`stack ${stack} has nothing to remove`);
   }
+  // An older leader does not remove one-off commands with their service.
+  const commands = all.filter((job) => oneOffOf(job.spec?.annotations) !== undefined && !others.includes(job));
+  const first = serviceRemovals(session, [...commands, ...services]);
+  await checkRights(session, stack, [...first.values(), ...rest.values()]);
   try {
-    // An older leader does not remove one-off commands with their service.
-    const commands = all.filter((job) => oneOffOf(job.spec?.annotations) !== undefined && !others.includes(job));
-    await perform(session, serviceRemovals(session, [...commands, ...services]));
+    await perform(session, first);
     await untilEnded(session, readTasks, timeoutMs);
     await perform(session, rest);
   } catch (error) {
@@ -57,6 +65,24 @@ export function isOfStack(stack: string, annotations: Annotations | undefined, s
   if (own !== undefined || parent === undefined) return own === stack;
   const service = services.find(({ spec }) => spec?.annotations?.name === parent);
   return service === undefined ? parent.startsWith(`${stack}_`) : stackOf(service.spec) === stack;
+}
+
+/** Throws unless the user may make all the removals. An older manager cannot tell, and refuses them one by one. */
+async function checkRights(session: Session, stack: string, removals: readonly Removal[]): Promise<void> {
+  if (removals.length === 0) return;
+  const idsOf = (wanted: Removal['kind']): string[] => removals.flatMap(({ kind, id }) => (kind === wanted ? id : []));
+  const request = {
+    serviceIds: idsOf('service'),
+    secretIds: idsOf('secret'),
+    configIds: idsOf('config'),
+    networkIds: idsOf('network'),
+  };
+  await session.userAccess.checkRemoval(request, session.call).catch((error: unknown) => {
+    if (isSwarmError(error, Code.UNIMPLEMENTED)) return;
+    if (!isSwarmError(error, Code.PERMISSION_DENIED)) throw error;
+    const remedy = `an admin can run: swarmctl stack rm ${shellWord(stack)}`;
+    throw new SwarmError(error.code, `nothing was removed; ${remedy}. ${error.message}`);
+  });
 }
 
 function serviceRemovals({ control, call }: Session, services: readonly Service[]): Removals {
@@ -78,19 +104,21 @@ async function otherRemovals({ control, call }: Session, stack: string): Promise
 }
 
 function removalsOf(
-  kind: string,
+  kind: Removal['kind'],
   objects: readonly { readonly id: string; readonly spec?: { annotations?: Annotations | undefined } | undefined }[],
   remove: (id: string) => Promise<unknown>,
-): readonly (readonly [string, () => Promise<unknown>])[] {
+): readonly (readonly [string, Removal])[] {
   return objects
-    .map(({ id, spec }) => [`${kind} ${spec?.annotations?.name ?? id}`, () => remove(id)] as const)
+    .map(
+      ({ id, spec }) => [`${kind} ${spec?.annotations?.name ?? id}`, { kind, id, remove: () => remove(id) }] as const,
+    )
     .sort(([a], [b]) => (a < b ? -1 : 1));
 }
 
 function perform(session: Session, removals: Removals): Promise<void> {
   return forEach(session, [...removals.keys()], async (what) => {
     try {
-      await removals.get(what)?.();
+      await removals.get(what)?.remove();
     } catch (error) {
       if (!isSwarmError(error) || session.signal.aborted) throw error;
       if (error.code !== Code.NOT_FOUND) throw new SwarmError(error.code, `${what} stays: ${error.message}`);

@@ -13,6 +13,8 @@ export const FALLBACK_LABEL = 'com.swarmkit.fallback';
 export const HOLD_LABEL = 'com.swarmkit.hold';
 export const IGNORED_LABEL = 'com.swarmkit.ignored';
 export const ONE_OFF_OF_LABEL = 'com.swarmkit.one-off.of';
+/** The user who has started a one-off command, and the beginning of the certificate's fingerprint. */
+export const ONE_OFF_BY_LABEL = 'com.swarmkit.one-off.by';
 export const STACK_FROM_LABEL = 'com.swarmkit.stack.from';
 export const STACK_NUMBER_LABEL = 'com.swarmkit.stack.number';
 export const STACK_ON_FAILURE_LABEL = 'com.swarmkit.stack.on-failure';

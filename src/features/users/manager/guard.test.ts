@@ -6,6 +6,7 @@ import { SimClock } from '../../../sim/index.js';
 import { MemoryStore } from '../../../store/index.js';
 import { Guard } from './guard.js';
 import { judgeNew } from './judge.js';
+import { StartedCommands } from './started-commands.js';
 
 test('a follower asks the leader only for the objects on which a refusal depends', async () => {
   const inStack = (stack: string) =>
@@ -23,7 +24,10 @@ test('a follower asks the leader only for the objects on which a refusal depends
   };
   const user = create(UserSchema, { name: 'ci', role: 'deploy', grant: { stacks: ['shop'] } });
   const store = new MemoryStore({}, { clock: new SimClock() });
-  const guard = new Guard({ user, signal: NEVER }, { control: control as never, store });
+  const guard = new Guard(
+    { user, signal: NEVER, commands: new StartedCommands() },
+    { control: control as never, store },
+  );
   const call = { signal: NEVER };
   const foreign = guard.allow((asker) => judgeNew(asker, 'service', inStack('blog').spec), call);
   await expect(foreign).rejects.toThrow('stack blog is not granted');

@@ -1,6 +1,7 @@
 import type { DescMethod, DescService, MessageInitShape, MessageShape } from '@bufbuild/protobuf';
 
 import {
+  CheckRemovalResponseSchema,
   Control,
   create,
   masked,
@@ -14,8 +15,9 @@ import {
   type Logs,
   type Service,
   type Task,
+  type UserAccess,
 } from '../../../api/index.js';
-import { relay } from '../../../base/index.js';
+import { Code, isSwarmError, relay } from '../../../base/index.js';
 import type { CallOptions, RpcClient } from '../../../rpc/index.js';
 import type { Guard } from './guard.js';
 import { hiddenCluster, hiddenNode, hiddenOnce, hiddenService, hiddenTask } from './hidden-from-users.js';
@@ -24,6 +26,7 @@ import { judgeNew, judgePayloadUpdate, judgeServiceUpdate, judgeStored } from '.
 import type { Asker } from './ownership.js';
 import { needsRole } from './refusal.js';
 import { shownResource } from './shown-resources.js';
+import { markedAs } from './users-one-offs.js';
 
 type ControlClient = RpcClient<typeof Control>;
 type Methods = (typeof Control)['method'];
@@ -54,7 +57,7 @@ export function guardedControl(guard: Guard): ControlClient {
     async (given, options) => {
       const request = create<DescMethod['input']>(Control.method[name as keyof Methods].input, given);
       await guard.allow((asker) => judge(asker, request as never), options);
-      return (guard.swarm.control[name as keyof Methods] as Call)(request, options);
+      return (guard.swarm.control[name as keyof Methods] as Call)(markedAs(guard.user, request), options);
     },
   ]);
   return { ...refusingClient(Control, guard), ...reads(guard), ...Object.fromEntries(changes) };
@@ -174,7 +177,27 @@ export function guardedTunnels(tunnels: RpcClient<typeof Tunnels>, guard: Guard)
         yield first.value;
         yield* { [Symbol.asyncIterator]: () => rest };
       }
-      yield* tunnels.open(all(), options);
+      yield* guard.pass.commands.watch(all(), (watched) => tunnels.open(watched, options));
+    },
+  };
+}
+
+/** Lets a client find out before the first of many removals that a later one would be refused. */
+export function guardedRemovalCheck(guard: Guard): Partial<RpcClient<typeof UserAccess>> {
+  return {
+    checkRemoval: async (request, options) => {
+      const { serviceIds = [], secretIds = [], configIds = [], networkIds = [] } = request;
+      const ids = { service: serviceIds, secret: secretIds, config: configIds, network: networkIds };
+      for (const table of ['service', 'secret', 'config', 'network'] as const) {
+        for (const id of ids[table]) {
+          await guard
+            .allow((asker) => judgeStored(asker, table, id), options)
+            .catch((error: unknown) => {
+              if (!isSwarmError(error, Code.NOT_FOUND)) throw error;
+            });
+        }
+      }
+      return create(CheckRemovalResponseSchema);
     },
   };
 }

@@ -1,6 +1,17 @@
-import type { DescService } from '@bufbuild/protobuf';
+import type { DescService, Message } from '@bufbuild/protobuf';
 
-import { Control, Data, Deployments, Explain, Health, Logs, Tunnels, Usage } from '../../../api/index.js';
+import {
+  Control,
+  Data,
+  Deployments,
+  Explain,
+  Health,
+  Logs,
+  Tunnels,
+  Usage,
+  UserAccess,
+  type TunnelMessage,
+} from '../../../api/index.js';
 import {
   createClient,
   mapHandlers,
@@ -11,10 +22,12 @@ import {
 } from '../../../rpc/index.js';
 import { actionOf } from '../../audit/manager/index.js';
 import type { Guard } from './guard.js';
-import { guardedControl, guardedExplain, guardedLogs, guardedTunnels } from './guarded-clients.js';
-import { guardedDeployments, type PlanRefused } from './guarded-deployments.js';
+import { guardedControl, guardedExplain, guardedLogs, guardedRemovalCheck, guardedTunnels } from './guarded-clients.js';
+import { guardedDeployments, inNameOf, type PlanRefused } from './guarded-deployments.js';
 import { withHiddenLogins } from './hidden-logins.js';
+import type { Pass } from './passes.js';
 import { needsRole } from './refusal.js';
+import { markedAs } from './users-one-offs.js';
 
 type Calls = Readonly<Record<string, ((request: unknown, options: CallOptions) => unknown) | undefined>>;
 
@@ -37,6 +50,7 @@ export function guardedServices(
     entry(Deployments, (all) => guardedDeployments(all, guard, planRefused)),
     entry(Data, ({ listData }) => ({ listData })),
     entry(Usage, ({ readUsage, readUsageHistory }) => ({ readUsage, readUsageHistory })),
+    entry(UserAccess, () => guardedRemovalCheck(guard)),
     entry(Health, ({ check }) => ({ check })),
   ]);
   return offered.map((bound) =>
@@ -46,4 +60,14 @@ export function guardedServices(
       return call(request, { signal });
     }),
   );
+}
+
+/** An admin may call everything. What goes on after the call is noted as that admin's. */
+export function adminService(pass: Pass, bound: BoundService): BoundService {
+  if (bound.service !== Control && bound.service !== Tunnels) return inNameOf(pass.user.name, bound);
+  return mapHandlers(bound, (handler, method) => (input, context) => {
+    if (method.parent === Control) return handler(markedAs(pass.user, input as Message), context);
+    type Stream = AsyncIterable<TunnelMessage>;
+    return pass.commands.watch(input as Stream, (watched) => handler(watched, context) as Stream);
+  });
 }

@@ -5,3 +5,4 @@ export type { Pass } from './passes.js';
 export { needsRole } from './refusal.js';
 export { hiddenDeployment } from './shown-resources.js';
 export { permitsOf } from './permits.js';
+export { UsersOneOffs } from './users-one-offs.js';

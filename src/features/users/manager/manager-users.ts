@@ -2,6 +2,7 @@ import {
   Audit,
   Control,
   create,
+  Tunnels,
   UserAccess,
   UserChangeSchema,
   Users,
@@ -11,7 +12,7 @@ import {
   type UserChange,
 } from '../../../api/index.js';
 import {
-  aborted,
+  AsyncQueue,
   canceled,
   isUnspecifiedHost,
   joinHostPort,
@@ -25,8 +26,7 @@ import { bindService, createClient, type BoundService, type PeerIdentity, type R
 import { auditedService, AuditLog, newest, objectName, readLog, SOCKET_USER } from '../../audit/manager/index.js';
 import { askManagers, type AskDeps } from './ask-managers.js';
 import { Guard } from './guard.js';
-import { inNameOf } from './guarded-deployments.js';
-import { guardedServices } from './guarded-services.js';
+import { adminService, guardedServices } from './guarded-services.js';
 import { Passes, type Pass } from './passes.js';
 import { hasUserCa, recordName, USER_KIND, userCa, usersIn } from './records.js';
 import { addUser, noSuchUser, renewUser, updateUser, type ChangeDeps } from './user-changes.js';
@@ -37,6 +37,9 @@ const SPREAD_TIMEOUT_MS = 5_000;
 
 /** A manager may have to search all of its files. */
 const READ_TIMEOUT_MS = 20_000;
+
+/** Users whose commands wait to be killed. */
+const REVOKED_MAX = 1_024;
 
 export interface ManagerUsersDeps extends AskDeps, ChangeDeps {
   readonly stateDir: string;
@@ -71,10 +74,11 @@ export class ManagerUsers implements Component {
   readonly audit: AuditLog;
   readonly #deps: ManagerUsersDeps;
   readonly #life = new AbortController();
+  readonly #revoked = new AsyncQueue<Pass>(REVOKED_MAX);
 
   constructor(deps: ManagerUsersDeps) {
     this.#deps = deps;
-    this.passes = new Passes(deps);
+    this.passes = new Passes({ ...deps, onRevoked: (pass) => this.#revoked.push(pass) });
     this.audit = new AuditLog(deps.stateDir, { ...deps, isOn: () => deps.store.view(hasUserCa) });
   }
 
@@ -107,7 +111,9 @@ export class ManagerUsers implements Component {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    await aborted(signal);
+    await this.#killRevokedCommands(signal).catch((error: unknown) => {
+      if (!signal.aborted) throw error;
+    });
     this.#life.abort(canceled('the manager'));
     this.passes[Symbol.dispose]();
     await this.audit.close();
@@ -129,6 +135,7 @@ export class ManagerUsers implements Component {
           return { users: usersIn(resources) };
         },
         removeUser: ({ name }, { signal }) => this.#remove(name, signal),
+        checkRemoval: async () => ({}),
         checkUser: async (change, { signal }) => {
           await this.#applied(change, signal);
           this.passes.review();
@@ -142,11 +149,17 @@ export class ManagerUsers implements Component {
     ];
   }
 
+  async #killRevokedCommands(signal: AbortSignal): Promise<void> {
+    for await (const { commands } of this.#revoked.iterate(signal)) {
+      await commands.kill({ ...this.#deps, tunnels: createClient(Tunnels, this.#deps.connect()) }, signal);
+    }
+  }
+
   #servicesFor(pass: Pass | undefined, address: string): readonly BoundService[] {
     const offered = this.#deps.offered();
     if (pass === undefined) return offered;
     const { name: user, role } = pass.user;
-    if (role === 'admin') return offered.map((bound) => inNameOf(user, bound));
+    if (role === 'admin') return offered.map((bound) => adminService(pass, bound));
     return guardedServices(offered, this.guard(pass), {
       channel: this.#deps.connect(),
       planRefused: (object, reason) => this.audit.refused({ user, address, action: 'stack plan', object }, reason),

@@ -5,6 +5,7 @@ import type { Store } from '../../../store/index.js';
 import { keepsRights } from './grant.js';
 import { userNamed } from './records.js';
 import { refusal } from './refusal.js';
+import { StartedCommands } from './started-commands.js';
 
 /** A manager that is cut off does not learn that a user was removed. */
 const LEADERLESS_MS_MAX = 60_000;
@@ -17,18 +18,21 @@ export interface Pass {
   readonly user: User;
   /** Aborts with the reason when the user loses any right. Connections and logins end with it. */
   readonly signal: AbortSignal;
+  readonly commands: StartedCommands;
 }
 
 interface Deps {
   readonly store: Pick<Store, 'view'>;
   readonly group: Pick<RaftGroup, 'status' | 'subscribe'>;
   readonly clock: Clock;
+  /** Called when a pass ends because of its user, and not because of this manager. */
+  readonly onRevoked: (pass: Pass) => void;
 }
 
 /** Lets users in by this manager's copy of the store. */
 export class Passes implements Disposable {
   readonly #deps: Deps;
-  readonly #open = new Map<string, { user: User; readonly signal: AbortSignal; readonly life: AbortController }>();
+  readonly #open = new Map<string, Pass & { user: User; readonly life: AbortController }>();
   readonly #leaders: Disposable;
   #leaderlessSinceMs: number | undefined = -Infinity;
   #timer: Timer | undefined;
@@ -55,7 +59,7 @@ export class Passes implements Disposable {
     let pass = this.#open.get(user.name);
     if (pass === undefined) {
       const life = new AbortController();
-      pass = { user, life, signal: life.signal };
+      pass = { user, life, signal: life.signal, commands: new StartedCommands() };
       this.#open.set(user.name, pass);
       this.#timer ??= this.#deps.clock.setTimer(REVIEW_MS, () => this.review());
     }
@@ -111,8 +115,10 @@ export class Passes implements Disposable {
   }
 
   #end(name: string, reason: SwarmError): void {
-    this.#open.get(name)?.life.abort(reason);
+    const pass = this.#open.get(name);
+    pass?.life.abort(reason);
     this.#open.delete(name);
+    if (pass !== undefined && reason.code === Code.PERMISSION_DENIED) this.#deps.onRevoked(pass);
   }
 }
 
