@@ -206,7 +206,7 @@ requires(MACHINES)('users', () => {
     const viewer = () => fetch(`${base}/viewer`, { headers: { cookie: login.headers.get('set-cookie') ?? '' } });
     expect(await (await viewer()).json()).toMatchObject({ name: 'ci', role: 'deploy' });
     const sleepers = async () =>
-      (await socket.ok(words('exec shop_web.1 ps -o args'))).match(/^sleep 300[1-3]/gm) ?? [];
+      (await socket.ok(words('exec shop_web.1 busybox ps -o args'))).match(/^sleep 300[1-3]/gm) ?? [];
     expect(await sleepers()).toHaveLength(3);
     expect(await socket.ok(words('service ls'))).toContain('shop_web-run-');
     await swarmctl(m2, words('user rm ci'));

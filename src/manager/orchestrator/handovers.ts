@@ -77,7 +77,7 @@ export class Handovers {
       // The service was changed again, or rolled back.
       if (this.#isDirty(tx, service, task)) return tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN });
       if (!canTakeOver(tx, task)) return;
-      if (!this.#hasTurn(tx, service)) return void this.#queued.add(service.id, task.id);
+      if (!this.#hasTurn(tx, service)) return this.#queued.add(service.id, task.id);
       tx.update('task', { ...incumbent, desiredState: TaskState.SHUTDOWN });
       this.#underWay.add(service.id, task.id);
     }
