@@ -46,7 +46,7 @@ const FIELDS: Readonly<Record<string, readonly [Container, docker: Fate, process
   readOnly: [{ readOnly: true }, 'started', 'refused'],
   // Used when the task is stopped.
   stopSignal: [{ stopSignal: 'SIGINT' }, 'started', 'elsewhere'],
-  stopGracePeriod: [{ stopGracePeriod: durationFromMs(5) }, 'elsewhere', 'elsewhere'],
+  stopGracePeriod: [{ stopGracePeriod: durationFromMs(5) }, 'started', 'elsewhere'],
   mounts: [{ mounts: [{ type: Mount_Type.TMPFS, target: '/t' }] }, 'started', 'refused'],
   // Used when the image is pulled.
   pullOptions: [{ pullOptions: { registryAuth: 'x' } }, 'elsewhere', 'harmless'],

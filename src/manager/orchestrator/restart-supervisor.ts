@@ -17,7 +17,7 @@ import {
   type Task,
 } from '../../api/index.js';
 import type { Instant, Random } from '../../base/index.js';
-import { taskWait } from '../../features/start-order/model/index.js';
+import { asCopyOf, taskWait } from '../../features/start-order/model/index.js';
 import type { DirtyCheck } from '../../specs/task-dirty.js';
 import { by, type Batch, type ObjectEvent, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
 import { DelayedStarts, type StoppingTask } from './delayed-starts.js';
@@ -25,7 +25,7 @@ import { isPerNode, jobIteration } from './mode.js';
 import type { StartOrder } from './order/start-order.js';
 import { RestartBackOff } from './restart-back-off.js';
 import { RestartHistory } from './restart-history.js';
-import { incumbentFor, standingBy } from './standby.js';
+import { incumbentFor, standingBy, stuckStandbyFor } from './standby.js';
 import { createdAtMs, isInvalidNode, placeOf, slotKey, startedState, TaskFactory, type TaskPlace } from './task.js';
 
 export interface RestartContext extends Instant {
@@ -71,7 +71,9 @@ export class RestartSupervisor {
     if (this.delays.restartWhenDue(task.id)) return;
     if (taskWait(task) !== undefined && !hasEnded(task)) return this.#waitElsewhere(tx, service, task, context);
     tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN });
-    if (!this.history.shouldRestart(service, task) || this.#isCovered(tx, service, task)) return;
+    if (!this.history.shouldRestart(service, task)) return;
+    const stuck = stuckStandbyFor(task, tasksIn(tx, service, task), service);
+    if (stuck === undefined && this.#isCovered(tx, service, task)) return;
     const node = tx.get('node', task.nodeId);
     const incumbent = incumbentFor(tx, task);
     const before = isStandingBy(task) ? tasksIn(tx, service, task).filter((other) => !isRunnable(other)) : [task];
@@ -79,7 +81,8 @@ export class RestartSupervisor {
       delayMs: node !== undefined && isDrained(node) ? 0 : this.#delayMs(service, task, context.nowMs),
       waitsFor: stoppingOf(before, (nodeId) => tx.get('node', nodeId)),
     };
-    const replacement = this.#replacement(tx, service, task, context);
+    const made = this.#replacement(tx, service, task, context);
+    const replacement = stuck === undefined ? made : asCopyOf(task, made, service);
     this.history.record(service, replacement, { nowMs: context.nowMs, delayMs: hold.delayMs });
     this.createHeld(
       tx,
@@ -87,6 +90,11 @@ export class RestartSupervisor {
       hold,
       context.monotonicMs,
     );
+    if (stuck === undefined) return;
+    // The old version comes back, because the new one cannot start. That one now stands by for the restarted task.
+    tx.update('task', { ...stuck, desiredState: TaskState.SHUTDOWN });
+    const retry = standingBy(this.#replacement(tx, service, stuck, context), replacement);
+    this.createHeld(tx, retry, { delayMs: hold.delayMs, waitsFor: [] }, context.monotonicMs);
   }
 
   // A task that lost its node while it waited for its turn has made no attempt, so the policy does not apply.

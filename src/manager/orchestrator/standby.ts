@@ -1,11 +1,14 @@
 import {
   containerOfSpec,
   create,
+  hasEnded,
+  isPaused,
   isRunnable,
   isStandingBy,
   StandbySchema,
   TaskState,
   taskState,
+  type Service,
   type Task,
 } from '../../api/index.js';
 import type { ReadTransaction } from '../../store/index.js';
@@ -30,4 +33,11 @@ export function standingBy(task: Task, incumbent: Task): Task {
 export function incumbentFor(tx: ReadTransaction, task: Task): Task | undefined {
   const incumbent = isStandingBy(task) ? tx.get('task', task.standby?.taskId ?? '') : undefined;
   return incumbent !== undefined && isRunnable(incumbent) ? incumbent : undefined;
+}
+
+/** The task that stands by for this one, if the new version has failed to be prepared and so is no replacement. */
+export function stuckStandbyFor(task: Task, slot: readonly Task[], service: Service): Task | undefined {
+  const standby = slot.find((mate) => isStandingBy(mate) && mate.standby?.taskId === task.id);
+  if (standby === undefined || taskState(standby) === TaskState.READY) return undefined;
+  return hasEnded(standby) || isPaused(service) ? standby : undefined;
 }

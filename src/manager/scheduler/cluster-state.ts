@@ -90,9 +90,10 @@ export class ClusterState {
     return [...this.#standbys.values()].flatMap((id) => (this.#refused.has(id) ? (this.#tasks.get(id) ?? []) : []));
   }
 
-  /** The task that this one stands by for. */
+  /** The task that this one stands by for, if that has its place. A restarted one may still wait for it. */
   incumbentFor(task: Task): Task | undefined {
-    return isStandingBy(task) ? this.#tasks.get(task.standby?.taskId ?? '') : undefined;
+    const incumbent = isStandingBy(task) ? this.#tasks.get(task.standby?.taskId ?? '') : undefined;
+    return incumbent !== undefined && taskState(incumbent) >= TaskState.ASSIGNED ? incumbent : undefined;
   }
 
   /** Judges as if the tasks that these stand by for had ended. */
