@@ -240,7 +240,7 @@ requires(MACHINES)('overlay networks on a machine that an operator has set up', 
     await startSite(manager, manager, 'cut', '--network blue');
     const flags = `--state-dir ${lab.directory}/mistyped --engine-addr unix://${manager.dockerd.socketPath}`;
     const remove = () =>
-      runCommand('nsenter', [`--net=${manager.view.netns}`, SWARMD, 'remove-networks', ...words(flags)]);
+      runCommand('nsenter', [`--net=${manager.view.netns}`, SWARMD, ...words(flags), 'remove-networks']);
     expect(await remove()).toMatchObject({ code: 1, stderr: expect.stringContaining('stop it first') });
     await manager.swarmd.stop();
     expect(await remove()).toMatchObject({ code: 0 });

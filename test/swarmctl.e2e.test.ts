@@ -85,7 +85,7 @@ describe('swarmctl', () => {
       err: `swarmctl: cannot read ${directory}/none: no such file\n`,
     });
     await writeFile(join(directory, 'environment'), 'NODE_OPTIONS=--of-the-task\n');
-    const plan = await good('service', 'plan', ...create.slice(2), join(directory, 'environment'));
+    const plan = await good('service', 'plan', '--show-values', ...create.slice(2), join(directory, 'environment'));
     expect(plan.out).toContain('--of-the-task');
   });
 

@@ -1,3 +1,5 @@
+import type { Command } from 'commander';
+
 import { errorText } from '../base/index.js';
 import { NodeDisk } from '../platform/index.js';
 import { SWARMD_PATH } from './product.js';
@@ -17,6 +19,7 @@ const program = swarmdProgram()
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : USAGE_EXIT_CODE))
   .configureOutput({ outputError: (text, write) => write(`swarmd: ${text.replace(/^error: /, '')}`) })
   .enablePositionalOptions()
+  .hook('preSubcommand', passOnFlags)
   .action(async () => {
     process.exitCode = await runDaemon(checkedFlags(program));
   });
@@ -39,4 +42,12 @@ function checkedFlags(parsed: typeof program): DaemonFlags {
   const flags = parsed.opts<DaemonFlags>();
   checkFlags(flags, (flag) => parsed.getOptionValueSource(flag) === 'cli');
   return flags;
+}
+
+/** A flag before a command counts for it too. Otherwise the command would act on the default state or engine. */
+function passOnFlags(parent: Command, command: Command): void {
+  for (const name of command.options.map((option) => option.attributeName())) {
+    if (parent.getOptionValueSource(name) === 'cli')
+      command.setOptionValueWithSource(name, parent.getOptionValue(name), 'cli');
+  }
 }

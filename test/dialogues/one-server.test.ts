@@ -141,7 +141,10 @@ describe('a second service on the files', () => {
   ])('waits if it is %s, and starts when the old one is removed', async (_, old, renamed) => {
     await run(creation('shop_db', old), 'advance 5s');
     await createUnforeseen('shop_postgres', renamed);
-    expect([runningNames(), findings()]).toMatchObject([['shop_db'], [{ code: 'data-second-server' }]]);
+    expect([runningNames(), findings()]).toMatchObject([
+      ['shop_db'],
+      [{ code: 'data-second-server', severity: 'critical' }],
+    ]);
     await followAdvice();
     expect([mostWriters, runningNames(), findings()]).toEqual([1, ['shop_postgres'], []]);
   });

@@ -143,7 +143,16 @@ export const FULL_SERVICE = {
 
 /** Services created with every field, and read back. */
 export const CREATE: readonly Row[] = [
-  create(FULL_SERVICE, { remember: { full: ['ID'] }, headersCompared: ['content-type'] }),
+  create(FULL_SERVICE, {
+    remember: { full: ['ID'] },
+    headersCompared: ['content-type'],
+    pick: (body) => member(body, 'Warnings'),
+    ours: {
+      status: 201,
+      body: ['with a port in host mode, old tasks stop first, as new ones need their ports: remove start-first'],
+      why: 'stock takes start-first with a host port in silence, and then waits for ever',
+    },
+  }),
   get('/v1.41/services/$full', { until: (body) => member(body, 'Endpoint', 'Ports') !== undefined }),
   get('/v1.41/services/full?insertDefaults=true', { pick: spec }),
   get('/v1.41/services/full?insertDefaults=maybe'),

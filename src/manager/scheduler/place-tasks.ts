@@ -106,7 +106,7 @@ function confirm(state: ClusterState, task: Task): readonly Decision[] {
   state.refuse(task.id, error);
   return info === undefined
     ? []
-    : [{ kind: 'refuse', task, error, ...(isInExchange(state, task) && { needsRoom: true }) }];
+    : [{ kind: 'refuse', task, error, ...(mustMakeRoom(state, task) && { needsRoom: true }) }];
 }
 
 /** Checks one of these tasks first. If it would get the same error again, so would the others. */
@@ -149,7 +149,7 @@ function* placeGroup(
         const home = fullHome(state, each, pipeline);
         if (home !== undefined) return [assign(state, each, home, pipeline.required, CHOSEN)];
         // One answer holds for the group, and the room that one old task leaves may be enough.
-        const needsRoom = !hasAsked && isInExchange(state, each);
+        const needsRoom = !hasAsked && mustMakeRoom(state, each);
         hasAsked ||= isStandingBy(each);
         return error === told && !needsRoom ? [] : refuse(state, each, { error, needsRoom }, context);
       });
@@ -174,17 +174,19 @@ function assignInPlace(state: ClusterState, task: Task, pipeline: Pipeline, mess
 }
 
 /**
- * Whether the task and replacements of other services each need what the old task of another one holds, as when two
- * services exchange their ports. Then one old task has to stop first, or all would wait for ever.
+ * Whether the old task has to stop first, because its replacement would wait for ever. That one may need a cluster
+ * volume on another node. Or it and replacements of other services each need what the old task of another one holds, as
+ * when two services exchange their ports.
  */
-function isInExchange(state: ClusterState, task: Task): boolean {
+function mustMakeRoom(state: ClusterState, task: Task): boolean {
   if (!isStandingBy(task) || task.standby?.needsRoom === true) return false;
   const waiting = state.refusedStandbys().filter(({ serviceId }) => serviceId !== task.serviceId);
-  if (waiting.length === 0) return false;
   const fits = (one: Task): boolean => {
     const pipeline = state.pipeline(one);
     return state.nodes.some((info) => (one.nodeId === '' || one.nodeId === info.node.id) && pipeline.passes(info));
   };
+  if (state.inPlaceOf([task], () => fits(task))) return true;
+  if (waiting.length === 0) return false;
   const partners = state.inPlaceOf([task, ...waiting], () => waiting.filter(fits));
   return partners.length > 0 && state.inPlaceOf([task, ...partners], () => fits(task));
 }

@@ -15,6 +15,7 @@ import {
 } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, NEVER, sleep, SwarmError } from '../../../base/index.js';
 import { ALERTS_LABEL } from '../../../features/alerts/model/index.js';
+import { filesText } from '../../../features/data/model/index.js';
 import { patiently } from '../service/follow.js';
 import type { Session } from '../session.js';
 
@@ -79,6 +80,7 @@ export async function awaitTask(
     const hasEnded = (task: Task): boolean =>
       isTerminal(taskState(task)) ||
       task.desiredState > TaskState.COMPLETE ||
+      task.status?.serverWait !== undefined ||
       (isLate && task.nodeId === '' && taskReason(task) !== '');
     const ended = tasks.find(isComplete) ?? tasks.find(hasEnded);
     if (ended !== undefined) return ended;
@@ -90,6 +92,10 @@ export async function awaitTask(
 
 /** Why a task from {@link awaitTask} did not complete. */
 export function whyNotComplete(task: Task): string {
+  const wait = task.status?.serverWait;
+  if (wait !== undefined) {
+    return `it would start a second server on ${filesText(wait)}: name a client as the command, or stop ${wait.holder} first`;
+  }
   if (task.nodeId === '') return `its task finds no node: ${taskReason(task)}`;
   return taskReason(task) || 'its task was stopped, or lost its node';
 }

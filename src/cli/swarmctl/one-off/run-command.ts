@@ -48,6 +48,7 @@ export async function runCommand(session: Session, service: Service, wish: Comma
 }
 
 function hasBegun(task: Task): boolean {
+  if (task.status?.serverWait !== undefined) return false;
   return task.nodeId !== '' && taskState(task) >= TaskState.STARTING && taskState(task) !== TaskState.REJECTED;
 }
 
@@ -69,11 +70,21 @@ async function untilStarting(session: Session, jobId: string): Promise<Task> {
 /** Attaches to the prepared container, which makes its node start it. */
 async function attend(session: Session, { id, serviceId }: Task): Promise<void> {
   const action = { case: 'attach', value: { takesInput: true } } as const;
-  using tunnel = await openTask(session.tunnels, id, action, session.signal).catch(async (error: unknown) => {
+  using life = new LinkedController(session.signal);
+  let isOpening = true;
+  // The node says only now whether the command would be a second server of a database. It would then never start.
+  const watching = awaitTask(session, serviceId, () => !isOpening).then(
+    ({ status }) => isOpening && status?.serverWait && life.abort(canceled('the command')),
+    () => undefined,
+  );
+  using tunnel = await openTask(session.tunnels, id, action, life.signal).catch(async (error: unknown) => {
+    isOpening = false;
+    await watching;
     const task = await awaitTask(session, serviceId, () => true);
-    if (hasFailed(task)) await conclude(session, task);
+    if (hasFailed(task) || task.status?.serverWait !== undefined) await conclude(session, task);
     throw error;
   });
+  isOpening = false;
   const { size } = session.terminal;
   if (tunnel.ready.tty && size !== undefined) await tunnel.resize(size);
   const exitCode = await converse(session, tunnel).catch(async (error: unknown) => {

@@ -1,5 +1,6 @@
 import {
   createdMs,
+  isJob,
   isRunnable,
   nameOf,
   Rivalry,
@@ -67,9 +68,11 @@ function waitingFinding(tx: ReadTransaction, service: Service, task: Task): Find
   const isHandedOver = wait.holderTaskId !== '' && (holder === undefined || !isRunnable(holder));
   if (isHandedOver || (wait.holderServiceId !== '' && first === undefined)) return undefined;
   const name = nameOf(service);
+  const runs = (one: Task): boolean => isRunnable(one) && taskState(one) === TaskState.RUNNING;
+  const isDown = !isJob(service) && !tx.find('task', by.service(service.id)).some(runs);
   return {
     id: `data-server:${name}`,
-    severity: 'warning',
+    severity: isDown ? 'critical' : 'warning',
     code: 'data-second-server',
     subject: name,
     what: `a task of service ${name} waits, because ${filesText(wait)} have a server already`,

@@ -1,4 +1,4 @@
-import type { DataRecord, Finding } from '../../../api/index.js';
+import { isRunnable, type DataRecord, type Finding } from '../../../api/index.js';
 import { listOf, shellWord } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { homeName, nodeTrouble, rejoinedAs, type VolumeUsers } from '../model/index.js';
@@ -20,9 +20,15 @@ export function strandedFindings(
     if (rejoinedAs(first, node, () => tx.find('node', by.all())) !== undefined) return [];
     const [home, volumes] = [homeName(first, node), own.map(({ volume }) => volume)];
     const isNeeded = volumes.some((volume) => users.declaring(volume).length > 0);
+    // This wait cannot end by itself, and the finding of the service comes only after some seconds.
+    const stopsTasks =
+      trouble === 'drained' &&
+      volumes.some((volume) =>
+        users.declaring(volume).some(({ id }) => tx.find('task', by.service(id)).some(isRunnable)),
+      );
     return {
       id: `data-node:${nodeId}`,
-      severity: 'note',
+      severity: stopsTasks ? 'warning' : 'note',
       code: 'data-stranded',
       subject: home,
       what: `${home} is ${trouble}, and has ${volumes.length === 1 ? 'volume' : 'the volumes'} ${listOf(volumes)}`,

@@ -1,4 +1,4 @@
-import { nameOf, Rivalry, stackOf, type ServerWait } from '../../../api/index.js';
+import { isJob, nameOf, Rivalry, stackOf, type ServerWait } from '../../../api/index.js';
 import { DATA_SHARED_LABEL } from './labels.js';
 import type { DeclaredService } from './servers.js';
 
@@ -29,6 +29,7 @@ export function secondServerRemedy(
   handOver = `swarmctl service rm ${nameOf(first)}, which keeps the files`,
 ): string {
   const [name, unless] = [nameOf(second), unlessNoServer(second, rivalry)];
+  if (isJob(second)) return `give ${name} a client as its command, or stop ${nameOf(first)} for as long as it runs`;
   if (second.id === first.id) return `keep one replica, also in its file: swarmctl service scale ${name}=1${unless}`;
   const rename =
     stackOf(second.spec) === stackOf(first.spec)

@@ -33,7 +33,7 @@ export function withUses(tx: ReadTransaction, record: DataRecord, users: VolumeU
   const stack = ownerOf(volume, record, users) ?? record.stack;
   const services = users.declaring(volume);
   const last = lastServer(record);
-  const heirs = last === undefined ? [] : services.filter((service) => goesOnServing(service, last, record));
+  const heirs = last === undefined ? [] : services.filter((service) => goesOnServing(service, last, record, users));
   if (last !== undefined && heirs.length === 0 && hasFiles(tx, record)) return { ...record, stack, isLeft: true };
   const servers = serversAmong(services, heirs, { ...record, stack });
   const others = services.flatMap((service) =>
@@ -57,10 +57,14 @@ export function lastServer({ uses }: DataRecord): VolumeUse | undefined {
   return uses.find(({ serverDirectory }) => serverDirectory !== '');
 }
 
-/** A service that mounted the volume beside the server, such as one that archives its log, does not take its place. */
-function goesOnServing(service: Service, last: VolumeUse, record: DataRecord): boolean {
+/**
+ * A service that mounted the volume beside the server, such as one that archives its log, does not take its place. Nor
+ * does a second server of another stack that has waited for the files, while the first one's service still exists.
+ */
+function goesOnServing(service: Service, last: VolumeUse, record: DataRecord, users: VolumeUsers): boolean {
   const earlier = record.uses.find((use) => use.service === nameOf(service));
   if (earlier?.serverDirectory === '' && !isKnownServer(service)) return false;
+  if (earlier !== undefined && earlier.stack !== last.stack && users.named(last.service) !== undefined) return false;
   return lastingMounts(service, record.volume).some(
     ({ target, directory, isChosen }) => directory === last.serverDirectory && (target === last.target || isChosen),
   );

@@ -9,7 +9,7 @@ import { deploymentsOf, wayBackCommand } from '../model/index.js';
  * their new version, and after two bad attempts it leads to the first.
  */
 export function wayBackOf(tx: ReadTransaction, service: Service): string {
-  const own = `swarmctl service rollback ${nameOf(service)}`;
+  const own = ownWayBack(service);
   const stack = stackOf(service.spec);
   if (stack === undefined) return own;
   const brought = deploymentsOf(tx, stack).findLast(
@@ -22,6 +22,10 @@ export function wayBackOf(tx: ReadTransaction, service: Service): string {
   if (earlier === undefined || sameProgram(earlier.spec?.task, service.spec?.task)) return own;
   const isEnough = !wasOrdered(brought) && sameProgram(earlier.spec?.task, service.previousSpec?.task);
   return isEnough ? own : (wayBackCommand(brought) ?? own);
+}
+
+export function ownWayBack(service: Service): string {
+  return `swarmctl service rollback ${nameOf(service)}`;
 }
 
 /** Whether swarmctl or the dashboard has asked for the deployment as a whole. */

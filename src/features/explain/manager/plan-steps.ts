@@ -3,6 +3,7 @@ import {
   effectiveUpdate,
   isDrained,
   TaskState,
+  isStandingBy,
   type Node,
   type Service,
   type Task,
@@ -147,9 +148,11 @@ function updateSteps(
   nodeOf: (slot: Slot) => string,
 ): Steps {
   const check = new DirtyCheck();
-  const dirty = slots.filter(
-    (slot) => slot.length > 1 || check.isDirty(service, slot[0], tx.get('node', slot[0].nodeId)),
-  );
+  const dirty = slots.filter((slot) => {
+    // A task that only stands by goes without a trace if the old one may stay.
+    const [task = slot[0], ...others] = slot.filter((one) => !isStandingBy(one));
+    return others.length > 0 || check.isDirty(service, task, tx.get('node', task.nodeId));
+  });
   const config = effectiveUpdate(service.spec?.update);
   const parallelism = config.parallelism === 0n ? Math.max(1, dirty.length) : Number(config.parallelism);
   const startFirst = dirty.every((slot) => startsFirst(tx, { ...service, updateStatus: undefined }, slot));

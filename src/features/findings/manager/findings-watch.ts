@@ -115,7 +115,8 @@ export class FindingsWatch implements Component {
       findings.push(...store.view((tx) => nodeFindings(tx, node, nowMs)));
       if (pace.isDue()) await pace.rest();
     }
-    const ofServices = await this.#services.look(pace);
+    const covered = new Set(findings.flatMap(({ covers = [] }) => covers));
+    const ofServices = (await this.#services.look(pace)).filter(({ id }) => !covered.has(id));
     const all = store.view((tx) => withDeployments(tx, [...findings, ...ofServices], this.#services.shortages));
     const restMs = Math.min(REST_MS_MAX, REST_FACTOR * (clock.monotonicMs() - startMs));
     this.#stored = { untilMs: startMs + restMs, findings: all };

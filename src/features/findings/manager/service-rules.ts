@@ -25,7 +25,7 @@ import { sameProgram } from '../../../specs/task-dirty.js';
 import { by } from '../../../store/index.js';
 import { automaticChange } from '../../automation/model/index.js';
 import { dataRemedy } from '../../data/manager/index.js';
-import { wayBackOf } from '../../deployments/manager/way-back.js';
+import { ownWayBack, wayBackOf } from '../../deployments/manager/way-back.js';
 import {
   failedWait,
   incumbents,
@@ -154,9 +154,11 @@ function pausedUpdate(facts: ServiceFacts): Trouble | undefined {
   if ((state !== PAUSED && state !== ROLLBACK_PAUSED) || updateWait(facts.service) !== undefined) return undefined;
   const name = nameOf(facts.service);
   const kind = state === PAUSED ? 'update' : 'rollback';
+  const back = wayBackOf(facts.tx, facts.service);
+  // The service's own rollback would only lead to the version that it has just left.
   const other =
-    state === PAUSED
-      ? `go back: ${wayBackOf(facts.tx, facts.service)}`
+    state === PAUSED || back !== ownWayBack(facts.service)
+      ? `go back: ${back}`
       : `try again: swarmctl service update --force ${name}`;
   const action = `correct the service and update it again, or ${other}`;
   const what = `the ${kind} of ${name} is paused`;
