@@ -195,7 +195,13 @@ requires(MACHINES)('the addresses that overlay networks use between machines', (
 
   it('connects machines behind 1:1 NAT', async () => {
     await manager.view.run('ip link set direct down');
+    // Unlike a wire, a veth delivers packets whose checksums are unfinished. The NAT of Linux 6.18 then spoils the outer
+    // checksum of VXLAN, so the router removes that. It is optional.
     await OUTSIDE.run(`nft 'table ip cloud {
+      chain wire {
+        type filter hook prerouting priority raw
+        udp dport 4789 udp checksum set 0
+      }
       chain in {
         type nat hook prerouting priority dstnat
         dnat to ip daddr map { ${PUBLIC[0]} : ${manager.address}, ${PUBLIC[1]} : ${worker.address} }
