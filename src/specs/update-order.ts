@@ -1,4 +1,4 @@
-import { UpdateConfig_UpdateOrder, UpdateStatus_UpdateState, type Service, type Task } from '../api/index.js';
+import { hasEnded, UpdateConfig_UpdateOrder, UpdateStatus_UpdateState, type Service, type Task } from '../api/index.js';
 import { dataOfTask, servedFiles, sharesData } from '../features/data/model/index.js';
 import { holdsPortOfNode } from '../features/ports/model/index.js';
 import type { ReadTransaction } from '../store/index.js';
@@ -15,7 +15,7 @@ export function startsFirst(tx: ReadTransaction, service: Service, slot: readonl
 /** If only the node can tell, the new task waits there, and the leader stops the old one then. */
 function servesDatabase(tx: ReadTransaction, { id, spec }: Service, slot: readonly Task[]): boolean {
   const isSoleWriter = (task: Task): boolean =>
-    dataOfTask(tx, task).some(({ writerServiceIds }) => writerServiceIds.join() === id);
+    !hasEnded(task) && dataOfTask(tx, task).some(({ writerServiceIds }) => writerServiceIds.join() === id);
   return servedFiles(spec) !== undefined || (!sharesData(spec?.annotations) && slot.some(isSoleWriter));
 }
 

@@ -232,6 +232,11 @@ describe('a deployment', () => {
     expect([mostWriters, runningNames()]).toEqual([1, ['shop_cache']]);
   });
 
+  it('that fails gets a way back which removes no database', async () => {
+    await run('declare web web:1', 'deploy', 'image web:2 missing', 'declare web web:2', `declare db redis:7 ${STAY}`);
+    expect(await dialogue.answer('deploy')).toMatch(/to go back: swarmctl stack rollback shop --to 1$/m);
+  });
+
   it('of the first server is not refused because a second one waits', async () => {
     await run(`declare db redis:7 ${STAY}`, 'deploy');
     await createUnforeseen('store_cache', { image: 'redis:7', at: '/data' });

@@ -36,6 +36,8 @@ export class RolloutRules implements StoreWatcher {
   readonly #touchedJobs = new Set<string>();
   /** By volume. A move stops its tasks as a drain does, whatever an update is doing. */
   readonly #isMoving = new Map<string, boolean>();
+  /** Volumes that have the files of a database, wherever they are mounted now. */
+  readonly #databases = new Set<string>();
   /** Statistics that show whether the rules were tested. */
   readonly seen = { taken: 0, relieved: 0, jobTasks: 0 };
 
@@ -64,7 +66,8 @@ export class RolloutRules implements StoreWatcher {
       if (hasLostTasks(event.object)) for (const places of this.#down.values()) places.delete(event.object.id);
     }
     if (event.table === 'resource' && event.object.kind === DATA_KIND) {
-      const { volume, movingTo } = dataRecordIn(event.object);
+      const { volume, movingTo, database } = dataRecordIn(event.object);
+      if (database !== '') this.#databases.add(volume);
       this.#isMoving.set(volume, movingTo !== '');
     }
     if (event.table !== 'task') return;
@@ -110,7 +113,9 @@ export class RolloutRules implements StoreWatcher {
     const hasHostPort = service.spec?.endpoint?.ports.some(
       ({ publishMode }) => publishMode === PortConfig_PublishMode.HOST,
     );
-    const hasDatabase = containerOfSpec(task.spec)?.mounts.some(({ target }) => target === DATA_PATH);
+    const hasDatabase = containerOfSpec(task.spec)?.mounts.some(
+      ({ source, target }) => target === DATA_PATH || this.#databases.has(source),
+    );
     if (config?.order === UpdateConfig_UpdateOrder.START_FIRST && hasHostPort !== true && hasDatabase !== true)
       throw wrong(task, 'is stopped before another runs');
     const canStart = (other: Task): boolean => taskState(other) >= TaskState.READY || other.standby?.needsRoom === true;

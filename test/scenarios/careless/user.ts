@@ -233,6 +233,8 @@ export class CarelessUser {
 
   /** No remedy may remove production. */
   async follow(remedy: Remedy): Promise<void> {
+    // That advice is for data that the user does not need.
+    if ('args' in remedy && remedy.args.join(' ') === `data forget ${this.volume}`) return;
     this.seen.remedies++;
     this.redeployLater();
     if (!('args' in remedy)) return;

@@ -13,7 +13,7 @@ import {
 } from '../../../../api/index.js';
 import { Code, errorText, newId, SwarmError, type Random } from '../../../../base/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
-import { areTwins, checkVolumeOwners, DATA_KIND, dataRecordIn } from '../../../data/model/index.js';
+import { areTwins, checkVolumeOwners, DATA_KIND, dataRecordIn, servedFiles } from '../../../data/model/index.js';
 import { servicesOfStack } from '../../../deployments/model/index.js';
 import { keepingWayBack } from '../../../start-order/model/index.js';
 import { changedByItself, withLabels } from '../../model/index.js';
@@ -91,7 +91,16 @@ export function wayBackOf(
     : defaultTarget(tx, revisions, services);
   const target = last === undefined || isPresent(tx, last, services) ? undefined : last;
   const kept = target === undefined ? [] : planRestore(tx, target, services).kept;
-  return { wayBack: target?.number ?? 0, wayBackPrunes: kept.some((service) => !isJob(service)) };
+  const prunes = target !== undefined && kept.some((service) => !isJob(service)) && !losesDatabase(kept, target);
+  return { wayBack: target?.number ?? 0, wayBackPrunes: prunes };
+}
+
+/** The last revision that ran may be older than a database. Advice must not remove that, unless it was only renamed. */
+function losesDatabase(kept: readonly Service[], target: StackRevision): boolean {
+  return kept.some((service) => {
+    const volume = isJob(service) ? undefined : servedFiles(service.spec)?.source;
+    return volume !== undefined && !servicesIn(target).some(({ spec }) => servedFiles(spec)?.source === volume);
+  });
 }
 
 /** A refusal that trying again does not change. */
