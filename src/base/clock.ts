@@ -54,3 +54,24 @@ export function sleep(clock: Clock, delayMs: number, signal: AbortSignal): Promi
     onAbort(signal, giveUp);
   });
 }
+
+export interface Polling {
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  readonly periodMs: number;
+  /** Without it, only the signal ends the wait. */
+  readonly timeoutMs?: number | undefined;
+}
+
+/** Looks again and again until `look` returns a value. The result is undefined if the time runs out first. */
+export async function pollUntil<T>(
+  look: () => Promise<T | undefined>,
+  { clock, signal, periodMs, timeoutMs = Infinity }: Polling,
+): Promise<T | undefined> {
+  const deadlineMs = clock.monotonicMs() + timeoutMs;
+  for (;;) {
+    const seen = await look();
+    if (seen !== undefined || clock.monotonicMs() >= deadlineMs) return seen;
+    await sleep(clock, periodMs, signal);
+  }
+}

@@ -1,35 +1,12 @@
 import type { DescMessage } from '@bufbuild/protobuf';
 
-import {
-  AlertSender,
-  Audit,
-  CA,
-  Cleanup,
-  Control,
-  Data,
-  Deployments,
-  Explain,
-  Health,
-  Images,
-  Logs,
-  Operator,
-  Paths,
-  Registries,
-  Settings,
-  Tunnels,
-  Usage,
-  UserAccess,
-  Users,
-  Watch,
-} from '../../api/index.js';
+import type { Control } from '../../api/index.js';
 import type { Clock } from '../../base/index.js';
-import { createClient, type CallOptions, type RpcChannel, type RpcClient } from '../../rpc/index.js';
+import { Connection } from '../../features/connection.js';
+import type { RpcChannel, RpcClient } from '../../rpc/index.js';
 import { messageJson, renderJson } from './render/json.js';
 import { renderTable, type Column } from './render/table.js';
 import type { Terminal } from './terminal.js';
-
-/** Time-out of a call. It must be longer than an election. */
-const CALL_TIMEOUT_MS = 30_000;
 
 /** The beginning of a command in a message. */
 const HINT =
@@ -48,63 +25,17 @@ export interface GlobalFlags {
 }
 
 /** The connection, flags and output of one command. */
-export class Session {
-  readonly control: ControlClient;
-  readonly logs: RpcClient<typeof Logs>;
-  readonly health: RpcClient<typeof Health>;
-  readonly ca: RpcClient<typeof CA>;
-  readonly data: RpcClient<typeof Data>;
-  readonly deployments: RpcClient<typeof Deployments>;
-  readonly explain: RpcClient<typeof Explain>;
-  readonly operator: RpcClient<typeof Operator>;
-  readonly paths: RpcClient<typeof Paths>;
-  readonly watch: RpcClient<typeof Watch>;
-  readonly tunnels: RpcClient<typeof Tunnels>;
-  readonly usage: RpcClient<typeof Usage>;
-  readonly users: RpcClient<typeof Users>;
-  readonly userAccess: RpcClient<typeof UserAccess>;
-  readonly audit: RpcClient<typeof Audit>;
-  readonly cleanup: RpcClient<typeof Cleanup>;
-  readonly images: RpcClient<typeof Images>;
-  readonly registries: RpcClient<typeof Registries>;
-  readonly settings: RpcClient<typeof Settings>;
-  readonly alertSender: RpcClient<typeof AlertSender>;
-  /** Options for a unary call. */
-  readonly call: CallOptions;
-  /** Options for a stream, which has no time-out. */
-  readonly stream: CallOptions;
-
+export class Session extends Connection {
   constructor(
     readonly flags: GlobalFlags,
     channel: RpcChannel,
     readonly terminal: Terminal,
-    readonly clock: Clock,
-    readonly signal: AbortSignal,
+    clock: Clock,
+    signal: AbortSignal,
     /** Environment variables of the user. */
     readonly environment: Readonly<Record<string, string | undefined>>,
   ) {
-    this.control = createClient(Control, channel);
-    this.logs = createClient(Logs, channel);
-    this.health = createClient(Health, channel);
-    this.ca = createClient(CA, channel);
-    this.data = createClient(Data, channel);
-    this.deployments = createClient(Deployments, channel);
-    this.explain = createClient(Explain, channel);
-    this.operator = createClient(Operator, channel);
-    this.paths = createClient(Paths, channel);
-    this.watch = createClient(Watch, channel);
-    this.tunnels = createClient(Tunnels, channel);
-    this.usage = createClient(Usage, channel);
-    this.users = createClient(Users, channel);
-    this.userAccess = createClient(UserAccess, channel);
-    this.audit = createClient(Audit, channel);
-    this.cleanup = createClient(Cleanup, channel);
-    this.images = createClient(Images, channel);
-    this.registries = createClient(Registries, channel);
-    this.settings = createClient(Settings, channel);
-    this.alertSender = createClient(AlertSender, channel);
-    this.call = { signal, timeoutMs: CALL_TIMEOUT_MS };
-    this.stream = { signal };
+    super(channel, clock, signal);
   }
 
   /** How a hint begins, so that the user can paste it: `swarmctl`, or `swarmctl --context NAME`. */
