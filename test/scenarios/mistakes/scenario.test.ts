@@ -18,6 +18,11 @@ describe('a user who makes mistakes and corrects them', () => {
     expect([...idle]).toEqual([]);
   });
 
+  it('gets new data although the swarm removes old data meanwhile', async () => {
+    const { judged } = await runMistakes({ seed: 690_013, tailLines });
+    expect(judged.get('asked: a sound service runs')).toBeGreaterThan(0);
+  });
+
   it('sees them kept by three whole managers', async () => {
     const { judged } = await runMistakes({ seed: FULL_EVERY, actions: 2, settleMs: 0, tailLines });
     expect(judged.get('asked: a sound service runs')).toBeGreaterThan(0);

@@ -75,7 +75,8 @@ class RolloutWork implements Reconciler {
     event.object.updateStatus !== event.oldObject.updateStatus;
 
   observe(event: ObjectEvent): void {
-    this.#quiet.observe(event, this.deps.clock.monotonicMs());
+    const isCleanUp = event.kind === 'remove' && this.#old.has(event.object.id);
+    if (!isCleanUp) this.#quiet.observe(event, this.deps.clock.monotonicMs());
     if (event.kind === 'remove') this.#removals.observe(event, this.deps.clock.monotonicMs());
     if (event.table !== 'secret' && event.table !== 'config') return;
     this.#aged.observe(event, this.deps.clock.monotonicMs());
