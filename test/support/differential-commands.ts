@@ -28,7 +28,7 @@ export const SERVICE_COMMANDS: readonly string[] = [
    --mount type=bind,src=/usr,dst=/hostusr,bind-recursive=disabled --mount type=npipe,src=a,dst=b
    --mount type=volume,src=v1,dst=/v1,volume-label=x=y,volume-nocopy,volume-driver=local,volume-opt=type=tmpfs
    --network name=front,alias=al,driver-opt=a=b --placement-pref spread=node.labels.x
-   --publish mode=host,target=80,published=18080 --read-only --replicas 2 --replicas-max-per-node 3 --reserve-cpu 0.1
+   --publish mode=host,target=80 --read-only --replicas 2 --replicas-max-per-node 3 --reserve-cpu 0.1
    --reserve-memory 8m --restart-condition on-failure --restart-delay 1s --restart-max-attempts 3 --restart-window 10s
    --rollback-delay 1s --rollback-failure-action continue --rollback-max-failure-ratio .1 --rollback-monitor 2h
    --rollback-order start-first --rollback-parallelism 2 --secret source=sec,target=s,uid=5,gid=6,mode=0400
@@ -45,7 +45,7 @@ export const SERVICE_COMMANDS: readonly string[] = [
    --generic-resource-rm gpu --group-add adm --group-rm daemon --health-interval 4s --host-add bar:10.4.3.2
    --host-rm foo:10.2.3.4 --hostname hn2 --init=false --label-add l2=y --label-rm l1 --mount-add type=tmpfs,dst=/t2
    --mount-rm /t --network-rm front --network-add back --placement-pref-add spread=node.labels.y
-   --placement-pref-rm spread=node.labels.x --publish-add mode=host,target=81,published=18081
+   --placement-pref-rm spread=node.labels.x --publish-add mode=host,target=81
    --publish-rm 80 --read-only=false --replicas 1 --secret-rm sec --secret-add sec --sysctl-add net.core.somaxconn=201
    --ulimit-add nproc=100 --ulimit-rm nofile --user 0 --workdir / all`,
   'service inspect all',
@@ -54,6 +54,11 @@ export const SERVICE_COMMANDS: readonly string[] = [
   'service inspect all',
   `${UPDATE} --no-healthcheck --sysctl-rm net.core.somaxconn --network-add back --network-rm front --force all`,
   'service inspect all',
+  // Apart from start-first: with a fixed host port, stock would wait for ever, and we stop the old task first.
+  `${CREATE} --name fixed --publish mode=host,target=80,published=18080 busybox`,
+  `${UPDATE} --publish-add mode=host,target=81,published=18081 --publish-rm 80 fixed`,
+  'service inspect fixed',
+  'service rm fixed',
   // Invalid values, one rule each, and contradictions.
   ...[
     '--limit-cpu 0.0001',
