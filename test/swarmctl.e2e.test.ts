@@ -235,7 +235,7 @@ describe('swarmctl', () => {
     waiting.child.kill('SIGINT');
     const { code, err } = await waiting.ended;
     expect(code).toBe(130);
-    expect(err).toContain('the cluster continues');
+    expect(err).toContain('the swarm goes on');
   });
 
   test('runs a global service', async () => {

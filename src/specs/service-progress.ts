@@ -1,6 +1,4 @@
 import {
-  createdMs,
-  hasEnded,
   hasFailed,
   isComplete,
   isJob,
@@ -21,6 +19,7 @@ import {
 import { counted } from '../base/index.js';
 import { failedWait, staysComplete, taskWait, updateWait, waitOf } from '../features/start-order/model/index.js';
 import { meetsNeeds, needsOf } from './abilities.js';
+import { hasEndedItself, isLive, replicasOf } from './replicas.js';
 import { DirtyCheck } from './task-dirty.js';
 
 /** The objects that determine the progress of a service. */
@@ -79,7 +78,7 @@ function judge(view: ServiceView, aim: Aim, check: DirtyCheck | undefined): Prog
   const desired = wantedNodes?.size ?? declaredTasks(service);
   const running = count(slots, ({ current }) => current.some(isRunning));
   const completed = count(slots, ({ current, ended }) => current.length === 0 && isDone(ended, service, wantedNodes));
-  const outdated = tasks.filter((task) => isWanted(task) && dirty(task)).length;
+  const outdated = tasks.filter((task) => isLive(task) && dirty(task)).length;
   const stopping = tasks.filter((task) => isStopping(task, nodes.get(task.nodeId))).length;
   const waiting = slots.flatMap(({ current }) => (current.some(isRunning) ? [] : current.slice(0, 1)));
   const headline = headlineOf(service, { running, desired, completed, outdated, stopping, waiting });
@@ -131,25 +130,17 @@ function isDone(task: Task | undefined, service: Service, wantedNodes: ReadonlyS
 }
 
 function slotsOf({ service, tasks }: ServiceView, dirty: (task: Task) => boolean): readonly Slot[] {
-  return [...tasksByReplica(service, tasks).values()].map((inSlot) => {
+  return replicasOf(service, tasks).map(({ tasks: inSlot, live }) => {
     // The same spec may have run before. What came of it then does not count once another one has had its turn.
     const at = inSlot.findIndex(dirty);
     const latest = at < 0 ? inSlot : inSlot.slice(0, at);
-    const isTaken = inSlot.some((task) => isWanted(task) && dirty(task));
+    const isTaken = live.some(dirty);
     return {
-      current: inSlot.filter((task) => isWanted(task) && !dirty(task)),
+      current: live.filter((task) => !dirty(task)),
       ended: isTaken ? undefined : latest.find(hasEndedItself),
       failed: latest.find(hasFailed),
     };
   });
-}
-
-/** The tasks of one service by their slot, or by their node if they have none. Newest first. */
-export function tasksByReplica({ spec }: Service, tasks: readonly Task[]): ReadonlyMap<string, readonly Task[]> {
-  const sorted = tasks.toSorted((a, b) => Number(a.slot - b.slot) || createdMs(b) - createdMs(a));
-  // The slots of a replicated job count from 0, and its next attempt may run on another node.
-  const hasSlots = spec?.mode.case === 'replicatedJob';
-  return Map.groupBy(sorted, (task) => (task.slot === 0n && !hasSlots ? task.nodeId : task.slot.toString()));
 }
 
 function headlineOf(
@@ -219,18 +210,8 @@ function endFailure(slots: readonly Slot[], desired: number, done: number): stri
   return `${counted(dead.length, 'task')} failed and will not be restarted`;
 }
 
-/** Should run or complete, and has not ended. */
-export function isWanted(task: Task): boolean {
-  return isRunnable(task) && !hasEnded(task);
-}
-
 function isRunning(task: Task): boolean {
   return taskState(task) === TaskState.RUNNING && isRunnable(task);
-}
-
-/** Ended without being stopped or removed. */
-export function hasEndedItself(task: Task): boolean {
-  return (isComplete(task) || hasFailed(task)) && task.desiredState <= TaskState.SHUTDOWN;
 }
 
 /** Should stop but still runs, on a node that can report it. */

@@ -13,7 +13,7 @@ import {
 import { Code, isSwarmError, SwarmError, refusal } from '../../base/index.js';
 import { CRON_OF_LABEL } from '../../features/automation/model/index.js';
 import { lookupsAt, type Named } from '../../rpc/index.js';
-import { tasksByReplica } from '../../specs/service-progress.js';
+import { replicasOf } from '../../specs/replicas.js';
 import type { Session } from './session.js';
 import { UsageError } from './usage-error.js';
 
@@ -113,7 +113,10 @@ async function placesOf(
   const service = runs.services.toSorted((a, b) => createdMs(b) - createdMs(a))[0] ?? given;
   const { tasks } = await control.listTasks({ filters: { serviceIds: [service.id] } }, call);
   const kept = tasks.filter(({ desiredState }) => desiredState < TaskState.REMOVE);
-  return { name: nameOf(service), places: tasksByReplica(service, kept) };
+  return {
+    name: nameOf(service),
+    places: new Map(replicasOf(service, kept).map((replica) => [replica.key, replica.tasks])),
+  };
 }
 
 /** The tasks at a place of a service. The last dot separates service and place; ids have no dots. */

@@ -1,8 +1,8 @@
 import { Option } from 'commander';
 
-import { nameOf, stackOf, TaskState, taskState, type Service, type Task } from '../../../api/index.js';
+import { nameOf, stackOf, type Service, type Task } from '../../../api/index.js';
 import { Code, SwarmError, type Random } from '../../../base/index.js';
-import { hasEndedItself, isWanted, tasksByReplica } from '../../../specs/service-progress.js';
+import { hasEndedItself, replicasOf } from '../../../specs/replicas.js';
 import { forEach } from '../each.js';
 import { runCommand } from '../one-off/run-command.js';
 import { repeatedOption, type Noun } from '../program.js';
@@ -104,11 +104,9 @@ async function listTasks(session: Session, stack: string, flags: PsFlags): Promi
 
 /** The tasks that should run. Where none does, also the one that ended last, which tells why. */
 function presentTasks(service: Service, tasks: readonly Task[]): readonly Task[] {
-  return [...tasksByReplica(service, tasks).values()].flatMap((replica) => {
-    const wanted = replica.filter(isWanted);
-    const isRunning = wanted.some((task) => taskState(task) === TaskState.RUNNING);
-    const last = replica.find((task) => !wanted.includes(task));
-    return isRunning || last === undefined || !hasEndedItself(last) ? wanted : [...wanted, last];
+  return replicasOf(service, tasks).flatMap(({ tasks: own, live, running }) => {
+    const last = own.find((task) => !live.includes(task));
+    return running !== undefined || last === undefined || !hasEndedItself(last) ? live : [...live, last];
   });
 }
 

@@ -1,5 +1,6 @@
 import { isJob, UpdateStatus_UpdateState, type Service } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
+import { THRESHOLDS } from '../../../specs/replicas.js';
 import { judgeProgress, type Aim, type Progress, type ServiceView } from '../../../specs/service-progress.js';
 import type { Session } from '../session.js';
 import { ProgressView } from './progress-view.js';
@@ -9,9 +10,6 @@ const LOOK_PERIOD_MS = 250;
 
 /** Minimum ratio of pause to poll duration, so that a large service is polled less often. */
 const PAUSE_PER_LOOK = 4;
-
-/** How long a service must keep its state to count as settled or failed. */
-const STABLE_MS = 1_000;
 
 /** Failed polls in a row before giving up, for instance while there is no leader. */
 const FAILED_LOOKS_MAX = 20;
@@ -46,13 +44,14 @@ export async function followService(session: Session, serviceId: string, options
       if (since.state !== state) sinceMs = nowMs;
       // Why a task failed is not shown while its successor runs, if only for a moment.
       if (since.state !== state || reasons.length > 0) since = { state, reasons };
-      if (state !== 'working' && nowMs - sinceMs >= STABLE_MS) return conclude(seen, { ...progress, ...since }, cause);
+      if (state !== 'working' && nowMs - sinceMs >= THRESHOLDS.command.steadyMs)
+        return conclude(seen, { ...progress, ...since }, cause);
       if (options.timeoutMs !== undefined && nowMs - startMs >= options.timeoutMs) throw timedOut(progress);
       await sleep(clock, Math.max(LOOK_PERIOD_MS, (nowMs - lookedMs) * PAUSE_PER_LOOK), signal);
     }
   } catch (error) {
     if (signal.aborted)
-      await session.note(`swarmctl: stopped waiting; the cluster continues: see swarmctl service ps ${serviceId}`);
+      await session.note(`swarmctl: stopped waiting; the swarm goes on: see swarmctl service ps ${serviceId}`);
     throw error;
   }
 }

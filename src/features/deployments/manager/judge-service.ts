@@ -10,7 +10,6 @@ import {
   jobRunOf,
   msFromDuration,
   NodeStatus_State,
-  statusMs,
   TaskState,
   taskState,
   textMask,
@@ -22,26 +21,13 @@ import {
   type Service,
   type Task,
 } from '../../../api/index.js';
-import {
-  desiredTasks,
-  hasEndedItself,
-  isStopping,
-  judgeProgress,
-  tasksByReplica,
-  type Aim,
-  type Progress,
-} from '../../../specs/service-progress.js';
+import { hasEndedItself, isLive, replicasOf, THRESHOLDS, uptimeMs, type Replica } from '../../../specs/replicas.js';
+import { desiredTasks, isStopping, judgeProgress, type Aim, type Progress } from '../../../specs/service-progress.js';
 import { DirtyCheck, isOfPresentVersion } from '../../../specs/task-dirty.js';
 import { digestOf } from '../../automation/manager/index.js';
 import { waitOf } from '../../start-order/model/index.js';
 
 const { WORKING, WAITING, STALLED, DONE, FAILED, HELD_BACK, OVERTAKEN } = DeployedService_State;
-
-/** Ends of one replica after which a deployment has failed. Some programs crash until their database is ready. */
-const ENDS_MAX = 6;
-
-/** How long a task without a health check must have run. Programs often crash just after their start. */
-const STEADY_MS = 3_000;
 
 /** How long after its return a node has told what became of its tasks meanwhile. */
 const REPORT_MS = 500;
@@ -89,7 +75,7 @@ export function judgeService(member: DeployedService, sight: Sight, course: Cour
   const running = tasks.current.filter(tasks.isSteady).length;
   const counted = {
     ...member,
-    ...mostEnds(member, tasksByReplica(service, tasks.ended)),
+    ...mostEnds(member, replicasOf(service, tasks.ended)),
     summary: isOwn ? summaryOf(progress, member) : `old version ${progress.headline}`,
     wanted: desiredTasks(view),
     running,
@@ -155,14 +141,13 @@ function sortTasks(
     createdMs(task) >= startedMs || (isWritten && isOfPresentVersion(service, task));
   return {
     all,
-    current: deployed.filter((task) => isRunnable(task) && !hasEnded(task)),
+    current: deployed.filter(isLive),
     ended: deployed.filter((task) => hasEndedItself(task) && isNew(task) && !(isJob && isComplete(task))),
     hasStopping: all.some((task) => isStopping(task, nodes.get(task.nodeId))),
     hasUnheard: all.some((task) => isUnheard(task, { nodes, nowMs })),
-    // If the clock was set back, nothing may wait for it to catch up.
     isSteady: (task) =>
       taskState(task) === TaskState.RUNNING &&
-      (hasHealthCheck(task.spec) || Math.abs(nowMs - statusMs(task)) >= STEADY_MS),
+      (hasHealthCheck(task.spec) || uptimeMs(task, nowMs) >= THRESHOLDS.deployment.steadyMs),
   };
 }
 
@@ -180,16 +165,16 @@ function withoutSpareMonitoring(service: Service, { goesBack }: Course): Service
 /** The task history is shorter than the number of ends that counts, so the record remembers them. */
 function mostEnds(
   known: DeployedService,
-  ended: ReadonlyMap<string, readonly Task[]>,
+  ended: readonly Replica[],
 ): Pick<DeployedService, 'endedSlot' | 'endedTaskIds'> {
   let most = { endedSlot: known.endedSlot, endedTaskIds: known.endedTaskIds };
-  for (const [slot, tasks] of ended) {
+  for (const { key: slot, tasks } of ended) {
     const ids = new Set([
       ...(slot === known.endedSlot ? known.endedTaskIds : []),
       ...tasks.map(({ id }) => id).reverse(),
     ]);
     const isMost = slot === most.endedSlot || ids.size > most.endedTaskIds.length;
-    if (isMost) most = { endedSlot: slot, endedTaskIds: [...ids].slice(-ENDS_MAX) };
+    if (isMost) most = { endedSlot: slot, endedTaskIds: [...ids].slice(-THRESHOLDS.deployment.ends) };
   }
   return most;
 }
@@ -213,7 +198,8 @@ function verdictOf(
   }
   if (progress.state === 'settled' && current.every(isSteady) && !hasUnheard) return { state: DONE, reason: '' };
   const last = ended.find(({ id }) => id === endedTaskIds.at(-1));
-  const failure = progress.failure ?? (endedTaskIds.length >= ENDS_MAX ? loopFailure(service, last) : undefined);
+  const failure =
+    progress.failure ?? (endedTaskIds.length >= THRESHOLDS.deployment.ends ? loopFailure(service, last) : undefined);
   const details = progress.reasons.join('; ');
   if (failure !== undefined) {
     const hasQuit = progress.failure !== undefined && last !== undefined && isComplete(last);

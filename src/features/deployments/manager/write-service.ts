@@ -19,7 +19,7 @@ import {
 } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
 import { asksForPlan, reviewService, storeService } from '../../../manager/control-api/index.js';
-import { hasEndedItself, tasksByReplica } from '../../../specs/service-progress.js';
+import { hasEndedItself, replicasOf, type Replica } from '../../../specs/replicas.js';
 import { sameTaskSpec } from '../../../specs/task-dirty.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { deployedService, REQUEST_LABELS, withReferences } from '../../automation/manager/index.js';
@@ -84,15 +84,13 @@ export function writeService(tx: WriteTransaction, declared: ServiceSpec, writer
 function hasGivenUp(service: Service, tasks: readonly Task[]): boolean {
   if (isJob(service)) return false;
   const isRunning = (task: Task): boolean => taskState(task) === TaskState.RUNNING;
-  const isFailing = (replica: readonly Task[]): boolean => {
-    const ended = replica.find(hasEndedItself);
-    return ended !== undefined && hasFailed(ended) && !replica.some(isRunning);
-  };
-  return [...tasksByReplica(service, tasks).values()].some(isFailing) && (isPaused(service) || !tasks.some(isRunning));
+  const isFailing = ({ ends: [ended], tasks: own }: Replica): boolean =>
+    ended !== undefined && hasFailed(ended) && !own.some(isRunning);
+  return replicasOf(service, tasks).some(isFailing) && (isPaused(service) || !tasks.some(isRunning));
 }
 
 function hasCompleted(service: Service, tasks: readonly Task[]): boolean {
-  const newest = [...tasksByReplica(service, tasks).values()].flatMap((replica) => replica.slice(0, 1));
+  const newest = replicasOf(service, tasks).flatMap((replica) => replica.tasks.slice(0, 1));
   return newest.length > 0 && newest.every((task) => hasEndedItself(task) && isComplete(task));
 }
 

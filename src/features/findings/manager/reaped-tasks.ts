@@ -1,6 +1,6 @@
-import { hasFailed, isComplete, TaskState, type Task } from '../../../api/index.js';
+import { TaskState, type Service, type Task } from '../../../api/index.js';
+import { hasEndedItself, replicaKey } from '../../../specs/replicas.js';
 import type { ObjectEvent } from '../../../store/index.js';
-import { slotKey } from './slots.js';
 
 /** For each service: enough to tell that some of its replicas crash. */
 const KEPT_MAX = 30;
@@ -12,7 +12,7 @@ export class ReapedTasks {
   concerns(event: ObjectEvent): boolean {
     if (event.kind !== 'remove') return false;
     if (event.table !== 'task') return this.#ofService.has(event.object.id);
-    return event.object.desiredState < TaskState.REMOVE && (hasFailed(event.object) || isComplete(event.object));
+    return hasEndedItself(event.object);
   }
 
   /** @param exists whether a service is still there. */
@@ -26,10 +26,11 @@ export class ReapedTasks {
   }
 
   /** The stored tasks of a service, and the remembered ones of their slots. */
-  addedTo(serviceId: string, stored: readonly Task[]): readonly Task[] {
-    const reaped = this.#ofService.get(serviceId);
+  addedTo(service: Service, stored: readonly Task[]): readonly Task[] {
+    const reaped = this.#ofService.get(service.id);
     if (reaped === undefined) return stored;
-    const keys = new Set(stored.filter(({ desiredState }) => desiredState < TaskState.REMOVE).map(slotKey));
-    return [...stored, ...reaped.filter((task) => keys.has(slotKey(task)))];
+    const keyOf = (task: Task): string => replicaKey(service, task);
+    const keys = new Set(stored.filter(({ desiredState }) => desiredState < TaskState.REMOVE).map(keyOf));
+    return [...stored, ...reaped.filter((task) => keys.has(keyOf(task)))];
   }
 }

@@ -1,14 +1,14 @@
-import { jobRunOf, type Finding, type Service } from '../../../api/index.js';
+import { jobRunOf, TaskState, type Finding, type Service } from '../../../api/index.js';
 import type { Component, Pace } from '../../../base/index.js';
 import { jobIteration } from '../../../manager/orchestrator/index.js';
+import { replicasOf } from '../../../specs/replicas.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
 import { by, runReconciler, type ReadTransaction, type Reconciler, type ReconcilerDeps } from '../../../store/index.js';
 import { cronFindings, isCronJob, labelFindings, runOf } from '../../automation/manager/index.js';
 import { oneOffOf } from '../../automation/model/index.js';
 import { ReapedTasks } from './reaped-tasks.js';
-import { judgeService } from './service-rules.js';
+import { findingOfService } from './service-rules.js';
 import type { Shortage } from './shortage.js';
-import { slotsOf } from './slots.js';
 
 /** Applies the rules to all services. It skips those that were well and have not changed, which are nearly all. */
 export class ServiceFindings implements Component {
@@ -63,10 +63,12 @@ export class ServiceFindings implements Component {
     const nowMs = this.deps.clock.nowMs();
     const iteration = jobIteration(service);
     const tasks = this.#reaped
-      .addedTo(service.id, tx.find('task', by.service(service.id)))
+      .addedTo(service, tx.find('task', by.service(service.id)))
       .filter((task) => iteration === undefined || jobRunOf(task) === iteration);
-    const facts = { tx, service, tasks, slots: slotsOf(tasks), check: this.#check, nowMs };
-    const { finding, shortage, isFinal } = judgeService(facts, this.#shortages.get(service.id));
+    const kept = tasks.filter(({ desiredState }) => desiredState < TaskState.REMOVE);
+    const replicas = new Map(replicasOf(service, kept).map((replica) => [replica.key, replica]));
+    const facts = { tx, service, tasks, replicas, check: this.#check, nowMs };
+    const { finding, shortage, isFinal } = findingOfService(facts, this.#shortages.get(service.id));
     if (shortage !== undefined) shortages.set(service.id, shortage);
     const findings = [...(finding === undefined ? [] : [finding]), ...labelFindings(service)];
     if (isCronJob(service)) return [...findings, ...cronFindings(tx, service, nowMs)];

@@ -21,6 +21,7 @@ import {
 } from '../../../api/index.js';
 import { isPerNode } from '../../../manager/orchestrator/index.js';
 import { lackWords, needsOf } from '../../../specs/abilities.js';
+import { replicaKey, THRESHOLDS, type Replica } from '../../../specs/replicas.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
 import { by } from '../../../store/index.js';
 import { automaticChange } from '../../automation/model/index.js';
@@ -36,8 +37,7 @@ import {
   waitInVain,
   waitOf,
 } from '../../start-order/model/index.js';
-import { isReplica, shortageOf, type ServiceFacts, type Shortage } from './shortage.js';
-import { latestFirst, RECENT_MS, slotKey, type Slot } from './slots.js';
+import { isNeeded, isRecent, shortageOf, type ServiceFacts, type Shortage } from './shortage.js';
 
 /** How long a service may lack replicas, because starting takes time. */
 const LACK_MS = 60_000;
@@ -62,7 +62,7 @@ export interface ServiceVerdict {
   readonly isFinal: boolean;
 }
 
-export function judgeService(facts: ServiceFacts, before: Shortage | undefined): ServiceVerdict {
+export function findingOfService(facts: ServiceFacts, before: Shortage | undefined): ServiceVerdict {
   const { service, tasks, nowMs } = facts;
   const isHeld = tasks.some((task) => taskWait(task) !== undefined);
   const shortage = isJob(service) || isHeld ? undefined : shortageOf(facts, before);
@@ -104,13 +104,13 @@ function causes({ tx, service, tasks }: ServiceFacts): Pick<Finding, 'follows'> 
 }
 
 function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceMs }: Shortage): Trouble | undefined {
-  const { service, slots, nowMs } = facts;
+  const { service, replicas, nowMs } = facts;
   const isDown = downSinceMs !== undefined && nowMs - downSinceMs >= OUTAGE_MS;
   const sinceMs = isDown ? downSinceMs : [...idleSinceMs.values()].reduce((a, b) => Math.min(a, b));
   if (!isDown && nowMs - sinceMs < LACK_MS) return undefined;
-  const idle = [...idleSinceMs.keys()].map((key) => slots.get(key) ?? []);
-  if (nowMs - sinceMs < START_MS && idle.every((slot) => isStarting(slot, nowMs))) return undefined;
-  const tasks = latestFirst(idle.flat());
+  const idle = [...idleSinceMs.keys()].map((key) => replicas.get(key));
+  if (nowMs - sinceMs < START_MS && idle.every((replica) => isStarting(replica, nowMs))) return undefined;
+  const tasks = latestFirst(idle.flatMap((replica) => replica?.tasks ?? []));
   const tells = (task: Task): boolean => (isRunnable(task) || isPresent(task, facts)) && taskReason(task) !== '';
   const task = tasks.find(tells) ?? tasks.find(isRunnable) ?? tasks[0];
   const name = nameOf(service);
@@ -120,30 +120,32 @@ function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceM
     : { ...cause, code: 'service-lacks-tasks', what: `${name} runs ${working} of ${wanted} tasks` };
 }
 
-function isStarting(slot: Slot, nowMs: number): boolean {
-  if (slot.some((task) => (hasFailed(task) || isComplete(task)) && nowMs - statusMs(task) < RECENT_MS)) return false;
-  return slot.some((task) => isRunnable(task) && taskState(task) >= TaskState.ASSIGNED && !task.status?.err);
+function isStarting(replica: Replica | undefined, nowMs: number): boolean {
+  if (replica === undefined || replica.ends.some((end) => isRecent(end, nowMs))) return false;
+  return replica.tasks.some((task) => isRunnable(task) && taskState(task) >= TaskState.ASSIGNED && !task.status?.err);
 }
 
 function failing(facts: ServiceFacts): Trouble | undefined {
-  const { service, slots, nowMs } = facts;
-  const open = [...slots.values()].filter((slot) => slot.some((task) => isRunnable(task) && !isComplete(task)));
-  const all = latestFirst(open.flatMap((slot) => sinceReplacement(slot, facts)).filter(hasFailed));
+  const { service, replicas, nowMs } = facts;
+  const open = [...replicas.values()].filter(({ tasks }) =>
+    tasks.some((task) => isRunnable(task) && !isComplete(task)),
+  );
+  const all = latestFirst(open.flatMap((replica) => sinceReplacement(replica, facts)).filter(hasFailed));
   const lastMs = all[0] === undefined ? 0 : statusMs(all[0]);
   const failures = all.filter((task) => lastMs - statusMs(task) < FAILURES_WITHIN_MS);
   const first = failures.at(-1);
   // A reboot ends many tasks, but each only once.
-  const isRepeated = new Set(failures.map(slotKey)).size < failures.length;
+  const isRepeated = new Set(failures.map((task) => replicaKey(service, task))).size < failures.length;
   if (first === undefined || failures.length < FAILURES || !isRepeated) return undefined;
   // Rare failures take longer to rule out, or the finding would come and go between them.
-  if (nowMs - lastMs >= Math.max(RECENT_MS, lastMs - statusMs(first))) return undefined;
+  if (nowMs - lastMs >= Math.max(THRESHOLDS.finding.recentMs, lastMs - statusMs(first))) return undefined;
   const name = nameOf(service);
   const what = `tasks of ${name} keep failing`;
   return { code: 'service-failing', what, sinceMs: statusMs(first), ...withWait(causeIn(failures[0], facts), facts) };
 }
 
 /** A version that was replaced and is deployed again begins with a clean slate. */
-function sinceReplacement(slot: Slot, facts: ServiceFacts): Slot {
+function sinceReplacement({ tasks: slot }: Replica, facts: ServiceFacts): readonly Task[] {
   const replaced = slot.findIndex((task) => !isPresent(task, facts) && taskState(task) >= TaskState.RUNNING);
   return (replaced < 0 ? slot : slot.slice(0, replaced)).filter((task) => isPresent(task, facts));
 }
@@ -203,9 +205,9 @@ function updateFailure({ service, tasks }: ServiceFacts): Pick<Finding, 'why' | 
 
 /** A global service gets no task that could tell why it does not run. It may be meant for nodes that come later. */
 function withoutNode(facts: ServiceFacts): Trouble | undefined {
-  const { service, tasks, slots, nowMs } = facts;
+  const { service, tasks, replicas, nowMs } = facts;
   if (!isPerNode(service) || nowMs - updatedMs(facts.service) < LACK_MS) return undefined;
-  if ([...slots.values()].some((slot) => isReplica(slot, facts))) return undefined;
+  if ([...replicas.values()].some((replica) => isNeeded(replica, facts))) return undefined;
   const name = nameOf(service);
   return {
     code: 'service-without-node',
@@ -227,9 +229,11 @@ function whyNoNode({ tx, service, check }: ServiceFacts): string {
 }
 
 function failedJob(facts: ServiceFacts): Trouble | undefined {
-  const { service, slots } = facts;
-  const givenUp = [...slots.values()].filter((slot) => !slot.some((task) => isRunnable(task) || isComplete(task)));
-  const [last] = latestFirst(givenUp.flat().filter(hasFailed));
+  const { service, replicas } = facts;
+  const givenUp = [...replicas.values()].filter(
+    ({ tasks }) => !tasks.some((task) => isRunnable(task) || isComplete(task)),
+  );
+  const [last] = latestFirst(givenUp.flatMap(({ tasks }) => tasks).filter(hasFailed));
   if (last === undefined) return undefined;
   const name = nameOf(service);
   const event = `${service.id} ${service.jobStatus?.jobIteration?.index ?? 0n}`;
@@ -286,7 +290,13 @@ function causeIn(task: Task | undefined, { tx, service }: ServiceFacts): Cause {
 }
 
 /** What tasks of a replaced spec did says nothing about the service. While its update waits, the old spec runs. */
-function isPresent(task: Task, { tx, service, slots, check }: ServiceFacts): boolean {
+function isPresent(task: Task, { tx, service, replicas, check }: ServiceFacts): boolean {
   if (updateWait(service) === undefined) return !check.isDirty(service, task, tx.get('node', task.nodeId));
-  return incumbents(slots.get(slotKey(task)) ?? []).some(({ spec }) => sameProgram(spec, task.spec));
+  return incumbents(replicas.get(replicaKey(service, task))?.tasks ?? []).some(({ spec }) =>
+    sameProgram(spec, task.spec),
+  );
+}
+
+function latestFirst(tasks: readonly Task[]): readonly Task[] {
+  return tasks.toSorted((a, b) => statusMs(b) - statusMs(a));
 }

@@ -16,13 +16,9 @@ import {
   type Service,
   type Task,
 } from '../../../api/index.js';
+import { THRESHOLDS, uptimeMs, type Replica } from '../../../specs/replicas.js';
 import { sameTaskSpec, type DirtyCheck } from '../../../specs/task-dirty.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { RECENT_MS, type Slot } from './slots.js';
-
-/** After this many crashes in its slot, a task counts as running only once it has lasted for a while. */
-const CRASHES = 2;
-const STEADY_MS = 10_000;
 
 /** A service that ends well and waits this long for its restart works at intervals on purpose. */
 const INTERVAL_MS = 60_000;
@@ -36,7 +32,7 @@ export interface ServiceFacts {
   readonly service: Service;
   /** Of a job: only those of its present run. */
   readonly tasks: readonly Task[];
-  readonly slots: ReadonlyMap<string, Slot>;
+  readonly replicas: ReadonlyMap<string, Replica>;
   readonly check: DirtyCheck;
   readonly nowMs: number;
 }
@@ -56,12 +52,13 @@ export interface Shortage {
  * @param before the last result. The store keeps only a few ended tasks, so it forgets when the crashes began.
  */
 export function shortageOf(facts: ServiceFacts, before: Shortage | undefined): Shortage | undefined {
-  const { service, slots, nowMs } = facts;
+  const { service, replicas, nowMs } = facts;
   const idleSinceMs = new Map<string, number>();
   let working = 0;
-  for (const [key, slot] of slots) {
-    if (!isReplica(slot, facts)) continue;
-    if (slot.some((task) => serves(task, slot, facts)) || isResting(slot, service)) working++;
+  for (const [key, replica] of replicas) {
+    if (!isNeeded(replica, facts)) continue;
+    const slot = replica.tasks;
+    if (slot.some((task) => serves(task, replica, facts)) || isResting(slot, service)) working++;
     else idleSinceMs.set(key, before?.idleSinceMs.get(key) ?? Math.min(nowMs, idleSince(slot)));
   }
   const mode = service.spec?.mode;
@@ -74,7 +71,7 @@ export function shortageOf(facts: ServiceFacts, before: Shortage | undefined): S
 }
 
 /** Whether the service wants something to run there. Slots that it has given up keep their ended tasks for a while. */
-export function isReplica(slot: Slot, { tx, service, check }: ServiceFacts): boolean {
+export function isNeeded({ tasks: slot }: Replica, { tx, service, check }: ServiceFacts): boolean {
   if (slot.some(isRunnable)) return true;
   const [newest] = slot;
   if (newest === undefined || !(hasFailed(newest) || isComplete(newest))) return false;
@@ -84,23 +81,24 @@ export function isReplica(slot: Slot, { tx, service, check }: ServiceFacts): boo
   return !isGone && check.fits(service, node);
 }
 
-function serves(task: Task, slot: Slot, { tx, nowMs }: ServiceFacts): boolean {
+function serves(task: Task, { ends }: Replica, { tx, nowMs }: ServiceFacts): boolean {
   if (taskState(task) !== TaskState.RUNNING) return false;
   // A task that is being stopped still works, unless its node is lost.
   if (!isRunnable(task) && tx.get('node', task.nodeId)?.status?.state !== NodeStatus_State.READY) return false;
-  if (nowMs - statusMs(task) >= STEADY_MS) return true;
-  const isCrash = (other: Task): boolean =>
-    (hasFailed(other) || isComplete(other)) &&
-    nowMs - statusMs(other) < RECENT_MS &&
-    sameTaskSpec(other.spec, task.spec);
-  return slot.filter(isCrash).length < CRASHES;
+  if (uptimeMs(task, nowMs) >= THRESHOLDS.finding.steadyMs) return true;
+  const crashes = ends.filter((end) => isRecent(end, nowMs) && sameTaskSpec(end.spec, task.spec));
+  return crashes.length < THRESHOLDS.finding.ends;
+}
+
+export function isRecent(end: Task, nowMs: number): boolean {
+  return nowMs - statusMs(end) < THRESHOLDS.finding.recentMs;
 }
 
 /**
  * Whether the last task ended well, and the restart policy wants no other one yet. An end for good is not well if it
  * leaves a published port without an answer, or has made an update fail.
  */
-function isResting(slot: Slot, service: Service): boolean {
+function isResting(slot: readonly Task[], service: Service): boolean {
   const [last, next] = [slot.find(hasEnded), slot.find(isRunnable)];
   if (last !== undefined && !isComplete(last)) return false;
   if (next === undefined) return last !== undefined && !isPaused(service) && !service.spec?.endpoint?.ports.length;
@@ -108,7 +106,7 @@ function isResting(slot: Slot, service: Service): boolean {
   return next.desiredState === TaskState.READY;
 }
 
-function idleSince(slot: Slot): number {
+function idleSince(slot: readonly Task[]): number {
   // A task that was held back for its restart delay has been due only since its last change.
   const dueMs = (task: Task): number => (taskState(task) >= TaskState.READY ? updatedMs(task) : createdMs(task));
   return slot.reduce((ms, task) => Math.max(ms, hasEnded(task) ? statusMs(task) : dueMs(task)), 0);

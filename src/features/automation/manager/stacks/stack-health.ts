@@ -7,6 +7,7 @@ import {
   isComplete,
   isJob,
   isPaused,
+  isRunnable,
   isUpdating,
   msFromTimestamp,
   ServiceSpecSchema,
@@ -19,15 +20,11 @@ import {
   type Task,
   type TaskSpec,
 } from '../../../../api/index.js';
+import { replicasOf, THRESHOLDS, uptimeMs } from '../../../../specs/replicas.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
 import { staysComplete } from '../../../start-order/model/index.js';
 
-/** How long every task of a revision must have run before it is good: six times SwarmKit's time to monitor an update. */
-export const STEADY_MS = 30_000;
-
-/** A task that fails later in its life says little about its spec. A single failure may be a reboot of its node. */
-const EARLY_MS = 120_000;
-const EARLY_AGAIN_MS = 600_000;
+const { steadyMs, earlyMs, earlyAgainMs } = THRESHOLDS.revision;
 
 /** A service has recovered when the next task has run this many times as long as the failed one. */
 const RECOVERY_FACTOR = 2;
@@ -44,7 +41,7 @@ export function runningMs(tx: ReadTransaction, service: Service, nowMs: number):
   if (isUpdating(service) || isPaused(service)) return -1;
   const mode = service.spec?.mode;
   const all = tx.find('task', by.service(service.id));
-  const tasks = all.filter(isWanted);
+  const tasks = all.filter(isRunnable);
   // Such as a migration that ends well and is not restarted.
   const done = all.filter((task) => isComplete(task) && taskDigest(task.spec) === taskDigest(service.spec?.task));
   const filled = new Set([...tasks, ...done].map(({ slot }) => slot));
@@ -61,9 +58,9 @@ export function recoveryMs(tx: ReadTransaction, service: Service, nowMs: number)
   const tasks = tx.find('task', by.service(service.id));
   if (isJob(service) || !tasks.some((task) => taskState(task) === TaskState.FAILED)) return undefined;
   const digest = taskDigest(service.spec?.task);
-  const slots = [...Map.groupBy(tasks, ({ slot, nodeId }) => (slot === 0n ? nodeId : slot)).values()];
+  const slots = replicasOf(service, tasks).map((replica) => replica.tasks);
   // A global service keeps the history of nodes that it has left.
-  const counted = service.spec?.mode.case === 'global' ? slots.filter((slot) => slot.some(isWanted)) : slots;
+  const counted = service.spec?.mode.case === 'global' ? slots.filter((slot) => slot.some(isRunnable)) : slots;
   const times = counted.flatMap((slot) => slotRecoveryMs(service, slot, digest, nowMs) ?? []);
   const allowed = service.spec?.update?.maxFailureRatio ?? 0;
   return Math.fround(times.length / counted.length) > allowed ? times.reduce((a, b) => Math.max(a, b), 0) : undefined;
@@ -74,10 +71,10 @@ function slotRecoveryMs(service: Service, slot: readonly Task[], digest: string,
   const hasSpec = (task: Task): boolean => taskDigest(task.spec) === digest;
   const failures = tasks.filter((task, index) => hasFailedByItself(task, tasks[index + 1]) && hasSpec(task));
   const failed = failures.at(-1);
-  const isRepeated = failures.filter((task) => lifeMs(task, nowMs) < EARLY_AGAIN_MS).length > 1;
-  if (failed === undefined || lifeMs(failed, nowMs) >= (isRepeated ? EARLY_AGAIN_MS : EARLY_MS)) return undefined;
+  const isRepeated = failures.filter((task) => lifeMs(task, nowMs) < earlyAgainMs).length > 1;
+  if (failed === undefined || lifeMs(failed, nowMs) >= (isRepeated ? earlyAgainMs : earlyMs)) return undefined;
   const at = tasks.indexOf(failed);
-  const neededMs = Math.max(STEADY_MS, RECOVERY_FACTOR * lifeMs(failed, nowMs));
+  const neededMs = Math.max(steadyMs, RECOVERY_FACTOR * lifeMs(failed, nowMs));
   const isProof = (task: Task): boolean => staysComplete(service, task) || lifeMs(task, nowMs) >= neededMs;
   return tasks.slice(at + 1).some((task) => hasSpec(task) && isProof(task)) ? undefined : neededMs;
 }
@@ -90,20 +87,13 @@ function hasFailedByItself(task: Task, next: Task | undefined): boolean {
 
 /** A task that has ended no longer tells when it began to run, so its creation counts. */
 function lifeMs(task: Task, nowMs: number): number {
-  const state = taskState(task);
-  if (state < TaskState.RUNNING) return 0;
-  // If the clock was set back, nothing may wait for it to catch up.
-  return Math.abs(state === TaskState.RUNNING ? nowMs - statusMs(task) : endedMs(task) - createdMs(task));
+  return taskState(task) > TaskState.RUNNING ? Math.abs(endedMs(task) - createdMs(task)) : uptimeMs(task, nowMs);
 }
 
 /** A report may wait long for a leader, so the node's own time counts if it is plausible. */
 function endedMs(task: Task): number {
   const ownMs = msFromTimestamp(task.status?.timestamp);
   return ownMs >= createdMs(task) ? Math.min(ownMs, statusMs(task)) : statusMs(task);
-}
-
-function isWanted({ desiredState }: Task): boolean {
-  return desiredState <= TaskState.RUNNING;
 }
 
 const TASK_DIGESTS = new WeakMap<TaskSpec, string>();

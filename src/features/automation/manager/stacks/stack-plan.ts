@@ -6,11 +6,12 @@ import {
   type Service,
   type ServiceSpec,
 } from '../../../../api/index.js';
+import { THRESHOLDS } from '../../../../specs/replicas.js';
 import type { ReadTransaction } from '../../../../store/index.js';
 import { publishedPorts } from '../../../ports/model/index.js';
 import { withDataOf, withDueData } from '../payloads/payload-fallback.js';
 import { isCrashing } from './stack-deployments.js';
-import { recoveryMs, runningMs, STEADY_MS } from './stack-health.js';
+import { recoveryMs, runningMs } from './stack-health.js';
 import type { Member, StackRecord } from './stack-record.js';
 import { planRestore } from './stack-restore.js';
 import {
@@ -51,7 +52,9 @@ export function remedyFor(view: StackView, failed: Member): Remedy {
   if (view.present?.from !== undefined && record.last.by === 'rollback') return { kind: 'none' };
   if (withDueData(tx, service.spec) !== service.spec) return { kind: 'wait' };
   if (services.length === names.size && services.every((each) => hasRolledItselfBack(each) && !isBroken(view, each))) {
-    return { kind: services.every((each) => runningMs(tx, each, nowMs) >= STEADY_MS) ? 'none' : 'wait' };
+    return {
+      kind: services.every((each) => runningMs(tx, each, nowMs) >= THRESHOLDS.revision.steadyMs) ? 'none' : 'wait',
+    };
   }
   for (const target of candidates(view.revisions)) {
     const plan = partOf(view, target, names, by === 'data');
@@ -111,7 +114,9 @@ export function markFor(view: StackView): RevisionMark | undefined {
   if (present?.state === 'good' || record.members.some(isOpen)) return undefined;
   const leastMs = Math.min(...services.map((service) => runningMs(tx, service, nowMs)));
   if (leastMs < 0) return undefined;
-  return leastMs >= STEADY_MS && !services.some((service) => hasLostAllNodes(view, service)) ? 'good' : 'ran';
+  return leastMs >= THRESHOLDS.revision.steadyMs && !services.some((service) => hasLostAllNodes(view, service))
+    ? 'good'
+    : 'ran';
 }
 
 /** Whether an update of the service has failed, and nothing was decided about it yet. */
