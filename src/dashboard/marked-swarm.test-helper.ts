@@ -24,7 +24,7 @@ import {
   type Task,
 } from '../api/index.js';
 import { writeRecord } from '../features/automation/manager/cron/cron-record.js';
-import { recordRevision } from '../features/automation/manager/stacks/stack-revision.js';
+import { recordRevision } from '../features/deployments/manager/history/stack-revision.js';
 import { putDeployment } from '../features/deployments/model/index.js';
 import { SeededRandom } from '../sim/index.js';
 import type { StoredSwarm } from './world.test-helper.js';

@@ -10,7 +10,7 @@ import {
 } from '../../api/index.js';
 import { NEVER } from '../../base/index.js';
 import type { Plan } from '../../dashboard/model/details.js';
-import { recordRevision } from '../../features/automation/manager/stacks/stack-revision.js';
+import { recordRevision } from '../../features/deployments/manager/history/stack-revision.js';
 import { NETWORK_OPTIONS_LABEL } from '../../features/encryption/model/index.js';
 import { Guard } from '../../features/users/manager/index.js';
 import { SeededRandom } from '../../sim/index.js';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 
 import { TestWorld } from '../world.test-helper.js';
-import { recordRevision } from '../../../features/automation/manager/stacks/stack-revision.js';
+import { recordRevision } from '../../../features/deployments/manager/history/stack-revision.js';
 import { SeededRandom } from '../../../sim/index.js';
 import { by } from '../../../store/index.js';
 import { historySummary, historyText } from './revision-changes.js';

@@ -9,7 +9,7 @@ import {
 import { Code, isSwarmError } from '../../../base/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
 import { withLabels } from '../model/index.js';
-import type { ControlAccess } from './stacks/read-stacks.js';
+import type { ControlAccess } from '../../deployments/manager/history/read-stacks.js';
 
 interface Access extends ControlAccess {
   readonly explain: RpcClient<typeof Explain>;

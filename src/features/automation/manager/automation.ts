@@ -18,9 +18,9 @@ import { PayloadRollout } from './payloads/rollout.js';
 import { checkLabelRules, checkPayload, checkService } from './problems.js';
 import { withPresentData } from './references.js';
 import { keptByRequest } from './request-labels.js';
-import { goBack, goBackIfWanted, withoutRollback } from './stacks/stack-requests.js';
-import type { Restore, RestoreDeps } from './stacks/stack-restore.js';
-import { StackRevisions } from './stacks/stacks.js';
+import { goBack, goBackIfWanted, withoutRollback } from '../../deployments/manager/history/stack-requests.js';
+import type { Restore, RestoreDeps } from '../../deployments/manager/history/stack-restore.js';
+import { StackRevisions } from '../../deployments/manager/history/stacks.js';
 
 /**
  * Everything that managers do automatically because a label asks for it. The leader runs the components; the Control

@@ -21,12 +21,17 @@ export {
   rollbackTarget,
   type ControlAccess,
   type Stack,
-} from './stacks/read-stacks.js';
+} from '../../deployments/manager/history/read-stacks.js';
 export { referencedIds, referencesOf, withReferences, type Names } from './references.js';
 export { runResult } from './cron/run-result.js';
-export { checkRollback, TOO_LARGE_REMEDY } from './stacks/rollback-checks.js';
-export { rollbackWarnings } from './stacks/rollback-warnings.js';
-export { cannotGoBack, CannotGoBack, defaultTarget, planRestore } from './stacks/stack-restore.js';
+export { checkRollback, TOO_LARGE_REMEDY } from '../../deployments/manager/history/rollback-checks.js';
+export { rollbackWarnings } from '../../deployments/manager/history/rollback-warnings.js';
+export {
+  cannotGoBack,
+  CannotGoBack,
+  defaultTarget,
+  planRestore,
+} from '../../deployments/manager/history/stack-restore.js';
 export {
   markRevision,
   rememberedServices,
@@ -36,17 +41,17 @@ export {
   sortedRevisions,
   type RestorePlan,
   type StackRevision,
-} from './stacks/stack-revision.js';
-export { deployedService } from './stacks/deployment-records.js';
-export { finishWriting, rememberPresent, startWriting } from './stacks/whole-deployments.js';
-export { digestOf } from './stacks/stack-deployments.js';
-export { runningMs } from './stacks/stack-health.js';
-export { haveSameMeaning } from './stacks/same-meaning.js';
-export { stackSettings } from './stacks/stack-settings.js';
-export { stackFindings } from './stacks/stack-findings.js';
+} from '../../deployments/manager/history/stack-revision.js';
+export { deployedService } from '../../deployments/manager/history/deployment-records.js';
+export { finishWriting, rememberPresent, startWriting } from '../../deployments/manager/history/whole-deployments.js';
+export { digestOf } from '../../deployments/manager/history/stack-deployments.js';
+export { runningMs } from '../../deployments/manager/history/stack-health.js';
+export { haveSameMeaning } from '../../deployments/manager/history/same-meaning.js';
+export { stackSettings } from '../../deployments/manager/history/stack-settings.js';
+export { stackFindings } from '../../deployments/manager/history/stack-findings.js';
 export { EMPTY_DATA_WARNING, payloadFindings, payloadLabelWarning } from './payloads/payload-findings.js';
 export { MANAGERS_LABELS, ONLY_LABELS, unversionedText, versionOf } from './payloads/payload-versions.js';
 export { recordOf } from './cron/cron-record.js';
 export { scheduledSinceMs } from './cron/cron-state.js';
 export { cronProblem } from './problems.js';
-export { serviceChanges, servicePairs, type ServicePair } from './stacks/revision-changes.js';
+export { serviceChanges, servicePairs, type ServicePair } from '../../deployments/manager/history/revision-changes.js';

@@ -20,7 +20,7 @@ import { changedByItself, isHeld } from '../../model/index.js';
 import type { Acts, AutomationDeps } from '../acts.js';
 import { isEndedRun } from '../cron/cron-requests.js';
 import { referencedIds } from '../references.js';
-import { REVISION_KIND, servicesIn } from '../stacks/stack-revision.js';
+import { REVISION_KIND, servicesIn } from '../../../deployments/manager/history/stack-revision.js';
 import { asFallback, withDueData } from './payload-fallback.js';
 import { oldVersions, versionOf, versionsKept, type Payload, type PayloadTable } from './payload-versions.js';
 

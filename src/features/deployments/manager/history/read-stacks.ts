@@ -2,8 +2,8 @@ import { stackOf, type Control, type Deployment, type Service } from '../../../.
 import { Code, SwarmError } from '../../../../base/index.js';
 import type { CallOptions, RpcClient } from '../../../../rpc/index.js';
 import { DATA_KIND } from '../../../data/model/index.js';
-import { DEPLOYMENT_KIND, deploymentsIn } from '../../../deployments/model/index.js';
-import type { Names } from '../references.js';
+import { DEPLOYMENT_KIND, deploymentsIn } from '../../model/index.js';
+import type { Names } from '../../../automation/manager/references.js';
 import { withLocalVolumes, type VolumeFacts } from './rollback-checks.js';
 import { defaultTarget } from './stack-restore.js';
 import { isPresent, REVISION_KIND, sortedRevisions, type RestorePlan, type StackRevision } from './stack-revision.js';

@@ -19,10 +19,10 @@ import {
   QUIET_MS,
   removeDeployment,
   servicesOfStack,
-} from '../../../deployments/model/index.js';
-import { isHeld } from '../../model/index.js';
-import type { Acts, AutomationDeps } from '../acts.js';
-import { hasOwnLabels } from '../labels.js';
+} from '../../model/index.js';
+import { isHeld } from '../../../automation/model/index.js';
+import type { Acts, AutomationDeps } from '../../../automation/manager/acts.js';
+import { hasOwnLabels } from '../../../automation/manager/labels.js';
 import { recordResource, STACK_RECORD_KIND } from './stack-record.js';
 import { CannotGoBack, type RestoreDeps } from './stack-restore.js';
 import { REVISION_KIND, revisionsOf } from './stack-revision.js';

@@ -9,7 +9,7 @@ import {
 import { THRESHOLDS } from '../../../../specs/replicas.js';
 import type { ReadTransaction } from '../../../../store/index.js';
 import { publishedPorts } from '../../../ports/model/index.js';
-import { withDataOf, withDueData } from '../payloads/payload-fallback.js';
+import { withDataOf, withDueData } from '../../../automation/manager/payloads/payload-fallback.js';
 import { isCrashing } from './stack-deployments.js';
 import { recoveryMs, runningMs } from './stack-health.js';
 import type { Member, StackRecord } from './stack-record.js';

@@ -1,6 +1,6 @@
 import { hasFailed, nameOf, taskReason } from '../../../../api/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
-import { deploymentsOf, servicesOfStack } from '../../../deployments/model/index.js';
+import { deploymentsOf, servicesOfStack } from '../../model/index.js';
 import { failedWait, STACK_ROLLBACK_REASON } from '../../../start-order/model/index.js';
 import { recordSeries, trimDeployments, noteRevision } from './deployment-records.js';
 import { followed } from './stack-deployments.js';

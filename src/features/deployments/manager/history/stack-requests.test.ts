@@ -5,8 +5,8 @@ import { SILENT_LOGGER } from '../../../../base/index.js';
 import { CALL, fixture, serviceSpec } from '../../../../manager/control-api/test-fixture.js';
 import { SeededRandom, SimClock } from '../../../../sim/index.js';
 import { MemoryStore } from '../../../../store/index.js';
-import { withLabels, CRON_RUN_LABEL, STACK_ROLLBACK_LABEL } from '../../model/index.js';
-import { Automation } from '../automation.js';
+import { withLabels, CRON_RUN_LABEL, STACK_ROLLBACK_LABEL } from '../../../automation/model/index.js';
+import { Automation } from '../../../automation/manager/automation.js';
 import { restoreStack } from './stack-restore.js';
 import { recordRevision } from './stack-revision.js';
 

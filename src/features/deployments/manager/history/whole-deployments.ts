@@ -8,13 +8,7 @@ import {
 } from '../../../../api/index.js';
 import type { Random } from '../../../../base/index.js';
 import type { WriteTransaction } from '../../../../store/index.js';
-import {
-  deployedBy,
-  deploymentsOf,
-  isFinished,
-  putDeployment,
-  servicesOfStack,
-} from '../../../deployments/model/index.js';
+import { deployedBy, deploymentsOf, isFinished, putDeployment, servicesOfStack } from '../../model/index.js';
 import { followed } from './stack-deployments.js';
 import { markFor } from './stack-plan.js';
 import { recordIn, recordResource, storeRecord } from './stack-record.js';

@@ -29,9 +29,9 @@ import {
   STACK_NUMBER_LABEL,
   STACK_STATE_LABEL,
   STACK_UNPROVEN_LABEL,
-} from '../../model/index.js';
-import { REQUEST_LABELS } from '../labels.js';
-import { withPresentNames, type Names } from '../references.js';
+} from '../../../automation/model/index.js';
+import { REQUEST_LABELS } from '../../../automation/manager/labels.js';
+import { withPresentNames, type Names } from '../../../automation/manager/references.js';
 
 /** Kind of the resources that hold revisions. Stock managers replicate them, too. */
 export const REVISION_KIND = 'com.swarmkit.stack.revision';

@@ -1,10 +1,10 @@
 import { stackOf, type Service, type ServiceSpec } from '../../../../api/index.js';
 import { Code, SwarmError } from '../../../../base/index.js';
 import type { WriteTransaction } from '../../../../store/index.js';
-import { servicesOfStack } from '../../../deployments/model/index.js';
+import { servicesOfStack } from '../../model/index.js';
 import { STACK_ROLLBACK_REASON } from '../../../start-order/model/index.js';
-import { withLabels, STACK_ROLLBACK_LABEL } from '../../model/index.js';
-import { wrongLabel } from '../labels.js';
+import { withLabels, STACK_ROLLBACK_LABEL } from '../../../automation/model/index.js';
+import { wrongLabel } from '../../../automation/manager/labels.js';
 import { defaultTarget, restoreStack, type Restore, type RestoreDeps } from './stack-restore.js';
 import { revisionsOf, type StackRevision } from './stack-revision.js';
 

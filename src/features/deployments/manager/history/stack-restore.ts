@@ -14,12 +14,12 @@ import {
 import { Code, errorText, newId, SwarmError, type Random } from '../../../../base/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
 import { areTwins, checkVolumeOwners, DATA_KIND, dataRecordIn, servedFiles } from '../../../data/model/index.js';
-import { servicesOfStack } from '../../../deployments/model/index.js';
+import { servicesOfStack } from '../../model/index.js';
 import { keepingWayBack } from '../../../start-order/model/index.js';
-import { changedByItself, withLabels } from '../../model/index.js';
-import { REQUEST_LABELS } from '../labels.js';
-import { asFallback } from '../payloads/payload-fallback.js';
-import { referencedIds, withPresentNames, type Names } from '../references.js';
+import { changedByItself, withLabels } from '../../../automation/model/index.js';
+import { REQUEST_LABELS } from '../../../automation/manager/labels.js';
+import { asFallback } from '../../../automation/manager/payloads/payload-fallback.js';
+import { referencedIds, withPresentNames, type Names } from '../../../automation/manager/references.js';
 import { checkRollback, volumeFactsIn } from './rollback-checks.js';
 import { failedUpdateMs } from './stack-health.js';
 import { causeFor, withCause } from './stack-order.js';

@@ -13,7 +13,7 @@ import {
 } from '../../../../api/index.js';
 import type { Random } from '../../../../base/index.js';
 import type { WriteTransaction } from '../../../../store/index.js';
-import { deploymentsOf, putDeployment, removeDeployment } from '../../../deployments/model/index.js';
+import { deploymentsOf, putDeployment, removeDeployment } from '../../model/index.js';
 import { digestOf } from './stack-deployments.js';
 import type { StackView } from './stack-plan.js';
 import { recordIn, recordResource, type Member, type StackRecord } from './stack-record.js';
