@@ -9,10 +9,11 @@ import {
 } from '../api/index.js';
 import { Code, invalid, SwarmError, refusal } from '../base/index.js';
 import { specChanges } from '../features/explain/manager/index.js';
+import { unlessUnknown } from '../features/leader-abilities.js';
 import { activatedNode, drainedNode, safelyDrainedNode } from '../features/rebalance/model/index.js';
 import { checkVersion, serviceOf, versionOf, type ActionContext } from './action-context.js';
 import { planRun, startRun } from './cron-jobs.js';
-import { callOf, isLeaderOurs, unlessUnknown, type Manager } from './manager.js';
+import { callOf, isLeaderOurs, type Manager } from './manager.js';
 import type { Action, Plan } from './model/details.js';
 import { isWanted } from './model/task-kind.js';
 import { count, names, shellWord, withSocket } from './model/text.js';

@@ -13,8 +13,9 @@ import {
   type CronRun,
 } from '../features/automation/manager/index.js';
 import { CRON_LABEL, CRON_RUN_LABEL, CRON_ZONE_LABEL } from '../features/automation/model/index.js';
+import { unlessUnknown } from '../features/leader-abilities.js';
 import { checkVersion, needOurLeader, serviceOf, versionOf, type ActionContext } from './action-context.js';
-import { callOf, isLeaderOurs, unlessUnknown, type Manager } from './manager.js';
+import { callOf, isLeaderOurs, type Manager } from './manager.js';
 import type { MaskedManager } from './mask.js';
 import type { Action, Plan } from './model/details.js';
 import type { CronJobRow, RunRow } from './model/inventory.js';

@@ -1,6 +1,5 @@
 import { Control, Data, Deployments, Explain, Logs, Operator, Paths, Tunnels, Usage, Watch } from '../api/index.js';
-import { Code, isSwarmError } from '../base/index.js';
-import { isLeaderStock } from '../features/automation/manager/index.js';
+import { isLeaderStock } from '../features/leader-abilities.js';
 import { createClient, type CallOptions, type RpcChannel, type RpcClient, type TunnelOpener } from '../rpc/index.js';
 import type { Objects, Store } from '../store/index.js';
 import { KINDS, type Kind } from './model/rows.js';
@@ -72,12 +71,6 @@ function storedObjects(store: Pick<Store, 'view' | 'watch'>): StoredObjects {
 
 /** Timeout of a call that a user waits for. An election is over by then. */
 export const CALL_TIMEOUT_MS = 10_000;
-
-/** For `catch`: no answer if the manager does not know the call. */
-export function unlessUnknown(error: unknown): undefined {
-  if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
-  return undefined;
-}
 
 export function callOf({ signal }: { readonly signal: AbortSignal }): CallOptions {
   return { signal, timeoutMs: CALL_TIMEOUT_MS };

@@ -9,7 +9,8 @@ import {
 } from '../api/index.js';
 import { referencedIds, runOf } from '../features/automation/manager/index.js';
 import { VERSIONS_LABEL, VERSION_LABEL, VERSION_OF_LABEL } from '../features/automation/model/index.js';
-import { callOf, unlessUnknown, type Manager } from './manager.js';
+import { unlessUnknown } from '../features/leader-abilities.js';
+import { callOf, type Manager } from './manager.js';
 import type { MaskedManager } from './mask.js';
 import type { PayloadRow } from './model/inventory.js';
 

@@ -15,7 +15,7 @@ import {
   type Stack,
   type StackRevision,
 } from '../features/automation/manager/index.js';
-import { planRollback, type PlannedRollback } from '../features/deployments/manager/index.js';
+import { planRollback, type PlannedRollback } from '../features/deployments/client/index.js';
 import { deployedBy, isFinished } from '../features/deployments/model/index.js';
 import { sameProgram } from '../specs/task-dirty.js';
 import { changedMeanwhile, needOurLeader, type ActionContext } from './action-context.js';

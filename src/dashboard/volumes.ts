@@ -11,7 +11,8 @@ import {
   type Volume,
 } from '../api/index.js';
 import { runOf } from '../features/automation/manager/index.js';
-import { callOf, unlessUnknown, type Manager } from './manager.js';
+import { unlessUnknown } from '../features/leader-abilities.js';
+import { callOf, type Manager } from './manager.js';
 import type { VolumeRow } from './model/inventory.js';
 import type { Swarm } from './model/swarm.js';
 

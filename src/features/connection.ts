@@ -20,11 +20,15 @@ import {
   Users,
   Watch,
 } from '../api/index.js';
-import type { Clock } from '../base/index.js';
+import { Code, errorText, isSwarmError, sleep, type Clock } from '../base/index.js';
 import { createClient, type CallOptions, type RpcChannel, type RpcClient } from '../rpc/index.js';
 
 /** Time-out of a call. It must be longer than an election. */
 const CALL_TIMEOUT_MS = 30_000;
+
+/** How often, and how far apart, a call is tried while no leader answers. */
+const ATTEMPTS_MAX = 20;
+const RETRY_MS = 1_000;
 
 /** Takes the progress of a client's work. The work goes on when the event has been taken. */
 export type Report<Event> = (event: Event) => void | Promise<void>;
@@ -84,4 +88,25 @@ export class Connection {
     this.call = { signal, timeoutMs: CALL_TIMEOUT_MS };
     this.stream = { signal };
   }
+}
+
+/** Retries while no leader answers. An election takes some seconds. */
+export async function patiently<T>(
+  { clock, signal }: Pick<Connection, 'clock' | 'signal'>,
+  read: () => Promise<T>,
+): Promise<T> {
+  for (let failed = 1; ; failed++) {
+    try {
+      return await read();
+    } catch (error) {
+      if (!lacksLeader(error) || failed >= ATTEMPTS_MAX) throw error;
+      await sleep(clock, RETRY_MS, signal);
+    }
+  }
+}
+
+/** During an election, a follower may pass a call to one that no longer leads. That refusal has stock's code and text. */
+function lacksLeader(error: unknown): boolean {
+  if (isSwarmError(error, Code.UNAVAILABLE)) return true;
+  return isSwarmError(error, Code.RESOURCE_EXHAUSTED) && errorText(error).includes('more than one redirect to leader');
 }

@@ -1,8 +1,8 @@
 import type { DataVolume, LeftDatabase } from '../../api/index.js';
 import { Code, errorText, isSwarmError } from '../../base/index.js';
+import { patiently } from '../../features/connection.js';
 import { errorLine, ReportedFailure } from './program.js';
 import { oneLine } from './render/text.js';
-import { patiently } from './service/follow.js';
 import type { Session } from './session.js';
 
 /** Whose databases a command tells of. */

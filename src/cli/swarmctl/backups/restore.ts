@@ -12,6 +12,7 @@ import {
 } from '../../../api/index.js';
 import { Code, errorText, SwarmError, refusal } from '../../../base/index.js';
 import { BACKUP_FAILURES, backupFailureOf, volumeMountsOf } from '../../../features/backups/model/index.js';
+import { patiently } from '../../../features/connection.js';
 import {
   DATA_KIND,
   dataRecordIn,
@@ -20,7 +21,6 @@ import {
   nodeTrouble,
 } from '../../../features/data/model/index.js';
 import { counted, humanSize } from '../render/human.js';
-import { patiently } from '../service/follow.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { serviceNameFor } from './job.js';

@@ -3,8 +3,8 @@ import { posix } from 'node:path';
 import { NodeSpec_Availability, taskState, TaskState } from '../../../api/index.js';
 import { isSwarmError, within } from '../../../base/index.js';
 import { IMAGE_VOLUME_LABEL } from '../../../features/data/model/index.js';
+import { olderLeaderAmong } from '../../../features/leader-abilities.js';
 import { openTask } from '../../../rpc/index.js';
-import { isStockOrOlder } from '../../../specs/older-managers.js';
 import type { ImageSource } from '../program.js';
 import type { Session } from '../session.js';
 import { localImagesOf, type BuiltImages } from './builds.js';
@@ -84,7 +84,7 @@ export async function pullNewImages(tools: Tools, project: Project, site: Site):
 }
 
 function takesNames(member: Member, site: Site): boolean {
-  const hasOlderLeader = site.nodes.some((node) => node.managerStatus?.leader === true && isStockOrOlder(node));
+  const hasOlderLeader = olderLeaderAmong(site.nodes) !== undefined;
   return deployedAs(member, site) === undefined && isSingle(member) && !hasOlderLeader;
 }
 

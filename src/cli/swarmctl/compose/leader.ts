@@ -1,6 +1,6 @@
 import { isSwarmImage, type Node } from '../../../api/index.js';
+import { olderLeaderAmong } from '../../../features/leader-abilities.js';
 import { LABEL_RULES } from '../../../specs/label-rules.js';
-import { isStockOrOlder } from '../../../specs/older-managers.js';
 import { localImagesOf } from './builds.js';
 import type { Project } from './project.js';
 import type { Remarks } from './remarks.js';
@@ -8,8 +8,8 @@ import type { StackFile } from './stack-file.js';
 
 /** Refuses what a stock or older leader would accept and then ignore. */
 export function checkLeader(project: Project, file: StackFile, nodes: readonly Node[], remarks: Remarks): void {
-  const leader = nodes.find(({ managerStatus }) => managerStatus?.leader === true);
-  if (leader === undefined || !isStockOrOlder(leader)) return;
+  const leader = olderLeaderAmong(nodes);
+  if (leader === undefined) return;
   const cause = `the leader ${leader.description?.hostname ?? leader.id} is stock or older`;
   for (const [name, { labels, deploy }] of Object.entries(file.services)) {
     for (const { label, loss, ability } of LABEL_RULES) {

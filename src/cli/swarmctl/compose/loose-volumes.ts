@@ -1,11 +1,6 @@
-import { isOnNode, Mount_Type, TaskState } from '../../../api/index.js';
-import { Code, isSwarmError } from '../../../base/index.js';
-import {
-  DATA_LABEL,
-  localVolumesOf as volumesOfTask,
-  volumePattern,
-  volumeStorage,
-} from '../../../features/data/model/index.js';
+import { isOnNode, TaskState } from '../../../api/index.js';
+import { localVolumesOf as volumesOfTask, volumePattern, volumeStorage } from '../../../features/data/model/index.js';
+import { leaderTiesVolumesWithOptions } from '../../../features/leader-abilities.js';
 import type { Session } from '../session.js';
 import { localVolumesOf } from './mounts.js';
 import { isSpread, type Site } from './placement.js';
@@ -28,7 +23,7 @@ export async function looseVolumesOf(
   if (uses.length === 0) return new Set();
   const [{ tasks }, isKnown] = await Promise.all([
     session.control.listTasks({}, session.call),
-    leaderTiesThem(session),
+    leaderTiesVolumesWithOptions(session),
   ]);
   const placed = tasks.filter((task) => isOnNode(task) && task.desiredState <= TaskState.COMPLETE);
   const loose = new Set<string>();
@@ -50,24 +45,4 @@ export async function looseVolumesOf(
     remarks.note(`volumes.${own[0]?.key}`, `each node has its own ${name}, and tasks do not stay with it: ${why}`);
   }
   return loose;
-}
-
-/** Earlier releases refuse the label if all volumes of a service have options. A plan asks, and changes nothing. */
-async function leaderTiesThem({ explain, call }: Session): Promise<boolean> {
-  const volumeOptions = { driverConfig: { options: { size: '1g' } } };
-  const mounts = [{ type: Mount_Type.VOLUME, source: 'swarmkit-question', target: '/data', volumeOptions }];
-  const spec = {
-    annotations: { name: 'swarmkit-question', labels: { [DATA_LABEL]: 'stay' } },
-    task: { runtime: { case: 'container' as const, value: { image: 'none', mounts } } },
-    mode: { case: 'replicated' as const, value: { replicas: 0n } },
-  };
-  try {
-    await explain.planService({ spec }, call);
-    return true;
-  } catch (error) {
-    // The role deploy may not use such volumes, which the plan of the stack will say.
-    if (isSwarmError(error, Code.PERMISSION_DENIED)) return true;
-    if (isSwarmError(error, Code.INVALID_ARGUMENT) || isSwarmError(error, Code.UNIMPLEMENTED)) return false;
-    throw error;
-  }
 }

@@ -15,8 +15,8 @@ import {
 } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, NEVER, sleep, SwarmError } from '../../../base/index.js';
 import { ALERTS_LABEL } from '../../../features/alerts/model/index.js';
+import { patiently } from '../../../features/connection.js';
 import { filesText } from '../../../features/data/model/index.js';
-import { patiently } from '../service/follow.js';
 import type { Session } from '../session.js';
 
 /** Pauses between two looks at the job: short at first, as most commands are. */

@@ -1,11 +1,11 @@
 import { isOnNode, NAMESPACE_LABEL, stackOf, type Annotations, type Service, type Task } from '../../../api/index.js';
 import { Code, isSwarmError, shellWord, sleep, SwarmError } from '../../../base/index.js';
 import { CRON_OF_LABEL, oneOffOf } from '../../../features/automation/model/index.js';
+import { patiently } from '../../../features/connection.js';
 import { nodeTrouble } from '../../../features/data/model/index.js';
 import { forEach } from '../each.js';
 import { shownNodeName } from '../names.js';
 import { oneLine } from '../render/text.js';
-import { patiently } from '../service/follow.js';
 import type { Session } from '../session.js';
 import { keptVolumes } from './kept-volumes.js';
 

@@ -1,5 +1,6 @@
 import { isJob, UpdateStatus_UpdateState, type Service } from '../../../api/index.js';
-import { Code, errorText, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
+import { Code, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
+import { patiently } from '../../../features/connection.js';
 import { THRESHOLDS } from '../../../specs/replicas.js';
 import { judgeProgress, type Aim, type Progress, type ServiceView } from '../../../specs/service-progress.js';
 import type { Session } from '../session.js';
@@ -10,9 +11,6 @@ const LOOK_PERIOD_MS = 250;
 
 /** Minimum ratio of pause to poll duration, so that a large service is polled less often. */
 const PAUSE_PER_LOOK = 4;
-
-/** Failed polls in a row before giving up, for instance while there is no leader. */
-const FAILED_LOOKS_MAX = 20;
 
 export interface FollowOptions {
   readonly aim: Aim;
@@ -92,24 +90,6 @@ async function lookPatiently(session: Session, serviceId: string): Promise<Servi
     if (!isSwarmError(error, Code.NOT_FOUND)) throw error;
     throw new SwarmError(Code.NOT_FOUND, `service ${serviceId} was removed meanwhile`);
   }
-}
-
-/** Retries while no leader answers. An election takes some seconds. */
-export async function patiently<T>(session: Session, read: () => Promise<T>): Promise<T> {
-  for (let failed = 1; ; failed++) {
-    try {
-      return await read();
-    } catch (error) {
-      if (!lacksLeader(error) || failed >= FAILED_LOOKS_MAX) throw error;
-      await sleep(session.clock, LOOK_PERIOD_MS * PAUSE_PER_LOOK, session.signal);
-    }
-  }
-}
-
-/** During an election, a follower may pass a call to one that no longer leads. That refusal has stock's code and text. */
-function lacksLeader(error: unknown): boolean {
-  if (isSwarmError(error, Code.UNAVAILABLE)) return true;
-  return isSwarmError(error, Code.RESOURCE_EXHAUSTED) && errorText(error).includes('more than one redirect to leader');
 }
 
 async function look({ control, call }: Session, serviceId: string): Promise<ServiceView> {

@@ -13,10 +13,10 @@ import {
   type StackPlan,
 } from '../../../api/index.js';
 import { Code, isSwarmError, SwarmError, type Random } from '../../../base/index.js';
+import { patiently } from '../../../features/connection.js';
 import { basisOf } from '../../../features/deployments/manager/index.js';
 import { DEPLOYMENT_KIND, deploymentResourceName, deploymentsIn } from '../../../features/deployments/model/index.js';
 import type { CallOptions } from '../../../rpc/index.js';
-import { patiently } from '../service/follow.js';
 import type { Session } from '../session.js';
 import { unchangeableNetworks } from './stored-networks.js';
 import { stackSurroundings, storeOf } from './swarm-copy.js';

@@ -11,11 +11,11 @@ import {
   type Service,
 } from '../../../api/index.js';
 import { Code, errorText, shellWord, sleep, SwarmError } from '../../../base/index.js';
+import { patiently } from '../../../features/connection.js';
 import { isFinished, standingOf, wayBackCommand, witnessOf } from '../../../features/deployments/model/index.js';
 import { endingWithLeftDatabases } from '../left-databases.js';
 import { messageJson, renderJson } from '../render/json.js';
 import { oneLine } from '../render/text.js';
-import { patiently } from '../service/follow.js';
 import { ProgressView } from '../service/progress-view.js';
 import type { Session } from '../session.js';
 import { readDeployments, type Look } from './deployer.js';

@@ -14,6 +14,7 @@ import {
 } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, Pace, SwarmError, type Random } from '../../../base/index.js';
 import { deployedService } from '../../../features/automation/manager/index.js';
+import { patiently } from '../../../features/connection.js';
 import {
   itemName,
   itemsToWrite,
@@ -24,7 +25,6 @@ import {
 import { rehearse } from '../../../manager/rehearsal.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { resolveService } from '../resolve.js';
-import { patiently } from '../service/follow.js';
 import type { Session } from '../session.js';
 import type { DeclaredWish, Deployer } from './deployer.js';
 import { stackSurroundings, storeOf, wholeSwarm } from './swarm-copy.js';

@@ -1,14 +1,15 @@
 import { nameOf } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
 import type { RestorePlan } from '../../../features/automation/manager/index.js';
-import { planRollback, type PlannedRollback } from '../../../features/deployments/manager/index.js';
+import { patiently } from '../../../features/connection.js';
+import { planRollback, type PlannedRollback } from '../../../features/deployments/client/index.js';
 import { confirm } from '../confirm.js';
 import { endingWithLeftDatabases, tellLeftDatabases } from '../left-databases.js';
 import { restoreText } from '../pages/stack.js';
 import type { World } from '../program.js';
 import { oneLine } from '../render/text.js';
 import { resolveService } from '../resolve.js';
-import { followService, patiently } from '../service/follow.js';
+import { followService } from '../service/follow.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { longCall, lookAtRecord } from './deployer.js';

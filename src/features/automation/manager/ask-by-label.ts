@@ -6,8 +6,8 @@ import {
   type Explain,
   type Service,
 } from '../../../api/index.js';
-import { Code, isSwarmError } from '../../../base/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
+import { isLeaderStock } from '../../leader-abilities.js';
 import { withLabels } from '../model/index.js';
 import type { ControlAccess } from '../../deployments/manager/history/read-stacks.js';
 
@@ -43,18 +43,11 @@ export async function askByLabel(
       return (await control.updateService(request, call)).service ?? present;
     });
   const service = await find();
+  // A stock manager would take the label for an update, and forget the previous spec.
   if (await isLeaderStock({ explain, call })) throw needsNewerLeader('do this');
   if (isStored(service)) await send(undefined);
   const changed = await send(value);
   if (!isStored(changed)) return changed;
   await send(undefined);
   throw needsNewerLeader('do this');
-}
-
-/** Asked first, because a stock manager takes the wish for an update, and forgets the previous spec. */
-export async function isLeaderStock({ explain, call }: Omit<Access, 'control'>): Promise<boolean> {
-  return explain.explainTask({}, call).then(
-    () => false,
-    (error: unknown) => isSwarmError(error, Code.UNIMPLEMENTED),
-  );
 }

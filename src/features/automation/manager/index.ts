@@ -1,5 +1,5 @@
 export type { ActKind } from './acts.js';
-export { askByLabel, isLeaderStock } from './ask-by-label.js';
+export { askByLabel } from './ask-by-label.js';
 export { Automation } from './automation.js';
 export { cronFindings } from './cron/cron-findings.js';
 export { nextRun, type CronSurroundings } from './cron/cron-next.js';

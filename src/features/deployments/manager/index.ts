@@ -5,6 +5,5 @@ export type { Rehearsal } from './deps.js';
 export { itemName, itemsToWrite } from './items.js';
 export { judgeDeployment } from './judge.js';
 export { planStack, refusalOf } from './plan-stack.js';
-export { planRollback, type PlannedRollback } from './rollback-client.js';
 export { hasSameLabels, networkObstacle } from './write-network.js';
 export { wishFor } from './write-service.js';

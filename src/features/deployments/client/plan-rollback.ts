@@ -8,7 +8,7 @@ import {
   type Deployments,
   type Explain,
 } from '../../../api/index.js';
-import { Code, isSwarmError, refusal } from '../../../base/index.js';
+import { refusal } from '../../../base/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
 import {
   askByLabel,
@@ -24,7 +24,8 @@ import {
   type StackRevision,
 } from '../../automation/manager/index.js';
 import { STACK_ROLLBACK_LABEL } from '../../automation/model/index.js';
-import { basisOf } from './basis.js';
+import { unlessUnknown } from '../../leader-abilities.js';
+import { basisOf } from '../manager/basis.js';
 
 /** With more services, an older leader has no room for the record of a rollback in its transaction. */
 const OLDER_RECORDED_SERVICES_MAX = 180;
@@ -112,9 +113,4 @@ async function rollBackByLabel(
   await askByLabel(access, anyService, { label: STACK_ROLLBACK_LABEL, value: String(revision) });
   for (const { id } of prune ? kept : []) await access.control.removeService({ serviceId: id }, access.call);
   return { case: undefined };
-}
-
-function unlessUnknown(error: unknown): undefined {
-  if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
-  return undefined;
 }
