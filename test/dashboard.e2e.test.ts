@@ -43,7 +43,7 @@ const PAGES: Readonly<Record<View, Readonly<Record<string, string>>>> = {
   now: { '': 'Lately' },
   map: { '': 'Ended tasks are not shown' },
   services: { '': LONG, [`/${LONG}`]: 'environment', [`/${JOB}`]: 'Next run:' },
-  stacks: { '': LONG, '/shop': 'Revision 1' },
+  stacks: { '': LONG, '/shop': 'present' },
   cron: { '': '@yearly' },
   tasks: { [`/${LONG}.1`]: 'The task is' },
   nodes: { '': 'Rebalance', '/alpha': 'The last hour' },
@@ -206,6 +206,8 @@ requires({ root: true, dockerd: true, browser: true })('the dashboard', () => {
 
   it('runs a cron job, shows its result and log, and closes at logout', async () => {
     const page = await enter('operate');
+    await go(page, `#/logs?service=${JOB}`);
+    await page.getByText('No lines yet.').waitFor();
     await go(page, `#/services/${JOB}`);
     await page.getByRole('button', { name: 'Run now' }).click();
     await page.locator('dialog').getByText(`swarmctl -s ${manager.controlSocket} service run ${JOB}`).waitFor();
@@ -214,6 +216,7 @@ requires({ root: true, dockerd: true, browser: true })('the dashboard', () => {
     await page.locator('.problems').getByText(`swarmctl -s ${manager.controlSocket} service`).waitFor();
     await go(page, '#/services?filter=state:failed');
     await page.getByText('last run: failed').waitFor();
+    await page.getByText('Not listed: 1 run of cron jobs.').waitFor();
     expect((await page.locator('tbody a').allTextContents()).sort()).toEqual(['api', JOB]);
     await go(page, `#/logs?service=${JOB}`);
     await page.locator('.line', { hasText: 'disk full' }).waitFor();
@@ -242,22 +245,26 @@ requires({ root: true, dockerd: true, browser: true })('the dashboard', () => {
   it('takes a stack back on a phone, after a plan without values', async () => {
     const page = await enter('operate', { viewport: { width: 360, height: 800 } });
     await go(page, '#/stacks/shop');
-    await page.getByText('Revision 1', { exact: true }).waitFor();
+    await page.locator('.deployments').getByText('present').waitFor();
     await swarmctl(manager, ['service', 'update', LONG, '--detach', '--env', 'MODE=hunter3']);
     await page.getByRole('button', { name: 'Roll back to 1' }).click();
     await page.locator('dialog').getByText('variable MODE changes').waitFor();
     expect(await page.content()).not.toContain('hunter');
     expect(await pageFaults(page)).toEqual([]);
     await page.getByRole('button', { name: 'Roll shop back to revision 1' }).click();
-    await page.locator('.revisions').getByText('back to revision 1').waitFor();
+    await page.locator('.deployments').getByText('back to revision 1').waitFor();
   });
 
   it('follows a deployment that fails, names its cause once, and goes back', async () => {
     const page = await enter('operate');
-    const last = page.getByRole('region', { name: 'Last deployment' });
+    const entries = page.getByRole('list', { name: 'Deployments' }).getByRole('listitem');
+    const last = entries.first();
     await deployNotes(manager, 1, 'true');
     await go(page, '#/stacks/notes');
-    await last.getByText('Deployment by ann@laptop succeeded').waitFor();
+    await last.getByText(/^ann@laptop · /).waitFor();
+    await last.getByRole('table').waitFor({ state: 'detached' });
+    const link = page.getByRole('link', { name: 'notes.example.org' });
+    expect(await link.getAttribute('href')).toBe('https://notes.example.org');
     const gate = `${manager.controlSocket}.gate`;
     await deployNotes(manager, 2, `until [ -e ${gate} ]; do sleep 0.2; done; echo no such column; exit 1`);
     await last.getByText('Deployment by ann@laptop is under way').waitFor();
@@ -265,6 +272,7 @@ requires({ root: true, dockerd: true, browser: true })('the dashboard', () => {
     writeFileSync(gate, '');
     await last.getByText('Deployment by ann@laptop failed').waitFor();
     await last.getByText('commit c0ffee2').waitFor();
+    await last.getByText('app, migrate: entrypoint changed').waitFor();
     expect(await last.locator('td.name a').allTextContents()).toEqual(['notes_db', 'notes_migrate', 'notes_app']);
     await page.getByText('job notes_migrate failed in the deployment of notes').waitFor();
     expect(await page.locator('.problems li').count()).toBe(1);
@@ -276,17 +284,22 @@ requires({ root: true, dockerd: true, browser: true })('the dashboard', () => {
         .evaluate((line) => line.ownerDocument.defaultView.getComputedStyle(line).color);
     expect(await colourOf('ready to accept connections')).toBe(await colourOf('no such column'));
     expect(await pageFaults(page)).toEqual([]);
+    await page.setViewportSize({ width: 360, height: 300 });
+    // The log is far below the screen now, and a picture of the whole page must still show it.
+    await page.screenshot();
+    const line = log.getByText('no such column').first();
+    expect(await line.evaluate((one) => one.checkVisibility({ contentVisibilityAuto: true }))).toBe(true);
     await page.setViewportSize({ width: 360, height: 800 });
     expect(await layoutFaults(page)).toEqual([]);
     await last.getByRole('link', { name: 'Its log' }).click();
     await page.getByRole('heading', { name: /^notes_migrate/ }).waitFor();
     await page.locator('.line', { hasText: 'no such column' }).waitFor();
     await page.goBack();
-    await last.getByRole('button', { name: 'Go back to revision 1' }).click();
+    await last.getByRole('button', { name: 'Go back to 1' }).click();
     await page.getByRole('button', { name: 'Roll notes back to revision 1' }).click();
-    await last.getByText('Rollback by ann (dashboard) succeeded').waitFor();
+    await last.getByText(/^ann \(dashboard\) · /).waitFor();
     await page.locator('.problems').waitFor({ state: 'detached' });
-    await page.getByText('Deployment by ann@laptop failed').click();
+    await entries.getByText(/^failed · ann@laptop/).click();
     await page.getByRole('row', { name: /notes_app.*held back/ }).waitFor();
     await go(page, '#/history?filter=notes');
     await page.getByText('rollback of notes by ann (dashboard) succeeded').waitFor();
@@ -337,7 +350,7 @@ requires({ root: true, dockerd: true, browser: true })('the dashboard', () => {
     // Each log takes a connection, and browsers open few of them.
     await page.getByRole('button', { name: 'Log', exact: true }).first().click();
     await page.getByRole('button', { name: 'Log', exact: true }).first().click();
-    expect(await page.locator('.log').count()).toBe(1);
+    expect(await page.locator('.log').allTextContents()).toEqual(['Loading the log']);
     await page.getByRole('link', { name: '10,000', exact: true }).click();
     await page.getByText('10,000 running').waitFor();
     await go(page, '#/services');
@@ -367,7 +380,11 @@ requires({ root: true, dockerd: true, browser: true })('the dashboard', () => {
 /** Deploys a database, a migration with this script, and an application that starts after it. */
 async function deployNotes({ controlSocket }: Swarmd, version: number, migration: string): Promise<void> {
   const item = (name: string, script: string, after?: string) => {
-    const labels = { 'com.docker.stack.namespace': 'notes', ...(after && { 'com.swarmkit.after': after }) };
+    const labels = {
+      'com.docker.stack.namespace': 'notes',
+      'traefik.http.routers.notes.rule': 'Host(`notes.example.org`)',
+      ...(after && { 'com.swarmkit.after': after }),
+    };
     const runtime = { case: 'container' as const, value: { image: 'none', command: ['sh', '-c', script] } };
     const value = create(ServiceSpecSchema, {
       annotations: { name: `notes_${name}`, labels },

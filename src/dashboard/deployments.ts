@@ -1,4 +1,6 @@
 import {
+  create,
+  DeploymentSchema,
   DeployedService_Change,
   DeployedService_State,
   Deployment_Origin,
@@ -6,24 +8,36 @@ import {
   HIDDEN,
   msFromTimestamp,
   nameOf,
-  NAMESPACE_LABEL,
   type DeployedService,
   type Deployment,
   type Service,
 } from '../api/index.js';
 import {
-  deployedBy,
-  DEPLOYMENT_KIND,
-  deploymentResourceName,
-  deploymentsIn,
-  witnessOf,
-} from '../features/deployments/model/index.js';
+  noRevisions,
+  presentRevision,
+  readStack,
+  servicePairs,
+  stackSettings,
+  type ControlAccess,
+  type Stack,
+  type StackRevision,
+} from '../features/automation/manager/index.js';
+import { deployedBy, witnessOf } from '../features/deployments/model/index.js';
 import { upstreamOf } from '../features/start-order/model/index.js';
 import { hiddenDeployment } from '../features/users/manager/index.js';
-import { callOf } from './manager.js';
+import { changesLine, serviceWords, type ServiceWords } from './change-words.js';
+import { linksOf } from './links.js';
+import { callOf, isLeaderOurs } from './manager.js';
 import type { MaskedManager } from './mask.js';
-import type { DeployedRow, DeploymentRow } from './model/inventory.js';
+import type { DeployedRow, DeploymentRow, ListedDeployment, StackDetail } from './model/inventory.js';
+import type { Swarm } from './model/swarm.js';
 import { inOrder } from './model/text.js';
+import { shortened } from './plan-steps.js';
+
+/** Changes in the details of one deployment. */
+const CHANGES_MAX = 40;
+
+const STOCK_LEADER = 'the leader is a stock engine, which neither records revisions nor rolls stacks back';
 
 const ORIGINS: Readonly<Record<Deployment_Origin, DeploymentRow['origin']>> = {
   [Deployment_Origin.UPDATES]: 'updates',
@@ -61,39 +75,93 @@ const STEPS: Readonly<Record<DeployedService_State, DeployedRow['state']>> = {
 
 const FORGOTTEN = 'the reason is hidden, because the task or service that it quotes is gone';
 
-/** The deployments of a stack, newest first. Every role gets their reasons as a user of another stack does. */
-export function deploymentRows(
+/** Every role gets the reasons of deployments as a user of another stack does. */
+export async function stackDetail(
   manager: MaskedManager,
-  stack: string,
+  name: string,
+  swarm: Swarm,
   signal: AbortSignal,
-): Promise<readonly DeploymentRow[]> {
-  const call = callOf({ signal });
+): Promise<StackDetail> {
+  const isOurs = await isLeaderOurs({ manager, signal });
   return manager.unmasked(async ({ control }) => {
-    const filters = { kind: DEPLOYMENT_KIND, namePrefixes: [deploymentResourceName(stack, '')] };
-    const { resources } = await control.listResources({ filters }, call);
-    const deployments = deploymentsIn(resources).filter((one) => one.stack === stack);
-    if (deployments.length === 0) return [];
-    const explained = deployments.flatMap(({ services }) => services).filter(({ reason }) => reason !== '');
-    const serviceIds = [...new Set(explained.map(({ serviceId }) => serviceId))];
-    const [{ services }, { tasks }] = await Promise.all([
-      control.listServices({ filters: { labels: { [NAMESPACE_LABEL]: stack } } }, call),
-      serviceIds.length === 0 ? { tasks: [] } : control.listTasks({ filters: { serviceIds } }, call),
-    ]);
-    const byService = Map.groupBy(tasks, ({ serviceId }) => serviceId);
-    const quoted = {
-      serviceOf: (id: string) => services.find((service) => service.id === id),
-      tasksOf: (id: string) => byService.get(id) ?? [],
-    };
-    const ranks = startRanks(services);
-    const withWitness = (member: DeployedService): DeployedService => {
-      const witness = witnessOf(member, quoted.tasksOf(member.serviceId));
-      return { ...member, endedTaskIds: witness === undefined ? [] : [witness.id] };
-    };
-    return deployments
-      .map((one) => hiddenDeployment(quoted, one))
-      .map((one) => deploymentRow({ ...one, services: one.services.map(withWitness) }, ranks))
-      .reverse();
+    const access = { control, call: callOf({ signal }) };
+    const stack = await readStack(access, name);
+    const present = presentRevision(stack);
+    const note = isOurs ? noteOf(stack, present) : STOCK_LEADER;
+    const rows = await maskedRows(access, stack);
+    const deployments = rows.map((row, at) => {
+      const revision = stack.revisions.find(({ number }) => number === row.revision);
+      const [isFirst, isLast] = [rows[at - 1], rows[at + 1]].map((other) => other?.revision !== row.revision);
+      const kept = revision && { number: revision.number, state: revision.state, isPresent: revision === present };
+      return { ...row, ...changesOf(stack, row, isFirst ? revision : undefined), ...(isLast && kept && { kept }) };
+    });
+    return { links: linksOf(stack.services, swarm), deployments: deployments.reverse(), ...(note && { note }) };
   });
+}
+
+function noteOf({ name, revisions, services }: Stack, present: StackRevision | undefined): string | undefined {
+  if (present !== undefined) return undefined;
+  const isUnwanted = revisions.length === 0 && stackSettings(services) === undefined;
+  return isUnwanted ? noRevisions(name).message : 'the present state is not recorded as a revision';
+}
+
+/** The deployments, oldest first. A revision that no record leads to stands for its own. */
+function withBareRevisions({ deployments, revisions }: Stack): readonly Deployment[] {
+  const { SUCCEEDED, FAILED, RUNNING, OVERTAKEN } = Deployment_State;
+  const recorded = new Set(deployments.map(({ revision }) => revision));
+  const bare = revisions.flatMap(({ number, state, hasRun, resource }, at) => {
+    const unproven = at === revisions.length - 1 ? RUNNING : OVERTAKEN;
+    const ended = hasRun ? SUCCEEDED : state === 'failed' ? FAILED : unproven;
+    const fields = { revision: number, state: ended, startedAt: resource.meta?.createdAt };
+    return recorded.has(number) ? [] : create(DeploymentSchema, fields);
+  });
+  return [...bare, ...deployments].sort((a, b) => msFromTimestamp(a.startedAt) - msFromTimestamp(b.startedAt));
+}
+
+/** @param revision that which it made. Without it and the one before, the record only tells which services changed. */
+function changesOf(
+  stack: Stack,
+  { services }: DeploymentRow,
+  revision: StackRevision | undefined,
+): Pick<ListedDeployment, 'line' | 'changes'> {
+  const before = revision && stack.revisions.find(({ number }) => number === revision.number - 1);
+  const recorded = services.flatMap(({ name, change }) => (change === 'unchanged' ? [] : { name, words: change }));
+  const changed: readonly ServiceWords[] =
+    revision === undefined || before === undefined
+      ? recorded
+      : servicePairs(before, revision).map(({ name, before: old, after }) =>
+          old && after ? serviceWords(stack, old, after) : { name, words: after ? 'new' : 'removed' },
+        );
+  const unknown = revision !== undefined && before === undefined ? 'the oldest revision' : 'nothing changed';
+  const line = changesLine(stack.name, changed) || changesLine(stack.name, recorded) || unknown;
+  return {
+    line: revision?.from === undefined ? line : `back to revision ${revision.from}`,
+    changes: shortened(
+      changed.flatMap(({ steps = [] }) => steps),
+      CHANGES_MAX,
+    ),
+  };
+}
+
+async function maskedRows({ control, call }: ControlAccess, stack: Stack): Promise<readonly DeploymentRow[]> {
+  const deployments = withBareRevisions(stack);
+  const explained = deployments.flatMap(({ services }) => services).filter(({ reason }) => reason !== '');
+  const serviceIds = [...new Set(explained.map(({ serviceId }) => serviceId))];
+  const { tasks } =
+    serviceIds.length === 0 ? { tasks: [] } : await control.listTasks({ filters: { serviceIds } }, call);
+  const byService = Map.groupBy(tasks, ({ serviceId }) => serviceId);
+  const quoted = {
+    serviceOf: (id: string) => stack.services.find((service) => service.id === id),
+    tasksOf: (id: string) => byService.get(id) ?? [],
+  };
+  const ranks = startRanks(stack.services);
+  const withWitness = (member: DeployedService): DeployedService => {
+    const witness = witnessOf(member, quoted.tasksOf(member.serviceId));
+    return { ...member, endedTaskIds: witness === undefined ? [] : [witness.id] };
+  };
+  return deployments
+    .map((one) => hiddenDeployment(quoted, one))
+    .map((one) => deploymentRow({ ...one, services: one.services.map(withWitness) }, ranks));
 }
 
 /** A service starts after more services than any of those does. */

@@ -32,8 +32,10 @@ const VISITS: Readonly<Record<string, readonly Visit[]>> = {
   ],
   'GET /networks': [{ shows: '"networks"' }],
   'GET /stacks': [{ shows: '"revisions":2' }],
-  'GET /stack': [{ query: 'id=shop', shows: 'web: variable MODE changes' }],
-  'GET /deployments': [{ query: 'id=shop', shows: 'it failed (cannot use (hidden)' }],
+  'GET /stack': [
+    { query: 'id=shop', shows: 'web: variable MODE changes' },
+    { query: 'id=shop', shows: 'it failed (cannot use (hidden)' },
+  ],
   'GET /cron': [{ shows: 'cannot use (hidden)' }],
   'GET /secrets': [{ shows: 'db.v1' }],
   'GET /configs': [{ shows: 'site' }],

@@ -30,8 +30,10 @@ const perform = (action: Action, { version }: Plan): Promise<Received> =>
 test('a stack tells what each revision changed, and goes back as planned', async () => {
   const changes = expect.arrayContaining(['web: image: shop:old → shop:new']);
   expect(await get('/stack?id=shop')).toMatchObject({
-    target: 1,
-    revisions: [{ number: 2, isPresent: true, changes }, { number: 1 }],
+    deployments: expect.arrayContaining([
+      expect.objectContaining({ changes, kept: { number: 2, state: expect.any(String), isPresent: true } }),
+      expect.objectContaining({ line: 'the oldest revision', kept: expect.objectContaining({ number: 1 }) }),
+    ]),
   });
   const planned = await plan(ROLLBACK);
   expect(planned.command).toBe('swarmctl stack rollback shop --to 1');

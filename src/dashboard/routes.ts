@@ -5,7 +5,7 @@ import { checkPaths } from '../features/paths/manager/index.js';
 import type { ActionContext } from './action-context.js';
 import { ACTION_TARGETS, parseAction, perform, planAction } from './actions.js';
 import { cronJobRows } from './cron-jobs.js';
-import { deploymentRows } from './deployments.js';
+import { stackDetail } from './deployments.js';
 import type { Feed } from './feed.js';
 import { bodyOf, events, json, packedJson } from './http.js';
 import { logEvents, parseLogQuery } from './logs.js';
@@ -17,7 +17,7 @@ import type { Viewer } from './model/rows.js';
 import { configRows, secretRows } from './payloads.js';
 import { allowAction, audited, auditRefusal, type Visit } from './permissions.js';
 import { networksDetail, serviceDetail, taskDetail } from './questions.js';
-import { stackDetail, stackRows } from './stacks.js';
+import { stackRows } from './stacks.js';
 import type { Terminals } from './terminals.js';
 import type { UsageReader } from './usage.js';
 import { volumeRows } from './volumes.js';
@@ -48,8 +48,7 @@ export const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
   ['GET /task', { role: 'view', answer: task }],
   ['GET /networks', { role: 'view', answer: aboutAll(networksDetail) }],
   ['GET /stacks', { role: 'view', answer: aboutAll(stackRows) }],
-  ['GET /stack', { role: 'view', answer: aboutOne(stackDetail) }],
-  ['GET /deployments', { role: 'view', answer: aboutOne(deploymentRows) }],
+  ['GET /stack', { role: 'view', answer: stack }],
   ['GET /cron', { role: 'view', answer: aboutOne(cronJobRows) }],
   ['GET /secrets', { role: 'view', answer: aboutAll(secretRows) }],
   ['GET /configs', { role: 'view', answer: aboutAll(configRows) }],
@@ -101,6 +100,10 @@ function aboutAll(question: (manager: MaskedManager, signal: AbortSignal) => Pro
 
 async function task({ request: { query, signal }, manager, options }: Asked): Promise<HttpResponse> {
   return json(await taskDetail(manager(), query.get('id') ?? '', signal, options.socket));
+}
+
+async function stack({ request: { query, signal }, manager, feed }: Asked): Promise<HttpResponse> {
+  return json(await stackDetail(manager(), query.get('id') ?? '', feed.swarm, signal));
 }
 
 async function volumes({ request, manager, feed }: Asked): Promise<HttpResponse> {

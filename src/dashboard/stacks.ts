@@ -1,30 +1,19 @@
 import { createHash } from 'node:crypto';
 
-import { msFromTimestamp, nameOf, stackOf, type Service } from '../api/index.js';
+import { nameOf, stackOf, type Service } from '../api/index.js';
 import { refusal } from '../base/index.js';
-import {
-  defaultTarget,
-  noRevisions,
-  presentRevision,
-  readStack,
-  readStacks,
-  serviceChanges,
-  servicePairs,
-  servicesIn,
-  stackSettings,
-  type Stack,
-  type StackRevision,
-} from '../features/automation/manager/index.js';
+import { presentRevision, readStack, readStacks, servicesIn } from '../features/automation/manager/index.js';
 import { planRollback, type PlannedRollback } from '../features/deployments/client/index.js';
 import { deployedBy, isFinished } from '../features/deployments/model/index.js';
 import { sameProgram } from '../specs/task-dirty.js';
 import { changedMeanwhile, needOurLeader, type ActionContext } from './action-context.js';
-import { callOf, isLeaderOurs, type Manager } from './manager.js';
+import { serviceWords } from './change-words.js';
+import { callOf, type Manager } from './manager.js';
 import type { MaskedManager } from './mask.js';
 import type { Action, Plan } from './model/details.js';
-import type { StackDetail, StackRow } from './model/inventory.js';
-import { names, shellWord, withSocket } from './model/text.js';
-import { changeStep, shortened } from './plan-steps.js';
+import type { StackRow } from './model/inventory.js';
+import { shellWord, withSocket } from './model/text.js';
+import { shortened } from './plan-steps.js';
 import { asksTheSame } from './real-specs.js';
 
 type Rollback = Extract<Action, { readonly kind: 'rollback-stack' }>;
@@ -48,54 +37,6 @@ export function stackRows(manager: MaskedManager, signal: AbortSignal): Promise<
   );
 }
 
-export async function stackDetail(manager: MaskedManager, name: string, signal: AbortSignal): Promise<StackDetail> {
-  const detail = await manager.unmasked(async ({ control }) =>
-    detailOf(await readStack({ control, call: callOf({ signal }) }, name)),
-  );
-  if (await isLeaderOurs({ manager, signal })) return detail;
-  return { ...detail, note: 'the leader is a stock engine, which neither records revisions nor rolls stacks back' };
-}
-
-function detailOf(stack: Stack): StackDetail {
-  const { name, revisions, services } = stack;
-  const present = presentRevision(stack);
-  const target = defaultTarget(stack.names, revisions, services);
-  const rows = revisions.map((revision, at) => ({
-    number: revision.number,
-    state: revision.state,
-    atMs: msFromTimestamp(revision.resource.meta?.createdAt),
-    isPresent: revision === present,
-    changes: shortened(revisionChanges(stack, revisions[at - 1], revision)),
-  }));
-  const detail = { revisions: rows.toReversed(), ...(target && { target: target.number }) };
-  if (present !== undefined) return detail;
-  const isUnwanted = revisions.length === 0 && stackSettings(services) === undefined;
-  return {
-    ...detail,
-    note: isUnwanted ? noRevisions(name).message : 'the present state is not recorded as a revision',
-  };
-}
-
-function revisionChanges(stack: Stack, before: StackRevision | undefined, revision: StackRevision): readonly string[] {
-  const back = revision.from === undefined ? [] : [`back to revision ${revision.from}`];
-  if (before === undefined) return [...back, `the oldest revision, with ${names(servicesIn(revision).map(nameOf))}`];
-  const changes = servicePairs(before, revision).flatMap(({ name, before: old, after }) => {
-    if (old === undefined || after === undefined) return [`${name} is ${old === undefined ? 'new' : 'removed'}`];
-    return changeSteps(stack, old, after);
-  });
-  return [...back, ...changes];
-}
-
-function changeSteps(stack: Stack, before: Service, after: Service): readonly string[] {
-  const name = nameOf(after);
-  const short = name.startsWith(`${stack.name}_`) ? name.slice(stack.name.length + 1) : name;
-  const changes = serviceChanges(stack.names, before, after);
-  // The page folds long lists, and the image tells versions apart best.
-  return changes
-    .toSorted((a, b) => Number(b.topic === 'image') - Number(a.topic === 'image'))
-    .map((change) => `${short}: ${changeStep(change)}`);
-}
-
 export async function planStackRollback(action: Rollback, context: ActionContext): Promise<Plan> {
   const { stack: name, revision, prune = false } = action;
   await needOurLeader(context, 'roll stacks back');
@@ -104,7 +45,7 @@ export async function planStackRollback(action: Rollback, context: ActionContext
     if (obstacle !== '') throw refusal(obstacle);
     const { changed, created, kept } = changes;
     const steps = [
-      ...changed.flatMap(({ earlier, now }) => changeSteps(stack, now, earlier)),
+      ...changed.flatMap(({ earlier, now }) => serviceWords(stack, now, earlier).steps),
       ...created.map((service) => `${nameOf(service)} is recreated`),
       ...kept.map((service) => `${nameOf(service)} ${prune ? 'is removed' : 'stays, although the revision lacks it'}`),
     ];

@@ -4,7 +4,7 @@ import { Control, type Service, type ServiceSpec } from '../../src/api/index.js'
 import { NEVER } from '../../src/base/index.js';
 import { managerAt } from '../../src/dashboard/manager.js';
 import type { Action, Plan } from '../../src/dashboard/model/details.js';
-import type { DeploymentRow } from '../../src/dashboard/model/inventory.js';
+import type { DeploymentRow, StackDetail } from '../../src/dashboard/model/inventory.js';
 import type { Changes, ServiceRow } from '../../src/dashboard/model/rows.js';
 import { ServedSwarm } from '../../src/dashboard/served-swarm.test-helper.js';
 import { PUBLISH_LABEL } from '../../src/features/ports/model/index.js';
@@ -47,7 +47,8 @@ async function deploy(images: Images, time = '40s'): Promise<void> {
 }
 
 const picture = (): Promise<Changes> => served.read('GET /picture', cookie);
-const deployments = (): Promise<readonly DeploymentRow[]> => served.read('GET /deployments?id=shop', cookie);
+const detail = (): Promise<StackDetail> => served.read('GET /stack?id=shop', cookie);
+const deployments = async (): Promise<StackDetail['deployments']> => (await detail()).deployments;
 const plan = (action: Action): Promise<Plan> => served.read('POST /plan', cookie, action);
 
 async function history(): Promise<readonly string[]> {
@@ -97,6 +98,30 @@ it('follows a deployment in start order, and goes back in the name of the viewer
     'deployment of shop by ann@laptop failed | shop_migrate failed; commit abc123; changes: shop_migrate, shop_web',
     'rollback of shop by ann (dashboard) succeeded | changes: shop_web',
   ]);
+});
+
+it('lists each deployment once in the words of its user, and offers each revision at its last one', async () => {
+  await deploy({});
+  await deploy({ web: 'shop:0123456789ab', worker: 'shop:0123456789ab' });
+  await deploy({ web: 'shop:0123456789ab', worker: 'shop:0123456789ab' });
+  await run('service update shop_db --env PASSWORD=other', 'advance 1m');
+  const action = { kind: 'rollback-stack', stack: 'shop', revision: 1 } as const;
+  await served.visit('POST /do', cookie, { action, version: (await plan(action)).version });
+  await run('advance 40s');
+  const listed = await deployments();
+  expect(listed.map(({ line, kept }) => [line, kept?.number, kept?.isPresent])).toEqual([
+    ['back to revision 1', 4, true],
+    ['db: a variable changed', 3, false],
+    ['migrate: runs again', 2, false],
+    ['web, worker: new build', undefined, undefined],
+    ['db, migrate, web and 1 more: new', 1, false],
+  ]);
+  expect(listed[1]?.changes).toEqual(['db: variable PASSWORD changes']);
+});
+
+it('links to the domain of a service', async () => {
+  await deployShop(dialogue.world, {}, { web: { 'traefik.http.routers.shop.rule': 'Host(`shop.example.org`)' } });
+  expect((await detail()).links).toEqual([{ name: 'shop.example.org', href: 'https://shop.example.org' }]);
 });
 
 it('removes on the way back what the deployment has added', async () => {

@@ -4,24 +4,33 @@ export interface StackRow {
   readonly name: string;
   readonly revisions: number;
   /** The revision that equals the stack as it is now. */
-  readonly present?: Pick<RevisionRow, 'number' | 'state'>;
+  readonly present?: RevisionRow;
 }
 
 export interface RevisionRow {
   readonly number: number;
   readonly state: 'new' | 'good' | 'failed';
-  readonly atMs: number;
-  readonly isPresent: boolean;
-  readonly changes: readonly string[];
+}
+
+export interface Link {
+  readonly name: string;
+  readonly href: string;
 }
 
 export interface StackDetail {
+  readonly links: readonly Link[];
   /** Newest first. */
-  readonly revisions: readonly RevisionRow[];
-  /** The newest good revision before the present one. */
-  readonly target?: number;
+  readonly deployments: readonly ListedDeployment[];
   /** Why there are no revisions, or no new ones. */
   readonly note?: string;
+}
+
+export interface ListedDeployment extends DeploymentRow {
+  /** Such as `web: new build; db: a variable changed`. */
+  readonly line: string;
+  readonly changes: readonly string[];
+  /** Set for the last deployment of a revision that the stack still keeps. */
+  readonly kept?: RevisionRow & { readonly isPresent: boolean };
 }
 
 export interface DeploymentRow {

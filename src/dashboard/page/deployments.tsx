@@ -2,7 +2,7 @@ import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 
 import { deploymentTitle } from '../model/deployment.js';
-import type { DeployedRow, DeploymentRow } from '../model/inventory.js';
+import type { DeployedRow, DeploymentRow, ListedDeployment, StackDetail } from '../model/inventory.js';
 import { duration } from '../model/text.js';
 import { serviceHref, taskHref } from '../model/verdict.js';
 import { breakable, Mark, Since, type ObjectProps, type Tone } from './parts.js';
@@ -25,104 +25,93 @@ const TONES: Readonly<Record<DeploymentRow['state'] | DeployedRow['state'], Tone
   'held back': 'waiting',
 };
 
-type DeploymentProps = ObjectProps & { readonly deployment: DeploymentRow };
+type DeploymentProps = ObjectProps & { readonly deployment: ListedDeployment };
 
-/** The deployments of a stack, newest first, or why they cannot be read. A new `stamp` has them read at once. */
-export function useDeployments(stack: string, stamp: string): readonly DeploymentRow[] | string {
+/** What the page of a stack asks for, or why it cannot be read. A new `stamp` has it read at once. */
+export function useStackDetail(stack: string, stamp: string): StackDetail | string | undefined {
   const [isRunning, setRunning] = useState(false);
-  const answer = usePolled<readonly DeploymentRow[] | string>(
-    `/deployments?id=${encodeURIComponent(stack)}`,
+  const answer = usePolled<StackDetail | string>(
+    `/stack?id=${encodeURIComponent(stack)}`,
     { periodMs: isRunning ? RUNNING_MS : IDLE_MS, firstMs: RUNNING_MS, stamp: `${stamp} ${isRunning}` },
     (reason) => reason,
   );
-  useEffect(() => setRunning(typeof answer === 'object' && answer[0]?.state === 'running'), [answer]);
-  return answer ?? [];
+  useEffect(() => setRunning(typeof answer === 'object' && answer.deployments[0]?.state === 'running'), [answer]);
+  return answer;
 }
 
-/** The newest deployment step by step, with the way back if it has not succeeded. */
-export function LastDeployment(props: DeploymentProps): JSX.Element {
-  const { deployment, name, canIn, act } = props;
-  const { state, wayBack: revision, wayBackPrunes: prune } = deployment;
-  return (
-    <section class="deployment" aria-label="Last deployment">
-      <header>
-        <div>
-          <h2 aria-live="polite">
-            <Title deployment={deployment} />
-          </h2>
-          <About {...props} />
-        </div>
-        {revision > 0 && state !== 'succeeded' && (
-          <button
-            type="button"
-            class={state === 'failed' && canIn('deploy', name) ? 'main' : ''}
-            disabled={!canIn('deploy', name)}
-            onClick={() => act({ kind: 'rollback-stack', stack: name, revision, prune })}
-          >
-            Go back to revision {revision}
-          </button>
-        )}
-      </header>
-      <Steps {...props} />
-    </section>
-  );
-}
-
-export function EarlierDeployments(
-  props: ObjectProps & { readonly deployments: readonly DeploymentRow[] },
-): JSX.Element {
-  if (props.deployments.length === 0) return <></>;
-  return (
-    <section class="deployment" aria-label="Earlier deployments">
-      <h2>Earlier deployments</h2>
-      {props.deployments.map((deployment) => (
-        <Earlier key={deployment.number} {...props} deployment={deployment} />
-      ))}
-    </section>
-  );
-}
-
-function Earlier(props: DeploymentProps): JSX.Element {
-  const { deployment, nowMs } = props;
-  const [isOpen, setOpen] = useState(false);
-  return (
-    <details onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
-      <summary>
-        <Title deployment={deployment} />{' '}
-        <span class="quiet">
-          <Since atMs={deployment.startedMs} nowMs={nowMs} />
-        </span>
-      </summary>
-      {isOpen && <About {...props} />}
-      {isOpen && <Steps {...props} />}
-    </details>
-  );
-}
-
-function Title({ deployment }: { readonly deployment: DeploymentRow }): JSX.Element {
+export function Deployments(props: ObjectProps & { readonly detail: StackDetail | string | undefined }): JSX.Element {
+  const { detail } = props;
+  if (detail === undefined) return <p class="quiet">Loading</p>;
+  if (typeof detail === 'string') return <p class="notice">They cannot be read: {detail}</p>;
+  const { deployments, note } = detail;
   return (
     <>
-      <Mark tone={TONES[deployment.state]} />
-      {deploymentTitle(deployment).replace(/^./, (letter) => letter.toUpperCase())}
+      {note !== undefined && deployments[0]?.state !== 'running' && <p class="notice">{note}</p>}
+      <ul class="deployments" aria-label="Deployments">
+        {deployments.map((one, at) => (
+          <Entry key={one.number || -one.revision} {...props} deployment={one} isLast={at === 0} />
+        ))}
+      </ul>
     </>
   );
 }
 
-function About({ deployment, nowMs }: DeploymentProps): JSX.Element {
-  const { startedMs, endedMs, commit, revision, reason, services } = deployment;
-  const done = services.filter(({ state }) => state === 'done').length;
+/** One line with its details folded. The last deployment is open until it has succeeded. */
+function Entry(props: DeploymentProps & { readonly isLast: boolean }): JSX.Element {
+  const { deployment, isLast, nowMs, name, canIn, act } = props;
+  const { state, line, changes, by, startedMs, kept, wayBack, wayBackPrunes, services } = deployment;
+  const needsLook = isLast && state !== 'succeeded';
+  const [isOpen, setOpen] = useState(needsLook);
+  useEffect(() => setOpen(needsLook), [needsLook]);
+  const isUndone = needsLook && wayBack > 0;
+  const isOffered = kept !== undefined && !kept.isPresent && (isOpen || kept.state !== 'failed');
+  const revision = isUndone ? wayBack : isOffered ? kept.number : 0;
+  const canAct = canIn('deploy', name);
+  return (
+    <li>
+      <details open={isOpen} onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
+        <summary class={revision > 0 ? 'offers' : ''}>
+          <Mark tone={TONES[state]} />
+          <span>
+            {line}
+            {kept?.isPresent === true && <span class="tag busy">present</span>}
+          </span>
+          <span class="quiet" aria-live={isLast ? 'polite' : 'off'}>
+            {state !== 'succeeded' && `${state} · `}
+            {by !== '' && `${by} · `}
+            <span aria-live="off">
+              <Since atMs={startedMs} nowMs={nowMs} />
+            </span>
+          </span>
+        </summary>
+        {isOpen && <About {...props} />}
+        {isOpen && changes.map((change, at) => <p key={at}>{change}</p>)}
+        {isOpen && services.length > 0 && <Steps {...props} />}
+      </details>
+      {revision > 0 && (
+        <button
+          type="button"
+          class={isUndone && state === 'failed' && canAct ? 'small main' : 'small'}
+          disabled={!canAct}
+          onClick={() => act({ kind: 'rollback-stack', stack: name, revision, prune: isUndone && wayBackPrunes })}
+        >
+          {isUndone ? 'Go' : 'Roll'} back to {revision}
+        </button>
+      )}
+    </li>
+  );
+}
+
+function About({ deployment }: DeploymentProps): JSX.Element {
+  const { startedMs, endedMs, commit, revision, kept, reason } = deployment;
   const facts = [
+    deploymentTitle(deployment).replace(/^./, (letter) => letter.toUpperCase()),
     endedMs > 0 && `took ${duration(endedMs - startedMs)}`,
     commit !== '' && `commit ${commit}`,
-    revision > 0 && `revision ${revision}`,
-    `${done} of ${services.length} done`,
+    revision > 0 && `revision ${revision}${kept === undefined ? '' : ` (${kept.state})`}`,
     reason,
   ];
-  return (
-    <p class="quiet">
-      Started <Since atMs={startedMs} nowMs={nowMs} /> · {facts.filter(Boolean).join(' · ')}
-    </p>
-  );
+  return <p class="quiet">{facts.filter(Boolean).join(' · ')}</p>;
 }
 
 function Steps({ deployment, swarm }: DeploymentProps): JSX.Element {

@@ -36,13 +36,8 @@ export function LogView(props: {
     isWrapped = true,
     isShort = false,
   } = props;
-  const query = new URLSearchParams([
-    ...services.map((id) => ['service', id]),
-    ...tasks.map((id) => ['task', id]),
-    ['tail', String(tail)],
-    ['follow', '1'],
-  ]).toString();
-  const { lines, dropped, end } = useLines(query, isPaused);
+  const selector = [...services.map((id) => `service=${id}`), ...tasks.map((id) => `task=${id}`)].join('&');
+  const { lines, dropped, end } = useLines(`${selector}&tail=${tail}&follow=1`, isPaused);
   const wanted = filter.toLowerCase();
   const shown = wanted === '' ? lines : lines.filter(({ text }) => text.toLowerCase().includes(wanted));
   // The views render several times a second, but these lines only when there are new ones.
@@ -62,7 +57,7 @@ export function LogView(props: {
         <div>
           {dropped && <p class="quiet">Only the last {LINES_MAX} lines are kept here.</p>}
           {rows}
-          {lines.length === 0 && end === undefined && <p class="quiet">No logs yet.</p>}
+          {lines.length === 0 && end === undefined && <NoLines key={selector} selector={selector} />}
           {lines.length > 0 && shown.length === 0 && <p class="quiet">No line contains “{filter}”.</p>}
           {end !== undefined && end !== '' && <p class="problem">{end}</p>}
         </div>
@@ -72,6 +67,17 @@ export function LogView(props: {
       )}
     </div>
   );
+}
+
+/** A followed log does not say when its old lines have all come, but one that is not followed ends. */
+function NoLines({ selector }: { readonly selector: string }): JSX.Element {
+  const [hasLines, setHasLines] = useState(false);
+  const [end, setEnd] = useState<string>();
+  useEffect(() => {
+    const stream = new LineStream(`${selector}&tail=1`, () => setHasLines(true), setEnd);
+    return () => stream.close();
+  }, []);
+  return <p class="quiet">{hasLines || end === undefined ? 'Loading the log' : `No lines yet. ${end}`}</p>;
 }
 
 function Row({ line, name }: { readonly line: LogLine; readonly name: string | undefined }): JSX.Element {

@@ -2,6 +2,7 @@ import type { ComponentChildren, JSX, TargetedMouseEvent } from 'preact';
 import { useState } from 'preact/hooks';
 
 import type { Action } from '../model/details.js';
+import type { Link } from '../model/inventory.js';
 import type { Right } from '../model/roles.js';
 import type { TaskRow } from '../model/rows.js';
 import type { ServiceSummary } from '../model/summary.js';
@@ -104,10 +105,7 @@ export function shownHere(problems: readonly Problem[], here: string): readonly 
 
 const LINKS_MAX = 6;
 
-export function Links(props: {
-  readonly links: readonly { readonly name: string; readonly href: string }[];
-  readonly none: string;
-}): JSX.Element {
+export function Links(props: { readonly links: readonly Link[]; readonly none: string }): JSX.Element {
   const [showsAll, showAll] = useState(false);
   const all = inOrder(props.links, ({ name }) => name);
   if (all.length === 0) return <span class="quiet">{props.none}</span>;
@@ -116,7 +114,7 @@ export function Links(props: {
     <span class="members">
       {shown.map(({ name, href }, at) => [
         at > 0 && ', ',
-        <a key={href} href={href}>
+        <a key={href} href={href} {...(!href.startsWith('#') && { target: '_blank', rel: 'noreferrer' })}>
           {breakable(name)}
         </a>,
       ])}

@@ -4,7 +4,7 @@ import { parseFilter } from '../model/filter.js';
 import type { ServiceRow } from '../model/rows.js';
 import { listedServices, runsOf, serviceFits, serviceKind } from '../model/service-state.js';
 import type { Swarm } from '../model/swarm.js';
-import { imageName, inOrder } from '../model/text.js';
+import { count, imageName, inOrder } from '../model/text.js';
 import { serviceHref, type Problem } from '../model/verdict.js';
 import { breakable, Mark, Nothing, Replicas, Since, type ViewProps } from './parts.js';
 import { Table, type Column } from './table.js';
@@ -19,9 +19,20 @@ interface Row {
 export function Services(props: ViewProps & { readonly filter: string }): JSX.Element {
   const { swarm, verdict, filter } = props;
   const [wanted, troubled] = [parseFilter(filter), new Set(verdict.problems.map(({ service }) => service))];
-  const services = listedServices(swarm).filter((each) => serviceFits(wanted, swarm, each, troubled.has(each.id)));
+  const listed = listedServices(swarm);
+  const services = listed.filter((each) => serviceFits(wanted, swarm, each, troubled.has(each.id)));
   if (services.length === 0) return <Nothing what="services" filter={filter} />;
-  return <ServiceTable {...props} services={services} />;
+  const runs = swarm.services.size - listed.length;
+  return (
+    <>
+      <ServiceTable {...props} services={services} />
+      {runs > 0 && (
+        <p class="quiet">
+          Not listed: {count(runs, 'run')} of <a href="#/cron">cron jobs</a>.
+        </p>
+      )}
+    </>
+  );
 }
 
 export function ServiceTable(props: ViewProps & { readonly services: readonly ServiceRow[] }): JSX.Element {

@@ -3,19 +3,20 @@ import { useState } from 'preact/hooks';
 
 import type { LogLine } from '../model/details.js';
 import { fits, parseFilter } from '../model/filter.js';
-import type { RevisionRow, StackDetail, StackRow } from '../model/inventory.js';
+import type { StackRow } from '../model/inventory.js';
 import { stackHref } from '../model/route.js';
 import type { ServiceRow } from '../model/rows.js';
 import { listedServices, runsOf, serviceKind } from '../model/service-state.js';
 import { count } from '../model/text.js';
 import { taskLabel, type Problem } from '../model/verdict.js';
 import { Asked } from './asked.js';
-import { EarlierDeployments, LastDeployment, useDeployments } from './deployments.js';
+import { Deployments, useStackDetail } from './deployments.js';
 import { LogView } from './log-view.js';
 import {
   breakable,
   shownHere,
   Empty,
+  Links,
   Mark,
   Nothing,
   ServiceLinks,
@@ -28,14 +29,9 @@ import { Problems } from './problems.js';
 import { ServiceTable } from './services.js';
 import { Table, type Column } from './table.js';
 
-const REVISION_TONES = { new: 'note', good: 'ok', failed: 'failed' } as const;
-
 /** Lines per task at the start of the log. With more tasks than the second number, it is read only on request. */
 const LOG_LINES = 30;
 const LOG_TASKS_MAX = 200;
-
-/** The changes of a revision that show without a click. */
-const CHANGES_OPEN = 3;
 
 interface Standing {
   readonly services: readonly ServiceRow[];
@@ -115,26 +111,26 @@ function PresentStack(props: ObjectProps & Standing): JSX.Element {
   const { swarm, nowMs, name, canAct, services, problems, tone } = props;
   const news = swarm.history.findLast(({ deployment, href }) => deployment !== undefined && href === stackHref(name));
   const stamp = [news?.atMs, ...services.map(({ version }) => version)].join();
-  const deployments = useDeployments(name, stamp);
-  const [last, ...earlier] = typeof deployments === 'string' ? [] : deployments;
+  const detail = useStackDetail(name, stamp);
+  const links = typeof detail === 'object' ? detail.links : [];
   return (
     <>
       <header class="object">
         <Mark tone={tone} />
         <h1 tabIndex={-1}>{breakable(name)}</h1>
         <p>a stack of {count(services.length, 'service')}</p>
+        {links.length > 0 && (
+          <p>
+            <Links links={links} none="" />
+          </p>
+        )}
       </header>
       <Problems problems={shownHere(problems, stackHref(name))} {...{ swarm, nowMs, canAct }} />
-      {typeof deployments === 'string' && <p class="notice">Its deployments cannot be read: {deployments}</p>}
-      {last !== undefined && <LastDeployment {...props} deployment={last} />}
-      <h2>Services now</h2>
+      <h2>Services</h2>
       <ServiceTable {...props} services={services} />
+      <h2>Deployments</h2>
+      <Deployments {...props} detail={detail} />
       <StackLog {...props} />
-      <h2>Revisions</h2>
-      <Asked path={`/stack?id=${encodeURIComponent(name)}`} stamp={`${stamp} ${last?.state} ${last?.revision}`}>
-        {(detail: StackDetail) => <Revisions {...props} {...detail} />}
-      </Asked>
-      <EarlierDeployments {...props} deployments={earlier} />
     </>
   );
 }
@@ -161,55 +157,5 @@ function StackLog({ swarm, name, services }: ObjectProps & Standing): JSX.Elemen
         </button>
       )}
     </section>
-  );
-}
-
-function Revisions({ revisions, target, note, name, nowMs, canIn, act }: ObjectProps & StackDetail): JSX.Element {
-  const canAct = canIn('deploy', name);
-  const row = ({ number, state, atMs, isPresent, changes }: RevisionRow): JSX.Element => (
-    <li key={number}>
-      <Mark tone={REVISION_TONES[state]} />
-      <div>
-        <strong>Revision {number}</strong>
-        <span class="tag">{state}</span>
-        {isPresent && <span class="tag busy">present</span>}
-        <span class="since">
-          <Since atMs={atMs} nowMs={nowMs} />
-        </span>
-        <RevisionChanges changes={changes} />
-      </div>
-      {!isPresent && (
-        <div class="buttons">
-          <button
-            type="button"
-            class={canAct && number === target ? 'main' : ''}
-            disabled={!canAct}
-            onClick={() => act({ kind: 'rollback-stack', stack: name, revision: number })}
-          >
-            Roll back to {number}
-          </button>
-        </div>
-      )}
-    </li>
-  );
-  return (
-    <>
-      {note !== undefined && <p class="notice">{note}</p>}
-      {revisions.length > 0 && <ul class="revisions">{revisions.map(row)}</ul>}
-    </>
-  );
-}
-
-function RevisionChanges({ changes }: Pick<RevisionRow, 'changes'>): JSX.Element {
-  const lines = changes.map((change, at) => <p key={at}>{change}</p>);
-  if (lines.length <= CHANGES_OPEN + 1) return <>{lines}</>;
-  return (
-    <>
-      {lines.slice(0, CHANGES_OPEN)}
-      <details>
-        <summary>More changes</summary>
-        {lines.slice(CHANGES_OPEN)}
-      </details>
-    </>
   );
 }
