@@ -12,7 +12,7 @@ import { processWorld } from './swarmctl/process-world.js';
 import { swarmdProgram } from './swarmd/program.js';
 import { recoverCommand } from './swarmd/recover.js';
 import { removeNetworksCommand } from './swarmd/remove-networks.js';
-import { setupCommand } from './swarmd/setup/command.js';
+import { setupCommand } from './swarmd/setup.js';
 
 const [, , directory] = process.argv;
 

@@ -10,7 +10,7 @@ import type { DaemonFlags } from './swarmd/flags.js';
 import { swarmdProgram } from './swarmd/program.js';
 import { recoverCommand } from './swarmd/recover.js';
 import { removeNetworksCommand } from './swarmd/remove-networks.js';
-import { setupCommand } from './swarmd/setup/command.js';
+import { setupCommand } from './swarmd/setup.js';
 
 /** Exit code for errors in the command line, as in swarmctl. */
 const USAGE_EXIT_CODE = 2;

@@ -29,8 +29,8 @@ import { Observation } from './observation.js';
 import { raftTiming } from './raft-timing.js';
 import { restoreFromFlags } from './restore.js';
 import { withSecretFiles } from './secret-files.js';
-import { thisHost } from './setup/host.js';
-import { warnOfEarlierUnit } from './setup/installed.js';
+import { thisHost } from '../../features/machines/client/setup/host.js';
+import { warnOfEarlierUnit } from '../../features/machines/client/setup/installed.js';
 import { withDirectoryRemedy } from './state-directory.js';
 import { createWorld, type World } from './world.js';
 

@@ -1,7 +1,7 @@
 import { imageOfSpec, runsArchitecture, taskState, TaskState } from '../../../api/index.js';
 import { imageArchitectures } from '../../../platform/docker-client/index.js';
-import type { ImageSource } from '../image/image-source.js';
-import { findImage } from '../image/push.js';
+import type { ImageSource } from '../../../features/images/client/image-source.js';
+import { findImage } from '../../../features/images/client/push.js';
 import type { Session } from '../session.js';
 import { isBuiltForThisMachine, type BuiltImages } from './builds.js';
 import type { ComposeCli } from './compose-cli.js';

@@ -1,6 +1,6 @@
 import type { Router } from '../../../engine-api/index.js';
 import type { Environment } from '../docker-relay.js';
-import type { ImageSource } from '../image/image-source.js';
+import type { ImageSource } from '../../../features/images/client/image-source.js';
 
 /** The docker command of this machine, and the files that it reads. `process-docker.ts` has the real one. */
 export interface DockerCommand extends Disposable {

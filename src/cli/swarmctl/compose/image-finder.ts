@@ -1,8 +1,8 @@
 import { isSwarmImage } from '../../../api/index.js';
 import { isSwarmError, within } from '../../../base/index.js';
 import { imageFingerprint } from '../../../platform/docker-client/index.js';
-import { findImage, localImage } from '../image/push.js';
-import { askRegistry, failedAnswer } from '../image/registry.js';
+import { findImage, localImage } from '../../../features/images/client/push.js';
+import { askRegistry, failedAnswer } from '../../../features/images/client/registry.js';
 import {
   isSettled,
   plainName,

@@ -1,7 +1,7 @@
 import { isSwarmImage, type StackPlan } from '../../../api/index.js';
 import { errorText, isSwarmError, NEVER, newId, within, type Random } from '../../../base/index.js';
 import { imageArchitectures, platformInspections, type ImageInspect } from '../../../platform/docker-client/index.js';
-import { findImage, localImage, sendImage } from '../image/push.js';
+import { findImage, localImage, sendImage } from '../../../features/images/client/push.js';
 import { oneLine } from '../render/text.js';
 import { localImagesOf, runImagesOf, type BuiltImages, type Images, type LocalImage, type RunImage } from './builds.js';
 import { contentTag, earlierTags, type WholeImage } from './content-name.js';

@@ -1,6 +1,6 @@
 import { isSwarmImage } from '../../../api/index.js';
 import { Code, isSwarmError } from '../../../base/index.js';
-import { withBackups } from '../backups/compose-jobs.js';
+import { withBackups } from './backup-jobs.js';
 import { ReportedFailure } from '../program.js';
 import type { Session } from '../session.js';
 import { builtArchitecturesOf } from './architectures.js';

@@ -1,4 +1,4 @@
-import { findImage } from '../image/push.js';
+import { findImage } from '../../../features/images/client/push.js';
 import type { ImageSource } from '../program.js';
 import type { Session } from '../session.js';
 import { localImagesOf, withBuildersFirst } from './builds.js';

@@ -10,7 +10,7 @@ import {
   type MoveDataResponse,
 } from '../../../api/index.js';
 import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
-import { addBackupCommands } from '../backups/commands.js';
+import { addBackupCommands } from './data-backups.js';
 import { confirm } from '../confirm.js';
 import { forEach } from '../each.js';
 import type { Program } from '../program.js';

@@ -1,6 +1,6 @@
 import { Option } from 'commander';
 
-import { pushImage } from '../image/push.js';
+import { pushImage } from '../../../features/images/client/push.js';
 import { listOption, type Program, type World } from '../program.js';
 
 const DEFAULT_ENGINE = 'unix:///var/run/docker.sock';

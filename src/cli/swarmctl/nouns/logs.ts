@@ -1,9 +1,9 @@
 import { Option } from 'commander';
 
 import { LogStream, type LogMessage } from '../../../api/index.js';
-import { readLogs, type LogSelection } from '../logs/read-logs.js';
-import { LogSources } from '../logs/sources.js';
-import type { Lines } from '../logs/time-order.js';
+import { readLogs, type LogSelection } from '../../../features/logs/client/read-logs.js';
+import { LogSources } from '../../../features/logs/client/sources.js';
+import type { Lines } from '../../../features/logs/client/time-order.js';
 import type { Noun } from '../program.js';
 import { timestampText } from '../render/json.js';
 import type { Session } from '../session.js';

@@ -1,10 +1,10 @@
 import { Option } from 'commander';
 
-import type { AddFlags } from '../machines/add-checks.js';
-import type { InContext } from '../machines/add.js';
-import type { MachineTools } from '../machines/machine.js';
-import { parseSshTarget } from '../machines/ssh-target.js';
-import type { UpgradeFlags } from '../machines/upgrade.js';
+import type { AddFlags } from '../../../features/machines/client/add-checks.js';
+import type { InContext } from '../../../features/machines/client/add.js';
+import type { MachineTools } from '../../../features/machines/client/machine.js';
+import { parseSshTarget } from '../../../features/machines/client/ssh-target.js';
+import type { UpgradeFlags } from '../../../features/machines/client/upgrade.js';
 import type { Noun, World } from '../program.js';
 import { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
@@ -39,7 +39,7 @@ export function addMachineCommands(noun: Noun, world: World): void {
         const inSwarm = new Session({ ...session.flags, context }, channel, terminal, clock, signal, environment);
         await work(inSwarm).finally(() => channel.close());
       };
-      const { addMachine } = await import('../machines/add.js');
+      const { addMachine } = await import('../../../features/machines/client/add.js');
       await addMachine(session, { tools: await openTools(), inContext }, target, flags);
     },
   );
@@ -54,7 +54,7 @@ export function addMachineCommands(noun: Noun, world: World): void {
     },
     async (session, hosts, flags) => {
       const targets = [...new Set(hosts)].map(parseSshTarget);
-      const { upgradeMachines } = await import('../machines/upgrade.js');
+      const { upgradeMachines } = await import('../../../features/machines/client/upgrade.js');
       await upgradeMachines(session, await openTools(), targets, flags);
     },
   );

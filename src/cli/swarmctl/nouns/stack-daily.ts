@@ -4,12 +4,12 @@ import { nameOf, stackOf, type Service, type Task } from '../../../api/index.js'
 import { Code, SwarmError, type Random } from '../../../base/index.js';
 import { hasEndedItself, replicasOf } from '../../../specs/replicas.js';
 import { forEach } from '../each.js';
-import { runCommand } from '../one-off/run-command.js';
+import { runCommand } from '../../../features/automation/client/run-command.js';
 import { repeatedOption, type Noun } from '../program.js';
 import { isOfStack, removeStack } from '../removal/remove-stack.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
-import { checkedSettings, wordsOf, type ExecFlags } from '../task/exec.js';
+import { checkedSettings, wordsOf, type ExecFlags } from '../../../features/tunnels/client/exec.js';
 import { UsageError } from '../usage-error.js';
 import { addLogsCommand } from './logs.js';
 import { listedTasks } from './task.js';

@@ -1,8 +1,8 @@
 import { Option } from 'commander';
 
 import { repeatedOption, type Noun } from '../program.js';
-import type { CopyFlags } from '../task/copy.js';
-import { attach, exec, type ExecFlags } from '../task/exec.js';
+import type { CopyFlags } from '../../../features/tunnels/client/copy.js';
+import { attach, exec, type ExecFlags } from '../../../features/tunnels/client/exec.js';
 
 export function addAccessCommands(noun: Noun): void {
   noun.command<ExecFlags>(
@@ -41,6 +41,6 @@ export function addAccessCommands(noun: Noun): void {
       ],
     },
     // Import on demand: other commands start faster without the code for archives.
-    async (...given) => (await import('../task/copy.js')).copy(...given),
+    async (...given) => (await import('../../../features/tunnels/client/copy.js')).copy(...given),
   );
 }

@@ -1,0 +1,172 @@
+import { join } from 'node:path';
+
+import { LABEL_PREFIX } from '../../../api/index.js';
+import { NAME_LENGTH_MAX, scheduleProblem } from '../../../features/automation/manager/index.js';
+import { BACKUP_CHANGING_LABEL, BACKUP_KEEP_LABEL, BACKUP_LABEL } from '../../../features/backups/model/index.js';
+import { isVolumeName } from '../../../features/data/model/index.js';
+import type { ComposeCli } from './compose-cli.js';
+import type { DockerCommand } from './docker-command.js';
+import { localVolumesOf } from './mounts.js';
+import { isSpread } from './placement.js';
+import {
+  mapValues,
+  membersOf,
+  replicasOf,
+  type Declared,
+  type Member,
+  type Payload,
+  type Project,
+  type ProjectService,
+} from './project.js';
+import type { Remarks } from './remarks.js';
+import type { Session } from '../session.js';
+import {
+  jobEnvironment,
+  jobLabels,
+  KEEP_DEFAULT,
+  KEEP_RULE,
+  keepFlags,
+  RESTIC_IMAGE,
+  RETRY,
+  seriesOf,
+  serviceNameFor,
+  type JobSettings,
+} from '../../../features/backups/client/job.js';
+import { ENTRYPOINT, SECRET_FILE } from '../../../features/backups/client/script.js';
+
+const LABELS: readonly string[] = [BACKUP_LABEL, BACKUP_KEEP_LABEL, BACKUP_CHANGING_LABEL];
+
+/** The key under which the stack file declares the secret. */
+const SECRET_KEY = 'swarmkit-restic';
+
+interface Tools {
+  readonly session: Session;
+  readonly docker: DockerCommand;
+  readonly compose: ComposeCli;
+}
+
+/** {@link withBackupJobs}, with the file restic.env of the project, or else the swarm's secret STACK-restic. */
+export async function withBackups(
+  { session, docker, compose }: Tools,
+  project: Project,
+  remarks: Remarks,
+): Promise<Project> {
+  const file = join(compose.invocation.directory, SECRET_FILE);
+  if (docker.exists(file) && !docker.exists(`${file}/.`)) {
+    return withBackupJobs(project, { name: `${project.name}_${SECRET_KEY}`, file }, remarks);
+  }
+  const name = `${project.name}-restic`;
+  const isWanted = Object.values(project.volumes ?? {}).some(({ labels }) => labels?.[BACKUP_LABEL] !== undefined);
+  const found = isWanted && (await session.control.listSecrets({ filters: { names: [name] } }, session.call));
+  return withBackupJobs(project, found && found.secrets.length > 0 ? { name, external: true } : undefined, remarks);
+}
+
+/**
+ * Replaces the labels of volumes by cron jobs. The volumes lose them, or a new schedule would restart every task that
+ * mounts one. A service that has the name of a job gives that job its further settings.
+ */
+export function withBackupJobs(project: Project, secret: Payload | undefined, remarks: Remarks): Project {
+  const jobs: Record<string, ProjectService> = {};
+  for (const [key, volume] of Object.entries(project.volumes ?? {})) {
+    const settings = settingsOf({ project, key, volume, turn: Object.keys(jobs).length }, remarks);
+    if (settings === undefined) continue;
+    const name = serviceNameFor(key, 'backup');
+    const base = project.services[name];
+    checkJob({ name, service: base ?? { scale: 0 }, project }, name in jobs, remarks);
+    if (secret === undefined && !hasSecret(base)) {
+      const remedy = `write RESTIC_REPOSITORY and RESTIC_PASSWORD into ${SECRET_FILE} beside the Compose file, or create the secret ${project.name}-restic from such a file`;
+      remarks.refuse(`volumes.${key}.labels`, `its backups need a repository: ${remedy}`);
+    }
+    jobs[name] = jobOf(key, settings, base ?? {});
+  }
+  const needsSecret = Object.values(jobs).some(({ secrets }) => secrets?.some(({ source }) => source === SECRET_KEY));
+  return {
+    ...project,
+    services: { ...project.services, ...jobs },
+    volumes: mapValues(project.volumes, withoutOurLabels),
+    ...(needsSecret && secret !== undefined && { secrets: { ...project.secrets, [SECRET_KEY]: secret } }),
+  };
+}
+
+interface Candidate {
+  readonly project: Project;
+  readonly key: string;
+  readonly volume: Declared;
+  readonly turn: number;
+}
+
+/** Undefined unless the volume asks for backups, and a service that is deployed mounts it. */
+function settingsOf({ project, key, volume, turn }: Candidate, remarks: Remarks): JobSettings | undefined {
+  const { name, labels = {} } = volume;
+  const place = (label: string): string => `volumes.${key}.labels.${label}`;
+  const { [BACKUP_LABEL]: schedule, [BACKUP_KEEP_LABEL]: rules, [BACKUP_CHANGING_LABEL]: changing = 'fail' } = labels;
+  for (const label of Object.keys(labels).filter(
+    (one) => one.startsWith(LABEL_PREFIX) || /swarmkit.*backup/i.test(one),
+  )) {
+    if (!LABELS.includes(label)) remarks.note(place(label), `it has no effect: a volume takes ${LABELS.join(', ')}`);
+    else if (schedule === undefined) remarks.note(place(label), `it has no effect without ${BACKUP_LABEL}`);
+  }
+  const users = membersOf(project).filter(({ service }) =>
+    service.volumes?.some(({ type, source }) => type === 'volume' && source === key),
+  );
+  if (schedule === undefined || users.length === 0) return undefined;
+  const problem = scheduleProblem(schedule);
+  if (problem !== undefined) remarks.refuse(place(BACKUP_LABEL), `${problem}: write a schedule such as "0 3 * * *"`);
+  const keep = keepFlags(rules ?? KEEP_DEFAULT);
+  if (keep === undefined) remarks.refuse(place(BACKUP_KEEP_LABEL), KEEP_RULE);
+  if (changing !== 'fail' && changing !== 'allow') remarks.refuse(place(BACKUP_CHANGING_LABEL), 'write fail or allow');
+  const spread = users.find((user) => localVolumesOf(user).some((own) => own.key === key) && isSpread(user));
+  if (!isVolumeName(name)) {
+    const remedy = 'remove the label, and give each its job with swarmctl data backup VOLUME --schedule';
+    remarks.refuse(place(BACKUP_LABEL), `${name} stands for several volumes: ${remedy}`);
+  } else if (spread !== undefined) {
+    const remedy = 'keep it on one node, or remove the label';
+    remarks.refuse(place(BACKUP_LABEL), `service ${spread.name} has other files on each of its nodes: ${remedy}`);
+  }
+  const allowsChanges = changing === 'allow';
+  return { ...seriesOf(project.name, key), volume: name, schedule, keep: keep ?? '', allowsChanges, turn };
+}
+
+function checkJob({ name, service, project }: Member, isTaken: boolean, remarks: Remarks): void {
+  const key = `services.${name}`;
+  if (`${project.name}_${name}`.length > NAME_LENGTH_MAX) {
+    remarks.refuse(key, `with the stack's, its name has over ${NAME_LENGTH_MAX} characters: shorten the volume's key`);
+  }
+  if (isTaken) remarks.refuse(key, 'the backup jobs of two volumes would have this name: change the key of one');
+  if (replicasOf(service) === 0 && (service.command ?? service.entrypoint ?? undefined) === undefined) return;
+  const remedy = 'rename the service; or, to adjust the job, give it "scale: 0" and no command or entrypoint';
+  remarks.refuse(key, `a backup job has this name: ${remedy}`);
+}
+
+function jobOf(key: string, settings: JobSettings, base: ProjectService): ProjectService {
+  const { environment, volumes = [], secrets = [], deploy } = base;
+  return {
+    image: RESTIC_IMAGE,
+    ...base,
+    ...(base.build !== undefined && { image: base.image }),
+    entrypoint: ENTRYPOINT,
+    command: ['backup'],
+    environment: { ...environment, ...jobEnvironment(settings) },
+    volumes: [...volumes, { type: 'volume', source: key, target: settings.path, read_only: true }],
+    secrets: hasSecret(base) ? secrets : [...secrets, { source: SECRET_KEY, target: SECRET_FILE }],
+    deploy: {
+      restart_policy: { condition: 'on-failure', max_attempts: RETRY.attempts, delay: `${RETRY.delaySeconds}s` },
+      ...deploy,
+      replicas: 0,
+      labels: { ...jobLabels(settings), ...deploy?.labels },
+    },
+  };
+}
+
+function hasSecret(service: ProjectService | undefined): boolean {
+  const paths = [SECRET_FILE, `/run/secrets/${SECRET_FILE}`];
+  return service?.secrets?.some(({ source, target = source }) => paths.includes(target)) === true;
+}
+
+function withoutOurLabels(volume: Declared): Declared {
+  if (volume.labels?.[BACKUP_LABEL] === undefined) return volume;
+  return {
+    ...volume,
+    labels: Object.fromEntries(Object.entries(volume.labels).filter(([key]) => !LABELS.includes(key))),
+  };
+}

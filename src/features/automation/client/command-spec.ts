@@ -1,0 +1,113 @@
+import {
+  containerOfSpec,
+  create,
+  HealthConfigSchema,
+  LABEL_PREFIX,
+  Mount_Type,
+  PlacementSchema,
+  type ContainerSpec,
+  type Placement,
+  type Service,
+  type ServiceSpec,
+  type Task,
+} from '../../../api/index.js';
+import { refusal } from '../../../base/index.js';
+import { ONE_OFF_OF_LABEL, oneOffPrefix } from '../model/index.js';
+import {
+  byLastUse,
+  DATA_LABEL,
+  localVolumeSources,
+  pinOf,
+  staysWithData,
+  volumeInSlot,
+  withServiceValues,
+} from '../../data/model/index.js';
+import { CLIENT_IP_LABEL, PUBLISH_LABEL } from '../../ports/model/index.js';
+import { singleRun } from './job.js';
+
+/** What the user wants to differ from the service. */
+export interface CommandWish {
+  /** Empty: the service's own. */
+  readonly args: readonly string[];
+  readonly entrypoint: string | undefined;
+  readonly env: readonly string[];
+  readonly user: string | undefined;
+  readonly dir: string | undefined;
+  readonly tty: boolean;
+}
+
+/**
+ * The job that runs a command as the service's first replica would, and gets none of its traffic.
+ * @param tasks those of the service, which tell where its files are.
+ * @param suffix ends the job's name.
+ */
+export function commandSpec(service: Service, tasks: readonly Task[], wish: CommandWish, suffix: string): ServiceSpec {
+  const { annotations, task, networks: olderNetworks = [] } = service.spec ?? {};
+  const name = annotations?.name ?? '';
+  const container = containerOfSpec(task);
+  if (task === undefined || container === undefined) {
+    throw refusal(`service ${name} runs no container, so it has no image for a command`);
+  }
+  const { resources } = task;
+  const networks = task.networks.length > 0 ? task.networks : olderNetworks;
+  return singleRun(
+    oneOffPrefix(name) + suffix,
+    {
+      ...task,
+      runtime: { case: 'container', value: containerFor(service, container, wish) },
+      networks: networks.map((network) => ({ ...network, aliases: [], addresses: [] })),
+      placement: placementFor(service, container, tasks),
+      // What the service has reserved may be all that its node has.
+      resources: resources && {
+        ...resources,
+        reservations: resources.reservations && { ...resources.reservations, nanoCpus: 0n, memoryBytes: 0n },
+      },
+    },
+    { [ONE_OFF_OF_LABEL]: name, ...(staysWithData(service.spec) && { [DATA_LABEL]: 'stay' }) },
+  );
+}
+
+function containerFor({ id, spec }: Service, container: ContainerSpec, wish: CommandWish): ContainerSpec {
+  const expanded = (text: string): string => volumeInSlot(withServiceValues(text, id, spec?.annotations), 1n);
+  const nameOf = (entry: string): string => entry.split('=', 1).join('');
+  const given = new Set(wish.env.map(nameOf));
+  return {
+    ...container,
+    // As in Docker, an entrypoint drops the arguments that were meant for another.
+    command: wish.entrypoint === undefined ? container.command : [wish.entrypoint],
+    args: wish.args.length > 0 || wish.entrypoint !== undefined ? [...wish.args] : container.args,
+    env: [
+      ...container.env.filter((entry) => !given.has(nameOf(entry))).map(expanded),
+      ...wish.env.map((entry) => entry.replaceAll('{{', '{{"{{"}}')),
+    ],
+    mounts: container.mounts.map((mount) => ({
+      ...mount,
+      source: expanded(mount.source),
+      target: expanded(mount.target),
+    })),
+    user: wish.user ?? container.user,
+    dir: wish.dir ?? container.dir,
+    tty: wish.tty,
+    // A node that waits for the client opens the input. On others nothing would ever end it.
+    openStdin: false,
+    healthcheck: create(HealthConfigSchema, { test: ['NONE'] }),
+    // Other tasks resolve a hostname, and proxies find their targets by labels.
+    hostname: '',
+    labels: Object.fromEntries(Object.entries(container.labels).filter(([label]) => isForCommands(label))),
+  };
+}
+
+function isForCommands(label: string): boolean {
+  return label.startsWith(LABEL_PREFIX) && label !== PUBLISH_LABEL && label !== CLIENT_IP_LABEL;
+}
+
+/** The leader places a task by the records of its volumes. Without them, the files are where the service last ran. */
+function placementFor({ spec }: Service, container: ContainerSpec, tasks: readonly Task[]): Placement {
+  const placement = spec?.task?.placement ?? create(PlacementSchema);
+  const hasFiles =
+    localVolumeSources(spec?.task).length > 0 || container.mounts.some(({ type }) => type === Mount_Type.BIND);
+  if (!hasFiles || staysWithData(spec) || pinOf(spec?.task) !== '') return placement;
+  const used = byLastUse(tasks);
+  const nodeId = (used.find(({ slot }) => slot <= 1n) ?? used[0])?.nodeId;
+  return nodeId === undefined ? placement : { ...placement, constraints: [`node.id==${nodeId}`] };
+}

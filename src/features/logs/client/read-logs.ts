@@ -1,0 +1,158 @@
+import type { Timestamp } from '@bufbuild/protobuf/wkt';
+
+import { msFromTimestamp, taskState, TaskState, timestampFromMs, type LogMessage } from '../../../api/index.js';
+import { canceled, Code, errorText, isSwarmError, LinkedController } from '../../../base/index.js';
+import { tasksWithRuns } from '../../automation/manager/index.js';
+import { oneLine } from '../../../cli/swarmctl/render/text.js';
+import type { Session } from '../../../cli/swarmctl/session.js';
+import type { LogSources } from './sources.js';
+import { inTimeOrder, LogMarks, merged, taskIdOf, type Lines } from './time-order.js';
+
+/** A history up to this size is sorted in memory. A line costs its length and the objects around it. */
+const SORTED_BYTES_MAX = 32 * 2 ** 20;
+const BYTES_PER_LINE = 600;
+
+/** Streams at a time for a larger history. Each may fill some megabytes of buffers on its way. */
+const STREAMS_MAX = 64;
+
+/** How far new lines overlap the history, as the clocks of nodes differ, and as tasks print while it is read. */
+const OVERLAP_MS = 60_000;
+const OVERLAP_LINES = 10_000n;
+
+export type LogSelection = { readonly serviceIds: string[] } | { readonly taskIds: string[] };
+
+export interface LogWish {
+  readonly selector: LogSelection;
+  readonly follow: boolean;
+  /** Lines of each replica, or of each task if tasks are selected; undefined for all. */
+  readonly tail: bigint | undefined;
+  readonly since: Timestamp | undefined;
+}
+
+/** The history in order of time; with `follow`, then new lines as they come. Throws at the end if lines are missing. */
+export async function* readLogs(
+  session: Session,
+  sources: LogSources,
+  wish: LogWish,
+): AsyncGenerator<Lines, void, undefined> {
+  const startMs = session.clock.nowMs();
+  const marks = new LogMarks();
+  const history = new History(session, sources, wish);
+  yield* history.read(marks);
+  if (!wish.follow) {
+    if (history.gap !== undefined) throw history.gap;
+    return;
+  }
+  if (history.gap !== undefined) await session.note(`swarmctl: ${oneLine(errorText(history.gap))}`);
+  // The clock of this machine may be ahead of all nodes.
+  const newest = marks.newest?.timestamp;
+  const overlapMs = newest === undefined ? 0 : Math.min(startMs, msFromTimestamp(newest)) - OVERLAP_MS;
+  const since = overlapMs > msFromTimestamp(wish.since) ? timestampFromMs(overlapMs) : wish.since;
+  // With a tail, engines read only the end of a large file.
+  const tail = wish.tail === undefined ? 0n : lastLines(OVERLAP_LINES);
+  const request = { selector: wish.selector, options: { follow: true, tail, ...(since && { since }) } };
+  for await (const { messages } of session.logs.subscribeLogs(request, session.stream)) {
+    yield messages.filter((line) => marks.isNew(line));
+  }
+}
+
+/** What the tasks have printed so far. Nodes send it in no order, except that of each task. */
+class History {
+  /** Why some lines are missing, such as a node that is down. */
+  gap: Error | undefined;
+  /** By task: one of its lines, and their number. */
+  readonly #counts = new Map<string, { readonly context: LogMessage['context']; count: number }>();
+
+  constructor(
+    private readonly session: Session,
+    private readonly sources: LogSources,
+    private readonly wish: LogWish,
+  ) {}
+
+  async *read(marks: LogMarks): AsyncGenerator<Lines, void, undefined> {
+    using life = new LinkedController(this.session.signal);
+    try {
+      const all = await this.#collect(life.signal);
+      const isShown = await this.#tailFilter();
+      for await (const lines of all === undefined ? await this.#byTask(life.signal) : [inTimeOrder(all)]) {
+        for (const line of lines) marks.note(line);
+        yield lines.filter(isShown);
+      }
+    } finally {
+      life.abort(canceled('the history'));
+    }
+  }
+
+  /** All lines; undefined if they are too many. For a tail it counts them all the same. */
+  async #collect(signal: AbortSignal): Promise<Lines | undefined> {
+    const all: LogMessage[] = [];
+    let bytes = 0;
+    for await (const lines of this.#stream(this.wish.selector, signal)) {
+      for (const line of lines) {
+        const counted = this.#counts.get(taskIdOf(line)) ?? { context: line.context, count: 0 };
+        if (counted.count++ === 0) this.#counts.set(taskIdOf(line), counted);
+        bytes += line.data.length + BYTES_PER_LINE;
+        if (bytes <= SORTED_BYTES_MAX) all.push(line);
+      }
+      if (bytes > SORTED_BYTES_MAX && this.wish.tail === undefined) break;
+    }
+    return bytes <= SORTED_BYTES_MAX ? all : undefined;
+  }
+
+  /** Nodes cut the log of each task. This drops the first lines of a replica that has had several. */
+  async #tailFilter(): Promise<(line: LogMessage) => boolean> {
+    const { selector, tail } = this.wish;
+    const counted = await Promise.all(
+      [...this.#counts].map(async ([taskId, { context, count }]) => {
+        const { replica } = await this.sources.of({ context });
+        return { taskId, count, group: 'taskIds' in selector ? taskId : replica };
+      }),
+    );
+    if (tail === undefined) return () => true;
+    const surplus = new Map<string, { lines: number }>();
+    for (const tasks of Map.groupBy(counted, ({ group }) => group).values()) {
+      const shared = { lines: tasks.reduce((sum, { count }) => sum + count, -Number(tail)) };
+      for (const { taskId } of tasks) surplus.set(taskId, shared);
+    }
+    return (line) => (surplus.get(taskIdOf(line)) ?? { lines: 0 }).lines-- <= 0;
+  }
+
+  /** Reads the history again, with a stream for each task. */
+  async #byTask(signal: AbortSignal): Promise<AsyncIterable<Lines>> {
+    const taskIds = await this.#taskIds();
+    if (taskIds.length > STREAMS_MAX) {
+      const text = `the logs of more than ${STREAMS_MAX} tasks are too large to put all lines in order`;
+      await this.session.note(`swarmctl: ${text}: ask for less with --since or --tail`);
+    }
+    const groups = Map.groupBy(taskIds, (_, at) => at % STREAMS_MAX);
+    return merged([...groups.values()].map((ids) => this.#stream({ taskIds: ids }, signal)));
+  }
+
+  async #taskIds(): Promise<readonly string[]> {
+    const { selector } = this.wish;
+    if ('taskIds' in selector) return [...new Set(selector.taskIds)];
+    const { control, call } = this.session;
+    const { services } = await control.listServices({ filters: { idPrefixes: selector.serviceIds } }, call);
+    const tasks = await tasksWithRuns(this.session, services);
+    return tasks.flatMap((task) => (task.nodeId !== '' && taskState(task) >= TaskState.STARTING ? task.id : []));
+  }
+
+  async *#stream(selector: LogSelection, signal: AbortSignal): AsyncGenerator<Lines, void, undefined> {
+    const { tail, since } = this.wish;
+    // Even if no line is shown, the last one tells where the new ones begin.
+    const options = { follow: false, tail: tail === undefined ? 0n : lastLines(tail || 1n), ...(since && { since }) };
+    try {
+      for await (const { messages } of this.session.logs.subscribeLogs({ selector, options }, { signal })) {
+        yield messages;
+      }
+    } catch (error) {
+      if (!isSwarmError(error, Code.UNKNOWN)) throw error;
+      this.gap ??= error;
+    }
+  }
+}
+
+/** SwarmKit uses 0 for all lines and -(n + 1) for the last n. */
+function lastLines(count: bigint): bigint {
+  return -(count + 1n);
+}

@@ -1,0 +1,43 @@
+import type { Logger } from '../../../../base/index.js';
+import { refused, type Host } from './host.js';
+import { serviceFlags, type Choice } from './plan.js';
+import { parseProperties, wordsOf } from './systemd.js';
+import { commandLine, serviceUnit, UNIT_FILES } from './units.js';
+
+/** What the last setup was given, by any release. */
+export function lastChoice(host: Pick<Host, 'read'>): Choice {
+  const unit = host.read(UNIT_FILES.service);
+  if (unit === undefined) throw refused('--upgrade: this machine is not set up yet: leave that flag out');
+  const choice = choiceIn(unit);
+  if (choice !== undefined) return choice;
+  throw refused(`--upgrade: ExecStart in ${UNIT_FILES.service} was edited: run "swarmd setup -- FLAGS" with its flags`);
+}
+
+/** Warns if this process runs in a unit of an earlier setup that lacks settings. */
+export function warnOfEarlierUnit(host: Pick<Host, 'read'>, log: Pick<Logger, 'warn'>): void {
+  if (host.read('/proc/self/cgroup')?.includes('/swarmd.service') !== true) return;
+  const unit = host.read(UNIT_FILES.service) ?? '';
+  const choice = choiceIn(unit);
+  if (choice === undefined) return;
+  const names = serviceUnit([], choice.executor === 'docker').match(/^\w+(?==)/gm) ?? [];
+  const missing = names.filter((name) => !unit.includes(`\n${name}=`)).join(', ');
+  if (missing !== '') log.warn({ missing }, 'an earlier version wrote swarmd.service: run "swarmd setup --upgrade"');
+}
+
+/** The swarmd that a unit starts. */
+export function programIn(unit: string): string | undefined {
+  return startOf(unit).words[0];
+}
+
+function startOf(unit: string): { readonly line: string; readonly words: readonly string[] } {
+  const line = parseProperties(unit)('ExecStart').at(-1) ?? '';
+  return { line, words: wordsOf(line).map((word) => word.replaceAll(/([%$])\1/g, '$1')) };
+}
+
+function choiceIn(unit: string): Choice | undefined {
+  const { line, words } = startOf(unit);
+  const [program = '', ...args] = words;
+  const executor = args[1] === 'docker' ? 'docker' : 'process';
+  const flags = args.slice(serviceFlags({ executor, flags: [] }).length);
+  return commandLine([program, ...serviceFlags({ executor, flags })]) === line ? { executor, flags } : undefined;
+}

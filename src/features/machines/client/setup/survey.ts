@@ -1,0 +1,83 @@
+import { basename } from 'node:path';
+
+import { errorText, NEVER, within } from '../../../../base/index.js';
+import type { EngineInfo } from '../../../../platform/index.js';
+import { runningContainers, type RunningContainer } from './containers.js';
+import { engineObstacle, engineStart, mtuWarning, socketObstacle } from './engine-settings.js';
+import { refused, type Host } from './host.js';
+import type { Present } from './plan.js';
+import { dependentsOfDocker, propertiesOf } from './systemd.js';
+import { API_SOCKET, ENGINE_SOCKET, UNIT_FILES, type SocketAccess, type Units } from './units.js';
+
+/** An engine that is silent for so long counts as absent. The first request may have to start it. */
+const ENGINE_TIMEOUT_MS = 30_000;
+
+/** A machine before it is changed. */
+export interface Survey extends Present {
+  readonly containers: readonly RunningContainer[];
+}
+
+export function unitsOf(host: Pick<Host, 'read'>): Units {
+  const { engineSocket, socket, service } = UNIT_FILES;
+  return { engineSocket: host.read(engineSocket), socket: host.read(socket), service: host.read(service) };
+}
+
+/** What the files alone say. */
+export function surveyFiles(host: Host): Survey {
+  const units = unitsOf(host);
+  const hasApiSocket = host.kindOf(API_SOCKET) === 'socket';
+  return { units, isMoved: units.engineSocket !== undefined, hasApiSocket, dependents: [], containers: [] };
+}
+
+/**
+ * Also asks the engine, because a setup that was killed has left files that do not hold yet.
+ * @throws SwarmError if the engine is to run tasks, and is in a swarm.
+ */
+export async function survey(isDocker: boolean, host: Host): Promise<Survey> {
+  const files = surveyFiles(host);
+  if (!isDocker && (files.units.socket ?? files.units.engineSocket) === undefined) return files;
+  const socket = files.isMoved && host.kindOf(ENGINE_SOCKET) === 'socket' ? ENGINE_SOCKET : API_SOCKET;
+  const info = await within(host.clock, ENGINE_TIMEOUT_MS, NEVER, (signal) =>
+    host.ask<EngineInfo>(socket, { method: 'GET', path: '/info' }, signal),
+  ).catch(() => undefined);
+  const state = info?.Swarm?.LocalNodeState ?? 'inactive';
+  if (isDocker && state !== 'inactive' && (socket === ENGINE_SOCKET || !files.isMoved)) {
+    throw refused(
+      `the Docker Engine of this machine is in a swarm itself (${state}): let it leave with "docker swarm leave", or ` +
+        'take its place as docs/operate/from-docker.md says ("Take the place of a Docker manager")',
+    );
+  }
+  return {
+    ...files,
+    isMoved: socket === ENGINE_SOCKET && info !== undefined,
+    dependents: await dependentsOfDocker(host),
+    containers: info === undefined ? [] : await runningContainers(socket, host),
+  };
+}
+
+/** Throws if the engine's socket cannot move. Returns who may use it. */
+export async function checkEngine(host: Host): Promise<SocketAccess> {
+  const service = await propertiesOf('docker.service', host);
+  const socket = await propertiesOf('docker.socket', host);
+  const read = (path: string): string | undefined => host.read(path);
+  const obstacle = engineObstacle(service, read) ?? socketObstacle(socket, read);
+  if (obstacle !== undefined) throw refused(obstacle);
+  const filled = [API_SOCKET, ENGINE_SOCKET].find((path) => host.kindOf(path) === 'filled directory');
+  if (filled !== undefined)
+    throw refused(`${filled} is a directory with files, and must become a socket: move it away`);
+
+  const start = engineStart(service, read);
+  const { program, configFile } = start;
+  const warning = mtuWarning(start, read);
+  // As a comment, because the output of --dry-run is a script.
+  if (warning !== undefined) host.say(`# warning: ${warning}`);
+  if (basename(program) === 'dockerd' && read(configFile) !== undefined) {
+    await host.run([program, '--validate', '--config-file', configFile], NEVER).catch((error: unknown) => {
+      // Engines before 23 lack the flag.
+      if (errorText(error).includes('unknown flag')) return;
+      throw refused(`the engine would not start again (${errorText(error)}): correct ${configFile}`);
+    });
+  }
+  const [user = '', group = '', mode = '0660'] = ['User', 'Group', 'Mode'].map((name) => socket(`Socket${name}`)[0]);
+  return { user, group, mode };
+}

@@ -1,0 +1,43 @@
+import { parseIp } from '../../../base/index.js';
+import { badValue } from '../../../cli/swarmctl/usage-error.js';
+
+/** No part begins with a dash, or has a character that means something to a shell or to ssh's configuration. */
+const TARGET =
+  /^(?:ssh:\/\/)?(?:(?<user>\w[\w.-]*)@)?(?:(?<name>\w[\w.-]*)|\[(?<address>[\da-f:.]+)\])(?::(?<port>\d{1,5}))?$/i;
+
+const PORT_MAX = 65_535;
+
+/** A machine as ssh names it. What is absent comes from ssh's configuration. */
+export interface SshTarget {
+  /** As the user wrote it. */
+  readonly text: string;
+  readonly user: string | undefined;
+  readonly host: string;
+  readonly port: number | undefined;
+}
+
+/** Reads `[ssh://][user@]host[:port]`. Undefined for anything else. */
+export function sshTargetOf(text: string): SshTarget | undefined {
+  const { user, name, address, port: digits } = TARGET.exec(text)?.groups ?? {};
+  const host = name ?? (address !== undefined && parseIp(address)?.version === 6 ? address : undefined);
+  const port = digits === undefined ? undefined : Number(digits);
+  if (host === undefined || port === 0 || (port ?? 0) > PORT_MAX) return undefined;
+  return { text, user, host, port };
+}
+
+/** @throws UsageError that says what is allowed. */
+export function parseSshTarget(text: string): SshTarget {
+  const target = sshTargetOf(text);
+  if (target !== undefined) return target;
+  throw badValue('HOST', text, 'write [user@]host[:port], such as root@node1 or admin@[2001:db8::1]:2222');
+}
+
+/** The host of a docker context. */
+export function sshUrl({ user, host, port }: SshTarget): string {
+  const [login, name] = [user === undefined ? '' : `${user}@`, host.includes(':') ? `[${host}]` : host];
+  return `ssh://${login}${name}${port === undefined ? '' : `:${port}`}`;
+}
+
+export function sshArguments({ user, host, port }: SshTarget): readonly string[] {
+  return [...(user === undefined ? [] : ['-l', user]), ...(port === undefined ? [] : ['-p', String(port)]), '--', host];
+}

@@ -1,0 +1,128 @@
+import { X509Certificate } from 'node:crypto';
+
+import { readJson } from '../../../base/index.js';
+import { API_SOCKET, UNIT_FILES } from './setup/units.js';
+import type { Build, DockerFacts, Facts, Member } from './machine.js';
+
+export const INSTALLED = '/opt/swarmkit-ts';
+/** Only root may write there, and unlike /tmp it must allow programs. */
+export const STAGED = '/opt/.swarmkit-ts-upload';
+export const ENGINE_CONFIG = '/etc/docker/daemon.json';
+export const STATE_DIRECTORY = '/var/lib/swarmd';
+
+/** While swarmd is down, systemd holds its socket and nobody answers. Without a leader, an answer takes 20 s. */
+export const DOCKER = `timeout 30 docker --host unix://${API_SOCKET}`;
+
+/** Prints one line for each fact: its name, and its text in base64. It changes nothing. */
+export const SURVEY_SCRIPT = `
+tell() { printf 'fact %s ' "$1"; shift; { "$@" 2>/dev/null || true; } | base64 | tr -d '\\n'; echo; }
+pid() { systemctl show --property MainPID --value "$1" 2>/dev/null || echo 0; }
+missing() { for name; do command -v "$name" >/dev/null || echo "$name"; done; }
+tell hostname uname -n
+tell processor uname -m
+tell missing missing docker ip nft iptables nsenter dpkg
+tell paths ls -d /run/systemd/system ${UNIT_FILES.socket} ${STAGED}
+tell addresses ip -oneline address show up scope global
+tell info ${DOCKER} info --format '{{json .}}'
+tell version timeout 10 docker --host unix://${API_SOCKET} version --format '{{json .Server}}'
+tell config cat ${ENGINE_CONFIG}
+tell engine cat "/proc/$(pid docker)/cmdline"
+tell build cat ${INSTALLED}/build.json
+tell dpkg dpkg-query --show --showformat '\${db:Status-Status}' swarmkit-ts
+tell unit cat ${UNIT_FILES.service}
+tell running readlink "/proc/$(pid swarmd)/exe"
+tell certificate cat ${STATE_DIRECTORY}/swarm/certificates/swarm-node.crt
+tell now date +%s
+`;
+
+const OWN_DEVICES = /^(docker|br-|veth|swarm|ov-|virbr)/;
+
+export function parseSurvey(output: string): Facts {
+  const told = new Map([...output.matchAll(/^fact (\w+) (.*)$/gm)].map(([, name, text = '']) => [name, text]));
+  const text = (name: string): string =>
+    Buffer.from(told.get(name) ?? '', 'base64')
+      .toString()
+      .trim();
+  const lines = (name: string): readonly string[] => text(name).split('\n').filter(Boolean);
+  const isInDpkg = !['', 'not-installed', 'config-files'].includes(text('dpkg'));
+  return {
+    hostname: text('hostname'),
+    processor: text('processor'),
+    nowMs: Number(text('now')) * 1_000,
+    hasSystemd: lines('paths').includes('/run/systemd/system'),
+    hasDpkg: !lines('missing').includes('dpkg'),
+    missingPrograms: lines('missing').filter((name) => name !== 'dpkg'),
+    addresses: [...text('addresses').matchAll(/^\d+: (\S+)\s+inet6? ([\da-f.:]+)/gm)]
+      .map(([, device = '', address = '']) => ({ device, address }))
+      .filter(({ device }) => !OWN_DEVICES.test(device)),
+    docker: dockerFacts(text('info'), text('version')),
+    engineConfig: text('config'),
+    engineCommand: text('engine').replaceAll('\0', ' '),
+    installed: isInDpkg && text('dpkg') !== 'installed' ? undefined : parseBuild(text('build')),
+    isInDpkg,
+    unitProgram: /^ExecStart=(\S+)/m.exec(text('unit'))?.[1],
+    hasSocketUnit: lines('paths').includes(UNIT_FILES.socket),
+    // Each installation replaces the file of Node.js, and the kernel then marks the old one.
+    runsInstalled: text('running').startsWith(`${INSTALLED}/`) && !text('running').endsWith(' (deleted)'),
+    ...savedNode(text('certificate')),
+    hasStaged: lines('paths').includes(STAGED),
+  };
+}
+
+interface InspectedNode {
+  readonly ID: string;
+  readonly Description?: { readonly Hostname?: string };
+  readonly Status?: { readonly State?: string };
+  readonly ManagerStatus?: { readonly Leader?: boolean; readonly Reachability?: string } | null;
+}
+
+/** Reads the output of `docker node inspect`. */
+export function parseMembers(output: string): readonly Member[] | undefined {
+  const nodes = jsonOf(output) as readonly InspectedNode[] | undefined;
+  return nodes?.map(({ ID, Description, Status, ManagerStatus: standing }) => ({
+    id: ID,
+    name: Description?.Hostname ?? ID,
+    isReady: Status?.State === 'ready',
+    manager: standing
+      ? { isReachable: standing.Reachability === 'reachable', isLeader: standing.Leader === true }
+      : undefined,
+  }));
+}
+
+export function parseBuild(text: string): Build | undefined {
+  return jsonOf(text) as Build | undefined;
+}
+
+/** Undefined if the text is no JSON. */
+export function jsonOf(text: string): unknown {
+  return readJson(text) ?? undefined;
+}
+
+interface Info {
+  readonly ServerVersion?: string;
+  readonly LoggingDriver?: string;
+  readonly Swarm?: { readonly LocalNodeState?: string; readonly NodeID?: string; readonly ControlAvailable?: boolean };
+}
+
+function dockerFacts(infoText: string, versionText: string): DockerFacts | undefined {
+  type Version = { readonly Components?: readonly { readonly Name: string; readonly Version: string }[] };
+  const [info, version] = [jsonOf(infoText) as Info | undefined, jsonOf(versionText) as Version | undefined];
+  if (!info?.ServerVersion || version === undefined) return undefined;
+  return {
+    version: info.ServerVersion,
+    logDriver: info.LoggingDriver ?? '',
+    swarmdVersion: version.Components?.find(({ Name }) => Name === 'swarmkit-ts')?.Version,
+    state: info.Swarm?.LocalNodeState ?? 'inactive',
+    nodeId: info.Swarm?.NodeID ?? '',
+    isManager: info.Swarm?.ControlAvailable === true,
+  };
+}
+
+function savedNode(certificate: string): Pick<Facts, 'savedNodeId' | 'isSavedManager'> {
+  try {
+    const { subject } = new X509Certificate(certificate);
+    return { savedNodeId: /^CN=(.*)$/m.exec(subject)?.[1], isSavedManager: /^OU=swarm-manager$/m.test(subject) };
+  } catch {
+    return { savedNodeId: certificate === '' ? undefined : 'unreadable', isSavedManager: false };
+  }
+}

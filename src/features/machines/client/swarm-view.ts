@@ -1,0 +1,80 @@
+import {
+  DEFAULT_VXLAN_PORT,
+  isEncryptedNetwork,
+  isIngressNetwork,
+  isInMesh,
+  msFromTimestamp,
+  NodeStatus_State,
+  RaftMemberStatus_Reachability,
+  type Node,
+} from '../../../api/index.js';
+import { refusal, splitHostPort } from '../../../base/index.js';
+import { encryptsByDefault } from '../../encryption/model/index.js';
+import { SSH_LABEL } from '../model/index.js';
+import { shownNodeName } from '../../../cli/swarmctl/names.js';
+import { managerAddresses } from '../../../cli/swarmctl/pages/managers.js';
+import type { Session } from '../../../cli/swarmctl/session.js';
+import type { Member } from './machine.js';
+import type { Peer } from './ports.js';
+
+/** The swarm that a machine is to join. */
+export interface SwarmView {
+  readonly nodeIds: readonly string[];
+  /** Those with `ssh` come first. */
+  readonly peers: readonly (Peer & { readonly ssh: string | undefined })[];
+  readonly managers: readonly string[];
+  readonly tokens: { readonly worker: string; readonly manager: string };
+  readonly dataPort: number;
+  readonly isEncrypted: boolean;
+  /** How far the manager's clock is ahead of this computer's. */
+  readonly clockAheadMs: number;
+}
+
+/** @param contextHost leads to the manager that answers. */
+export async function viewSwarm(session: Session, contextHost: string | undefined): Promise<SwarmView> {
+  const { control, operator, call, clock } = session;
+  const { nodes } = await control.listNodes({}, call);
+  const [cluster] = (await control.listClusters({}, call)).clusters;
+  const tokens = cluster?.rootCa?.joinTokens;
+  if (!tokens?.worker.startsWith('SWMTKN-')) throw refusal('only an admin may add nodes: use the context of one');
+  const { self } = await operator.examine({}, call);
+  const clockAheadMs = msFromTimestamp(self?.now) - clock.nowMs();
+  const peers = nodes
+    .filter(({ status }) => status?.state === NodeStatus_State.READY)
+    .map((node) => {
+      const asked = node.id === self?.nodeId && contextHost?.startsWith('ssh://') === true ? contextHost : undefined;
+      return { ...peerOf(node), ssh: asked ?? node.spec?.annotations?.labels[SSH_LABEL] };
+    });
+  return {
+    nodeIds: nodes.map(({ id }) => id),
+    peers: peers.toSorted((a, b) => Number(a.ssh === undefined) - Number(b.ssh === undefined)),
+    managers: managerAddresses(nodes),
+    tokens,
+    dataPort: cluster?.VXLANUDPPort || DEFAULT_VXLAN_PORT,
+    isEncrypted: await isEncrypted(session),
+    clockAheadMs,
+  };
+}
+
+/** Whether every node must be able to encrypt. All are in `ingress`. */
+export async function isEncrypted({ control, call }: Session): Promise<boolean> {
+  if (encryptsByDefault((await control.listClusters({}, call)).clusters[0])) return true;
+  return (await control.listNetworks({}, call)).networks.filter(isIngressNetwork).some(isEncryptedNetwork);
+}
+
+export function memberOf(node: Node): Member {
+  const { id, status, managerStatus } = node;
+  const isReachable = managerStatus?.reachability === RaftMemberStatus_Reachability.REACHABLE;
+  return {
+    id,
+    name: shownNodeName(node),
+    isReady: status?.state === NodeStatus_State.READY,
+    manager: managerStatus && { isReachable, isLeader: managerStatus.leader },
+  };
+}
+
+function peerOf(node: Node): Peer {
+  const manager = node.managerStatus?.addr ? splitHostPort(node.managerStatus.addr) : undefined;
+  const host = manager?.host ?? node.status?.addr ?? '';
+  return { name: shownNodeName(node), host, managerPort: manager?.port, hasNetworks: isInMesh(node) };
+}

@@ -1,0 +1,228 @@
+import { NEVER, refusal, shellQuoted, within, type Clock } from '../../base/index.js';
+import { ESP_PROBE_SCRIPT } from '../network/esp-support.js';
+import { API_SOCKET } from '../../features/machines/client/setup/units.js';
+import { oneLine } from '../../cli/swarmctl/render/text.js';
+import type { Build, Facts, Machine, Member, PackageFile } from '../../features/machines/client/machine.js';
+import {
+  countedPorts,
+  countingRules,
+  PROBE_PROGRAM,
+  type ProbePlan,
+  type ProbeResult,
+} from '../../features/machines/client/port-probe.js';
+import type { SshTarget } from '../../features/machines/client/ssh-target.js';
+import type { ScriptOptions, ScriptResult, Shell } from './ssh.js';
+import {
+  DOCKER,
+  ENGINE_CONFIG,
+  INSTALLED,
+  parseBuild,
+  parseMembers,
+  parseSurvey,
+  STAGED,
+  SURVEY_SCRIPT,
+} from '../../features/machines/client/survey.js';
+
+const CLEAN_UP_TIMEOUT_MS = 20_000;
+
+/** A change goes on when its connection is lost. The next command waits for it. */
+const LOCK = `exec 9>/run/swarmkit-ts.lock
+flock -w 900 9 || { echo 'another command has been changing this machine for 15 minutes' >&2; exit 1; }
+`;
+
+const LOGIN_SCRIPT = `
+[ ! -S ${API_SOCKET} ] || [ -w ${API_SOCKET} ] || echo 'login without docker'
+if [ "$(id -u)" = 0 ]; then echo 'login as root'; else sudo -n sh -c 'echo login with sudo'; fi`;
+
+const STAGED_NODE = `${STAGED}/root/node_modules/node-linux-*/bin/node`;
+const RUNNING_NODE = '"/proc/$(systemctl show --property MainPID --value swarmd)/exe"';
+
+const UNPACK = {
+  deb: `dpkg-deb --extract package files; ln -s files${INSTALLED} root`,
+  tarball: 'mkdir files; tar -xzf package -C files --no-same-owner; ln -s files/swarmkit-ts root',
+} as const;
+
+const INSTALL = {
+  deb: `dpkg --install ${STAGED}/package`,
+  tarball: `sh ${STAGED}/files/swarmkit-ts/install.sh`,
+} as const;
+
+/** `docker swarm join` takes its token only as an argument, which every user of the machine could read. */
+const JOIN_PROGRAM = `
+const options = { socketPath: '${API_SOCKET}', method: 'POST', path: '/swarm/join', headers: { 'Content-Type': 'application/json' } };
+const fail = (text) => { console.error(text); process.exit(1); };
+require('node:http').request(options, async (response) => {
+  const body = await require('node:stream/consumers').text(response);
+  if (response.statusCode !== 200) fail(JSON.parse(body).message);
+}).on('error', (error) => fail(error.message)).end(require('node:fs').readFileSync(0));
+`;
+
+/** Logs in, and finds the way to root. Disposes of the shell if that fails. */
+export async function logIn(target: SshTarget, shell: Shell, clock: Clock, signal: AbortSignal): Promise<Machine> {
+  try {
+    const { out, err } = await shell.run(LOGIN_SCRIPT, {}, signal);
+    const usesSudo = out.includes('login with sudo');
+    if (usesSudo || out.includes('login as root')) {
+      return new SshMachine(target, !out.includes('login without docker'), { shell, usesSudo, clock, signal });
+    }
+    const remedy = 'log in as root, or allow this user sudo without a password (NOPASSWD in /etc/sudoers)';
+    throw refusal(`${target.text}: cannot become root (${lastLines(err || out, 1)}): ${remedy}`);
+  } catch (error) {
+    await shell[Symbol.asyncDispose]();
+    throw error;
+  }
+}
+
+interface Connection {
+  readonly shell: Shell;
+  readonly usesSudo: boolean;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+}
+
+class SshMachine implements Machine {
+  constructor(
+    readonly target: SshTarget,
+    readonly mayUseDocker: boolean,
+    private readonly connection: Connection,
+  ) {}
+
+  async look(): Promise<Facts> {
+    return parseSurvey(await this.#ok('the check', LOCK + SURVEY_SCRIPT));
+  }
+
+  async sourceAddress(destination: string): Promise<string | undefined> {
+    return / src (\S+)/.exec((await this.#run(`ip route get ${shellQuoted(destination)}`)).out)?.[1];
+  }
+
+  async canEncrypt(): Promise<boolean> {
+    return (await this.#run(`sh -c ${shellQuoted(ESP_PROBE_SCRIPT)}`)).code === 0;
+  }
+
+  async stage(file: PackageFile): Promise<Build> {
+    const { path, sha256 } = await file.open();
+    const script = `${LOCK}rm -rf ${STAGED}; mkdir -p ${STAGED}; cd ${STAGED}; cat >package
+      echo ${shellQuoted(`${sha256}  package`)} | sha256sum -c >/dev/null
+      ${UNPACK[file.kind]}
+      echo; echo "build $(tr -d '\\n' <root/build.json)"`;
+    const out = await this.#ok(`unpacking ${file.name}`, script, { input: { file: path } });
+    const build = parseBuild(/^build (.*)$/m.exec(out)?.[1] ?? '');
+    if (build === undefined) throw refusal(`${file.name} is no package of swarmkit-ts: "npm run package" makes them`);
+    await this.#ok(
+      `starting the package's Node.js (for ${build.architecture}, with glibc)`,
+      `${STAGED_NODE} --version`,
+    );
+    return build;
+  }
+
+  async unstage(): Promise<void> {
+    const { shell, usesSudo, clock } = this.connection;
+    await within(clock, CLEAN_UP_TIMEOUT_MS, NEVER, (signal) =>
+      shell.run(`${LOCK}rm -rf ${STAGED}`, { usesSudo }, signal),
+    ).catch(() => undefined);
+  }
+
+  async setupObstacle(): Promise<string | undefined> {
+    const { code, err } = await this.#run(`${STAGED}/root/bin/swarmd setup --dry-run`);
+    return code === 0 ? undefined : lastLines(err, 1).replace(/^swarmd: setup: /, '');
+  }
+
+  async probe(plan: ProbePlan, meanwhile?: () => Promise<void>): Promise<ProbeResult> {
+    const start = (node: string, given: ProbePlan): string =>
+      `${node} -e ${shellQuoted(PROBE_PROGRAM)} ${shellQuoted(JSON.stringify(given))}`;
+    if (meanwhile === undefined) {
+      const out = await this.#ok('the test of the ports', LOCK + start(STAGED_NODE, plan));
+      return JSON.parse(lastLines(out, 1)) as ProbeResult;
+    }
+    const table = 'swarmctl_probes';
+    const script = `${LOCK}trap '' PIPE; trap 'nft delete table inet ${table}' EXIT
+      nft ${shellQuoted(countingRules(table, plan.listen))}
+      ${start(RUNNING_NODE, { ...plan, listen: [] })} lasting
+      nft list table inet ${table}`;
+    return {
+      busy: [],
+      reached: [],
+      heard: countedPorts(
+        await this.#ok('the test of the ports, which --no-port-check leaves out,', script, { meanwhile }),
+      ),
+    };
+  }
+
+  async install({ kind, name }: PackageFile): Promise<void> {
+    await this.#change(`installing ${name}`, INSTALL[kind], 6);
+  }
+
+  async writeEngineConfig(text: string): Promise<void> {
+    const script = `${LOCK}mkdir -p "$(dirname ${ENGINE_CONFIG})"; file=$(readlink -f ${ENGINE_CONFIG})
+      text=$(cat); [ "\${#text}" = ${Buffer.byteLength(text.trimEnd())} ]
+      [ ! -e "$file" ] || cp -p "$file" "$file.new"
+      printf '%s\\n' "$text" >"$file.new"; sync "$file.new"; mv "$file.new" "$file"`;
+    await this.#ok(`writing ${ENGINE_CONFIG}`, script, { input: text });
+  }
+
+  async setUp(keepsFlags: boolean): Promise<readonly string[]> {
+    const said = await this.#change('swarmd setup', `${INSTALLED}/bin/swarmd setup${keepsFlags ? ' --upgrade' : ''}`);
+    return said.replaceAll(/^# /gm, '').match(/^(warning: |npm's copy ).*/gm) ?? [];
+  }
+
+  async init(address: string): Promise<void> {
+    await this.#change(
+      'creating the swarm',
+      `${DOCKER} swarm init --advertise-addr ${shellQuoted(address)} >/dev/null`,
+    );
+  }
+
+  async join(address: string, managers: readonly string[], token: string): Promise<void> {
+    const request = { ListenAddr: '0.0.0.0', AdvertiseAddr: address, RemoteAddrs: managers, JoinToken: token };
+    await this.#change(
+      'joining',
+      `timeout 90 ${RUNNING_NODE} -e ${shellQuoted(JOIN_PROGRAM)}`,
+      1,
+      JSON.stringify(request),
+    );
+  }
+
+  async members(): Promise<readonly Member[] | undefined> {
+    const { code, out } = await this.#run(`ids=$(${DOCKER} node ls --quiet); ${DOCKER} node inspect $ids`);
+    return code === 0 ? parseMembers(out) : undefined;
+  }
+
+  async unlockKey(): Promise<string> {
+    const { out } = await this.#run(`${DOCKER} swarm unlock-key --quiet`);
+    return /^SWMKEY-\S+/m.exec(out)?.[0] ?? '';
+  }
+
+  async unlock(key: string): Promise<void> {
+    await this.#change('unlocking', `${DOCKER} swarm unlock`, 1, `${key}\n`);
+  }
+
+  async doctor(): Promise<string> {
+    const { out, err } = await this.#run(`${INSTALLED}/bin/swarmctl cluster doctor`);
+    return out || err;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.connection.shell[Symbol.asyncDispose]();
+  }
+
+  #run(script: string, options: ScriptOptions = {}): Promise<ScriptResult> {
+    const { shell, usesSudo, signal } = this.connection;
+    return shell.run(script, { ...options, usesSudo }, signal);
+  }
+
+  async #ok(what: string, script: string, options: ScriptOptions = {}, lines = 3): Promise<string> {
+    const { code, out, err } = await this.#run(script, options);
+    if (code === 0) return out;
+    throw refusal(`${this.target.text}: ${what} failed: ${lastLines(err, lines) || `exit code ${code}`}`);
+  }
+
+  /** The command's output is held back, so that a lost connection cannot end it halfway. */
+  #change(what: string, command: string, lines = 1, input = ''): Promise<string> {
+    const script = `${LOCK}said=$({ ${command}; } 2>&1) || { printf '%s\\n' "$said" >&2; exit 1; }; printf '%s\\n' "$said"`;
+    return this.#ok(what, script, { input }, lines);
+  }
+}
+
+function lastLines(text: string, count: number): string {
+  return oneLine(text.trim().split('\n').slice(-count).join(' '));
+}
