@@ -162,6 +162,10 @@ it.each([
   );
   expect(answer.includes('warning: update_config.order is start-first')).toBe(count > 0);
   expect(labelFindings(db())).toEqual([]);
-  const overlap = { code: 'data-overlap', action: expect.stringContaining('com.swarmkit.data.shared') };
+  const overlap = {
+    severity: 'note',
+    code: 'data-overlap',
+    action: expect.stringContaining('com.swarmkit.data.shared'),
+  };
   expect(findings()).toMatchObject(count > 0 ? [overlap] : []);
 });

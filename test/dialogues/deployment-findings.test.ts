@@ -201,3 +201,13 @@ it('lists a cause before its consequences without a record too, also for clients
     'order-failed app',
   ]);
 });
+
+it('raises no lasting warning and no alert for a web service with uploads that starts first', async () => {
+  const flags = '--volume uploads:/uploads --label com.swarmkit.data=stay --update-order start-first';
+  await run(`service create --name web --image web:1 ${flags}`, 'advance 10s');
+  await run('service update web --image web:2', 'advance 20m');
+  const found = await findings();
+  expect(found.filter(({ severity }) => severity !== 'note')).toEqual([]);
+  expect(await codes()).toContain('note data-overlap web');
+  expect(alertSight(found).wanted).toEqual([]);
+});

@@ -131,9 +131,10 @@ function overlapping(tx: ReadTransaction, service: Service): OfService {
   // The old server of a database is stopped first.
   if (why === undefined || volumePatterns(service).some((volume) => dataRecord(tx, volume)?.database)) return undefined;
   return {
-    severity: 'warning',
+    // Most programs can share their files, and the plan has warned of this.
+    severity: 'note',
     code: 'data-overlap',
-    what: `an update of service ${nameOf(service)} may damage its files`,
+    what: `two tasks of service ${nameOf(service)} share its files during an update`,
     why,
     action: OVERLAP_REMEDY,
     sinceMs: updatedMs(service),
