@@ -69,6 +69,25 @@ describe('stack ps and stack logs', () => {
     expect((await run('stack logs shop db')).out).toBe('');
   });
 
+  it('leave runs of cron jobs out of tables, and say how to see them', async () => {
+    const { run } = await begin();
+    for (let runs = 0; runs < 3; runs++) await run('service run shop_report');
+    const runsIn = async (command: string) => {
+      const { out, err } = await run(command);
+      return [new Set(out.match(/shop_report-[\w-]+/g)).size, err];
+    };
+    expect(await runsIn('service ls')).toEqual([0, 'not listed: 3 runs of cron jobs; see swarmctl service ls --all\n']);
+    expect(await runsIn('stack ps shop')).toEqual([
+      1,
+      'not listed: 2 runs of cron jobs; see swarmctl stack ps shop --all\n',
+    ]);
+    for (const command of ['service ls --all', 'service ls --json', 'stack ps shop --all'])
+      expect(await runsIn(command)).toEqual([3, '']);
+    expect(JSON.parse((await run('stack ps shop --json')).out)).toHaveLength(4);
+    expect((await run('service ls --quiet')).out.match(/\S+/g)).toHaveLength(6);
+    expect((await run('stack ps shop --quiet')).out.match(/\S+/g)).toHaveLength(4);
+  });
+
   it.each([
     ['stack ps sho', 1, 'stack sho not found: see swarmctl stack ls'],
     ['stack logs shop web', 1, 'stack shop has no service web: it has db, report'],

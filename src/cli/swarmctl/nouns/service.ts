@@ -20,6 +20,7 @@ import {
   isCronJob,
   labelWarnings,
   rollbackWarnings,
+  runOf,
   surroundingsOf,
   tasksWithRuns,
 } from '../../../features/automation/manager/index.js';
@@ -28,6 +29,7 @@ import { orderWarnings, updateWait } from '../../../features/start-order/model/i
 import { askOlderManagerWarnings } from '../../../specs/label-losses.js';
 import type { Aim } from '../../../specs/service-progress.js';
 import { forEach } from '../each.js';
+import { printWithoutRuns, type ListFlags } from '../hidden-runs.js';
 import { endingWithLeftDatabases, tellLeftDatabases } from '../left-databases.js';
 import { networkNames } from '../names.js';
 import { cronLines, nextRunText } from '../pages/cron.js';
@@ -139,15 +141,16 @@ function addChanges(noun: Noun): void {
 function addReaders(noun: Noun): void {
   const all = new Option('-a, --all', 'show all tasks (default: only those meant to run)');
   const quiet = new Option('-q, --quiet', 'show ids only');
-  noun.command<{ readonly quiet?: boolean }>(
-    { usage: 'ls', aliases: ['list'], description: 'List services', options: [quiet] },
-    (session, _args, flags) => list(session, flags.quiet === true),
+  const withRuns = new Option('-a, --all', 'also show the runs of cron jobs, as --quiet and --json always do');
+  noun.command<ListFlags>(
+    { usage: 'ls', aliases: ['list'], description: 'List services', options: [withRuns, quiet] },
+    (session, _args, flags) => list(session, flags),
   );
   noun.command<{ readonly all?: boolean }>(
     { usage: 'inspect <service>', description: 'Show a service and its tasks', options: [all] },
     (session, [given = ''], flags) => inspect(session, given, flags.all === true),
   );
-  noun.command<{ readonly all?: boolean; readonly quiet?: boolean }>(
+  noun.command<ListFlags>(
     { usage: 'ps <services...>', aliases: ['tasks'], description: 'List the tasks of services', options: [all, quiet] },
     async (session, services, flags) => {
       const found = await Promise.all(services.map((given) => resolveService(session, given)));
@@ -288,8 +291,20 @@ function specOf(service: Service): ServiceSpec {
   return service.spec;
 }
 
-async function list(session: Session, quiet: boolean): Promise<void> {
+async function list(session: Session, flags: ListFlags): Promise<void> {
   const { services } = await session.control.listServices({}, session.call);
+  const jobs = new Set(services.filter(isCronJob).map(nameOf));
+  const runs = services.filter((service) => jobs.has(runOf(service) ?? ''));
+  await printWithoutRuns(session, { runs, flags, command: 'service ls' }, (hidden) =>
+    printServices(
+      session,
+      services.filter(({ id }) => !hidden.has(id)),
+      flags.quiet === true,
+    ),
+  );
+}
+
+async function printServices(session: Session, services: readonly Service[], quiet: boolean): Promise<void> {
   const objects = services.toSorted((a, b) => compareTexts(nameOf(a), nameOf(b)));
   await session.printList(
     {

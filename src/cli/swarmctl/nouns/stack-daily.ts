@@ -1,10 +1,12 @@
 import { Option } from 'commander';
 
-import { nameOf, stackOf, type Service, type Task } from '../../../api/index.js';
-import { Code, SwarmError, type Random } from '../../../base/index.js';
+import { createdMs, nameOf, stackOf, type Service, type Task } from '../../../api/index.js';
+import { Code, shellWord, SwarmError, type Random } from '../../../base/index.js';
+import { cronRun, runOf } from '../../../features/automation/manager/index.js';
 import { hasEndedItself, replicasOf } from '../../../specs/replicas.js';
 import { forEach } from '../each.js';
 import { runCommand } from '../../../features/automation/client/run-command.js';
+import { printWithoutRuns, type ListFlags } from '../hidden-runs.js';
 import { repeatedOption, type Noun } from '../program.js';
 import { isOfStack, removeStack } from '../removal/remove-stack.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
@@ -14,24 +16,22 @@ import { UsageError } from '../usage-error.js';
 import { addLogsCommand } from './logs.js';
 import { listedTasks } from './task.js';
 
-interface PsFlags {
-  readonly all?: boolean;
-  readonly quiet?: boolean;
-}
-
 interface RunFlags extends Omit<ExecFlags, 'detach'> {
   readonly entrypoint?: string;
 }
 
 /** Adds `stack ps`, `logs`, `run` and `rm`. */
 export function addDailyCommands(noun: Noun, random: Random): void {
-  noun.command<PsFlags>(
+  noun.command<ListFlags>(
     {
       usage: 'ps <stack>',
       aliases: ['tasks'],
       description: 'List the tasks of a stack, with those of its jobs and one-off commands',
       options: [
-        new Option('-a, --all', 'show all tasks (default: not those that were stopped or replaced)'),
+        new Option(
+          '-a, --all',
+          'show all tasks (default: not those that were stopped or replaced, nor earlier cron runs)',
+        ),
         new Option('-q, --quiet', 'show ids only'),
       ],
     },
@@ -92,14 +92,26 @@ function addRunCommand(noun: Noun, random: Random): void {
   );
 }
 
-async function listTasks(session: Session, stack: string, flags: PsFlags): Promise<void> {
+async function listTasks(session: Session, stack: string, flags: ListFlags): Promise<void> {
   const { all } = await readServices(session, stack);
   const services = all.filter(({ spec }) => isOfStack(stack, spec?.annotations, all));
   const serviceIds = services.map(({ id }) => id);
   const { tasks } = await session.control.listTasks({ filters: { serviceIds } }, session.call);
   const byService = Map.groupBy(tasks, ({ serviceId }) => serviceId);
   const shown = flags.all === true ? tasks : services.flatMap((one) => presentTasks(one, byService.get(one.id) ?? []));
-  await listedTasks(session, shown, { ...flags, all: true });
+  const jobs = Map.groupBy(
+    services.filter((one) => runOf(one) !== undefined),
+    runOf,
+  );
+  const earlier = [...jobs.values()].flatMap((own) => own.toSorted((a, b) => createdMs(b) - createdMs(a)).slice(1));
+  const runs = earlier.filter((run) => cronRun(run, byService.get(run.id) ?? []).state !== 'running');
+  await printWithoutRuns(session, { runs, flags, command: `stack ps ${shellWord(stack)}` }, (hidden) =>
+    listedTasks(
+      session,
+      shown.filter(({ serviceId }) => !hidden.has(serviceId)),
+      { ...flags, all: true },
+    ),
+  );
 }
 
 /** The tasks that should run. Where none does, also the one that ended last, which tells why. */

@@ -2,6 +2,7 @@ import { Option } from 'commander';
 
 import { TaskSchema, taskStateName, type Task } from '../../../api/index.js';
 import { forEach } from '../each.js';
+import type { ListFlags } from '../hidden-runs.js';
 import { nodeNames, serviceNames } from '../names.js';
 import { taskPage } from '../pages/task.js';
 import { lastState, portsText, reason, shownTasks, tasksTable } from '../pages/tasks.js';
@@ -13,11 +14,6 @@ import type { Session } from '../session.js';
 import { addLogsCommand } from './logs.js';
 import { addAccessCommands } from './task-access.js';
 import { addWhyCommand } from './why.js';
-
-interface ListFlags {
-  readonly all?: boolean;
-  readonly quiet?: boolean;
-}
 
 const COLUMNS: readonly Column[] = [
   { title: 'ID', weight: 6, widthMin: 12 },
