@@ -4,8 +4,9 @@ import type { Change } from '../features/explain/manager/index.js';
 import { count, imageName, names } from './model/text.js';
 import { changeStep } from './plan-steps.js';
 
-/** Groups of services that a line names. */
+/** Groups of services that a line names, and the services of each. */
 const GROUPS_MAX = 3;
+const NAMES_MAX = 4;
 
 /** The clients' own notes about an image. On the container, such a label stands for a new build under the same tag. */
 const IMAGE_NOTE = /^(container )?label com\.docker\.stack\.image(\.content)?$/;
@@ -46,10 +47,14 @@ export function serviceWords(stack: Stack, before: Service, after: Service): Req
 /** Such as `web, worker: new build; db: a variable changed`. Empty if nothing has changed. */
 export function changesLine(stack: string, services: readonly ServiceWords[]): string {
   const changed = services.filter(({ words }) => words !== '');
-  const groups = [...Map.groupBy(changed, ({ words }) => words)];
-  const named = groups
-    .slice(0, GROUPS_MAX)
-    .map(([words, alike]) => `${names(alike.map(({ name }) => shortName(stack, name)))}: ${words}`);
+  const groups = [...Map.groupBy(changed, ({ words }) => words)].sort(([, a], [, b]) => b.length - a.length);
+  const named = groups.slice(0, GROUPS_MAX).map(
+    ([words, alike]) =>
+      `${names(
+        alike.map(({ name }) => shortName(stack, name)),
+        NAMES_MAX,
+      )}: ${words}`,
+  );
   const others = groups.slice(GROUPS_MAX).flatMap(([, alike]) => alike).length;
   return [...named, ...(others > 0 ? [count(others, 'more service')] : [])].join('; ');
 }

@@ -114,7 +114,7 @@ it('lists each deployment once in the words of its user, and offers each revisio
     ['db: a variable changed', 3, false],
     ['migrate: runs again', 2, false],
     ['web, worker: new build', undefined, undefined],
-    ['db, migrate, web and 1 more: new', 1, false],
+    ['db, migrate, web, worker: new', 1, false],
   ]);
   expect(listed[1]?.changes).toEqual(['db: variable PASSWORD changes']);
 });
