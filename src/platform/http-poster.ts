@@ -1,9 +1,8 @@
-import { request as httpRequest } from 'node:http';
-import { request as httpsRequest } from 'node:https';
 import { unescape } from 'node:querystring';
 
 import { Code, SwarmError } from '../base/index.js';
 import type { HttpPost, HttpPoster } from '../features/alerts/manager/index.js';
+import { sendRequest } from './http-request.js';
 
 /** By Node.js's code of the error. Its messages can contain the URL. */
 const MEANINGS: readonly (readonly [RegExp, string])[] = [
@@ -30,20 +29,15 @@ export class NodeHttpPoster implements HttpPoster {
   }
 }
 
-function send({ url: text, headers, body }: HttpPost, signal: AbortSignal): Promise<number> {
+async function send({ url: text, headers, body }: HttpPost, signal: AbortSignal): Promise<number> {
   const url = new URL(text);
   // Node.js would refuse a password with a lone percent sign.
   const login = unescape(`${url.username}:${url.password}`);
   url.username = '';
   url.password = '';
   const auth = login === ':' ? undefined : login;
-  const options = { method: 'POST', agent: false, auth, headers: { 'User-Agent': 'swarmd', ...headers }, signal };
-  return new Promise((resolve, reject) => {
-    const sent = (url.protocol === 'https:' ? httpsRequest : httpRequest)(url, options, (response) => {
-      resolve(response.statusCode ?? 0);
-      response.destroy();
-    });
-    sent.on('error', reject);
-    sent.end(body);
-  });
+  const options = { method: 'POST', auth, headers: { 'User-Agent': 'swarmd', ...headers }, signal };
+  const response = await sendRequest(url, options, body);
+  response.destroy();
+  return response.statusCode ?? 0;
 }

@@ -1,9 +1,9 @@
-import { request, type RequestOptions } from 'node:https';
 import { isIP } from 'node:net';
 import { connect, type ConnectionOptions } from 'node:tls';
 
-import { Code, errorText, LinkedController, SwarmError } from '../base/index.js';
+import { Code, errorText, SwarmError } from '../base/index.js';
 import type { HttpsClient, HttpsTarget } from '../ca/index.js';
+import { readAnswer, sendRequest, TimeLimit } from './http-request.js';
 
 const HTTPS_PORT = 443;
 
@@ -18,33 +18,15 @@ export class NodeHttpsClient implements HttpsClient {
     const url = httpsUrl(target.url);
     const bytes = Buffer.from(body);
     using limit = new TimeLimit(target.timeoutMs, signal);
-    const options: RequestOptions = {
+    const options = {
       ...tlsOptions(target),
       method: 'POST',
-      agent: false,
       headers: { 'Content-Type': 'application/json', 'Content-Length': bytes.length },
       signal: limit.signal,
     };
-    const { promise, resolve, reject } = Promise.withResolvers<{
-      readonly status: number;
-      readonly body: Uint8Array;
-    }>();
-    const sent = request(url, options, (response) => {
-      const chunks: Buffer[] = [];
-      let length = 0;
-      response.on('data', (chunk: Buffer) => {
-        length += chunk.length;
-        if (length > responseBytesMax) {
-          sent.destroy(new Error(`the answer is larger than ${responseBytesMax} bytes`));
-        } else chunks.push(chunk);
-      });
-      response.on('end', () => resolve({ status: response.statusCode ?? 0, body: Buffer.concat(chunks) }));
-      response.on('error', reject);
-    });
-    sent.on('error', reject);
-    sent.end(bytes);
     try {
-      return await promise;
+      const response = await sendRequest(url, options, bytes);
+      return { status: response.statusCode ?? 0, body: await readAnswer(response, responseBytesMax) };
     } catch (error) {
       throw unavailable(target, signal, limit.signal.aborted ? limit.signal.reason : error);
     }
@@ -76,26 +58,6 @@ export class NodeHttpsClient implements HttpsClient {
     } finally {
       socket.destroy();
     }
-  }
-}
-
-/** Aborts with the caller's signal, or after the time-out. */
-class TimeLimit implements Disposable {
-  readonly #controller: LinkedController;
-  readonly #timer: NodeJS.Timeout;
-
-  constructor(ms: number, parent: AbortSignal) {
-    this.#controller = new LinkedController(parent);
-    this.#timer = setTimeout(() => this.#controller.abort(new Error(`no answer within ${ms} ms`)), ms);
-  }
-
-  get signal(): AbortSignal {
-    return this.#controller.signal;
-  }
-
-  [Symbol.dispose](): void {
-    clearTimeout(this.#timer);
-    this.#controller[Symbol.dispose]();
   }
 }
 

@@ -1,10 +1,10 @@
 import { readFile, stat } from 'node:fs/promises';
-import { request } from 'node:http';
 import { join } from 'node:path';
 
 import { secretDriverRequest } from '../api/index.js';
 import type { Driver, SecretAnswer, SecretDrivers, SecretSpec, Task } from '../api/index.js';
 import { Code, SwarmError, errorText, isSwarmError } from '../base/index.js';
+import { readAnswer, sendRequest, TimeLimit } from './http-request.js';
 
 /** Directories for sockets of plugins, and for files that name sockets elsewhere. Source: Docker Engine plugin API. */
 const SOCKET_DIR = '/run/docker/plugins';
@@ -125,49 +125,27 @@ function addressOf(name: string, address: string): PluginAddress {
   );
 }
 
-function call(
+async function call(
   address: PluginAddress,
   path: string,
   body: object | undefined,
   signal: AbortSignal,
 ): Promise<Readonly<Record<string, unknown>>> {
-  return new Promise((resolve, reject) => {
-    const failed = (error: unknown): void =>
-      reject(
-        signal.aborted
-          ? signal.reason
-          : new SwarmError(Code.UNAVAILABLE, `${path}: ${errorText(error)}`, { cause: error }),
-      );
-    const outgoing = request(
-      {
-        ...address,
-        path,
-        method: 'POST',
-        agent: false,
-        signal,
-        timeout: CALL_TIMEOUT_MS,
-        headers: { Host: 'localhost', Accept: MEDIA_TYPE, 'Content-Type': MEDIA_TYPE },
-      },
-      (response) => {
-        const chunks: Buffer[] = [];
-        let length = 0;
-        response.on('error', failed);
-        response.on('data', (chunk: Buffer) => {
-          chunks.push(chunk);
-          if ((length += chunk.length) > ANSWER_BYTES_MAX) response.destroy(new Error('the answer is too large'));
-        });
-        response.on('end', () => {
-          const text = Buffer.concat(chunks).toString('utf8');
-          if (response.statusCode !== 200) failed(new Error(`status ${response.statusCode}: ${text.slice(0, 1000)}`));
-          else resolve(objectIn(text));
-        });
-      },
-    );
-    const late = setTimeout(() => outgoing.destroy(new Error('no answer in time')), CALL_TIMEOUT_MS);
-    outgoing.on('close', () => clearTimeout(late));
-    outgoing.on('error', failed);
-    outgoing.end(body === undefined ? undefined : JSON.stringify(body));
-  });
+  using limit = new TimeLimit(CALL_TIMEOUT_MS, signal);
+  const headers = { Host: 'localhost', Accept: MEDIA_TYPE, 'Content-Type': MEDIA_TYPE };
+  const url = new URL(path, 'http://localhost');
+  const place = 'host' in address ? { hostname: address.host, port: address.port } : address;
+  try {
+    const options = { ...place, method: 'POST', headers, signal: limit.signal };
+    const response = await sendRequest(url, options, body && JSON.stringify(body));
+    const text = (await readAnswer(response, ANSWER_BYTES_MAX)).toString();
+    if (response.statusCode !== 200) throw new Error(`status ${response.statusCode}: ${text.slice(0, 1000)}`);
+    return objectIn(text);
+  } catch (error) {
+    signal.throwIfAborted();
+    const reason = errorText(limit.signal.aborted ? limit.signal.reason : error);
+    throw new SwarmError(Code.UNAVAILABLE, `${path}: ${reason}`, { cause: error });
+  }
 }
 
 function objectIn(text: string): Readonly<Record<string, unknown>> {

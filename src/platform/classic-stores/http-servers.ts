@@ -1,8 +1,8 @@
-import { request as requestPlain, type IncomingMessage } from 'node:http';
-import { request as requestTls } from 'node:https';
+import type { IncomingMessage } from 'node:http';
 
 import { Code, errorText, SwarmError } from '../../base/index.js';
 import type { ClientTls, HttpCall, HttpReply, HttpService } from '../../classic/discovery/index.js';
+import { readAnswer, sendRequest } from '../http-request.js';
 
 /** Maximum size of a response. Ten thousand engines need a tenth of it. */
 const REPLY_BYTES_MAX = 16 * 2 ** 20;
@@ -27,23 +27,14 @@ export class HttpServers implements HttpService {
 
   async call(call: HttpCall, signal: AbortSignal): Promise<HttpReply> {
     const response = await this.#open(call, signal);
-    const chunks: Buffer[] = [];
-    let length = 0;
-    try {
-      for await (const chunk of response as AsyncIterable<Buffer>) {
-        length += chunk.length;
-        if (length > REPLY_BYTES_MAX) break;
-        chunks.push(chunk);
-      }
-    } catch (error) {
+    const body = await readAnswer(response, REPLY_BYTES_MAX).catch((error: unknown) => {
       throw unavailable([`the answer was cut short: ${errorText(error)}`], error, signal);
-    }
-    if (length > REPLY_BYTES_MAX) throw unavailable([`the answer is larger than ${REPLY_BYTES_MAX} bytes`]);
+    });
     const headers = Object.entries(response.headers).map(([name, value]) => [name, String(value)]);
     return {
       status: response.statusCode ?? 0,
       headers: Object.fromEntries(headers) as HttpReply['headers'],
-      text: Buffer.concat(chunks).toString(),
+      text: body.toString(),
     };
   }
 
@@ -100,14 +91,8 @@ export class HttpServers implements HttpService {
     const bytes = Buffer.from(body);
     const { tls, headers: ours } = this.#options;
     const length = method === 'GET' ? {} : { 'Content-Length': bytes.length };
-    const options = { method, agent: false, signal, headers: { ...ours, ...headers, ...length } };
-    return new Promise((resolve, reject) => {
-      const sent = url.startsWith('https:')
-        ? requestTls(`${url}${path}`, { ...options, ...tls, minVersion: 'TLSv1.2' }, resolve)
-        : requestPlain(`${url}${path}`, options, resolve);
-      sent.on('error', reject);
-      sent.end(bytes);
-    });
+    const options = { method, signal, headers: { ...ours, ...headers, ...length } };
+    return sendRequest(new URL(`${url}${path}`), { ...options, ...tls, minVersion: 'TLSv1.2' }, bytes);
   }
 }
 

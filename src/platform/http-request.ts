@@ -1,0 +1,46 @@
+import { request as requestPlain, type IncomingMessage } from 'node:http';
+import { request as requestTls, type RequestOptions } from 'node:https';
+
+import { LinkedController } from '../base/index.js';
+
+/** Sends one request on a connection of its own, and follows no redirect. Resolves with the head of the answer. */
+export function sendRequest(url: URL, options: RequestOptions, body?: string | Uint8Array): Promise<IncomingMessage> {
+  const request = url.protocol === 'https:' ? requestTls : requestPlain;
+  return new Promise((resolve, reject) => {
+    request(url, { ...options, agent: false }, resolve)
+      .on('error', reject)
+      .end(body);
+  });
+}
+
+/** Reads the body of an answer, and fails as soon as it is too large. */
+export async function readAnswer(response: IncomingMessage, bytesMax: number): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  let length = 0;
+  for await (const chunk of response as AsyncIterable<Buffer>) {
+    length += chunk.length;
+    if (length > bytesMax) throw new Error(`the answer is larger than ${bytesMax} bytes`);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+}
+
+/** Aborts with the caller's signal, or after the time-out. */
+export class TimeLimit implements Disposable {
+  readonly #controller: LinkedController;
+  readonly #timer: NodeJS.Timeout;
+
+  constructor(ms: number, parent: AbortSignal) {
+    this.#controller = new LinkedController(parent);
+    this.#timer = setTimeout(() => this.#controller.abort(new Error(`no answer within ${ms} ms`)), ms);
+  }
+
+  get signal(): AbortSignal {
+    return this.#controller.signal;
+  }
+
+  [Symbol.dispose](): void {
+    clearTimeout(this.#timer);
+    this.#controller[Symbol.dispose]();
+  }
+}
