@@ -113,7 +113,8 @@ function strayReleases(page, text) {
 }
 
 function problemsOfCompose(code) {
-  const isRefused = /^ *services:$/m.test(code) && !/^ *version: "3\.\d"$/m.test(code);
+  const isStackFile = !code.includes('compose.yaml') && /^ *services:$/m.test(code);
+  const isRefused = isStackFile && !/^ *version: "3\.\d"$/m.test(code);
   return isRefused ? ['a Compose file lacks version: "3.8", which the docker CLI 20.10 needs'] : [];
 }
 

@@ -44,7 +44,7 @@ export function contentsOf(architecture: Architecture, node: NodeJs): Contents {
     file(`node_modules/${node.name}/bin/node`, node.program, true),
     file('build.json', `${JSON.stringify(build, undefined, 2)}\n`),
     file(LICENCES, withNode(readFileSync(`${ROOT}dist/${LICENCES}`, 'utf8'), node)),
-    ...withoutIgnored(['README.md', ...pathsBelow('docs'), ...pathsBelow('examples')]).map(copied),
+    ...withoutIgnored(['README.md', 'CHANGELOG.md', ...pathsBelow('docs'), ...pathsBelow('examples')]).map(copied),
   ];
   return { build, home, shared: [...pathsBelow('dist/man').map(manualPage), ...COMPLETED.flatMap(completion)] };
 }

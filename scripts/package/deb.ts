@@ -62,7 +62,7 @@ Description: swarm mode for Docker engines, with a control plane of its own
 function changelog(version: string, { build }: Build, time: Date): string {
   return `swarmkit-ts (${version}) unstable; urgency=medium
 
-  * Build ${build}.
+  * Build ${build}. /opt/swarmkit-ts/CHANGELOG.md says what has changed.
 
  -- ${MAINTAINER}  ${time.toUTCString().replace('GMT', '+0000')}
 `;

@@ -22,7 +22,7 @@ onServers('the tutorial', () => {
 
   const run = (command: string): Promise<string> => laptop.ok(`${shell}\nexec 2>&1\n${command}`);
 
-  /** Runs the commands of the next section, and returns what they printed. A comment is what one prints in the end. */
+  /** Runs the commands of the next section, and returns what they printed. A comment is `fails`, or the output. */
   async function follow(heading: string): Promise<string> {
     const section = unread.shift() ?? '';
     expect(section.split('\n')[0]).toBe(heading);
@@ -30,6 +30,7 @@ onServers('the tutorial', () => {
     for (const command of [...section.matchAll(/```sh\n([^]*?)```/g)].flatMap(([, all]) => all?.match(COMMAND) ?? [])) {
       const output = / # (.*)$/.exec(command)?.[1];
       if (/^(export|unset|cd) /.test(command)) shell += `\n${command}`;
+      else if (output === 'fails') printed.push(await run(`! ${command}`));
       else if (output !== undefined) await expectOutput(command, output);
       else if (command !== BUILD) printed.push(await run(command));
     }
@@ -116,6 +117,11 @@ onServers('the tutorial', () => {
     await follow('Restore');
     await expectThreeManagers();
     await expectApplication('v2');
+  });
+
+  it('deploys a Compose project, which outlasts a failed migration', async () => {
+    expect(await follow('Deploy a Compose project')).toContain('notes_data');
+    expect(await follow('Make a mistake')).toContain('notes_migrate');
   });
 
   it('ends with plain Docker', async () => {
