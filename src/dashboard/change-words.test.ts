@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 
 import { create, ServiceSchema, type Service } from '../api/index.js';
-import type { Stack } from '../features/automation/manager/index.js';
+import type { Stack } from '../features/deployments/manager/index.js';
 import { changesLine, serviceWords } from './change-words.js';
 
 const STACK = { name: 'shop', names: { get: () => undefined } } as unknown as Stack;

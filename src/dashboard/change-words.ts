@@ -1,5 +1,5 @@
 import { nameOf, type Service } from '../api/index.js';
-import { serviceChanges, type Stack } from '../features/automation/manager/index.js';
+import { serviceChanges, type Stack } from '../features/deployments/manager/index.js';
 import type { Change } from '../features/explain/manager/index.js';
 import { count, imageName, names } from './model/text.js';
 import { changeStep } from './plan-steps.js';

@@ -12,17 +12,15 @@ import {
   type Deployment,
   type Service,
 } from '../api/index.js';
+import { stackSettings, type ControlAccess } from '../features/automation/manager/index.js';
 import {
   noRevisions,
   presentRevision,
   readStack,
   servicePairs,
-  stackSettings,
-  type ControlAccess,
   type Stack,
-  type StackRevision,
-} from '../features/automation/manager/index.js';
-import { deployedBy, witnessOf } from '../features/deployments/model/index.js';
+} from '../features/deployments/manager/index.js';
+import { deployedBy, witnessOf, type StackRevision } from '../features/deployments/model/index.js';
 import { upstreamOf } from '../features/start-order/model/index.js';
 import { hiddenDeployment } from '../features/users/manager/index.js';
 import { changesLine, serviceWords, type ServiceWords } from './change-words.js';

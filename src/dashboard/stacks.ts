@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto';
 
 import { nameOf, stackOf, type Service } from '../api/index.js';
 import { refusal } from '../base/index.js';
-import { presentRevision, readStack, readStacks, servicesIn } from '../features/automation/manager/index.js';
+import { presentRevision, readStack, readStacks } from '../features/deployments/manager/index.js';
 import { planRollback, type PlannedRollback } from '../features/deployments/client/index.js';
-import { deployedBy, isFinished } from '../features/deployments/model/index.js';
+import { deployedBy, isFinished, servicesIn } from '../features/deployments/model/index.js';
 import { sameProgram } from '../specs/task-dirty.js';
 import { changedMeanwhile, needOurLeader, type ActionContext } from './action-context.js';
 import { serviceWords } from './change-words.js';

@@ -3,9 +3,10 @@ import type { Clock, Component, Logger, Random } from '../base/index.js';
 import type { SecurityConfig } from '../ca/index.js';
 import type { RaftGroup } from '../consensus/group/index.js';
 import { alertReadings, managerAlerts } from '../features/alerts/manager/index.js';
-import { Automation, rememberedServices } from '../features/automation/manager/index.js';
+import { Automation } from '../features/automation/manager/index.js';
+import { rememberedServices } from '../features/deployments/model/index.js';
 import { DataServer } from '../features/data/manager/index.js';
-import { DeploymentServer, type DeploymentDeps } from '../features/deployments/manager/index.js';
+import { goBackIfWanted, DeploymentServer, type DeploymentDeps } from '../features/deployments/manager/index.js';
 import { CleanupServer } from '../features/disks/manager/index.js';
 import type { ExplainDeps } from '../features/explain/manager/index.js';
 import { ImageServer } from '../features/images/manager/index.js';
@@ -58,7 +59,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
   const { store, clock, random, log, group, security, checkTemplate, secretDrivers } = deps;
   const base = { store, clock, random, log };
   const logins = new LoginKeeper(deps);
-  const automation = new Automation({ ...base, check: checkStored });
+  const automation = new Automation({ ...base, check: checkStored }, goBackIfWanted);
   const planning = createPlanning({ ...base, checkTemplate, automation, networkProblemsOf });
   const deployments = createDeployments({
     ...base,
@@ -79,7 +80,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
   const users = new ManagerUsers({ ...deps, connect, offered: local });
   const parts: readonly FeaturePart[] = [
     { services: [planning.explain.service()], onLeader: [...planning.components, ...automation.components] },
-    { services: [deployments.service()], onLeader: [deployments] },
+    { services: [deployments.service()], onLeader: [deployments.history, deployments] },
     { services: [data.service(), data.checks()], onLeader: [data] },
     { services: registryServices(deps), onLeader: [logins] },
     { services: [tunnels.service(), images.service()] },

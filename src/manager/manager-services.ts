@@ -134,7 +134,7 @@ export function createServices(deps: ServicesDeps): ManagerServices {
     figures: () => ({
       sessions: dispatcher.sessionCount,
       watchers: watch.watchers,
-      acts: features.automation.counts(),
+      acts: features.automation.acts.counts(),
     }),
   };
 }

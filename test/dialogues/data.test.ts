@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Control, isOnNode, taskState, TaskState, type Node, type Service, type Task } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
 import { labelFindings } from '../../src/features/automation/manager/label-warnings.js';
-import { revisionsOf } from '../../src/features/deployments/manager/history/stack-revision.js';
+import { revisionsOf } from '../../src/features/deployments/model/index.js';
 import { dataFindings } from '../../src/features/data/manager/index.js';
 import { dataRecords, pinOf, putDataRecord, unpinned } from '../../src/features/data/model/index.js';
 import { createClient } from '../../src/rpc/index.js';

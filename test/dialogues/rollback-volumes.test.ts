@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 import { Deployments } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
-import { stackFindings } from '../../src/features/automation/manager/index.js';
+import { stackFindings } from '../../src/features/deployments/manager/index.js';
 import { localVolumeSources } from '../../src/features/data/model/index.js';
 import { createClient } from '../../src/rpc/index.js';
 import { by } from '../../src/store/index.js';

@@ -9,12 +9,9 @@ import {
   type Task,
 } from '../../src/api/index.js';
 import { sameBytes } from '../../src/base/index.js';
-import {
-  planRestore,
-  REVISION_KIND,
-  sortedRevisions,
-  type Names,
-} from '../../src/features/automation/manager/index.js';
+import type { Names } from '../../src/features/automation/manager/index.js';
+import { planRestore } from '../../src/features/deployments/manager/index.js';
+import { REVISION_KIND, sortedRevisions } from '../../src/features/deployments/model/index.js';
 import { automaticChange, CRON_OF_LABEL, CRON_TIME_LABEL } from '../../src/features/automation/model/index.js';
 import type { SimController } from '../../src/sim/executor.js';
 import type { StoreWatcher } from '../../src/sim/observer.js';

@@ -15,6 +15,7 @@ import {
 import { SILENT_LOGGER, type Component, type Random } from '../../src/base/index.js';
 import { LONE_LEADER_STATUS } from '../../src/consensus/group/index.js';
 import { Automation } from '../../src/features/automation/manager/index.js';
+import { goBackIfWanted } from '../../src/features/deployments/manager/index.js';
 import { DataServer } from '../../src/features/data/manager/index.js';
 import { AgentRequests } from '../../src/manager/agent-requests/index.js';
 import { Allocator } from '../../src/manager/allocator/index.js';
@@ -98,7 +99,7 @@ export class ServiceWorld {
   /** Starts the components of a leader, and the others with them. Their only state is the store. */
   lead(others: readonly Component[] = []): void {
     const base = { store: this.store, clock: this.clock, random: this.#random, log: SILENT_LOGGER };
-    const automation = new Automation({ ...base, check: checkStored });
+    const automation = new Automation({ ...base, check: checkStored }, goBackIfWanted);
     const planning = createPlanning({ ...base, automation });
     const peer = create(WeightedPeerSchema, { peer: { nodeId: 'manager', addr: 'manager' }, weight: 1n });
     const managers = { current: () => [peer], subscribe: () => ({ [Symbol.dispose]: () => undefined }) };
@@ -139,6 +140,7 @@ export class ServiceWorld {
       new Allocator(base),
       ...planning.components,
       ...automation.components,
+      deployments.history,
       deployments,
       dispatcher,
       data,

@@ -19,6 +19,7 @@ import {
 import { SILENT_LOGGER, type Clock } from '../../base/index.js';
 import { LONE_LEADER_STATUS, type GroupMember } from '../../consensus/group/index.js';
 import { Automation } from '../../features/automation/manager/index.js';
+import { goBackIfWanted } from '../../features/deployments/manager/index.js';
 import { checkStored, controlService } from '../../manager/control-api/index.js';
 import { HealthServer } from '../../manager/health/index.js';
 import { createDeployments } from '../../manager/feature-parts.js';
@@ -114,7 +115,7 @@ export class TestWorld {
       log: SILENT_LOGGER,
     });
     const base = { store: this.store, clock: planningClock, random: new SeededRandom(3), log: SILENT_LOGGER };
-    const automation = new Automation({ ...base, check: checkStored });
+    const automation = new Automation({ ...base, check: checkStored }, goBackIfWanted);
     this.#deployments = createDeployments({ ...base, automation, readBarrier: async () => undefined }).service();
     const health = new HealthServer();
     health.set('ControlAPI', 'serving');

@@ -11,7 +11,8 @@ import {
   type ServiceSpec,
 } from '../../api/index.js';
 import { errorText } from '../../base/index.js';
-import { labelWarnings, rollbackWarnings } from '../../features/automation/manager/index.js';
+import { labelWarnings } from '../../features/automation/manager/index.js';
+import { rollbackWarnings } from '../../features/deployments/manager/index.js';
 import { databasesLeftBy } from '../../features/data/manager/index.js';
 import { mountsLocalVolumes, ownerWarnings } from '../../features/data/model/index.js';
 import { loginLosses } from '../../features/logins/model/index.js';

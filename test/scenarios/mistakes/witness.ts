@@ -1,5 +1,6 @@
 import { nameOf, UpdateStatus_UpdateState, type Resource, type Service } from '../../../src/api/index.js';
-import { servicesIn, skippedTimes, sortedRevisions } from '../../../src/features/automation/manager/index.js';
+import { skippedTimes } from '../../../src/features/automation/manager/index.js';
+import { servicesIn, sortedRevisions } from '../../../src/features/deployments/model/index.js';
 import { CRON_OF_LABEL, CRON_TIME_LABEL } from '../../../src/features/automation/model/index.js';
 import type { StoreWatcher } from '../../../src/sim/observer.js';
 import { by, type ReadTransaction, type StoreEvent } from '../../../src/store/index.js';

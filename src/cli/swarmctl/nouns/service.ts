@@ -19,11 +19,11 @@ import { Code, SwarmError, compareTexts, cutAt, refusal } from '../../../base/in
 import {
   isCronJob,
   labelWarnings,
-  rollbackWarnings,
   runOf,
   surroundingsOf,
   tasksWithRuns,
 } from '../../../features/automation/manager/index.js';
+import { rollbackWarnings } from '../../../features/deployments/manager/index.js';
 import { mountsLocalVolumes } from '../../../features/data/model/index.js';
 import { orderWarnings, updateWait } from '../../../features/start-order/model/index.js';
 import { askOlderManagerWarnings } from '../../../specs/label-losses.js';

@@ -16,7 +16,7 @@ import {
   readStacks,
   rollbackTarget,
   type Stack,
-} from '../../../features/automation/manager/index.js';
+} from '../../../features/deployments/manager/index.js';
 import { deployedBy, isFinished } from '../../../features/deployments/model/index.js';
 import type { DeployWorld } from '../compose/deploy-project.js';
 import { historySummary, historyText } from '../pages/revision-changes.js';

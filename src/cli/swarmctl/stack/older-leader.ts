@@ -13,9 +13,9 @@ import {
   type StackItem,
 } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, Pace, SwarmError, type Random } from '../../../base/index.js';
-import { deployedService } from '../../../features/automation/manager/index.js';
 import { patiently } from '../../../features/connection.js';
 import {
+  deployedService,
   itemName,
   itemsToWrite,
   judgeDeployment,

@@ -1,6 +1,6 @@
 import { nameOf } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
-import type { RestorePlan } from '../../../features/automation/manager/index.js';
+import type { RestorePlan } from '../../../features/deployments/manager/index.js';
 import { patiently } from '../../../features/connection.js';
 import { planRollback, type PlannedRollback } from '../../../features/deployments/client/index.js';
 import { confirm } from '../confirm.js';

@@ -3,13 +3,19 @@ import {
   needsNewerLeader,
   onLatest,
   ServiceSpecSchema,
+  type Control,
   type Explain,
   type Service,
 } from '../../../api/index.js';
-import type { RpcClient } from '../../../rpc/index.js';
 import { isLeaderStock } from '../../leader-abilities.js';
 import { withLabels } from '../model/index.js';
-import type { ControlAccess } from '../../deployments/manager/history/read-stacks.js';
+import type { CallOptions, RpcClient } from '../../../rpc/index.js';
+
+/** How a client, such as swarmctl or the dashboard, reaches a manager. */
+export interface ControlAccess {
+  readonly control: RpcClient<typeof Control>;
+  readonly call: CallOptions;
+}
 
 interface Access extends ControlAccess {
   readonly explain: RpcClient<typeof Explain>;

@@ -1,7 +1,8 @@
 import type { Service, ServiceSpec } from '../../../api/index.js';
 import type { Component } from '../../../base/index.js';
 import type { ReadTransaction, WriteTransaction } from '../../../store/index.js';
-import { Acts, type ActKind, type AutomationDeps } from './acts.js';
+import { STACK_ROLLBACK_LABEL, withLabels } from '../model/index.js';
+import { Acts, type AutomationDeps } from './acts.js';
 import { beginRecord, isEndedRun, preparedCron, removeRuns, startWanted } from './cron/cron-requests.js';
 import { CronJobs } from './cron/cron.js';
 import { hasOwnLabels } from './labels.js';
@@ -18,9 +19,20 @@ import { PayloadRollout } from './payloads/rollout.js';
 import { checkLabelRules, checkPayload, checkService } from './problems.js';
 import { withPresentData } from './references.js';
 import { keptByRequest } from './request-labels.js';
-import { goBack, goBackIfWanted, withoutRollback } from '../../deployments/manager/history/stack-requests.js';
-import type { Restore, RestoreDeps } from '../../deployments/manager/history/stack-restore.js';
-import { StackRevisions } from '../../deployments/manager/history/stacks.js';
+
+/** What a rollback of a stack needs from the Control service and from the rules for single services. */
+export interface RestoreDeps extends Pick<AutomationDeps, 'random' | 'check'> {
+  /** Adds what managers write into a spec. */
+  readonly prepare: (spec: ServiceSpec, old: Service | undefined) => ServiceSpec;
+}
+
+/** Rolls the service's stack back if a label of the request asks for it. */
+type StackRequest = (
+  tx: WriteTransaction,
+  requested: ServiceSpec | undefined,
+  before: Service | undefined,
+  deps: RestoreDeps,
+) => void;
 
 /**
  * Everything that managers do automatically because a label asks for it. The leader runs the components; the Control
@@ -28,33 +40,32 @@ import { StackRevisions } from '../../deployments/manager/history/stacks.js';
  */
 export class Automation {
   readonly #deps: AutomationDeps;
-  readonly #acts: Acts;
+  readonly acts: Acts;
 
-  constructor(deps: AutomationDeps) {
+  constructor(
+    deps: AutomationDeps,
+    private readonly goBackIfWanted: StackRequest,
+  ) {
     this.#deps = { ...deps, log: deps.log.child({ module: 'automation' }) };
-    this.#acts = new Acts(this.#deps.log);
+    this.acts = new Acts(this.#deps.log);
   }
 
-  get #restoring(): AutomationDeps & RestoreDeps {
+  get restoring(): AutomationDeps & RestoreDeps {
     return { ...this.#deps, prepare: (spec, old) => this.#written(spec, old) };
   }
 
   #written(spec: ServiceSpec, old: Service | undefined): ServiceSpec {
-    return withoutRollback(preparedCron(spec, old, this.#deps.clock.nowMs()));
+    const prepared = preparedCron(spec, old, this.#deps.clock.nowMs());
+    const asksForRollback = prepared.annotations?.labels[STACK_ROLLBACK_LABEL] !== undefined;
+    return asksForRollback ? withLabels(prepared, { [STACK_ROLLBACK_LABEL]: undefined }) : prepared;
   }
 
   get components(): readonly Component[] {
     return [
-      new CronJobs(this.#deps, this.#acts),
+      new CronJobs(this.#deps, this.acts),
       new LeftOneOffs(this.#deps),
-      new PayloadRollout(this.#deps, this.#acts),
-      new StackRevisions(this.#restoring, this.#acts),
+      new PayloadRollout(this.#deps, this.acts),
     ];
-  }
-
-  /** How often this manager has performed each automatic action. */
-  counts(): ReadonlyMap<ActKind, number> {
-    return this.#acts.counts();
   }
 
   prepared(tx: ReadTransaction, spec: ServiceSpec, old: Service | undefined): ServiceSpec {
@@ -97,12 +108,7 @@ export class Automation {
     if (!hasOwnLabels(requested?.annotations)) return;
     beginRecord(tx, change.after, this.#deps.random, this.#deps.clock.nowMs());
     startWanted(tx, requested, change, this.#deps);
-    goBackIfWanted(tx, requested, change.before, this.#restoring);
-  }
-
-  /** Rolls the stack back, and returns one sentence for each volume that takes the place of another. */
-  goBack(tx: WriteTransaction, stack: string, revision: number, makeRoom: Restore['makeRoom']): readonly string[] {
-    return goBack(tx, { stack, wish: String(revision), makeRoom }, this.#restoring);
+    this.goBackIfWanted(tx, requested, change.before, this.restoring);
   }
 
   beforeRemoval(tx: WriteTransaction, service: Service): void {

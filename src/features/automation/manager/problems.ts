@@ -3,7 +3,7 @@ import { isSwarmError, type SwarmError } from '../../../base/index.js';
 import { LABEL_RULES, usesLabel } from '../../../specs/label-rules.js';
 import { cronSettings } from './cron/cron-settings.js';
 import { versionsKept, type PayloadSpec } from './payloads/payload-versions.js';
-import { stackWishes } from '../../deployments/manager/history/stack-settings.js';
+import { stackWishes } from './stack-settings.js';
 
 /** Parse the labels of a service. They throw if one is invalid. */
 const SERVICE_PARSERS = [cronSettings, stackWishes];

@@ -1,7 +1,7 @@
 import type { ServiceSpec } from '../../../api/index.js';
 import { asByPerson, withLabels } from '../model/index.js';
 import { REQUEST_LABELS } from './labels.js';
-import { haveSameMeaning } from '../../deployments/manager/history/same-meaning.js';
+import { haveSameMeaning } from './same-meaning.js';
 
 const NO_REQUESTS = Object.fromEntries(REQUEST_LABELS.map((label) => [label, undefined]));
 

@@ -13,7 +13,7 @@ import {
 } from '../../../api/index.js';
 import { shellWord } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { revisionsOf, servicesIn } from '../../automation/manager/index.js';
+import { revisionsOf, servicesIn } from '../../deployments/model/index.js';
 import {
   checkOf,
   cleanPath,

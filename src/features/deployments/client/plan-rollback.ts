@@ -10,19 +10,18 @@ import {
 } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
+import { askByLabel, type ControlAccess } from '../../automation/manager/index.js';
 import {
-  askByLabel,
   cannotGoBack,
   checkRollback,
   planRestore,
   readStack,
   readVolumeFacts,
   rollbackTarget,
-  type ControlAccess,
   type RestorePlan,
   type Stack,
-  type StackRevision,
-} from '../../automation/manager/index.js';
+} from '../manager/index.js';
+import type { StackRevision } from '../model/index.js';
 import { STACK_ROLLBACK_LABEL } from '../../automation/model/index.js';
 import { unlessUnknown } from '../../leader-abilities.js';
 import { basisOf } from '../manager/basis.js';

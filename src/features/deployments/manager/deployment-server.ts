@@ -20,6 +20,7 @@ import { by, runReconciler, type Store } from '../../../store/index.js';
 import type { Automation } from '../../automation/manager/index.js';
 import { basisOf } from './basis.js';
 import type { Rehearsal, Rehearse } from './deps.js';
+import { StackRevisions } from './history/stacks.js';
 import { Intake, type Outcome } from './intake.js';
 import { planStack, refusalOf, type StackWish } from './plan-stack.js';
 import { DeploymentWatch, type WatchDeps } from './watch.js';
@@ -51,6 +52,12 @@ export class DeploymentServer implements Component {
   run(signal: AbortSignal): Promise<void> {
     const deps = { ...this.#deps, arriving: this.#intake.arriving, wakeUp: this.#intake.wakeUp };
     return runReconciler((tx) => new DeploymentWatch(deps, tx), deps, signal);
+  }
+
+  /** Records single changes and revisions, and takes failed deployments back. */
+  get history(): Component {
+    const { restoring, acts } = this.#deps.automation;
+    return new StackRevisions(restoring, acts);
   }
 
   service(): BoundService {

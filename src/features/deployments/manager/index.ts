@@ -2,6 +2,23 @@
 export { basisOf } from './basis.js';
 export { DeploymentServer, type DeploymentDeps } from './deployment-server.js';
 export type { Rehearsal } from './deps.js';
+export { deployedService } from './history/deployment-records.js';
+export {
+  noRevisions,
+  presentRevision,
+  readStack,
+  readStacks,
+  readVolumeFacts,
+  rollbackTarget,
+  type Stack,
+} from './history/read-stacks.js';
+export { serviceChanges, servicePairs, type ServicePair } from './history/revision-changes.js';
+export { checkRollback } from './history/rollback-checks.js';
+export { rollbackWarnings } from './history/rollback-warnings.js';
+export { stackFindings } from './history/stack-findings.js';
+export { goBackIfWanted } from './history/stack-requests.js';
+export { cannotGoBack, defaultTarget, planRestore } from './history/stack-restore.js';
+export type { RestorePlan } from './history/stack-revision.js';
 export { itemName, itemsToWrite } from './items.js';
 export { judgeDeployment } from './judge.js';
 export { planStack, refusalOf } from './plan-stack.js';

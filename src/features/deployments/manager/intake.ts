@@ -14,19 +14,22 @@ import {
 } from '../../../api/index.js';
 import { errorText, orAborted, refusal, WakeUp } from '../../../base/index.js';
 import { isTooLarge, type ReadTransaction, type Store, type WriteTransaction } from '../../../store/index.js';
+import type { Automation } from '../../automation/manager/index.js';
+import { deployedService } from './history/deployment-records.js';
+import { TOO_LARGE_REMEDY } from './history/rollback-checks.js';
+import { digestOf } from './history/stack-deployments.js';
+import { CannotGoBack } from './history/stack-restore.js';
+import { finishWriting, rememberPresent, startWriting } from './history/whole-deployments.js';
 import {
-  CannotGoBack,
-  deployedService,
-  digestOf,
-  finishWriting,
-  rememberPresent,
+  deploymentsOf,
+  isInTheWay,
+  putDeployment,
   servicesIn,
-  startWriting,
-  TOO_LARGE_REMEDY,
-  type Automation,
-} from '../../automation/manager/index.js';
-import { deploymentsOf, isInTheWay, putDeployment, servicesOfStack } from '../model/index.js';
+  servicesOfStack,
+  type StackRevision,
+} from '../model/index.js';
 import { basisIn } from './basis.js';
+import { goBack } from './history/stack-requests.js';
 import { itemsToWrite, removalOf, undeclared } from './items.js';
 import { checkTakeOver } from './left-waiting.js';
 import { splitIntoParts, storePart, writeItems, type WriteDeps } from './parts.js';
@@ -132,11 +135,12 @@ export class Intake {
     this.deps.permitsOf(tx, user, stack)?.rollback(revision);
     const before = new Map(servicesOfStack(tx, stack).map((service) => [service.id, digestOf(service)]));
     let [pruned, names] = [begun, new Set<string>()];
-    const switches = this.deps.automation.goBack(tx, stack, revision, (target) => {
+    const makeRoom = (target: StackRevision): void => {
       names = new Set(servicesIn(target).map(nameOf));
       const lacking = undeclared(tx, stack, []).filter((name) => !names.has(name));
       if (request.prune) pruned = prune(lacking.map(removalOf));
-    });
+    };
+    const switches = goBack(tx, { stack, wish: String(revision), makeRoom }, this.deps.automation.restoring);
     // Jobs do not go back, so what came of their last run is no part of this.
     const services = servicesOfStack(tx, stack)
       .filter((service) => names.has(nameOf(service)) && !isJob(service))

@@ -24,7 +24,7 @@ import {
 import { hasEndedItself, isLive, replicasOf, THRESHOLDS, uptimeMs, type Replica } from '../../../specs/replicas.js';
 import { desiredTasks, isStopping, judgeProgress, type Aim, type Progress } from '../../../specs/service-progress.js';
 import { DirtyCheck, isOfPresentVersion } from '../../../specs/task-dirty.js';
-import { digestOf } from '../../automation/manager/index.js';
+import { digestOf } from './history/stack-deployments.js';
 import { waitOf } from '../../start-order/model/index.js';
 
 const { WORKING, WAITING, STALLED, DONE, FAILED, HELD_BACK, OVERTAKEN } = DeployedService_State;

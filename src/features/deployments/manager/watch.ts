@@ -11,7 +11,7 @@ import {
   type TableName,
   type WriteTransaction,
 } from '../../../store/index.js';
-import { markRevision, revisionsOf, runningMs } from '../../automation/manager/index.js';
+import { markRevision } from './history/stack-revision.js';
 import {
   allDeployments,
   cameWhole,
@@ -19,6 +19,8 @@ import {
   deploymentsOf,
   isFinished,
   putDeployment,
+  revisionsOf,
+  runningMs,
   servicesOfStack,
 } from '../model/index.js';
 import { judgeDeployment } from './judge.js';

@@ -1,8 +1,8 @@
 import { nameOf, stackOf, type Deployment, type Service } from '../../../api/index.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { digestOf, revisionsOf, servicesIn } from '../../automation/manager/index.js';
-import { deploymentsOf, wayBackCommand } from '../model/index.js';
+import { digestOf } from './history/stack-deployments.js';
+import { deploymentsOf, revisionsOf, servicesIn, wayBackCommand } from '../model/index.js';
 
 /**
  * The command that undoes the last change of a service. `service rollback` leaves the other services of a deployment on

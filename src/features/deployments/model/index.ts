@@ -1,4 +1,6 @@
 export * from './deployment.js';
 export * from './deployments.js';
 export * from './quiet.js';
+export * from './revision.js';
+export * from './stack-health.js';
 export * from './witness.js';

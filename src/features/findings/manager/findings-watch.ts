@@ -1,7 +1,8 @@
 import type { Finding } from '../../../api/index.js';
 import { errorText, Pace, runTogether, sleep, type Component } from '../../../base/index.js';
 import { by, type ReconcilerDeps } from '../../../store/index.js';
-import { payloadFindings, stackFindings } from '../../automation/manager/index.js';
+import { payloadFindings } from '../../automation/manager/index.js';
+import { stackFindings } from '../../deployments/manager/index.js';
 import { backupFindings } from '../../backups/manager/index.js';
 import { dataFindings } from '../../data/manager/index.js';
 // Not through the index of that folder: swarmctl would then load the Control service at every start.

@@ -11,7 +11,9 @@ import {
 } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import type { Objects } from '../../../store/index.js';
-import { planRestore, referencesOf, REVISION_KIND, sortedRevisions } from '../../automation/manager/index.js';
+import { referencesOf } from '../../automation/manager/index.js';
+import { planRestore } from '../../deployments/manager/index.js';
+import { REVISION_KIND, sortedRevisions } from '../../deployments/model/index.js';
 import { oneOffOf, STACK_ROLLBACK_LABEL, VERSIONS_LABEL } from '../../automation/model/index.js';
 import { fieldProblems } from './field-rules.js';
 import { isOwnName, ownerOf, whyNotOwn, type Asker, type JudgedTable, type NamedTable } from './ownership.js';

@@ -15,7 +15,7 @@ import {
   type TaskSpec,
 } from '../../../../api/index.js';
 import { CRON_SINCE_LABEL, CRON_STOPPED_LABEL, CRON_TASKS_LABEL, CRON_TIME_LABEL } from '../../model/index.js';
-import { haveSameMeaning } from '../../../deployments/manager/history/same-meaning.js';
+import { haveSameMeaning } from '../same-meaning.js';
 import { withAttempts } from './cron-run.js';
 
 /** A run of a cron job, as recorded in the store. */

@@ -1,6 +1,6 @@
 import type { Service, Task } from '../../../../api/index.js';
 import { isHeld, CRON_OF_LABEL } from '../../model/index.js';
-import type { ControlAccess } from '../../../deployments/manager/history/read-stacks.js';
+import type { ControlAccess } from '../ask-by-label.js';
 import type { CronSurroundings } from './cron-next.js';
 import { runOf } from './cron-run.js';
 import { isCronJob } from './cron-settings.js';

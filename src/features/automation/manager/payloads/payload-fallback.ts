@@ -3,7 +3,7 @@ import { sameTaskSpec } from '../../../../specs/task-dirty.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
 import { withLabels, FALLBACK_LABEL } from '../../model/index.js';
 import { referencesOf, withPresentData, withPresentNames, withReferences, type TableReference } from '../references.js';
-import { recoveryMs, taskDigest } from '../../../deployments/manager/history/stack-health.js';
+import { recoveryMs, taskDigest } from '../../../deployments/model/index.js';
 import { versionOf, type Payload } from './payload-versions.js';
 
 /** Why a service names old data, such as `db.v1`, although its user asked for `db`. */

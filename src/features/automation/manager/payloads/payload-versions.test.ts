@@ -6,6 +6,7 @@ import { CALL, failure, fixture, type Fixture } from '../../../../manager/contro
 import { SeededRandom, SimClock } from '../../../../sim/index.js';
 import { MemoryStore } from '../../../../store/index.js';
 import { Automation } from '../automation.js';
+import { goBackIfWanted } from '../../../deployments/manager/index.js';
 
 function fixtureWithAutomation(): Fixture {
   const clock = new SimClock();
@@ -16,7 +17,7 @@ function fixtureWithAutomation(): Fixture {
     log: SILENT_LOGGER,
     check: checkStored,
   };
-  return fixture({ automation: new Automation(deps), secretDrivers: { exists: async () => true } });
+  return fixture({ automation: new Automation(deps, goBackIfWanted), secretDrivers: { exists: async () => true } });
 }
 
 /** Creates a config with `before` bytes, and then gives it `after` other bytes. */

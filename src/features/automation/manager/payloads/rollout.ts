@@ -14,13 +14,12 @@ import {
   type Reconciler,
   type TableName,
 } from '../../../../store/index.js';
-import { Quiet, QUIET_MS } from '../../../deployments/model/index.js';
+import { Quiet, QUIET_MS, rememberedServices } from '../../../deployments/model/index.js';
 import { keepingWayBack } from '../../../start-order/model/index.js';
 import { changedByItself, isHeld } from '../../model/index.js';
 import type { Acts, AutomationDeps } from '../acts.js';
 import { isEndedRun } from '../cron/cron-requests.js';
 import { referencedIds } from '../references.js';
-import { REVISION_KIND, servicesIn } from '../../../deployments/manager/history/stack-revision.js';
 import { asFallback, withDueData } from './payload-fallback.js';
 import { oldVersions, versionOf, versionsKept, type Payload, type PayloadTable } from './payload-versions.js';
 
@@ -227,10 +226,9 @@ function isInUse(tx: ReadTransaction, table: PayloadTable, id: string): boolean 
 /** Ids of the data that rollbacks of services and stacks need. */
 function rememberedPayloads(tx: ReadTransaction): ReadonlySet<string> {
   const used = new Set<string>();
-  const earlier = tx.find('resource', by.resourceKind(REVISION_KIND)).flatMap((resource) => servicesIn({ resource }));
   const specs = [
     ...tx.find('service', by.all()).map(({ previousSpec }) => previousSpec),
-    ...earlier.map(({ spec }) => spec),
+    ...rememberedServices(tx).map(({ spec }) => spec),
   ];
   for (const spec of specs) for (const id of referencedIds(spec)) used.add(id);
   return used;

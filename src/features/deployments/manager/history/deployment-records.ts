@@ -13,12 +13,11 @@ import {
 } from '../../../../api/index.js';
 import type { Random } from '../../../../base/index.js';
 import type { WriteTransaction } from '../../../../store/index.js';
-import { deploymentsOf, putDeployment, removeDeployment } from '../../model/index.js';
+import { deploymentsOf, putDeployment, removeDeployment, revisionsOf } from '../../model/index.js';
 import { digestOf } from './stack-deployments.js';
 import type { StackView } from './stack-plan.js';
 import { recordIn, recordResource, type Member, type StackRecord } from './stack-record.js';
 import { wayBackOf } from './stack-restore.js';
-import { revisionsOf } from './stack-revision.js';
 
 /** Records that stay besides the last one of each revision. */
 const NEWEST_KEPT = 10;

@@ -1,18 +1,17 @@
-import { stackOf, type Control, type Deployment, type Service } from '../../../../api/index.js';
+import { stackOf, type Deployment, type Service } from '../../../../api/index.js';
 import { Code, SwarmError } from '../../../../base/index.js';
-import type { CallOptions, RpcClient } from '../../../../rpc/index.js';
+import type { ControlAccess, Names } from '../../../automation/manager/index.js';
 import { DATA_KIND } from '../../../data/model/index.js';
-import { DEPLOYMENT_KIND, deploymentsIn } from '../../model/index.js';
-import type { Names } from '../../../automation/manager/references.js';
+import {
+  DEPLOYMENT_KIND,
+  deploymentsIn,
+  REVISION_KIND,
+  sortedRevisions,
+  type StackRevision,
+} from '../../model/index.js';
 import { withLocalVolumes, type VolumeFacts } from './rollback-checks.js';
 import { defaultTarget } from './stack-restore.js';
-import { isPresent, REVISION_KIND, sortedRevisions, type RestorePlan, type StackRevision } from './stack-revision.js';
-
-/** How a client, such as swarmctl or the dashboard, reaches a manager. */
-export interface ControlAccess {
-  readonly control: RpcClient<typeof Control>;
-  readonly call: CallOptions;
-}
+import { isPresent, type RestorePlan } from './stack-revision.js';
 
 /** A stack, put together from its services and revisions. */
 export interface Stack {

@@ -1,6 +1,7 @@
 import { stackOf, type Service, type ServiceSpec } from '../../../../api/index.js';
 import { isSwarmError } from '../../../../base/index.js';
-import { readStack, readVolumeFacts, rollbackTarget, type ControlAccess } from './read-stacks.js';
+import { readStack, readVolumeFacts, rollbackTarget } from './read-stacks.js';
+import type { ControlAccess } from '../../../automation/manager/index.js';
 import { checkRollback } from './rollback-checks.js';
 import { PREVIOUS, rollbackWishIn } from './stack-requests.js';
 import { planRestore } from './stack-restore.js';

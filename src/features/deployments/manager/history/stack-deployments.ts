@@ -10,9 +10,16 @@ import {
   type ServiceSpec,
 } from '../../../../api/index.js';
 import type { ReadTransaction } from '../../../../store/index.js';
-import { deploymentsOf, QUIET_MS } from '../../model/index.js';
+import {
+  deploymentsOf,
+  failedUpdateMs,
+  QUIET_MS,
+  recoveryMs,
+  runningMs,
+  specDigest,
+  taskDigest,
+} from '../../model/index.js';
 import { automaticChange } from '../../../automation/model/index.js';
-import { failedUpdateMs, recoveryMs, runningMs, specDigest, taskDigest } from './stack-health.js';
 import { isWaiting } from './stack-order.js';
 import type { Failure, Member, Series, StackRecord } from './stack-record.js';
 import { asRemembered } from './stack-revision.js';

@@ -1,6 +1,6 @@
 import { stackOf, type Finding } from '../../../../api/index.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
-import { failedUpdateMs } from './stack-health.js';
+import { failedUpdateMs } from '../../model/index.js';
 import { recordIn, STACK_RECORD_KIND, type Member, type StackRecord } from './stack-record.js';
 import { REVISIONS_BYTES_MAX } from './stack-revision.js';
 

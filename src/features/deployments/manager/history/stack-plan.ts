@@ -9,19 +9,12 @@ import {
 import { THRESHOLDS } from '../../../../specs/replicas.js';
 import type { ReadTransaction } from '../../../../store/index.js';
 import { publishedPorts } from '../../../ports/model/index.js';
-import { withDataOf, withDueData } from '../../../automation/manager/payloads/payload-fallback.js';
+import { withDataOf, withDueData } from '../../../automation/manager/index.js';
+import { recoveryMs, runningMs, servicesIn, type StackRevision } from '../../model/index.js';
 import { isCrashing } from './stack-deployments.js';
-import { recoveryMs, runningMs } from './stack-health.js';
 import type { Member, StackRecord } from './stack-record.js';
 import { planRestore } from './stack-restore.js';
-import {
-  asRemembered,
-  isSameService,
-  servicesIn,
-  type RevisionMark,
-  type RestorePlan,
-  type StackRevision,
-} from './stack-revision.js';
+import { asRemembered, isSameService, type RestorePlan, type RevisionMark } from './stack-revision.js';
 
 /** A stack at one moment. Its record is up to date. */
 export interface StackView {

@@ -7,6 +7,7 @@ import { SeededRandom, SimClock } from '../../../../sim/index.js';
 import { MemoryStore } from '../../../../store/index.js';
 import { withLabels, CRON_RUN_LABEL, STACK_ROLLBACK_LABEL } from '../../../automation/model/index.js';
 import { Automation } from '../../../automation/manager/automation.js';
+import { goBackIfWanted } from './stack-requests.js';
 import { restoreStack } from './stack-restore.js';
 import { recordRevision } from './stack-revision.js';
 
@@ -29,7 +30,7 @@ it.each([
   async (label, value) => {
     const [clock, random] = [new SimClock(), new SeededRandom(1)];
     const deps = { store: new MemoryStore({}, { clock }), clock, random, log: SILENT_LOGGER, check: () => undefined };
-    const { control, store } = fixture({ automation: new Automation(deps) });
+    const { control, store } = fixture({ automation: new Automation(deps, goBackIfWanted) });
     const { service: created } = await control.createService({ spec: specOf('web:1') }, CALL);
     const serviceId = created?.id ?? '';
     const target = await store.update((tx) => {

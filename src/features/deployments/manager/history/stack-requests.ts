@@ -1,20 +1,13 @@
 import { stackOf, type Service, type ServiceSpec } from '../../../../api/index.js';
 import { Code, SwarmError } from '../../../../base/index.js';
 import type { WriteTransaction } from '../../../../store/index.js';
-import { servicesOfStack } from '../../model/index.js';
+import { revisionsOf, servicesOfStack, type StackRevision } from '../../model/index.js';
+import { wrongLabel, type RestoreDeps } from '../../../automation/manager/index.js';
 import { STACK_ROLLBACK_REASON } from '../../../start-order/model/index.js';
-import { withLabels, STACK_ROLLBACK_LABEL } from '../../../automation/model/index.js';
-import { wrongLabel } from '../../../automation/manager/labels.js';
-import { defaultTarget, restoreStack, type Restore, type RestoreDeps } from './stack-restore.js';
-import { revisionsOf, type StackRevision } from './stack-revision.js';
+import { STACK_ROLLBACK_LABEL } from '../../../automation/model/index.js';
+import { defaultTarget, restoreStack, type Restore } from './stack-restore.js';
 
 export const PREVIOUS = 'previous';
-
-/** The spec of a stack's service as stored: without requests for a rollback. */
-export function withoutRollback(spec: ServiceSpec): ServiceSpec {
-  const wish = spec.annotations?.labels[STACK_ROLLBACK_LABEL];
-  return wish === undefined ? spec : withLabels(spec, { [STACK_ROLLBACK_LABEL]: undefined });
-}
 
 export function rollbackWishIn(requested: ServiceSpec | undefined, before: Service | undefined): string | undefined {
   const wish = requested?.annotations?.labels[STACK_ROLLBACK_LABEL];

@@ -11,37 +11,23 @@ import {
   type Service,
   type ServiceSpec,
 } from '../../../../api/index.js';
-import { Code, errorText, newId, SwarmError, type Random } from '../../../../base/index.js';
+import { Code, errorText, newId, SwarmError } from '../../../../base/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
 import { areTwins, checkVolumeOwners, DATA_KIND, dataRecordIn, servedFiles } from '../../../data/model/index.js';
-import { servicesOfStack } from '../../model/index.js';
+import { failedUpdateMs, revisionsOf, servicesIn, servicesOfStack, type StackRevision } from '../../model/index.js';
+import {
+  asFallback,
+  referencedIds,
+  REQUEST_LABELS,
+  withPresentNames,
+  type Names,
+  type RestoreDeps,
+} from '../../../automation/manager/index.js';
 import { keepingWayBack } from '../../../start-order/model/index.js';
 import { changedByItself, withLabels } from '../../../automation/model/index.js';
-import { REQUEST_LABELS } from '../../../automation/manager/labels.js';
-import { asFallback } from '../../../automation/manager/payloads/payload-fallback.js';
-import { referencedIds, withPresentNames, type Names } from '../../../automation/manager/references.js';
 import { checkRollback, volumeFactsIn } from './rollback-checks.js';
-import { failedUpdateMs } from './stack-health.js';
 import { causeFor, withCause } from './stack-order.js';
-import {
-  isPresent,
-  isSameService,
-  markRevision,
-  recordRevision,
-  revisionsOf,
-  servicesIn,
-  type RestorePlan,
-  type StackRevision,
-} from './stack-revision.js';
-
-/** What a rollback needs from the Control service and from the rules for single services. */
-export interface RestoreDeps {
-  readonly random: Random;
-  /** Rejects a spec if its networks, ports, secrets or configs are gone or taken. */
-  readonly check: (tx: ReadTransaction, spec: ServiceSpec, serviceId: string) => void;
-  /** Adds what managers write into a spec. */
-  readonly prepare: (spec: ServiceSpec, old: Service | undefined) => ServiceSpec;
-}
+import { isPresent, isSameService, markRevision, recordRevision, type RestorePlan } from './stack-revision.js';
 
 /** Compares a revision with the current services. Jobs are left unchanged, because a changed job would run again. */
 export function planRestore(tx: Names, revision: StackRevision, services: readonly Service[]): RestorePlan {

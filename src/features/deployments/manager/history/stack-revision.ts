@@ -1,11 +1,10 @@
-import { deflateRawSync, inflateRawSync } from 'node:zlib';
+import { deflateRawSync } from 'node:zlib';
 
 import { equals } from '@bufbuild/protobuf';
 
 import {
   AnnotationsSchema,
   create,
-  fromBinary,
   nameOf,
   NAMESPACE_LABEL,
   ResourceSchema,
@@ -13,12 +12,11 @@ import {
   ServiceSpecSchema,
   StoreSnapshotSchema,
   toBinary,
-  type Resource,
   type Service,
   type ServiceSpec,
 } from '../../../../api/index.js';
 import { newId, type Random } from '../../../../base/index.js';
-import { by, declareKind, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
+import { declareKind, type WriteTransaction } from '../../../../store/index.js';
 import { unpinned } from '../../../data/model/index.js';
 import {
   asByPerson,
@@ -30,34 +28,20 @@ import {
   STACK_STATE_LABEL,
   STACK_UNPROVEN_LABEL,
 } from '../../../automation/model/index.js';
-import { REQUEST_LABELS } from '../../../automation/manager/labels.js';
-import { withPresentNames, type Names } from '../../../automation/manager/references.js';
-
-/** Kind of the resources that hold revisions. Stock managers replicate them, too. */
-export const REVISION_KIND = 'com.swarmkit.stack.revision';
+import {
+  REVISION_KIND,
+  revisionFrom,
+  revisionsOf,
+  servicesIn,
+  type RevisionState,
+  type StackRevision,
+} from '../../model/index.js';
+import { REQUEST_LABELS, withPresentNames, type Names } from '../../../automation/manager/index.js';
 
 /** Maximum size of all revisions of one stack: they are part of snapshots, and every manager keeps them in memory. */
 export const REVISIONS_BYTES_MAX = 256 * 2 ** 10;
 
-/** Maximum unpacked size of a revision. A larger one is damaged, because no stack can be that large. */
-const UNPACKED_BYTES_MAX = 64 * 2 ** 20;
-
-/** `new` until every service has run steadily. Only the state of the present revision changes. */
-export type RevisionState = 'new' | 'good' | 'failed';
-
 export type RevisionMark = 'ran' | 'good' | 'failed';
-
-/** All services of a stack at one point in time. */
-export interface StackRevision {
-  readonly resource: Resource;
-  readonly number: number;
-  readonly state: RevisionState;
-  /** Whether all of it has run, however briefly, and it has not failed. */
-  readonly hasRun: boolean;
-  /** The revision to which the stack was rolled back, if this is the result of a rollback. */
-  readonly from: number | undefined;
-  readonly bytes: number;
-}
 
 /** What a rollback to a revision changes. */
 export interface RestorePlan {
@@ -65,62 +49,6 @@ export interface RestorePlan {
   readonly created: readonly Service[];
   /** Services that are not in the revision. They are kept. */
   readonly kept: readonly Service[];
-}
-
-/** The existing revisions of a stack, oldest first. */
-export function revisionsOf(tx: ReadTransaction, stack: string): readonly StackRevision[] {
-  return sortedRevisions(tx.find('resource', by.resourceKind(REVISION_KIND)), stack);
-}
-
-/** The same from a list of resources. */
-export function sortedRevisions(resources: readonly Resource[], stack: string): readonly StackRevision[] {
-  return resources
-    .filter(({ kind, annotations }) => kind === REVISION_KIND && annotations?.labels[NAMESPACE_LABEL] === stack)
-    .map(revisionFrom)
-    .filter(({ number }) => Number.isSafeInteger(number) && number > 0)
-    .sort((a, b) => a.number - b.number);
-}
-
-function revisionFrom(resource: Resource): StackRevision {
-  const labels = resource.annotations?.labels ?? {};
-  const state = labels[STACK_STATE_LABEL];
-  const from = labels[STACK_FROM_LABEL];
-  return {
-    resource,
-    number: Number(labels[STACK_NUMBER_LABEL] ?? 0),
-    state: (state === 'good' && labels[STACK_UNPROVEN_LABEL] === undefined) || state === 'failed' ? state : 'new',
-    hasRun: state === 'good',
-    from: from === undefined ? undefined : Number(from),
-    bytes: resource.payload?.value.length ?? 0,
-  };
-}
-
-/** Cache of unpacked revisions: the payload of a resource never changes. */
-const UNPACKED = new WeakMap<Uint8Array, readonly Service[]>();
-
-/** The services of a revision, by name. Each has only its spec, its version and the status of its update. */
-export function servicesIn({ resource }: Pick<StackRevision, 'resource'>): readonly Service[] {
-  const packed = resource.payload?.value ?? new Uint8Array();
-  const known = UNPACKED.get(packed);
-  if (known !== undefined) return known;
-  const services = unpacked(packed);
-  UNPACKED.set(packed, services);
-  return services;
-}
-
-/** The services in all revisions of all stacks. */
-export function rememberedServices(tx: ReadTransaction): readonly Service[] {
-  return tx.find('resource', by.resourceKind(REVISION_KIND)).flatMap((resource) => servicesIn({ resource }));
-}
-
-/** Users may create resources of any kind, so the payload may be something else. */
-function unpacked(packed: Uint8Array): readonly Service[] {
-  try {
-    const bytes = inflateRawSync(packed, { maxOutputLength: UNPACKED_BYTES_MAX });
-    return fromBinary(StoreSnapshotSchema, bytes).services;
-  } catch {
-    return [];
-  }
 }
 
 /** Labels that say nothing about the service: notes of managers, and requests that a manager without support for them has stored. */

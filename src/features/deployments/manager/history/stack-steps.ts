@@ -1,14 +1,14 @@
 import { hasFailed, nameOf, taskReason } from '../../../../api/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
-import { deploymentsOf, servicesOfStack } from '../../model/index.js';
+import { deploymentsOf, revisionsOf, servicesOfStack } from '../../model/index.js';
+import type { RestoreDeps, StackSettings } from '../../../automation/manager/index.js';
 import { failedWait, STACK_ROLLBACK_REASON } from '../../../start-order/model/index.js';
 import { recordSeries, trimDeployments, noteRevision } from './deployment-records.js';
 import { followed } from './stack-deployments.js';
 import { isOnlyData, isOpen, markFor, remedyFor, type StackView } from './stack-plan.js';
 import { handled, recordIn, recordResource, storeRecord } from './stack-record.js';
-import { CannotGoBack, restoreStack, type RestoreDeps } from './stack-restore.js';
-import { isPresent, markRevision, recordRevision, revisionsOf, REVISIONS_BYTES_MAX } from './stack-revision.js';
-import type { StackSettings } from './stack-settings.js';
+import { CannotGoBack, restoreStack } from './stack-restore.js';
+import { isPresent, markRevision, recordRevision, REVISIONS_BYTES_MAX } from './stack-revision.js';
 
 /** One look at one stack. Each step below is one transaction, and decides from what that reads. */
 export interface Look {

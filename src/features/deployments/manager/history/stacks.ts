@@ -18,15 +18,21 @@ import {
   Quiet,
   QUIET_MS,
   removeDeployment,
+  REVISION_KIND,
+  revisionsOf,
   servicesOfStack,
 } from '../../model/index.js';
+import {
+  DEPLOYED_SETTINGS,
+  hasOwnLabels,
+  stackSettings,
+  type Acts,
+  type AutomationDeps,
+  type RestoreDeps,
+} from '../../../automation/manager/index.js';
 import { isHeld } from '../../../automation/model/index.js';
-import type { Acts, AutomationDeps } from '../../../automation/manager/acts.js';
-import { hasOwnLabels } from '../../../automation/manager/labels.js';
 import { recordResource, STACK_RECORD_KIND } from './stack-record.js';
-import { CannotGoBack, type RestoreDeps } from './stack-restore.js';
-import { REVISION_KIND, revisionsOf } from './stack-revision.js';
-import { DEPLOYED_SETTINGS, stackSettings } from './stack-settings.js';
+import { CannotGoBack } from './stack-restore.js';
 import { giveUp, judge, note, remember, takeBack, type Look } from './stack-steps.js';
 
 /** How often to look at the tasks of a stack that is not good. Less often in a large swarm, where looks cost more. */

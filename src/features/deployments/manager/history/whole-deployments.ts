@@ -8,12 +8,19 @@ import {
 } from '../../../../api/index.js';
 import type { Random } from '../../../../base/index.js';
 import type { WriteTransaction } from '../../../../store/index.js';
-import { deployedBy, deploymentsOf, isFinished, putDeployment, servicesOfStack } from '../../model/index.js';
+import {
+  deployedBy,
+  deploymentsOf,
+  isFinished,
+  putDeployment,
+  revisionsOf,
+  servicesOfStack,
+} from '../../model/index.js';
 import { followed } from './stack-deployments.js';
 import { markFor } from './stack-plan.js';
 import { recordIn, recordResource, storeRecord } from './stack-record.js';
 import { wayBackOf } from './stack-restore.js';
-import { isPresent, markRevision, recordRevision, revisionsOf, REVISIONS_BYTES_MAX } from './stack-revision.js';
+import { isPresent, markRevision, recordRevision, REVISIONS_BYTES_MAX } from './stack-revision.js';
 import { viewOf } from './stack-steps.js';
 
 interface Moment {

@@ -19,10 +19,10 @@ import {
   type ServiceSpec,
   type Task,
   type TaskSpec,
-} from '../../../../api/index.js';
-import { replicasOf, THRESHOLDS, uptimeMs } from '../../../../specs/replicas.js';
-import { by, type ReadTransaction } from '../../../../store/index.js';
-import { staysComplete } from '../../../start-order/model/index.js';
+} from '../../../api/index.js';
+import { replicasOf, THRESHOLDS, uptimeMs } from '../../../specs/replicas.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { staysComplete } from '../../start-order/model/index.js';
 
 const { steadyMs, earlyMs, earlyAgainMs } = THRESHOLDS.revision;
 

@@ -1,7 +1,7 @@
 import { toJson, type JsonValue } from '@bufbuild/protobuf';
 import { isDeepStrictEqual } from 'node:util';
 
-import { ServiceSpecSchema, withServiceDefaults, type ServiceSpec } from '../../../../api/index.js';
+import { ServiceSpecSchema, withServiceDefaults, type ServiceSpec } from '../../../api/index.js';
 
 /** Lists whose order means nothing, and which the docker CLI may sort. */
 const UNORDERED = new Set(['mounts', 'ulimits', 'capabilityAdd', 'capabilityDrop']);

@@ -1,11 +1,7 @@
-import { stackOf, type Service, type ServiceSpec } from '../../../../api/index.js';
-import { isSwarmError } from '../../../../base/index.js';
-import {
-  STACK_ON_FAILURE_LABEL,
-  STACK_REVISIONS_LABEL,
-  STACK_ROLLBACK_LABEL,
-} from '../../../automation/model/index.js';
-import { countOf, wrongLabel } from '../../../automation/manager/labels.js';
+import { stackOf, type Service, type ServiceSpec } from '../../../api/index.js';
+import { isSwarmError } from '../../../base/index.js';
+import { STACK_ON_FAILURE_LABEL, STACK_REVISIONS_LABEL, STACK_ROLLBACK_LABEL } from '../model/index.js';
+import { countOf, wrongLabel } from './labels.js';
 
 const REVISIONS_MAX = 100;
 

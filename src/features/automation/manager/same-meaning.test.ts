@@ -1,7 +1,7 @@
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import { expect, it } from 'vitest';
 
-import { create, ServiceSpecSchema, type ContainerSpecSchema } from '../../../../api/index.js';
+import { create, ServiceSpecSchema, type ContainerSpecSchema } from '../../../api/index.js';
 import { haveSameMeaning } from './same-meaning.js';
 
 type Container = MessageInitShape<typeof ContainerSpecSchema>;
