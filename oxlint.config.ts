@@ -69,7 +69,8 @@ function override(files: string[], patterns: ForbiddenImport[], nested: string[]
 
 /** The page of the dashboard runs in browsers, so it shares only pure code with the server. */
 function pageRules(): OxlintOverride[] {
-  const message = 'the page may import src/dashboard/model, preact and xterm only; the model imports nothing else';
+  const message =
+    'the page may import src/dashboard/model, preact and xterm only; the model imports only what shows a finding';
   const files = ['src/dashboard/page/**/*.tsx', 'src/dashboard/page/**/*.ts'];
   const foreign = { regex: '^(\\.\\./\\.\\./|\\.\\./[\\w-]+\\.js$|node:|@[^x])', message };
   const markup = ['innerHTML', 'outerHTML', 'insertAdjacentHTML', 'dangerouslySetInnerHTML'].map((property) => ({
@@ -88,7 +89,20 @@ function pageRules(): OxlintOverride[] {
     {
       files: ['src/dashboard/model/*.ts'],
       excludeFiles: ['**/*.test.ts'],
-      rules: { 'no-restricted-imports': ['error', { patterns: [{ regex: '^(\\.\\./|[^.])', message }] }] },
+      rules: {
+        'no-restricted-imports': [
+          'error',
+          {
+            patterns: [
+              {
+                regex: '^(\\.\\./|[^.])',
+                allowImportNames: ['shellWord', 'commandLine', 'captionOf', 'RemedyStep', 'Finding'],
+                message,
+              },
+            ],
+          },
+        ],
+      },
     },
   ];
 }

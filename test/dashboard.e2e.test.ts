@@ -430,7 +430,7 @@ async function serveLarge(): Promise<Server> {
   });
   const told = {
     severity: 'critical',
-    code: 'down',
+    code: 'service-down',
     what: 'it does not run',
     why: '',
     action: '',

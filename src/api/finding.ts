@@ -1,7 +1,35 @@
+import type { RemedyStep } from '../base/remedy.js';
+
 /** `critical`: the swarm or a service does not work, or is about to stop. `note`: nothing is wrong. */
 export type Severity = (typeof SEVERITY_ORDER)[number];
 
 export const SEVERITY_ORDER = ['critical', 'warning', 'note'] as const;
+
+/** Released codes stay. docs/reference/findings.md describes each. A newer manager may send others. */
+// biome-ignore format: related codes share a line
+export type FindingCode =
+  | 'service-down' | 'service-lacks-tasks' | 'service-failing' | 'service-without-node' | 'job-failed' | 'job-waits'
+  | 'update-paused' | 'rollback-paused' | 'update-waits' | 'update-rolled-back' | 'order-failed' | 'order-waits'
+  | 'deployment-failed' | 'stack-cannot-go-back' | 'stack-went-back' | 'stack-too-large'
+  | 'cron-no-node' | 'cron-failed' | 'cron-skipped' | 'cron-unfinished' | 'on-hold'
+  | 'data-taken-back' | 'data-late' | 'data-empty' | 'label-without-effect' | 'wrong-label'
+  | 'image-unsupplied' | 'login-not-renewed' | 'user-expires' | 'alert-undelivered' | 'more-findings'
+  | 'data-elsewhere' | 'data-unpinned' | 'data-left-behind' | 'data-overlap' | 'data-missing' | 'data-made-anew'
+  | 'data-outdated' | 'data-node-rejoined' | 'data-node-removed' | 'data-stranded' | 'data-two-stacks' | 'data-left'
+  | 'data-second-server' | 'data-two-writers' | 'data-unsettled' | 'backup-failed' | 'backup-overdue' | 'backup-missing'
+  | 'nodes-not-ready' | 'node-copied' | 'node-disk-full' | 'network-problem' | 'more-network-problems'
+  | 'no-leader' | 'quorum-lost' | 'manager-unreachable' | 'no-margin' | 'even-number' | 'too-many-managers'
+  | 'one-sided' | 'hears-no-leader' | 'different-leaders' | 'behind' | 'disk-full' | 'slow-disk' | 'held-up'
+  | 'single-manager' | 'stock-managers' | 'older-managers' | 'different-versions' | 'clock-difference'
+  | 'certificate-expires' | 'certificate-expired' | 'certificates-not-signed' | 'locked' | 'lock-differs'
+  | 'root-expires' | 'root-expired' | 'root-rotation' | 'root-rotation-waits'
+  | 'clear-text' | 'encryption-ignored' | 'encryption-incompatible' | 'client-ip-lost'
+  | 'path-closed' | 'path-mtu' | 'path-lossy' | 'way-closed' | 'firewall-bypassed';
+
+/** The id of the one finding that says how a service is doing. */
+export function serviceFindingId(name: string): string {
+  return `service:${name}`;
+}
 
 /** Something that an operator should know. The dashboard, `cluster doctor`, metrics and alerts share one list. */
 export interface Finding {
@@ -9,13 +37,13 @@ export interface Finding {
   readonly id: string;
   readonly severity: Severity;
   /** What is wrong at the moment, for programs, such as `quorum-lost`. */
-  readonly code: string;
+  readonly code: FindingCode;
   /** Name of the manager, node, service or stack that it is about; empty for the whole swarm. */
   readonly subject: string;
   readonly what: string;
   readonly why: string;
-  /** What to do: a command, if one helps. */
   readonly action: string;
+  readonly steps?: readonly RemedyStep[];
   readonly sinceMs: number;
   readonly nodeId?: string;
   readonly serviceId?: string;

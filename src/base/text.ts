@@ -110,16 +110,6 @@ export function cutAt(text: string, separator: string): readonly [before: string
   return at < 0 ? [text, undefined] : [text.slice(0, at), text.slice(at + separator.length)];
 }
 
-/** A word of a shell script that stands for exactly this text. */
-export function shellQuoted(text: string): string {
-  return `'${text.replaceAll("'", "'\\''")}'`;
-}
-
-/** The same for a command that people read: it has quotes only if it needs them. */
-export function shellWord(text: string): string {
-  return /^[\w/.:@%+=,-]+$/.test(text) ? text : shellQuoted(text);
-}
-
 /** Characters that move the cursor, change colours or change the writing direction. */
 export const CONTROL_CHARACTERS = /[\p{Control}\u200b-\u200f\u2028-\u202e\u2060-\u2069\ufeff]+/gu;
 

@@ -7,7 +7,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '../api/index.js';
-import { Code, invalid, SwarmError, refusal } from '../base/index.js';
+import { Code, invalid, refusal, shellWord, SwarmError } from '../base/index.js';
 import { specChanges } from '../features/explain/manager/index.js';
 import { unlessUnknown } from '../features/leader-abilities.js';
 import { activatedNode, drainedNode, safelyDrainedNode } from '../features/rebalance/model/index.js';
@@ -16,7 +16,7 @@ import { planRun, startRun } from './cron-jobs.js';
 import { callOf, isLeaderOurs, type Manager } from './manager.js';
 import type { Action, Plan } from './model/details.js';
 import { isWanted } from './model/task-kind.js';
-import { count, names, shellWord, withSocket } from './model/text.js';
+import { count, names, withSocket } from './model/text.js';
 import { taskLabel } from './model/verdict.js';
 import { changeStep, planSteps, rebalanceSteps } from './plan-steps.js';
 import { planStackRollback, rollbackDoubts, rollStackBack } from './stacks.js';

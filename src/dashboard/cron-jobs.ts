@@ -1,5 +1,5 @@
 import { nameOf, type Service } from '../api/index.js';
-import { refusal } from '../base/index.js';
+import { refusal, shellWord } from '../base/index.js';
 import {
   askByLabel,
   CRON_RECORD_KIND,
@@ -19,7 +19,7 @@ import { callOf, isLeaderOurs, type Manager } from './manager.js';
 import type { MaskedManager } from './mask.js';
 import type { Action, Plan } from './model/details.js';
 import type { CronJobRow, RunRow } from './model/inventory.js';
-import { count, shellWord, withSocket } from './model/text.js';
+import { count, withSocket } from './model/text.js';
 
 type Run = Extract<Action, { readonly kind: 'run' }>;
 

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 
 import { nameOf, stackOf, type Service } from '../api/index.js';
-import { refusal } from '../base/index.js';
+import { refusal, shellWord } from '../base/index.js';
 import { presentRevision, readStack, readStacks } from '../features/deployments/manager/index.js';
 import { planRollback, type PlannedRollback } from '../features/deployments/client/index.js';
 import { deployedBy, isFinished, servicesIn } from '../features/deployments/model/index.js';
@@ -12,7 +12,7 @@ import { callOf, type Manager } from './manager.js';
 import type { MaskedManager } from './mask.js';
 import type { Action, Plan } from './model/details.js';
 import type { StackRow } from './model/inventory.js';
-import { shellWord, withSocket } from './model/text.js';
+import { withSocket } from './model/text.js';
 import { shortened } from './plan-steps.js';
 import { asksTheSame } from './real-specs.js';
 

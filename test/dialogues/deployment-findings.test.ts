@@ -78,7 +78,7 @@ it('has one finding for a failed migration, with the cause, the author and the w
       code: 'deployment-failed',
       what: 'job shop_migrate failed in the deployment of shop',
       why: `it ended with exit code 1; shop_web, shop_worker are held back; no service is down; ${BY_ANN}`,
-      action: `see swarmctl service logs shop_migrate, correct it and deploy again; or ${BACK}`,
+      action: `see swarmctl service logs shop_migrate, then correct it and deploy again; or ${BACK}`,
       stack: 'shop',
       taskId: expect.any(String),
     },

@@ -1,8 +1,7 @@
 import { resolve } from 'node:path';
 
 import { parseGenericResources } from '../../api/index.js';
-import { NEVER, cutAt, splitHostPort } from '../../base/index.js';
-import { shellWord } from '../../dashboard/model/text.js';
+import { cutAt, NEVER, shellWord, splitHostPort } from '../../base/index.js';
 import { joinCsiPlugins, parseCsiPlugins, SocketCsiPlugins } from '../../executors/csi-plugins.js';
 import type { NodeDeps } from '../../node/index.js';
 import {

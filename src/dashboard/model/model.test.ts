@@ -11,7 +11,7 @@ import type { Changes } from './rows.js';
 import { Swarm } from './swarm.js';
 import { NOW_MS, nodeOf, serviceOf, swarmWith, taskOf } from './swarm.test-helper.js';
 import { STATE } from './task-kind.js';
-import { bytes, duration, imageName, inOrder, names, number, shellWord } from './text.js';
+import { bytes, duration, imageName, inOrder, names, number } from './text.js';
 
 describe('texts', () => {
   test('are short, and sorted in natural order', () => {
@@ -27,7 +27,6 @@ describe('texts', () => {
     expect(names(['a', 'b', 'c', 'd'], 2)).toBe('a, b and 2 more');
     expect(inOrder(['w10', 'W2', 'a'], (name) => name)).toEqual(['a', 'W2', 'w10']);
     expect(imageName('nginx:1@sha256:0a')).toBe('nginx:1');
-    expect([shellWord('web'), shellWord("it's; rm")]).toEqual(['web', `'it'\\''s; rm'`]);
   });
 
   test('of logs lose colours and control characters, never markup', () => {

@@ -1,5 +1,7 @@
 /** The swarm as the server describes it to browsers: what the views need of each object, and no secrets. */
 
+import type { Finding } from '../../api/finding.js';
+
 /** All times are in milliseconds since the epoch, by the server's clock. */
 export interface NodeRow {
   readonly id: string;
@@ -97,28 +99,11 @@ export interface NetworkRow {
   readonly isAttachable?: boolean;
 }
 
-/** A `Finding` of `src/api`, which the page cannot import. */
-export interface FindingRow {
-  readonly id: string;
-  readonly severity: 'critical' | 'warning' | 'note';
-  readonly code: string;
-  readonly subject: string;
-  readonly what: string;
-  readonly why: string;
-  readonly action: string;
-  readonly sinceMs: number;
-  readonly nodeId?: string;
-  readonly serviceId?: string;
-  readonly taskId?: string;
-  readonly stack?: string;
-  readonly event?: string;
-}
-
 /** What is wrong with the swarm, the worst first. */
 export interface Health {
   /** `unknown` until a manager has answered. */
   readonly program: 'unknown' | 'swarmd' | 'stock';
-  readonly findings: readonly FindingRow[];
+  readonly findings: readonly Finding[];
 }
 
 /** The state of the server's connection to the swarm. */

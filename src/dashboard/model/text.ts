@@ -1,3 +1,5 @@
+import { shellWord } from '../../base/shell.js';
+
 const SECOND_MS = 1_000;
 const MINUTE_MS = 60 * SECOND_MS;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -55,11 +57,6 @@ export function names(all: readonly string[], most = 3): string {
 /** An image's name without its digest. */
 export function imageName(image: string): string {
   return image.replace(/@sha256:[0-9a-f]+$/, '');
-}
-
-/** Quotes a word for a shell if that is necessary. */
-export function shellWord(word: string): string {
-  return /^[\w/.:@%+=,-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
 /** Begins what stands for the control socket if swarmctl uses a docker context. The context's name follows. */

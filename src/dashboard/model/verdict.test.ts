@@ -1,15 +1,21 @@
 import { describe, expect, test } from 'vitest';
 
-import type { FindingRow } from './rows.js';
+import type { Finding } from '../../api/finding.js';
 import { serviceOf, swarmWith } from './swarm.test-helper.js';
 import { judge, reportedBy, type Verdict } from './verdict.js';
 
 const TOLD = { severity: 'warning', what: 'a problem', why: 'no nft', action: 'install it', sinceMs: 5 } as const;
 const WEB = serviceOf('web', 1);
 
-function verdictOf(findings: readonly Partial<FindingRow>[], services = [WEB]): Verdict {
+function verdictOf(findings: readonly Partial<Finding>[], services = [WEB]): Verdict {
   const swarm = swarmWith({ services });
-  const rows = findings.map((given, at) => ({ ...TOLD, id: `id${at}`, code: 'code', subject: `n${at}`, ...given }));
+  const rows = findings.map((given, at) => ({
+    ...TOLD,
+    id: `id${at}`,
+    code: 'behind' as const,
+    subject: `n${at}`,
+    ...given,
+  }));
   swarm.health = { program: 'swarmd', findings: rows };
   return judge(swarm);
 }
@@ -29,7 +35,7 @@ describe('the verdict', () => {
   });
 
   test('groups many lost nodes', () => {
-    const lost = Array.from({ length: 6 }, () => ({ code: 'nodes-not-ready' }));
+    const lost = Array.from({ length: 6 }, () => ({ code: 'nodes-not-ready' as const }));
     expect(verdictOf(lost.slice(1)).problems).toHaveLength(5);
     expect(verdictOf([...lost, {}]).problems).toMatchObject([{ why: 'n0, n1, n2 and 3 more', href: '#/nodes' }, TOLD]);
   });

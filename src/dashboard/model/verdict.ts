@@ -1,4 +1,5 @@
-import type { FindingRow, NodeRow, ServiceRow, TaskRow } from './rows.js';
+import type { Finding } from '../../api/finding.js';
+import type { NodeRow, ServiceRow, TaskRow } from './rows.js';
 import { slotOf } from './summary.js';
 import type { Swarm } from './swarm.js';
 import { count, duration, names } from './text.js';
@@ -54,7 +55,7 @@ function headline(swarm: Swarm, problems: readonly Problem[]): string {
   return swarm.services.size === 0 ? 'The swarm is ready' : 'Everything is OK';
 }
 
-function problemsOf(finding: FindingRow, swarm: Swarm): readonly Problem[] {
+function problemsOf(finding: Finding, swarm: Swarm): readonly Problem[] {
   const { id: key, severity, what, action, sinceMs, nodeId: node, serviceId: service, taskId, event } = finding;
   if (severity === 'note') return [];
   const [task, href] = [swarm.tasks.get(taskId ?? ''), hrefOf(finding, swarm)];
@@ -64,17 +65,17 @@ function problemsOf(finding: FindingRow, swarm: Swarm): readonly Problem[] {
   return [{ key, severity, what, why, action, sinceMs, ...about, ...(href && { href }), ...(event && { event }) }];
 }
 
-function hrefOf({ serviceId = '', nodeId, stack }: FindingRow, swarm: Swarm): string | undefined {
+function hrefOf({ serviceId = '', nodeId, stack }: Finding, swarm: Swarm): string | undefined {
   if (stack !== undefined) return `#/stacks/${encodeURIComponent(stack)}`;
   const service = swarm.services.get(serviceId);
   return service === undefined ? nodeId && nodeHref({ id: nodeId }) : serviceHref(service);
 }
 
-function isLostNode({ code }: FindingRow): boolean {
+function isLostNode({ code }: Finding): boolean {
   return code === 'nodes-not-ready';
 }
 
-function lostNodes(lost: readonly FindingRow[], sinceMs: number, { nodes }: Swarm): Problem {
+function lostNodes(lost: readonly Finding[], sinceMs: number, { nodes }: Swarm): Problem {
   return {
     key: 'nodes',
     severity: 'warning',

@@ -8,7 +8,7 @@ import {
   type User,
   type UserChange,
 } from '../../../api/index.js';
-import { shellWord } from '../../../dashboard/model/text.js';
+import { shellWord } from '../../../base/index.js';
 import { GRANT_FLAGS, GRANT_LISTS, granted, USER_ROLES, type GrantList } from '../../../features/users/model/index.js';
 import { forEach } from '../each.js';
 import { listOption, type BackupFiles, type Program } from '../program.js';

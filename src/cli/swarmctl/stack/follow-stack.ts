@@ -10,7 +10,7 @@ import {
   type Deployment,
   type Service,
 } from '../../../api/index.js';
-import { Code, errorText, shellWord, sleep, SwarmError } from '../../../base/index.js';
+import { Code, commandLine, errorText, shellWord, sleep, SwarmError } from '../../../base/index.js';
 import { patiently } from '../../../features/connection.js';
 import { isFinished, standingOf, wayBackCommand, witnessOf } from '../../../features/deployments/model/index.js';
 import { endingWithLeftDatabases } from '../left-databases.js';
@@ -71,10 +71,10 @@ async function untilVerdict(session: Session, accepted: Deployment, following: F
 /** What the user can do about a deployment that goes on. One under a stock or older leader has no record. */
 function waysOn(session: Session, deployment: Deployment): readonly string[] {
   const { stack, number } = deployment;
-  const back = wayBackCommand(deployment, session.command);
+  const back = wayBackCommand(deployment);
   return [
     `to follow it: ${session.command} stack ${number === 0 ? 'ps' : 'follow'} ${stack}`,
-    ...(back === undefined ? [] : [`to undo it: ${back}`]),
+    ...(back === undefined ? [] : [`to undo it: ${commandLine(back, session.command)}`]),
   ];
 }
 
@@ -125,10 +125,10 @@ async function tellFailure(session: Session, deployment: Deployment): Promise<vo
     if (standing !== undefined) await session.note(`${member.name} ${standing}`);
   }
   for (const subject of subjects) await session.note(`more: ${session.command} task why ${shellWord(subject)}`);
-  const back = wayBackCommand(deployment, session.command);
+  const back = wayBackCommand(deployment);
   if (goesBack) {
     await session.note(`the swarm is rolling it back: see ${session.command} stack follow ${stack}`);
-  } else if (back !== undefined) await session.note(`to go back: ${back}`);
+  } else if (back !== undefined) await session.note(`to go back: ${commandLine(back, session.command)}`);
 }
 
 async function lastLines({ logs, signal }: Session, taskId: string): Promise<readonly string[]> {

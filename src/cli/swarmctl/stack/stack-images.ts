@@ -9,7 +9,7 @@ import {
   type ServiceSpec,
   type StackItem,
 } from '../../../api/index.js';
-import { shellWord } from '../../../dashboard/model/text.js';
+import { shellWord } from '../../../base/index.js';
 import { oneLine } from '../render/text.js';
 import {
   chooseImage,

@@ -6,7 +6,7 @@ import { AlertWorld, HOOK, problem, withTarget } from './world.test-helper.js';
 
 const WEB = problem('web');
 const DB = problem('db');
-const MILD = problem('web', { severity: 'warning', code: 'few', what: 'web lacks a replica' });
+const MILD = problem('web', { severity: 'warning', code: 'service-lacks-tasks', what: 'web lacks a replica' });
 const OTHER_HOOK = 'https://other.example.org/hook';
 
 function thousands(severity: 'warning' | 'critical') {

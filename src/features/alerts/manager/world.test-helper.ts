@@ -13,7 +13,7 @@ export const HOOK = 'https://ann:MARKER@hooks.example.org/MARKER?key=MARKER';
 
 export function problem(id: string, fields: Partial<Finding> = {}): Finding {
   const texts = { what: `${id} does not run`, why: 'exit code 1', action: 'mend it' };
-  return { id, severity: 'critical', code: 'down', subject: id, ...texts, sinceMs: 0, ...fields };
+  return { id, severity: 'critical', code: 'service-down', subject: id, ...texts, sinceMs: 0, ...fields };
 }
 
 /** The alerts in a JSON message, such as `firing service:web`. */

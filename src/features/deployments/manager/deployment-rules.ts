@@ -7,14 +7,16 @@ import {
   joinReasons,
   msFromTimestamp,
   nameOf,
+  serviceFindingId,
   stackOf,
   taskReason,
   type DeployedService,
   type Deployment,
   type Finding,
+  type FindingCode,
   type Service,
 } from '../../../api/index.js';
-import { listOf } from '../../../base/index.js';
+import { argv, listOf, remedy, type Remedy } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { ALERTS_LABEL, wantsAlerts } from '../../alerts/model/index.js';
 import { digestOf } from './history/stack-deployments.js';
@@ -31,7 +33,7 @@ const NAMES_MAX = 4;
 interface Judged {
   readonly tx: ReadTransaction;
   /** By id. */
-  readonly findings: Map<string, Finding>;
+  readonly findings: ReadonlyMap<string, Finding>;
   /** By the id of the service. */
   readonly shortages: ReadonlyMap<string, { readonly downSinceMs: number | undefined }>;
 }
@@ -44,51 +46,49 @@ interface Cause {
 }
 
 /**
- * Replaces the findings that a failed deployment has caused by one. That takes the id of the failed service's finding,
+ * One finding in place of those that a failed deployment has caused. It takes the id of the failed service's finding,
  * so an alert that began before the deployment ended, or lasts beyond the next one, stays one alert.
  */
-export function withDeployments(
+export function deploymentFindings(
   tx: ReadTransaction,
   found: readonly Finding[],
   shortages: Judged['shortages'],
 ): readonly Finding[] {
   const judged = { tx, shortages, findings: new Map(found.map((finding) => [finding.id, finding])) };
-  for (const deployments of Map.groupBy(allDeployments(tx).filter(cameWhole), ({ stack }) => stack).values()) {
-    const failed = deployments.findLast((one) => wasOrdered(one) && one.state === Deployment_State.FAILED);
-    const newest = deployments.at(-1);
-    if (failed === undefined || newest === undefined) continue;
-    if (failed === newest) tellFailure(failed, judged);
-    else if (newest.origin !== Deployment_Origin.DEPLOY) tellUndone(failed, newest, judged);
-  }
-  return [...judged.findings.values()];
+  return [...Map.groupBy(allDeployments(tx).filter(cameWhole), ({ stack }) => stack).values()].flatMap((all) => {
+    const failed = all.findLast((one) => wasOrdered(one) && one.state === Deployment_State.FAILED);
+    const newest = all.at(-1);
+    if (failed === undefined || newest === undefined) return [];
+    if (failed === newest) return failureFinding(failed, judged) ?? [];
+    return newest.origin === Deployment_Origin.DEPLOY ? [] : undoneFindings(failed, newest, judged);
+  });
 }
 
-function tellFailure(deployment: Deployment, judged: Judged): void {
+function failureFinding(deployment: Deployment, judged: Judged): Finding | undefined {
   const { tx, findings } = judged;
-  const { stack, services } = deployment;
-  if (!services.some(({ state }) => state === FAILED || state === HELD_BACK)) {
-    findings.set(`deployment:${stack}`, writtenInPart(deployment));
-    return;
-  }
+  if (!deployment.services.some(({ state }) => state === FAILED || state === HELD_BACK))
+    return writtenInPart(deployment);
   const [first, ...others] = causesOf(deployment, judged);
-  if (first === undefined) return;
+  if (first === undefined) return undefined;
   const isAlerting = alerts(first.service);
   const held = [...findings.values()].filter(
     (finding) =>
       onlyWaits(tx, finding, [first, ...others]) && (isAlerting || !alerts(tx.get('service', finding.serviceId ?? ''))),
   );
-  const stuck = [findings.get(`stack:${stack}`)].find((finding) => finding?.code === 'stack-cannot-go-back');
+  const stuck = stackFinding(deployment, 'stack-cannot-go-back', judged);
   const covered = [...others.flatMap(({ own }) => own ?? []), ...held, ...(stuck ? [stuck] : [])];
-  const finding = failure(deployment, { first, others, held, stuck }, judged);
   const parts = [first.own, ...covered];
   const event = parts.every((part) => part?.event !== undefined) ? first.own?.event : undefined;
-  for (const { id } of covered) findings.delete(id);
-  findings.set(finding.id, {
-    ...finding,
+  return {
+    ...failure(deployment, { first, others, held, stuck }, judged),
     severity: parts.some((part) => part?.severity === 'critical') ? 'critical' : 'warning',
     covers: covered.map(({ id }) => id),
     ...(event !== undefined && { event }),
-  });
+  };
+}
+
+function stackFinding({ stack }: Deployment, code: FindingCode, { findings }: Judged): Finding | undefined {
+  return [...findings.values()].find((finding) => finding.code === code && finding.stack === stack);
 }
 
 /** Those that want alerts come first, as the finding is exempt from alerts if its service is. */
@@ -101,7 +101,7 @@ function causesOf(deployment: Deployment, { tx, findings, shortages }: Judged): 
   const causes = services.flatMap((member) => {
     const service = member.state === blamed ? tx.get('service', member.serviceId) : undefined;
     if (service === undefined) return [];
-    const own = findings.get(`service:${member.name}`);
+    const own = findings.get(serviceFindingId(member.name));
     const isBack = own?.code === 'update-rolled-back' && hasRolledItselfBack(service);
     const isUnmended = digestOf(service) === member.digest && (isJob(service) || !hasRecovered);
     return isBack || (isUnmended && (own !== undefined || shortages.has(service.id))) ? [{ member, service, own }] : [];
@@ -112,7 +112,7 @@ function causesOf(deployment: Deployment, { tx, findings, shortages }: Judged): 
 function onlyWaits(tx: ReadTransaction, finding: Finding, causes: readonly Cause[]): boolean {
   const { code, serviceId = '', follows = [] } = finding;
   if (causes.some(({ own }) => own === finding)) return false;
-  if (!causes.some(({ member }) => follows.includes(`service:${member.name}`))) return false;
+  if (!causes.some(({ member }) => follows.includes(serviceFindingId(member.name)))) return false;
   const service = tx.get('service', serviceId);
   if (code === 'update-rolled-back') return service !== undefined && waitInVain(service) !== undefined;
   return code === 'order-failed' || code === 'order-waits';
@@ -137,7 +137,7 @@ function failure(deployment: Deployment, story: Story, { tx, shortages }: Judged
     return short !== undefined && stackOf(short.spec) === stack ? [nameOf(short)] : [];
   });
   const failed = `${member.isJob ? 'job ' : ''}${member.name} failed in the deployment of ${stack}`;
-  const look = task === undefined ? `swarmctl stack follow ${stack}` : `swarmctl service logs ${member.name}`;
+  const look = task === undefined ? argv`swarmctl stack follow ${stack}` : argv`swarmctl service logs ${member.name}`;
   const also = others.map((other) => other.member.name);
   const waiting = held.map(({ subject }) => subject);
   const why = [
@@ -150,12 +150,12 @@ function failure(deployment: Deployment, story: Story, { tx, shortages }: Judged
   ];
   const isOnlyDown = down.length === 1 && down[0] === member.name;
   return {
-    id: `service:${member.name}`,
+    id: serviceFindingId(member.name),
     code: 'deployment-failed',
     subject: member.name,
     what: down.length === 0 ? failed : `${failed}, and ${isOnlyDown ? 'is' : are(down)} down`,
     why: joinReasons(...why),
-    action: `see ${look}, correct it and deploy again${orBack(tx, deployment)}`,
+    ...remedy('see', look, 'then correct it and deploy again', orBack(tx, deployment)),
     sinceMs: Math.min(own?.sinceMs ?? Infinity, msFromTimestamp(deployment.failedAt ?? deployment.endedAt)),
     serviceId: service.id,
     stack,
@@ -173,7 +173,7 @@ function writtenInPart(deployment: Deployment): Finding {
     subject: stack,
     what: `the deployment of ${stack} was written only in part`,
     why: `the swarm has changed since its check; ${whoDeployed(deployment)}`,
-    action: `see swarmctl stack follow ${stack}, and deploy again`,
+    ...remedy('see', argv`swarmctl stack follow ${stack}`, 'and deploy again'),
     sinceMs: msFromTimestamp(endedAt),
     stack,
     event: `${number} ${msFromTimestamp(endedAt)}`,
@@ -181,20 +181,15 @@ function writtenInPart(deployment: Deployment): Finding {
 }
 
 /** Jobs do not go back, so one that failed is still worth a note. */
-function tellUndone(failed: Deployment, rollback: Deployment, { tx, findings }: Judged): void {
-  for (const { name, serviceId, state, specVersion } of failed.services) {
-    const own = findings.get(`service:${name}`);
-    const isSameRun = (tx.get('service', serviceId)?.specVersion?.index ?? 0n) === specVersion;
-    if (state !== FAILED || own?.code !== 'job-failed' || !isSameRun) continue;
-    findings.set(own.id, {
-      ...own,
-      severity: 'note',
-      why: joinReasons(own.why, 'its deployment has been rolled back'),
-    });
-  }
-  const back = findings.get(`stack:${failed.stack}`);
-  if (back?.code !== 'stack-went-back' || rollback.number !== failed.number + 1) return;
-  findings.set(back.id, { ...back, why: joinReasons(back.why, whoDeployed(failed)) });
+function undoneFindings(failed: Deployment, rollback: Deployment, judged: Judged): readonly Finding[] {
+  const notes = failed.services.flatMap(({ name, serviceId, state, specVersion }): Finding | [] => {
+    const own = judged.findings.get(serviceFindingId(name));
+    const isSameRun = (judged.tx.get('service', serviceId)?.specVersion?.index ?? 0n) === specVersion;
+    if (state !== FAILED || own?.code !== 'job-failed' || !isSameRun) return [];
+    return { ...own, severity: 'note', why: joinReasons(own.why, 'its deployment has been rolled back') };
+  });
+  const back = rollback.number === failed.number + 1 ? stackFinding(failed, 'stack-went-back', judged) : undefined;
+  return back === undefined ? notes : [...notes, { ...back, why: joinReasons(back.why, whoDeployed(failed)) }];
 }
 
 function whoDeployed(deployment: Deployment): string {
@@ -203,9 +198,9 @@ function whoDeployed(deployment: Deployment): string {
   return `${who} deployed ${commit ? `commit ${commit}` : 'it'}`;
 }
 
-function orBack(tx: ReadTransaction, deployment: Deployment): string {
+function orBack(tx: ReadTransaction, deployment: Deployment): Remedy | false {
   const isKept = revisionsOf(tx, deployment.stack).some(({ number }) => number === deployment.wayBack);
-  return isKept ? `; or go back: ${wayBackCommand(deployment)}` : '';
+  return isKept && remedy('or go back:', wayBackCommand(deployment));
 }
 
 function alerts(service: Service | undefined): boolean {

@@ -1,4 +1,5 @@
 import { nameOf, stackOf, type Deployment, type Service } from '../../../api/index.js';
+import { argv, type Argv } from '../../../base/index.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { digestOf } from './history/stack-deployments.js';
@@ -8,7 +9,7 @@ import { deploymentsOf, revisionsOf, servicesIn, wayBackCommand } from '../model
  * The command that undoes the last change of a service. `service rollback` leaves the other services of a deployment on
  * their new version, and after two bad attempts it leads to the first.
  */
-export function wayBackOf(tx: ReadTransaction, service: Service): string {
+export function wayBackOf(tx: ReadTransaction, service: Service): Argv {
   const own = ownWayBack(service);
   const stack = stackOf(service.spec);
   if (stack === undefined) return own;
@@ -24,8 +25,8 @@ export function wayBackOf(tx: ReadTransaction, service: Service): string {
   return isEnough ? own : (wayBackCommand(brought) ?? own);
 }
 
-export function ownWayBack(service: Service): string {
-  return `swarmctl service rollback ${nameOf(service)}`;
+export function ownWayBack(service: Service): Argv {
+  return argv`swarmctl service rollback ${nameOf(service)}`;
 }
 
 /** Whether swarmctl or the dashboard has asked for the deployment as a whole. */

@@ -11,7 +11,7 @@ import {
   type Deployment,
   type Resource,
 } from '../../../api/index.js';
-import { counted } from '../../../base/index.js';
+import { argv, counted, type Argv } from '../../../base/index.js';
 
 /** Kind of the resources that hold the records of deployments. */
 export const DEPLOYMENT_KIND = 'com.swarmkit.deployment';
@@ -64,13 +64,9 @@ export function deployedBy({ origin, user, order }: Deployment): string {
 }
 
 /** The command that undoes the deployment; undefined if nothing ran before it. */
-export function wayBackCommand(
-  { stack, wayBack, wayBackPrunes }: Deployment,
-  program = 'swarmctl',
-): string | undefined {
-  return wayBack === 0
-    ? undefined
-    : `${program} stack rollback ${stack} --to ${wayBack}${wayBackPrunes ? ' --prune' : ''}`;
+export function wayBackCommand({ stack, wayBack, wayBackPrunes }: Deployment): Argv | undefined {
+  const prune = wayBackPrunes ? ['--prune'] : [];
+  return wayBack === 0 ? undefined : argv`swarmctl stack rollback ${stack} --to ${wayBack} ${prune}`;
 }
 
 /** What runs of a service, as the end of a sentence that begins with its name. Undefined if it needs no tasks. */

@@ -6,13 +6,13 @@ import { stackFindings } from '../../deployments/manager/index.js';
 import { backupFindings } from '../../backups/manager/index.js';
 import { dataFindings } from '../../data/manager/index.js';
 // Not through the index of that folder: swarmctl would then load the Control service at every start.
-import { withDeployments } from '../../deployments/manager/deployment-rules.js';
+import { deploymentFindings } from '../../deployments/manager/deployment-rules.js';
 import { FEATURES } from '../../index.js';
 import { loginFindings } from '../../logins/manager/index.js';
 import type { Diagnosis } from '../../operator/manager/index.js';
 import { holdFindings, nodeFindings, olderManagerFindings } from './cluster-rules.js';
 import { isDismissed } from './dismissals.js';
-import { identified, listed } from './listing.js';
+import { identified, listed, superseded } from './listing.js';
 import { ServiceFindings } from './service-findings.js';
 
 /** Time between two looks while nobody asks. They give findings their start times, and feed the metrics. */
@@ -118,7 +118,11 @@ export class FindingsWatch implements Component {
     }
     const covered = new Set(findings.flatMap(({ covers = [] }) => covers));
     const ofServices = (await this.#services.look(pace)).filter(({ id }) => !covered.has(id));
-    const all = store.view((tx) => withDeployments(tx, [...findings, ...ofServices], this.#services.shortages));
+    const found = [...findings, ...ofServices];
+    const all = superseded(
+      found,
+      store.view((tx) => deploymentFindings(tx, found, this.#services.shortages)),
+    );
     const restMs = Math.min(REST_MS_MAX, REST_FACTOR * (clock.monotonicMs() - startMs));
     this.#stored = { untilMs: startMs + restMs, findings: all };
   }

@@ -21,6 +21,13 @@ export function identified(diagnoses: readonly Diagnosis[], nowMs: number): read
   });
 }
 
+/** Adds findings. Each replaces the earlier one with its id, and those that it covers. */
+export function superseded(earlier: readonly Finding[], later: readonly Finding[]): readonly Finding[] {
+  const covered = new Set(later.flatMap(({ covers = [] }) => covers));
+  const all = [...earlier.filter(({ id }) => !covered.has(id)), ...later];
+  return [...new Map(all.map((finding) => [finding.id, finding])).values()];
+}
+
 /** The worst first, then the oldest, but no consequence before its cause. A finding that goes on keeps its start time. */
 export function listed(found: readonly Finding[], before: readonly Finding[]): readonly Finding[] {
   const known = new Map(before.map(({ id, sinceMs }) => [id, sinceMs]));

@@ -10,6 +10,7 @@ import {
   msFromTimestamp,
   nameOf,
   nodeName,
+  serviceFindingId,
   statusMs,
   taskReason,
   TaskState,
@@ -19,6 +20,7 @@ import {
   type Finding,
   type Task,
 } from '../../../api/index.js';
+import { argv, commandLine, remedy, type Remedy } from '../../../base/index.js';
 import { isPerNode } from '../../../manager/orchestrator/index.js';
 import { lackWords, needsOf } from '../../../specs/abilities.js';
 import { replicaKey, THRESHOLDS, type Replica } from '../../../specs/replicas.js';
@@ -52,7 +54,7 @@ const FAILURES_WITHIN_MS = 15 * 60_000;
 /** A finding without what follows from its service. A warning by default. */
 type Trouble = Omit<Finding, 'id' | 'subject' | 'severity'> & Partial<Pick<Finding, 'severity'>>;
 
-type Cause = Pick<Finding, 'why' | 'action' | 'taskId'>;
+type Cause = Pick<Finding, 'why' | 'taskId'> & Remedy;
 
 export interface ServiceVerdict {
   /** The worst of its problems. They share one id, because one leads to the next. */
@@ -84,7 +86,7 @@ export function findingOfService(facts: ServiceFacts, before: Shortage | undefin
   const isQuiet = nowMs - updatedMs(facts.service) >= LACK_MS && tasks.every(isCalm);
   return {
     finding: worst && {
-      id: `service:${subject}`,
+      id: serviceFindingId(subject),
       severity: 'warning',
       subject,
       serviceId: service.id,
@@ -100,7 +102,7 @@ export function findingOfService(facts: ServiceFacts, before: Shortage | undefin
 function causes({ tx, service, tasks }: ServiceFacts): Pick<Finding, 'follows'> {
   if ((waitOf(service, tasks) ?? waitInVain(service)) === undefined) return {};
   const upstream = upstreamOf(service, (name) => tx.find('service', by.name(name))[0]);
-  return { follows: upstream.map(({ name }) => `service:${name}`) };
+  return { follows: upstream.map(({ name }) => serviceFindingId(name)) };
 }
 
 function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceMs }: Shortage): Trouble | undefined {
@@ -159,12 +161,12 @@ function pausedUpdate(facts: ServiceFacts): Trouble | undefined {
   const back = wayBackOf(facts.tx, facts.service);
   // The service's own rollback would only lead to the version that it has just left.
   const other =
-    state === PAUSED || back !== ownWayBack(facts.service)
-      ? `go back: ${back}`
-      : `try again: swarmctl service update --force ${name}`;
-  const action = `correct the service and update it again, or ${other}`;
+    state === PAUSED || commandLine(back) !== commandLine(ownWayBack(facts.service))
+      ? remedy('or go back:', back)
+      : remedy('or try again:', argv`swarmctl service update --force ${name}`);
+  const mend = remedy('correct the service and update it again', other);
   const what = `the ${kind} of ${name} is paused`;
-  return { code: state === PAUSED ? 'update-paused' : 'rollback-paused', what, action, ...updateFailure(facts) };
+  return { code: state === PAUSED ? 'update-paused' : 'rollback-paused', what, ...mend, ...updateFailure(facts) };
 }
 
 /** With `start-first` the old tasks go on, so no replica lacks. */
@@ -183,11 +185,11 @@ function rolledBack(facts: ServiceFacts): Trouble | undefined {
   const culprit = waitInVain(facts.service)?.service || nameOf(facts.service);
   // A task that was rejected has written no log.
   const isRejected = facts.tasks.some((task) => task.id === failure.taskId && taskState(task) === TaskState.REJECTED);
-  const look = isRejected ? '' : `see swarmctl service logs ${culprit}, then `;
+  const mend = 'correct the change and update the service again';
   return {
     code: 'update-rolled-back',
     what: `the update of ${nameOf(facts.service)} failed and was rolled back`,
-    action: `${look}correct the change and update the service again`,
+    ...(isRejected ? remedy(mend) : remedy('see', argv`swarmctl service logs ${culprit}`, `then ${mend}`)),
     event: `${id} ${msFromTimestamp(updateStatus?.startedAt)}`,
     ...failure,
   };
@@ -213,7 +215,7 @@ function withoutNode(facts: ServiceFacts): Trouble | undefined {
     code: 'service-without-node',
     what: `${name} runs on no node`,
     why: whyNoNode(facts),
-    action: `compare swarmctl service inspect ${name} with swarmctl node ls`,
+    ...remedy('see', argv`swarmctl service inspect ${name}`, 'and compare it with', argv`swarmctl node ls`),
     sinceMs: tasks.reduce((ms, task) => Math.max(ms, statusMs(task)), updatedMs(facts.service)),
     event: `${service.id} ${service.specVersion?.index ?? 0n}`,
   };
@@ -269,7 +271,7 @@ function withUpdate(cause: Cause, { tx, service }: ServiceFacts): Cause {
       cause.why,
       `its update ${reason ? `(${reason}) ` : ''}is ${state === PAUSED ? 'paused' : 'under way'}`,
     ),
-    action: `${cause.action}; or go back: ${wayBackOf(tx, service)}`,
+    ...remedy(cause, 'or go back:', wayBackOf(tx, service)),
   };
 }
 
@@ -281,12 +283,12 @@ function withWait(cause: Cause, { service, tasks }: ServiceFacts): Cause {
 
 function causeIn(task: Task | undefined, { tx, service }: ServiceFacts): Cause {
   const name = nameOf(service);
-  if (task === undefined) return { why: 'it has no tasks', action: `swarmctl service update --force ${name}` };
+  if (task === undefined) return { why: 'it has no tasks', ...remedy(argv`swarmctl service update --force ${name}`) };
   const hasRun = taskState(task) === TaskState.FAILED || isComplete(task);
-  const look = hasRun ? `swarmctl service logs ${name}` : `swarmctl service ps ${name}`;
+  const look = hasRun ? argv`swarmctl service logs ${name}` : argv`swarmctl service ps ${name}`;
   const why = taskReason(task) || (hasEnded(task) ? 'its task ended' : 'its tasks are still starting');
-  const remedy = hasEnded(task) ? undefined : dataRemedy(tx, task);
-  return { why, action: remedy ?? `see ${look}, then correct the service`, taskId: task.id };
+  const ofData = hasEnded(task) ? undefined : dataRemedy(tx, task);
+  return { why, ...(ofData ? remedy(ofData) : remedy('see', look, 'then correct the service')), taskId: task.id };
 }
 
 /** What tasks of a replaced spec did says nothing about the service. While its update waits, the old spec runs. */

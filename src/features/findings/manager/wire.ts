@@ -4,6 +4,7 @@ import {
   msFromTimestamp,
   timestampFromMs,
   type Finding,
+  type FindingCode,
   type ListedFinding,
   type ListFindingsResponse,
   type Operator,
@@ -18,7 +19,7 @@ const LISTED_MAX = 1_000;
 function shortened(findings: readonly Finding[]): readonly Finding[] {
   const next = findings[LISTED_MAX];
   if (next === undefined) return findings;
-  const more = {
+  const more: Finding = {
     id: 'more-findings',
     severity: next.severity,
     code: 'more-findings',
@@ -33,8 +34,9 @@ function shortened(findings: readonly Finding[]): readonly Finding[] {
 
 export function findingsResponse(findings: readonly Finding[]): ListFindingsResponse {
   return create(ListFindingsResponseSchema, {
-    findings: shortened(findings).map(({ sinceMs, follows: _follows, covers: _covers, ...texts }) => ({
+    findings: shortened(findings).map(({ sinceMs, steps = [], follows: _follows, covers: _covers, ...texts }) => ({
       ...texts,
+      steps: steps.map(({ sentence, command = [] }) => ({ sentence, command: [...command] })),
       since: timestampFromMs(sinceMs),
     })),
   });
@@ -60,7 +62,7 @@ export function findingFrom(listed: ListedFinding): Finding {
   return {
     id,
     severity: severity === 'critical' || severity === 'note' ? severity : 'warning',
-    code,
+    code: code as FindingCode,
     subject,
     what,
     why,

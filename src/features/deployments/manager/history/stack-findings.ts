@@ -1,4 +1,5 @@
 import { stackOf, type Finding } from '../../../../api/index.js';
+import { argv, remedy } from '../../../../base/index.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
 import { failedUpdateMs } from '../../model/index.js';
 import { recordIn, STACK_RECORD_KIND, type Member, type StackRecord } from './stack-record.js';
@@ -27,7 +28,7 @@ function cannotGoBack(tx: ReadTransaction, stack: string, { name, failure }: Mem
     code: 'stack-cannot-go-back',
     what: `the update of ${name} failed, and stack ${stack} cannot go back`,
     why: failure.refusal,
-    action: `correct ${name} and deploy again, or choose a revision from: swarmctl stack history ${stack}`,
+    ...remedy(`correct ${name} and deploy again, or choose a revision from:`, argv`swarmctl stack history ${stack}`),
     sinceMs: failure.startedMs,
     serviceId: service.id,
   };
@@ -39,7 +40,7 @@ function wentBack(stack: string, { wentBack: back }: StackRecord): Problem | und
     code: 'stack-went-back',
     what: `a deployment of stack ${stack} was taken back to revision ${back.revision}`,
     why: back.why,
-    action: `correct it and deploy again; see what was undone: swarmctl stack history ${stack}`,
+    ...remedy('correct it and deploy again', 'see what was undone:', argv`swarmctl stack history ${stack}`),
     sinceMs: back.atMs,
     event: String(back.atMs),
   };
@@ -51,7 +52,7 @@ function tooLarge(stack: string, { tooLargeSinceMs }: StackRecord): Problem | un
     code: 'stack-too-large',
     what: `stack ${stack} gets no new revisions`,
     why: `its compressed services need more than ${REVISIONS_BYTES_MAX / 2 ** 10} KiB`,
-    action: 'move large values into configs, split the stack, or remove its labels com.swarmkit.stack.*',
+    ...remedy('move large values into configs, split the stack, or remove its labels com.swarmkit.stack.*'),
     sinceMs: tooLargeSinceMs,
   };
 }

@@ -1,4 +1,4 @@
-import { shellWord } from '../../../../dashboard/model/text.js';
+import { shellWord } from '../../../../base/index.js';
 
 const PACKAGE_PROGRAM = '/opt/swarmkit-ts/bin/swarmd';
 const NPM_PROGRAM = /^(.*\/node_modules\/swarmkit-ts)\/bin\/swarmd$/;
