@@ -185,6 +185,21 @@ describe('slots', () => {
     expect(only(cluster.running('s')).id).not.toBe(first.id);
   });
 
+  it('holds the successor of a deleted task while an earlier one is still stopping', async () => {
+    start();
+    await cluster.service('s', serviceSpec('web'));
+    await cluster.settle();
+    const first = only(cluster.tasks('s'));
+    await cluster.store.update((tx) => {
+      tx.create('task', { ...first, id: 'earlier', desiredState: TaskState.SHUTDOWN });
+      tx.remove('task', first.id);
+    });
+    await cluster.clock.settle();
+    expect(only(cluster.tasks('s').filter(({ id }) => id !== 'earlier')).desiredState).toBe(TaskState.READY);
+    await cluster.settle();
+    expect(only(cluster.running('s')).id).not.toBe('earlier');
+  });
+
   it('deletes the history of slots that are no longer used', async () => {
     start();
     await cluster.service('s', serviceSpec('web', { mode: replicatedMode(2) }));

@@ -1,5 +1,6 @@
 import { hasEnded, isOnNode, isRunnable, TaskState, type Node, type Service, type Task } from '../../api/index.js';
 import type { Component, Pace } from '../../base/index.js';
+import { asksToStartFirst } from '../../specs/update-order.js';
 import {
   type Batch,
   by,
@@ -115,8 +116,9 @@ class ReplicatedRules implements ServiceRules {
   ): Promise<void> {
     await this.work.update(batch, service, plan.keep, context, pace);
     const factory = this.work.factory(service, context);
+    const stopping = Map.groupBy(asksToStartFirst(service) ? [] : plan.stopping, ({ slot }) => slot);
     for (const slot of plan.create) {
-      this.work.createTask(batch, factory, service, { slot, nodeId: '' });
+      this.work.createTask(batch, factory, service, { slot, nodeId: '' }, stopping.get(slot));
       if (pace.isDue()) await pace.rest();
     }
     if (plan.incomplete) this.work.serviceDirty(service.id);

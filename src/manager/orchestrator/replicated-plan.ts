@@ -1,4 +1,4 @@
-import type { Service, Task } from '../../api/index.js';
+import { isOnNode, TaskState, type Service, type Task } from '../../api/index.js';
 import { replicas } from './mode.js';
 import type { RestartHistory } from './restart-history.js';
 import { groupTasks, inOrderOfKeeping, updatableTasks, type Slot } from './slot.js';
@@ -9,6 +9,8 @@ export interface ReplicatedPlan {
   readonly keep: readonly Slot[];
   /** Numbers of slots to fill with a new task. */
   readonly create: readonly bigint[];
+  /** The earlier tasks of the slots to fill that were told to stop, as when a user has deleted their replacement. */
+  readonly stopping: readonly Task[];
   /** More slots are missing than one pass creates. */
   readonly incomplete: boolean;
   /** Slots to remove, with their history. Remaining history could later be mistaken for a replica that has ended. */
@@ -36,11 +38,13 @@ export function planReplicated(
   const ordered = wanted < live.size ? inOrderOfKeeping(live.values()) : [...live.values()];
   const missing = wanted - live.size;
   const create = freeNumbers(live, Math.min(missing, createdMax));
+  const earlier = create.flatMap((number) => dead.get(number) ?? []);
   // A slot that is used again keeps its history.
   for (const number of create) dead.delete(number);
   return {
     keep: ordered.slice(0, wanted),
     create,
+    stopping: earlier.filter((task) => task.desiredState === TaskState.SHUTDOWN && isOnNode(task)),
     incomplete: missing > create.length,
     remove: ordered.slice(wanted).map((slot) => slots.get(slot[0].slot) ?? slot),
     discard: [...dead.values()].flat(),
