@@ -237,6 +237,13 @@ describe('a deployment', () => {
     expect(await dialogue.answer('deploy')).toMatch(/to go back: swarmctl stack rollback shop --to 1$/m);
   });
 
+  it('gets no way back that removes a database which the mistake has disguised', async () => {
+    await run('declare web web:1', 'deploy', 'image web:2 missing', 'declare web web:2', `declare db redis:7 ${STAY}`);
+    await dialogue.answer('deploy');
+    await run('declare db redis:7');
+    expect(await dialogue.answer('deploy')).toMatch(/to go back: swarmctl stack rollback shop --to 1$/m);
+  });
+
   it('of the first server is not refused because a second one waits', async () => {
     await run(`declare db redis:7 ${STAY}`, 'deploy');
     await createUnforeseen('store_cache', { image: 'redis:7', at: '/data' });

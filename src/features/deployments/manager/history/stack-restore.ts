@@ -77,13 +77,19 @@ export function wayBackOf(
     : defaultTarget(tx, revisions, services);
   const target = last === undefined || isPresent(tx, last, services) ? undefined : last;
   const kept = target === undefined ? [] : planRestore(tx, target, services).kept;
-  const prunes = target !== undefined && kept.some((service) => !isJob(service)) && !losesDatabase(kept, target);
+  const prunes =
+    target !== undefined && kept.some((service) => !isJob(service)) && !losesDatabase(kept, target, revisions);
   return { wayBack: target?.number ?? 0, wayBackPrunes: prunes };
 }
 
-/** The last revision that ran may be older than a database. Advice must not remove that, unless it was only renamed. */
-function losesDatabase(kept: readonly Service[], target: StackRevision): boolean {
-  return kept.some((service) => {
+/**
+ * The last revision that ran may be older than a database. Advice must not remove that, unless it was only renamed.
+ * A wrong command or mount may be the very mistake, so a service's earlier versions count too.
+ */
+function losesDatabase(kept: readonly Service[], target: StackRevision, revisions: readonly StackRevision[]): boolean {
+  const names = new Set(kept.map(nameOf));
+  const earlier = revisions.flatMap(servicesIn).filter((service) => names.has(nameOf(service)));
+  return [...kept, ...earlier].some((service) => {
     const volume = isJob(service) ? undefined : servedFiles(service.spec)?.source;
     return volume !== undefined && !servicesIn(target).some(({ spec }) => servedFiles(spec)?.source === volume);
   });
