@@ -1,4 +1,5 @@
 import { nameOf, type Service } from '../api/index.js';
+import { listOf } from '../base/index.js';
 import { serviceChanges, type Stack } from '../features/deployments/manager/index.js';
 import type { Change } from '../features/explain/manager/index.js';
 import { count, imageName, names } from './model/text.js';
@@ -50,7 +51,7 @@ export function changesLine(stack: string, services: readonly ServiceWords[]): s
   const groups = [...Map.groupBy(changed, ({ words }) => words)].sort(([, a], [, b]) => b.length - a.length);
   const named = groups.slice(0, GROUPS_MAX).map(
     ([words, alike]) =>
-      `${names(
+      `${listOf(
         alike.map(({ name }) => shortName(stack, name)),
         NAMES_MAX,
       )}: ${words}`,

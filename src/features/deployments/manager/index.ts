@@ -17,7 +17,7 @@ export { checkRollback } from './history/rollback-checks.js';
 export { rollbackWarnings } from './history/rollback-warnings.js';
 export { stackFindings } from './history/stack-findings.js';
 export { goBackIfWanted } from './history/stack-requests.js';
-export { cannotGoBack, defaultTarget, planRestore } from './history/stack-restore.js';
+export { cannotGoBack, planRestore } from './history/stack-restore.js';
 export type { RestorePlan } from './history/stack-revision.js';
 export { itemName, itemsToWrite } from './items.js';
 export { judgeDeployment } from './judge.js';

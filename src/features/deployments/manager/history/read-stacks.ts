@@ -1,4 +1,4 @@
-import { stackOf, type Deployment, type Service } from '../../../../api/index.js';
+import { NAMESPACE_LABEL, stackOf, type Deployment, type Service } from '../../../../api/index.js';
 import { Code, SwarmError } from '../../../../base/index.js';
 import type { ControlAccess, Names } from '../../../automation/manager/index.js';
 import { DATA_KIND } from '../../../data/model/index.js';
@@ -24,16 +24,19 @@ export interface Stack {
 }
 
 export async function readStack(access: ControlAccess, name: string): Promise<Stack> {
-  const stack = (await readStacks(access)).find((each) => each.name === name);
+  const stack = (await readStacks(access, { [NAMESPACE_LABEL]: name })).find((each) => each.name === name);
   if (stack === undefined) throw new SwarmError(Code.NOT_FOUND, `stack ${name} not found`);
   return stack;
 }
 
-export async function readStacks({ control, call }: ControlAccess): Promise<readonly Stack[]> {
+export async function readStacks(
+  { control, call }: ControlAccess,
+  labels: Record<string, string> = {},
+): Promise<readonly Stack[]> {
   const [{ services }, { resources }, recorded, { secrets }, { configs }, { networks }] = await Promise.all([
-    control.listServices({}, call),
-    control.listResources({ filters: { kind: REVISION_KIND } }, call),
-    control.listResources({ filters: { kind: DEPLOYMENT_KIND } }, call),
+    control.listServices({ filters: { labels } }, call),
+    control.listResources({ filters: { kind: REVISION_KIND, labels } }, call),
+    control.listResources({ filters: { kind: DEPLOYMENT_KIND, labels } }, call),
     control.listSecrets({}, call),
     control.listConfigs({}, call),
     control.listNetworks({}, call),
