@@ -121,7 +121,11 @@ export const LABELS = {
   fallback: ['service', MANAGERS, 'the old versions of secrets and configs that it uses because an update failed'],
   'cron.since': ['service', MANAGERS, 'the cron job starts no run that was scheduled for this time or earlier'],
   'cron.of': ['cron run', MANAGERS, 'the cron job that it belongs to'],
-  'one-off.of': ['job of a one-off command', '`swarmctl stack run`', 'the service whose settings the command uses'],
+  'one-off.of': [
+    'job of a one-off command',
+    '`swarmctl stack run`, `data snapshots`, `data restore`',
+    'the service whose settings the command uses; empty for the jobs that read backups',
+  ],
   'one-off.by': ['job of a one-off command', MANAGERS, 'the user who has started it, and with which certificate'],
   'cron.time': ['cron run', MANAGERS, 'its scheduled time, or `by hand`'],
   'cron.stopped': ['cron run', MANAGERS, 'why it was stopped'],

@@ -1,3 +1,4 @@
+import { RaftMemberStatus_Reachability } from './index.js';
 import { NodeSpec_Availability, NodeStatus_State, type Node } from './messages.js';
 
 /** The name of a node as users see it: its hostname, or its id if it has none. */
@@ -21,4 +22,18 @@ export function acceptsTasks(node: Node): boolean {
     node.status?.state === NodeStatus_State.READY &&
     (node.spec?.availability ?? NodeSpec_Availability.ACTIVE) === NodeSpec_Availability.ACTIVE
   );
+}
+
+/** The name of a node, or its hostname if it has none. */
+export function shownNodeName(node: Node): string {
+  return node.spec?.annotations?.name || (node.description?.hostname ?? '');
+}
+
+/** Addresses of managers, the leader's first. Omits unreachable managers unless all are unreachable. */
+export function managerAddresses(nodes: readonly Node[]): readonly string[] {
+  const managers = nodes.flatMap(({ managerStatus }) => (managerStatus?.addr ? managerStatus : []));
+  const answering = managers.filter(({ reachability }) => reachability !== RaftMemberStatus_Reachability.UNREACHABLE);
+  return (answering.length > 0 ? answering : managers)
+    .toSorted((a, b) => Number(b.leader) - Number(a.leader))
+    .map(({ addr }) => addr);
 }

@@ -117,3 +117,8 @@ export const CONTROL_CHARACTERS = /[\p{Control}\u200b-\u200f\u2028-\u202e\u2060-
 export function printable(line: string): string {
   return line.replace(CONTROL_CHARACTERS, ' ');
 }
+
+/** The text on one line, without control characters: it may come from any node. */
+export function oneLine(text: string): string {
+  return printable(text).trim();
+}

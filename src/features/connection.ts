@@ -19,8 +19,9 @@ import {
   UserAccess,
   Users,
   Watch,
+  type Service,
 } from '../api/index.js';
-import { Code, errorText, isSwarmError, sleep, type Clock } from '../base/index.js';
+import { Code, errorText, isSwarmError, sleep, SwarmError, type Clock } from '../base/index.js';
 import { createClient, type CallOptions, type RpcChannel, type RpcClient } from '../rpc/index.js';
 
 /** Time-out of a call. It must be longer than an election. */
@@ -32,6 +33,13 @@ const RETRY_MS = 1_000;
 
 /** Takes the progress of a client's work. The work goes on when the event has been taken. */
 export type Report<Event> = (event: Event) => void | Promise<void>;
+
+/** A client's refusal of what its caller has given, whatever the state of the swarm. */
+export class ArgumentError extends SwarmError {
+  constructor(message: string) {
+    super(Code.INVALID_ARGUMENT, message);
+  }
+}
 
 /** The services of a manager, as the clients of features call them. */
 export class Connection {
@@ -109,4 +117,10 @@ export async function patiently<T>(
 function lacksLeader(error: unknown): boolean {
   if (isSwarmError(error, Code.UNAVAILABLE)) return true;
   return isSwarmError(error, Code.RESOURCE_EXHAUSTED) && errorText(error).includes('more than one redirect to leader');
+}
+
+export async function readService({ control, call }: Connection, serviceId: string): Promise<Service> {
+  const { service } = await control.getService({ serviceId }, call);
+  if (service === undefined) throw new SwarmError(Code.NOT_FOUND, `service ${serviceId} not found`);
+  return service;
 }

@@ -46,8 +46,8 @@ export interface Progress {
 /** Number of reasons shown. The others are only counted. */
 const REASONS_SHOWN_MAX = 3;
 
-/** Whether the user updated the service, scaled it, rolled it back, or waits for a job to end. */
-export type Aim = 'forward' | 'scale' | 'rollback' | 'end';
+/** Whether the user updated the service, scaled it, rolled it back, restarted its tasks, or waits for a job's end. */
+export type Aim = 'forward' | 'scale' | 'rollback' | 'restart' | 'end';
 
 interface Slot {
   /** Tasks of the current spec that should run, newest first. */
@@ -197,7 +197,9 @@ function updateFailure(service: Service, aim: Aim): string | undefined {
     case UpdateStatus_UpdateState.ROLLBACK_PAUSED:
       return updateStatus.message;
     case UpdateStatus_UpdateState.ROLLBACK_COMPLETED:
-      return aim === 'rollback' ? undefined : `the update was rolled back${cause === undefined ? '' : `: ${cause}`}`;
+      // A restart changes no spec, so that rollback is an earlier one.
+      if (aim === 'rollback' || aim === 'restart') return undefined;
+      return `the update was rolled back${cause === undefined ? '' : `: ${cause}`}`;
     default:
       return undefined;
   }

@@ -183,6 +183,18 @@ describe('stack run', () => {
     expect([(await cluster.wait(command.ended)).code, names('service')]).toEqual([130, SERVICES]);
   });
 
+  it('of no service, as in a restore, is removed by the leader too', async () => {
+    const { cluster, service, names } = await begin();
+    const job = '--image a --mode replicated-job --restart-condition none --args seed';
+    await service(`create --name up2-restore ${job} --label com.swarmkit.one-off.of=`);
+    await service(`create --name plain ${job}`);
+    const jobs = () => names('service').filter((name) => !SERVICES.includes(name));
+    await cluster.step(5 * 60_000);
+    expect(jobs()).toEqual(['plain', 'up2-restore']);
+    await cluster.step(7 * 60_000);
+    expect(jobs()).toEqual(['plain']);
+  });
+
   it('is removed by the leader if its client is gone, but not while it runs, unless its service goes', async () => {
     const { cluster, service, run, after, names } = await begin();
     const job = '--image a --mode replicated-job --restart-condition none --label com.swarmkit.one-off.of=shop_db';

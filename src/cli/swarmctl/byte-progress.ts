@@ -1,3 +1,5 @@
+import type { Report } from '../../features/connection.js';
+import type { TransferEvent } from '../../features/transfer.js';
 import { humanSize } from './render/human.js';
 import type { Session } from './session.js';
 
@@ -7,27 +9,20 @@ const LOG_PERIOD_MS = 10_000;
 
 const CLEAR_LINE = '\r\u001b[K';
 
-/** Passes data on, and shows on standard error how much has passed. Short transfers show nothing. */
-export async function* withProgress(
+/** Shows on standard error how much of a transfer has passed. Short transfers show nothing. */
+export function byteProgress(
   { terminal, clock }: Pick<Session, 'terminal' | 'clock'>,
-  chunks: AsyncIterable<Uint8Array>,
   what: string,
-): AsyncGenerator<Uint8Array, void, undefined> {
+): Report<TransferEvent> {
   const isTerminal = terminal.errorColumns !== undefined;
-  const startMs = clock.monotonicMs();
-  let shownMs = startMs;
-  let bytes = 0;
-  try {
-    for await (const chunk of chunks) {
-      yield chunk;
-      bytes += chunk.length;
-      if (clock.monotonicMs() - shownMs < (isTerminal ? TERMINAL_PERIOD_MS : LOG_PERIOD_MS)) continue;
-      shownMs = clock.monotonicMs();
-      const rate = humanSize(BigInt(Math.round((bytes * 1_000) / (shownMs - startMs))));
-      const line = `${what}: ${humanSize(BigInt(bytes))}, ${rate}/s`;
-      await terminal.writeError(isTerminal ? `${CLEAR_LINE}${line}` : `${line}\n`);
-    }
-  } finally {
-    if (isTerminal && shownMs !== startMs) await terminal.writeError(CLEAR_LINE);
-  }
+  let [startMs, shownMs] = [0, 0];
+  return async ({ bytes, isOver }) => {
+    if (bytes === 0) startMs = shownMs = clock.monotonicMs();
+    if (isOver && isTerminal && shownMs !== startMs) await terminal.writeError(CLEAR_LINE);
+    if (isOver || clock.monotonicMs() - shownMs < (isTerminal ? TERMINAL_PERIOD_MS : LOG_PERIOD_MS)) return;
+    shownMs = clock.monotonicMs();
+    const rate = humanSize(BigInt(Math.round((bytes * 1_000) / (shownMs - startMs))));
+    const line = `${what}: ${humanSize(BigInt(bytes))}, ${rate}/s`;
+    await terminal.writeError(isTerminal ? `${CLEAR_LINE}${line}` : `${line}\n`);
+  };
 }

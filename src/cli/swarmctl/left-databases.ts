@@ -1,6 +1,7 @@
 import type { DataVolume, LeftDatabase } from '../../api/index.js';
 import { Code, errorText, isSwarmError } from '../../base/index.js';
 import { patiently } from '../../features/connection.js';
+import { recordedVolumes } from '../../features/data/client/node-volumes.js';
 import { errorLine, ReportedFailure } from './program.js';
 import { oneLine } from './render/text.js';
 import type { Session } from './session.js';
@@ -35,16 +36,6 @@ export async function endingWithLeftDatabases(session: Session, subject: Subject
     throw new ReportedFailure();
   }
   await tellLeftDatabases(session, subject);
-}
-
-/** A stock leader has no records, and not every role may read them. */
-export async function recordedVolumes({ data, call }: Session): Promise<readonly DataVolume[]> {
-  try {
-    return (await data.listData({}, call)).volumes;
-  } catch (error) {
-    if (isSwarmError(error, Code.UNIMPLEMENTED) || isSwarmError(error, Code.PERMISSION_DENIED)) return [];
-    throw error;
-  }
 }
 
 /** Warnings come last. */

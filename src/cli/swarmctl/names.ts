@@ -1,17 +1,14 @@
-import { nameOf, type Network, type Node, type Service } from '../../api/index.js';
+import { nameOf, shownNodeName, type Network, type Service } from '../../api/index.js';
 import { ignoreMissing } from '../../base/index.js';
 import type { Session } from './session.js';
+
+export { shownNodeName };
 
 /** Up to this many names are looked up one by one. For more, one list is cheaper. */
 const SINGLE_LOOKUPS_MAX = 16;
 
 /** Names by id, for output. */
 export type Names = ReadonlyMap<string, string>;
-
-/** The name of a node, or its hostname if it has none. */
-export function shownNodeName(node: Node): string {
-  return nameOf(node) || (node.description?.hostname ?? '');
-}
 
 /** Names of these nodes. Omits nodes that no longer exist. Empty with `--no-resolve`. */
 export function nodeNames(session: Session, ids: Iterable<string>): Promise<Names> {

@@ -4,7 +4,8 @@ import { createInterface } from 'node:readline/promises';
 import { Writable } from 'node:stream';
 
 import { errorText } from '../../base/index.js';
-import type { SocketProblem, Terminal, WindowSize } from './terminal.js';
+import type { WindowSize } from '../../features/tunnels/client/stdio.js';
+import type { SocketProblem, Terminal } from './terminal.js';
 import { UsageError } from './usage-error.js';
 
 /** Plain words for error codes of the operating system. */

@@ -46,7 +46,7 @@ export function processWorld(signal: AbortSignal): World {
     openDocker: async () => (await import('./compose/process-docker.js')).processDocker(),
     describeClient: async (directory, inner) =>
       (await import('./stack/describe-client.js')).describeClient(directory, inner),
-    openMachines: async () => (await import('./process-machines.js')).processTools(clock),
+    openMachines: async () => (await import('./process-machines.js')).thisWorkstation(clock),
     dial: (path) => dialControlSocket(path, { clock }),
     dialContext: async (name) => (await import('./dial-context.js')).dialContext(name, process.env, clock),
     socketProblem,

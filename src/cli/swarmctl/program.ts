@@ -11,14 +11,16 @@ import {
   type SwarmError,
 } from '../../base/index.js';
 import type { Grant, Manager } from '../../dashboard/index.js';
+import { ArgumentError } from '../../features/connection.js';
+import type { ImageSource } from '../../features/images/client/image-source.js';
+import type { Workstation } from '../../features/machines/client/machine.js';
+import { isContextName } from '../../features/machines/client/ssh-target.js';
 import type { BackupCrypto, ScryptCost } from '../../features/operator/manager/index.js';
 import { isConnectionError, type RpcChannel } from '../../rpc/index.js';
 import { commandTree, type CommandEntry } from '../command-tree.js';
 import { normalizeSwitches } from './arguments.js';
 import type { DockerCommand, RunDocker } from './compose/docker-command.js';
 import { dockerHint } from './docker-hint.js';
-import type { ImageSource } from '../../features/images/client/image-source.js';
-import type { MachineTools } from '../../features/machines/client/machine.js';
 import { oneLine } from './render/text.js';
 import { Session, type GlobalFlags } from './session.js';
 import type { SocketProblem, Terminal } from './terminal.js';
@@ -29,9 +31,6 @@ export type { ImageSource };
 
 /** Default control socket of swarmd. */
 export const DEFAULT_SOCKET = '/var/run/swarmd.sock';
-
-/** Source: Docker's CLI. */
-const CONTEXT_NAME = /^[a-zA-Z0-9][\w.+-]*$/;
 
 /** Descriptions in the help are wrapped if they have at least this many columns. */
 const WRAPPED_COLUMNS_MIN = 30;
@@ -64,7 +63,7 @@ export interface World {
   /** Who runs this program, and the git commit of a directory. Absent where there is no machine. */
   readonly describeClient?: (directory: string | undefined, signal: AbortSignal) => Promise<ClientFacts>;
   /** ssh, packages and docker contexts. Absent where there is no machine. */
-  readonly openMachines?: () => Promise<MachineTools>;
+  readonly openMachines?: () => Promise<Workstation>;
   dial(path: string): RpcChannel;
   /** Connects to the manager behind a docker context. */
   dialContext(name: string): Promise<RpcChannel>;
@@ -230,7 +229,7 @@ export class Program {
     if (error instanceof CommanderError && error.exitCode === 0) return EXIT.ok;
     if (this.#world.signal.aborted) return EXIT.interrupted;
     const isHelp = error instanceof CommanderError && error.code === 'commander.help';
-    const isUsage = error instanceof CommanderError || error instanceof UsageError;
+    const isUsage = error instanceof CommanderError || error instanceof UsageError || error instanceof ArgumentError;
     const hint = error instanceof CommanderError ? dockerHint(error, args) : undefined;
     const shown = error instanceof CommanderError && hint !== undefined ? `${error.message} (${hint})` : error;
     const line = errorLine(shown);
@@ -276,10 +275,6 @@ class Tool extends Command {
     }));
     return super.parseOptions(normalizeSwitches(given, known, this.#endsWithCommand || this.commands.length > 0));
   }
-}
-
-export function isContextName(name: string): boolean {
-  return CONTEXT_NAME.test(name);
 }
 
 export function errorLine(error: unknown): string {

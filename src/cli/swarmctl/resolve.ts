@@ -5,6 +5,7 @@ import {
   isStandingBy,
   jobRunOf,
   nameOf,
+  NodeStatus_State,
   TaskState,
   type Node,
   type Service,
@@ -143,4 +144,11 @@ function presentOf(tasks: readonly Task[], wanted: 'old' | 'new'): Task | undefi
   // After a clock change, the newest timestamp may not belong to the current task.
   const runnable = inPlace.filter(isRunnable);
   return runnable.find((task) => isStandingBy(task) === (wanted === 'new')) ?? runnable[0] ?? inPlace[0];
+}
+
+/** After a restore or a rejoin, the node that a machine was has the same name, and is down. */
+export async function resolveReadyNode(session: Session, given: string): Promise<Node> {
+  const { nodes } = await session.control.listNodes({ filters: { names: [given] } }, session.call);
+  const [ready, ...others] = nodes.filter(({ status }) => status?.state === NodeStatus_State.READY);
+  return ready !== undefined && others.length === 0 ? ready : resolveNode(session, given);
 }

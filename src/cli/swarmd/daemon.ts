@@ -12,14 +12,16 @@ import {
   type Logger,
 } from '../../base/index.js';
 import { parseUnlockKey, tlsProblemOf } from '../../ca/index.js';
+import { warnOfEarlierUnit } from '../../features/machines/client/setup/installed.js';
 import type { NodeOptions } from '../../node/index.js';
 import { NodeDisk, raisePriority } from '../../platform/index.js';
+import { thisHost } from '../../platform/machines/this-host.js';
 import { createNode } from './create-node.js';
 import type { ServedDashboard } from './dashboard.js';
 import { checkEarlierState } from './earlier-state.js';
-import { ENGINE_NODE_DIRECTORY, runEngine } from './engine.js';
 import { engineTls } from './engine-access.js';
 import { checkEngineSwarm } from './engine-swarm.js';
+import { ENGINE_NODE_DIRECTORY, runEngine } from './engine.js';
 import { externalCasOf } from './external-ca.js';
 import { withListenFlag } from './flag-error.js';
 import { checkForcedState, checkSocketPath, isTcp } from './flag-rules.js';
@@ -29,8 +31,6 @@ import { Observation } from './observation.js';
 import { raftTiming } from './raft-timing.js';
 import { restoreFromFlags } from './restore.js';
 import { withSecretFiles } from './secret-files.js';
-import { thisHost } from '../../features/machines/client/setup/host.js';
-import { warnOfEarlierUnit } from '../../features/machines/client/setup/installed.js';
 import { withDirectoryRemedy } from './state-directory.js';
 import { createWorld, type World } from './world.js';
 

@@ -2,30 +2,16 @@ import { existsSync, realpathSync } from 'node:fs';
 
 import { Command, Option } from 'commander';
 
-import { NEVER } from '../../base/index.js';
+import { errorText } from '../../base/index.js';
 import { setUp, undo } from '../../features/machines/client/setup/change.js';
-import { refused, thisHost, type Host } from '../../features/machines/client/setup/host.js';
-import { lastChoice, programIn } from '../../features/machines/client/setup/installed.js';
+import { refused, type Host, type SetupEvent } from '../../features/machines/client/setup/host.js';
+import { lastOptions, programIn } from '../../features/machines/client/setup/installed.js';
 import { otherCopy } from '../../features/machines/client/setup/other-copies.js';
-import {
-  dependentSteps,
-  serviceFlags,
-  shellText,
-  stepsTo,
-  STOP_ENGINE,
-  wantedUnits,
-  type Choice,
-} from '../../features/machines/client/setup/plan.js';
-import { checkEngine, survey, surveyFiles } from '../../features/machines/client/setup/survey.js';
-import {
-  API_SOCKET,
-  ENGINE_SOCKET,
-  type SocketAccess,
-  type Units,
-} from '../../features/machines/client/setup/units.js';
-
-/** As in Docker's packages. */
-const USUAL_ACCESS: SocketAccess = { user: 'root', group: 'docker', mode: '0660' };
+import { serviceFlags, shellText, stepText, type SetupOptions } from '../../features/machines/client/setup/plan.js';
+import { checkMachine, dryRun, prepareChange } from '../../features/machines/client/setup/prepare.js';
+import { API_SOCKET, ENGINE_SOCKET } from '../../features/machines/client/setup/units.js';
+import { thisHost } from '../../platform/machines/this-host.js';
+import { eventText, type EventTexts } from '../swarmctl/render/events.js';
 
 const UPGRADED = 'swarmd runs in this version, with the flags that it had';
 const UNDONE = 'systemd no longer runs swarmd';
@@ -35,6 +21,23 @@ const NEXT = {
     'swarmd runs. If this machine is in no swarm yet, begin one with "docker swarm init", or join one with the line that its manager prints',
   process: 'swarmd runs, in a swarm of its own: try "swarmctl node ls"',
 } as const;
+
+export const SETUP_TEXTS: EventTexts<SetupEvent> = {
+  step: ({ step }) => stepText(step),
+  'step failed': ({ error }) => errorText(error),
+  'taking back': ({ error }) => `taking the setup back: ${errorText(error)}`,
+  'containers unchecked': ({ error }) =>
+    `warning: the containers were not checked (${errorText(error)}): look at "docker ps --all"`,
+  container: ({ verb, name }) => `docker ${verb} ${name}`,
+  'container failed': ({ name, error }) =>
+    `warning: container ${name} ran before, and does not start again: ${errorText(error)}`,
+  'container cut off': ({ name, isTask }) =>
+    `warning: container ${name} holds a Docker socket that no longer answers: run "docker ${isTask ? 'rm --force' : 'restart'} ${name}"`,
+  'late stop': ({ unit }) =>
+    `warning: ${unit} calls docker to stop, which would hang at a shutdown: give it After=swarmd.service`,
+  // As a comment, because the output of --dry-run is a script.
+  'setting ignored': ({ warning }) => `# warning: ${warning}`,
+};
 
 interface SetupFlags {
   readonly executor: 'docker' | 'process';
@@ -71,50 +74,27 @@ export function setupCommand(program: string, checks: CommandLineChecks): Comman
       ).conflicts(['undo', 'executor']),
     )
     .action(async (flags: readonly string[], given: SetupFlags) => {
-      const host = thisHost();
-      const choice = given.undo === true ? undefined : chosen(flags, given, host);
-      if (choice !== undefined) checks.flags(serviceFlags(choice));
-      if (given.dryRun === true) return show(await unitsFor(choice, program, host), program, host);
-      checkMachine();
-      if (choice !== undefined) await checks.state(serviceFlags(choice));
-      // Docker's units may have been edited since systemd read them.
-      await host.run(['systemctl', 'daemon-reload'], NEVER);
-      const to = await unitsFor(choice, program, host);
-      const change = { from: await survey(choice?.executor === 'docker', host), to, program };
+      const host = thisHost((event) => say(eventText(SETUP_TEXTS, event)));
+      const options = given.undo === true ? undefined : chosen(flags, given, host);
+      if (options !== undefined) checks.flags(serviceFlags(options));
+      if (given.dryRun === true) return (await dryRun(options, program, host)).map(shellText).forEach(say);
+      checkMachine(host);
+      if (options !== undefined) await checks.state(serviceFlags(options));
+      const change = await prepareChange(options, program, host);
       const signal = interruption();
-      await (choice === undefined ? undo(change, host) : setUp(change, host, signal));
-      if (choice === undefined) return host.say(UNDONE);
+      await (options === undefined ? undo(change, host) : setUp(change, host, signal));
+      if (options === undefined) return say(UNDONE);
       const earlier = programIn(change.from.units.service ?? '');
       const advice = otherCopy({ program, earlier, path: process.env['PATH'] ?? '' }, realPath);
-      if (advice !== undefined) host.say(advice);
-      host.say(given.upgrade === true ? UPGRADED : NEXT[choice.executor]);
+      if (advice !== undefined) say(advice);
+      say(given.upgrade === true ? UPGRADED : NEXT[options.executor]);
     });
 }
 
-function chosen(flags: readonly string[], { executor, upgrade }: SetupFlags, host: Host): Choice {
+function chosen(flags: readonly string[], { executor, upgrade }: SetupFlags, host: Host): SetupOptions {
   if (upgrade !== true) return { executor, flags };
   if (flags.length > 0) throw refused('--upgrade keeps the flags of the last setup: leave it out to give new ones');
-  return lastChoice(host);
-}
-
-async function unitsFor(choice: Choice | undefined, program: string, host: Host): Promise<Units> {
-  if (choice === undefined) return {};
-  const isDocker = choice.executor === 'docker';
-  if (isDocker && /(^| )--engine-api[= ](?!fd:)/.test(choice.flags.join(' '))) {
-    throw refused(`with another --engine-api, nobody would answer at ${API_SOCKET}: leave that flag out`);
-  }
-  const access = isDocker && hasSystemd() ? await checkEngine(host) : USUAL_ACCESS;
-  return wantedUnits({ ...choice, program: lastingPath(program), access });
-}
-
-async function show(units: Units, program: string, host: Host): Promise<void> {
-  const files = surveyFiles(host);
-  const asked = hasSystemd() ? await survey(units.socket !== undefined, host) : files;
-  // Others than root may have no right to ask the engine.
-  const present = process.getuid?.() === 0 ? asked : { ...asked, isMoved: files.isMoved };
-  const steps = stepsTo(units, present, program);
-  const after = steps.includes(STOP_ENGINE) ? dependentSteps('start', present) : [];
-  for (const step of [...steps, ...after]) host.say(shellText(step));
+  return lastOptions(host);
 }
 
 /** From here on, neither a signal nor a lost terminal ends this process while Docker is stopped. */
@@ -127,26 +107,10 @@ function interruption(): AbortSignal {
   return controller.signal;
 }
 
+function say(line: string): void {
+  process.stdout.write(`${line}\n`);
+}
+
 function realPath(path: string): string | undefined {
   return existsSync(path) ? realpathSync(path) : undefined;
-}
-
-function hasSystemd(): boolean {
-  return existsSync('/run/systemd/system');
-}
-
-function checkMachine(): void {
-  if (!hasSystemd()) {
-    throw refused(
-      'systemd does not run this machine: start the engine with "dockerd -H unix:///run/engine.sock", and "swarmd ' +
-        '--executor docker --engine-addr unix:///run/engine.sock --engine-api unix:///run/docker.sock"',
-    );
-  }
-  if (process.getuid?.() !== 0) throw refused('this needs root: put sudo in front, or look first with --dry-run');
-}
-
-/** Refuses a program in npx's cache, because npx may delete it at any time. */
-function lastingPath(program: string): string {
-  if (!program.includes('/_npx/')) return program;
-  throw refused('npx installs for a moment only: run "npm install --global" with the same package first');
 }

@@ -1,9 +1,10 @@
 import {
   imageOfSpec,
   isInternalSecret,
+  nameOf,
   NodeSpec_Availability,
   NodeStatus_State,
-  nameOf,
+  shownNodeName,
   type Meta,
   type Node,
   type Service,
@@ -42,7 +43,7 @@ function attributesOf(event: ObjectEvent): Record<string, string> {
   switch (event.table) {
     case 'node':
       return {
-        name: nodeName(event.object),
+        name: shownNodeName(event.object),
         ...(event.kind === 'update' ? nodeChanges(event.object, event.oldObject) : {}),
       };
     case 'service':
@@ -58,10 +59,6 @@ function attributesOf(event: ObjectEvent): Record<string, string> {
     default:
       return {};
   }
-}
-
-function nodeName(node: Node): string {
-  return nameOf(node) || (node.description?.hostname ?? '');
 }
 
 /** `key.old` and `key.new` if the values differ. */

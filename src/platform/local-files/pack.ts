@@ -5,7 +5,9 @@ import { Readable } from 'node:stream';
 import { pack, type Pack } from 'tar-stream';
 
 import { Code, errorText, SwarmError } from '../../base/index.js';
+import type { Report } from '../../features/connection.js';
 import { pour } from '../../features/images/client/archive.js';
+import type { CopyEvent } from '../../features/tunnels/client/copy.js';
 
 const READ_BYTES = 256 * 1024;
 
@@ -13,7 +15,7 @@ const READ_BYTES = 256 * 1024;
 export async function* packFiles(
   path: string,
   top: string,
-  onSkipped: (path: string) => Promise<void>,
+  report: Report<CopyEvent>,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const archive = pack();
   let current = path;
@@ -23,7 +25,7 @@ export async function* packFiles(
     const header = { name, mode: stat.mode & 0o7777, mtime: stat.mtime };
     if (stat.isFile()) await addFile(archive, from, { ...header, size: stat.size });
     else if (stat.isSymbolicLink()) archive.entry({ ...header, type: 'symlink', linkname: readlinkSync(from) });
-    else if (!stat.isDirectory()) await onSkipped(from);
+    else if (!stat.isDirectory()) await report({ kind: 'skipped', path: from });
     else {
       if (name !== '') archive.entry({ ...header, type: 'directory' });
       for (const child of readdirSync(from).sort()) await add(`${from}/${child}`, join(name, child));

@@ -16,20 +16,15 @@ import { dirname, join } from 'node:path';
 import type { Header } from 'tar-stream';
 
 import { Code, SwarmError } from '../../base/index.js';
+import type { Report } from '../../features/connection.js';
 import { entriesOf, type Entry } from '../../features/images/client/archive.js';
-
-export interface UnpackTarget {
-  /** The path of the copy. */
-  readonly root: string;
-  /** Whether names in the archive begin with that of the source, for which `root` stands. */
-  readonly hasTop: boolean;
-}
+import type { CopyEvent, UnpackTarget } from '../../features/tunnels/client/copy.js';
 
 /** Unpacks an archive from a task, which is not trusted. Writes nothing outside the root, and follows no link. */
 export async function unpack(
   archive: AsyncIterable<Uint8Array>,
   target: UnpackTarget,
-  onSkipped: (path: string) => Promise<void>,
+  report: Report<CopyEvent>,
 ): Promise<void> {
   const tree = new Tree(target);
   for await (const entry of entriesOf(archive)) {
@@ -43,7 +38,7 @@ export async function unpack(
     if (header.type === 'directory') tree.addFolder(path, header);
     else if (header.type === 'symlink') await replace(path, (fresh) => symlinkSync(linked, fresh));
     else if (header.type === 'link') await replace(path, (fresh) => linkSync(tree.pathOf(linked), fresh));
-    else await onSkipped(header.name);
+    else await report({ kind: 'skipped', path: header.name });
     for await (const _ of entry);
   }
   tree.finish();

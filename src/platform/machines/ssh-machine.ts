@@ -1,8 +1,5 @@
-import { NEVER, refusal, shellQuoted, within, type Clock } from '../../base/index.js';
-import { ESP_PROBE_SCRIPT } from '../network/esp-support.js';
-import { API_SOCKET } from '../../features/machines/client/setup/units.js';
-import { oneLine } from '../../cli/swarmctl/render/text.js';
-import type { Build, Facts, Machine, Member, PackageFile } from '../../features/machines/client/machine.js';
+import { NEVER, oneLine, refusal, shellQuoted, within, type Clock } from '../../base/index.js';
+import type { Build, Facts, Machine, NodeSummary, PackageFile } from '../../features/machines/client/machine.js';
 import {
   countedPorts,
   countingRules,
@@ -10,18 +7,20 @@ import {
   type ProbePlan,
   type ProbeResult,
 } from '../../features/machines/client/port-probe.js';
+import { API_SOCKET } from '../../features/machines/client/setup/units.js';
 import type { SshTarget } from '../../features/machines/client/ssh-target.js';
-import type { ScriptOptions, ScriptResult, Shell } from './ssh.js';
 import {
   DOCKER,
   ENGINE_CONFIG,
   INSTALLED,
   parseBuild,
-  parseMembers,
+  parseNodes,
   parseSurvey,
   STAGED,
   SURVEY_SCRIPT,
 } from '../../features/machines/client/survey.js';
+import { ESP_PROBE_SCRIPT } from '../network/esp-support.js';
+import type { ScriptOptions, ScriptResult, Shell } from './ssh.js';
 
 const CLEAN_UP_TIMEOUT_MS = 20_000;
 
@@ -73,7 +72,7 @@ export async function logIn(target: SshTarget, shell: Shell, clock: Clock, signa
   }
 }
 
-interface Connection {
+interface Login {
   readonly shell: Shell;
   readonly usesSudo: boolean;
   readonly clock: Clock;
@@ -84,7 +83,7 @@ class SshMachine implements Machine {
   constructor(
     readonly target: SshTarget,
     readonly mayUseDocker: boolean,
-    private readonly connection: Connection,
+    private readonly login: Login,
   ) {}
 
   async look(): Promise<Facts> {
@@ -116,7 +115,7 @@ class SshMachine implements Machine {
   }
 
   async unstage(): Promise<void> {
-    const { shell, usesSudo, clock } = this.connection;
+    const { shell, usesSudo, clock } = this.login;
     await within(clock, CLEAN_UP_TIMEOUT_MS, NEVER, (signal) =>
       shell.run(`${LOCK}rm -rf ${STAGED}`, { usesSudo }, signal),
     ).catch(() => undefined);
@@ -182,9 +181,9 @@ class SshMachine implements Machine {
     );
   }
 
-  async members(): Promise<readonly Member[] | undefined> {
+  async nodes(): Promise<readonly NodeSummary[] | undefined> {
     const { code, out } = await this.#run(`ids=$(${DOCKER} node ls --quiet); ${DOCKER} node inspect $ids`);
-    return code === 0 ? parseMembers(out) : undefined;
+    return code === 0 ? parseNodes(out) : undefined;
   }
 
   async unlockKey(): Promise<string> {
@@ -202,11 +201,11 @@ class SshMachine implements Machine {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.connection.shell[Symbol.asyncDispose]();
+    await this.login.shell[Symbol.asyncDispose]();
   }
 
   #run(script: string, options: ScriptOptions = {}): Promise<ScriptResult> {
-    const { shell, usesSudo, signal } = this.connection;
+    const { shell, usesSudo, signal } = this.login;
     return shell.run(script, { ...options, usesSudo }, signal);
   }
 

@@ -3,8 +3,7 @@ import { createReadStream, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-import { NEVER, refusal } from '../../base/index.js';
-import { oneLine } from '../../cli/swarmctl/render/text.js';
+import { NEVER, oneLine, refusal } from '../../base/index.js';
 import { sshArguments, type SshTarget } from '../../features/machines/client/ssh-target.js';
 
 /** ssh ends with this code for its own errors. */

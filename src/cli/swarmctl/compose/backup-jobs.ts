@@ -2,8 +2,22 @@ import { join } from 'node:path';
 
 import { LABEL_PREFIX } from '../../../api/index.js';
 import { NAME_LENGTH_MAX, scheduleProblem } from '../../../features/automation/manager/index.js';
+import {
+  jobEnvironment,
+  jobLabels,
+  KEEP_DEFAULT,
+  KEEP_RULE,
+  keepFlags,
+  RESTIC_IMAGE,
+  RETRY,
+  seriesOf,
+  serviceNameFor,
+  type JobSettings,
+} from '../../../features/backups/client/job.js';
+import { ENTRYPOINT, SECRET_FILE } from '../../../features/backups/client/script.js';
 import { BACKUP_CHANGING_LABEL, BACKUP_KEEP_LABEL, BACKUP_LABEL } from '../../../features/backups/model/index.js';
 import { isVolumeName } from '../../../features/data/model/index.js';
+import type { Session } from '../session.js';
 import type { ComposeCli } from './compose-cli.js';
 import type { DockerCommand } from './docker-command.js';
 import { localVolumesOf } from './mounts.js';
@@ -19,27 +33,13 @@ import {
   type ProjectService,
 } from './project.js';
 import type { Remarks } from './remarks.js';
-import type { Session } from '../session.js';
-import {
-  jobEnvironment,
-  jobLabels,
-  KEEP_DEFAULT,
-  KEEP_RULE,
-  keepFlags,
-  RESTIC_IMAGE,
-  RETRY,
-  seriesOf,
-  serviceNameFor,
-  type JobSettings,
-} from '../../../features/backups/client/job.js';
-import { ENTRYPOINT, SECRET_FILE } from '../../../features/backups/client/script.js';
 
 const LABELS: readonly string[] = [BACKUP_LABEL, BACKUP_KEEP_LABEL, BACKUP_CHANGING_LABEL];
 
 /** The key under which the stack file declares the secret. */
 const SECRET_KEY = 'swarmkit-restic';
 
-interface Tools {
+interface BackupDeps {
   readonly session: Session;
   readonly docker: DockerCommand;
   readonly compose: ComposeCli;
@@ -47,7 +47,7 @@ interface Tools {
 
 /** {@link withBackupJobs}, with the file restic.env of the project, or else the swarm's secret STACK-restic. */
 export async function withBackups(
-  { session, docker, compose }: Tools,
+  { session, docker, compose }: BackupDeps,
   project: Project,
   remarks: Remarks,
 ): Promise<Project> {

@@ -1,16 +1,9 @@
 import { isSwarmImage } from '../../../api/index.js';
 import { isSwarmError, within } from '../../../base/index.js';
-import { imageFingerprint } from '../../../platform/docker-client/index.js';
 import { findImage, localImage } from '../../../features/images/client/push.js';
-import { askRegistry, failedAnswer } from '../../../features/images/client/registry.js';
-import {
-  isSettled,
-  plainName,
-  referenceIn,
-  type ImageFacts,
-  type ImageUse,
-  type RegistryAnswer,
-} from '../stack/image-choice.js';
+import { askRegistry, failedAnswer, type RegistryAnswer } from '../../../features/images/client/registry.js';
+import { imageFingerprint } from '../../../platform/docker-client/index.js';
+import { isSettled, plainName, referenceIn, type ImageFacts, type ImageUse } from '../stack/image-choice.js';
 import type { FindImage } from '../stack/stack-images.js';
 import type { Images } from './builds.js';
 import { TAG_DIGITS } from './content-name.js';

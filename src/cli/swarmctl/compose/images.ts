@@ -1,7 +1,9 @@
 import { isSwarmImage, type StackPlan } from '../../../api/index.js';
 import { errorText, isSwarmError, NEVER, newId, within, type Random } from '../../../base/index.js';
+import { findImage, localImage, pushImage } from '../../../features/images/client/push.js';
 import { imageArchitectures, platformInspections, type ImageInspect } from '../../../platform/docker-client/index.js';
-import { findImage, localImage, sendImage } from '../../../features/images/client/push.js';
+import { nodeNames } from '../names.js';
+import { pushProgress } from '../nouns/image.js';
 import { oneLine } from '../render/text.js';
 import { localImagesOf, runImagesOf, type BuiltImages, type Images, type LocalImage, type RunImage } from './builds.js';
 import { contentTag, earlierTags, type WholeImage } from './content-name.js';
@@ -138,16 +140,18 @@ export async function deliverImages(
  */
 async function sendToNodes({ session, engine }: Tools, name: string, needing: ReadonlySet<string>): Promise<void> {
   const say = (line: string): Promise<void> => session.note(`  ${oneLine(line)}`);
-  const sent = await sendImage(session, { name, nodes: [], say }, engine).catch(async (error: unknown) => {
+  const report = pushProgress(session, name, say);
+  const sent = await pushImage(session, { name, nodes: [] }, engine, report).catch(async (error: unknown) => {
     if (!isSwarmError(error) || session.signal.aborted) throw error;
     await say(errorText(error));
   });
-  const failed = [...(sent?.refusers ?? [])].flatMap(([id, hostname]) => (needing.has(id) ? oneLine(hostname) : []));
+  const failed = sent?.refusers.filter((id) => needing.has(id)) ?? [];
   if (failed.length > 0) {
+    const names = await nodeNames(session, failed);
     const remedy = `mend what is named above, or run ${session.command} node drain NODE, and deploy again`;
     throw refusal(
       session,
-      `${failed.join(', ')} would run ${name} but cannot take it, and no service was changed: ${remedy}`,
+      `${failed.map((id) => oneLine(names.get(id) ?? id)).join(', ')} would run ${name} but cannot take it, and no service was changed: ${remedy}`,
     );
   }
   if (sent === undefined || sent.hasFailed) {

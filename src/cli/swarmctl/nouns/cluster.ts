@@ -2,16 +2,17 @@ import type { MessageInitShape } from '@bufbuild/protobuf';
 import { Option } from 'commander';
 
 import {
-  onLatest,
-  create,
   CAConfigSchema,
   ClusterSchema,
   ClusterSpecSchema,
+  create,
   DispatcherConfigSchema,
   EncryptionConfigSchema,
   HealthCheckResponse_ServingStatus,
+  managerAddresses,
   MTU_OPTION,
   NodeRole,
+  onLatest,
   OrchestrationConfigSchema,
   TaskDefaultsSchema,
   type Cluster,
@@ -23,7 +24,6 @@ import { formatUnlockKey } from '../../../ca/unlock-key.js';
 import { withLabels } from '../../../features/automation/model/index.js';
 import { KEEP_IMAGES_ALLOWED, KEEP_IMAGES_LABEL, parseKeepImages } from '../../../features/disks/model/index.js';
 import { clusterPage } from '../pages/cluster.js';
-import { managerAddresses } from '../pages/managers.js';
 import { listOption, repeatedOption, switchOptions, type BackupFiles, type Noun, type Program } from '../program.js';
 import { ago } from '../render/human.js';
 import { renderJson } from '../render/json.js';

@@ -1,16 +1,16 @@
 import { Option } from 'commander';
 
+import { DataVolumeSchema, msFromTimestamp, type DataVolume } from '../../../api/index.js';
+import type { Report } from '../../../features/connection.js';
 import {
-  DataVolumeSchema,
-  explainOlderLeader,
-  msFromTimestamp,
-  NodeStatus_State,
-  type DataVolume,
-  type Node,
-  type MoveDataResponse,
-} from '../../../api/index.js';
-import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
-import { addBackupCommands } from './data-backups.js';
+  assignVolumes,
+  backupStateOf,
+  forgetVolume,
+  listVolumes,
+  moveVolumes,
+  UNLESS_SWITCHED,
+  type MoveEvent,
+} from '../../../features/data/client/volumes.js';
 import { confirm } from '../confirm.js';
 import { forEach } from '../each.js';
 import type { Program } from '../program.js';
@@ -18,22 +18,19 @@ import { ago, humanSize } from '../render/human.js';
 import { redraw } from '../render/redraw.js';
 import type { Column } from '../render/table.js';
 import { oneLine } from '../render/text.js';
-import { resolveNode } from '../resolve.js';
+import { resolveReadyNode } from '../resolve.js';
 import { followService } from '../service/follow.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { parseMilliseconds } from '../values/duration.js';
+import { addBackupCommands } from './data-backups.js';
 
 /** Time between two lines about the same step, where they cannot be redrawn. */
 const LINE_PERIOD_MS = 5_000;
 
 /** An older size is shown with its age. */
 const FRESH_MS = 10_000;
-
-const UNLESS_SWITCHED = 'unless the copy was complete, the data stay where they were: see swarmctl data ls';
-
-const NO_RUN = 'no run yet';
 
 const COLUMNS: readonly Column[] = [
   { title: 'Volume', weight: 9 },
@@ -56,8 +53,6 @@ interface AssignFlags {
   readonly node?: string;
   readonly yes?: boolean;
 }
-
-const explain = explainOlderLeader('keep track of local volumes');
 
 export function addDataCommands(program: Program): void {
   const noun = program.noun('data', 'Find, move and back up the local volumes that tasks stay with');
@@ -101,16 +96,15 @@ export function addDataCommands(program: Program): void {
     { usage: 'forget <volumes...>', description: 'Forget volumes that you no longer need; removes no files' },
     (session, volumes) =>
       forEach(session, volumes, async (volume) => {
-        await session.data.forgetData({ volume }, session.call).catch(explain);
+        await forgetVolume(session, volume);
         await session.print(volume);
       }),
   );
-  addBackupCommands(noun, resolveTarget);
+  addBackupCommands(noun);
 }
 
 async function list(session: Session, _args: readonly string[], flags: { readonly quiet?: boolean }): Promise<void> {
-  const request = flags.quiet === true ? {} : { ageMsMax: 0 };
-  const { volumes } = await session.data.listData(request, session.call).catch(explain);
+  const volumes = await listVolumes(session, flags.quiet !== true);
   const nowMs = session.clock.nowMs();
   const objects = volumes.map((volume) => ({ ...volume, id: volume.name }));
   const rows = async () =>
@@ -129,7 +123,7 @@ async function list(session: Session, _args: readonly string[], flags: { readonl
     if (sizeBytes === undefined && sizeNote !== '' && !isUnavailable)
       await session.note(oneLine(`the size of ${name} is unknown: ${sizeNote}`));
   }
-  for (const { name } of volumes.filter((one) => backupText(one, nowMs) === NO_RUN)) {
+  for (const { name } of volumes.filter((one) => backupStateOf(one) === 'no run yet')) {
     await session.note(
       oneLine(`if ${name} was restored, its earlier snapshots still count: swarmctl data snapshots ${name}`),
     );
@@ -142,31 +136,26 @@ function sizeText({ sizeBytes, measuredAt }: DataVolume, nowMs: number): string 
   return isFresh ? humanSize(sizeBytes) : `${humanSize(sizeBytes)} (${ago(measuredAt, nowMs)})`;
 }
 
-function backupText({ backupJob, backedUpAt, hasBackupFailed }: DataVolume, nowMs: number): string {
-  if (backupJob === undefined) return 'unknown';
-  if (backupJob === '') return 'no job';
-  const good = ago(backedUpAt, nowMs);
-  if (!hasBackupFailed) return good || NO_RUN;
-  return good === '' ? 'failed' : `failed; last good ${good}`;
+function backupText(volume: DataVolume, nowMs: number): string {
+  const [state, good] = [backupStateOf(volume), ago(volume.backedUpAt, nowMs)];
+  if (state === 'good') return good;
+  return state === 'failed' && good !== '' ? `failed; last good ${good}` : state;
 }
 
 async function move(session: Session, volumes: readonly string[], flags: MoveFlags): Promise<void> {
   if (flags.to === undefined) throw new UsageError('--to: name the new node, such as --to w2');
   const timeoutMs = timeoutOf(flags);
   const stallMs = stallMsOf(flags);
-  const node = await resolveTarget(session, flags.to);
+  const node = await resolveReadyNode(session, flags.to);
   const [replace, ignoreRoom] = [flags.replace === true, flags.ignoreRoom === true];
   const request = { volumes: [...volumes], nodeId: node.id, replace, ignoreRoom, stallMs };
-  const moved = await showSteps(session, session.data.moveData(request, session.stream)).catch(
-    async (error: unknown) => {
-      if (session.signal.aborted) await session.note(`swarmctl: interrupted; ${UNLESS_SWITCHED}`);
-      if (!isSwarmError(error, Code.UNAVAILABLE)) return explain(error);
-      throw new SwarmError(Code.ABORTED, `${error.message}; ${UNLESS_SWITCHED}`);
-    },
-  );
+  const moved = await moveVolumes(session, request, moveProgress(session)).catch(async (error: unknown) => {
+    if (session.signal.aborted) await session.note(`swarmctl: interrupted; ${UNLESS_SWITCHED}`);
+    throw error;
+  });
   for (const volume of moved.volumes) await session.print(`${volume} is on ${flags.to}`);
   if (flags.detach === true) return;
-  for (const serviceId of moved.serviceIds) await followService(session, serviceId, { aim: 'rollback', timeoutMs });
+  for (const serviceId of moved.serviceIds) await followService(session, serviceId, { aim: 'restart', timeoutMs });
 }
 
 function stallMsOf({ stallTimeout }: MoveFlags): bigint {
@@ -176,40 +165,27 @@ function stallMsOf({ stallTimeout }: MoveFlags): bigint {
   return BigInt(Math.round(ms));
 }
 
-/** Returns the last message. */
-async function showSteps(session: Session, messages: AsyncIterable<MoveDataResponse>): Promise<MoveDataResponse> {
+function moveProgress(session: Session): Report<MoveEvent> {
   const width = session.terminal.errorColumns;
   let shown = { step: '', atMs: 0 };
-  for await (const message of messages) {
-    const { step, bytes } = message;
-    if (message.volumes.length > 0) return message;
+  return async ({ step, bytes }) => {
     const atMs = session.clock.monotonicMs();
     const isSame = step === shown.step;
-    if (isSame && width === undefined && atMs - shown.atMs < LINE_PERIOD_MS) continue;
+    if (isSame && width === undefined && atMs - shown.atMs < LINE_PERIOD_MS) return;
     const line = session.hinted(oneLine(isSame && bytes > 0n ? `${step}: ${humanSize(bytes)}` : step));
     await session.terminal.writeError(redraw(isSame && width !== undefined ? 1 : 0, [line], width));
     shown = { step, atMs };
-  }
-  throw new SwarmError(Code.UNAVAILABLE, 'the leader has ended the call');
+  };
 }
 
 async function assign(session: Session, volumes: readonly string[], flags: AssignFlags): Promise<void> {
   if (flags.node === undefined) throw new UsageError('--node: name the node that has the files, such as --node w2');
-  const node = await resolveTarget(session, flags.node);
-  const send = (dryRun: boolean) =>
-    session.data.assignData({ volumes: [...volumes], nodeId: node.id, dryRun }, session.stream).catch(explain);
-  const { consequences } = await send(flags.yes !== true);
-  for (const line of consequences) await session.note(oneLine(line));
+  const node = await resolveReadyNode(session, flags.node);
+  const send = (dryRun: boolean) => assignVolumes(session, { volumes: [...volumes], nodeId: node.id, dryRun });
+  for (const line of await send(flags.yes !== true)) await session.note(oneLine(line));
   if (flags.yes !== true) {
     await confirm(session, 'Assign?');
     await send(false);
   }
   for (const volume of volumes) await session.print(`${volume} is on ${flags.node}`);
-}
-
-/** After a restore or a rejoin, the node that a machine was has the same name, and is down. */
-async function resolveTarget(session: Session, given: string): Promise<Node> {
-  const { nodes } = await session.control.listNodes({ filters: { names: [given] } }, session.call);
-  const [ready, ...others] = nodes.filter(({ status }) => status?.state === NodeStatus_State.READY);
-  return ready !== undefined && others.length === 0 ? ready : resolveNode(session, given);
 }

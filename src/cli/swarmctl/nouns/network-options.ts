@@ -4,31 +4,23 @@ import {
   isEncryptedNetwork,
   isIngressNetwork,
   nameOf,
-  needsNewerLeader,
   NetworkOptionsChangeSchema,
-  onLatest,
   type Cluster,
   type IngressChange,
   type Network,
-  type NetworkOptionsChange,
 } from '../../../api/index.js';
-import { backOffMs, Code, sleep, SwarmError, listOf } from '../../../base/index.js';
+import { listOf } from '../../../base/index.js';
+import { changeNetworkOptions, type NetworkOptionsEvent } from '../../../features/encryption/client/network-options.js';
 import { clearTextNetworks } from '../../../features/encryption/model/findings.js';
 import {
   defaultNetworkOptions,
   encryptsByDefault,
   managersWithoutNetworkOptions,
-  networkOptionsProblem,
   optionTexts,
 } from '../../../features/encryption/model/index.js';
 import { olderManagersWords } from '../../../specs/older-managers.js';
 import type { Session } from '../session.js';
-import { UsageError } from '../usage-error.js';
 import { parseOptions } from '../values/pairs.js';
-
-/** The wait for tasks that are stopping: about a minute in all. */
-const RETRY = { factorMs: 500, maxMs: 8_000 };
-const RETRIES_MAX = 10;
 
 export interface NetworkOptionFlags {
   /** Each is `KEY` or `KEY=VALUE`. */
@@ -36,58 +28,25 @@ export interface NetworkOptionFlags {
   readonly networkOptRm?: readonly string[];
 }
 
-interface Result {
-  readonly cluster: Cluster;
-  readonly ingress: IngressChange;
-}
-
-/**
- * Changes the options that new overlay networks get, and those of the ingress network unless it is in use. Tells the
- * user what stays as it was. It can be repeated at any time.
- * @example await setNetworkOptions(session, { networkOpt: ['encrypted'] })
- * @throws UsageError that names the flag. SwarmError if a node or the leader does not allow it.
- */
 export async function setNetworkOptions(session: Session, flags: NetworkOptionFlags): Promise<Cluster> {
   const set = parseOptions('--network-opt', flags.networkOpt ?? []);
   const change = create(NetworkOptionsChangeSchema, { set, remove: [...(flags.networkOptRm ?? [])] });
-  const problem = networkOptionsProblem(change);
-  if (problem !== undefined) throw new UsageError(problem);
-  let result = await request(session, change);
-  for (let retries = 1; retries <= RETRIES_MAX && awaitsTasks(result.ingress); retries++) {
-    if (retries === 1) await session.note(`Waiting for the last tasks in network ${result.ingress.name} to stop.`);
-    await sleep(session.clock, backOffMs(retries, RETRY), session.signal);
-    result = await request(session, change);
-  }
-  await session.note((await report(session, result, flags)).join('\n'));
-  return result.cluster;
+  return changeNetworkOptions(session, change, async (event) => session.note(await networkOptionsText(session, event)));
 }
 
-async function request({ control, call }: Session, networkOptions: NetworkOptionsChange): Promise<Result> {
-  const { cluster, ingress } = await onLatest(
-    async () => {
-      const [found] = (await control.listClusters({}, call)).clusters;
-      if (found === undefined) throw new SwarmError(Code.NOT_FOUND, 'cluster default not found');
-      return found;
-    },
-    ({ id, meta, spec }) =>
-      control.updateCluster({ clusterId: id, clusterVersion: meta?.version, spec, networkOptions }, call),
-  );
-  if (cluster !== undefined && ingress !== undefined) return { cluster, ingress };
-  throw needsNewerLeader('give networks default options');
+/** Tells the user also what stays as it was. */
+export async function networkOptionsText(session: Session, event: NetworkOptionsEvent): Promise<string> {
+  if (event.kind === 'ingress in use') return `Waiting for the last tasks in network ${event.ingress.name} to stop.`;
+  return (await changeLines(session, event)).join('\n');
 }
 
-function awaitsTasks({ services, tasks }: IngressChange): boolean {
-  return services.length === 0 && tasks > 0;
-}
-
-async function report(
+async function changeLines(
   { control, call }: Session,
-  { cluster, ingress }: Result,
-  flags: NetworkOptionFlags,
+  { cluster, ingress, change }: NetworkOptionsEvent & { kind: 'options changed' },
 ): Promise<readonly string[]> {
   const options = optionTexts(defaultNetworkOptions(cluster));
   const [{ nodes }, { networks }] = await Promise.all([control.listNodes({}, call), control.listNetworks({}, call)]);
-  const kept = flags.networkOptRm?.includes(ENCRYPTED_OPTION) === true ? stillEncrypted(networks) : [];
+  const kept = change.remove.includes(ENCRYPTED_OPTION) ? stillEncrypted(networks) : [];
   if (options.length === 0) {
     return [
       'New overlay networks get no default options. Existing ones keep theirs.',

@@ -1,35 +1,10 @@
-import { isOnNode, isRunnable, type DataVolume, type Node } from '../../../api/index.js';
+import type { DataVolume } from '../../../api/index.js';
 import { listOf, shellWord } from '../../../base/index.js';
-import { DATA_LABEL, localVolumesOf, nodeTrouble, sourcesWith } from '../../../features/data/model/index.js';
-import { recordedVolumes } from '../left-databases.js';
+import type { NodeVolumes } from '../../../features/data/client/node-volumes.js';
+import { DATA_LABEL, nodeTrouble } from '../../../features/data/model/index.js';
 import { shownNodeName } from '../names.js';
 import { oneLine } from '../render/text.js';
 import type { Session } from '../session.js';
-
-/** The local volumes that a drain or a removal of a node strands. */
-export interface NodeVolumes {
-  readonly node: Node;
-  readonly recorded: readonly DataVolume[];
-  /** Those of replicas that do not stay with their volumes. */
-  readonly unrecorded: readonly string[];
-}
-
-/** Call it before the change, which takes the tasks off the node. */
-export async function volumesOn(session: Session, node: Node): Promise<NodeVolumes> {
-  const [all, { tasks }] = await Promise.all([
-    recordedVolumes(session),
-    session.control.listTasks({ filters: { nodeIds: [node.id] } }, session.call),
-  ]);
-  const known = new Set(all.map(({ name }) => name));
-  const mounted = tasks
-    .filter((task) => isOnNode(task) && isRunnable(task) && task.slot > 0n && task.jobIteration === undefined)
-    .flatMap((task) => (sourcesWith(task.spec, 'plain').length > 0 ? localVolumesOf(task) : []));
-  return {
-    node,
-    recorded: all.filter(({ nodeId }) => nodeId === node.id),
-    unrecorded: [...new Set(mounted)].filter((volume) => !known.has(volume)),
-  };
-}
 
 export async function tellOfDrain(session: Session, volumes: NodeVolumes): Promise<void> {
   const { node, recorded } = volumes;

@@ -13,6 +13,7 @@ import {
   type NodeSpec,
 } from '../../../api/index.js';
 import { Code, compareTexts, isSwarmError } from '../../../base/index.js';
+import { volumesOn } from '../../../features/data/client/node-volumes.js';
 import { activatedNode } from '../../../features/rebalance/model/index.js';
 import { forEach } from '../each.js';
 import { shownNodeName } from '../names.js';
@@ -27,7 +28,7 @@ import { UsageError } from '../usage-error.js';
 import { changeLabels, withLabels, type LabelFlags } from '../values/pairs.js';
 import { addDrainCommand } from './drain.js';
 import { addMachineCommands } from './node-machines.js';
-import { tellOfRefusedRemoval, tellOfRemoval, volumesOn } from './node-volumes.js';
+import { tellOfRefusedRemoval, tellOfRemoval } from './node-volumes.js';
 import { addNodePrune } from './prune.js';
 import { addNodeTop } from './top.js';
 

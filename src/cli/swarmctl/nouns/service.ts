@@ -16,6 +16,7 @@ import {
   type ServiceSpec,
 } from '../../../api/index.js';
 import { Code, SwarmError, compareTexts, cutAt, refusal } from '../../../base/index.js';
+import { skippedBy } from '../../../features/automation/client/cron.js';
 import {
   isCronJob,
   labelWarnings,
@@ -52,7 +53,7 @@ import { checkOneServer } from '../service/second-server.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { parseCount } from '../values/amounts.js';
-import { addRunCommand, skippedBy } from './cron.js';
+import { addRunCommand } from './cron.js';
 import { addLogsCommand } from './logs.js';
 import { addPlanCommands } from './plan.js';
 import { listedTasks } from './task.js';

@@ -1,20 +1,32 @@
 import { Option } from 'commander';
 
-import { createdMs, nameOf, stackOf, type Service, type Task } from '../../../api/index.js';
-import { Code, shellWord, SwarmError, type Random } from '../../../base/index.js';
+import { createdMs, nameOf, shownNodeName, stackOf, type Service, type Task } from '../../../api/index.js';
+import { Code, errorText, oneLine, shellWord, SwarmError, type Random } from '../../../base/index.js';
+import { runCommand, type CommandEvent } from '../../../features/automation/client/run-command.js';
 import { cronRun, runOf } from '../../../features/automation/manager/index.js';
 import { hasEndedItself, replicasOf } from '../../../specs/replicas.js';
 import { forEach } from '../each.js';
-import { runCommand } from '../../../features/automation/client/run-command.js';
 import { printWithoutRuns, type ListFlags } from '../hidden-runs.js';
 import { repeatedOption, type Noun } from '../program.js';
 import { isOfStack, removeStack } from '../removal/remove-stack.js';
+import { eventText, type EventTexts } from '../render/events.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
-import { checkedSettings, wordsOf, type ExecFlags } from '../../../features/tunnels/client/exec.js';
 import { UsageError } from '../usage-error.js';
 import { addLogsCommand } from './logs.js';
+import { checkedSettings, exitWith, wordsOf, type ExecFlags } from './task-access.js';
 import { listedTasks } from './task.js';
+
+export const COMMAND_TEXTS: EventTexts<CommandEvent> = {
+  'job left': ({ name, error }) => `remove the job with swarmctl service rm ${name}: ${errorText(error)}`,
+  'update pending': ({ service }) =>
+    `swarmctl: ${nameOf(service)} is not updated yet; the command runs its NEW version`,
+  waiting: ({ reason }) => `swarmctl: the command waits: ${reason}`,
+  'no input': ({ node }) =>
+    `swarmctl: node ${oneLine(shownNodeName(node))} runs processes, stock Docker or an older swarmd: the command gets no input`,
+  'stream lost': ({ error }) => `swarmctl: ${oneLine(errorText(error))}; waiting until the command has ended`,
+  failed: ({ reason }) => `swarmctl: ${reason}`,
+};
 
 interface RunFlags extends Omit<ExecFlags, 'detach'> {
   readonly entrypoint?: string;
@@ -41,8 +53,8 @@ export function addDailyCommands(noun: Noun, random: Random): void {
     usage: 'logs <stack> [services...]',
     description: 'Show the logs of all services of a stack, or of some, in order of time',
     selectorOf: async (session, [stack = '', ...names]) => {
-      const { members } = await readServices(session, stack);
-      const chosen = names.length === 0 ? members : names.map((name) => memberOf(members, stack, name));
+      const { services } = await readServices(session, stack);
+      const chosen = names.length === 0 ? services : names.map((name) => serviceIn(services, stack, name));
       return { serviceIds: [...new Set(chosen.map(({ id }) => id))] };
     },
   });
@@ -86,8 +98,11 @@ function addRunCommand(noun: Noun, random: Random): void {
       const args = wordsOf(words, example);
       const env = checkedSettings(session, flags);
       const tty = flags.tty ?? (session.terminal.isInputTyped && session.terminal.size !== undefined);
-      const { members } = await readServices(session, stack);
-      await runCommand(session, memberOf(members, stack, name), { args, env, user, dir, entrypoint, tty }, random);
+      const { services } = await readServices(session, stack);
+      const report = (event: CommandEvent): Promise<void> => session.note(eventText(COMMAND_TEXTS, event));
+      const overrides = { args, env, user, dir, entrypoint, tty };
+      const deps = { stdio: session.terminal, random, report };
+      exitWith(await runCommand(session, serviceIn(services, stack, name), overrides, deps));
     },
   );
 }
@@ -126,18 +141,18 @@ function presentTasks(service: Service, tasks: readonly Task[]): readonly Task[]
 async function readServices(
   { control, call, command }: Session,
   stack: string,
-): Promise<{ readonly members: readonly Service[]; readonly all: readonly Service[] }> {
+): Promise<{ readonly services: readonly Service[]; readonly all: readonly Service[] }> {
   checkName(stack);
   const { services: all } = await control.listServices({}, call);
-  const members = all.filter(({ spec }) => stackOf(spec) === stack);
-  if (members.length === 0) throw new SwarmError(Code.NOT_FOUND, `stack ${stack} not found: see ${command} stack ls`);
-  return { members, all };
+  const services = all.filter(({ spec }) => stackOf(spec) === stack);
+  if (services.length === 0) throw new SwarmError(Code.NOT_FOUND, `stack ${stack} not found: see ${command} stack ls`);
+  return { services, all };
 }
 
 /** Finds a service by its name in the stack's file, or by its whole name. */
-function memberOf(members: readonly Service[], stack: string, given: string): Service {
-  const names = members.map(nameOf);
-  const found = members[names.indexOf(`${stack}_${given}`)] ?? members[names.indexOf(given)];
+function serviceIn(services: readonly Service[], stack: string, given: string): Service {
+  const names = services.map(nameOf);
+  const found = services[names.indexOf(`${stack}_${given}`)] ?? services[names.indexOf(given)];
   if (found !== undefined) return found;
   const known = names.map((name) => (name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name)).sort();
   throw new SwarmError(Code.NOT_FOUND, `stack ${stack} has no service ${given}: it has ${known.join(', ')}`);

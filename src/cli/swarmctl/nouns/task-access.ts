@@ -1,8 +1,19 @@
 import { Option } from 'commander';
 
-import { repeatedOption, type Noun } from '../program.js';
-import type { CopyFlags } from '../../../features/tunnels/client/copy.js';
-import { attach, exec, type ExecFlags } from '../../../features/tunnels/client/exec.js';
+import { attach, exec, isProcess } from '../../../features/tunnels/client/exec.js';
+import { CommandExit, repeatedOption, type Noun } from '../program.js';
+import { resolveTask } from '../resolve.js';
+import type { Session } from '../session.js';
+import { UsageError } from '../usage-error.js';
+import type { CopyFlags } from './task-copy.js';
+
+export interface ExecFlags {
+  readonly tty?: boolean;
+  readonly detach?: boolean;
+  readonly user?: string;
+  readonly env?: readonly string[];
+  readonly workdir?: string;
+}
 
 export function addAccessCommands(noun: Noun): void {
   noun.command<ExecFlags>(
@@ -20,15 +31,21 @@ export function addAccessCommands(noun: Noun): void {
         new Option('-w, --workdir <path>', "working directory (default: the task's)"),
       ],
     },
-    exec,
+    execIn,
   );
-  noun.command(
+  noun.command<{ readonly stdin: boolean }>(
     {
       usage: 'attach <task>',
       description: "Connect to the input and output of a task's own process; Ctrl-C only detaches",
       options: [new Option('--no-stdin', 'send no input')],
     },
-    attach,
+    async (session, [given = ''], { stdin }) => {
+      const task = await resolveTask(session, given);
+      const exitCode = await attach(session, task, { stdio: session.terminal, sendsInput: stdin }, ({ takesInput }) =>
+        session.note(`attached to ${given}${takesInput ? '' : ', without input'}; Ctrl-C detaches`),
+      );
+      exitWith(exitCode);
+    },
   );
   noun.command<CopyFlags>(
     {
@@ -41,6 +58,43 @@ export function addAccessCommands(noun: Noun): void {
       ],
     },
     // Import on demand: other commands start faster without the code for archives.
-    async (...given) => (await import('../../../features/tunnels/client/copy.js')).copy(...given),
+    async (...given) => (await import('./task-copy.js')).copy(...given),
   );
+}
+
+async function execIn(session: Session, [given = '', ...words]: readonly string[], flags: ExecFlags): Promise<void> {
+  const { terminal } = session;
+  const { detach = false, user = '', workdir: dir = '' } = flags;
+  const typed = wordsOf(words, 'the task, as in swarmctl task exec -u root web.1 sh');
+  const command = typed.length === 0 ? ['sh'] : typed;
+  const env = checkedSettings(session, flags);
+  const task = await resolveTask(session, given);
+  // A terminal would change the bytes of output that goes to a file.
+  const tty = flags.tty ?? (terminal.isInputTyped && terminal.size !== undefined && !detach && !isProcess(task));
+  exitWith(await exec(session, task, { command, env, user, dir, tty, detach }, terminal));
+}
+
+export function exitWith(exitCode: number): void {
+  if (exitCode !== 0) throw new CommandExit(exitCode);
+}
+
+/** The command that ends a command line. `before` tells where options go. */
+export function wordsOf(words: readonly string[], before: string): string[] {
+  const [first] = words;
+  if (first !== '--' && first?.startsWith('-') === true) {
+    throw new UsageError(`${first}: options go before ${before}`);
+  }
+  return words.slice(first === '--' ? 1 : 0);
+}
+
+/** Checks the working directory and the variables of a command, and returns the variables. */
+export function checkedSettings({ environment }: Session, { env = [], workdir: dir = '' }: ExecFlags): string[] {
+  if (dir !== '' && !dir.startsWith('/')) throw new UsageError(`--workdir ${dir}: must be absolute, such as /app`);
+  return env.flatMap((entry) => variableOf(entry, environment));
+}
+
+function variableOf(entry: string, own: Session['environment']): readonly string[] {
+  if (entry === '' || entry.startsWith('=')) throw new UsageError('--env: needs a name, as in NAME=value');
+  if (entry.includes('=')) return [entry];
+  return own[entry] === undefined ? [] : [`${entry}=${own[entry]}`];
 }

@@ -17,25 +17,12 @@ export function managersSection(nodes: readonly Node[]): readonly PageLine[] {
   ]);
 }
 
-/** Addresses of managers, the leader's first. Omits unreachable managers unless all are unreachable. */
-export function managerAddresses(nodes: readonly Node[]): readonly string[] {
-  const managers = nodes.filter(isManager).filter(({ managerStatus }) => managerStatus.addr !== '');
-  const answering = managers.filter((manager) => !isUnreachable(manager));
-  return (answering.length > 0 ? answering : managers)
-    .toSorted((a, b) => Number(b.managerStatus.leader) - Number(a.managerStatus.leader))
-    .map(({ managerStatus }) => managerStatus.addr);
-}
-
 function isManager(node: Node): node is Manager {
   return node.managerStatus !== undefined;
 }
 
 function isReachable({ managerStatus }: Manager): boolean {
   return managerStatus.reachability === RaftMemberStatus_Reachability.REACHABLE;
-}
-
-function isUnreachable({ managerStatus }: Manager): boolean {
-  return managerStatus.reachability === RaftMemberStatus_Reachability.UNREACHABLE;
 }
 
 function standing({ managerStatus }: Manager): string {

@@ -1,6 +1,6 @@
 import { containerOfSpec, Mount_Type, type DataVolume, type Service, type Task } from '../../../api/index.js';
+import { recordedVolumes } from '../../../features/data/client/node-volumes.js';
 import { byLastUse, localVolumesOf, mountsVolume, sourcesWith } from '../../../features/data/model/index.js';
-import { recordedVolumes } from '../left-databases.js';
 import { nodeNames } from '../names.js';
 import type { Session } from '../session.js';
 

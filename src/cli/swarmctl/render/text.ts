@@ -1,4 +1,4 @@
-import { printable } from '../../../base/index.js';
+export { oneLine } from '../../../base/index.js';
 
 /** Characters that take two columns in a terminal. */
 const WIDE =
@@ -8,11 +8,6 @@ const MARK = /\p{Mark}/u;
 const EMOJI = /\p{Emoji_Presentation}/u;
 
 const ELLIPSIS = '…';
-
-/** The text on one line, without control characters: it may come from any node. */
-export function oneLine(text: string): string {
-  return printable(text).trim();
-}
 
 /** Number of columns that a text takes in a terminal. */
 export function displayWidth(text: string): number {

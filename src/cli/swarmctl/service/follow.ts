@@ -1,6 +1,6 @@
 import { isJob, UpdateStatus_UpdateState, type Service } from '../../../api/index.js';
 import { Code, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
-import { patiently } from '../../../features/connection.js';
+import { patiently, readService } from '../../../features/connection.js';
 import { THRESHOLDS } from '../../../specs/replicas.js';
 import { judgeProgress, type Aim, type Progress, type ServiceView } from '../../../specs/service-progress.js';
 import type { Session } from '../session.js';
@@ -92,9 +92,9 @@ async function lookPatiently(session: Session, serviceId: string): Promise<Servi
   }
 }
 
-async function look({ control, call }: Session, serviceId: string): Promise<ServiceView> {
-  const { service } = await control.getService({ serviceId }, call);
-  if (service === undefined) throw new SwarmError(Code.NOT_FOUND, `service ${serviceId} not found`);
+async function look(session: Session, serviceId: string): Promise<ServiceView> {
+  const { control, call } = session;
+  const service = await readService(session, serviceId);
   const [{ tasks }, { nodes }] = await Promise.all([
     control.listTasks({ filters: { serviceIds: [serviceId] } }, call),
     control.listNodes({}, call),

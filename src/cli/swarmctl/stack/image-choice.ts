@@ -1,4 +1,5 @@
 import { parseImageReference, type ImageReference, type Platform } from '../../../api/index.js';
+import type { RegistryAnswer } from '../../../features/images/client/registry.js';
 
 /** An image as a spec names it. */
 export interface ExactImage {
@@ -6,12 +7,6 @@ export interface ExactImage {
   readonly image: string;
   readonly platforms: readonly Platform[];
 }
-
-export type RegistryAnswer =
-  | { readonly kind: 'found'; readonly digest: string; readonly platforms: readonly Platform[] }
-  /** `denied`: many registries say so about a repository that does not exist, too. */
-  | { readonly kind: 'missing' | 'denied' | 'unasked' }
-  | { readonly kind: 'failed'; readonly reason: string };
 
 /** How the stack uses one image name. */
 export interface ImageUse {

@@ -15,9 +15,16 @@ import {
   type Service,
 } from '../../../api/index.js';
 import { oneOffOf } from '../model/index.js';
-import { commandSpec, type CommandWish } from './command-spec.js';
+import { commandSpec, type CommandOverrides } from './command-spec.js';
 
-const WISH: CommandWish = { args: [], entrypoint: undefined, env: [], user: undefined, dir: undefined, tty: false };
+const WISH: CommandOverrides = {
+  args: [],
+  entrypoint: undefined,
+  env: [],
+  user: undefined,
+  dir: undefined,
+  tty: false,
+};
 const VOLUME = { type: Mount_Type.VOLUME, source: '{{.Service.Name}}-{{ .Task.Slot }}', target: '/data' };
 
 function service(container: MessageInitShape<typeof ContainerSpecSchema>, labels = {}, name = 'shop_web'): Service {
@@ -60,8 +67,8 @@ test.each([
   [{}, ['entry'], ['serve']],
   [{ args: ['seed'] }, ['entry'], ['seed']],
   [{ entrypoint: 'sh' }, ['sh'], []],
-])('replaces the command as Docker does: %j', (wish, command, args) => {
-  const { task } = commandSpec(service({ command: ['entry'], args: ['serve'] }), [], { ...WISH, ...wish }, 'x');
+])('replaces the command as Docker does: %j', (overrides, command, args) => {
+  const { task } = commandSpec(service({ command: ['entry'], args: ['serve'] }), [], { ...WISH, ...overrides }, 'x');
   expect(containerOfSpec(task)).toMatchObject({ command, args });
 });
 

@@ -12,7 +12,6 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
-import { ONE_OFF_OF_LABEL, oneOffPrefix } from '../model/index.js';
 import {
   byLastUse,
   DATA_LABEL,
@@ -23,10 +22,11 @@ import {
   withServiceValues,
 } from '../../data/model/index.js';
 import { CLIENT_IP_LABEL, PUBLISH_LABEL } from '../../ports/model/index.js';
+import { ONE_OFF_OF_LABEL, oneOffPrefix } from '../model/index.js';
 import { singleRun } from './job.js';
 
 /** What the user wants to differ from the service. */
-export interface CommandWish {
+export interface CommandOverrides {
   /** Empty: the service's own. */
   readonly args: readonly string[];
   readonly entrypoint: string | undefined;
@@ -41,7 +41,12 @@ export interface CommandWish {
  * @param tasks those of the service, which tell where its files are.
  * @param suffix ends the job's name.
  */
-export function commandSpec(service: Service, tasks: readonly Task[], wish: CommandWish, suffix: string): ServiceSpec {
+export function commandSpec(
+  service: Service,
+  tasks: readonly Task[],
+  overrides: CommandOverrides,
+  suffix: string,
+): ServiceSpec {
   const { annotations, task, networks: olderNetworks = [] } = service.spec ?? {};
   const name = annotations?.name ?? '';
   const container = containerOfSpec(task);
@@ -54,7 +59,7 @@ export function commandSpec(service: Service, tasks: readonly Task[], wish: Comm
     oneOffPrefix(name) + suffix,
     {
       ...task,
-      runtime: { case: 'container', value: containerFor(service, container, wish) },
+      runtime: { case: 'container', value: containerFor(service, container, overrides) },
       networks: networks.map((network) => ({ ...network, aliases: [], addresses: [] })),
       placement: placementFor(service, container, tasks),
       // What the service has reserved may be all that its node has.
@@ -67,27 +72,27 @@ export function commandSpec(service: Service, tasks: readonly Task[], wish: Comm
   );
 }
 
-function containerFor({ id, spec }: Service, container: ContainerSpec, wish: CommandWish): ContainerSpec {
+function containerFor({ id, spec }: Service, container: ContainerSpec, overrides: CommandOverrides): ContainerSpec {
   const expanded = (text: string): string => volumeInSlot(withServiceValues(text, id, spec?.annotations), 1n);
   const nameOf = (entry: string): string => entry.split('=', 1).join('');
-  const given = new Set(wish.env.map(nameOf));
+  const given = new Set(overrides.env.map(nameOf));
   return {
     ...container,
     // As in Docker, an entrypoint drops the arguments that were meant for another.
-    command: wish.entrypoint === undefined ? container.command : [wish.entrypoint],
-    args: wish.args.length > 0 || wish.entrypoint !== undefined ? [...wish.args] : container.args,
+    command: overrides.entrypoint === undefined ? container.command : [overrides.entrypoint],
+    args: overrides.args.length > 0 || overrides.entrypoint !== undefined ? [...overrides.args] : container.args,
     env: [
       ...container.env.filter((entry) => !given.has(nameOf(entry))).map(expanded),
-      ...wish.env.map((entry) => entry.replaceAll('{{', '{{"{{"}}')),
+      ...overrides.env.map((entry) => entry.replaceAll('{{', '{{"{{"}}')),
     ],
     mounts: container.mounts.map((mount) => ({
       ...mount,
       source: expanded(mount.source),
       target: expanded(mount.target),
     })),
-    user: wish.user ?? container.user,
-    dir: wish.dir ?? container.dir,
-    tty: wish.tty,
+    user: overrides.user ?? container.user,
+    dir: overrides.dir ?? container.dir,
+    tty: overrides.tty,
     // A node that waits for the client opens the input. On others nothing would ever end it.
     openStdin: false,
     healthcheck: create(HealthConfigSchema, { test: ['NONE'] }),

@@ -3,6 +3,7 @@ import {
   DriverSchema,
   isComplete,
   isTerminal,
+  nameOf,
   RestartPolicy_RestartCondition,
   RestartPolicySchema,
   ServiceSpecSchema,
@@ -13,11 +14,11 @@ import {
   type Task,
   type TaskSpec,
 } from '../../../api/index.js';
-import { Code, errorText, isSwarmError, NEVER, sleep, SwarmError } from '../../../base/index.js';
+import { Code, isSwarmError, NEVER, sleep, SwarmError } from '../../../base/index.js';
 import { ALERTS_LABEL } from '../../alerts/model/index.js';
+import { patiently, type Connection, type Report } from '../../connection.js';
 import { filesText } from '../../data/model/index.js';
-import { patiently } from '../../connection.js';
-import type { Session } from '../../../cli/swarmctl/session.js';
+import { ONE_OFF_OF_LABEL } from '../model/index.js';
 
 /** Pauses between two looks at the job: short at first, as most commands are. */
 const LOOK_MS_MIN = 50;
@@ -29,11 +30,14 @@ const UNPLACED_MS = 10_000;
 /** For the creation and removal of the job, which an interrupt must not cut short. */
 const UNINTERRUPTED = { signal: NEVER, timeoutMs: 30_000 };
 
-/** A job that runs the task once. */
+/** The job could not be removed. */
+export type JobEvent = { readonly kind: 'job left'; readonly name: string; readonly error: unknown };
+
+/** A job that runs the task once. By its label, the leader removes it if the client is killed. */
 export function singleRun(name: string, task: TaskSpec, labels: Readonly<Record<string, string>> = {}): ServiceSpec {
   return create(ServiceSpecSchema, {
     // The user sees a failure at once.
-    annotations: { name, labels: { ...labels, [ALERTS_LABEL]: 'off' } },
+    annotations: { name, labels: { [ONE_OFF_OF_LABEL]: '', ...labels, [ALERTS_LABEL]: 'off' } },
     mode: { case: 'replicatedJob', value: { maxConcurrent: 1n, totalCompletions: 1n } },
     task: {
       ...task,
@@ -46,35 +50,36 @@ export function singleRun(name: string, task: TaskSpec, labels: Readonly<Record<
 
 /** Creates the job, and removes it after `use`, also after an interrupt. */
 export async function withJob<T>(
-  session: Session,
+  connection: Connection,
   spec: ServiceSpec,
+  report: Report<JobEvent>,
   use: (serviceId: string) => Promise<T>,
 ): Promise<T> {
-  const { control } = session;
-  session.signal.throwIfAborted();
+  const { control } = connection;
+  connection.signal.throwIfAborted();
   const { service } = await control.createService({ spec }, UNINTERRUPTED);
   const serviceId = service?.id ?? '';
   try {
     return await use(serviceId);
   } finally {
     await control.removeService({ serviceId }, UNINTERRUPTED).catch(async (error: unknown) => {
-      if (isSwarmError(error, Code.NOT_FOUND)) return;
-      const command = `${session.command} service rm ${spec.annotations?.name}`;
-      await session.note(`remove the job with ${command}: ${errorText(error)}`);
+      if (!isSwarmError(error, Code.NOT_FOUND)) await report({ kind: 'job left', name: nameOf({ spec }), error });
     });
   }
 }
 
 /** The job's task once it has ended, will never start, or is as `isFarEnough` wants it. */
 export async function awaitTask(
-  session: Session,
+  connection: Connection,
   serviceId: string,
   isFarEnough: (task: Task) => boolean | Promise<boolean> = () => false,
 ): Promise<Task> {
-  const { control, call, clock, signal } = session;
+  const { control, call, clock, signal } = connection;
   const startMs = clock.monotonicMs();
   for (;;) {
-    const { tasks } = await patiently(session, () => control.listTasks({ filters: { serviceIds: [serviceId] } }, call));
+    const { tasks } = await patiently(connection, () =>
+      control.listTasks({ filters: { serviceIds: [serviceId] } }, call),
+    );
     const waitedMs = clock.monotonicMs() - startMs;
     const isLate = waitedMs >= UNPLACED_MS;
     const hasEnded = (task: Task): boolean =>

@@ -6,44 +6,57 @@ import {
   taskReason,
   taskState,
   TaskState,
+  type Node,
   type Service,
   type Task,
 } from '../../../api/index.js';
-import { canceled, Code, errorText, LinkedController, newId, SwarmError, type Random } from '../../../base/index.js';
-import { tasksWithRuns } from '../manager/index.js';
-import { ONE_OFF_ABILITY } from '../model/index.js';
-import { updateWait } from '../../start-order/model/index.js';
+import { canceled, Code, LinkedController, newId, oneLine, SwarmError, type Random } from '../../../base/index.js';
 import { openTask } from '../../../rpc/index.js';
 import { hasAbility } from '../../../specs/abilities.js';
-import { shownNodeName } from '../../../cli/swarmctl/names.js';
-import { CommandExit } from '../../../cli/swarmctl/program.js';
-import { oneLine } from '../../../cli/swarmctl/render/text.js';
-import type { Session } from '../../../cli/swarmctl/session.js';
-import { converse } from '../../tunnels/client/exec.js';
-import { commandSpec, type CommandWish } from './command-spec.js';
-import { awaitTask, whyNotComplete, withJob } from './job.js';
+import type { Connection, Report } from '../../connection.js';
+import { updateWait } from '../../start-order/model/index.js';
+import { pipeStdio } from '../../tunnels/client/exec.js';
+import type { Stdio } from '../../tunnels/client/stdio.js';
+import { tasksWithRuns } from '../manager/index.js';
+import { ONE_OFF_ABILITY } from '../model/index.js';
+import { commandSpec, type CommandOverrides } from './command-spec.js';
+import { awaitTask, whyNotComplete, withJob, type JobEvent } from './job.js';
 
-/** A start that takes longer gets a note. */
+/** A start that takes longer is reported. */
 const SLOW_START_MS = 5_000;
 
-/** Runs a command beside a service, and ends as the command does. */
-export async function runCommand(session: Session, service: Service, wish: CommandWish, random: Random): Promise<void> {
-  const tasks = await tasksWithRuns(session, [service]);
-  if (isPaused(service) || updateWait(service) !== undefined) {
-    await session.note(
-      `swarmctl: ${service.spec?.annotations?.name} is not updated yet; the command runs its NEW version`,
-    );
-  }
-  const spec = commandSpec(service, tasks, wish, newId(random).slice(0, 8));
-  await withJob(session, spec, async (jobId) => {
-    const task = await untilStarting(session, jobId);
-    if (!hasBegun(task)) return conclude(session, task);
-    const { node } = await session.control.getNode({ nodeId: task.nodeId }, session.call);
-    if (node === undefined || hasAbility(node, ONE_OFF_ABILITY)) return attend(session, task);
-    await session.note(
-      `swarmctl: node ${oneLine(shownNodeName(node))} runs processes, stock Docker or an older swarmd: the command gets no input`,
-    );
-    return conclude(session, await showLog(session, task));
+export type CommandEvent =
+  | JobEvent
+  | { readonly kind: 'update pending'; readonly service: Service }
+  | { readonly kind: 'waiting'; readonly reason: string }
+  | { readonly kind: 'no input'; readonly node: Node }
+  | { readonly kind: 'stream lost'; readonly error: unknown }
+  | { readonly kind: 'failed'; readonly reason: string };
+
+interface CommandDeps {
+  readonly stdio: Stdio;
+  readonly random: Random;
+  readonly report: Report<CommandEvent>;
+}
+
+/** Runs a command beside a service, and returns its exit code. */
+export async function runCommand(
+  connection: Connection,
+  service: Service,
+  overrides: CommandOverrides,
+  deps: CommandDeps,
+): Promise<number> {
+  const { report } = deps;
+  const tasks = await tasksWithRuns(connection, [service]);
+  if (isPaused(service) || updateWait(service) !== undefined) await report({ kind: 'update pending', service });
+  const spec = commandSpec(service, tasks, overrides, newId(deps.random).slice(0, 8));
+  return withJob(connection, spec, report, async (jobId) => {
+    const task = await untilStarting(connection, jobId, deps);
+    if (!hasBegun(task)) return exitCodeOf(task, deps);
+    const { node } = await connection.control.getNode({ nodeId: task.nodeId }, connection.call);
+    if (node === undefined || hasAbility(node, ONE_OFF_ABILITY)) return runAttached(connection, task, deps);
+    await report({ kind: 'no input', node });
+    return exitCodeOf(await copyLog(connection, task, deps), deps);
   });
 }
 
@@ -53,14 +66,14 @@ function hasBegun(task: Task): boolean {
 }
 
 /** A task that is starting and has an error has yet to pass the check of its volumes. */
-async function untilStarting(session: Session, jobId: string): Promise<Task> {
-  const startMs = session.clock.monotonicMs();
+async function untilStarting(connection: Connection, jobId: string, { report }: CommandDeps): Promise<Task> {
+  const startMs = connection.clock.monotonicMs();
   let told = '';
-  return awaitTask(session, jobId, async (task) => {
+  return awaitTask(connection, jobId, async (task) => {
     if (hasBegun(task) && taskReason(task) === '') return true;
     const why = oneLine(taskReason(task)) || (task.nodeId === '' ? 'it has no node yet' : 'its node gets the image');
-    if (why !== told && session.clock.monotonicMs() - startMs >= SLOW_START_MS) {
-      await session.note(`swarmctl: the command waits: ${why}`);
+    if (why !== told && connection.clock.monotonicMs() - startMs >= SLOW_START_MS) {
+      await report({ kind: 'waiting', reason: why });
       told = why;
     }
     return false;
@@ -68,35 +81,37 @@ async function untilStarting(session: Session, jobId: string): Promise<Task> {
 }
 
 /** Attaches to the prepared container, which makes its node start it. */
-async function attend(session: Session, { id, serviceId }: Task): Promise<void> {
+async function runAttached(connection: Connection, { id, serviceId }: Task, deps: CommandDeps): Promise<number> {
   const action = { case: 'attach', value: { takesInput: true } } as const;
-  using life = new LinkedController(session.signal);
+  using life = new LinkedController(connection.signal);
   let isOpening = true;
   // The node says only now whether the command would be a second server of a database. It would then never start.
-  const watching = awaitTask(session, serviceId, () => !isOpening).then(
+  const watching = awaitTask(connection, serviceId, () => !isOpening).then(
     ({ status }) => isOpening && status?.serverWait && life.abort(canceled('the command')),
     () => undefined,
   );
-  using tunnel = await openTask(session.tunnels, id, action, life.signal).catch(async (error: unknown) => {
+  const opened = await openTask(connection.tunnels, id, action, life.signal).catch(async (error: unknown) => {
     isOpening = false;
     await watching;
-    const task = await awaitTask(session, serviceId, () => true);
-    if (hasFailed(task) || task.status?.serverWait !== undefined) await conclude(session, task);
+    const task = await awaitTask(connection, serviceId, () => true);
+    if (hasFailed(task) || task.status?.serverWait !== undefined) return exitCodeOf(task, deps);
     throw error;
   });
+  if (typeof opened === 'number') return opened;
+  using tunnel = opened;
   isOpening = false;
-  const { size } = session.terminal;
+  const { size } = deps.stdio;
   if (tunnel.ready.tty && size !== undefined) await tunnel.resize(size);
-  const exitCode = await converse(session, tunnel).catch(async (error: unknown) => {
-    if (session.signal.aborted) throw error;
+  const exitCode = await pipeStdio(deps.stdio, tunnel).catch(async (error: unknown) => {
+    if (connection.signal.aborted) throw error;
     // To remove the job now would stop a migration half-way.
-    await session.note(`swarmctl: ${oneLine(errorText(error))}; waiting until the command has ended`);
-    throw incomplete(await awaitTask(session, serviceId));
+    await deps.report({ kind: 'stream lost', error });
+    throw incomplete(await awaitTask(connection, serviceId));
   });
-  if (exitCode === 0) return;
-  const ended = await awaitTask(session, serviceId);
-  await conclude(session, ended);
-  throw incomplete(ended);
+  if (exitCode === 0) return 0;
+  const ended = await awaitTask(connection, serviceId);
+  if (isComplete(ended)) throw incomplete(ended);
+  return exitCodeOf(ended, deps);
 }
 
 /** Whatever its exit code, a command whose dump is cut off has not succeeded. */
@@ -104,38 +119,37 @@ function incomplete(task: Task): SwarmError {
   return new SwarmError(Code.ABORTED, `some input or output of the command was lost; ${whyNotComplete(task)}`);
 }
 
-/** Returns if the task has completed. Otherwise it says what the exit code does not, and throws. */
-async function conclude(session: Session, task: Task): Promise<void> {
-  if (isComplete(task)) return;
+/** Reports what the exit code does not say. Throws if the task has failed without one. */
+async function exitCodeOf(task: Task, { report }: CommandDeps): Promise<number> {
+  if (isComplete(task)) return 0;
   const exitCode = taskState(task) === TaskState.FAILED ? (task.status?.runtimeStatus.value?.exitCode ?? 0) : 0;
   const why = oneLine(whyNotComplete(task));
   if (exitCode <= 0) throw new SwarmError(Code.ABORTED, `the command failed: ${why}`);
-  if (why !== `it ended with exit code ${exitCode}`) await session.note(`swarmctl: ${why}`);
-  throw new CommandExit(exitCode);
+  if (why !== `it ended with exit code ${exitCode}`) await report({ kind: 'failed', reason: why });
+  return exitCode;
 }
 
 /** Follows the log until the task has ended, and then reads what was still on its way. Returns the ended task. */
-async function showLog(session: Session, task: Task): Promise<Task> {
-  const { logs, terminal } = session;
+async function copyLog(connection: Connection, task: Task, { stdio }: CommandDeps): Promise<Task> {
   const shown = new Map<LogStream, number>();
   const show = async (follow: boolean, signal: AbortSignal): Promise<void> => {
     const seen = new Map<LogStream, number>();
     const request = { selector: { taskIds: [task.id] }, options: { follow } };
-    for await (const { messages } of logs.subscribeLogs(request, { signal })) {
+    for await (const { messages } of connection.logs.subscribeLogs(request, { signal })) {
       for (const { stream, data } of messages) {
         const count = (seen.get(stream) ?? 0) + 1;
         seen.set(stream, count);
         if (count <= (shown.get(stream) ?? 0)) continue;
         shown.set(stream, count);
-        await (stream === LogStream.STDERR ? terminal.writeError(data) : terminal.write(data));
+        await (stream === LogStream.STDERR ? stdio.writeError(data) : stdio.write(data));
       }
     }
   };
-  using life = new LinkedController(session.signal);
+  using life = new LinkedController(connection.signal);
   // The second reading makes up for a failure of the first.
   const following = show(true, life.signal).catch(() => undefined);
-  const ended = await awaitTask(session, task.serviceId).finally(() => life.abort(canceled('the log')));
+  const ended = await awaitTask(connection, task.serviceId).finally(() => life.abort(canceled('the log')));
   await following;
-  await show(false, session.signal);
+  await show(false, connection.signal);
   return ended;
 }

@@ -2,6 +2,7 @@ import {
   createdMs,
   isJob,
   isTerminal,
+  stackOf,
   statusMs,
   taskState,
   TaskState,
@@ -16,7 +17,7 @@ import {
   type Reconciler,
   type WriteTransaction,
 } from '../../../store/index.js';
-import { oneOffOf, oneOffPrefix } from '../model/index.js';
+import { ONE_OFF_OF_LABEL, oneOffOf, oneOffPrefix } from '../model/index.js';
 import type { AutomationDeps } from './acts.js';
 
 /** How long an ended command stays, so that a user who has lost the connection can see how it has ended. */
@@ -68,8 +69,11 @@ export function removeOneOffs(tx: WriteTransaction, { spec }: Service): void {
   }
 }
 
+/** The jobs that read and restore backups name no service. Their nodes start them at once, and keep their logs. */
 function isOneOff(service: Service): boolean {
-  return oneOffOf(service.spec?.annotations) !== undefined && isJob(service);
+  const { annotations } = service.spec ?? {};
+  const hasNoService = annotations?.labels[ONE_OFF_OF_LABEL] === '' && stackOf(service.spec) === undefined;
+  return (hasNoService || oneOffOf(annotations) !== undefined) && isJob(service);
 }
 
 /** A command that runs is never removed: it may be a migration. */

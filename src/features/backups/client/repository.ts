@@ -2,27 +2,27 @@ import {
   containerOfSpec,
   create,
   Mount_Type,
-  TaskSpecSchema,
   nameOf,
+  TaskSpecSchema,
   type ContainerSpec,
+  type Mount,
+  type Secret,
   type Service,
   type TaskSpec,
 } from '../../../api/index.js';
-import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
-import { backedUpBy, BACKUP_OF_LABEL } from '../model/index.js';
-import { resolve } from '../../../cli/swarmctl/resolve.js';
-import type { Session } from '../../../cli/swarmctl/session.js';
-import { UsageError } from '../../../cli/swarmctl/usage-error.js';
-import { parseBind } from '../../../cli/swarmctl/values/mounts.js';
+import { Code, SwarmError } from '../../../base/index.js';
+import { ArgumentError, type Connection } from '../../connection.js';
+import { DATA_KIND, dataRecordIn, mountsVolume } from '../../data/model/index.js';
+import { backedUpBy, BACKUP_OF_LABEL, volumeMountsOf } from '../model/index.js';
 import { RESTIC_IMAGE, seriesIn, usualName, type Series } from './job.js';
 import { SECRET_FILE } from './script.js';
 
-/** What names a repository without a backup job. */
-export interface RepositoryFlags {
-  readonly secret?: string;
-  readonly image?: string;
-  readonly network?: string;
-  readonly bind?: readonly string[];
+/** What reaches a repository without a backup job. */
+export interface RepositorySettings {
+  readonly secret: Secret;
+  readonly image: string | undefined;
+  readonly networkId: string | undefined;
+  readonly mounts: readonly Mount[];
 }
 
 export interface Repository {
@@ -32,21 +32,18 @@ export interface Repository {
   readonly series: Series | undefined;
 }
 
-/** The repository that the flags name, or else the one that the volume's job writes to. */
+/** The repository that the settings name, or else the one that the volume's job writes to. */
 export async function repositoryOf(
-  session: Session,
+  connection: Connection,
   volume: string | undefined,
-  flags: RepositoryFlags,
+  settings: RepositorySettings | undefined,
 ): Promise<Repository> {
-  const jobs = await backupJobs(session);
+  const jobs = await backupJobs(connection);
   const job = volume === undefined ? undefined : jobFor(jobs, volume);
   const task = job?.spec?.task;
   const series = seriesIn(containerOfSpec(task)?.env ?? []);
-  if (flags.secret !== undefined) return { task: await taskFrom(session, flags), series };
-  const lonely = (['image', 'network', 'bind'] as const).find((flag) => flags[flag] !== undefined);
-  if (lonely !== undefined)
-    throw new UsageError(`--${lonely}: add --secret; without it, the backup job's settings count`);
-  if (volume === undefined) throw new UsageError('name a volume, or list a whole repository with --secret');
+  if (settings !== undefined) return { task: taskFrom(settings), series };
+  if (volume === undefined) throw new ArgumentError('name a volume, or list a whole repository with --secret');
   if (task === undefined || series === undefined) {
     const remedy = `if its stack is gone, run docker secret create NAME ${SECRET_FILE}, and add --secret NAME`;
     throw noJob(volume, job === undefined ? jobs : [], remedy);
@@ -57,7 +54,7 @@ export async function repositoryOf(
   return { task: withContainer({ ...task, placement }, { mounts }), series };
 }
 
-export async function backupJobs({ control, call }: Session): Promise<readonly Service[]> {
+export async function backupJobs({ control, call }: Connection): Promise<readonly Service[]> {
   const { services } = await control.listServices({ filters: { labels: { [BACKUP_OF_LABEL]: '' } } }, call);
   return services.filter((service) => backedUpBy(service) !== undefined);
 }
@@ -74,21 +71,12 @@ export function noJob(volume: string, jobs: readonly Service[], remedy: string):
   return new SwarmError(Code.NOT_FOUND, `volume ${volume} has no backup job of swarmctl${known}: ${remedy}`);
 }
 
-export async function taskFrom(session: Session, flags: RepositoryFlags): Promise<TaskSpec> {
-  const { secret: given = '', image = RESTIC_IMAGE, network, bind = [] } = flags;
-  const mounts = bind.map((text) => parseBind('--bind', text));
-  const secret = await resolve(session, 'secret', given).catch((error: unknown) => {
-    if (!isSwarmError(error, Code.NOT_FOUND)) throw error;
-    throw new SwarmError(
-      Code.NOT_FOUND,
-      `there is no secret ${given}: run docker secret create ${given} ${SECRET_FILE}`,
-    );
-  });
+export function taskFrom({ secret, image = RESTIC_IMAGE, networkId, mounts }: RepositorySettings): TaskSpec {
   const target = { case: 'file', value: { name: SECRET_FILE, uid: '0', gid: '0', mode: 0o444 } } as const;
   const secrets = [{ secretId: secret.id, secretName: nameOf(secret), target }];
   return create(TaskSpecSchema, {
-    runtime: { case: 'container', value: { image, secrets, mounts } },
-    networks: network === undefined ? [] : [{ target: (await resolve(session, 'network', network)).id }],
+    runtime: { case: 'container', value: { image, secrets, mounts: [...mounts] } },
+    networks: networkId === undefined ? [] : [{ target: networkId }],
   });
 }
 
@@ -106,4 +94,23 @@ function jobFor(jobs: readonly Service[], volume: string): Service | undefined {
     return series !== undefined && usualName(series) === volume;
   };
   return jobOfVolume(jobs, volume) ?? jobs.find(hadName);
+}
+
+/** The services that mount a volume, and whether the swarm has a record of it. */
+export async function usesOf(
+  { control, call }: Connection,
+  volume: string,
+): Promise<{ readonly users: readonly Service[]; readonly isRecorded: boolean }> {
+  const [{ services }, { resources }] = await Promise.all([
+    control.listServices({}, call),
+    control.listResources({ filters: { kind: DATA_KIND } }, call),
+  ]);
+  return {
+    users: services.filter((service) => mountsVolume(service, volume) || mountOf(service, volume) !== undefined),
+    isRecorded: resources.some((resource) => dataRecordIn(resource).volume === volume),
+  };
+}
+
+export function mountOf({ spec }: Service, volume: string): Mount | undefined {
+  return volumeMountsOf(spec?.task).find(({ source }) => source === volume);
 }

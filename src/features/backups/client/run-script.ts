@@ -7,20 +7,22 @@ import {
   type Task,
   type TaskSpec,
 } from '../../../api/index.js';
-import { Code, errorText, isSwarmError, SwarmError } from '../../../base/index.js';
+import { Code, errorText, isSwarmError, oneLine, SwarmError } from '../../../base/index.js';
+import { awaitTask, singleRun, whyNotComplete, withJob, type JobEvent } from '../../automation/client/job.js';
+import type { Connection, Report } from '../../connection.js';
 import { backupFailureOf } from '../model/index.js';
-import { awaitTask, singleRun, whyNotComplete, withJob } from '../../automation/client/job.js';
-import { oneLine } from '../../../cli/swarmctl/render/text.js';
-import type { Session } from '../../../cli/swarmctl/session.js';
 import { withContainer } from './repository.js';
 import { ENTRYPOINT } from './script.js';
 
 const LOG_TIMEOUT_MS = 60_000;
 
-/** Lines of a failed task's log that are shown. */
-const SHOWN_LINES = 10;
+/** Lines of a failed task's log that are reported. */
+const REPORTED_LINES = 10;
 
-export interface OneOff {
+/** `errors`: the last lines that a failed task has printed. */
+export type ScriptEvent = JobEvent | { readonly kind: 'errors'; readonly lines: readonly string[] };
+
+export interface ScriptRun {
   /** Of its service. */
   readonly name: string;
   readonly task: TaskSpec;
@@ -31,13 +33,20 @@ export interface OneOff {
 }
 
 /** Runs the script once, and removes the job after `use` has seen its task, which has ended or will never start. */
-export function runOnce<T>(session: Session, oneOff: OneOff, use: (task: Task) => Promise<T>): Promise<T> {
-  const { name, task, args, nodeId } = oneOff;
+export function runScript<T>(
+  connection: Connection,
+  run: ScriptRun,
+  report: Report<JobEvent>,
+  use: (task: Task) => Promise<T>,
+): Promise<T> {
+  const { name, task, args, nodeId } = run;
   const spec = singleRun(name, {
     ...withContainer(task, { command: ENTRYPOINT, args: [...args], labels: {} }),
     placement: nodeId === undefined ? task.placement : create(PlacementSchema, { constraints: [`node.id==${nodeId}`] }),
   });
-  return withJob(session, spec, async (serviceId) => use(await awaitTask(session, serviceId))).catch(forAdmins);
+  return withJob(connection, spec, report, async (serviceId) => use(await awaitTask(connection, serviceId))).catch(
+    forAdmins,
+  );
 }
 
 /** The manager's own remedy is about the job, and would lead a user to the role deploy or to a label. */
@@ -48,7 +57,11 @@ function forAdmins(error: unknown): never {
 }
 
 /** What a task has printed. */
-export async function logOf({ logs, signal }: Session, taskId: string, streams: readonly LogStream[]): Promise<string> {
+export async function logOf(
+  { logs, signal }: Connection,
+  taskId: string,
+  streams: readonly LogStream[],
+): Promise<string> {
   const request = { selector: { taskIds: [taskId] }, options: { follow: false, streams: [...streams] } };
   const parts: Uint8Array[] = [];
   for await (const { messages } of logs.subscribeLogs(request, { signal, timeoutMs: LOG_TIMEOUT_MS })) {
@@ -57,16 +70,16 @@ export async function logOf({ logs, signal }: Session, taskId: string, streams: 
   return Buffer.concat(parts).toString();
 }
 
-/** Shows the last errors of a task that did not complete, and returns its reason with the remedy. */
-export async function explainFailure(session: Session, task: Task): Promise<string> {
+/** Reports the last errors of a task that did not complete, and returns its reason with the remedy. */
+export async function explainFailure(connection: Connection, task: Task, report: Report<ScriptEvent>): Promise<string> {
   const known = backupFailureOf(task);
   if (taskState(task) === TaskState.FAILED) {
-    const log = await logOf(session, task.id, [LogStream.STDERR]).catch((error: unknown) => errorText(error));
+    const log = await logOf(connection, task.id, [LogStream.STDERR]).catch((error: unknown) => errorText(error));
     const lines = log
       .split('\n')
       .map(oneLine)
       .filter((line) => line !== '' && line !== known?.why);
-    for (const line of lines.slice(-SHOWN_LINES)) await session.note(`  ${line}`);
+    if (lines.length > 0) await report({ kind: 'errors', lines: lines.slice(-REPORTED_LINES) });
   }
   return known === undefined ? whyNotComplete(task) : `${known.why}: ${known.remedy}`;
 }

@@ -14,18 +14,8 @@ import {
 } from '../../../api/index.js';
 import { Code, SwarmError, refusal } from '../../../base/index.js';
 import { NAME_LENGTH_MAX, scheduleProblem } from '../../automation/manager/index.js';
-import { volumeMountsOf } from '../model/index.js';
-import {
-  DATA_KIND,
-  DATA_LABEL,
-  dataRecordIn,
-  isVolumeName,
-  localVolumeSources,
-  mountsVolume,
-} from '../../data/model/index.js';
-import { resolveService } from '../../../cli/swarmctl/resolve.js';
-import type { Session } from '../../../cli/swarmctl/session.js';
-import { UsageError } from '../../../cli/swarmctl/usage-error.js';
+import { ArgumentError, readService, type Connection } from '../../connection.js';
+import { DATA_LABEL, isVolumeName, localVolumeSources, mountsVolume } from '../../data/model/index.js';
 import {
   jobEnvironment,
   jobLabels,
@@ -37,67 +27,70 @@ import {
   serviceNameFor,
   type Series,
 } from './job.js';
-import { taskFrom, withContainer, type RepositoryFlags } from './repository.js';
+import {
+  backupJobs,
+  jobOfVolume,
+  mountOf,
+  taskFrom,
+  usesOf,
+  withContainer,
+  type RepositorySettings,
+} from './repository.js';
 import { ENTRYPOINT } from './script.js';
 
 /** Stands for the stack in the snapshots of a volume that has none. */
 const NO_STACK = 'swarm';
 
-export interface ScheduleFlags extends RepositoryFlags {
-  readonly schedule?: string;
-  readonly keep?: string;
-  readonly allowChanges?: boolean;
+export interface BackupSchedule {
+  readonly volume: string;
+  /** In cron's syntax. */
+  readonly schedule: string;
+  /** Such as `daily=7,weekly=4`. */
+  readonly keep: string | undefined;
+  readonly allowsChanges: boolean;
+  readonly repository: RepositorySettings | undefined;
 }
 
-interface Found {
+interface VolumeSource {
   /** Has the driver and options that the volume's services give it. */
   readonly mount: Mount;
   readonly series: Series;
 }
 
-/** Creates or replaces a job that belongs to no stack, so that no deployment prunes it. Returns its name. */
-export async function scheduleBackups(
-  session: Session,
-  volume: string,
-  flags: ScheduleFlags,
-  old: Service | undefined,
-): Promise<string> {
-  const { control, call } = session;
+/** Creates or replaces a job that belongs to no stack, so that no deployment prunes it. */
+export async function scheduleBackups(connection: Connection, request: BackupSchedule): Promise<Service> {
+  const { control, call } = connection;
+  const { volume } = request;
+  const old = jobOfVolume(await backupJobs(connection), volume);
   const stack = old?.spec?.annotations?.labels[NAMESPACE_LABEL];
   if (stack !== undefined) {
     throw refusal(`stack ${stack} backs up ${volume} already: change its file, and deploy`);
   }
   const name =
     old?.spec?.annotations?.name ?? serviceNameFor(volume.slice(0, NAME_LENGTH_MAX - '-backup'.length), 'backup');
-  const spec = await specOf(session, { name, volume }, flags);
-  if (old === undefined) await control.createService({ spec }, call);
-  else {
-    await onLatest(
-      () => resolveService(session, old.id),
-      ({ id, meta }) => control.updateService({ serviceId: id, serviceVersion: meta?.version, spec }, call),
-    );
-  }
-  await session.note(
-    `job ${name} backs up ${volume} at ${flags.schedule} (UTC); swarmctl service rm ${name} ends that`,
-  );
-  return name;
+  const spec = await specOf(connection, name, request);
+  const { service } = await (old === undefined
+    ? control.createService({ spec }, call)
+    : onLatest(
+        () => readService(connection, old.id),
+        ({ id, meta }) => control.updateService({ serviceId: id, serviceVersion: meta?.version, spec }, call),
+      ));
+  if (service === undefined) throw new SwarmError(Code.INTERNAL, `the manager has not returned job ${name}`);
+  return service;
 }
 
-async function specOf(
-  session: Session,
-  { name, volume }: { readonly name: string; readonly volume: string },
-  flags: ScheduleFlags,
-): Promise<ServiceSpec> {
-  const { schedule = '' } = flags;
+async function specOf(connection: Connection, name: string, request: BackupSchedule): Promise<ServiceSpec> {
+  const { volume, schedule, allowsChanges } = request;
   const problem = scheduleProblem(schedule);
-  if (problem !== undefined) throw new UsageError(`--schedule: ${problem}: write a schedule such as '0 3 * * *'`);
-  const keep = keepFlags(flags.keep ?? KEEP_DEFAULT);
-  if (keep === undefined) throw new UsageError(`--keep: ${KEEP_RULE}`);
-  if (flags.secret === undefined)
-    throw new UsageError('--secret: name the secret with RESTIC_REPOSITORY and RESTIC_PASSWORD');
-  const { mount, series } = await findVolume(session, volume);
-  const settings = { ...series, volume, schedule, keep, allowsChanges: flags.allowChanges === true, turn: 0 };
-  const base = await taskFrom(session, flags);
+  if (problem !== undefined) throw new ArgumentError(`--schedule: ${problem}: write a schedule such as '0 3 * * *'`);
+  const keep = keepFlags(request.keep ?? KEEP_DEFAULT);
+  if (keep === undefined) throw new ArgumentError(`--keep: ${KEEP_RULE}`);
+  if (request.repository === undefined) {
+    throw new ArgumentError('--secret: name the secret with RESTIC_REPOSITORY and RESTIC_PASSWORD');
+  }
+  const base = taskFrom(request.repository);
+  const { mount, series } = await findVolume(connection, volume);
+  const settings = { ...series, volume, schedule, keep, allowsChanges, turn: 0 };
   const task = withContainer(base, {
     command: ENTRYPOINT,
     args: ['backup'],
@@ -121,15 +114,11 @@ async function specOf(
 }
 
 /** Refuses a volume whose node is unknown: the job would choose one, and every other task would have to follow. */
-async function findVolume({ control, call }: Session, volume: string): Promise<Found> {
-  if (!isVolumeName(volume)) throw new UsageError(`volume ${volume}: must be a name such as shop_uploads, not a path`);
-  const [{ services }, { resources }] = await Promise.all([
-    control.listServices({}, call),
-    control.listResources({ filters: { kind: DATA_KIND } }, call),
-  ]);
-  const mountIn = ({ spec }: Service): Mount | undefined =>
-    volumeMountsOf(spec?.task).find(({ source }) => source === volume);
-  const users = services.filter((service) => mountsVolume(service, volume) || mountIn(service) !== undefined);
+async function findVolume(connection: Connection, volume: string): Promise<VolumeSource> {
+  const { control, call } = connection;
+  if (!isVolumeName(volume))
+    throw new ArgumentError(`volume ${volume}: must be a name such as shop_uploads, not a path`);
+  const { users, isRecorded } = await usesOf(connection, volume);
   const local = users.filter((service) => mountsVolume(service, volume));
   const global = local.find(({ spec }) => spec?.mode.case?.startsWith('global'));
   if (global !== undefined) {
@@ -139,7 +128,6 @@ async function findVolume({ control, call }: Session, volume: string): Promise<F
   const serviceIds = local.map(({ id }) => id);
   const { tasks } =
     serviceIds.length === 0 ? { tasks: [] } : await control.listTasks({ filters: { serviceIds } }, call);
-  const isRecorded = resources.some((resource) => dataRecordIn(resource).volume === volume);
   if (!isRecorded && users.length === local.length && tasks.every(({ nodeId }) => nodeId === '')) {
     const remedy = `check its name, start its service, or run swarmctl data assign ${volume} --node NODE`;
     throw new SwarmError(Code.NOT_FOUND, `the swarm does not know the node of volume ${volume}: ${remedy}`);
@@ -147,7 +135,7 @@ async function findVolume({ control, call }: Session, volume: string): Promise<F
   const stack = users
     .map(({ spec }) => spec?.annotations?.labels[NAMESPACE_LABEL])
     .find((name) => name !== undefined && volume.startsWith(`${name}_`));
-  const [given] = users.flatMap((service) => mountIn(service)?.volumeOptions ?? []);
+  const [given] = users.flatMap((service) => mountOf(service, volume)?.volumeOptions ?? []);
   return {
     // Without a subpath, so that the job sees the whole volume.
     mount: create(MountSchema, { type: Mount_Type.VOLUME, ...(given && { volumeOptions: { ...given, subpath: '' } }) }),

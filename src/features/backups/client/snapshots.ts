@@ -1,9 +1,9 @@
 import { isComplete, LogStream } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
-import type { Session } from '../../../cli/swarmctl/session.js';
+import type { Connection, Report } from '../../connection.js';
 import { usualName, type Series } from './job.js';
-import { explainFailure, logOf, runOnce } from './run-script.js';
 import type { Repository } from './repository.js';
+import { explainFailure, logOf, runScript, type ScriptEvent } from './run-script.js';
 import { TAGS } from './script.js';
 
 export interface Snapshot extends Series {
@@ -19,7 +19,7 @@ export interface Snapshot extends Series {
 }
 
 /** What `restic snapshots --json` prints of one. */
-interface Printed {
+interface ResticSnapshot {
   readonly id: string;
   readonly time: string;
   readonly hostname: string;
@@ -37,23 +37,24 @@ export function shortId({ id }: Snapshot): string {
 
 /** All that backup jobs have stored in the repository. */
 export function readSnapshots(
-  session: Session,
+  connection: Connection,
   { task }: Repository,
   nodeId: string | undefined,
+  report: Report<ScriptEvent>,
 ): Promise<readonly Snapshot[]> {
-  const name = `swarmctl-snapshots-${Math.floor(session.clock.nowMs())}`;
-  return runOnce(session, { name, task, args: ['snapshots'], nodeId }, async (ended) => {
-    if (isComplete(ended)) return parseSnapshots(await logOf(session, ended.id, [LogStream.STDOUT]));
-    throw new SwarmError(Code.ABORTED, `cannot read the snapshots: ${await explainFailure(session, ended)}`);
+  const name = `swarmctl-snapshots-${Math.floor(connection.clock.nowMs())}`;
+  return runScript(connection, { name, task, args: ['snapshots'], nodeId }, report, async (ended) => {
+    if (isComplete(ended)) return parseSnapshots(await logOf(connection, ended.id, [LogStream.STDOUT]));
+    throw new SwarmError(Code.ABORTED, `cannot read the snapshots: ${await explainFailure(connection, ended, report)}`);
   });
 }
 
 /** Oldest first. Snapshots of other programs have no tag for the volume, and are left out. */
 export function parseSnapshots(log: string): readonly Snapshot[] {
-  let printed: readonly Printed[];
+  let printed: readonly ResticSnapshot[];
   try {
     // Engines break long lines.
-    printed = JSON.parse(log.replaceAll('\n', '')) as readonly Printed[];
+    printed = JSON.parse(log.replaceAll('\n', '')) as readonly ResticSnapshot[];
   } catch (cause) {
     throw new SwarmError(Code.DATA_LOSS, 'the list of snapshots did not arrive whole: try again', { cause });
   }

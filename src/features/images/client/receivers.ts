@@ -1,8 +1,13 @@
-import { NodeStatus_State, nodeName, runsArchitecture, type Node } from '../../../api/index.js';
+import { NodeStatus_State, runsArchitecture, type Node } from '../../../api/index.js';
 import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
-import { oneLine } from '../../../cli/swarmctl/render/text.js';
-import { resolveNode } from '../../../cli/swarmctl/resolve.js';
-import type { Session } from '../../../cli/swarmctl/session.js';
+import type { Connection, Report } from '../../connection.js';
+
+/** `emulated`: a named node has another architecture than the image. `skipped`: another node has. */
+export interface MismatchEvent {
+  readonly kind: 'emulated' | 'skipped';
+  readonly node: Node;
+  readonly architectures: readonly string[];
+}
 
 /**
  * The nodes to offer an image to. An engine would replace a working tag by an image that it cannot run, so nodes of
@@ -10,34 +15,25 @@ import type { Session } from '../../../cli/swarmctl/session.js';
  * @returns no ids and none skipped for all nodes that can receive images.
  */
 export async function receiversOf(
-  session: Session,
-  named: readonly string[],
+  connection: Connection,
+  named: readonly Node[],
   architectures: readonly string[],
-  say: Session['print'],
+  report: Report<MismatchEvent>,
 ): Promise<{ readonly nodeIds: readonly string[]; readonly skipped: readonly string[] }> {
   const isForeign = (node: Node): boolean => !architectures.some((one) => runsArchitecture(architectureOf(node), one));
-  const mismatch = (node: Node): string =>
-    `it is ${architectureOf(node)}, and the image is for ${architectures.join(' and ')}`;
-  if (named.length > 0) {
-    const nodes = await Promise.all(named.map((given) => resolveNode(session, given)));
-    for (const node of nodes.filter(isForeign)) {
-      await session.note(oneLine(`warning: ${nodeName(node)} runs the image only with emulation: ${mismatch(node)}`));
-    }
-    return { nodeIds: idsOf(nodes), skipped: [] };
-  }
-  const { nodes } = await session.control.listNodes({}, session.call);
+  for (const node of named.filter(isForeign)) await report({ kind: 'emulated', node, architectures });
+  if (named.length > 0) return { nodeIds: idsOf(named), skipped: [] };
+  const { nodes } = await connection.control.listNodes({}, connection.call);
   const foreign = nodes.filter(isForeign);
   if (foreign.length === 0) return { nodeIds: [], skipped: [] };
-  for (const node of foreign) {
-    await say(oneLine(`${nodeName(node)}: skipped: ${mismatch(node)}; if it emulates that, name it with --node`));
-  }
+  for (const node of foreign) await report({ kind: 'skipped', node, architectures });
   const takers = nodes.filter(
     (node) => node.status?.state === NodeStatus_State.READY && hasAbility(node, CONTAINERS_ABILITY),
   );
   return { nodeIds: idsOf(takers.filter((node) => !isForeign(node))), skipped: idsOf(foreign) };
 }
 
-function architectureOf({ description }: Node): string {
+export function architectureOf({ description }: Node): string {
   return description?.platform?.architecture ?? '';
 }
 

@@ -1,7 +1,12 @@
 import { create, PlatformSchema, type Platform } from '../../../api/index.js';
 import { Code, errorText, isSwarmError } from '../../../base/index.js';
-import type { RegistryAnswer } from '../../../cli/swarmctl/stack/image-choice.js';
 import type { ImageSource } from './image-source.js';
+
+export type RegistryAnswer =
+  | { readonly kind: 'found'; readonly digest: string; readonly platforms: readonly Platform[] }
+  /** `denied`: many registries say so about a repository that does not exist, too. */
+  | { readonly kind: 'missing' | 'denied' | 'unasked' }
+  | { readonly kind: 'failed'; readonly reason: string };
 
 /** The answer to `GET /distribution/NAME/json`. */
 interface Distribution {

@@ -1,10 +1,9 @@
 import type { Timestamp } from '@bufbuild/protobuf/wkt';
 
 import { msFromTimestamp, taskState, TaskState, timestampFromMs, type LogMessage } from '../../../api/index.js';
-import { canceled, Code, errorText, isSwarmError, LinkedController } from '../../../base/index.js';
+import { canceled, Code, isSwarmError, LinkedController } from '../../../base/index.js';
 import { tasksWithRuns } from '../../automation/manager/index.js';
-import { oneLine } from '../../../cli/swarmctl/render/text.js';
-import type { Session } from '../../../cli/swarmctl/session.js';
+import type { Connection, Report } from '../../connection.js';
 import type { LogSources } from './sources.js';
 import { inTimeOrder, LogMarks, merged, taskIdOf, type Lines } from './time-order.js';
 
@@ -21,7 +20,7 @@ const OVERLAP_LINES = 10_000n;
 
 export type LogSelection = { readonly serviceIds: string[] } | { readonly taskIds: string[] };
 
-export interface LogWish {
+export interface LogQuery {
   readonly selector: LogSelection;
   readonly follow: boolean;
   /** Lines of each replica, or of each task if tasks are selected; undefined for all. */
@@ -29,29 +28,35 @@ export interface LogWish {
   readonly since: Timestamp | undefined;
 }
 
+/** `gap`: lines of the history are missing, and new ones follow. `unordered`: too many tasks have printed too much. */
+export type LogEvent =
+  | { readonly kind: 'gap'; readonly error: Error }
+  | { readonly kind: 'unordered'; readonly tasksMax: number };
+
 /** The history in order of time; with `follow`, then new lines as they come. Throws at the end if lines are missing. */
 export async function* readLogs(
-  session: Session,
+  connection: Connection,
   sources: LogSources,
-  wish: LogWish,
+  query: LogQuery,
+  report: Report<LogEvent>,
 ): AsyncGenerator<Lines, void, undefined> {
-  const startMs = session.clock.nowMs();
+  const startMs = connection.clock.nowMs();
   const marks = new LogMarks();
-  const history = new History(session, sources, wish);
+  const history = new History(connection, sources, query, report);
   yield* history.read(marks);
-  if (!wish.follow) {
+  if (!query.follow) {
     if (history.gap !== undefined) throw history.gap;
     return;
   }
-  if (history.gap !== undefined) await session.note(`swarmctl: ${oneLine(errorText(history.gap))}`);
+  if (history.gap !== undefined) await report({ kind: 'gap', error: history.gap });
   // The clock of this machine may be ahead of all nodes.
   const newest = marks.newest?.timestamp;
   const overlapMs = newest === undefined ? 0 : Math.min(startMs, msFromTimestamp(newest)) - OVERLAP_MS;
-  const since = overlapMs > msFromTimestamp(wish.since) ? timestampFromMs(overlapMs) : wish.since;
+  const since = overlapMs > msFromTimestamp(query.since) ? timestampFromMs(overlapMs) : query.since;
   // With a tail, engines read only the end of a large file.
-  const tail = wish.tail === undefined ? 0n : lastLines(OVERLAP_LINES);
-  const request = { selector: wish.selector, options: { follow: true, tail, ...(since && { since }) } };
-  for await (const { messages } of session.logs.subscribeLogs(request, session.stream)) {
+  const tail = query.tail === undefined ? 0n : lastLines(OVERLAP_LINES);
+  const request = { selector: query.selector, options: { follow: true, tail, ...(since && { since }) } };
+  for await (const { messages } of connection.logs.subscribeLogs(request, connection.stream)) {
     yield messages.filter((line) => marks.isNew(line));
   }
 }
@@ -64,13 +69,14 @@ class History {
   readonly #counts = new Map<string, { readonly context: LogMessage['context']; count: number }>();
 
   constructor(
-    private readonly session: Session,
+    private readonly connection: Connection,
     private readonly sources: LogSources,
-    private readonly wish: LogWish,
+    private readonly query: LogQuery,
+    private readonly report: Report<LogEvent>,
   ) {}
 
   async *read(marks: LogMarks): AsyncGenerator<Lines, void, undefined> {
-    using life = new LinkedController(this.session.signal);
+    using life = new LinkedController(this.connection.signal);
     try {
       const all = await this.#collect(life.signal);
       const isShown = await this.#tailFilter();
@@ -87,21 +93,21 @@ class History {
   async #collect(signal: AbortSignal): Promise<Lines | undefined> {
     const all: LogMessage[] = [];
     let bytes = 0;
-    for await (const lines of this.#stream(this.wish.selector, signal)) {
+    for await (const lines of this.#stream(this.query.selector, signal)) {
       for (const line of lines) {
         const counted = this.#counts.get(taskIdOf(line)) ?? { context: line.context, count: 0 };
         if (counted.count++ === 0) this.#counts.set(taskIdOf(line), counted);
         bytes += line.data.length + BYTES_PER_LINE;
         if (bytes <= SORTED_BYTES_MAX) all.push(line);
       }
-      if (bytes > SORTED_BYTES_MAX && this.wish.tail === undefined) break;
+      if (bytes > SORTED_BYTES_MAX && this.query.tail === undefined) break;
     }
     return bytes <= SORTED_BYTES_MAX ? all : undefined;
   }
 
   /** Nodes cut the log of each task. This drops the first lines of a replica that has had several. */
   async #tailFilter(): Promise<(line: LogMessage) => boolean> {
-    const { selector, tail } = this.wish;
+    const { selector, tail } = this.query;
     const counted = await Promise.all(
       [...this.#counts].map(async ([taskId, { context, count }]) => {
         const { replica } = await this.sources.of({ context });
@@ -120,29 +126,26 @@ class History {
   /** Reads the history again, with a stream for each task. */
   async #byTask(signal: AbortSignal): Promise<AsyncIterable<Lines>> {
     const taskIds = await this.#taskIds();
-    if (taskIds.length > STREAMS_MAX) {
-      const text = `the logs of more than ${STREAMS_MAX} tasks are too large to put all lines in order`;
-      await this.session.note(`swarmctl: ${text}: ask for less with --since or --tail`);
-    }
+    if (taskIds.length > STREAMS_MAX) await this.report({ kind: 'unordered', tasksMax: STREAMS_MAX });
     const groups = Map.groupBy(taskIds, (_, at) => at % STREAMS_MAX);
     return merged([...groups.values()].map((ids) => this.#stream({ taskIds: ids }, signal)));
   }
 
   async #taskIds(): Promise<readonly string[]> {
-    const { selector } = this.wish;
+    const { selector } = this.query;
     if ('taskIds' in selector) return [...new Set(selector.taskIds)];
-    const { control, call } = this.session;
+    const { control, call } = this.connection;
     const { services } = await control.listServices({ filters: { idPrefixes: selector.serviceIds } }, call);
-    const tasks = await tasksWithRuns(this.session, services);
+    const tasks = await tasksWithRuns(this.connection, services);
     return tasks.flatMap((task) => (task.nodeId !== '' && taskState(task) >= TaskState.STARTING ? task.id : []));
   }
 
   async *#stream(selector: LogSelection, signal: AbortSignal): AsyncGenerator<Lines, void, undefined> {
-    const { tail, since } = this.wish;
+    const { tail, since } = this.query;
     // Even if no line is shown, the last one tells where the new ones begin.
     const options = { follow: false, tail: tail === undefined ? 0n : lastLines(tail || 1n), ...(since && { since }) };
     try {
-      for await (const { messages } of this.session.logs.subscribeLogs({ selector, options }, { signal })) {
+      for await (const { messages } of this.connection.logs.subscribeLogs({ selector, options }, { signal })) {
         yield messages;
       }
     } catch (error) {

@@ -1,20 +1,17 @@
-import { hasEnded, type LogMessage, type Task } from '../../../api/index.js';
+import type { LogMessage, Task } from '../../../api/index.js';
 import { ignoreMissing } from '../../../base/index.js';
 import { CRON_OF_LABEL } from '../../automation/model/index.js';
-import { nodeNames } from '../../../cli/swarmctl/names.js';
-import { oneLine } from '../../../cli/swarmctl/render/text.js';
-import type { Session } from '../../../cli/swarmctl/session.js';
+import type { Connection } from '../../connection.js';
 
 /** Size limit of the cache. The cache is cleared when it is full. */
 const REMEMBERED_MAX = 10_000;
 
-/** Characters of its id that tell an ended task from others of its replica. */
-const SHORT_ID_LENGTH = 6;
-
 /** The task that has printed a line. */
 export interface LogSource {
-  /** `web.1@node❯ `, or `web.1@node (ended x8fy6j)❯ `; only ids if the user asked for them. */
-  readonly prefix: string;
+  readonly taskId: string;
+  readonly nodeId: string;
+  /** Undefined if it no longer exists: its log may outlive it. */
+  readonly task: Task | undefined;
   /** The same for all tasks that have followed each other, also across the runs of a cron job. */
   readonly replica: string;
 }
@@ -23,7 +20,7 @@ export interface LogSource {
 export class LogSources {
   readonly #known = new Map<string, Promise<LogSource>>();
 
-  constructor(private readonly session: Session) {}
+  constructor(private readonly connection: Connection) {}
 
   of({ context }: Pick<LogMessage, 'context'>): Promise<LogSource> {
     const { taskId = '', nodeId = '' } = context ?? {};
@@ -37,19 +34,9 @@ export class LogSources {
   }
 
   async #ask(taskId: string, nodeId: string): Promise<LogSource> {
-    const [task, nodes] = await Promise.all([this.#task(taskId), nodeNames(this.session, [nodeId])]);
-    const { name = '', labels = {} } = task?.serviceAnnotations ?? {};
-    const replica = task === undefined ? taskId : `${labels[CRON_OF_LABEL] ?? task.serviceId} ${task.slot || nodeId}`;
-    if (!this.session.flags.resolve) return { prefix: `${taskId}@${nodeId}❯ `, replica };
-    const place = task === undefined || name === '' ? taskId : `${name}.${task.slot || taskId}`;
-    const shortId = place.endsWith(taskId) ? '' : ` ${taskId.slice(0, SHORT_ID_LENGTH)}`;
-    const mark = task === undefined || hasEnded(task) ? ` (ended${shortId})` : '';
-    return { prefix: `${oneLine(`${place}@${nodes.get(nodeId) ?? nodeId}`)}${mark}❯ `, replica };
-  }
-
-  /** Undefined if the task no longer exists: its log may outlive it. */
-  async #task(taskId: string): Promise<Task | undefined> {
-    const { control, call } = this.session;
-    return taskId === '' ? undefined : (await control.getTask({ taskId }, call).catch(ignoreMissing))?.task;
+    const { control, call } = this.connection;
+    const task = taskId === '' ? undefined : (await control.getTask({ taskId }, call).catch(ignoreMissing))?.task;
+    const service = task?.serviceAnnotations?.labels[CRON_OF_LABEL] ?? task?.serviceId;
+    return { taskId, nodeId, task, replica: task === undefined ? taskId : `${service} ${task.slot || nodeId}` };
   }
 }

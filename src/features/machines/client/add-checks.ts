@@ -1,12 +1,13 @@
 import { DEFAULT_VXLAN_PORT } from '../../../api/index.js';
-import { errorText, splitHostPort } from '../../../base/index.js';
-import type { Session } from '../../../cli/swarmctl/session.js';
+import { splitHostPort } from '../../../base/index.js';
+import type { Connection, Report } from '../../connection.js';
+import type { NetworkOptionsEvent } from '../../encryption/client/network-options.js';
 import { chooseAddress, type AddressChoice } from './checks.js';
-import type { Build, Facts, Machine, MachineTools, PackageFile } from './machine.js';
+import type { Build, Facts, Machine, Workstation, PackageFile } from './machine.js';
 import { choosePackage } from './packages.js';
 import { portProblems, type Peer } from './ports.js';
-import { sshTargetOf } from './ssh-target.js';
-import { tell } from './steps.js';
+import { sshTargetOf, type SshTarget } from './ssh-target.js';
+import type { MachineEvent } from './steps.js';
 import type { SwarmView } from './swarm-view.js';
 
 /** More nodes would make the test slow, and tell little more. The doctor tests them all. */
@@ -17,7 +18,13 @@ const NO_ESP =
   'the swarm encrypts its traffic, and this kernel cannot: install one with ESP (the modules esp4 and xfrm_user, ' +
   'and AES-GCM), or turn encryption off with "swarmctl cluster update --network-opt-rm encrypted"';
 
-export interface AddFlags {
+export interface AddRequest {
+  readonly target: SshTarget;
+  /** Whether ssh may ask the user. */
+  readonly mayAsk: boolean;
+  /** How the swarm is reached. With `init`, the context to create; its default is the machine's hostname. */
+  readonly context?: string | undefined;
+  readonly socket: string;
   readonly init?: boolean;
   readonly manager?: boolean;
   readonly advertiseAddr?: string;
@@ -26,12 +33,35 @@ export interface AddFlags {
   readonly portCheck?: boolean;
 }
 
+/** A change to the machine or the swarm, reported before it is made. */
+export type AddStep =
+  | { readonly kind: 'installing'; readonly build: Build }
+  | { readonly kind: 'limiting logs' | 'encrypting' | 'labelling' }
+  | { readonly kind: 'starting'; readonly restartsDocker: boolean }
+  | { readonly kind: 'creating swarm'; readonly address: string }
+  | { readonly kind: 'joining'; readonly address: string; readonly role: 'manager' | 'worker' }
+  | { readonly kind: 'creating context'; readonly context: string };
+
+export type AddEvent =
+  | MachineEvent
+  | AddStep
+  | NetworkOptionsEvent
+  | { readonly kind: 'foreign address' | 'testing ports'; readonly address: string }
+  | { readonly kind: 'peer failed'; readonly name: string; readonly error: unknown }
+  | { readonly kind: 'peers without ssh'; readonly count: number }
+  | { readonly kind: 'replacing'; readonly build: Build }
+  | { readonly kind: 'logs unlimited'; readonly advice: string }
+  | { readonly kind: 'not encrypted'; readonly why: 'declined' | 'no esp' | 'in use' }
+  | { readonly kind: 'stays worker'; readonly nodeId: string }
+  | { readonly kind: 'interrupted' };
+
 /** One run of `node add`. */
-export interface Addition {
-  readonly session: Session;
-  readonly tools: MachineTools;
+export interface AddContext {
+  readonly connection: Connection;
+  readonly workstation: Workstation;
   readonly machine: Machine;
-  readonly flags: AddFlags;
+  readonly request: AddRequest;
+  readonly report: Report<AddEvent>;
   readonly packages: readonly PackageFile[];
   /** Undefined if the machine is to begin one. */
   readonly swarm: SwarmView | undefined;
@@ -45,42 +75,42 @@ export interface Prepared {
 
 /** The checks of a machine that is no node yet. They stage the package, and change nothing else. */
 export async function prepare(
-  addition: Addition,
+  adding: AddContext,
   facts: Facts,
 ): Promise<{ readonly prepared?: Prepared; readonly problems: readonly string[] }> {
-  const { session, machine, packages, swarm } = addition;
+  const { machine, packages, swarm, report } = adding;
   const file = choosePackage(packages, facts);
   // Without the program ip, which is named as missing, no address is known.
-  const choice = facts.missingPrograms.includes('ip') ? undefined : await addressOf(addition, facts);
+  const choice = facts.missingPrograms.includes('ip') ? undefined : await addressOf(adding, facts);
   const address = choice !== undefined && 'address' in choice ? choice.address : undefined;
   const problems = [
     ...(choice !== undefined && 'problem' in choice ? [choice.problem] : []),
     ...(choice !== undefined && swarm?.isEncrypted === true && !(await machine.canEncrypt()) ? [NO_ESP] : []),
   ];
   if (typeof file === 'string') return { problems: [file, ...problems] };
-  await tell(session, machine, `copying ${file.name} to a temporary folder`);
+  await report({ kind: 'copying', file });
   const build = await machine.stage(file);
   const obstacle = facts.hasSystemd && facts.docker !== undefined ? await machine.setupObstacle() : undefined;
   if (obstacle !== undefined) problems.push(obstacle);
   if (address === undefined) return { problems };
-  if (address === addition.flags.advertiseAddr && !facts.addresses.some((one) => one.address === address)) {
-    await tell(session, machine, `warning: no device has ${address}, so NAT must forward that address to it`);
+  if (address === adding.request.advertiseAddr && !facts.addresses.some((one) => one.address === address)) {
+    await report({ kind: 'foreign address', address });
   }
-  if (addition.flags.portCheck !== false) problems.push(...(await checkPorts(addition, address)));
+  if (adding.request.portCheck !== false) problems.push(...(await checkPorts(adding, address)));
   return { prepared: { file, build, address }, problems };
 }
 
 /** A machine that joins takes the address from which it reaches the managers, as with `docker swarm join`. */
-async function addressOf({ machine, flags, swarm }: Addition, facts: Facts): Promise<AddressChoice> {
+async function addressOf({ machine, request, swarm }: AddContext, facts: Facts): Promise<AddressChoice> {
   const [manager] = swarm?.managers ?? [];
-  if (manager === undefined || flags.advertiseAddr !== undefined) return chooseAddress(facts, flags.advertiseAddr);
+  if (manager === undefined || request.advertiseAddr !== undefined) return chooseAddress(facts, request.advertiseAddr);
   const address = await machine.sourceAddress(splitHostPort(manager).host);
   return address === undefined ? { problem: `it has no route to the manager ${manager}: connect them` } : { address };
 }
 
-async function checkPorts(addition: Addition, address: string): Promise<readonly string[]> {
-  const { session, tools, machine, flags, swarm } = addition;
-  await tell(session, machine, `testing the swarm's ports at ${address}`);
+async function checkPorts(adding: AddContext, address: string): Promise<readonly string[]> {
+  const { connection, workstation, machine, request, swarm, report } = adding;
+  await report({ kind: 'testing ports', address });
   await using connections = new AsyncDisposableStack();
   // A machine that comes back with its state may still be listed.
   const others = swarm?.peers.filter(({ host }) => host !== address) ?? [];
@@ -88,17 +118,14 @@ async function checkPorts(addition: Addition, address: string): Promise<readonly
   for (const [at, { ssh, ...peer }] of others.slice(0, PEERS_MAX).entries()) {
     const target = at < PEERS_BY_SSH_MAX ? sshTargetOf(ssh ?? '') : undefined;
     const failed = async (error: unknown): Promise<undefined> => {
-      session.signal.throwIfAborted();
-      await tell(session, machine, `${peer.name} cannot help with the test: ${errorText(error)}`);
+      connection.signal.throwIfAborted();
+      await report({ kind: 'peer failed', name: peer.name, error });
     };
-    const reached = target && (await tools.connect(target, false, session.signal).catch(failed));
+    const reached = target && (await workstation.connect(target, false, connection.signal).catch(failed));
     peers.push({ ...peer, machine: connections.use(reached) });
   }
   const silent = others.length - peers.filter((peer) => peer.machine !== undefined).length;
-  if (silent > 0) {
-    const rest = `UDP and the way back are tested only after the join for ${silent} of the nodes, for lack of ssh`;
-    await tell(session, machine, rest);
-  }
-  const isManager = swarm === undefined || flags.manager === true;
+  if (silent > 0) await report({ kind: 'peers without ssh', count: silent });
+  const isManager = swarm === undefined || request.manager === true;
   return await portProblems(machine, { address, isManager, dataPort: swarm?.dataPort ?? DEFAULT_VXLAN_PORT }, peers);
 }

@@ -9,9 +9,9 @@ import {
   timestampFromMs,
 } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
-import { bindService } from '../../../rpc/index.js';
 import { TestWorld, type Outcome } from '../../../cli/swarmctl/world.test-helper.js';
-import type { Build, Facts, Machine, MachineTools, Member, PackageFile } from './machine.js';
+import { bindService } from '../../../rpc/index.js';
+import type { Build, Facts, Machine, Workstation, NodeSummary, PackageFile } from './machine.js';
 import { packageKind } from './packages.js';
 import { portText, type ProbePlan, type ProbeResult } from './port-probe.js';
 import { parseSshTarget, type SshTarget } from './ssh-target.js';
@@ -41,7 +41,7 @@ export class Fleet {
   changesMax = Infinity;
   unlockKey = '';
   hasClosedPath = false;
-  readonly #tools: MachineTools;
+  readonly #workstation: Workstation;
 
   constructor() {
     const { world } = this;
@@ -50,7 +50,7 @@ export class Fleet {
       bindService(Operator, { examine: async () => ({ self: this.#examination() }) }),
       bindService(Paths, { checkPaths: async () => ({ findings: this.hasClosedPath ? [closedPath] : [] }) }),
     ];
-    this.#tools = {
+    this.#workstation = {
       connect: async (target) => {
         const machine = this.machines.get(target.host);
         if (machine === undefined) throw refusal(`${target.text}: ssh fails`);
@@ -68,7 +68,7 @@ export class Fleet {
   /** Runs a command on virtual time, which begins when its code is loaded. */
   async run(command: string): Promise<Outcome> {
     const loaded = Promise.withResolvers<void>();
-    this.world.openMachines = async () => (loaded.resolve(), this.#tools);
+    this.world.openMachines = async () => (loaded.resolve(), this.#workstation);
     let hasEnded = false;
     const running = this.world.run(command).finally(() => (hasEnded = true));
     await Promise.race([loaded.promise, running]);
@@ -89,7 +89,7 @@ export class Fleet {
   }
 
   /** The first manager that answers leads. */
-  members(): readonly Member[] | undefined {
+  nodes(): readonly NodeSummary[] | undefined {
     const nodes = [...this.machines.values()].filter(({ role }) => role !== undefined);
     const managers = nodes.filter(({ role }) => role === 'manager');
     const up = managers.filter(({ isUp }) => isUp);
@@ -172,7 +172,7 @@ export class FakeMachine implements Machine {
   sourceAddress = async (): Promise<string | undefined> => this.address;
   canEncrypt = async (): Promise<boolean> => this.hasEsp;
   setupObstacle = async (): Promise<string | undefined> => this.obstacle;
-  members = async (): Promise<readonly Member[] | undefined> => (this.isUp ? this.fleet.members() : undefined);
+  nodes = async (): Promise<readonly NodeSummary[] | undefined> => (this.isUp ? this.fleet.nodes() : undefined);
   unlockKey = async (): Promise<string> => this.fleet.unlockKey;
   doctor = async (): Promise<string> => `the report of ${this.name}`;
 

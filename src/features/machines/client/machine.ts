@@ -27,7 +27,7 @@ export interface Machine extends AsyncDisposable {
   init(address: string): Promise<void>;
   join(address: string, managers: readonly string[], token: string): Promise<void>;
   /** On a manager: the nodes, as the leader sees them. Undefined if none answers. */
-  members(): Promise<readonly Member[] | undefined>;
+  nodes(): Promise<readonly NodeSummary[] | undefined>;
   /** On a manager: the key that unlocks managers; empty if they need none. */
   unlockKey(): Promise<string>;
   unlock(key: string): Promise<void>;
@@ -96,15 +96,15 @@ export interface DockerFacts {
 }
 
 /** A node in the swarm's list. */
-export interface Member {
+export interface NodeSummary {
   readonly id: string;
   readonly name: string;
   readonly isReady: boolean;
   readonly manager: { readonly isReachable: boolean; readonly isLeader: boolean } | undefined;
 }
 
-/** What the commands need of the user's computer. */
-export interface MachineTools {
+/** The user's computer. */
+export interface Workstation {
   /** @throws SwarmError if ssh fails, or the user cannot become root. */
   connect(target: SshTarget, mayAsk: boolean, signal: AbortSignal): Promise<Machine>;
   /** The packages in a file or folder. Without one, those that belong to this program. */

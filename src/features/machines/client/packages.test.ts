@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 
 import { expect, it, onTestFinished } from 'vitest';
 
+import { thisWorkstation } from '../../../cli/swarmctl/process-machines.js';
 import { SimClock } from '../../../sim/index.js';
 import { Fleet, packageNamed } from './fleet.test-helper.js';
 import { choosePackage } from './packages.js';
-import { processTools } from '../../../cli/swarmctl/process-machines.js';
 
 const ALL = ['a_amd64.deb', 'a_amd64.tar.gz', 'a_arm64.deb', 'a_arm64.tar.gz'];
 const INSTALLED = { version: '1', build: 'b', architecture: 'amd64' };
@@ -36,7 +36,7 @@ it.each([
 it('refuses a package that differs from the checksum beside it', async () => {
   const folder = folderWith({ 'swarmkit-ts_1_amd64.deb': 'x', 'swarmkit-ts_1_arm64.deb': 'y', 'other_amd64.deb': '' });
   execFileSync('sh', ['-c', 'sha256sum *.deb >SHA256SUMS; echo >>swarmkit-ts_1_arm64.deb'], { cwd: folder });
-  const [good, damaged, other] = await processTools(new SimClock()).packages(folder);
+  const [good, damaged, other] = await thisWorkstation(new SimClock()).packages(folder);
   expect((await good?.open())?.path).toBe(`${folder}/swarmkit-ts_1_amd64.deb`);
   await expect(damaged?.open()).rejects.toThrow('differs from its checksum');
   expect(other).toBeUndefined();
@@ -45,13 +45,13 @@ it('refuses a package that differs from the checksum beside it', async () => {
 it('refuses a path without a package', async () => {
   const folder = folderWith({ 'notes.txt': '' });
   for (const path of [folder, `${folder}/notes.txt`, `${folder}/absent.deb`]) {
-    await expect(processTools(new SimClock()).packages(path)).rejects.toThrow('name a .deb or .tar.gz');
+    await expect(thisWorkstation(new SimClock()).packages(path)).rejects.toThrow('name a .deb or .tar.gz');
   }
 });
 
 it('packs the tarball from which it runs', async () => {
   const home = folderWith({ 'build.json': JSON.stringify(INSTALLED), 'install.sh': '', 'a.cjs.compiled': '' });
-  const [own] = await processTools(new SimClock(), home).packages(undefined);
+  const [own] = await thisWorkstation(new SimClock(), home).packages(undefined);
   const listed = execFileSync('tar', ['-tf', (await own!.open()).path], { encoding: 'utf8' });
   expect(listed.trim().split('\n').sort()).toEqual([
     'swarmkit-ts/',

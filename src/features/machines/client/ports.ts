@@ -19,7 +19,7 @@ export interface Peer {
   readonly machine?: Machine | undefined;
 }
 
-export interface Newcomer {
+export interface JoiningNode {
   readonly address: string;
   readonly isManager: boolean;
   readonly dataPort: number;
@@ -28,10 +28,10 @@ export interface Newcomer {
 /** Tests the ports between a machine with a staged package and the nodes. Returns what is in the way. */
 export async function portProblems(
   machine: Machine,
-  own: Newcomer,
+  own: JoiningNode,
   peers: readonly Peer[],
 ): Promise<readonly string[]> {
-  const results = new Map<Peer | Newcomer, ProbeResult>();
+  const results = new Map<Peer | JoiningNode, ProbeResult>();
   const probeFrom = async (at: number): Promise<void> => {
     const peer = peers[at];
     if (peer === undefined) results.set(own, await machine.probe(ownPlan(own, peers)));
@@ -42,7 +42,7 @@ export async function portProblems(
   return judge(own, peers, results);
 }
 
-function inward({ isManager, dataPort }: Newcomer): readonly Port[] {
+function inward({ isManager, dataPort }: JoiningNode): readonly Port[] {
   return [...(isManager ? [MANAGER_PORT] : []), { protocol: 'tcp', port: GOSSIP_PORT }, ...udpPorts(dataPort)];
 }
 
@@ -50,13 +50,13 @@ function udpPorts(dataPort: number): readonly Port[] {
   return [GOSSIP_PORT, dataPort].map((port) => ({ protocol: 'udp', port }));
 }
 
-function outward({ managerPort, hasNetworks, machine }: Peer, { dataPort }: Newcomer): readonly Port[] {
+function outward({ managerPort, hasNetworks, machine }: Peer, { dataPort }: JoiningNode): readonly Port[] {
   const tcp = [...(managerPort === undefined ? [] : [managerPort]), ...(hasNetworks ? [GOSSIP_PORT] : [])];
   const udp = hasNetworks && machine !== undefined ? udpPorts(dataPort) : [];
   return [...tcp.map((port): Port => ({ protocol: 'tcp', port })), ...udp];
 }
 
-function ownPlan(own: Newcomer, peers: readonly Peer[]): ProbePlan {
+function ownPlan(own: JoiningNode, peers: readonly Peer[]): ProbePlan {
   return {
     name: 'new',
     listen: inward(own),
@@ -66,7 +66,7 @@ function ownPlan(own: Newcomer, peers: readonly Peer[]): ProbePlan {
   };
 }
 
-function peerPlan(own: Newcomer, peer: Peer, at: number): ProbePlan {
+function peerPlan(own: JoiningNode, peer: Peer, at: number): ProbePlan {
   return {
     name: `peer${at}`,
     listen: outward(peer, own).filter(({ protocol }) => protocol === 'udp'),
@@ -76,7 +76,11 @@ function peerPlan(own: Newcomer, peer: Peer, at: number): ProbePlan {
   };
 }
 
-function judge(own: Newcomer, peers: readonly Peer[], results: ReadonlyMap<unknown, ProbeResult>): readonly string[] {
+function judge(
+  own: JoiningNode,
+  peers: readonly Peer[],
+  results: ReadonlyMap<unknown, ProbeResult>,
+): readonly string[] {
   const { busy = [], heard = [], reached = [] } = results.get(own) ?? {};
   const closedIn = (peer: Peer, at: number): readonly string[] =>
     peer.machine === undefined

@@ -1,5 +1,5 @@
 import { parseIp } from '../../../base/index.js';
-import { badValue } from '../../../cli/swarmctl/usage-error.js';
+import { ArgumentError } from '../../connection.js';
 
 /** No part begins with a dash, or has a character that means something to a shell or to ssh's configuration. */
 const TARGET =
@@ -25,11 +25,12 @@ export function sshTargetOf(text: string): SshTarget | undefined {
   return { text, user, host, port };
 }
 
-/** @throws UsageError that says what is allowed. */
+/** @throws ArgumentError that says what is allowed. */
 export function parseSshTarget(text: string): SshTarget {
   const target = sshTargetOf(text);
   if (target !== undefined) return target;
-  throw badValue('HOST', text, 'write [user@]host[:port], such as root@node1 or admin@[2001:db8::1]:2222');
+  const allowed = 'write [user@]host[:port], such as root@node1 or admin@[2001:db8::1]:2222';
+  throw new ArgumentError(`HOST: ${JSON.stringify(text)} is not allowed; ${allowed}`);
 }
 
 /** The host of a docker context. */
@@ -40,4 +41,9 @@ export function sshUrl({ user, host, port }: SshTarget): string {
 
 export function sshArguments({ user, host, port }: SshTarget): readonly string[] {
   return [...(user === undefined ? [] : ['-l', user]), ...(port === undefined ? [] : ['-p', String(port)]), '--', host];
+}
+
+/** Whether a docker context can have this name. Source: Docker's CLI. */
+export function isContextName(name: string): boolean {
+  return /^[a-zA-Z0-9][\w.+-]*$/.test(name);
 }

@@ -1,8 +1,8 @@
 import { X509Certificate } from 'node:crypto';
 
 import { readJson } from '../../../base/index.js';
+import type { Build, DockerFacts, Facts, NodeSummary } from './machine.js';
 import { API_SOCKET, UNIT_FILES } from './setup/units.js';
-import type { Build, DockerFacts, Facts, Member } from './machine.js';
 
 export const INSTALLED = '/opt/swarmkit-ts';
 /** Only root may write there, and unlike /tmp it must allow programs. */
@@ -77,7 +77,7 @@ interface InspectedNode {
 }
 
 /** Reads the output of `docker node inspect`. */
-export function parseMembers(output: string): readonly Member[] | undefined {
+export function parseNodes(output: string): readonly NodeSummary[] | undefined {
   const nodes = jsonOf(output) as readonly InspectedNode[] | undefined;
   return nodes?.map(({ ID, Description, Status, ManagerStatus: standing }) => ({
     id: ID,

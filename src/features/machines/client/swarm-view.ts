@@ -3,18 +3,18 @@ import {
   isEncryptedNetwork,
   isIngressNetwork,
   isInMesh,
+  managerAddresses,
   msFromTimestamp,
   NodeStatus_State,
   RaftMemberStatus_Reachability,
+  shownNodeName,
   type Node,
 } from '../../../api/index.js';
 import { refusal, splitHostPort } from '../../../base/index.js';
+import type { Connection } from '../../connection.js';
 import { encryptsByDefault } from '../../encryption/model/index.js';
 import { SSH_LABEL } from '../model/index.js';
-import { shownNodeName } from '../../../cli/swarmctl/names.js';
-import { managerAddresses } from '../../../cli/swarmctl/pages/managers.js';
-import type { Session } from '../../../cli/swarmctl/session.js';
-import type { Member } from './machine.js';
+import type { NodeSummary } from './machine.js';
 import type { Peer } from './ports.js';
 
 /** The swarm that a machine is to join. */
@@ -31,8 +31,8 @@ export interface SwarmView {
 }
 
 /** @param contextHost leads to the manager that answers. */
-export async function viewSwarm(session: Session, contextHost: string | undefined): Promise<SwarmView> {
-  const { control, operator, call, clock } = session;
+export async function viewSwarm(connection: Connection, contextHost: string | undefined): Promise<SwarmView> {
+  const { control, operator, call, clock } = connection;
   const { nodes } = await control.listNodes({}, call);
   const [cluster] = (await control.listClusters({}, call)).clusters;
   const tokens = cluster?.rootCa?.joinTokens;
@@ -51,18 +51,18 @@ export async function viewSwarm(session: Session, contextHost: string | undefine
     managers: managerAddresses(nodes),
     tokens,
     dataPort: cluster?.VXLANUDPPort || DEFAULT_VXLAN_PORT,
-    isEncrypted: await isEncrypted(session),
+    isEncrypted: await isEncrypted(connection),
     clockAheadMs,
   };
 }
 
 /** Whether every node must be able to encrypt. All are in `ingress`. */
-export async function isEncrypted({ control, call }: Session): Promise<boolean> {
+export async function isEncrypted({ control, call }: Connection): Promise<boolean> {
   if (encryptsByDefault((await control.listClusters({}, call)).clusters[0])) return true;
   return (await control.listNetworks({}, call)).networks.filter(isIngressNetwork).some(isEncryptedNetwork);
 }
 
-export function memberOf(node: Node): Member {
+export function summaryOf(node: Node): NodeSummary {
   const { id, status, managerStatus } = node;
   const isReachable = managerStatus?.reachability === RaftMemberStatus_Reachability.REACHABLE;
   return {

@@ -1,5 +1,5 @@
 import { isInSwarm, nodeIdOf } from './checks.js';
-import type { Build, Facts, Member } from './machine.js';
+import type { Build, Facts, NodeSummary } from './machine.js';
 import { INSTALLED } from './survey.js';
 
 /** What an upgrade makes of a machine. */
@@ -34,46 +34,45 @@ function releaseIn(version = ''): string | undefined {
  * Machines with a lower rank come first: managers that are down, because the others cannot be spared before, then
  * followers, the leader, and workers. So the leadership moves only once.
  */
-export function rankOf(facts: Facts, members: readonly Member[] | undefined): number {
-  if (members === undefined) return facts.isSavedManager ? Number(isActiveManager(facts)) : 3;
-  const manager = members.find(({ id }) => id === nodeIdOf(facts))?.manager;
+export function rankOf(facts: Facts, nodes: readonly NodeSummary[] | undefined): number {
+  if (nodes === undefined) return facts.isSavedManager ? Number(isActiveManager(facts)) : 3;
+  const manager = nodes.find(({ id }) => id === nodeIdOf(facts))?.manager;
   if (manager === undefined) return 3;
   return manager.isReachable ? (manager.isLeader ? 2 : 1) : 0;
 }
 
-/** Why the swarm cannot do without this machine for a moment. One or two managers never can: see {@link pauseOf}. */
-export function quorumObstacle(facts: Facts, members: readonly Member[] | undefined): string | undefined {
-  if (members === undefined) {
+/** Why the swarm cannot do without this machine for a moment. One or two managers never can: see {@link managersIfPaused}. */
+export function quorumObstacle(facts: Facts, nodes: readonly NodeSummary[] | undefined): string | undefined {
+  if (nodes === undefined) {
     return isActiveManager(facts) ? 'no leader answers, so the quorum is not known' : undefined;
   }
   const id = nodeIdOf(facts);
-  const managers = members.filter(({ manager }) => manager !== undefined);
+  const managers = nodes.filter(({ manager }) => manager !== undefined);
   const away = managers.filter(({ manager }) => manager?.isReachable !== true);
   if (away.length === 0 || !managers.some((one) => one.id === id && !away.includes(one))) return undefined;
   if (managers.length - away.length - 1 > managers.length / 2) return undefined;
   return `the swarm would lose its quorum, because it does not reach ${away.map(({ name }) => name).join(', ')}`;
 }
 
-/** What the restart of this machine means in a swarm that has no manager to spare. */
-export function pauseOf(facts: Facts, members: readonly Member[] | undefined): string | undefined {
-  const managers = members?.filter(({ manager }) => manager !== undefined) ?? [];
+/** The number of managers, if they are so few that the restart of this machine pauses the swarm. */
+export function managersIfPaused(facts: Facts, nodes: readonly NodeSummary[] | undefined): number | undefined {
+  const managers = nodes?.filter(({ manager }) => manager !== undefined) ?? [];
   if (managers.length > 2 || !managers.some(({ id }) => id === nodeIdOf(facts))) return undefined;
-  const count = managers.length === 1 ? 'one manager' : 'two managers';
-  return `With ${count}, the swarm accepts no changes and replaces no tasks until the restarted one is back. Tasks keep running.`;
+  return managers.length;
 }
 
 /** Why the machine does not count as back with the build. */
-export function absenceOf(facts: Facts, build: Build, members: readonly Member[] | undefined): string | undefined {
+export function absenceOf(facts: Facts, build: Build, nodes: readonly NodeSummary[] | undefined): string | undefined {
   if (!runs(facts, build) || facts.docker?.swarmdVersion === undefined) return 'the new swarmd does not answer';
   if (!isInSwarm(facts) && facts.savedNodeId === undefined) return undefined;
   if (facts.docker.state === 'locked') return 'it is locked, and needs "docker swarm unlock"';
   if (facts.docker.state !== 'active') return `its node is ${facts.docker.state}`;
   // A worker is active once a manager has accepted it.
-  if (members === undefined) return facts.isSavedManager ? 'no leader answers' : undefined;
-  const member = members.find(({ id }) => id === nodeIdOf(facts));
-  if (member?.isReady !== true) return 'the leader does not see it as ready';
-  if (member.manager === undefined) return undefined;
-  return member.manager.isReachable && facts.docker.isManager ? undefined : 'the leader does not reach it as a manager';
+  if (nodes === undefined) return facts.isSavedManager ? 'no leader answers' : undefined;
+  const node = nodes.find(({ id }) => id === nodeIdOf(facts));
+  if (node?.isReady !== true) return 'the leader does not see it as ready';
+  if (node.manager === undefined) return undefined;
+  return node.manager.isReachable && facts.docker.isManager ? undefined : 'the leader does not reach it as a manager';
 }
 
 function isActiveManager({ isSavedManager, docker }: Facts): boolean {

@@ -1,102 +1,138 @@
-import { errorText, refusal } from '../../../base/index.js';
-import { confirm } from '../../../cli/swarmctl/confirm.js';
-import { runDoctor } from '../../../cli/swarmctl/nouns/doctor.js';
-import { ReportedFailure } from '../../../cli/swarmctl/program.js';
-import { oneLine } from '../../../cli/swarmctl/render/text.js';
-import type { Session } from '../../../cli/swarmctl/session.js';
+import { Code, errorText, refusal, SwarmError } from '../../../base/index.js';
+import type { Connection, Report } from '../../connection.js';
 import { machineProblems, nodeIdOf } from './checks.js';
-import {
-  buildText,
-  type Build,
-  type Facts,
-  type Machine,
-  type MachineTools,
-  type Member,
-  type PackageFile,
-} from './machine.js';
+import type { Build, Facts, Machine, Workstation, NodeSummary, PackageFile } from './machine.js';
 import { choosePackage } from './packages.js';
 import type { SshTarget } from './ssh-target.js';
-import { refuseAll, tell, waitUntilClear } from './steps.js';
-import { memberOf } from './swarm-view.js';
-import { absenceOf, kindOf, newerRelease, pauseOf, quorumObstacle, rankOf, runs, wayBack } from './upgrade-rules.js';
+import { ChecksFailed, waitUntilClear, type MachineEvent } from './steps.js';
+import { summaryOf } from './swarm-view.js';
+import {
+  absenceOf,
+  kindOf,
+  managersIfPaused,
+  newerRelease,
+  quorumObstacle,
+  rankOf,
+  runs,
+  wayBack,
+} from './upgrade-rules.js';
 
 /** Several elections fit into each. */
 const QUORUM_TIMEOUT_MS = 30_000;
 const RETURN_TIMEOUT_MS = 120_000;
 
-const DOWNGRADE_ADVICE =
-  'An older release ignores newer features, and may refuse a newer log. To upgrade instead, run "npm run package" in a newer checkout, or name a newer package with --package.';
-
-export interface UpgradeFlags {
-  readonly package?: string;
-  readonly yes?: boolean;
+export interface UpgradeRequest {
+  readonly targets: readonly SshTarget[];
+  readonly package: string | undefined;
+  /** Whether ssh may ask the user. */
+  readonly mayAsk: boolean;
+  /** Whether the connection leads to these machines' swarm. It is asked only if no manager is among them. */
+  readonly isConnected: boolean;
 }
 
-interface Seen {
+export type UpgradeEvent =
+  | MachineEvent
+  | { readonly kind: 'stock' | 'restarting' | 'unlocking' }
+  | { readonly kind: 'installing'; readonly build: Build; readonly over: string | undefined }
+  | { readonly kind: 'done'; readonly build: Build; readonly isChanged: boolean };
+
+export type UpgradeQuestion =
+  /** `newer` has the machines with their releases. */
+  | { readonly kind: 'downgrade'; readonly file: PackageFile; readonly build: Build; readonly newer: readonly string[] }
+  | { readonly kind: 'pause'; readonly managers: number };
+
+interface UpgradeDeps {
+  readonly workstation: Workstation;
+  readonly report: Report<UpgradeEvent & { readonly host: string }>;
+  /** Throws unless the user agrees. */
+  readonly confirm: (question: UpgradeQuestion) => Promise<void>;
+}
+
+export interface UpgradeResult {
+  /** How many machines run swarmd, and how many of these were changed. */
+  readonly checked: number;
+  readonly upgraded: number;
+  /** The report of `swarmctl cluster doctor` on one of the managers among them. */
+  readonly doctor: string | undefined;
+}
+
+/** The upgrade has stopped at a machine that may be out of service. */
+export class UpgradeStopped extends SwarmError {
+  readonly host: string;
+  readonly untouched: readonly string[];
+  /** A command that brings the earlier version back. */
+  readonly wayBack: string;
+
+  constructor(cause: unknown, { machine, facts }: Candidate, later: readonly Candidate[]) {
+    super(Code.ABORTED, errorText(cause), { cause });
+    this.host = machine.target.text;
+    this.untouched = later.map((one) => one.machine.target.text);
+    this.wayBack = wayBack(this.host, facts);
+  }
+}
+
+interface SurveyedMachine {
   readonly machine: Machine;
   /** From before the first change. */
   readonly facts: Facts;
 }
 
-interface Candidate extends Seen {
+interface Candidate extends SurveyedMachine {
   readonly file: PackageFile;
 }
 
-/** `swarmctl node upgrade`. It asks the managers among the machines about the swarm, so it works with every release. */
+/** Upgrades one machine at a time. It asks the managers among them about the swarm, so it works with every release. */
 export async function upgradeMachines(
-  session: Session,
-  tools: MachineTools,
-  targets: readonly SshTarget[],
-  flags: UpgradeFlags,
-): Promise<void> {
-  const packages = await tools.packages(flags.package);
+  connection: Connection,
+  request: UpgradeRequest,
+  deps: UpgradeDeps,
+): Promise<UpgradeResult> {
+  const { workstation, report } = deps;
+  const packages = await workstation.packages(request.package);
   await using connections = new AsyncDisposableStack();
-  const seen: Seen[] = [];
-  for (const target of targets) {
-    const machine = connections.use(await tools.connect(target, session.terminal.isInputTyped, session.signal));
-    await tell(session, machine, 'checking the machine');
-    seen.push({ machine, facts: await machine.look() });
+  const machines: SurveyedMachine[] = [];
+  for (const target of request.targets) {
+    const machine = connections.use(await workstation.connect(target, request.mayAsk, connection.signal));
+    await report({ kind: 'checking', host: target.text });
+    machines.push({ machine, facts: await machine.look() });
   }
-  await new Upgrade(session, seen, flags).run(packages);
+  return await new Upgrade(connection, machines, request.isConnected, deps).run(packages);
 }
 
 class Upgrade {
   readonly #builds = new Map<PackageFile, Build>();
   /** The machines that can tell about the swarm. */
   readonly #managers: Set<Machine>;
-  #isPauseAccepted: boolean;
+  #isPauseAccepted = false;
   #upgraded = 0;
 
   constructor(
-    private readonly session: Session,
-    private readonly seen: readonly Seen[],
-    private readonly flags: UpgradeFlags,
+    private readonly connection: Connection,
+    private readonly machines: readonly SurveyedMachine[],
+    private readonly isConnected: boolean,
+    private readonly deps: UpgradeDeps,
   ) {
-    this.#managers = new Set(seen.filter(({ facts }) => facts.docker?.isManager).map(({ machine }) => machine));
-    this.#isPauseAccepted = flags.yes === true;
+    this.#managers = new Set(machines.filter(({ facts }) => facts.docker?.isManager).map(({ machine }) => machine));
   }
 
-  async run(packages: readonly PackageFile[]): Promise<void> {
-    const { session } = this;
+  async run(packages: readonly PackageFile[]): Promise<UpgradeResult> {
     const queue = await this.#plan(packages);
     for (const [at, candidate] of queue.entries()) await this.#upgrade(candidate, queue.slice(at + 1));
-    await session.note(this.#upgraded === 0 ? 'Nothing to do.' : `Upgraded ${this.#upgraded} of ${this.seen.length}.`);
     const manager = queue.find(({ machine }) => this.#managers.has(machine));
-    if (manager !== undefined) await session.print(session.hinted(await manager.machine.doctor()));
-    else if (queue.length > 0 && session.flags.context !== undefined) await runDoctor(session);
+    return { checked: queue.length, upgraded: this.#upgraded, doctor: await manager?.machine.doctor() };
   }
 
   /** Checks all machines, and puts them in order. */
   async #plan(packages: readonly PackageFile[]): Promise<readonly Candidate[]> {
-    const members = await this.#members();
+    const nodes = await this.#nodes();
     const [problems, queue]: [string[], Candidate[]] = [[], []];
-    for (const { machine, facts } of this.seen) {
+    for (const { machine, facts } of this.machines) {
       const [kind, file, id] = [kindOf(facts), choosePackage(packages, facts), nodeIdOf(facts)];
       const refuse = (problem: string): number => problems.push(`${machine.target.text}: ${problem}`);
-      if (kind === 'stock') await tell(this.session, machine, 'skipped: it runs stock Docker');
+      if (kind === 'stock') await this.#report(machine, { kind: 'stock' });
       else if (kind !== 'ours') refuse(kind.problem);
       else if (typeof file === 'string') refuse(file);
-      else if (id !== undefined && members?.some((member) => member.id === id) === false) {
+      else if (id !== undefined && nodes?.some((node) => node.id === id) === false) {
         refuse('it is no node of the same swarm: upgrade it with a command of its own');
       } else {
         // A swarmd that does not answer is a reason for an upgrade, or for the way back.
@@ -104,35 +140,32 @@ class Upgrade {
         queue.push({ machine, facts, file });
       }
     }
-    await refuseAll(this.session, problems);
-    return queue.toSorted((a, b) => rankOf(a.facts, members) - rankOf(b.facts, members));
+    if (problems.length > 0) throw new ChecksFailed(problems);
+    return queue.toSorted((a, b) => rankOf(a.facts, nodes) - rankOf(b.facts, nodes));
   }
 
   async #upgrade(candidate: Candidate, later: readonly Candidate[]): Promise<void> {
-    const { session } = this;
     const { machine, file } = candidate;
     const facts = await machine.look();
     const known = this.#builds.get(file);
     const isStaged = known === undefined || facts.installed?.build !== known.build;
     let isChanged = false;
     try {
-      if (isStaged) await tell(session, machine, `copying ${file.name} to a temporary folder`);
+      if (isStaged) await this.#report(machine, { kind: 'copying', file });
       const build = isStaged ? await machine.stage(file) : known;
       if (known === undefined) await this.#confirmDowngrades(file, build, [candidate, ...later]);
       this.#builds.set(file, build);
       let key = '';
       if (!runs(facts, build)) {
-        await this.#spare(machine, facts);
+        await this.#checkQuorum(machine, facts);
         isChanged = true;
         key = await this.#restart(candidate, facts, build);
       }
       await this.#awaitReturn(machine, build, key);
-      await tell(session, machine, `${isChanged ? 'back with' : 'up to date with'} ${buildText(build)}`);
+      await this.#report(machine, { kind: 'done', build, isChanged });
       if (isChanged) this.#upgraded++;
     } catch (error) {
-      if (!isChanged && !(error instanceof Absence)) throw error;
-      await session.note(stopText(session.signal.aborted ? 'interrupted' : errorText(error), candidate, later));
-      throw session.signal.aborted ? error : new ReportedFailure();
+      throw isChanged || error instanceof NotBack ? new UpgradeStopped(error, candidate, later) : error;
     } finally {
       if (isStaged || facts.hasStaged) await machine.unstage();
     }
@@ -140,95 +173,73 @@ class Upgrade {
 
   /** Asks once for all machines of a package, before the first of them changes. */
   async #confirmDowngrades(file: PackageFile, build: Build, queue: readonly Candidate[]): Promise<void> {
-    const { session, flags } = this;
     const newer = queue.flatMap((candidate) => {
       const release = candidate.file === file ? newerRelease(candidate.facts, build) : undefined;
       return release === undefined ? [] : [`${candidate.machine.target.text} has ${release}`];
     });
-    if (newer.length === 0) return;
-    await session.note(
-      oneLine(`This is a downgrade: ${file.name} is release ${build.version}, and ${newer.join(', ')}.`),
-    );
-    await session.note(DOWNGRADE_ADVICE);
-    // Scripts go back by naming the earlier package, as the message of a failed upgrade tells them to.
-    const isMeant = flags.yes === true || (flags.package !== undefined && !session.terminal.isInputTyped);
-    if (!isMeant) await confirm(session, `Go back to ${oneLine(build.version)}?`);
+    if (newer.length > 0) await this.deps.confirm({ kind: 'downgrade', file, build, newer });
   }
 
   /** Returns the key that the machine needs if it comes back locked. */
   async #restart({ machine, file }: Candidate, facts: Facts, build: Build): Promise<string> {
-    const { session } = this;
     if (facts.installed?.build !== build.build) {
-      await tell(
-        session,
-        machine,
-        `installing ${buildText(build)} over ${facts.docker?.swarmdVersion ?? 'what it has'}`,
-      );
+      await this.#report(machine, { kind: 'installing', build, over: facts.docker?.swarmdVersion });
       await machine.install(file);
-      await this.#spare(machine, facts);
+      await this.#checkQuorum(machine, facts);
     }
     const [asked] = this.#managers.has(machine) ? [machine] : this.#managers;
     const key = (await asked?.unlockKey()) ?? '';
-    await tell(session, machine, 'restarting swarmd; its containers keep running');
-    for (const warning of await machine.setUp(true)) await tell(session, machine, warning);
+    await this.#report(machine, { kind: 'restarting' });
+    for (const text of await machine.setUp(true)) await this.#report(machine, { kind: 'remark', text });
     return key;
   }
 
   /** Throws unless the swarm can do without the machine now. */
-  async #spare(machine: Machine, facts: Facts): Promise<void> {
-    const { session } = this;
-    let members: readonly Member[] | undefined;
-    const obstacle = await waitUntilClear(session, QUORUM_TIMEOUT_MS, async () =>
-      quorumObstacle(facts, (members = await this.#members())),
+  async #checkQuorum(machine: Machine, facts: Facts): Promise<void> {
+    let nodes: readonly NodeSummary[] | undefined;
+    const obstacle = await waitUntilClear(this.connection, QUORUM_TIMEOUT_MS, async () =>
+      quorumObstacle(facts, (nodes = await this.#nodes())),
     );
     if (obstacle !== undefined) {
       const remedy = 'bring all managers back, or remove those that are lost, and run the same command again';
       throw refusal(`${machine.target.text} was not restarted: ${obstacle}: ${remedy}`);
     }
-    const pause = pauseOf(facts, members);
-    if (pause === undefined || this.#isPauseAccepted) return;
-    await session.note(pause);
-    await confirm(session, 'Upgrade all the same?');
+    const managers = managersIfPaused(facts, nodes);
+    if (managers === undefined || this.#isPauseAccepted) return;
+    await this.deps.confirm({ kind: 'pause', managers });
     this.#isPauseAccepted = true;
   }
 
   async #awaitReturn(machine: Machine, build: Build, key: string): Promise<void> {
-    const absence = await waitUntilClear(this.session, RETURN_TIMEOUT_MS, async () => {
+    const absence = await waitUntilClear(this.connection, RETURN_TIMEOUT_MS, async () => {
       let facts = await machine.look();
       if (facts.docker?.state === 'locked' && key !== '') {
-        await tell(this.session, machine, 'unlocking it');
+        await this.#report(machine, { kind: 'unlocking' });
         await machine.unlock(key);
         facts = await machine.look();
       }
-      if (facts.docker?.isManager !== true) return absenceOf(facts, build, await this.#members());
+      if (facts.docker?.isManager !== true) return absenceOf(facts, build, await this.#nodes());
       this.#managers.add(machine);
       // Its own answer shows that it follows a leader.
-      return absenceOf(facts, build, await machine.members());
+      return absenceOf(facts, build, await machine.nodes());
     });
-    if (absence !== undefined) throw new Absence(`${machine.target.text} has not come back: ${absence}`);
+    if (absence !== undefined) throw new NotBack(`${machine.target.text} has not come back: ${absence}`);
   }
 
-  async #members(): Promise<readonly Member[] | undefined> {
+  async #nodes(): Promise<readonly NodeSummary[] | undefined> {
     for (const manager of this.#managers) {
-      const members = await manager.members();
-      if (members !== undefined) return members;
+      const nodes = await manager.nodes();
+      if (nodes !== undefined) return nodes;
     }
-    const { control, call, signal, flags } = this.session;
-    if (this.#managers.size > 0 || flags.context === undefined) return undefined;
+    const { control, call, signal } = this.connection;
+    if (this.#managers.size > 0 || !this.isConnected) return undefined;
     const listed = await control.listNodes({}, call).catch(() => signal.throwIfAborted());
-    return listed?.nodes.map(memberOf);
+    return listed?.nodes.map(summaryOf);
+  }
+
+  async #report({ target }: Machine, event: UpgradeEvent): Promise<void> {
+    await this.deps.report({ ...event, host: target.text });
   }
 }
 
-class Absence extends Error {}
-
-function stopText(reason: string, { machine, facts }: Candidate, later: readonly Candidate[]): string {
-  const { text } = machine.target;
-  return [
-    `swarmctl: the upgrade has stopped: ${oneLine(reason)}`,
-    ...(later.length === 0 ? [] : [`  not touched: ${later.map((one) => one.machine.target.text).join(' ')}`]),
-    `  to see why:  journalctl --unit swarmd, on ${text}`,
-    '  to go on:    run the same command again',
-    `  to go back:  ${oneLine(wayBack(text, facts))}`,
-  ].join('\n');
-}
+class NotBack extends Error {}

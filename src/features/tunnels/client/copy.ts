@@ -1,15 +1,9 @@
-import { lstatSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 
 import { Code, isSwarmError, SwarmError, refusal } from '../../../base/index.js';
 import { openTask, outputData, tunnelEnd, type TaskAction, type Tunnel } from '../../../rpc/index.js';
-import { withProgress } from '../../../cli/swarmctl/byte-progress.js';
-import { oneLine } from '../../../cli/swarmctl/render/text.js';
-import { resolveTask } from '../../../cli/swarmctl/resolve.js';
-import type { Session } from '../../../cli/swarmctl/session.js';
-import { UsageError } from '../../../cli/swarmctl/usage-error.js';
-import { packFiles } from '../../../platform/local-files/pack.js';
-import { unpack } from '../../../platform/local-files/unpack.js';
+import type { Connection, Report } from '../../connection.js';
+import { reportingBytes, type TransferEvent } from '../../transfer.js';
 
 /** The bit of directories in a mode. Source: Go's `fs.FileMode`, which the Engine API uses. */
 const DIRECTORY_MODE = 2 ** 31;
@@ -18,109 +12,106 @@ const DIRECTORY_MODE = 2 ** 31;
 const AS_FOLDER = /\/\.?$/;
 const AS_CONTENT = /(^|\/)\.\.?\/*$|^\/+$/;
 
-export interface CopyFlags {
-  readonly followLink?: boolean;
-  readonly asTaskUser?: boolean;
-  readonly quiet?: boolean;
-}
-
 interface PathStat {
   readonly mode: number;
   /** Absolute; empty unless the path is a link. */
   readonly linkTarget: string;
 }
 
-interface Copy {
-  readonly session: Session;
-  readonly flags: CopyFlags;
-  readonly open: (action: TaskAction) => Promise<Tunnel>;
-  readonly counted: (archive: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
-  readonly onSkipped: (path: string) => Promise<void>;
+type Bytes = AsyncIterable<Uint8Array>;
+
+/** `skipped`: it is no file, folder or link. */
+export type CopyEvent = TransferEvent | { readonly kind: 'skipped'; readonly path: string };
+
+export interface UnpackTarget {
+  /** The path of the copy. */
+  readonly root: string;
+  /** Whether names in the archive begin with that of the source, for which `root` stands. */
+  readonly hasTop: boolean;
 }
 
-/** Copies by the rules of `docker cp`. */
-export async function copy(session: Session, operands: readonly string[], flags: CopyFlags): Promise<void> {
-  const [from, to] = [placeOf(operands[0] ?? ''), placeOf(operands[1] ?? '')];
-  const given = from.task ?? to.task;
-  if (given === undefined || (from.task !== undefined && to.task !== undefined)) {
-    const example = 'as in web.1:/etc/app.conf; write a local name with a colon as ./a:b';
-    throw new UsageError(`exactly one of source and target must be in a task, ${example}`);
-  }
-  const { id } = await resolveTask(session, given);
-  const job: Copy = {
-    session,
-    flags,
-    open: (action) => openTask(session.tunnels, id, action, session.signal),
-    counted: (archive) => (flags.quiet === true ? archive : withProgress(session, archive, 'copied')),
-    onSkipped: (path) => session.note(`skipped ${oneLine(path)}: it is no file, folder or link`),
-  };
-  await (from.task === undefined ? copyIn : copyOut)(job, from.path, to.path);
+/** The files of the user's machine. */
+export interface LocalFiles {
+  /** Does not follow a link. Undefined if nothing is there. */
+  kindOf(path: string): 'link' | 'folder' | 'file' | undefined;
+  /** Follows links. */
+  exists(path: string): boolean;
+  /** The absolute path, after its links if it exists. */
+  realPath(path: string): string;
+  pack(path: string, top: string, report: Report<CopyEvent>): Bytes;
+  unpack(archive: Bytes, target: UnpackTarget, report: Report<CopyEvent>): Promise<void>;
 }
 
-function placeOf(operand: string): { readonly task: string | undefined; readonly path: string } {
-  const [, task, path = operand] = /^([^./:][^/:]*):(.*)$/s.exec(operand) ?? [];
-  if (path === '') throw new UsageError(`${JSON.stringify(operand)}: the path is missing, as in web.1:/tmp or .`);
-  return { task, path };
+/** A copy from or to a task. It follows the rules of `docker cp`. */
+export interface Copy {
+  readonly connection: Connection;
+  readonly taskId: string;
+  readonly followsLink: boolean;
+  readonly asTaskUser: boolean;
+  readonly files: LocalFiles;
+  readonly report: Report<CopyEvent>;
 }
 
-async function copyOut(job: Copy, source: string, target: string): Promise<void> {
-  const { terminal } = job.session;
-  if (target === '-' && terminal.columns !== undefined) {
-    throw new UsageError('-: a tar archive is not for a terminal: redirect the output, or name a path');
-  }
-  const path = job.flags.followLink === true ? (await follow(job, source)).path : source;
-  if (target === '-') {
-    using whole = await job.open({ case: 'readArchive', value: path });
-    for await (const data of job.counted(outputData(whole))) await terminal.write(data);
-    return;
-  }
+/** A tar archive of a path in the task. */
+export async function* readArchive(job: Copy, source: string): Bytes {
+  const value = job.followsLink ? (await follow(job, source)).path : source;
+  using tunnel = await open(job, { case: 'readArchive', value });
+  yield* reportingBytes(outputData(tunnel), job.report);
+}
+
+/** Unpacks a tar archive in a folder of the task. */
+export async function writeArchive(job: Copy, archive: Bytes, target: string): Promise<void> {
+  await send(job, archive, (await follow(job, target)).path);
+}
+
+export async function copyFromTask(job: Copy, source: string, target: string): Promise<void> {
+  const { files, report } = job;
+  const path = job.followsLink ? (await follow(job, source)).path : source;
   const hasTop = !AS_FOLDER.test(path) && !AS_CONTENT.test(path);
-  using tunnel = await job.open({ case: 'readArchive', value: hasTop ? path : `${resolve('/', path)}/.` });
-  const found = lstatSync(target, { throwIfNoEntry: false });
+  using tunnel = await open(job, { case: 'readArchive', value: hasTop ? path : `${resolve('/', path)}/.` });
+  const kind = files.kindOf(target);
   // An earlier copy from the task may have made it.
-  if (found?.isSymbolicLink() === true) {
-    throw refusal(`${target} is a link: remove it, or name what it points to`);
-  }
-  const there = { path: found === undefined ? resolve(target) : realpathSync(target), isFolder: found?.isDirectory() };
+  if (kind === 'link') throw refusal(`${target} is a link: remove it, or name what it points to`);
+  const there = { path: files.realPath(target), isFolder: kind && kind === 'folder' };
   const root = rootOf({ source, target }, statIn(tunnel).mode >= DIRECTORY_MODE, there);
-  if (statSync(dirname(root), { throwIfNoEntry: false }) === undefined) throw noFolder(dirname(root));
-  await unpack(job.counted(outputData(tunnel)), { root, hasTop }, job.onSkipped);
+  if (!files.exists(dirname(root))) throw noFolder(dirname(root));
+  await files.unpack(reportingBytes(outputData(tunnel), report), { root, hasTop }, report);
 }
 
-async function copyIn(job: Copy, source: string, target: string): Promise<void> {
-  const { terminal } = job.session;
+export async function copyToTask(job: Copy, source: string, target: string): Promise<void> {
+  const { files, report } = job;
   const there = await follow(job, target);
-  if (source === '-') {
-    if (terminal.isInputTyped) throw new UsageError('-: pipe a tar archive into this command, or name a path');
-    using input = terminal.openInput(false);
-    return await send(job, input, there.path);
-  }
-  if (lstatSync(source, { throwIfNoEntry: false }) === undefined) {
+  if (files.kindOf(source) === undefined) {
     throw new SwarmError(Code.NOT_FOUND, `no such file or directory on this machine: ${source}`);
   }
-  const path = job.flags.followLink === true ? realpathSync(source) : source;
-  const root = rootOf({ source, target }, lstatSync(path).isDirectory(), there);
+  if (job.followsLink && !files.exists(source)) throw new SwarmError(Code.NOT_FOUND, `${source} is a link to nothing`);
+  const path = job.followsLink ? files.realPath(source) : source;
+  const root = rootOf({ source, target }, files.kindOf(path) === 'folder', there);
   // A folder that only gets content keeps its own mode and owner.
   const [directory, top] =
     there.isFolder === true && root === there.path ? [root, ''] : [dirname(root), basename(root)];
-  await send(job, packFiles(path, top, job.onSkipped), directory);
+  await send(job, files.pack(path, top, report), directory);
 }
 
-async function send(job: Copy, archive: AsyncIterable<Uint8Array>, directory: string): Promise<void> {
-  const value = { directory, keepsKinds: true, asTaskUser: job.flags.asTaskUser === true };
-  using tunnel = await job.open({ case: 'writeArchive', value });
-  tunnel.feed(job.counted(archive));
+async function send(job: Copy, archive: Bytes, directory: string): Promise<void> {
+  const value = { directory, keepsKinds: true, asTaskUser: job.asTaskUser };
+  using tunnel = await open(job, { case: 'writeArchive', value });
+  tunnel.feed(reportingBytes(archive, job.report));
   await tunnelEnd(tunnel);
 }
 
 /** A path after its links. `isFolder` is undefined if nothing is there. */
-interface Found {
+interface ResolvedPath {
   readonly path: string;
   readonly isFolder: boolean | undefined;
 }
 
 /** The path that the copy gets. Only the user's words decide it, never a name from the task. */
-function rootOf({ source, target }: Record<'source' | 'target', string>, isFolder: boolean, there: Found): string {
+function rootOf(
+  { source, target }: Record<'source' | 'target', string>,
+  isFolder: boolean,
+  there: ResolvedPath,
+): string {
   if (there.isFolder === true) return AS_CONTENT.test(source) ? there.path : join(there.path, basename(source));
   if (isFolder && there.isFolder === false) {
     throw refusal(`${target} is a file, and ${source} a folder: name another target`);
@@ -129,21 +120,25 @@ function rootOf({ source, target }: Record<'source' | 'target', string>, isFolde
   return there.path;
 }
 
-async function follow(job: Copy, given: string): Promise<Found> {
+async function follow(job: Copy, given: string): Promise<ResolvedPath> {
   const path = resolve('/', given);
   const own = await statOf(job, path);
   const stat = own?.linkTarget ? await statOf(job, own.linkTarget) : own;
   return { path: own?.linkTarget || path, isFolder: stat && stat.mode >= DIRECTORY_MODE };
 }
 
-async function statOf({ open }: Copy, path: string): Promise<PathStat | undefined> {
+async function statOf(job: Copy, path: string): Promise<PathStat | undefined> {
   try {
-    using tunnel = await open({ case: 'statPath', value: path });
+    using tunnel = await open(job, { case: 'statPath', value: path });
     return statIn(tunnel);
   } catch (error) {
     if (isSwarmError(error, Code.NOT_FOUND)) return undefined;
     throw error;
   }
+}
+
+function open({ connection, taskId }: Copy, action: TaskAction): Promise<Tunnel> {
+  return openTask(connection.tunnels, taskId, action, connection.signal);
 }
 
 function statIn({ ready }: Tunnel): PathStat {

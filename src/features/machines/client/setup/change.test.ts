@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
 
 import { FakeHost } from './fake-host.test-helper.js';
-import type { Wanted } from './plan.js';
+import type { NodeSettings } from './plan.js';
 import { API_SOCKET, ENGINE_SOCKET } from './units.js';
 
-type Goal = Partial<Wanted> | 'undo';
+type Goal = Partial<NodeSettings> | 'undo';
 
 const STOP = 'systemctl stop docker.socket docker.service';
 const PROCESS = { executor: 'process' } as const;
-const SETUPS: readonly (readonly [string, Goal, Partial<Wanted>])[] = [
+const SETUPS: readonly (readonly [string, Goal, Partial<NodeSettings>])[] = [
   ['the first setup', 'undo', {}],
   ['a setup with other flags', {}, { flags: ['--label', 'a=b'] }],
   ['a setup without Docker', 'undo', PROCESS],

@@ -1,7 +1,7 @@
 import { errorText, LinkedController, NEVER, sleep, within } from '../../../../base/index.js';
 import { bringBack } from './containers.js';
 import { refused, type Host } from './host.js';
-import { dependentSteps, fileSteps, isCleanUp, shellText, stepsTo, STOP_ENGINE, type Step } from './plan.js';
+import { dependentSteps, fileSteps, isCleanUp, stepsTo, stepText, STOP_ENGINE, type Step } from './plan.js';
 import { surveyFiles, unitsOf, type Survey } from './survey.js';
 import { propertiesOf, warnOfLateStops } from './systemd.js';
 import { API_SOCKET, ENGINE_SOCKET, type Units } from './units.js';
@@ -36,7 +36,7 @@ export async function setUp(change: Change, host: Host, signal: AbortSignal): Pr
     signal.throwIfAborted();
   } catch (error) {
     const reason = errorText(signal.aborted ? signal.reason : error);
-    host.say(`taking the setup back: ${reason}`);
+    host.report({ kind: 'taking back', error: reason });
     const outcome = await takeBack(change, begun, host).then(
       () => 'The setup was taken back',
       (failure: unknown) =>
@@ -89,16 +89,15 @@ async function performAll(steps: readonly Step[], units: Units, host: Host): Pro
 }
 
 async function perform(step: Step, host: Host, signal: AbortSignal): Promise<void> {
-  const text = step.kind === 'write' ? `write ${step.path}` : shellText(step);
-  host.say(text);
+  host.report({ kind: 'step', step });
   try {
     if (step.kind === 'write') host.write(step.path, step.text);
     else if (step.kind === 'remove') host.remove(step.path);
     else
       await within(host.clock, step.timeoutMs ?? COMMAND_TIMEOUT_MS, signal, (inner) => host.run(step.command, inner));
   } catch (error) {
-    if (step.kind === 'run' && step.mayFail === true) host.say(errorText(error));
-    else throw new Error(`${text} failed: ${errorText(error)}`, { cause: error });
+    if (step.kind === 'run' && step.mayFail === true) host.report({ kind: 'step failed', error });
+    else throw new Error(`${stepText(step)} failed: ${errorText(error)}`, { cause: error });
   }
 }
 
@@ -113,8 +112,7 @@ async function resume(
   if (!hasRestarted && to.socket === undefined) return;
   for (const step of dependentSteps('start', from)) await perform(step, host, NEVER);
   await bringBack(from.containers, { startsStopped: hasRestarted, restartsCutOff: cutOff === 'restart' }, host).catch(
-    (error: unknown) =>
-      host.say(`warning: the containers were not checked (${errorText(error)}): look at "docker ps --all"`),
+    (error: unknown) => host.report({ kind: 'containers unchecked', error }),
   );
 }
 

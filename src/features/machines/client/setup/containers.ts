@@ -1,4 +1,4 @@
-import { errorText, NEVER, within } from '../../../../base/index.js';
+import { NEVER, within } from '../../../../base/index.js';
 import { isOurSocket } from './engine-settings.js';
 import type { Host } from './host.js';
 import { API_SOCKET } from './units.js';
@@ -51,23 +51,21 @@ export async function bringBack(
   const running = new Map((await runningContainers(API_SOCKET, host)).map((one) => [one.name, one]));
   for (const { name, isCutOff } of before.filter(({ service }) => service === undefined)) {
     const now = running.get(name);
-    if (startsStopped && now === undefined) await order('start', name, host);
+    if (startsStopped && now === undefined) await startContainer('start', name, host);
     else if (restartsCutOff && now?.isCutOff === true && !isCutOff) {
-      await order('restart', name, host);
+      await startContainer('restart', name, host);
       running.delete(name);
     }
   }
   for (const { name, service, isCutOff } of running.values()) {
-    const remedy = service === undefined ? `docker restart ${name}` : `docker rm --force ${name}`;
-    if (isCutOff) host.say(`warning: container ${name} holds a Docker socket that no longer answers: run "${remedy}"`);
+    if (isCutOff) host.report({ kind: 'container cut off', name, isTask: service !== undefined });
   }
 }
 
-async function order(verb: 'start' | 'restart', name: string, host: Host): Promise<void> {
-  host.say(`docker ${verb} ${name}`);
+async function startContainer(verb: 'start' | 'restart', name: string, host: Host): Promise<void> {
+  host.report({ kind: 'container', verb, name });
   const request = { method: 'POST', path: `/containers/${name}/${verb}` } as const;
   await within(host.clock, CALL_TIMEOUT_MS, NEVER, (signal) => host.ask(API_SOCKET, request, signal)).catch(
-    (error: unknown) =>
-      host.say(`warning: container ${name} ran before, and does not start again: ${errorText(error)}`),
+    (error: unknown) => host.report({ kind: 'container failed', name, error }),
   );
 }

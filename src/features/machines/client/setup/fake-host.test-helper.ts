@@ -1,13 +1,15 @@
 import { NEVER, orAborted } from '../../../../base/index.js';
+import { eventText } from '../../../../cli/swarmctl/render/events.js';
+import { SETUP_TEXTS } from '../../../../cli/swarmd/setup.js';
 import type { EngineRequest } from '../../../../platform/docker-client/client.js';
 import { SimClock } from '../../../../sim/clock.js';
 import { setUp, undo } from './change.js';
-import type { Host } from './host.js';
-import { wantedUnits, type Wanted } from './plan.js';
+import type { Host, SetupEvent } from './host.js';
+import { wantedUnits, type NodeSettings } from './plan.js';
 import { survey } from './survey.js';
 import { API_SOCKET, ENGINE_SOCKET, UNIT_FILES } from './units.js';
 
-export const WANTED: Wanted = {
+export const SETTINGS: NodeSettings = {
   program: '/opt/bin/swarmd',
   executor: 'docker',
   flags: [],
@@ -30,6 +32,8 @@ interface SocketFile {
  * `plain` does neither.
  */
 export class FakeHost implements Host {
+  readonly hasSystemd = true;
+  readonly isRoot = true;
   readonly clock = new SimClock();
   readonly files = new Map<string, string>();
   readonly sockets = new Map<string, SocketFile>();
@@ -50,12 +54,12 @@ export class FakeHost implements Host {
   }
 
   /** Sets up, or with `undo` undoes. Resolves with the error's message, or with nothing. */
-  async change(wanted: Partial<Wanted> | 'undo' = {}, signal = NEVER): Promise<string> {
+  async change(wanted: Partial<NodeSettings> | 'undo' = {}, signal = NEVER): Promise<string> {
     this.said.length = 0;
-    const to = wanted === 'undo' ? {} : wantedUnits({ ...WANTED, ...wanted });
+    const to = wanted === 'undo' ? {} : wantedUnits({ ...SETTINGS, ...wanted });
     let isDone = false;
     const outcome = survey(to.socket !== undefined, this)
-      .then((from) => (wanted === 'undo' ? undo : setUp)({ from, to, program: WANTED.program }, this, signal))
+      .then((from) => (wanted === 'undo' ? undo : setUp)({ from, to, program: SETTINGS.program }, this, signal))
       .then(() => '', String)
       .finally(() => (isDone = true));
     await this.clock.runUntil(() => isDone, 1_000_000);
@@ -102,8 +106,8 @@ export class FakeHost implements Host {
     this.files.delete(path);
   }
 
-  say(line: string): void {
-    this.said.push(line);
+  report(event: SetupEvent): void {
+    this.said.push(eventText(SETUP_TEXTS, event));
   }
 
   async run(command: readonly string[]): Promise<string> {

@@ -1,14 +1,23 @@
-import { spawn } from 'node:child_process';
-import { lstatSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname } from 'node:path';
-
 import { refusal, type Clock, type SwarmError } from '../../../../base/index.js';
-import type { EngineRequest } from '../../../../platform/docker-client/client.js';
-import { DockerClient, SystemClock } from '../../../../platform/index.js';
+import type { Step } from './plan.js';
+
+export type SetupEvent =
+  | { readonly kind: 'step'; readonly step: Step }
+  /** `step failed`: one that may fail. */
+  | { readonly kind: 'step failed' | 'taking back' | 'containers unchecked'; readonly error: unknown }
+  | { readonly kind: 'container'; readonly verb: 'start' | 'restart'; readonly name: string }
+  | { readonly kind: 'container failed'; readonly name: string; readonly error: unknown }
+  | { readonly kind: 'container cut off'; readonly name: string; readonly isTask: boolean }
+  | { readonly kind: 'late stop'; readonly unit: string }
+  | { readonly kind: 'setting ignored'; readonly warning: string };
+
+export type ApiRequest = { readonly method: 'GET' | 'POST'; readonly path: string };
 
 /** The machine that is set up. */
 export interface Host {
   readonly clock: Clock;
+  readonly hasSystemd: boolean;
+  readonly isRoot: boolean;
   /** Undefined if the file cannot be read. */
   read(path: string): string | undefined;
   kindOf(path: string): 'socket' | 'filled directory' | 'other' | undefined;
@@ -18,76 +27,10 @@ export interface Host {
   /** Resolves with the standard output. If the command fails, the error holds its standard error. */
   run(command: readonly string[], signal: AbortSignal): Promise<string>;
   /** Calls the Docker API at a socket. */
-  ask<T>(socket: string, request: EngineRequest, signal: AbortSignal): Promise<T>;
-  say(line: string): void;
-}
-
-export function thisHost(): Host {
-  return {
-    clock: new SystemClock(),
-    read,
-    kindOf,
-    write,
-    remove: (path) => rmSync(path, { force: true }),
-    run,
-    ask,
-    say: (line) => void process.stdout.write(`${line}\n`),
-  };
+  ask<T>(socket: string, request: ApiRequest, signal: AbortSignal): Promise<T>;
+  report(event: SetupEvent): void;
 }
 
 export function refused(text: string): SwarmError {
   return refusal(`setup: ${text}`);
-}
-
-function read(path: string): string | undefined {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return undefined;
-  }
-}
-
-function kindOf(path: string): ReturnType<Host['kindOf']> {
-  const found = lstatSync(path, { throwIfNoEntry: false });
-  if (found === undefined) return undefined;
-  if (found.isSocket()) return 'socket';
-  return found.isDirectory() && readdirSync(path).length > 0 ? 'filled directory' : 'other';
-}
-
-/** A file keeps its mode: its owner may have hidden a token in it from others. */
-function write(path: string, text: string): void {
-  mkdirSync(dirname(path), { recursive: true });
-  const mode = (lstatSync(path, { throwIfNoEntry: false })?.mode ?? 0o644) & 0o644;
-  try {
-    writeFileSync(`${path}.new`, text, { mode, flush: true });
-    renameSync(`${path}.new`, path);
-  } finally {
-    rmSync(`${path}.new`, { force: true });
-  }
-}
-
-function run([program = '', ...args]: readonly string[], signal: AbortSignal): Promise<string> {
-  return new Promise((resolve, reject) => {
-    // The engine looks for its helpers in PATH, and that of su or cron lacks the folders that systemd gives it.
-    const env = { ...process.env, PATH: `${process.env['PATH'] ?? '/usr/bin:/bin'}:/usr/local/sbin:/usr/sbin:/sbin` };
-    // Detached, so that a second Ctrl-C does not end the commands that bring Docker back.
-    const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], detached: true, env, signal });
-    let [stdout, stderr] = ['', ''];
-    child.stdout.setEncoding('utf8').on('data', (text: string) => (stdout += text));
-    child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr += text));
-    child.on('error', (error) => reject(signal.aborted ? (signal.reason as Error) : error));
-    child.on('close', (code) => {
-      if (code === 0) resolve(stdout);
-      else reject(new Error(stderr.trim().replaceAll('\n', ' ') || `exit code ${code}`));
-    });
-  });
-}
-
-async function ask<T>(socket: string, request: EngineRequest, signal: AbortSignal): Promise<T> {
-  const client = new DockerClient(`unix://${socket}`);
-  try {
-    return await client.json<T>(request, signal);
-  } finally {
-    client.close();
-  }
 }

@@ -1,25 +1,26 @@
-import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 
-import { WANTED } from './fake-host.test-helper.js';
-import { lastChoice, warnOfEarlierUnit } from './installed.js';
+import { SETTINGS } from './fake-host.test-helper.js';
+import { lastOptions, warnOfEarlierUnit } from './installed.js';
 import { wantedUnits } from './plan.js';
 
-const { service: UNIT = '' } = wantedUnits(WANTED);
+import * as fc from 'fast-check';
+
+const { service: UNIT = '' } = wantedUnits(SETTINGS);
 
 describe('the unit of the last setup', () => {
   it('gives its flags back', () => {
     const flags = fc.array(fc.string({ unit: fc.constantFrom('a', 'n', ' ', '%', '$', '"', "'", '\\', '\n') }));
     fc.assert(
-      fc.property(fc.record({ executor: fc.constantFrom('docker', 'process'), flags }), (choice) => {
-        expect(lastChoice({ read: () => wantedUnits({ ...WANTED, ...choice }).service })).toEqual(choice);
+      fc.property(fc.record({ executor: fc.constantFrom('docker', 'process'), flags }), (options) => {
+        expect(lastOptions({ read: () => wantedUnits({ ...SETTINGS, ...options }).service })).toEqual(options);
       }),
     );
   });
 
   it('is not upgraded if it is missing, or if its command line would change', () => {
-    expect(() => lastChoice({ read: () => undefined })).toThrow('not set up yet');
-    expect(() => lastChoice({ read: () => UNIT.replace('fd://', 'fd:// $MORE') })).toThrow('was edited');
+    expect(() => lastOptions({ read: () => undefined })).toThrow('not set up yet');
+    expect(() => lastOptions({ read: () => UNIT.replace('fd://', 'fd:// $MORE') })).toThrow('was edited');
   });
 
   it('makes its swarmd warn if it lacks settings', () => {

@@ -1,15 +1,15 @@
 import type { Logger } from '../../../../base/index.js';
 import { refused, type Host } from './host.js';
-import { serviceFlags, type Choice } from './plan.js';
+import { serviceFlags, type SetupOptions } from './plan.js';
 import { parseProperties, wordsOf } from './systemd.js';
 import { commandLine, serviceUnit, UNIT_FILES } from './units.js';
 
 /** What the last setup was given, by any release. */
-export function lastChoice(host: Pick<Host, 'read'>): Choice {
+export function lastOptions(host: Pick<Host, 'read'>): SetupOptions {
   const unit = host.read(UNIT_FILES.service);
   if (unit === undefined) throw refused('--upgrade: this machine is not set up yet: leave that flag out');
-  const choice = choiceIn(unit);
-  if (choice !== undefined) return choice;
+  const options = optionsIn(unit);
+  if (options !== undefined) return options;
   throw refused(`--upgrade: ExecStart in ${UNIT_FILES.service} was edited: run "swarmd setup -- FLAGS" with its flags`);
 }
 
@@ -17,9 +17,9 @@ export function lastChoice(host: Pick<Host, 'read'>): Choice {
 export function warnOfEarlierUnit(host: Pick<Host, 'read'>, log: Pick<Logger, 'warn'>): void {
   if (host.read('/proc/self/cgroup')?.includes('/swarmd.service') !== true) return;
   const unit = host.read(UNIT_FILES.service) ?? '';
-  const choice = choiceIn(unit);
-  if (choice === undefined) return;
-  const names = serviceUnit([], choice.executor === 'docker').match(/^\w+(?==)/gm) ?? [];
+  const options = optionsIn(unit);
+  if (options === undefined) return;
+  const names = serviceUnit([], options.executor === 'docker').match(/^\w+(?==)/gm) ?? [];
   const missing = names.filter((name) => !unit.includes(`\n${name}=`)).join(', ');
   if (missing !== '') log.warn({ missing }, 'an earlier version wrote swarmd.service: run "swarmd setup --upgrade"');
 }
@@ -34,7 +34,7 @@ function startOf(unit: string): { readonly line: string; readonly words: readonl
   return { line, words: wordsOf(line).map((word) => word.replaceAll(/([%$])\1/g, '$1')) };
 }
 
-function choiceIn(unit: string): Choice | undefined {
+function optionsIn(unit: string): SetupOptions | undefined {
   const { line, words } = startOf(unit);
   const [program = '', ...args] = words;
   const executor = args[1] === 'docker' ? 'docker' : 'process';

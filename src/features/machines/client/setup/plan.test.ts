@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 
 import { describe, expect, it } from 'vitest';
 
-import { WANTED } from './fake-host.test-helper.js';
+import { SETTINGS } from './fake-host.test-helper.js';
 import { shellText, stepsTo, wantedUnits } from './plan.js';
 import { UNIT_FILES } from './units.js';
 
@@ -14,7 +14,7 @@ const ODD_FLAGS = ['--label', 'a=50% "$HOME" \\'];
 
 describe('the units of a node', () => {
   it('serve the swarm at the usual Docker socket, and move the engine to another one', () => {
-    const { socket, engineSocket, service } = wantedUnits(WANTED);
+    const { socket, engineSocket, service } = wantedUnits(SETTINGS);
     expect(socket).toContain('\nListenStream=/run/docker.sock\nSocketMode=0660\nSocketUser=root\nSocketGroup=docker\n');
     expect(engineSocket).toContain('\nListenStream=\nListenStream=/run/engine.sock\n');
     expect(service).toContain(
@@ -33,7 +33,7 @@ describe('the units of a node', () => {
 
   it('open the swarm’s socket while the engine is stopped', () => {
     const present = { units: {}, isMoved: false, hasApiSocket: true, dependents: [] };
-    const steps = stepsTo(wantedUnits(WANTED), present, WANTED.program);
+    const steps = stepsTo(wantedUnits(SETTINGS), present, SETTINGS.program);
     expect(steps.filter(({ kind }) => kind === 'run').map(shellText)).toEqual([
       'systemctl daemon-reload',
       'systemctl stop swarmd.socket swarmd.service',
@@ -49,18 +49,18 @@ describe('the units of a node', () => {
 
   it('are one service with the usual weight if its control group holds the tasks', () => {
     const service = expect.not.stringMatching(/docker|swarmd\.socket|CPUWeight/);
-    expect(wantedUnits({ ...WANTED, executor: 'process' })).toEqual({ service });
+    expect(wantedUnits({ ...SETTINGS, executor: 'process' })).toEqual({ service });
   });
 
   it('quote flags with special characters', () => {
-    const { service } = wantedUnits({ ...WANTED, flags: ODD_FLAGS });
+    const { service } = wantedUnits({ ...SETTINGS, flags: ODD_FLAGS });
     expect(service).toContain(String.raw`fd:// --label "a=50%% \"$$HOME\" \\"` + '\n');
   });
 
   it.skipIf(!existsSync(ANALYZE))('pass systemd-analyze verify', () => {
     const directory = mkdtempSync(join(tmpdir(), 'swarmkit-units-'));
     try {
-      const units = wantedUnits({ ...WANTED, program: '/bin/true', flags: ODD_FLAGS });
+      const units = wantedUnits({ ...SETTINGS, program: '/bin/true', flags: ODD_FLAGS });
       const files = {
         '/etc/systemd/system/docker.service': '[Service]\nExecStart=/bin/true\n',
         '/etc/systemd/system/docker.socket': '[Socket]\nListenStream=/run/docker.sock\n',

@@ -30,7 +30,7 @@ export type Step =
     };
 
 /** The node to set up. */
-export interface Wanted {
+export interface NodeSettings {
   /** Absolute path of swarmd. */
   readonly program: string;
   readonly executor: 'docker' | 'process';
@@ -40,10 +40,10 @@ export interface Wanted {
 }
 
 /** What the user gives. */
-export type Choice = Pick<Wanted, 'executor' | 'flags'>;
+export type SetupOptions = Pick<NodeSettings, 'executor' | 'flags'>;
 
 /** How the machine is now. */
-export interface Present {
+export interface HostState {
   readonly units: Units;
   /** Whether the engine answers at its new socket. */
   readonly isMoved: boolean;
@@ -57,12 +57,12 @@ export interface Present {
  * Flags for swarmd in the unit. With the process executor there is no Engine API: swarmd starts a swarm, and swarmctl
  * controls it.
  */
-export function serviceFlags({ executor, flags }: Choice): readonly string[] {
+export function serviceFlags({ executor, flags }: SetupOptions): readonly string[] {
   const engine = ['--engine-addr', `unix://${ENGINE_SOCKET}`, '--engine-api', 'fd://'];
   return ['--executor', executor, ...(executor === 'docker' ? engine : []), ...flags];
 }
 
-export function wantedUnits(wanted: Wanted): Units {
+export function wantedUnits(wanted: NodeSettings): Units {
   const isDocker = wanted.executor === 'docker';
   const service = serviceUnit([wanted.program, ...serviceFlags(wanted)], isDocker);
   return isDocker ? { service, socket: socketUnit(wanted.access), engineSocket: engineSocketUnit() } : { service };
@@ -75,7 +75,7 @@ export function wantedUnits(wanted: Wanted): Units {
  * The drop-in decides who has the usual socket. It is written last and removed first, so Docker answers after a reboot
  * at any step.
  */
-export function stepsTo(units: Units, present: Present, program: string): readonly Step[] {
+export function stepsTo(units: Units, present: HostState, program: string): readonly Step[] {
   const files = fileSteps(units, present.units);
   const start =
     units.service === undefined ? [] : ['enable', 'restart'].map((verb) => systemctl(verb, 'swarmd.service'));
@@ -109,12 +109,12 @@ export function isCleanUp(step: Step): boolean {
 }
 
 /** These units may call docker to stop and to start, so it must answer meanwhile. */
-export function dependentSteps(verb: 'start' | 'stop', { dependents }: Present): readonly Step[] {
+export function dependentSteps(verb: 'start' | 'stop', { dependents }: HostState): readonly Step[] {
   return dependents.length === 0 ? [] : [attempt('systemctl', verb, ...dependents)];
 }
 
 /** The swarm's socket opens before the engine starts the containers that mount it. */
-function takeSocket(present: Present): readonly Step[] {
+function takeSocket(present: HostState): readonly Step[] {
   const close = systemctl('stop', 'swarmd.socket', 'swarmd.service');
   const open = systemctl('enable', '--now', 'swarmd.socket');
   if (!present.isMoved) return [...dependentSteps('stop', present), close, ...stopEngine(), open, START_ENGINE];
@@ -137,7 +137,7 @@ function clear(...paths: readonly string[]): Step {
 }
 
 /** Stops and disables the units that are no longer wanted, with their networks and processes. */
-function retire(units: Units, present: Present, program: string): readonly Step[] {
+function retire(units: Units, present: HostState, program: string): readonly Step[] {
   const names = (['socket', 'service'] as const)
     .filter((name) => units[name] === undefined && present.units[name] !== undefined)
     .map((name) => `swarmd.${name}`);
@@ -164,6 +164,11 @@ export function shellText(step: Step): string {
     case 'run':
       return `${step.command.join(' ')}${step.mayFail === true ? ' || true' : ''}`;
   }
+}
+
+/** A step in one line. */
+export function stepText(step: Step): string {
+  return step.kind === 'write' ? `write ${step.path}` : shellText(step);
 }
 
 function attempt(...command: readonly string[]): Extract<Step, { kind: 'run' }> {

@@ -1,11 +1,10 @@
 import { basename } from 'node:path';
 
 import { errorText, NEVER, within } from '../../../../base/index.js';
-import type { EngineInfo } from '../../../../platform/index.js';
 import { runningContainers, type RunningContainer } from './containers.js';
 import { engineObstacle, engineStart, mtuWarning, socketObstacle } from './engine-settings.js';
 import { refused, type Host } from './host.js';
-import type { Present } from './plan.js';
+import type { HostState } from './plan.js';
 import { dependentsOfDocker, propertiesOf } from './systemd.js';
 import { API_SOCKET, ENGINE_SOCKET, UNIT_FILES, type SocketAccess, type Units } from './units.js';
 
@@ -13,7 +12,7 @@ import { API_SOCKET, ENGINE_SOCKET, UNIT_FILES, type SocketAccess, type Units } 
 const ENGINE_TIMEOUT_MS = 30_000;
 
 /** A machine before it is changed. */
-export interface Survey extends Present {
+export interface Survey extends HostState {
   readonly containers: readonly RunningContainer[];
 }
 
@@ -38,7 +37,11 @@ export async function survey(isDocker: boolean, host: Host): Promise<Survey> {
   if (!isDocker && (files.units.socket ?? files.units.engineSocket) === undefined) return files;
   const socket = files.isMoved && host.kindOf(ENGINE_SOCKET) === 'socket' ? ENGINE_SOCKET : API_SOCKET;
   const info = await within(host.clock, ENGINE_TIMEOUT_MS, NEVER, (signal) =>
-    host.ask<EngineInfo>(socket, { method: 'GET', path: '/info' }, signal),
+    host.ask<{ readonly Swarm?: { readonly LocalNodeState?: string } }>(
+      socket,
+      { method: 'GET', path: '/info' },
+      signal,
+    ),
   ).catch(() => undefined);
   const state = info?.Swarm?.LocalNodeState ?? 'inactive';
   if (isDocker && state !== 'inactive' && (socket === ENGINE_SOCKET || !files.isMoved)) {
@@ -69,8 +72,7 @@ export async function checkEngine(host: Host): Promise<SocketAccess> {
   const start = engineStart(service, read);
   const { program, configFile } = start;
   const warning = mtuWarning(start, read);
-  // As a comment, because the output of --dry-run is a script.
-  if (warning !== undefined) host.say(`# warning: ${warning}`);
+  if (warning !== undefined) host.report({ kind: 'setting ignored', warning });
   if (basename(program) === 'dockerd' && read(configFile) !== undefined) {
     await host.run([program, '--validate', '--config-file', configFile], NEVER).catch((error: unknown) => {
       // Engines before 23 lack the flag.

@@ -44,6 +44,6 @@ export async function warnOfLateStops(units: readonly string[], host: Host): Pro
     const properties = await propertiesOf(unit, host);
     if (properties('After').flatMap(wordsOf).includes('swarmd.service')) continue;
     if (!properties('ExecStop').some((line) => line.includes('docker'))) continue;
-    host.say(`warning: ${unit} calls docker to stop, which would hang at a shutdown: give it After=swarmd.service`);
+    host.report({ kind: 'late stop', unit });
   }
 }

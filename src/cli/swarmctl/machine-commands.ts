@@ -1,0 +1,170 @@
+import { errorText, oneLine } from '../../base/index.js';
+import type { NetworkOptionsEvent } from '../../features/encryption/client/network-options.js';
+import type { AddEvent, AddRequest } from '../../features/machines/client/add-checks.js';
+import { addMachine } from '../../features/machines/client/add.js';
+import { LIMIT_TEXT } from '../../features/machines/client/log-limit.js';
+import { buildText, type Workstation } from '../../features/machines/client/machine.js';
+import { parseSshTarget } from '../../features/machines/client/ssh-target.js';
+import { ChecksFailed, type MachineEvent } from '../../features/machines/client/steps.js';
+import { ENGINE_CONFIG } from '../../features/machines/client/survey.js';
+import {
+  upgradeMachines,
+  UpgradeStopped,
+  type UpgradeEvent,
+  type UpgradeQuestion,
+} from '../../features/machines/client/upgrade.js';
+import { SSH_LABEL } from '../../features/machines/model/index.js';
+import { confirm } from './confirm.js';
+import { runDoctor } from './nouns/doctor.js';
+import { networkOptionsText } from './nouns/network-options.js';
+import { ReportedFailure, type World } from './program.js';
+import { eventText, type EventTexts } from './render/events.js';
+import { Session } from './session.js';
+import { UsageError } from './usage-error.js';
+
+export type AddFlags = Omit<AddRequest, 'target' | 'mayAsk' | 'context' | 'socket'>;
+
+export interface UpgradeFlags {
+  readonly package?: string;
+  readonly yes?: boolean;
+}
+
+const DOWNGRADE_ADVICE =
+  'An older release ignores newer features, and may refuse a newer log. To upgrade instead, run "npm run package" in a newer checkout, or name a newer package with --package.';
+
+const CLEAR_TEXT_REASONS = {
+  declined: 'you gave --no-encrypt',
+  'no esp': 'this kernel has no ESP; keep the nodes in a private network',
+  'in use': 'to change that, run: swarmctl cluster update --network-opt encrypted',
+};
+
+const MACHINE_TEXTS: EventTexts<MachineEvent> = {
+  checking: () => 'checking the machine',
+  copying: ({ file }) => `copying ${file.name} to a temporary folder`,
+  remark: ({ text }) => text,
+};
+
+const ADD_TEXTS: EventTexts<Exclude<AddEvent, NetworkOptionsEvent>> = {
+  ...MACHINE_TEXTS,
+  'foreign address': ({ address }) => `warning: no device has ${address}, so NAT must forward that address to it`,
+  'testing ports': ({ address }) => `testing the swarm's ports at ${address}`,
+  'peer failed': ({ name, error }) => `${name} cannot help with the test: ${errorText(error)}`,
+  'peers without ssh': ({ count }) =>
+    `UDP and the way back are tested only after the join for ${count} of the nodes, for lack of ssh`,
+  replacing: ({ build }) =>
+    `warning: ${buildText(build)} is replaced: if the other nodes run that build, give its package to swarmctl node upgrade afterwards`,
+  installing: ({ build }) => `installing ${buildText(build)}`,
+  'logs unlimited': ({ advice }) => `no limit was set for logs: ${advice}`,
+  'limiting logs': () => `limiting logs to ${LIMIT_TEXT}, in ${ENGINE_CONFIG}`,
+  starting: ({ restartsDocker }) => `starting swarmd${restartsDocker ? '; Docker restarts once' : ''}`,
+  'creating swarm': ({ address }) => `creating the swarm at ${address}`,
+  joining: ({ role, address }) => `joining as a ${role} at ${address}`,
+  'creating context': ({ context }) => `creating the docker context ${context}`,
+  encrypting: () => 'encrypting the traffic between nodes',
+  'not encrypted': ({ why }) => `traffic between nodes is NOT encrypted: ${CLEAR_TEXT_REASONS[why]}`,
+  'stays worker': ({ nodeId }) => `it stays a worker; to change that, run: swarmctl node promote ${nodeId}`,
+  labelling: () => `noting how ssh reaches it, in the label ${SSH_LABEL}`,
+  interrupted: () => 'interrupted: the same command goes on from here',
+};
+
+const UPGRADE_TEXTS: EventTexts<UpgradeEvent> = {
+  ...MACHINE_TEXTS,
+  stock: () => 'skipped: it runs stock Docker',
+  installing: ({ build, over }) => `installing ${buildText(build)} over ${over ?? 'what it has'}`,
+  restarting: () => 'restarting swarmd; its containers keep running',
+  unlocking: () => 'unlocking it',
+  done: ({ build, isChanged }) => `${isChanged ? 'back with' : 'up to date with'} ${buildText(build)}`,
+};
+
+export async function add(first: Session, world: World, host: string, flags: AddFlags): Promise<void> {
+  const target = parseSshTarget(host);
+  if (flags.encrypt === false && flags.init !== true) {
+    throw new UsageError('--no-encrypt: needs --init, because it is a setting of the whole swarm');
+  }
+  const { terminal, clock, signal, environment } = first;
+  using channels = new DisposableStack();
+  let session = first;
+  const openContext = async (context: string): Promise<Session> => {
+    const channel = channels.adopt(await world.dialContext(context), (open) => open.close());
+    return (session = new Session({ ...first.flags, context }, channel, terminal, clock, signal, environment));
+  };
+  const tell = (text: string): Promise<void> => session.note(`${host}: ${oneLine(text)}`);
+  const report = async (event: AddEvent): Promise<void> =>
+    'ingress' in event ? session.note(await networkOptionsText(session, event)) : tell(eventText(ADD_TEXTS, event));
+  const request = {
+    ...flags,
+    target,
+    mayAsk: terminal.isInputTyped,
+    context: first.flags.context,
+    socket: first.flags.socket,
+  };
+  const deps = { workstation: await workstationIn(world), openContext, report };
+  const { context, isChanged } = await addMachine(first, request, deps).catch((error: unknown) => fail(first, error));
+  const role = flags.init === true ? `the manager behind the docker context ${context}` : 'a node of the swarm';
+  await tell(isChanged ? `it is ${role}` : `nothing to do: it is ${role} already`);
+  // Other findings are no failure of this command: the second manager always brings one.
+  if ((await runDoctor(session)).some(({ code }) => code === 'path-closed')) {
+    await session.note(`swarmctl: ${host} is a node, but paths between nodes are closed: open them as said above`);
+    throw new ReportedFailure();
+  }
+  if (flags.init === true) await session.note('Add the next machine with: swarmctl node add HOST --manager');
+}
+
+export async function upgrade(
+  session: Session,
+  world: World,
+  hosts: readonly string[],
+  flags: UpgradeFlags,
+): Promise<void> {
+  const targets = [...new Set(hosts)].map(parseSshTarget);
+  const isConnected = session.flags.context !== undefined;
+  const request = { targets, package: flags.package, mayAsk: session.terminal.isInputTyped, isConnected };
+  const { checked, upgraded, doctor } = await upgradeMachines(session, request, {
+    workstation: await workstationIn(world),
+    report: (event) => session.note(`${event.host}: ${oneLine(eventText<UpgradeEvent>(UPGRADE_TEXTS, event))}`),
+    confirm: (question) => ask(session, question, flags),
+  }).catch((error: unknown) => fail(session, error));
+  await session.note(upgraded === 0 ? 'Nothing to do.' : `Upgraded ${upgraded} of ${targets.length}.`);
+  if (doctor !== undefined) await session.print(session.hinted(doctor));
+  else if (checked > 0 && isConnected) await runDoctor(session);
+}
+
+async function ask(session: Session, question: UpgradeQuestion, flags: UpgradeFlags): Promise<void> {
+  if (question.kind === 'pause') {
+    if (flags.yes === true) return;
+    await session.note(
+      `With ${question.managers === 1 ? 'one manager' : 'two managers'}, the swarm accepts no changes and replaces no tasks until the restarted one is back. Tasks keep running.`,
+    );
+    return confirm(session, 'Upgrade all the same?');
+  }
+  const { file, build, newer } = question;
+  await session.note(
+    oneLine(`This is a downgrade: ${file.name} is release ${build.version}, and ${newer.join(', ')}.`),
+  );
+  await session.note(DOWNGRADE_ADVICE);
+  // Scripts go back by naming the earlier package, as the message of a failed upgrade tells them to.
+  const isMeant = flags.yes === true || (flags.package !== undefined && !session.terminal.isInputTyped);
+  if (!isMeant) await confirm(session, `Go back to ${oneLine(build.version)}?`);
+}
+
+/** Prints the errors that take several lines. */
+async function fail(session: Session, error: unknown): Promise<never> {
+  if (error instanceof ChecksFailed && error.problems.length > 1) {
+    const list = error.problems.map((problem) => `\n  ${oneLine(problem)}`).join('');
+    await session.note(`swarmctl: nothing was changed, for ${error.problems.length} reasons:${list}`);
+  } else if (error instanceof UpgradeStopped) {
+    const lines = [
+      `swarmctl: the upgrade has stopped: ${session.signal.aborted ? 'interrupted' : oneLine(error.message)}`,
+      ...(error.untouched.length === 0 ? [] : [`  not touched: ${error.untouched.join(' ')}`]),
+      `  to see why:  journalctl --unit swarmd, on ${error.host}`,
+      '  to go on:    run the same command again',
+      `  to go back:  ${oneLine(error.wayBack)}`,
+    ];
+    await session.note(lines.join('\n'));
+  } else throw error;
+  throw session.signal.aborted ? error : new ReportedFailure();
+}
+
+function workstationIn(world: World): Promise<Workstation> {
+  return world.openMachines?.() ?? Promise.reject(new Error('there is no ssh command here'));
+}

@@ -1,0 +1,59 @@
+import { oneLine } from '../../../base/index.js';
+import {
+  copyFromTask,
+  copyToTask,
+  readArchive,
+  writeArchive,
+  type Copy,
+} from '../../../features/tunnels/client/copy.js';
+import { localFiles } from '../../../platform/local-files/index.js';
+import { byteProgress } from '../byte-progress.js';
+import { resolveTask } from '../resolve.js';
+import type { Session } from '../session.js';
+import { UsageError } from '../usage-error.js';
+
+export interface CopyFlags {
+  readonly followLink?: boolean;
+  readonly asTaskUser?: boolean;
+  readonly quiet?: boolean;
+}
+
+/** `task cp`. */
+export async function copy(session: Session, operands: readonly string[], flags: CopyFlags): Promise<void> {
+  const { terminal } = session;
+  const [from, to] = [placeOf(operands[0] ?? ''), placeOf(operands[1] ?? '')];
+  const given = from.task ?? to.task;
+  if (given === undefined || (from.task !== undefined && to.task !== undefined)) {
+    const example = 'as in web.1:/etc/app.conf; write a local name with a colon as ./a:b';
+    throw new UsageError(`exactly one of source and target must be in a task, ${example}`);
+  }
+  const showBytes = flags.quiet === true ? undefined : byteProgress(session, 'copied');
+  const job: Copy = {
+    connection: session,
+    taskId: (await resolveTask(session, given)).id,
+    followsLink: flags.followLink === true,
+    asTaskUser: flags.asTaskUser === true,
+    files: localFiles,
+    report: (event) =>
+      event.kind === 'transfer'
+        ? showBytes?.(event)
+        : session.note(`skipped ${oneLine(event.path)}: it is no file, folder or link`),
+  };
+  if (from.task === undefined) {
+    if (from.path !== '-') return copyToTask(job, from.path, to.path);
+    if (terminal.isInputTyped) throw new UsageError('-: pipe a tar archive into this command, or name a path');
+    using input = terminal.openInput(false);
+    return await writeArchive(job, input, to.path);
+  }
+  if (to.path !== '-') return copyFromTask(job, from.path, to.path);
+  if (terminal.columns !== undefined) {
+    throw new UsageError('-: a tar archive is not for a terminal: redirect the output, or name a path');
+  }
+  for await (const data of readArchive(job, from.path)) await terminal.write(data);
+}
+
+function placeOf(operand: string): { readonly task: string | undefined; readonly path: string } {
+  const [, task, path = operand] = /^([^./:][^/:]*):(.*)$/s.exec(operand) ?? [];
+  if (path === '') throw new UsageError(`${JSON.stringify(operand)}: the path is missing, as in web.1:/tmp or .`);
+  return { task, path };
+}

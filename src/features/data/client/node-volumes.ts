@@ -1,0 +1,39 @@
+import { isOnNode, isRunnable, type DataVolume, type Node } from '../../../api/index.js';
+import { Code, isSwarmError } from '../../../base/index.js';
+import type { Connection } from '../../connection.js';
+import { localVolumesOf, sourcesWith } from '../model/index.js';
+
+/** The local volumes that a drain or a removal of a node strands. */
+export interface NodeVolumes {
+  readonly node: Node;
+  readonly recorded: readonly DataVolume[];
+  /** Those of replicas that do not stay with their volumes. */
+  readonly unrecorded: readonly string[];
+}
+
+/** Call it before the change, which takes the tasks off the node. */
+export async function volumesOn(connection: Connection, node: Node): Promise<NodeVolumes> {
+  const [all, { tasks }] = await Promise.all([
+    recordedVolumes(connection),
+    connection.control.listTasks({ filters: { nodeIds: [node.id] } }, connection.call),
+  ]);
+  const known = new Set(all.map(({ name }) => name));
+  const mounted = tasks
+    .filter((task) => isOnNode(task) && isRunnable(task) && task.slot > 0n && task.jobIteration === undefined)
+    .flatMap((task) => (sourcesWith(task.spec, 'plain').length > 0 ? localVolumesOf(task) : []));
+  return {
+    node,
+    recorded: all.filter(({ nodeId }) => nodeId === node.id),
+    unrecorded: [...new Set(mounted)].filter((volume) => !known.has(volume)),
+  };
+}
+
+/** A stock leader has no records, and not every role may read them. */
+export async function recordedVolumes({ data, call }: Connection): Promise<readonly DataVolume[]> {
+  try {
+    return (await data.listData({}, call)).volumes;
+  } catch (error) {
+    if (isSwarmError(error, Code.UNIMPLEMENTED) || isSwarmError(error, Code.PERMISSION_DENIED)) return [];
+    throw error;
+  }
+}

@@ -1,0 +1,85 @@
+import { isDown, isRunnable, NodeSpec_Availability, TaskState, taskState, type Task } from '../../../api/index.js';
+import { pollUntil } from '../../../base/index.js';
+import type { Connection, Report } from '../../connection.js';
+import { DRAIN_LABEL, movedFrom, whyTasksWait } from '../model/index.js';
+
+/** Poll interval while a drain is in progress. */
+const LOOK_PERIOD_MS = 500;
+
+export type DrainState =
+  | { readonly kind: 'drained' }
+  | { readonly kind: 'stopping'; readonly tasks: number }
+  | {
+      /** `cancelled`: somebody has taken the drain back. */
+      readonly kind: 'replacing' | 'cancelled';
+      readonly tasks: number;
+      readonly beingReplaced: number;
+      /** Why tasks wait. */
+      readonly reasons: readonly string[];
+    };
+
+/** Reports a safe drain until it has ended or the time is up, and returns its last state. */
+export async function followDrain(
+  connection: Connection,
+  nodeId: string,
+  timeoutMs: number | undefined,
+  report: Report<DrainState>,
+): Promise<DrainState> {
+  const { clock, signal } = connection;
+  let state!: DrainState;
+  const look = async (): Promise<DrainState | undefined> => {
+    await report((state = await drainStateOf(connection, nodeId)));
+    return state.kind === 'drained' || state.kind === 'cancelled' ? state : undefined;
+  };
+  return (await pollUntil(look, { clock, signal, periodMs: LOOK_PERIOD_MS, timeoutMs })) ?? state;
+}
+
+async function drainStateOf(connection: Connection, nodeId: string): Promise<DrainState> {
+  const { control, call } = connection;
+  const { node } = await control.getNode({ nodeId }, call);
+  const { tasks } = await control.listTasks({ filters: { nodeIds: [nodeId] } }, call);
+  const live = tasks.filter((task) => taskState(task) <= TaskState.RUNNING);
+  if (node?.spec?.availability === NodeSpec_Availability.DRAIN) {
+    // A node that is down cannot report that its tasks have stopped.
+    return live.length === 0 || isDown(node) ? { kind: 'drained' } : { kind: 'stopping', tasks: live.length };
+  }
+  const staying = live.filter(isRunnable);
+  const serviceIds = [...new Set(staying.map(({ serviceId }) => serviceId))].filter((id) => id !== '');
+  const [replacements, waiting] = await Promise.all([
+    newestReplacements(connection, staying, serviceIds),
+    waitingServices(connection, serviceIds),
+  ]);
+  const inProgress = replacements.filter(
+    (task) => task.desiredState <= TaskState.RUNNING && taskState(task) <= TaskState.RUNNING,
+  );
+  const errors = new Set(replacements.map(({ status }) => status?.err ?? '').filter((err) => err !== ''));
+  const kind = node?.spec?.annotations?.labels[DRAIN_LABEL] === undefined ? 'cancelled' : 'replacing';
+  return { kind, tasks: staying.length, beingReplaced: inProgress.length, reasons: [...waiting, ...errors] };
+}
+
+/** Why the drain moves no task of some replicated services at present. */
+async function waitingServices({ control, call }: Connection, idPrefixes: string[]): Promise<readonly string[]> {
+  if (idPrefixes.length === 0) return [];
+  const { services } = await control.listServices({ filters: { idPrefixes } }, call);
+  return services.flatMap((service) => {
+    const reason = service.spec?.mode.case === 'replicated' ? whyTasksWait(service) : undefined;
+    return reason === undefined ? [] : `${service.spec?.annotations?.name} stays because ${reason}`;
+  });
+}
+
+/** The newest replacement of each task that has any. It may have failed. */
+async function newestReplacements(
+  { control, call }: Connection,
+  staying: readonly Task[],
+  serviceIds: string[],
+): Promise<readonly Task[]> {
+  if (serviceIds.length === 0) return [];
+  const { tasks } = await control.listTasks({ filters: { serviceIds } }, call);
+  const newest = new Map<string, Task>();
+  // Times would mislead after a change of the managers' clocks.
+  const versionOf = ({ meta }: Task): number => Number(meta?.version?.index ?? 0n);
+  for (const task of tasks.toSorted((left, right) => versionOf(left) - versionOf(right))) {
+    newest.set(movedFrom(task) ?? '', task);
+  }
+  return staying.flatMap(({ id }) => newest.get(id) ?? []);
+}
