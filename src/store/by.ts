@@ -22,6 +22,7 @@ export type By =
   | { readonly kind: 'referencedNetwork'; readonly networkId: string }
   | { readonly kind: 'referencedSecret'; readonly secretId: string }
   | { readonly kind: 'referencedConfig'; readonly configId: string }
+  | { readonly kind: 'mountSource'; readonly source: string }
   | { readonly kind: 'volumeAttachment'; readonly volumeId: string }
   | { readonly kind: 'resourceKind'; readonly resourceKind: string }
   | { readonly kind: 'group'; readonly group: string }
@@ -47,6 +48,8 @@ export const by = {
   referencedNetwork: (networkId: string): By => ({ kind: 'referencedNetwork', networkId }),
   referencedSecret: (secretId: string): By => ({ kind: 'referencedSecret', secretId }),
   referencedConfig: (configId: string): By => ({ kind: 'referencedConfig', configId }),
+  /** All sources with a template count as `{{`. */
+  mountSource: (source: string): By => ({ kind: 'mountSource', source }),
   volumeAttachment: (volumeId: string): By => ({ kind: 'volumeAttachment', volumeId }),
   resourceKind: (resourceKind: string): By => ({ kind: 'resourceKind', resourceKind }),
   group: (group: string): By => ({ kind: 'group', group }),

@@ -1,7 +1,15 @@
 import { create } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
 
-import { NodeRole, NodeSpec_Membership, ServiceSchema, TaskSchema, TaskState } from '../api/index.js';
+import {
+  containerOfSpec,
+  MountSchema,
+  NodeRole,
+  NodeSpec_Membership,
+  ServiceSchema,
+  TaskSchema,
+  TaskState,
+} from '../api/index.js';
 import { Code, isSwarmError } from '../base/index.js';
 import { by, type By } from './by.js';
 import { INDEXES } from './indexes.js';
@@ -28,6 +36,7 @@ const FINDERS: { readonly [K in Exclude<By['kind'], 'all' | 'or'>]: By } = {
   referencedNetwork: by.referencedNetwork('network-a'),
   referencedSecret: by.referencedSecret('secret-a'),
   referencedConfig: by.referencedConfig('config-a'),
+  mountSource: by.mountSource('source-a'),
   volumeAttachment: by.volumeAttachment('volume-a'),
   resourceKind: by.resourceKind('kind-a'),
   group: by.group('group-a'),
@@ -44,7 +53,15 @@ const SUPPORTED: { readonly [T in TableName]: readonly By['kind'][] } = {
   resource: ['name', 'namePrefix', 'resourceKind'],
   volume: ['name', 'namePrefix', 'group', 'driver'],
   node: ['name', 'namePrefix', 'role', 'membership'],
-  service: ['name', 'namePrefix', 'runtime', 'referencedNetwork', 'referencedSecret', 'referencedConfig'],
+  service: [
+    'name',
+    'namePrefix',
+    'runtime',
+    'referencedNetwork',
+    'referencedSecret',
+    'referencedConfig',
+    'mountSource',
+  ],
   task: [
     'name',
     'namePrefix',
@@ -71,9 +88,15 @@ async function filled(table: TableName): Promise<MemoryStore> {
       tx.create('extension', { ...sampleObject.extension('e2', 'b'), annotations: annotations('kind-b') });
     }
     tx.create(table, sampleObject[table]('id-b', 'b'));
-    tx.create(table, sampleObject[table]('id-a', 'a'));
+    tx.create(table, table === 'service' ? mountingService() : sampleObject[table]('id-a', 'a'));
   });
   return store;
+}
+
+function mountingService() {
+  const service = sampleObject.service('id-a', 'a');
+  containerOfSpec(service.spec?.task)?.mounts.push(create(MountSchema, { source: 'source-a' }));
+  return service;
 }
 
 function annotations(name: string) {

@@ -1,4 +1,12 @@
-import { runtimeName, taskName, taskState, type Annotations, type ServiceSpec, type TaskSpec } from '../api/index.js';
+import {
+  containerOfSpec,
+  runtimeName,
+  taskName,
+  taskState,
+  type Annotations,
+  type ServiceSpec,
+  type TaskSpec,
+} from '../api/index.js';
 import type { By } from './by.js';
 import type { Objects, TableName } from './tables.js';
 
@@ -67,6 +75,7 @@ export const INDEXES: { readonly [T in TableName]: TableIndexes<Objects[T]> } = 
     referencedNetwork: over((service) => service.spec, serviceNetworks),
     referencedSecret: over((service) => service.spec?.task, secretIds),
     referencedConfig: over((service) => service.spec?.task, configIds),
+    mountSource: over((service) => service.spec?.task, mountSources),
   },
   task: {
     name: {
@@ -158,6 +167,7 @@ type Reference = Extract<
       | 'referencedNetwork'
       | 'referencedSecret'
       | 'referencedConfig'
+      | 'mountSource'
       | 'volumeAttachment'
       | 'resourceKind'
       | 'group'
@@ -177,6 +187,8 @@ function referenceSearch(by: Reference): Search {
       return exact(by.kind, by.secretId);
     case 'referencedConfig':
       return exact(by.kind, by.configId);
+    case 'mountSource':
+      return exact(by.kind, by.source);
     case 'volumeAttachment':
       return exact(by.kind, by.volumeId);
     case 'resourceKind':
@@ -228,4 +240,8 @@ function secretIds(spec: TaskSpec | undefined): readonly string[] | undefined {
 
 function configIds(spec: TaskSpec | undefined): readonly string[] | undefined {
   return spec?.runtime.case === 'container' ? spec.runtime.value.configs.map((config) => config.configId) : undefined;
+}
+
+function mountSources(spec: TaskSpec | undefined): readonly string[] | undefined {
+  return containerOfSpec(spec)?.mounts.map(({ source }) => (source.includes('{{') ? '{{' : source));
 }

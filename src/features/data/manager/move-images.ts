@@ -9,10 +9,11 @@ import {
 } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
+import { servicesOf } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { withOnlyTag } from './image-archive.js';
 import { RemoteVolume, type Tell } from './remote-volume.js';
-import { liveTasksOf, servicesOf } from './users.js';
+import { liveTasksOf } from './users.js';
 
 type Deps = DataDeps & { readonly tell: Tell };
 

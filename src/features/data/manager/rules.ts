@@ -23,6 +23,7 @@ import {
   isVolumeName,
   localVolumesOf,
   nodeTrouble,
+  servicesOf,
   slotOfVolume,
   staysWithData,
   volumeInSlot,
@@ -32,7 +33,7 @@ import {
 } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { nodesWithLeftovers } from './records.js';
-import { isFollower, keepsRecords, liveTasksOf, servicesOf, withPresentPlacement } from './users.js';
+import { isFollower, keepsRecords, liveTasksOf, withPresentPlacement } from './users.js';
 
 /** Each volume of a move keeps a tunnel open until all are copied, and a node has 32. */
 const VOLUMES_MAX = 24;

@@ -22,20 +22,16 @@ import {
   isDeclared,
   localVolumesOf,
   localVolumeSources,
-  mountsVolume,
   pinFor,
   pinned,
   pinnedTask,
   pinOf,
+  servicesOf,
   staysWithData,
   storageIn,
   type VolumeStorage,
 } from '../model/index.js';
 import type { DataDeps } from './deps.js';
-
-export function servicesOf(tx: ReadTransaction, volumes: readonly string[]): readonly Service[] {
-  return tx.find('service', by.all()).filter((service) => volumes.some((volume) => mountsVolume(service, volume)));
-}
 
 /** Whether the service needs records of its volumes. A run needs them only until its tasks have ended. */
 export function keepsRecords(tx: ReadTransaction, service: Service): boolean {

@@ -76,7 +76,7 @@ export function unplacedVolumes(tx: ReadTransaction, service: Service): readonly
  * node mounts a NAS. It then gets no record, unless a service has nothing else to stay with.
  */
 export function isOnEachNode(tx: ReadTransaction, volume: string): boolean {
-  const users = tx.find('service', by.all()).filter((service) => mountsVolume(service, volume));
+  const users = servicesOf(tx, [volume]);
   if (users.some((service) => needsRecord(service, volume))) return false;
   if (users.some(isSpread)) return true;
   if (dataRecord(tx, volume) !== undefined) return false;
@@ -98,11 +98,15 @@ function isSpread({ spec }: Service): boolean {
   return !staysWithData(spec) && (isGlobal || maxReplicas > 0n || preferences.length > 0);
 }
 
+/** The services that mount one of the volumes. */
+export function servicesOf(tx: ReadTransaction, volumes: readonly string[]): readonly Service[] {
+  const candidates = tx.find('service', by.or(...[...volumes, '{{'].map(by.mountSource)));
+  return candidates.filter((service) => volumes.some((volume) => mountsVolume(service, volume)));
+}
+
 /** The tasks in any state that mount the volume, of the services that still do. */
 export function tasksOfVolume(tx: ReadTransaction, volume: string): readonly Task[] {
-  return tx
-    .find('service', by.all())
-    .filter((service) => mountsVolume(service, volume))
+  return servicesOf(tx, [volume])
     .flatMap(({ id }) => tx.find('task', by.service(id)))
     .filter((task) => localVolumesOf(task).includes(volume));
 }
