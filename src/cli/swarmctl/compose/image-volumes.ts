@@ -38,7 +38,10 @@ export async function withImageVolumes(tools: Tools, project: Project, site: Sit
   const volumes: Record<string, Declared> = { ...project.volumes };
   const services = { ...project.services };
   const members = membersOf(project).filter((member) => !isJob(member));
-  const declared = await Promise.all(members.map((member) => declaredFor(tools, member, site)));
+  const localImageOf = localImages(tools, project);
+  const declared = await Promise.all(
+    members.map(async (member) => declaredFor(tools, member, site, await localImageOf(member))),
+  );
   for (const [at, member] of members.entries()) {
     const { name, service } = member;
     const earlier = namedEarlier(member, site);
@@ -74,9 +77,13 @@ export async function withImageVolumes(tools: Tools, project: Project, site: Sit
 export async function pullNewImages(tools: Tools, project: Project, site: Site): Promise<boolean> {
   const takers = membersOf(project).filter((member) => !isJob(member) && takesNames(member, site));
   const availability = site.nodes.find(({ id }) => id === site.nodeId)?.spec?.availability;
+  const localImageOf = localImages(tools, project);
+  const pulled = new Set<string>();
   for (const member of availability === NodeSpec_Availability.DRAIN ? [] : takers) {
     const { image } = member.service;
-    if (image === undefined || isConstrained(member) || (await localImageOf(tools, member)) !== undefined) continue;
+    if (image === undefined || pulled.has(image) || isConstrained(member)) continue;
+    if ((await localImageOf(member)) !== undefined) continue;
+    pulled.add(image);
     await tools.session.note(`pulling ${image} to see its volumes`);
     await tools.docker.run(['pull', '--quiet', '--', image], {}, tools.session.signal);
   }
@@ -105,20 +112,23 @@ function namedEarlier(member: Member, site: Site): ReadonlyMap<string, string> {
 }
 
 /** The paths of the image's volumes. If this machine lacks the image, the container of a task knows them. */
-async function declaredFor(tools: Tools, member: Member, site: Site): Promise<readonly string[]> {
+async function declaredFor(tools: Tools, member: Member, site: Site, local?: Inspected): Promise<readonly string[]> {
   const id = deployedAs(member, site)?.id;
-  const found =
-    (await localImageOf(tools, member)) ?? (id === undefined ? undefined : await containerOf(tools.session, id));
+  const found = local ?? (id === undefined ? undefined : await containerOf(tools.session, id));
   return Object.keys(found?.Config?.Volumes ?? {}).map(cleaned);
 }
 
-function localImageOf(
-  { engine, session, built }: Tools,
-  { name, service, project }: Member,
-): Promise<Inspected | undefined> {
-  const own = localImagesOf(project).find(({ users }) => users.some((user) => user.name === name));
-  const path = `/images/${encodeURIComponent(built?.get(name)?.name ?? own?.name ?? service.image ?? '')}/json`;
-  return unlessRefused(session, engine.json<Inspected>({ method: 'GET', path }, session.signal));
+/** Finds the image of a service on this machine. It asks the engine once for each name. */
+function localImages({ engine, session, built }: Tools, project: Project) {
+  const own = new Map(localImagesOf(project).flatMap(({ name, users }) => users.map((user) => [user.name, name])));
+  const answers = new Map<string, Promise<Inspected | undefined>>();
+  return ({ name, service }: Member): Promise<Inspected | undefined> => {
+    const path = `/images/${encodeURIComponent(built?.get(name)?.name ?? own.get(name) ?? service.image ?? '')}/json`;
+    const answer =
+      answers.get(path) ?? unlessRefused(session, engine.json<Inspected>({ method: 'GET', path }, session.signal));
+    answers.set(path, answer);
+    return answer;
+  };
 }
 
 async function containerOf(session: Session, serviceId: string): Promise<Inspected | undefined> {

@@ -1,6 +1,6 @@
-import { isVolumeName, mountsVolume } from '../../../features/data/model/index.js';
+import { isVolumeName, VolumeUsers } from '../../../features/data/model/index.js';
 import { homeOf, isConstrained, staysWithData, tyingVolumesOf, type Site } from './placement.js';
-import { membersOf, type Member, type Named, type Project } from './project.js';
+import { membersOf, type Declared, type Member, type Named, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
 const PROJECT_LABEL = 'com.docker.compose.project';
@@ -30,50 +30,77 @@ export interface DataFacts extends Pick<Holdings, 'volumes'> {
   readonly isAdmin: boolean;
 }
 
+/** A volume that ties services to a node, and that the swarm does not know yet. */
+interface NewVolume extends Declared {
+  readonly key: string;
+  readonly users: readonly Member[];
+}
+
 /** The volumes to assign to this node before their first task, which could otherwise start on any node. */
 export function volumesToClaim(project: Project, site: Site, facts: DataFacts, remarks: Remarks): readonly string[] {
-  const isUnused = (name: string): boolean => !site.services.some((service) => mountsVolume(service, name));
-  const isNew = ({ name }: { readonly name: string }): boolean => !facts.recorded.includes(name) && isUnused(name);
-  const staying = membersOf(project).filter((member) => staysWithData(member, site));
-  const place = site.isRemote === true ? site.hostnames.get(site.nodeId) : 'this machine';
-  return Object.entries(project.volumes ?? {}).flatMap(([key, { name, external, driver_opts }]) => {
-    const users = staying.filter((member) => tyingVolumesOf(member, site).some((volume) => volume.key === key));
-    if (users.length === 0 || !isVolumeName(name) || !isNew({ name })) return [];
-    const here = facts.volumes.find(({ Name }) => Name === name);
-    if (here !== undefined) {
-      if (here.Driver !== 'local') return [];
-      remarks.note(
-        `volumes.${key}`,
-        `${name} is on ${place} already, so its tasks run ${site.isRemote === true ? 'there' : 'here'}`,
-      );
-      return [name];
+  const [mounting, recorded] = [new VolumeUsers(site.services), new Set(facts.recorded)];
+  const isUnused = (name: string): boolean => mounting.of(name).length === 0;
+  const isNew = ({ name }: { readonly name: string }): boolean => !recorded.has(name) && isUnused(name);
+  const ties = membersOf(project)
+    .filter((member) => staysWithData(member, site))
+    .flatMap((member) =>
+      [...new Set(tyingVolumesOf(member, site).map(({ key }) => key))].map((key) => ({ key, member })),
+    );
+  const tiesByKey = Map.groupBy(ties, ({ key }) => key);
+  const volumes = Object.entries(project.volumes ?? {})
+    .map(([key, volume]) => ({ ...volume, key, users: (tiesByKey.get(key) ?? []).map(({ member }) => member) }))
+    .filter((volume) => volume.users.length > 0 && isVolumeName(volume.name) && isNew(volume));
+  const drivers = new Map(facts.volumes.map(({ Name, Driver }) => [Name, Driver]));
+  const [place, there] = site.isRemote === true ? [site.hostnames.get(site.nodeId), 'there'] : ['this machine', 'here'];
+  const left = facts.recorded.filter(isUnused);
+  for (const volume of volumes) {
+    const { key, name } = volume;
+    if (!drivers.has(name)) checkAbsent(volume, { ...facts, stack: project.name, place, left }, remarks);
+    else if (drivers.get(name) === 'local') {
+      remarks.note(`volumes.${key}`, `${name} is on ${place} already, so its tasks run ${there}`);
     }
-    // The files of a device are the same under every name.
-    const isByName = driver_opts?.['device'] === undefined;
+  }
+  const isClaimed = ({ name, users }: NewVolume): boolean =>
+    drivers.has(name) ? drivers.get(name) === 'local' : facts.isAdmin && needsThisNode(users, site, isNew);
+  return volumes.filter(isClaimed).map(({ name }) => name);
+}
+
+/** If the other users of a volume chose its node, a service with a further tie could find none. */
+function needsThisNode(users: readonly Member[], site: Site, isNew: (volume: Declared) => boolean): boolean {
+  if (users.length === 1) return false;
+  if (users.some((member) => homeOf(member, site)?.nodeId === site.nodeId)) return true;
+  const isFree = users.every((member) => !isConstrained(member) && tyingVolumesOf(member, site).every(isNew));
+  return isFree && users.some((member) => tyingVolumesOf(member, site).length > 1);
+}
+
+/**
+ * Says where the files may be that the user expects in a volume which the manager lacks.
+ * @param facts `left` has the recorded volumes that no service mounts.
+ */
+function checkAbsent(
+  { key, name, external, driver_opts, users }: NewVolume,
+  facts: DataFacts & { readonly stack: string; readonly place: string | undefined; readonly left: readonly string[] },
+  remarks: Remarks,
+): void {
+  // The files of a device are the same under every name.
+  if (driver_opts?.['device'] === undefined && name === `${facts.stack}_${key}`) {
     const usual = `${facts.usualName}_${key}`;
-    if (isByName && name === `${project.name}_${key}` && facts.volumes.some(({ Name }) => Name === usual)) {
-      const remedy = `give it "name: ${usual}", or set COMPOSE_PROJECT_NAME=${project.name} to begin without them`;
+    if (facts.volumes.some(({ Name }) => Name === usual)) {
+      const remedy = `give it "name: ${usual}", or set COMPOSE_PROJECT_NAME=${facts.stack} to begin without them`;
       remarks.refuse(`volumes.${key}`, `docker compose keeps its data in ${usual}, and ${name} is empty: ${remedy}`);
     }
-    const left = facts.recorded.find((one) => one.endsWith(`_${key}`) && isUnused(one));
-    if (isByName && name === `${project.name}_${key}` && left !== undefined) {
+    const left = facts.left.find((one) => one.endsWith(`_${key}`));
+    if (left !== undefined) {
       remarks.note(`volumes.${key}`, `${name} begins empty; if the stack was renamed, give it "name: ${left}"`);
     }
-    if (external === true && !users.some(isConstrained)) {
-      const assign = `swarmctl data assign ${name} --node NODE`;
-      const text = facts.isAdmin
-        ? `${name} is not on ${place}: create it, or name its node with ${assign}`
-        : `the swarm does not know the node of ${name}: an admin can run ${assign}`;
-      remarks.refuse(`volumes.${key}.external`, text);
-    }
-    if (users.length === 1 || !facts.isAdmin) return [];
-    // If the other users chose the node, a service with a further tie could find none.
-    const isTied = (member: Member): boolean => homeOf(member, site)?.nodeId === site.nodeId;
-    const isFree = users.every((member) => !isConstrained(member) && tyingVolumesOf(member, site).every(isNew));
-    return users.some(isTied) || (isFree && users.some((member) => tyingVolumesOf(member, site).length > 1))
-      ? [name]
-      : [];
-  });
+  }
+  if (external === true && !users.some(isConstrained)) {
+    const assign = `swarmctl data assign ${name} --node NODE`;
+    const text = facts.isAdmin
+      ? `${name} is not on ${facts.place}: create it, or name its node with ${assign}`
+      : `the swarm does not know the node of ${name}: an admin can run ${assign}`;
+    remarks.refuse(`volumes.${key}.external`, text);
+  }
 }
 
 /** The Compose projects on this machine that use the stack's volumes, or the names of its networks. */
