@@ -121,6 +121,15 @@ requires({ dockerd: true, restic: true })('the script of backup jobs, under Busy
     expect(await snapshots()).toMatchObject([{ state: 'complete', volume: 'shop_files', files: 1, bytes: 3 }]);
   });
 
+  it('opens a repository with the part of a password before a comment, and names the comment', LONG, async () => {
+    await put('run/secrets/restic.env', `${SECRET}RESTIC_PASSWORD=right #1 horse`);
+    expect(await snapshots()).toHaveLength(1);
+    await put('run/secrets/restic.env', `${SECRET}RESTIC_PASSWORD=correct #1 horse`);
+    const printed = await failsWith('password');
+    expect(printed).toContain('the password in line 3 has no quotes, so it ends where a comment begins');
+    expect(printed).not.toMatch(/correct|horse/);
+  });
+
   it('leaves snapshots unfinished if files are unreadable or keep changing', LONG, async () => {
     // Without these capabilities, root is bound by modes like any user.
     await put(

@@ -5,3 +5,4 @@ export { createPayload, updatePayload } from './payload.js';
 export { checkSecretDriver } from './secret.js';
 export { asksForPlan, removeService, reviewService, storeService } from './service.js';
 export { checkStored } from './service-references.js';
+export { PAYLOAD_BYTES_LIMITS } from './validate-payload.js';

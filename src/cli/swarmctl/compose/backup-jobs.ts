@@ -17,9 +17,11 @@ import {
 import { ENTRYPOINT, SECRET_FILE } from '../../../features/backups/client/script.js';
 import { BACKUP_CHANGING_LABEL, BACKUP_KEEP_LABEL, BACKUP_LABEL } from '../../../features/backups/model/index.js';
 import { isVolumeName } from '../../../features/data/model/index.js';
+import { PAYLOAD_BYTES_LIMITS } from '../../../manager/control-api/index.js';
 import type { Session } from '../session.js';
 import type { ComposeCli } from './compose-cli.js';
 import type { DockerCommand } from './docker-command.js';
+import { cutPasswordIn } from './env-files.js';
 import { localVolumesOf } from './mounts.js';
 import { isSpread } from './placement.js';
 import {
@@ -52,11 +54,16 @@ export async function withBackups(
   remarks: Remarks,
 ): Promise<Project> {
   const file = join(compose.invocation.directory, SECRET_FILE);
+  const isWanted = Object.values(project.volumes ?? {}).some(({ labels }) => labels?.[BACKUP_LABEL] !== undefined);
   if (docker.exists(file) && !docker.exists(`${file}/.`)) {
+    // The docker command names a file that cannot be read, or is too large.
+    const bytes =
+      isWanted && (await session.terminal.readFile(file, PAYLOAD_BYTES_LIMITS.secrets).catch(() => false as const));
+    const cut = bytes ? cutPasswordIn(bytes) : undefined;
+    if (cut !== undefined) remarks.note(SECRET_FILE, cut);
     return withBackupJobs(project, { name: `${project.name}_${SECRET_KEY}`, file }, remarks);
   }
   const name = `${project.name}-restic`;
-  const isWanted = Object.values(project.volumes ?? {}).some(({ labels }) => labels?.[BACKUP_LABEL] !== undefined);
   const found = isWanted && (await session.control.listSecrets({ filters: { names: [name] } }, session.call));
   return withBackupJobs(project, found && found.secrets.length > 0 ? { name, external: true } : undefined, remarks);
 }

@@ -1,8 +1,10 @@
 import { delimiter, dirname, join } from 'node:path';
 
 import { decodeText, encodingOf, invalid } from '../../../base/index.js';
+import { PAYLOAD_BYTES_LIMITS } from '../../../manager/control-api/index.js';
 import type { Session } from '../session.js';
 import type { DockerCommand, DockerResult, RunOptions } from './docker-command.js';
+import { misreadingOf } from './env-files.js';
 import { mountedPayloads, noteStoredPayloads } from './payloads.js';
 import { mapValues, type Mount, type Named, type Payload, type Project, type ProjectService } from './project.js';
 import type { Remarks } from './remarks.js';
@@ -34,6 +36,8 @@ interface Invocation {
   /** Flags that name files of variables. */
   readonly variables: readonly string[];
   readonly input: string | undefined;
+  /** By path: what Compose misreads in the files of variables. */
+  readonly misreadings: ReadonlyMap<string, string | undefined>;
 }
 
 /** `docker compose` for one project. */
@@ -53,6 +57,7 @@ export class ComposeCli {
     const first = file[0] ?? environment['COMPOSE_FILE']?.split(':')[0];
     const directory = first ? dirname(absolute(first)) : (nearestProject(absolute('.'), docker) ?? absolute('.'));
     const variables: string[] = [];
+    const misreadings = new Map<string, string | undefined>();
     const standard = [join(directory, '.env')].filter((path) => docker.exists(path) && !docker.exists(`${path}/.`));
     for (const path of envFile.length > 0 ? envFile : standard) {
       const bytes = await terminal.readFile(path, FILE_BYTES_MAX);
@@ -61,16 +66,20 @@ export class ComposeCli {
       const needsCopy = encodingOf(bytes) !== 'utf-8' || hasOnlyCr || path.startsWith('/dev/');
       if (needsCopy) variables.push(`--env-file=${docker.lend(decodeText(bytes, path))}`);
       else if (envFile.length > 0) variables.push(`--env-file=${path}`);
+      if (!needsCopy) misreadings.set(path, misreadingOf(bytes));
     }
     const selection = [...file.map((path) => `--file=${path}`), ...profile.map((name) => `--profile=${name}`)];
     const input = file.includes('-') ? decodeText(await terminal.readInput(FILE_BYTES_MAX), '--file -') : undefined;
-    return new ComposeCli(session, docker, { stack, directory, selection, variables, input });
+    return new ComposeCli(session, docker, { stack, directory, selection, variables, input, misreadings });
   }
 
   /** The project, with a file for every secret and config. */
   async read(remarks: Remarks): Promise<Project> {
-    const { stack, selection, input } = this.invocation;
+    const { stack, selection, input, misreadings } = this.invocation;
     const { printed, warnings } = await this.#config([`--project-name=${stack}`, ...selection], input);
+    for (const [path, text] of [...misreadings, ...(await this.#misreadEnvFiles(printed))]) {
+      if (text !== undefined) remarks.note(path, text);
+    }
     for (const warning of warnings) this.#judge(warning, remarks);
     if (Object.keys({ ...printed.services }).length === 0) {
       throw invalid('the project has no active service: add one, or use --profile');
@@ -140,6 +149,24 @@ export class ComposeCli {
     return (await this.#run(words, { isShown: true, variables })).code === 0;
   }
 
+  /** Compose 2 names the files under `env_file` only if it fills in no variables. */
+  async #misreadEnvFiles({ services }: Project): Promise<ReadonlyMap<string, string | undefined>> {
+    const { code, out } = await this.#run(['config', '--no-interpolate', '--format=json']);
+    const written = code === 0 && out.startsWith('{') ? (JSON.parse(out) as Project).services : {};
+    const paths = Object.keys({ ...services })
+      .flatMap((name) => written[name]?.env_file ?? [])
+      .map((one) => (typeof one === 'string' ? one : one.path));
+    const hasVariables = paths.some((path) => path.includes('$'));
+    const filled = hasVariables ? ((await this.#sample({ command: paths })).command ?? []) : paths;
+    const found = new Map<string, string | undefined>();
+    for (const path of new Set(filled)) {
+      const [file] = this.docker.filesAt(path, 1) ?? [];
+      if (file?.isPlain !== true || file.path !== '' || file.size > FILE_BYTES_MAX) continue;
+      found.set(path, misreadingOf(await this.session.terminal.readFile(path, FILE_BYTES_MAX)));
+    }
+    return found;
+  }
+
   /** The files that Compose reads if the command names none. */
   async #foundFiles(): Promise<readonly string[]> {
     const { directory } = this.invocation;
@@ -185,7 +212,11 @@ export class ComposeCli {
     remarks.refuse(`\${${unset}}`, `it is not set, and sudo hides the variables of your shell: ${remedy}`);
   }
 
-  async #withFiles(kind: string, payloads: Named<Payload> | undefined, remarks: Remarks): Promise<Named<Payload>> {
+  async #withFiles(
+    kind: 'secrets' | 'configs',
+    payloads: Named<Payload> | undefined,
+    remarks: Remarks,
+  ): Promise<Named<Payload>> {
     const values = await this.#values(Object.values(payloads ?? {}).flatMap(({ environment }) => environment ?? []));
     return mapValues(payloads, (payload, key) => {
       const { external, driver, file, environment, content = '' } = payload;
@@ -193,7 +224,15 @@ export class ComposeCli {
       if (file !== undefined) {
         const isFile = this.docker.exists(file) && !this.docker.exists(`${file}/.`);
         if (!isFile) remarks.refuse(`${kind}.${key}.file`, `${file} is no file: create it, or correct the path`);
-        return { ...payload, fileMode: this.docker.filesAt(file, 1)?.[0]?.mode };
+        const { mode, size = 0 } = this.docker.filesAt(file, 1)?.[0] ?? {};
+        if (isFile && size >= PAYLOAD_BYTES_LIMITS[kind]) {
+          const limit = `${kind} must have less than ${PAYLOAD_BYTES_LIMITS[kind]}`;
+          remarks.refuse(
+            `${kind}.${key}.file`,
+            `${file} has ${size} bytes, and ${limit}: correct the path, or mount it under volumes`,
+          );
+        }
+        return { ...payload, fileMode: mode };
       }
       const text = environment === undefined ? content : (values[environment] ?? '');
       const remedy = environment === undefined ? 'give it content' : `set ${environment} in .env`;

@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 
 import {
   Control,
@@ -268,6 +268,69 @@ it('names every key in the way in one message, also what a stock leader would ig
   expect(code).toBe(1);
 });
 
+describe('the files of a project', () => {
+  /** Puts files into the project, and returns what a plan says about them. */
+  async function planWith(files: Record<string, string | Buffer>, project: object, flags = '') {
+    const docker = await world.openDocker();
+    for (const [path, content] of Object.entries(files)) world.terminal.files.set(path, content);
+    const facts = { path: '', isPlain: true, mode: 0o644, uid: 0, gid: 0, changedMs: 0 };
+    const filesAt = (path: string) => (path in files ? [{ ...facts, size: files[path]?.length ?? 0 }] : undefined);
+    world.openDocker = async () => ({ ...docker, exists: (path) => path in files, filesAt });
+    answers['config'] = { out: JSON.stringify({ name: 'shop', services: { web: { image: 'x' } }, ...project }) };
+    return world.run(`stack deploy shop --plan ${flags}`);
+  }
+
+  it.each([
+    ['secrets', 511_999, 0],
+    ['secrets', 512_000, 1],
+    ['configs', 1_023_999, 0],
+    ['configs', 1_024_000, 1],
+  ])('are measured before they are read: %s of %d bytes', async (kind, size, code) => {
+    const services = { web: { image: 'x', [kind]: [{ source: 'k' }] } };
+    const result = await planWith(
+      { '/p/k': 'x'.repeat(size) },
+      { services, [kind]: { k: { name: 'k', file: '/p/k' } } },
+    );
+    const refusal = `${kind}.k.file: /p/k has ${size} bytes, and ${kind} must have less than ${size}`;
+    expect([result.code, result.err.includes(refusal)]).toEqual([code, code === 1]);
+  });
+
+  const LATIN_1 = Buffer.from('# grün\nA=1 # grün\nB=grün\n', 'latin1');
+
+  it.each([
+    ['# mine\rA=1\rB=2\r', /^note: \/p\/a.env: its lines end with CR alone.*\n$/],
+    [LATIN_1, /^note: \/p\/a.env: line 3 is not UTF-8.*\n$/],
+    ['A=1\r', /^$/],
+    ['\ufeffA=grün\r\nB="1\r2"\r\n', /^$/],
+  ])('get a note if Compose misreads the env_file %j', async (content, note) => {
+    const web = { image: 'x', env_file: [{ path: '/p/a.env' }, { path: '/p/optional.env' }] };
+    const docker = await world.openDocker();
+    const written = { code: 0, err: '', ...config({ web, web2: web }) };
+    const run: typeof docker.run = async (args, ...rest) =>
+      args.includes('--no-interpolate') ? written : docker.run(args, ...rest);
+    world.openDocker = async () => ({ ...docker, run });
+    expect(await planWith({ '/p/a.env': content }, {})).toMatchObject({ code: 0, err: expect.stringMatching(note) });
+  });
+
+  it('get a note if the file of variables is in Latin-1', async () => {
+    const { code, err } = await planWith({ '/p/.env': LATIN_1 }, {}, '--env-file /p/.env');
+    expect([code, err]).toEqual([0, expect.stringContaining('note: /p/.env: line 3 is not UTF-8')]);
+  });
+
+  it.each([
+    ['correct #1 horse', true],
+    ["'correct #1 horse' # mine", false],
+    ['correct#1', false],
+  ])('get a note if a comment cuts the password of backups: %s', async (password, isNoted) => {
+    const services = { web: { image: 'x', volumes: [{ type: 'volume', source: 'v', target: '/v' }] } };
+    const volumes = { v: { name: 'shop_v', labels: { 'com.swarmkit.backup': '0 3 * * *' } } };
+    const files = { '/p/restic.env': `RESTIC_REPOSITORY=r\r\nRESTIC_PASSWORD=${password}\r\n` };
+    const { code, err } = await planWith(files, { services, volumes }, '--file /p/compose.yaml');
+    expect([code, err.includes('restic.env: line 2: the password ends before " #"')]).toEqual([0, isNoted]);
+    expect(err).not.toContain('horse');
+  });
+});
+
 interface Sent {
   readonly services: Record<string, { readonly volumes?: object[]; readonly deploy?: { readonly labels?: object } }>;
   readonly volumes?: object;
@@ -342,6 +405,22 @@ describe('the VOLUME of an image', () => {
   it('is no obstacle if the image cannot be pulled', async () => {
     answers['pull'] = { code: 1 };
     expect((await deployDb({})).mounts).toBeUndefined();
+  });
+
+  it('costs no more pulls and questions to the engine if many services have the image', async () => {
+    answers['pull'] = { code: 1 };
+    const engine = world.openEngine('');
+    const json = vi.spyOn(engine, 'json');
+    world.openEngine = () => engine;
+    const costOf = async (stack: string, count: number) => {
+      const services = Object.fromEntries(Array.from({ length: count }, (_, at) => [`s${at}`, { image: 'x' }]));
+      answers['config'] = { out: JSON.stringify({ name: stack, services }) };
+      calls = [];
+      json.mockClear();
+      expect(await world.run(`stack deploy ${stack} --yes --detach`)).toMatchObject({ code: 0 });
+      return { pulls: calls.filter(({ line }) => line.startsWith('pull')).length, questions: json.mock.calls.length };
+    };
+    expect(await costOf('many', 30)).toEqual({ ...(await costOf('one', 1)), pulls: 1 });
   });
 });
 

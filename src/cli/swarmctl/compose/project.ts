@@ -21,6 +21,7 @@ export interface ProjectService {
   readonly command?: readonly string[] | null;
   readonly entrypoint?: readonly string[] | null;
   readonly environment?: Named<string | null>;
+  readonly env_file?: readonly (string | { readonly path: string })[];
   readonly labels?: Named<string>;
   readonly healthcheck?: { readonly disable?: boolean; readonly test?: readonly string[] };
   readonly depends_on?: Named<{ readonly condition: string; readonly required?: boolean; readonly restart?: boolean }>;

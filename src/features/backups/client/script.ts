@@ -58,7 +58,7 @@ read_secret() {
   text=$(printf '%s\\n' "$text" | sed "s/$(printf '\\r')$//" | tr '\\r' '\\n' |
     sed -E 's/^[[:space:]]*(export[[:space:]]+)?//; s/^([A-Za-z0-9_]+)[[:space:]]*=[[:space:]]+#.*/\\1=/
       s/^([A-Za-z0-9_]+)[[:space:]]*=[[:space:]]*/\\1=/')
-  number=0
+  number=0 cut=
   while IFS= read -r line; do
     number=$((number + 1))
     case $line in ''|'#'*) continue ;; *=*) name=\${line%%=*} ;; *) name= ;; esac
@@ -68,6 +68,10 @@ read_secret() {
     esac
     value=$(unquoted "\${line#*=}")
     [ -n "$value" ] || ${fail('secret')} "the quotes in line $number do not enclose the value"
+    case $line in
+      RESTIC_PASSWORD=[\\'\\"]*) cut= ;;
+      RESTIC_PASSWORD=*[[:space:]]'#'*) cut="the password in line $number has no quotes, so it ends where a comment begins with #" ;;
+    esac
     export "$name$value"
   done <<END
 $text
@@ -88,7 +92,7 @@ check_mounted() {
 }
 is_there() {
   run timeout ${OPEN_SECONDS} restic --no-lock cat config >/dev/null
-  case $? in 0) ;; 10) return 1 ;; 12) ${fail('password')} ;; *) ${fail('unreachable')} ;; esac
+  case $? in 0) ;; 10) return 1 ;; 12) ${fail('password')} "$cut" ;; *) ${fail('unreachable')} ;; esac
 }
 locked() {
   for _ in $(seq ${LOCK_MINUTES_MAX}); do
@@ -131,6 +135,7 @@ one_pass() {
 backup() {
   check_mounted
   check_volume
+  [ -z "$cut" ] || echo "note: $cut"
   is_there || { run sleep "$turn"; is_there 2>/dev/null; } || run restic init || is_there || ${fail('unreachable')}
   tags=${TAGS.complete}
   if ! one_pass && ! one_pass && ! one_pass; then

@@ -21,8 +21,8 @@ export function generateBackupKey(random: Random): string {
 
 /**
  * The secret to encrypt with, from a key, a passphrase or the contents of a key file. A generated key may have blanks,
- * quotes or other text around it. Otherwise a leading byte-order mark and trailing line ends are dropped, so that a
- * passphrase is the same whether it is typed or saved.
+ * quotes or other text around it. A passphrase loses a byte-order mark and the blanks and line ends around it, so that
+ * it is the same whether it is typed or saved.
  * @throws SwarmError InvalidArgument when it is too short, or an incomplete generated key.
  */
 export function backupSecret(given: string | Uint8Array, where: string): Uint8Array {
@@ -41,18 +41,22 @@ export function backupSecret(given: string | Uint8Array, where: string): Uint8Ar
   if (secret.length < SECRET_CHARACTERS_MIN) {
     throw invalid(`${where}: must have at least ${SECRET_CHARACTERS_MIN} characters`);
   }
-  return secret;
+  // The blanks of a short passphrase count, as they did in earlier releases.
+  const trimmed = new TextEncoder().encode(text?.trim());
+  return trimmed.length < SECRET_CHARACTERS_MIN ? secret : trimmed;
 }
 
 /**
- * Secrets that may open a backup: the one from {@link backupSecret} and, if they differ, the exact bytes of the file,
- * with which earlier versions encrypted.
+ * Secrets that may open a backup: the one from {@link backupSecret} and, if they differ, the text with its blanks and
+ * the exact bytes of the file, with which earlier releases encrypted.
  * @throws SwarmError as {@link backupSecret}.
  */
 export function openingSecrets(given: string | Uint8Array, where: string): readonly Uint8Array[] {
-  const secret = backupSecret(given, where);
-  const exact = withoutLineEnds(typeof given === 'string' ? new TextEncoder().encode(given) : given);
-  return sameBytes(secret, exact) ? [secret] : [secret, exact];
+  const bytes = typeof given === 'string' ? new TextEncoder().encode(given) : given;
+  const text = textOf(bytes);
+  const earlier = [text === undefined ? bytes : new TextEncoder().encode(text), bytes].map(withoutLineEnds);
+  const all = [backupSecret(given, where), ...earlier];
+  return all.filter((secret, at) => all.findIndex((other) => sameBytes(secret, other)) === at);
 }
 
 /** Undefined when the bytes are not text. Such a file may be a key, too. */

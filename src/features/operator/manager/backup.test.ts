@@ -395,9 +395,10 @@ describe('a backup key', () => {
 
   it('or a passphrase is the same whether it is typed or saved in a text file', () => {
     const typed = backupSecret(' correct horse é ', 'passphrase');
-    expect(typed).toEqual(new TextEncoder().encode(' correct horse é '));
+    expect(typed).toEqual(new TextEncoder().encode('correct horse é'));
     for (const saved of [
       Buffer.from('\uFEFF correct horse é \r\n'),
+      Buffer.from('\ncorrect horse é\t\n  \n'),
       Buffer.from('\uFEFF correct horse é \n', 'utf16le'),
     ]) {
       expect(backupSecret(new Uint8Array(saved), '--key-file')).toEqual(typed);
@@ -412,6 +413,11 @@ describe('a backup key', () => {
     await expect(read(backupSecret(file, 'key'))).rejects.toMatchObject({ code: Code.FAILED_PRECONDITION });
     expect(await read(openingSecrets(file, 'key'))).toMatchObject({ fileBytes: expect.any(Number) });
     await expect(read([SECRET, backupSecret(file, 'key')])).rejects.toThrow('the key or passphrase is not the one');
+  });
+
+  it.each(['a passphrase \n  ', 'short   '])('opens what an earlier release made with the blanks of %j', (text) => {
+    const saved = new Uint8Array(Buffer.from(`\uFEFF${text}\r\n`, 'utf16le'));
+    expect(openingSecrets(saved, 'key')).toContainEqual(new TextEncoder().encode(text));
   });
 
   it('is refused when it is too short or too long', () => {

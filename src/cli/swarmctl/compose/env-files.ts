@@ -1,0 +1,25 @@
+import { isUtf8 } from 'node:buffer';
+
+import { encodingOf } from '../../../base/index.js';
+
+/**
+ * What Compose misreads in a file of variables without saying so. This is no obstacle, because a database may have
+ * been given the misread password long ago. The text quotes no value.
+ */
+export function misreadingOf(bytes: Uint8Array): string | undefined {
+  const text = Buffer.from(bytes).toString('latin1');
+  if (!text.includes('\n') && /\r\s*\S/.test(text)) {
+    return 'its lines end with CR alone, so Compose takes them for one line: save the file with LF line ends';
+  }
+  const at = text.split('\n').findIndex((line) => !isUtf8(Buffer.from(line.replace(/(^|\s)#.*/, ''), 'latin1')));
+  if (at < 0) return undefined;
+  return `line ${at + 1} is not UTF-8, so its special characters become U+FFFD: save the file as UTF-8`;
+}
+
+/** In the settings of backups, a comment after a password may well be meant as a part of it. */
+export function cutPasswordIn(bytes: Uint8Array): string | undefined {
+  const lines = new TextDecoder(encodingOf(bytes)).decode(bytes).split(/\r\n?|\n/);
+  const at = lines.findIndex((line) => /^\s*(export\s+)?RESTIC_PASSWORD\s*=\s*[^\s'"#].*\s#/.test(line));
+  if (at < 0) return undefined;
+  return `line ${at + 1}: the password ends before " #", which begins a comment. Put the password in single quotes; a repository that backups have created with this line has only the part before " #"`;
+}
