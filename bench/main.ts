@@ -14,6 +14,7 @@ import * as compose from './compose.bench.js';
 import * as converge from './converge.bench.js';
 import * as daily from './daily.bench.js';
 import * as dashboard from './dashboard.bench.js';
+import * as growth from './growth.bench.js';
 import * as hold from './hold.bench.js';
 import * as hosts from './hosts.bench.js';
 import * as log from './log.bench.js';
@@ -41,6 +42,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   start,
   daily,
   compose,
+  growth,
   converge,
   update,
   reads,

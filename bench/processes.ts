@@ -21,6 +21,12 @@ export function processorMs(pids: readonly number[]): number {
   return TICK_MS * ticks.reduce((sum, each) => sum + Number(each), 0);
 }
 
+/** The processor time of all programs that this process has started and that have ended. */
+export function endedChildrenMs(): number {
+  const [user, system] = textOf('/proc/self/stat').replace(/.*\) /, '').split(' ').slice(13, 15);
+  return TICK_MS * (Number(user) + Number(system));
+}
+
 /** A field of a file in /proc; 0 if the process has ended. */
 export function numberIn(pid: number, file: string, field: string): number {
   return Number(new RegExp(`^${field}:\\s+(\\d+)`, 'm').exec(textOf(`/proc/${pid}/${file}`))?.[1] ?? 0);
