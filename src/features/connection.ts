@@ -19,6 +19,7 @@ import {
   UserAccess,
   Users,
   Watch,
+  type Cluster,
   type Service,
 } from '../api/index.js';
 import { Code, errorText, isSwarmError, sleep, SwarmError, type Clock } from '../base/index.js';
@@ -123,4 +124,10 @@ export async function readService({ control, call }: Connection, serviceId: stri
   const { service } = await control.getService({ serviceId }, call);
   if (service === undefined) throw new SwarmError(Code.NOT_FOUND, `service ${serviceId} not found`);
   return service;
+}
+
+export async function readCluster({ control, call }: Connection): Promise<Cluster> {
+  const [cluster] = (await control.listClusters({}, call)).clusters;
+  if (cluster === undefined) throw new SwarmError(Code.NOT_FOUND, 'cluster default not found');
+  return cluster;
 }

@@ -11,8 +11,9 @@ import {
   type ExternalCA,
   type Node,
 } from '../../../api/index.js';
-import { Code, sleep, SwarmError } from '../../../base/index.js';
+import { sleep } from '../../../base/index.js';
 import { certificatesOfFile, privateKeyOfFile } from '../../../ca/pem-files.js';
+import { readCluster } from '../../../features/connection.js';
 import { shownNodeName } from '../names.js';
 import { repeatedOption, type Noun } from '../program.js';
 import { counted } from '../render/human.js';
@@ -67,7 +68,7 @@ export function addCaCommand(noun: Noun): void {
 }
 
 async function show(session: Session): Promise<void> {
-  const cluster = await theCluster(session);
+  const cluster = await readCluster(session);
   const root = new TextDecoder().decode(cluster.rootCa?.caCert);
   const waitsFor = await unrotated(session, cluster);
   if (session.flags.json) {
@@ -89,7 +90,7 @@ async function rotate(session: Session, flags: CaFlags): Promise<void> {
     throw new UsageError('cluster ca: --ca-cert needs --ca-key, --external-ca or both');
   }
   await onLatest(
-    () => theCluster(session),
+    () => readCluster(session),
     async ({ id: clusterId, meta, spec: present = create(ClusterSpecSchema) }) => {
       const spec = await withRoot(session, present, flags);
       await session.control.updateCluster(
@@ -146,7 +147,7 @@ async function followRotation(session: Session): Promise<void> {
   let said = '';
   try {
     for (;;) {
-      const cluster = await theCluster(session);
+      const cluster = await readCluster(session);
       if (cluster.rootCa?.rootRotation === undefined) return;
       const text = progressText(await unrotated(session, cluster));
       if (text !== said) await session.note(text);
@@ -176,10 +177,4 @@ function progressText(waitsFor: readonly Node[]): string {
   const more = waitsFor.length > NAMED_MAX ? ` and ${waitsFor.length - NAMED_MAX} more` : '';
   const hint = waitsFor.some(isDown) ? ' Nodes that are down hold it up until they return or are removed.' : '';
   return `Root rotation: waiting for ${counted(waitsFor.length, 'node')}: ${names.join(', ')}${more}.${hint}`;
-}
-
-async function theCluster({ control, call }: Session): Promise<Cluster> {
-  const [cluster] = (await control.listClusters({}, call)).clusters;
-  if (cluster === undefined) throw new SwarmError(Code.NOT_FOUND, 'there is no cluster');
-  return cluster;
 }

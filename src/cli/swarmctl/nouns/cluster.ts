@@ -71,7 +71,7 @@ export function addClusterCommands(program: Program, files: BackupFiles): void {
   addBackup(noun, files);
   addKeys(noun);
   addCaCommand(noun);
-  addHold(noun, (session) => find(session, undefined));
+  addHold(noun);
   noun.command<UpdateFlags>(
     {
       usage: 'update [cluster]',

@@ -24,8 +24,9 @@ import {
   surroundingsOf,
   tasksWithRuns,
 } from '../../../features/automation/manager/index.js';
-import { rollbackWarnings } from '../../../features/deployments/manager/index.js';
+import { checkOneServer } from '../../../features/data/client/second-server.js';
 import { mountsLocalVolumes } from '../../../features/data/model/index.js';
+import { rollbackWarnings } from '../../../features/deployments/manager/index.js';
 import { orderWarnings, updateWait } from '../../../features/start-order/model/index.js';
 import { askOlderManagerWarnings } from '../../../specs/label-losses.js';
 import type { Aim } from '../../../specs/service-progress.js';
@@ -49,7 +50,6 @@ import { createOptions, serviceOptions, updateOptions, WAIT_OPTIONS } from '../s
 import { lookUpReferences, withEnvironmentFiles } from '../service/references.js';
 import { newServiceSpec, withFlags, withReplicas } from '../service/spec.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
-import { checkOneServer } from '../service/second-server.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { parseCount } from '../values/amounts.js';

@@ -5,8 +5,8 @@ import {
   type IngressChange,
   type NetworkOptionsChange,
 } from '../../../api/index.js';
-import { backOffMs, Code, sleep, SwarmError } from '../../../base/index.js';
-import { ArgumentError, type Connection, type Report } from '../../connection.js';
+import { backOffMs, sleep } from '../../../base/index.js';
+import { ArgumentError, readCluster, type Connection, type Report } from '../../connection.js';
 import { networkOptionsProblem } from '../model/index.js';
 
 /** The wait for tasks that are stopping: about a minute in all. */
@@ -40,13 +40,10 @@ export async function changeNetworkOptions(
   return result.cluster;
 }
 
-async function request({ control, call }: Connection, networkOptions: NetworkOptionsChange): Promise<Result> {
+async function request(connection: Connection, networkOptions: NetworkOptionsChange): Promise<Result> {
+  const { control, call } = connection;
   const { cluster, ingress } = await onLatest(
-    async () => {
-      const [found] = (await control.listClusters({}, call)).clusters;
-      if (found === undefined) throw new SwarmError(Code.NOT_FOUND, 'cluster default not found');
-      return found;
-    },
+    () => readCluster(connection),
     ({ id, meta, spec }) =>
       control.updateCluster({ clusterId: id, clusterVersion: meta?.version, spec, networkOptions }, call),
   );
