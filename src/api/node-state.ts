@@ -1,5 +1,4 @@
-import { RaftMemberStatus_Reachability } from './index.js';
-import { NodeSpec_Availability, NodeStatus_State, type Node } from './messages.js';
+import { NodeSpec_Availability, NodeStatus_State, RaftMemberStatus_Reachability, type Node } from './messages.js';
 
 /** The name of a node as users see it: its hostname, or its id if it has none. */
 export function nodeName({ id, description }: Node): string {
