@@ -186,13 +186,13 @@ describe('stack run', () => {
   it('of no service, as in a restore, is removed by the leader too', async () => {
     const { cluster, service, names } = await begin();
     const job = '--image a --mode replicated-job --restart-condition none --args seed';
-    await service(`create --name up2-restore ${job} --label com.swarmkit.one-off.of=`);
-    await service(`create --name plain ${job}`);
+    await service(`create --name shop_up2-restore ${job} --label com.swarmkit.one-off.of=`);
+    await service(`create --name shop_plain ${job}`);
     const jobs = () => names('service').filter((name) => !SERVICES.includes(name));
     await cluster.step(5 * 60_000);
-    expect(jobs()).toEqual(['plain', 'up2-restore']);
+    expect(jobs()).toEqual(['shop_plain', 'shop_up2-restore']);
     await cluster.step(7 * 60_000);
-    expect(jobs()).toEqual(['plain']);
+    expect(jobs()).toEqual(['shop_plain']);
   });
 
   it('is removed by the leader if its client is gone, but not while it runs, unless its service goes', async () => {
