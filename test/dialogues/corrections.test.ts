@@ -3,8 +3,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { TaskState, taskState, type Task } from '../../src/api/index.js';
 import { payloadFindings } from '../../src/features/automation/manager/index.js';
 import { stackFindings } from '../../src/features/deployments/manager/index.js';
-import { revisionsOf } from '../../src/features/deployments/model/index.js';
-import { recordResource } from '../../src/features/deployments/manager/history/stack-record.js';
+import { deploymentsOf, removeDeployment, revisionsOf } from '../../src/features/deployments/model/index.js';
 import { markRevision } from '../../src/features/deployments/manager/history/stack-revision.js';
 import { by } from '../../src/store/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
@@ -138,7 +137,7 @@ describe('a revision', () => {
     await run('api=crash8; 1m; api=crash1');
     await dialogue.world.store.update((tx) => {
       for (const revision of revisionsOf(tx, 'shop')) markRevision(tx, revision, 'good');
-      tx.remove('resource', recordResource(tx, 'shop')?.id ?? '');
+      for (const deployment of deploymentsOf(tx, 'shop')) removeDeployment(tx, deployment);
     });
     await run('change-leader; 1m');
     expect(running()).toBe('a1 w1');

@@ -2,7 +2,7 @@
 export { basisOf } from './basis.js';
 export { DeploymentServer, type DeploymentDeps } from './deployment-server.js';
 export type { Rehearsal } from './deps.js';
-export { deployedService } from './history/deployment-records.js';
+export { deployedService } from './history/stack-deployments.js';
 export {
   noRevisions,
   presentRevision,

@@ -15,9 +15,8 @@ import {
 import { errorText, orAborted, refusal, WakeUp } from '../../../base/index.js';
 import { isTooLarge, type ReadTransaction, type Store, type WriteTransaction } from '../../../store/index.js';
 import type { Automation } from '../../automation/manager/index.js';
-import { deployedService } from './history/deployment-records.js';
 import { TOO_LARGE_REMEDY } from './history/rollback-checks.js';
-import { digestOf } from './history/stack-deployments.js';
+import { deployedService, digestOf } from './history/stack-deployments.js';
 import { CannotGoBack } from './history/stack-restore.js';
 import { finishWriting, rememberPresent, startWriting } from './history/whole-deployments.js';
 import {

@@ -6,6 +6,7 @@ import {
   type DeployedService,
   type Deployment,
 } from '../../../api/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
 import { stackSettings } from '../../automation/manager/index.js';
 import { judgeService, type Sight } from './judge-service.js';
 
@@ -42,4 +43,13 @@ export function judgeDeployment(deployment: Deployment, sight: Sight): Deploymen
   if (!isClear && Math.abs(nowMs - msFromTimestamp(failedAt)) < AFTERMATH_MS)
     return { ...deployment, services, failedAt };
   return ended(Deployment_State.FAILED, causes.length > 0 ? causes : inState(HELD_BACK));
+}
+
+export function judgeIn(tx: ReadTransaction, deployment: Deployment, nowMs: number): Deployment {
+  return judgeDeployment(deployment, {
+    serviceOf: (id) => tx.get('service', id),
+    tasksOf: (id) => tx.find('task', by.service(id)),
+    nodes: new Map(tx.find('node', by.all()).map((node) => [node.id, node])),
+    nowMs,
+  });
 }

@@ -3,7 +3,6 @@ import { equals } from '@bufbuild/protobuf';
 import { Deployment_State, DeploymentSchema, timestampFromMs, type Deployment } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, type Logger, type Pace } from '../../../base/index.js';
 import {
-  by,
   type ObjectEvent,
   type ReadTransaction,
   type Reconciler,
@@ -23,7 +22,7 @@ import {
   runningMs,
   servicesOfStack,
 } from '../model/index.js';
-import { judgeDeployment } from './judge.js';
+import { judgeIn } from './judge.js';
 import { spareParts, writeNextPart, type WriteDeps } from './parts.js';
 
 /** Time between two looks at a deployment. It grows with its age, and with the tasks that a look reads. */
@@ -111,12 +110,7 @@ export class DeploymentWatch implements Reconciler {
   #judge(tx: WriteTransaction, followed: Followed): Deployment | undefined {
     const stored = recordOf(tx, followed);
     if (stored?.state !== Deployment_State.RUNNING) return undefined;
-    const judged = judgeDeployment(stored, {
-      serviceOf: (id) => tx.get('service', id),
-      tasksOf: (id) => tx.find('task', by.service(id)),
-      nodes: new Map(tx.find('node', by.all()).map((node) => [node.id, node])),
-      nowMs: this.deps.clock.nowMs(),
-    });
+    const judged = judgeIn(tx, stored, this.deps.clock.nowMs());
     if (!equals(DeploymentSchema, stored, judged)) putDeployment(tx, this.deps.random, judged);
     if (judged.state === Deployment_State.SUCCEEDED && cameWhole(judged)) {
       const revision = revisionsOf(tx, judged.stack).find(({ number }) => number === judged.revision);

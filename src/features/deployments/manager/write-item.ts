@@ -16,7 +16,7 @@ import {
 import { createPayload, removeService, updatePayload } from '../../../manager/control-api/index.js';
 import { by, type WriteTransaction } from '../../../store/index.js';
 import { EMPTY_DATA_WARNING, MANAGERS_LABELS, payloadLabelWarning } from '../../automation/manager/index.js';
-import { deployedService } from './history/deployment-records.js';
+import { deployedService } from './history/stack-deployments.js';
 import { warned, type Outcome, type Writer } from './deps.js';
 import { checkSameDrivers, checkSameVolumes } from './fixed-settings.js';
 import { writeNetwork } from './write-network.js';

@@ -23,7 +23,7 @@ import { hasEndedItself, replicasOf, type Replica } from '../../../specs/replica
 import { sameTaskSpec } from '../../../specs/task-dirty.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { REQUEST_LABELS, withReferences } from '../../automation/manager/index.js';
-import { deployedService } from './history/deployment-records.js';
+import { deployedService } from './history/stack-deployments.js';
 import { asByPerson } from '../../automation/model/index.js';
 import { PLAN_LABEL } from '../../explain/model/index.js';
 import type { Outcome, Writer } from './deps.js';

@@ -1,23 +1,19 @@
+import { equals } from '@bufbuild/protobuf';
+
 import {
   create,
-  DeployedService_Change,
-  DeployedServiceSchema,
   Deployment_Origin,
-  Deployment_State,
   DeploymentSchema,
-  isJob,
-  nameOf,
-  timestampFromMs,
-  type DeployedService,
-  type Service,
+  StackStatusSchema,
+  type Deployment,
+  type Resource,
+  type WentBack,
 } from '../../../../api/index.js';
 import type { Random } from '../../../../base/index.js';
-import type { WriteTransaction } from '../../../../store/index.js';
+import type { ReadTransaction, WriteTransaction } from '../../../../store/index.js';
 import { deploymentsOf, putDeployment, removeDeployment, revisionsOf } from '../../model/index.js';
-import { digestOf } from './stack-deployments.js';
-import type { StackView } from './stack-plan.js';
-import { recordIn, recordResource, type Member, type StackRecord } from './stack-record.js';
-import { wayBackOf } from './stack-restore.js';
+import { oldRecordOf, withOldRecord } from './old-record.js';
+import type { Latest } from './stack-deployments.js';
 
 /** Records that stay besides the last one of each revision. */
 const NEWEST_KEPT = 10;
@@ -25,77 +21,64 @@ const NEWEST_KEPT = 10;
 /** Old records to remove in one transaction, which has other changes too. */
 const REMOVALS_MAX = 50;
 
-const { CREATED, UPDATED, REPEATED, UNCHANGED, REMOVED } = DeployedService_Change;
-
-export function deployedService(service: Service, change: DeployedService_Change): DeployedService {
-  return create(DeployedServiceSchema, {
-    name: nameOf(service),
-    serviceId: service.id,
-    change,
-    digest: digestOf(service),
-    specVersion: service.specVersion?.index ?? 0n,
-    isJob: isJob(service),
-  });
+/** The deployments of a stack, oldest first. */
+export function historyOf(tx: ReadTransaction, stack: string, old: Resource | undefined): readonly Deployment[] {
+  const stored = deploymentsOf(tx, stack);
+  return (old && withOldRecord(tx, stored, latestIn(stored, stack), old)) ?? stored;
 }
 
-/** Gives the latest series of single changes the same record that a whole deployment has. Call it before it is noted. */
-export function recordSeries(tx: WriteTransaction, random: Random, stack: string, view: StackView): void {
-  const { record, revisions, services } = view;
-  const { number } = record.last;
-  const newest = deploymentsOf(tx, stack).at(-1);
-  // Whole deployments have their record from the start.
-  if (record.lastMs === 0 || (newest !== undefined && newest.number > number)) return;
-  const known = newest?.number === number ? newest : undefined;
-  const listed = new Set(known?.services.map(({ name }) => name));
-  const added = record.members.filter(({ name, updatedIn }) => updatedIn === number && !listed.has(name));
-  if (added.length === 0) return;
-  const present = new Map(services.map((service) => [nameOf(service), service]));
-  const before = new Map(recordIn(recordResource(tx, stack)).members.map((member) => [member.name, member]));
-  const members = added.map((member) => {
-    const service = present.get(member.name);
-    const [serviceId = ''] = before.get(member.name)?.version.split(' ') ?? [];
-    return service === undefined
-      ? create(DeployedServiceSchema, { name: member.name, serviceId, change: REMOVED })
-      : deployedService(service, changeOf(member, service));
-  });
-  const { wayBack, wayBackPrunes } = known ?? wayBackOf(tx, revisions, services);
-  const deployment = create(DeploymentSchema, {
-    stack,
-    number,
-    origin: originOf(record),
-    startedAt: known?.startedAt ?? timestampFromMs(added.reduce((ms, one) => Math.min(ms, one.updatedMs), Infinity)),
-    state: Deployment_State.RUNNING,
-    wayBack,
-    wayBackPrunes,
-    services: [...(known?.services ?? []), ...members].sort((a, b) => (a.name < b.name ? -1 : 1)),
-  });
-  putDeployment(tx, random, deployment);
+/** It has the number 0 if the stack has no history yet. */
+export function latestOf(tx: ReadTransaction, stack: string): Latest {
+  return latestIn(historyOf(tx, stack, oldRecordOf(tx, stack)), stack);
 }
 
-function changeOf({ changedIn, updatedIn }: Member, service: Service): DeployedService_Change {
-  if (changedIn.number !== updatedIn) return isJob(service) ? REPEATED : UNCHANGED;
-  return service.previousSpec === undefined && service.updateStatus === undefined ? CREATED : UPDATED;
+/** A deployment gets the status only when it is written completely. */
+export function latestIn(history: readonly Deployment[], stack: string): Latest {
+  const newest = history.at(-1) ?? create(DeploymentSchema, { stack });
+  const earlier = history.findLast((one) => one.stackStatus)?.stackStatus ?? create(StackStatusSchema);
+  return { ...newest, stackStatus: newest.stackStatus ?? { ...earlier, changedMs: 0 } };
 }
 
-function originOf({ last, wentBack }: StackRecord): Deployment_Origin {
-  if (last.by === 'person') return Deployment_Origin.UPDATES;
-  if (last.by === 'data') return Deployment_Origin.NEW_DATA;
-  return wentBack?.deployment === last.number ? Deployment_Origin.AUTOMATIC_ROLLBACK : Deployment_Origin.ROLLBACK;
+/** Stores the newest deployment, and what was imported with it. Writes only what has changed. */
+export function storeLatest(tx: WriteTransaction, random: Random, latest: Latest): void {
+  const { stack, number } = latest;
+  if (number === 0) return;
+  const old = oldRecordOf(tx, stack);
+  const stored = new Map(deploymentsOf(tx, stack).map((one) => [one.number, one]));
+  const history = historyOf(tx, stack, old);
+  for (const one of [...history.filter((each) => each.number !== number), latest]) {
+    const before = stored.get(one.number);
+    stored.delete(one.number);
+    if (before === undefined || !equals(DeploymentSchema, before, one)) putDeployment(tx, random, one);
+  }
+  for (const repeated of stored.values()) removeDeployment(tx, repeated);
+  if (old === undefined || equals(StackStatusSchema, latestIn(history, stack).stackStatus, latest.stackStatus)) return;
+  tx.remove('resource', old.id);
 }
 
-/** Notes the revision that the stack's last deployment has led to. */
-export function noteRevision(tx: WriteTransaction, random: Random, stack: string, revision: number): void {
-  const newest = deploymentsOf(tx, stack).at(-1);
-  if (newest?.revision === 0) putDeployment(tx, random, { ...newest, revision });
+/** The last automatic rollback, until somebody deploys again. New data count as that if only data went back. */
+export function standingRollback(history: readonly Deployment[]): WentBack | undefined {
+  const newest = history.slice(-NEWEST_KEPT);
+  const at = newest.findLastIndex(({ wentBack }) => wentBack !== undefined);
+  const wentBack = newest[at]?.wentBack;
+  const isNext = ({ origin, order }: Deployment): boolean =>
+    origin === Deployment_Origin.NEW_DATA
+      ? wentBack?.isData === true
+      : origin === Deployment_Origin.UPDATES || order !== undefined;
+  return newest.slice(at + 1).some(isNext) ? undefined : wentBack;
 }
 
 /** The last deployment by swarmctl always stays: because of it, the stack has revisions without a label. */
-export function trimDeployments(tx: WriteTransaction, stack: string): void {
+export function trimDeployments(tx: WriteTransaction, random: Random, stack: string): void {
   const deployments = deploymentsOf(tx, stack);
   const kept = new Set([
     ...deployments.slice(-NEWEST_KEPT),
     ...revisionsOf(tx, stack).map(({ number }) => deployments.findLast(({ revision }) => revision === number)),
     deployments.findLast(({ origin }) => origin === Deployment_Origin.DEPLOY),
   ]);
-  for (const old of deployments.filter((one) => !kept.has(one)).slice(0, REMOVALS_MAX)) removeDeployment(tx, old);
+  const outdated = deployments.filter(({ stackStatus }) => stackStatus !== undefined).slice(0, -1);
+  for (const old of deployments.filter((one) => !kept.has(one) || outdated.includes(one)).slice(0, REMOVALS_MAX)) {
+    if (kept.has(old)) putDeployment(tx, random, { ...old, stackStatus: undefined });
+    else removeDeployment(tx, old);
+  }
 }

@@ -1,179 +1,244 @@
 import {
+  create,
+  DeployedService_Change,
   DeployedService_State,
+  DeployedServiceSchema,
   Deployment_Origin,
   Deployment_State,
+  DeploymentSchema,
   hasRolledItselfBack,
+  isJob,
   msFromTimestamp,
   nameOf,
+  timestampFromMs,
+  TrackedService_CrashSchema,
+  TrackedService_FailureSchema,
+  TrackedServiceSchema,
+  type DeployedService,
   type Deployment,
   type Service,
   type ServiceSpec,
+  type StackStatus,
+  type TrackedService,
 } from '../../../../api/index.js';
 import type { ReadTransaction } from '../../../../store/index.js';
-import {
-  deploymentsOf,
-  failedUpdateMs,
-  QUIET_MS,
-  recoveryMs,
-  runningMs,
-  specDigest,
-  taskDigest,
-} from '../../model/index.js';
 import { automaticChange } from '../../../automation/model/index.js';
+import { failedUpdateMs, QUIET_MS, recoveryMs, runningMs, specDigest, taskDigest } from '../../model/index.js';
 import { isWaiting } from './stack-order.js';
-import type { Failure, Member, Series, StackRecord } from './stack-record.js';
 import { asRemembered } from './stack-revision.js';
 
 /** Crashing specs to remember for each service: as many as a stack keeps revisions by default. */
-const CRASHES_MAX = 10;
+export const CRASHES_MAX = 10;
 
-/** A failure that is this much older than the record was dealt with, or accepted, under an earlier release. */
+/** A failure that is this much older than the stack's history was dealt with, or accepted, under an earlier release. */
 const OLD_FAILURE_MS = 120_000;
 
-/** An update, creation or removal of a service that the record lacks. */
-interface Update extends Pick<Member, 'name' | 'version' | 'digest' | 'updatedMs'> {
-  readonly by: Series['by'];
+const { CREATED, UPDATED, REPEATED, UNCHANGED, REMOVED } = DeployedService_Change;
+const { UPDATES, DEPLOY, ROLLBACK, NEW_DATA } = Deployment_Origin;
+
+/** The newest deployment of a stack. */
+export type Latest = Deployment & { readonly stackStatus: StackStatus };
+
+/** An update, creation or removal of a service that no leader has noted yet. */
+interface Update extends Pick<TrackedService, 'name' | 'serviceId' | 'specVersion' | 'digest' | 'updatedMs'> {
+  readonly origin: Deployment_Origin;
   readonly isChange: boolean;
 }
 
-interface Sight {
-  readonly stack: string;
+interface StackState {
   readonly services: readonly Service[];
   readonly nowMs: number;
-  /** The deployment that has made all the updates. Without it, they are grouped by their times. */
-  readonly whole?: Series;
+  /** Whether the given deployment has made all the updates. If not, they are grouped by their times. */
+  readonly isWhole?: boolean;
 }
 
-/** The record with all that has happened to the services since it was written. */
-export function followed(
-  tx: ReadTransaction,
-  record: StackRecord,
-  { stack, services, nowMs, whole }: Sight,
-): StackRecord {
-  const deployments = deploymentsOf(tx, stack);
+/** The newest deployment after all that has happened to the services: the given one, or one that their updates open. */
+export function followed(tx: ReadTransaction, known: Latest, { services, nowMs, isWhole = false }: StackState): Latest {
+  const isWriting = known.state === Deployment_State.WRITING;
+  if (isWriting && !isWhole) return known;
   const present = new Map(services.map((service) => [nameOf(service), service]));
-  const members = new Map(record.members.map((member) => [member.name, member]));
+  const tracked = new Map(known.stackStatus.services.map((one) => [one.name, one]));
   const updates = [
-    ...services.flatMap((service) => updateOf(service, members.get(nameOf(service))) ?? []),
-    ...record.members
-      .filter(({ name, version }) => version !== '' && !present.has(name))
+    ...services.flatMap((service) => updateOf(service, tracked.get(nameOf(service))) ?? []),
+    ...known.stackStatus.services
+      .filter(({ name, serviceId }) => serviceId !== '' && !present.has(name))
       .map(({ name }) => removal(name, nowMs)),
   ];
-  let { last, lastMs, wentBack } = record;
-  for (const { by, isChange, ...seen } of updates.sort((a, b) => a.updatedMs - b.updatedMs)) {
-    const old = members.get(seen.name);
-    const goesOn =
-      whole === undefined && by === last.by && isSoon(lastMs, seen.updatedMs) && old?.updatedIn !== last.number;
-    // An earlier release may have removed this record, and has left those of the deployments.
-    if (!goesOn) last = whole ?? { number: Math.max(last.number, deployments.at(-1)?.number ?? 0) + 1, by };
-    lastMs = seen.updatedMs;
-    if (by === 'person' || (by === 'data' && wentBack?.isData === true)) wentBack = undefined;
+  let [latest, { changedMs }] = [known, known.stackStatus];
+  let listed = new Map(known.services.map((one) => [one.name, one]));
+  for (const { origin, isChange, ...seen } of updates.sort((a, b) => a.updatedMs - b.updatedMs)) {
+    const { name, updatedMs } = seen;
+    const [old, service] = [tracked.get(name), present.get(name)];
+    const goesOn = changedMs > 0 && origin === latest.origin && isSoon(changedMs, updatedMs) && !listed.has(name);
+    if (!isWhole && !goesOn) [latest, listed] = [nextDeployment(latest, origin, updatedMs), new Map()];
+    if (!isWhole) changedMs = updatedMs;
     // Corrected data give a failed deployment another try. Data that arrive during a wait join its deployment.
-    const service = present.get(seen.name);
-    const isRetry =
-      by === 'data' && (old?.failure?.isHandled === false || (service !== undefined && isWaiting(tx, service)));
-    const changedIn = old !== undefined && (!isChange || isRetry) ? old.changedIn : last;
+    const isRetry = origin === NEW_DATA && old && (isOpen(old) || (service !== undefined && isWaiting(tx, service)));
+    const isNew = old === undefined || (isChange && !isRetry);
+    const { changedIn, changedBy } = isNew ? { changedIn: latest.number, changedBy: latest.origin } : old;
     const failure = old === undefined ? oldFailure(service, nowMs) : undefined;
-    members.set(seen.name, { ...seen, failure, updatedIn: last.number, changedIn, crashes: old?.crashes ?? [] });
+    tracked.set(
+      name,
+      create(TrackedServiceSchema, { ...seen, changedIn, changedBy, failure, crashes: old?.crashes ?? [] }),
+    );
+    if (!isWriting) listed.set(name, entryOf(old ?? seen, service, changedIn === latest.number));
   }
-  // No later update joins a whole deployment.
-  if (whole !== undefined) [last, lastMs, wentBack] = [whole, 0, undefined];
-  const inUse = new Set([last.number, ...services.map((service) => members.get(nameOf(service))?.changedIn.number)]);
-  const kept = [...members.values()].filter(({ changedIn }) => inUse.has(changedIn.number));
-  return {
-    ...record,
-    last,
-    lastMs,
-    wentBack,
-    members: kept.map((member) => withHealth(tx, member, present.get(member.name), { deployments, nowMs })),
-  };
+  if (updates.length > 0 && !isWriting) latest = reopened(latest, [...listed.values()]);
+  const inUse = new Set([latest.number, ...services.map((service) => tracked.get(nameOf(service))?.changedIn)]);
+  const kept = [...tracked.values()]
+    .filter(({ changedIn }) => inUse.has(changedIn))
+    .map((one) => withHealth(tx, one, present.get(one.name), { latest, nowMs }));
+  return { ...latest, stackStatus: { ...latest.stackStatus, services: kept, changedMs } };
 }
 
-function updateOf(service: Service, old: Member | undefined): Update | undefined {
+/** A deployment without services, which takes over the status of the stack. */
+export function nextDeployment(
+  { stack, number, stackStatus }: Latest,
+  origin: Deployment_Origin,
+  atMs: number,
+): Latest {
+  const next = {
+    stack,
+    number: Math.max(number, stackStatus.removedNumber) + 1,
+    origin,
+    startedAt: timestampFromMs(atMs),
+  };
+  return { ...create(DeploymentSchema, next), stackStatus: { ...stackStatus, changedMs: 0 } };
+}
+
+/** A change may join a deployment that has already got its verdict. */
+function reopened(latest: Latest, services: readonly DeployedService[]): Latest {
+  const running = { state: Deployment_State.RUNNING, reason: '', endedAt: undefined, failedAt: undefined, revision: 0 };
+  return { ...latest, ...running, services: services.toSorted((a, b) => (a.name < b.name ? -1 : 1)) };
+}
+
+/** What a deployment of single changes says about one of them. */
+export function entryOf(
+  { name, serviceId }: Pick<TrackedService, 'name' | 'serviceId'>,
+  service: Service | undefined,
+  isChanged: boolean,
+): DeployedService {
+  if (service === undefined) return create(DeployedServiceSchema, { name, serviceId, change: REMOVED });
+  if (!isChanged) return deployedService(service, isJob(service) ? REPEATED : UNCHANGED);
+  return deployedService(
+    service,
+    service.previousSpec === undefined && service.updateStatus === undefined ? CREATED : UPDATED,
+  );
+}
+
+export function deployedService(service: Service, change: DeployedService_Change): DeployedService {
+  return create(DeployedServiceSchema, {
+    ...versionOf(service),
+    name: nameOf(service),
+    change,
+    digest: digestOf(service),
+    isJob: isJob(service),
+  });
+}
+
+export function updateOf(service: Service, old: TrackedService | undefined): Update | undefined {
   const version = versionOf(service);
   const updatedMs = msFromTimestamp(service.updateStatus?.startedAt ?? service.meta?.updatedAt);
   const isBack = hasRolledItselfBack(service);
   if (old !== undefined) {
+    const isSame = isSameVersion(old, version);
     // A service's own rollback is no update, but may be all that is left of one that no leader has noted.
-    const isNoted = isBack
-      ? old.failure?.startedMs === updatedMs || (old.version !== version && isSoon(old.updatedMs, updatedMs))
-      : old.version === version;
-    if (isNoted) return undefined;
+    if (isBack ? old.failure?.startedMs === updatedMs || (!isSame && isSoon(old.updatedMs, updatedMs)) : isSame)
+      return undefined;
   }
   const digest = digestOf(service);
   const isChange = isBack || digest !== old?.digest;
-  const by = authorOf(service);
-  return isChange || by === 'person' ? { name: nameOf(service), version, digest, updatedMs, by, isChange } : undefined;
+  const kind = automaticChange(service)?.kind;
+  const origin = kind === undefined ? UPDATES : kind === 'data' ? NEW_DATA : ROLLBACK;
+  return isChange || origin === UPDATES
+    ? { ...version, name: nameOf(service), digest, updatedMs, origin, isChange }
+    : undefined;
 }
 
 function removal(name: string, nowMs: number): Update {
-  return { name, version: '', digest: '', updatedMs: nowMs, by: 'person', isChange: true };
-}
-
-function authorOf(service: Service): Series['by'] {
-  const kind = automaticChange(service)?.kind;
-  if (kind === undefined) return 'person';
-  return kind === 'data' ? 'data' : 'rollback';
+  return { name, serviceId: '', specVersion: 0n, digest: '', updatedMs: nowMs, origin: UPDATES, isChange: true };
 }
 
 function withHealth(
   tx: ReadTransaction,
-  member: Member,
+  tracked: TrackedService,
   service: Service | undefined,
-  { deployments, nowMs }: { readonly deployments: readonly Deployment[]; readonly nowMs: number },
-): Member {
-  if (service === undefined) return member;
+  { latest, nowMs }: { readonly latest: Deployment; readonly nowMs: number },
+): TrackedService {
+  if (service === undefined) return tracked;
   const version = versionOf(service);
+  const startedMs = failedUpdateMs(service) ?? failedDeploymentMs(tracked, latest);
   return {
-    ...member,
-    version,
-    digest: version === member.version ? member.digest : digestOf(service),
-    failure: failureOf(failedUpdateMs(service) ?? failedDeploymentMs(member, deployments), member.failure),
-    crashes: crashesOf(tx, service, member.crashes, nowMs),
+    ...tracked,
+    ...version,
+    digest: isSameVersion(version, tracked) ? tracked.digest : digestOf(service),
+    failure: tracked.failure?.startedMs === startedMs ? tracked.failure : failureAt(startedMs, false),
+    crashes: crashesOf(tx, service, tracked.crashes, nowMs),
   };
 }
 
-function oldFailure(service: Service | undefined, nowMs: number): Failure | undefined {
+function oldFailure(service: Service | undefined, nowMs: number): TrackedService['failure'] {
   const startedMs = service && failedUpdateMs(service);
-  return startedMs === undefined || nowMs - startedMs < OLD_FAILURE_MS ? undefined : { startedMs, isHandled: true };
+  return nowMs - (startedMs ?? nowMs) < OLD_FAILURE_MS ? undefined : failureAt(startedMs, true);
 }
 
-/** The start of the whole deployment that changed the service last, if the service failed in it. */
-function failedDeploymentMs({ name, changedIn }: Member, deployments: readonly Deployment[]): number | undefined {
-  const deployment = deployments.find(({ number }) => number === changedIn.number);
-  if (deployment?.origin !== Deployment_Origin.DEPLOY || deployment.state !== Deployment_State.FAILED) return undefined;
-  const isCause = deployment.services.some((one) => one.name === name && one.state === DeployedService_State.FAILED);
-  return isCause && deployment === deployments.at(-1) ? msFromTimestamp(deployment.startedAt) : undefined;
+function failureAt(startedMs: number | undefined, isHandled: boolean): TrackedService['failure'] {
+  return startedMs === undefined ? undefined : create(TrackedService_FailureSchema, { startedMs, isHandled });
 }
 
-function failureOf(startedMs: number | undefined, known: Failure | undefined): Failure | undefined {
-  if (startedMs === undefined) return undefined;
-  return known?.startedMs === startedMs ? known : { startedMs, isHandled: false };
+/** The start of the newest deployment, if that came whole and the service made it fail. */
+function failedDeploymentMs({ name, changedIn }: TrackedService, latest: Deployment): number | undefined {
+  if (changedIn !== latest.number || latest.origin !== DEPLOY || latest.state !== Deployment_State.FAILED)
+    return undefined;
+  const isCause = latest.services.some((one) => one.name === name && one.state === DeployedService_State.FAILED);
+  return isCause ? msFromTimestamp(latest.startedAt) : undefined;
 }
 
-function crashesOf(tx: ReadTransaction, service: Service, known: Member['crashes'], nowMs: number): Member['crashes'] {
+type Crashes = TrackedService['crashes'];
+
+function crashesOf(tx: ReadTransaction, service: Service, known: Crashes, nowMs: number): Crashes {
   const digest = taskDigest(service.spec?.task);
   const crash = known.find((each) => each.digest === digest);
   const neededMs = recoveryMs(tx, service, nowMs);
   if (crash === undefined) {
-    return neededMs === undefined ? known : [...known, { digest, recoveryMs: neededMs }].slice(-CRASHES_MAX);
+    if (neededMs === undefined) return known;
+    return [...known, create(TrackedService_CrashSchema, { digest, recoveryMs: neededMs })].slice(-CRASHES_MAX);
   }
   const hasRecovered = neededMs === undefined && runningMs(tx, service, nowMs) >= crash.recoveryMs;
   return hasRecovered ? known.filter((each) => each !== crash) : known;
 }
 
 /** Whether this spec of a service was last seen crashing. */
-export function isCrashing({ members }: StackRecord, service: Service): boolean {
-  const member = members.find(({ name }) => name === nameOf(service));
-  return member?.crashes.some(({ digest }) => digest === taskDigest(service.spec?.task)) === true;
+export function isCrashing({ stackStatus }: Latest, service: Service): boolean {
+  const tracked = stackStatus.services.find(({ name }) => name === nameOf(service));
+  return tracked?.crashes.some(({ digest }) => digest === taskDigest(service.spec?.task)) === true;
+}
+
+/** Whether an update of the service has failed, and nothing was decided about it yet. */
+export function isOpen({ failure }: TrackedService): boolean {
+  return failure?.isHandled === false;
+}
+
+/** Notes that the failures of these services need no decision any more. */
+export function handled(latest: Latest, isMeant: (tracked: TrackedService) => boolean, refusal = ''): Latest {
+  const services = latest.stackStatus.services.map((one) =>
+    one.failure !== undefined && isMeant(one) ? { ...one, failure: { ...one.failure, isHandled: true, refusal } } : one,
+  );
+  return { ...latest, stackStatus: { ...latest.stackStatus, services } };
 }
 
 function isSoon(earlierMs: number, laterMs: number): boolean {
   return Math.abs(laterMs - earlierMs) < QUIET_MS.deployment;
 }
 
-function versionOf({ id, specVersion }: Service): string {
-  return `${id} ${specVersion?.index ?? 0n}`;
+type ServiceVersion = Pick<TrackedService, 'serviceId' | 'specVersion'>;
+
+function versionOf({ id, specVersion }: Service): ServiceVersion {
+  return { serviceId: id, specVersion: specVersion?.index ?? 0n };
+}
+
+export function isSameVersion(one: ServiceVersion, other: ServiceVersion | undefined): boolean {
+  return one.serviceId === other?.serviceId && one.specVersion === other.specVersion;
 }
 
 const DIGESTS = new WeakMap<ServiceSpec, string>();

@@ -1,27 +1,29 @@
-import { stackOf, type Finding } from '../../../../api/index.js';
+import { stackOf, type Finding, type StackStatus, type TrackedService, type WentBack } from '../../../../api/index.js';
 import { argv, remedy } from '../../../../base/index.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
-import { failedUpdateMs } from '../../model/index.js';
-import { recordIn, STACK_RECORD_KIND, type Member, type StackRecord } from './stack-record.js';
+import { allDeployments, failedUpdateMs } from '../../model/index.js';
+import { historyOf, latestIn, standingRollback } from './deployment-records.js';
+import { OLD_RECORD_KIND } from './old-record.js';
 import { REVISIONS_BYTES_MAX } from './stack-revision.js';
 
-type Problem = Omit<Finding, 'id' | 'severity' | 'subject'>;
+type StackFinding = Omit<Finding, 'id' | 'severity' | 'subject'>;
 
 /** At most one finding for each stack with revisions. */
 export function stackFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
-  return tx.find('resource', by.resourceKind(STACK_RECORD_KIND)).flatMap((resource) => {
-    const stack = stackOf(resource) ?? '';
-    const record = recordIn(resource);
-    const [stuck] = record.members.flatMap((member) => cannotGoBack(tx, stack, member) ?? []);
-    const problem = stuck ?? wentBack(stack, record) ?? tooLarge(stack, record);
+  const old = new Map(tx.find('resource', by.resourceKind(OLD_RECORD_KIND)).map((one) => [stackOf(one) ?? '', one]));
+  return [...new Set([...allDeployments(tx).map(({ stack }) => stack), ...old.keys()])].flatMap((stack) => {
+    const history = historyOf(tx, stack, old.get(stack));
+    const { stackStatus } = latestIn(history, stack);
+    const [stuck] = stackStatus.services.flatMap((tracked) => cannotGoBack(tx, stack, tracked) ?? []);
+    const problem = stuck ?? wentBack(stack, standingRollback(history)) ?? tooLarge(stack, stackStatus);
     if (problem === undefined) return [];
     const sinceMs = Math.min(problem.sinceMs, nowMs);
     return [{ ...problem, id: `stack:${stack}`, severity: 'warning', subject: stack, stack, sinceMs }];
   });
 }
 
-function cannotGoBack(tx: ReadTransaction, stack: string, { name, failure }: Member): Problem | undefined {
-  if (failure?.refusal === undefined) return undefined;
+function cannotGoBack(tx: ReadTransaction, stack: string, { name, failure }: TrackedService): StackFinding | undefined {
+  if (!failure?.refusal) return undefined;
   const [service] = tx.find('service', by.name(name));
   if (service === undefined || failedUpdateMs(service) !== failure.startedMs) return undefined;
   return {
@@ -34,7 +36,7 @@ function cannotGoBack(tx: ReadTransaction, stack: string, { name, failure }: Mem
   };
 }
 
-function wentBack(stack: string, { wentBack: back }: StackRecord): Problem | undefined {
+function wentBack(stack: string, back: WentBack | undefined): StackFinding | undefined {
   if (back === undefined) return undefined;
   return {
     code: 'stack-went-back',
@@ -46,8 +48,8 @@ function wentBack(stack: string, { wentBack: back }: StackRecord): Problem | und
   };
 }
 
-function tooLarge(stack: string, { tooLargeSinceMs }: StackRecord): Problem | undefined {
-  if (tooLargeSinceMs === undefined) return undefined;
+function tooLarge(stack: string, { tooLargeSinceMs }: StackStatus): StackFinding | undefined {
+  if (tooLargeSinceMs === 0) return undefined;
   return {
     code: 'stack-too-large',
     what: `stack ${stack} gets no new revisions`,

@@ -1,29 +1,33 @@
 import {
+  Deployment_Origin,
   hasRolledItselfBack,
   isPaused,
   nameOf,
   PortConfig_PublishMode,
   type Service,
   type ServiceSpec,
+  type TrackedService,
 } from '../../../../api/index.js';
 import { THRESHOLDS } from '../../../../specs/replicas.js';
 import type { ReadTransaction } from '../../../../store/index.js';
 import { publishedPorts } from '../../../ports/model/index.js';
 import { withDataOf, withDueData } from '../../../automation/manager/index.js';
 import { recoveryMs, runningMs, servicesIn, type StackRevision } from '../../model/index.js';
-import { isCrashing } from './stack-deployments.js';
-import type { Member, StackRecord } from './stack-record.js';
+import { isCrashing, isOpen, type Latest } from './stack-deployments.js';
 import { planRestore } from './stack-restore.js';
 import { asRemembered, isSameService, type RestorePlan, type RevisionMark } from './stack-revision.js';
 
-/** A stack at one moment. Its record is up to date. */
+/** A stack at one moment. */
 export interface StackView {
   readonly tx: ReadTransaction;
   readonly services: readonly Service[];
   readonly revisions: readonly StackRevision[];
   /** The newest revision, if the services are as in it. */
   readonly present: StackRevision | undefined;
-  readonly record: StackRecord;
+  /** Up to date, so it may not be stored yet. */
+  readonly latest: Latest;
+  /** Whether a service was updated since the newest deployment was stored. */
+  readonly isUpdated: boolean;
   readonly nowMs: number;
 }
 
@@ -33,16 +37,16 @@ export type Remedy =
   | { readonly kind: 'refuse'; readonly why: string }
   | { readonly kind: 'go-back'; readonly target: StackRevision; readonly plan: RestorePlan };
 
-export function remedyFor(view: StackView, failed: Member): Remedy {
-  const { tx, record, nowMs } = view;
-  const { number, by } = failed.changedIn;
-  const names = new Set(record.members.filter(({ changedIn }) => changedIn.number === number).map(({ name }) => name));
+export function remedyFor(view: StackView, failed: TrackedService): Remedy {
+  const { tx, latest, nowMs } = view;
+  const changedWith = latest.stackStatus.services.filter(({ changedIn }) => changedIn === failed.changedIn);
+  const names = new Set(changedWith.map(({ name }) => name));
   const services = view.services.filter((each) => names.has(nameOf(each)));
   const service = services.find((each) => nameOf(each) === failed.name);
   if (service?.spec === undefined) return { kind: 'none' };
-  if (by === 'rollback') return { kind: 'refuse', why: 'that update was a rollback of the stack already' };
+  if (isRollback(failed.changedBy)) return { kind: 'refuse', why: 'that update was a rollback of the stack already' };
   // Somebody has chosen a revision since.
-  if (view.present?.from !== undefined && record.last.by === 'rollback') return { kind: 'none' };
+  if (view.present?.from !== undefined && isRollback(latest.origin)) return { kind: 'none' };
   if (withDueData(tx, service.spec) !== service.spec) return { kind: 'wait' };
   if (services.length === names.size && services.every((each) => hasRolledItselfBack(each) && !isBroken(view, each))) {
     return {
@@ -50,13 +54,13 @@ export function remedyFor(view: StackView, failed: Member): Remedy {
     };
   }
   for (const target of candidates(view.revisions)) {
-    const plan = partOf(view, target, names, by === 'data');
+    const plan = partOf(view, target, names, failed.changedBy === Deployment_Origin.NEW_DATA);
     // A service that is back already may only crash because another one is broken.
     const mendsCause = plan.changed.some(({ now }) => isBroken(view, now));
     const changed = new Set([...plan.changed.map(({ now }) => now), ...plan.created].map(nameOf));
     const restored = servicesIn(target).filter((each) => (mendsCause ? changed : names).has(nameOf(each)));
     // The task history also knows of crashes while an earlier release led.
-    if (restored.some((each) => isCrashing(record, each) || recoveryMs(tx, each, nowMs) !== undefined)) continue;
+    if (restored.some((each) => isCrashing(latest, each) || recoveryMs(tx, each, nowMs) !== undefined)) continue;
     if (isBroken(view, service) && !mendsCause) break;
     return changed.size === 0 ? { kind: 'none' } : { kind: 'go-back', target, plan };
   }
@@ -101,10 +105,10 @@ export function isOnlyData(tx: ReadTransaction, { changed, created }: RestorePla
 
 /** The mark that the present revision deserves; undefined if it keeps the one it has. */
 export function markFor(view: StackView): RevisionMark | undefined {
-  const { tx, services, record, present, nowMs } = view;
+  const { tx, services, latest, present, nowMs } = view;
   if (services.some((service) => isBroken(view, service)) || shareAPort(services)) return 'failed';
   // Tasks that are missing without a crash have lost their node, which is not the revision's fault.
-  if (present?.state === 'good' || record.members.some(isOpen)) return undefined;
+  if (present?.state === 'good' || latest.stackStatus.services.some(isOpen)) return undefined;
   const leastMs = Math.min(...services.map((service) => runningMs(tx, service, nowMs)));
   if (leastMs < 0) return undefined;
   return leastMs >= THRESHOLDS.revision.steadyMs && !services.some((service) => hasLostAllNodes(view, service))
@@ -112,13 +116,12 @@ export function markFor(view: StackView): RevisionMark | undefined {
     : 'ran';
 }
 
-/** Whether an update of the service has failed, and nothing was decided about it yet. */
-export function isOpen({ failure }: Member): boolean {
-  return failure?.isHandled === false;
+function isRollback(origin: Deployment_Origin): boolean {
+  return origin === Deployment_Origin.ROLLBACK || origin === Deployment_Origin.AUTOMATIC_ROLLBACK;
 }
 
-function isBroken({ record }: StackView, service: Service): boolean {
-  return isPaused(service) || isCrashing(record, service);
+function isBroken({ latest }: StackView, service: Service): boolean {
+  return isPaused(service) || isCrashing(latest, service);
 }
 
 /** A service may roll itself back to a port that another one has taken. No rollback could restore that state. */

@@ -1,13 +1,12 @@
-import { hasFailed, nameOf, taskReason } from '../../../../api/index.js';
+import { create, Deployment_Origin, hasFailed, nameOf, taskReason, WentBackSchema } from '../../../../api/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
 import { deploymentsOf, revisionsOf, servicesOfStack } from '../../model/index.js';
 import type { RestoreDeps, StackSettings } from '../../../automation/manager/index.js';
 import { failedWait, STACK_ROLLBACK_REASON } from '../../../start-order/model/index.js';
-import { recordSeries, trimDeployments, noteRevision } from './deployment-records.js';
-import { followed } from './stack-deployments.js';
-import { isOnlyData, isOpen, markFor, remedyFor, type StackView } from './stack-plan.js';
-import { handled, recordIn, recordResource, storeRecord } from './stack-record.js';
-import { CannotGoBack, restoreStack } from './stack-restore.js';
+import { latestOf, storeLatest, trimDeployments } from './deployment-records.js';
+import { followed, handled, isOpen, nextDeployment } from './stack-deployments.js';
+import { isOnlyData, markFor, remedyFor, type StackView } from './stack-plan.js';
+import { CannotGoBack, restoreStack, wayBackOf } from './stack-restore.js';
 import { isPresent, markRevision, recordRevision, REVISIONS_BYTES_MAX } from './stack-revision.js';
 
 /** One look at one stack. Each step below is one transaction, and decides from what that reads. */
@@ -23,8 +22,12 @@ export function viewOf(tx: ReadTransaction, { stack, nowMs }: Pick<Look, 'stack'
   const revisions = revisionsOf(tx, stack);
   const newest = revisions.at(-1);
   const present = newest !== undefined && isPresent(tx, newest, services) ? newest : undefined;
-  const record = followed(tx, recordIn(recordResource(tx, stack)), { stack, services, nowMs });
-  return { tx, services, revisions, present, record, nowMs };
+  const known = latestOf(tx, stack);
+  const next = followed(tx, known, { services, nowMs });
+  const isUpdated = next.number !== known.number || next.services.length !== known.services.length;
+  const isStored = deploymentsOf(tx, stack).some(({ number }) => number === next.number);
+  const latest = isStored ? next : { ...next, ...wayBackOf(tx, revisions, services) };
+  return { tx, services, revisions, present, latest, isUpdated, nowMs };
 }
 
 /** Notes deployments and crashes. Returns the services whose failed updates need a decision. */
@@ -33,36 +36,32 @@ export function note(
   look: Look,
 ): { readonly failed: readonly string[]; readonly isUpdated: boolean } {
   const view = viewOf(tx, look);
-  const isUpdated = hasNews(view, look);
-  const record = look.settings.goesBack ? view.record : handled(view.record, () => true);
-  recordSeries(tx, look.deps.random, look.stack, view);
-  storeRecord(tx, look.deps.random, look.stack, record);
+  const latest = look.settings.goesBack ? view.latest : handled(view.latest, isOpen);
+  storeLatest(tx, look.deps.random, latest);
   if (view.present !== undefined && markFor(view) === 'failed') markRevision(tx, view.present, 'failed');
-  return { failed: record.members.filter(isOpen).map(({ name }) => name), isUpdated };
-}
-
-function hasNews({ tx, record }: StackView, { stack }: Look): boolean {
-  return record.lastMs !== recordIn(recordResource(tx, stack)).lastMs;
+  return { failed: latest.stackStatus.services.filter(isOpen).map(({ name }) => name), isUpdated: view.isUpdated };
 }
 
 /** Records the stack if it has changed, and removes the oldest revisions above the limits. */
 export function remember(tx: WriteTransaction, look: Look): 'known' | 'new' | 'too large' {
   const { stack, settings, deps, nowMs } = look;
-  const { services, present, record } = viewOf(tx, look);
+  const { services, present, latest } = viewOf(tx, look);
   const made = present ?? recordRevision(tx, deps.random, { stack, services });
-  const tooLargeSinceMs = made.bytes > REVISIONS_BYTES_MAX ? (record.tooLargeSinceMs ?? nowMs) : undefined;
-  storeRecord(tx, deps.random, stack, { ...record, tooLargeSinceMs });
-  trimDeployments(tx, stack);
-  if (tooLargeSinceMs !== undefined) return 'too large';
-  noteRevision(tx, deps.random, stack, made.number);
+  const fits = made.bytes <= REVISIONS_BYTES_MAX;
+  const stackStatus = {
+    ...latest.stackStatus,
+    tooLargeSinceMs: fits ? 0 : latest.stackStatus.tooLargeSinceMs || nowMs,
+  };
+  storeLatest(tx, deps.random, { ...latest, stackStatus, revision: latest.revision || (fits ? made.number : 0) });
+  trimDeployments(tx, deps.random, stack);
+  if (!fits) return 'too large';
   const revisions = revisionsOf(tx, stack);
   const lastGood = revisions.findLast(({ state }) => state === 'good');
-  const wayBack = deploymentsOf(tx, stack).at(-1)?.wayBack;
   let bytes = revisions.reduce((sum, revision) => sum + revision.bytes, 0);
   let count = revisions.length;
   for (const revision of revisions) {
     if (count <= settings.kept && bytes <= REVISIONS_BYTES_MAX) break;
-    const isNeeded = revision === lastGood || revision.number === wayBack;
+    const isNeeded = revision === lastGood || revision.number === latest.wayBack;
     if (revision.number === made.number || (isNeeded && bytes <= REVISIONS_BYTES_MAX)) continue;
     tx.remove('resource', revision.resource.id);
     count--;
@@ -76,13 +75,13 @@ export function judge(tx: WriteTransaction, look: Look): boolean {
   const view = viewOf(tx, look);
   const mark = markFor(view);
   if (view.present !== undefined && mark !== undefined) markRevision(tx, view.present, mark);
-  if ((mark ?? view.present?.state) !== 'good' || view.record.members.some(isOpen)) return false;
+  if ((mark ?? view.present?.state) !== 'good' || view.latest.stackStatus.services.some(isOpen)) return false;
   // A good stack no longer needs to go back.
-  const members = view.record.members.map((member) => ({
-    ...member,
-    failure: member.failure && { ...member.failure, refusal: undefined },
-  }));
-  storeRecord(tx, look.deps.random, look.stack, { ...view.record, members });
+  storeLatest(
+    tx,
+    look.deps.random,
+    handled(view.latest, () => true),
+  );
   return true;
 }
 
@@ -93,37 +92,38 @@ export function judge(tx: WriteTransaction, look: Look): boolean {
 export function takeBack(tx: WriteTransaction, look: Look, name: string): number | undefined {
   const { stack, deps, nowMs } = look;
   const view = viewOf(tx, look);
-  const failed = view.record.members.find((member) => member.name === name && isOpen(member));
+  const failed = view.latest.stackStatus.services.find((one) => one.name === name && isOpen(one));
   // A user may have begun to correct it since the stack was found quiet.
-  if (failed === undefined || hasNews(view, look)) return undefined;
+  if (failed === undefined || view.isUpdated) return undefined;
   const remedy = remedyFor(view, failed);
   if (remedy.kind === 'wait') return undefined;
   if (remedy.kind === 'refuse') throw new CannotGoBack(remedy.why);
-  const record = handled(view.record, ({ changedIn }) => changedIn.number === failed.changedIn.number);
+  const latest = handled(view.latest, (one) => isOpen(one) && one.changedIn === failed.changedIn);
   if (remedy.kind !== 'go-back') {
-    storeRecord(tx, deps.random, stack, record);
+    storeLatest(tx, deps.random, latest);
     return undefined;
   }
   const { target, plan } = remedy;
   const reason = `stack ${stack} went ${STACK_ROLLBACK_REASON} ${target.number}, as the update of ${name} failed`;
   const switches = restoreStack(tx, { stack, target, reason, failure: plan }, deps);
-  // Services that are made again must not count as the next deployment.
-  const after = followed(tx, record, { stack, services: servicesOfStack(tx, stack), nowMs });
-  const wentBack = {
-    revision: target.number,
-    deployment: after.last.number,
-    why: [whyFailed(view, name), ...switches].join('; '),
-    atMs: nowMs,
-    isData: isOnlyData(tx, plan),
-  };
-  storeRecord(tx, deps.random, stack, { ...after, wentBack });
+  const services = servicesOfStack(tx, stack);
+  const opened = nextDeployment(latest, Deployment_Origin.AUTOMATIC_ROLLBACK, nowMs);
+  const why = [whyFailed(view, name), ...switches].join('; ');
+  storeLatest(tx, deps.random, {
+    ...followed(tx, opened, { services, nowMs, isWhole: true }),
+    ...wayBackOf(tx, revisionsOf(tx, stack), services),
+    wentBack: create(WentBackSchema, { revision: target.number, why, atMs: nowMs, isData: isOnlyData(tx, plan) }),
+  });
   return target.number;
 }
 
 /** Notes why the failed update of a service cannot be taken back. It is not tried again. */
 export function giveUp(tx: WriteTransaction, { stack, deps }: Look, name: string, why: string): void {
-  const record = handled(recordIn(recordResource(tx, stack)), (member) => member.name === name, why);
-  storeRecord(tx, deps.random, stack, record);
+  storeLatest(
+    tx,
+    deps.random,
+    handled(latestOf(tx, stack), (one) => isOpen(one) && one.name === name, why),
+  );
 }
 
 function whyFailed({ tx, services }: StackView, name: string): string {

@@ -31,7 +31,7 @@ import {
   type RestoreDeps,
 } from '../../../automation/manager/index.js';
 import { isHeld } from '../../../automation/model/index.js';
-import { recordResource, STACK_RECORD_KIND } from './stack-record.js';
+import { OLD_RECORD_KIND, oldRecordOf } from './old-record.js';
 import { CannotGoBack } from './stack-restore.js';
 import { giveUp, judge, note, remember, takeBack, type Look } from './stack-steps.js';
 
@@ -69,7 +69,7 @@ class StackWork implements Reconciler {
     this.#quiet = new Quiet(deps.clock.monotonicMs(), QUIET_MS.deployment);
     for (const { spec } of tx.find('service', by.all()))
       this.#lookAt(stackOf(spec), 0, hasOwnLabels(spec?.annotations));
-    for (const kind of [REVISION_KIND, STACK_RECORD_KIND, DEPLOYMENT_KIND]) {
+    for (const kind of [REVISION_KIND, OLD_RECORD_KIND, DEPLOYMENT_KIND]) {
       for (const resource of tx.find('resource', by.resourceKind(kind))) this.#lookAt(stackOf(resource), 0, true);
     }
   }
@@ -154,7 +154,7 @@ class StackWork implements Reconciler {
   /** A stack that only lost its labels keeps its revisions. */
   async #forget(stack: string, isGone: boolean): Promise<number | undefined> {
     const { store } = this.deps;
-    const [record, revisions] = store.view((tx) => [recordResource(tx, stack), revisionsOf(tx, stack)] as const);
+    const [record, revisions] = store.view((tx) => [oldRecordOf(tx, stack), revisionsOf(tx, stack)] as const);
     await store.batch((batch) => {
       for (const deployment of batch.update((tx) => deploymentsOf(tx, stack))) {
         batch.update((tx) => removeDeployment(tx, deployment));

@@ -1,11 +1,4 @@
-import {
-  create,
-  Deployment_Origin,
-  Deployment_State,
-  DeploymentSchema,
-  timestampFromMs,
-  type Deployment,
-} from '../../../../api/index.js';
+import { Deployment_Origin, Deployment_State, type Deployment } from '../../../../api/index.js';
 import type { Random } from '../../../../base/index.js';
 import type { WriteTransaction } from '../../../../store/index.js';
 import {
@@ -16,9 +9,10 @@ import {
   revisionsOf,
   servicesOfStack,
 } from '../../model/index.js';
-import { followed } from './stack-deployments.js';
+import { judgeIn } from '../judge.js';
+import { latestOf, storeLatest } from './deployment-records.js';
+import { followed, nextDeployment } from './stack-deployments.js';
 import { markFor } from './stack-plan.js';
-import { recordIn, recordResource, storeRecord } from './stack-record.js';
 import { wayBackOf } from './stack-restore.js';
 import { isPresent, markRevision, recordRevision, REVISIONS_BYTES_MAX } from './stack-revision.js';
 import { viewOf } from './stack-steps.js';
@@ -38,52 +32,55 @@ export function startWriting(
   { random, nowMs }: Moment,
 ): Deployment {
   const { stack } = begun;
-  const last = rememberPresent(tx, stack, { random, nowMs });
-  const earlier = deploymentsOf(tx, stack);
-  const number = Math.max(last, earlier.at(-1)?.number ?? 0) + 1;
-  const startedAt = timestampFromMs(nowMs);
-  const deployment = create(DeploymentSchema, { ...begun, number, startedAt, state: Deployment_State.WRITING });
+  rememberPresent(tx, stack, { random, nowMs });
+  const next = nextDeployment(latestOf(tx, stack), begun.origin, nowMs);
+  const deployment = { ...next, ...begun, state: Deployment_State.WRITING, stackStatus: undefined };
   const what = begun.origin === Deployment_Origin.ROLLBACK ? 'a rollback' : 'another deployment';
   const reason = `${what} by ${deployedBy(deployment) || 'somebody'} has taken over`;
-  for (const other of earlier.filter((one) => !isFinished(one))) {
-    putDeployment(tx, random, { ...other, state: Deployment_State.OVERTAKEN, reason, endedAt: startedAt });
+  for (const other of deploymentsOf(tx, stack).filter((one) => !isFinished(one))) {
+    putDeployment(tx, random, { ...other, state: Deployment_State.OVERTAKEN, reason, endedAt: next.startedAt });
   }
   return deployment;
 }
 
-/** Makes a revision of what the stack is now, so that there is a way back. Returns the number of its last deployment. */
-export function rememberPresent(tx: WriteTransaction, stack: string, { random, nowMs }: Moment): number {
+/** Makes a revision of what the stack is now, so that there is a way back. */
+export function rememberPresent(tx: WriteTransaction, stack: string, { random, nowMs }: Moment): void {
   const view = viewOf(tx, { stack, nowMs });
-  const earlier = deploymentsOf(tx, stack);
-  if (view.services.length > 0 && earlier.at(-1)?.state !== Deployment_State.WRITING) {
-    const present = view.present ?? recordRevision(tx, random, { stack, services: view.services });
-    const mark = markFor({ ...view, present });
-    // The tasks of a deployment without a verdict may be about to crash.
-    const isEarly =
-      mark === 'ran' && earlier.some((one) => one.origin === Deployment_Origin.DEPLOY && !isFinished(one));
-    if (mark !== undefined && !isEarly && present.bytes <= REVISIONS_BYTES_MAX) markRevision(tx, present, mark);
-    storeRecord(tx, random, stack, view.record);
-  }
-  return view.record.last.number;
+  const { services, latest } = view;
+  if (services.length === 0 || latest.state === Deployment_State.WRITING) return;
+  const present = view.present ?? recordRevision(tx, random, { stack, services });
+  const fits = present.bytes <= REVISIONS_BYTES_MAX;
+  const mark = markFor({ ...view, present });
+  // The tasks of a deployment without a verdict may be about to crash.
+  const isEarly =
+    mark === 'ran' &&
+    deploymentsOf(tx, stack).some((one) => one.origin === Deployment_Origin.DEPLOY && !isFinished(one));
+  if (mark !== undefined && !isEarly && fits) markRevision(tx, present, mark);
+  // Changes of a stack that had no history are noted only now, and may have ended long ago.
+  const judged = view.isUpdated ? judgeIn(tx, latest, nowMs) : latest;
+  storeLatest(tx, random, {
+    ...judged,
+    stackStatus: latest.stackStatus,
+    revision: latest.revision || (fits ? present.number : 0),
+  });
 }
 
 /** Stores the deployment after its last change, with the revision that the stack is now. */
 export function finishWriting(tx: WriteTransaction, written: Deployment, { random, nowMs }: Moment): Deployment {
-  const { stack, number, origin } = written;
+  const { stack } = written;
   const services = servicesOfStack(tx, stack);
-  const whole = { number, by: origin === Deployment_Origin.DEPLOY ? 'person' : 'rollback' } as const;
-  storeRecord(tx, random, stack, followed(tx, recordIn(recordResource(tx, stack)), { stack, services, nowMs, whole }));
+  const stackStatus = { ...latestOf(tx, stack).stackStatus, changedMs: 0 };
   const newest = revisionsOf(tx, stack).at(-1);
   const isKnown = newest !== undefined && isPresent(tx, newest, services);
   const revision = isKnown ? newest : recordRevision(tx, random, { stack, services });
-  const deployment: Deployment = {
-    ...written,
+  const deployment = {
+    ...followed(tx, { ...written, stackStatus }, { services, nowMs, isWhole: true }),
     state: Deployment_State.RUNNING,
     services: written.services.toSorted((a, b) => (a.name < b.name ? -1 : 1)),
     revision: revision.bytes > REVISIONS_BYTES_MAX ? 0 : revision.number,
     // If it has changed nothing in a stack that ran, there is nothing to undo.
     ...(!revision.hasRun && wayBackOf(tx, revisionsOf(tx, stack), services)),
   };
-  putDeployment(tx, random, deployment);
+  storeLatest(tx, random, deployment);
   return deployment;
 }

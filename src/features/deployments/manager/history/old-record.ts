@@ -1,0 +1,172 @@
+import { inflateRawSync } from 'node:zlib';
+
+import {
+  create,
+  DeployedService_Change,
+  Deployment_Origin,
+  Deployment_State,
+  DeploymentSchema,
+  encodedLength,
+  stackOf,
+  TrackedServiceSchema,
+  WentBackSchema,
+  type Deployment,
+  type Resource,
+  type TrackedService,
+} from '../../../../api/index.js';
+import { by, type ReadTransaction } from '../../../../store/index.js';
+import { CRASHES_MAX, entryOf, isSameVersion, nextDeployment, updateOf, type Latest } from './stack-deployments.js';
+
+/** Kind of the resources in which releases 0.9.0 and 0.10.0 keep the status of a stack, as deflated JSON. */
+export const OLD_RECORD_KIND = 'com.swarmkit.stack.record';
+
+/** A larger record is damaged: it would describe some 50,000 services. */
+const UNPACKED_BYTES_MAX = 16 * 2 ** 20;
+
+const { UPDATES, NEW_DATA, ROLLBACK, AUTOMATIC_ROLLBACK } = Deployment_Origin;
+const ORIGINS = { person: UPDATES, data: NEW_DATA, rollback: ROLLBACK } as const;
+
+interface Series {
+  readonly number: number;
+  readonly by: keyof typeof ORIGINS;
+}
+
+/** The stored JSON. A `version` is a service's id and spec version. */
+interface OldRecord<Member = TrackedService> {
+  readonly last: Series;
+  readonly lastMs: number;
+  readonly members: readonly Member[];
+  readonly wentBack?: { revision: number; deployment?: number; why: string; atMs: number; isData: boolean };
+  readonly tooLargeSinceMs?: number;
+}
+
+type OldMember = Omit<TrackedService, 'changedIn'> & { version: string; changedIn: Series; updatedIn: number };
+
+type Unpacked = OldRecord & { readonly updatedLast: readonly TrackedService[] };
+
+const UNPACKED = new WeakMap<Resource, Unpacked | undefined>();
+
+export function oldRecordOf(tx: ReadTransaction, stack: string): Resource | undefined {
+  return tx.find('resource', by.resourceKind(OLD_RECORD_KIND)).find((resource) => stackOf(resource) === stack);
+}
+
+/**
+ * The history with what an older leader has noted. Importing the same record again changes nothing, so the record may
+ * stay until the history moves on. Until then, an older leader that returns finds it correct.
+ * @param known the newest stored deployment, with the last status that one of our leaders has stored.
+ */
+export function withOldRecord(
+  tx: ReadTransaction,
+  stored: readonly Deployment[],
+  known: Latest,
+  resource: Resource,
+): readonly Deployment[] | undefined {
+  if (!UNPACKED.has(resource)) UNPACKED.set(resource, unpacked(resource));
+  const old = UNPACKED.get(resource);
+  if (old === undefined) return undefined;
+  const ours = stored.findLast(({ stackStatus }) => stackStatus !== undefined);
+  const tracked = new Map(known.stackStatus.services.map((one) => [one.name, one]));
+  const theirs = stored.filter(({ number }) => number > (ours?.number ?? 0));
+  const news = old.members.filter((member) => isNews(tx, member, tracked.get(member.name)));
+  const repeated = [theirs[0]].find((first) => ours && first && isRepetition(first, tracked, news));
+  const history = stored.filter((one) => one !== repeated);
+  const removedNumber = repeated?.number ?? known.stackStatus.removedNumber;
+  // Release 0.9.0 stores no deployments, and counts from 1 if it finds no record.
+  const isListed = news.length === 0 || (theirs.at(-1)?.number ?? 0) >= old.last.number;
+  const next = nextDeployment(known, ORIGINS[old.last.by], old.lastMs);
+  const shift = isListed || !ours ? 0 : Math.max(0, ...news.map(({ changedIn }) => next.number - changedIn));
+  for (const { name, change } of theirs.flatMap(({ services }) => services)) {
+    if (change === DeployedService_Change.REMOVED && tracked.get(name)?.serviceId !== '') tracked.delete(name);
+  }
+  const isNew = new Set(news);
+  for (const member of old.members)
+    tracked.set(member.name, merged(member, tracked.get(member.name), isNew.has(member), shift));
+  if (!isListed) history.push(lastSeries(tx, old, { ...next, number: Math.max(next.number, old.last.number + shift) }));
+  const newest = history.pop() ?? known;
+  const changedMs = news.length > 0 ? old.lastMs : (newest.stackStatus?.changedMs ?? 0);
+  const { tooLargeSinceMs = 0 } = ours?.stackStatus ?? old;
+  const stackStatus = {
+    ...known.stackStatus,
+    services: [...tracked.values()],
+    changedMs,
+    tooLargeSinceMs,
+    removedNumber,
+  };
+  return withWentBack([...history, { ...newest, stackStatus }], old);
+}
+
+/** An older leader that finds no record takes every service for just updated. Only what ours have missed is news. */
+function isNews(tx: ReadTransaction, member: TrackedService, own: TrackedService | undefined): boolean {
+  if (own === undefined) return true;
+  if (isSameVersion(member, own) && (member.failure ?? own.failure)?.startedMs === own.failure?.startedMs) return false;
+  const service = tx.get('service', member.serviceId);
+  return service === undefined || updateOf(service, own) !== undefined;
+}
+
+/** For the same reason, release 0.10.0 first stores the last changes once more. */
+function isRepetition(
+  { order, state, services }: Deployment,
+  tracked: ReadonlyMap<string, TrackedService>,
+  news: readonly TrackedService[],
+): boolean {
+  const names = new Set(news.map(({ name }) => name));
+  const isKnown = (one: Deployment['services'][number]): boolean =>
+    one.change !== DeployedService_Change.REMOVED &&
+    tracked.has(one.name) &&
+    (isSameVersion(one, tracked.get(one.name)) || !names.has(one.name));
+  return order === undefined && state !== Deployment_State.WRITING && services.every(isKnown);
+}
+
+function merged(
+  member: TrackedService,
+  own: TrackedService | undefined,
+  isNew: boolean,
+  shift: number,
+): TrackedService {
+  const known = own?.crashes ?? [];
+  const others = member.crashes.filter(({ digest }) => !known.some((crash) => crash.digest === digest));
+  const crashes = [...others, ...known].slice(-CRASHES_MAX);
+  if (own !== undefined && !isNew) return { ...own, crashes };
+  const isUnchanged = own?.digest === member.digest && member.failure === undefined;
+  const { changedIn, changedBy } = isUnchanged ? own : { ...member, changedIn: member.changedIn + shift };
+  return { ...member, changedIn, changedBy, crashes };
+}
+
+function lastSeries(tx: ReadTransaction, { last, updatedLast, wentBack }: Unpacked, next: Deployment): Deployment {
+  const services = updatedLast.map((one) =>
+    entryOf(one, tx.get('service', one.serviceId), one.changedIn === last.number),
+  );
+  const isAutomatic =
+    last.by === 'rollback' && wentBack !== undefined && (wentBack.deployment ?? last.number) === last.number;
+  return { ...next, services, ...(isAutomatic && { origin: AUTOMATIC_ROLLBACK }) };
+}
+
+function withWentBack(history: readonly Deployment[], { wentBack }: OldRecord): readonly Deployment[] {
+  if (wentBack === undefined || history.some((one) => one.wentBack?.atMs === wentBack.atMs)) return history;
+  const rollback = history.find(({ number }) => number === wentBack.deployment) ?? history.at(-1);
+  return history.map((one) =>
+    one === rollback && !one.order ? { ...one, wentBack: create(WentBackSchema, wentBack) } : one,
+  );
+}
+
+/** Users may change any resource, so the payload may be something else. */
+function unpacked({ payload }: Resource): Unpacked | undefined {
+  try {
+    const text = inflateRawSync(payload?.value ?? new Uint8Array(), { maxOutputLength: UNPACKED_BYTES_MAX }).toString();
+    const record = JSON.parse(text) as OldRecord<OldMember>;
+    const members = record.members.map(({ version, changedIn, ...member }) => {
+      const [serviceId = '', index = 0] = version.split(' ');
+      const changed = { changedIn: changedIn.number, changedBy: ORIGINS[changedIn.by] };
+      return create(TrackedServiceSchema, { ...member, ...changed, serviceId, specVersion: BigInt(index) });
+    });
+    const updatedLast = members.filter((_, at) => record.members[at]?.updatedIn === record.last.number);
+    // What cannot be encoded must not reach the store.
+    encodedLength(
+      DeploymentSchema,
+      create(DeploymentSchema, { wentBack: record.wentBack, stackStatus: { services: members } }),
+    );
+    return record.last.number > 0 && record.last.number < 2 ** 31 ? { ...record, members, updatedLast } : undefined;
+  } catch {
+    return undefined;
+  }
+}
