@@ -33,7 +33,7 @@ export const LABELS = {
     USER,
     'time limit of a run, including waits and retries, in `d`, `h`, `m` and `s`, such as `1h30m`; default none. An invalid value gives only a warning',
   ],
-  'stack.revisions': ['service', USER, 'how many [revisions](automation.md#stack-rollback) of its stack to keep'],
+  'stack.revisions': ['service', USER, 'how many [revisions](deployments.md#revisions) of its stack to keep'],
   'stack.on-failure': ['service', USER, '`rollback`: a failed update rolls back its whole deployment'],
   versions: [
     'secret, config',
