@@ -213,7 +213,11 @@ requires({ root: true, dockerd: true, browser: true })('the dashboard', () => {
     await page.locator('dialog').getByText(`swarmctl -s ${manager.controlSocket} service run ${JOB}`).waitFor();
     await page.getByRole('button', { name: `Run ${JOB} now` }).click();
     await page.getByRole('row', { name: /by hand.*failed.*exit code 4/ }).waitFor();
-    await page.locator('.problems').getByText(`swarmctl -s ${manager.controlSocket} service`).waitFor();
+    await page
+      .locator('.problems .command code')
+      .getByText(`swarmctl -s ${manager.controlSocket} service`)
+      .first()
+      .waitFor();
     await go(page, '#/services?filter=state:failed');
     await page.getByText('last run: failed').waitFor();
     await page.getByText('Not listed: 1 run of cron jobs.').waitFor();
@@ -434,6 +438,7 @@ async function serveLarge(): Promise<Server> {
     what: 'it does not run',
     why: '',
     action: '',
+    steps: [],
     sinceMs: 1,
   } as const;
   const failed = [...swarm.tasks.values()].filter(({ state }) => state === STATE.failed);

@@ -185,8 +185,10 @@ requires(MACHINES)('the addresses that overlay networks use between machines', (
     await setLinks('mtu 1500');
 
     await manager.docker.ok(words('service update --detach --publish-rm 80 web'));
-    for (const command of found[0]?.action.match(/(?<=docker )network [^;]+/g) ?? []) {
-      await eventually(async () => void (await manager.docker.ok(words(command), { stdin: 'y\n' })));
+    const commands = found[0]?.steps.flatMap(({ command }) => (command?.[0] === 'docker' ? [command.slice(1)] : []));
+    expect(commands).toHaveLength(2);
+    for (const command of commands ?? []) {
+      await eventually(async () => void (await manager.docker.ok(command, { stdin: 'y\n' })));
     }
     await manager.docker.ok(words('service update --detach --publish-add 8080:80 web'));
     await manager.view.sees({ [small]: 'web', [large]: '0' });

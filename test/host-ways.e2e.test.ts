@@ -170,7 +170,7 @@ requires(MACHINES)('doctor on a machine with a default route', () => {
   it('notes that published ports bypass FORWARD while the engine has no rules, with a remedy that works', async () => {
     const [note] = (await doctor()).bypassed;
     expect(note).toMatchObject({ severity: 'note', subject: 'node' });
-    await node.view.run(`${note?.action.split('`')[1]}; iptables -A DOCKER-USER -p tcp --dport 8080 -j DROP`);
+    await node.view.run(`${note?.steps[0]?.command?.join(' ')}; iptables -A DOCKER-USER -p tcp --dport 8080 -j DROP`);
     await expectRequests(['in']);
     await eventually(async () => expect(await doctor()).toMatchObject({ bypassed: [], closed: [] }));
   });

@@ -1,4 +1,4 @@
-import type { RemedyStep } from '../base/remedy.js';
+import type { Remedy } from '../base/remedy.js';
 
 /** `critical`: the swarm or a service does not work, or is about to stop. `note`: nothing is wrong. */
 export type Severity = (typeof SEVERITY_ORDER)[number];
@@ -32,7 +32,7 @@ export function serviceFindingId(name: string): string {
 }
 
 /** Something that an operator should know. The dashboard, `cluster doctor`, metrics and alerts share one list. */
-export interface Finding {
+export interface Finding extends Remedy {
   /** The same on every manager and for as long as the problem lasts, such as `service:shop_web`. */
   readonly id: string;
   readonly severity: Severity;
@@ -42,8 +42,6 @@ export interface Finding {
   readonly subject: string;
   readonly what: string;
   readonly why: string;
-  readonly action: string;
-  readonly steps?: readonly RemedyStep[];
   readonly sinceMs: number;
   readonly nodeId?: string;
   readonly serviceId?: string;

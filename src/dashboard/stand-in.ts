@@ -6,8 +6,8 @@ import {
   type Node,
   type StoreSnapshot,
 } from '../api/index.js';
-import { Code, errorText, isSwarmError, type Clock, type Component, type Logger } from '../base/index.js';
-import { FindingsWatch } from '../features/findings/manager/index.js';
+import { argv, Code, errorText, isSwarmError, remedy, type Clock, type Component, type Logger } from '../base/index.js';
+import { examinationRule, FindingsWatch } from '../features/findings/manager/index.js';
 import { diagnose, type Diagnosis } from '../features/operator/manager/index.js';
 import type { CallOptions } from '../rpc/index.js';
 import { by, MemoryStore } from '../store/index.js';
@@ -25,7 +25,7 @@ const NO_LEADER: Diagnosis = {
   subject: '',
   what: 'no manager leads',
   why: 'nothing can be changed, and failed tasks are not replaced',
-  action: 'check that most of the managers run and reach each other: docker node ls',
+  ...remedy('check that most of the managers run and reach each other:', argv`docker node ls`),
 };
 
 /** Keeps the findings for a manager that does not: it applies the managers' rules to a copy of the swarm. */
@@ -47,7 +47,7 @@ export class StandIn implements Component {
       store: this.#store,
       clock,
       log,
-      examine: (signal) => this.#examine(signal),
+      rules: () => [examinationRule((signal) => this.#examine(signal))],
       standing: () => String(this.#isLeaderless),
     });
   }
@@ -112,7 +112,7 @@ function lostManagers(nodes: readonly Node[]): readonly Diagnosis[] {
     subject: description?.hostname || id,
     what: `manager ${description?.hostname || id} cannot be reached`,
     why: spare > 0 ? `${count(spare, 'more manager')} may fail` : 'with one more failure, nothing can be changed',
-    action: 'start it, or check that its port is reachable',
+    ...remedy('start it, or check that its port is reachable'),
     nodeId: id,
   }));
 }

@@ -1,15 +1,12 @@
 import type { DescMethod, DescService } from '@bufbuild/protobuf';
 
-import type { Finding, ServiceSpec } from '../api/index.js';
-import type { ReadTransaction } from '../store/index.js';
+import type { ServiceSpec } from '../api/index.js';
 
 /** What the rest of the program must know about one of our additions to SwarmKit. */
 export interface Feature {
   readonly labels?: Readonly<Record<string, Label>>;
   /** A function, because describing services takes time that only a manager needs to spend. */
   readonly services?: () => readonly LeaderService[];
-  /** Most programs load the descriptors, so this may use models, but no code from a `manager` folder. */
-  readonly findings?: (tx: ReadTransaction, nowMs: number) => readonly Finding[];
 }
 
 export interface Label {

@@ -1,4 +1,4 @@
-import type { Finding, SecretDrivers, TaskSpec } from '../api/index.js';
+import type { SecretDrivers, TaskSpec } from '../api/index.js';
 import type { Clock, Component, Logger, Random } from '../base/index.js';
 import type { SecurityConfig } from '../ca/index.js';
 import type { RaftGroup } from '../consensus/group/index.js';
@@ -9,6 +9,7 @@ import { DataServer } from '../features/data/manager/index.js';
 import { goBackIfWanted, DeploymentServer, type DeploymentDeps } from '../features/deployments/manager/index.js';
 import { CleanupServer } from '../features/disks/manager/index.js';
 import type { ExplainDeps } from '../features/explain/manager/index.js';
+import type { FindingRule } from '../features/findings/manager/index.js';
 import { ImageServer } from '../features/images/manager/index.js';
 import { LoginKeeper, registryServices } from '../features/logins/manager/index.js';
 import { PathChecks } from '../features/paths/manager/index.js';
@@ -49,8 +50,7 @@ interface FeaturePart {
   readonly services: readonly BoundService[];
   readonly onLeader?: readonly Component[];
   readonly onEveryManager?: Component;
-  /** Those that the part keeps in memory. `FindingsWatch` reads the others from the store. */
-  readonly findings?: () => readonly Finding[];
+  readonly findings?: FindingRule;
   readonly readings?: () => readonly Reading[];
 }
 
@@ -88,16 +88,16 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     {
       services: alerts.services(),
       onEveryManager: alerts,
-      findings: () => alerts.findings(),
+      findings: { reads: 'memory', find: () => alerts.findings() },
       readings: () => alertReadings(alerts),
     },
     {
       services: users.services(),
       onLeader: [new UsersOneOffs(base)],
       onEveryManager: users,
-      findings: () => users.findings(),
+      findings: { reads: 'memory', find: () => users.findings() },
     },
-    { services: [paths.service()], onLeader: [paths], findings: () => paths.findings },
+    { services: [paths.service()], onLeader: [paths], findings: { reads: 'memory', find: () => paths.findings } },
     { services: cleanup.services(), onLeader: [cleanup] },
   ];
   return { parts, logins, automation, planning, usage, paths, users };

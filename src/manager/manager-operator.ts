@@ -1,9 +1,14 @@
-import { Tunnels, type Finding, type NodeCopy, type ProblemReport } from '../api/index.js';
+import { Tunnels, type NodeCopy, type ProblemReport } from '../api/index.js';
 import type { Clock, Disk, Logger } from '../base/index.js';
 import { rootIssuer, type KeyFiles, type SecurityConfig } from '../ca/index.js';
 import type { RaftGroup } from '../consensus/group/index.js';
 import { diskDiagnoses } from '../features/disks/manager/index.js';
-import { findingsResponse, FindingsWatch } from '../features/findings/manager/index.js';
+import {
+  examinationRule,
+  findingsResponse,
+  FindingsWatch,
+  type FindingRule,
+} from '../features/findings/manager/index.js';
 import { ImageSupply } from '../features/images/manager/index.js';
 import {
   diagnose,
@@ -37,7 +42,7 @@ export interface ManagerOperatorDeps {
   readonly disks: UsageServer['disks'];
   readonly paths: () => PathChecks;
   readonly localServices: () => readonly BoundService[];
-  readonly otherFindings: () => readonly Finding[];
+  readonly findingRules: () => readonly FindingRule[];
   readonly loopDelay?: { read(): { readonly maxMs: number } };
   readonly productVersion?: string;
   readonly dashboardLink?: DashboardLink;
@@ -79,17 +84,19 @@ export function managerOperator(deps: ManagerOperatorDeps): {
     store,
     clock,
     log: log.child({ module: 'findings' }),
-    examine: async (signal) => {
-      const [examined, ofImages] = await Promise.all([examineAll(operator, signal), supply.examine(signal)]);
-      deps.paths().follow(examined);
-      return [
-        ...diagnose(examined, clock.nowMs()),
-        ...store.view((tx) => diskDiagnoses(tx, deps.disks())),
-        ...ofImages,
-      ];
-    },
+    rules: () => [
+      examinationRule(async (signal) => {
+        const [examined, ofImages] = await Promise.all([examineAll(operator, signal), supply.examine(signal)]);
+        deps.paths().follow(examined);
+        return [
+          ...diagnose(examined, clock.nowMs()),
+          ...store.view((tx) => diskDiagnoses(tx, deps.disks())),
+          ...ofImages,
+        ];
+      }),
+      ...deps.findingRules(),
+    ],
     standing: () => standingOf(group),
-    others: deps.otherFindings,
   });
   return { service: operatorService(operator), findings };
 }

@@ -207,7 +207,7 @@ export class Manager implements Component {
       disks: () => services.features.usage.disks(),
       paths: () => services.features.paths,
       localServices: () => services.local,
-      otherFindings: () => services.features.parts.flatMap((part) => part.findings?.() ?? []),
+      findingRules: () => services.features.parts.flatMap((part) => part.findings ?? []),
     });
     const services: ManagerServices = createServices({
       ...this.#deps,

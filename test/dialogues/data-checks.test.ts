@@ -34,7 +34,13 @@ const volumesOn = (node: string) => dialogue.world.host(node).executor.localVolu
 
 /** Runs the first command of the first finding. */
 async function followAdvice(): Promise<void> {
-  await run(`${/swarmctl ([^;]+)/.exec(findings()[0]?.action ?? '')?.[1]} --yes`, 'advance 10s');
+  await run(
+    `${findings()[0]
+      ?.steps.find(({ command }) => command)
+      ?.command?.slice(1)
+      .join(' ')} --yes`,
+    'advance 10s',
+  );
 }
 
 /** Leaves what release 0.9.0 stores, and starts a new leader. */
@@ -150,7 +156,7 @@ it('waits for the container of a task that the leader has forgotten', async () =
 it('names the command for a machine that has joined anew', async () => {
   const { store } = dialogue.world;
   await run('advance 5s', 'lose w1', 'advance 1m');
-  expect(store.view((tx) => dataRemedy(tx, waiting()))).toContain('bring w1 back');
+  expect(store.view((tx) => dataRemedy(tx, waiting())?.action)).toContain('bring w1 back');
   await store.update((tx) => {
     const [old, anew] = ['w1', 'w2'].map((id) => tx.get('node', id)) as [Node, Node];
     tx.update('node', { ...old, description: anew.description });
@@ -163,12 +169,12 @@ it('names the command for a machine that has joined anew', async () => {
 });
 
 it('advises a restore for a volume whose node was removed, and says what an assignment risks', async () => {
-  const remedy = () => dialogue.world.store.view((tx) => dataRemedy(tx, waiting()));
+  const remedy = () => dialogue.world.store.view((tx) => dataRemedy(tx, waiting())?.action);
   const assign =
-    'swarmctl data assign pg --node NODE goes on without a restore, and starts EMPTY unless NODE has the files';
+    'this goes on without a restore, and starts EMPTY unless NODE has the files: swarmctl data assign pg --node NODE';
   await run('advance 5s', 'lose w1', 'advance 1m', 'node rm --force w1', 'advance 10s');
   expect(remedy()).toBe(
-    `the node of pg was removed; it has no backup of its own; if it is a database whose dump has one (see swarmctl data ls), follow docs/operate/volume-backups.md#databases; ${assign}`,
+    `the node of pg was removed; it has no backup of its own; see swarmctl data ls; if it is a database whose dump has one, follow docs/operate/volume-backups.md#databases; ${assign}`,
   );
   // Like the job of a restored volume, it has not run yet.
   await run(`${creation('job', ',com.swarmkit.backup.of=pg,com.swarmkit.cron=@yearly')} --replicas 0`);

@@ -92,7 +92,13 @@ it('reports a volume that a service without the label leaves behind, with a comm
   expect(findings()).toEqual([]);
   await run('node drain w1', 'advance 10s', 'node activate w1');
   expect(findings()).toMatchObject([{ what: 'service db has left pg behind on w1' }]);
-  await run(`${findings()[0]?.action.split('swarmctl ')[1]} --yes`, 'advance 10s');
+  await run(
+    `${findings()[0]
+      ?.steps.find(({ command }) => command)
+      ?.command?.slice(1)
+      .join(' ')} --yes`,
+    'advance 10s',
+  );
   expect([findings(), runningOn()]).toEqual([[], ['w1']]);
 });
 

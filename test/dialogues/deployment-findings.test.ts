@@ -35,9 +35,7 @@ async function deploy(images: Images, labels = {}, time = '1m'): Promise<void> {
 /** As a manager that has just started sees them. */
 function findings(): Promise<readonly Finding[]> {
   const { store, clock } = dialogue.world;
-  return dialogue.world.wait(
-    new FindingsWatch({ store, clock, log: SILENT_LOGGER, examine: async () => [] }).list(NEVER),
-  );
+  return dialogue.world.wait(new FindingsWatch({ store, clock, log: SILENT_LOGGER }).list(NEVER));
 }
 
 async function codes(): Promise<readonly string[]> {
@@ -54,7 +52,7 @@ it('names the migration that hangs', async () => {
   await deploy({});
   await deploy({ migrate: 'endless', web: 'web:2' }, {}, '20m');
   expect((await findings()).find(({ code }) => code === 'order-waits')?.action).toBe(
-    'if it takes too long, see swarmctl service ps shop_migrate and swarmctl service logs shop_migrate; shop_web then goes on by itself',
+    'if it takes too long, see swarmctl service ps shop_migrate, and swarmctl service logs shop_migrate; shop_web then goes on by itself',
   );
 });
 

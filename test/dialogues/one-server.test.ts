@@ -64,7 +64,13 @@ async function createUnforeseen(name: string, options: Parameters<typeof creatio
 }
 
 async function followAdvice(): Promise<void> {
-  await run(/swarmctl ([^;,]+)/.exec(findings()[0]?.action ?? '')?.[1] ?? '', 'advance 20s');
+  await run(
+    findings()[0]
+      ?.steps.find(({ command }) => command)
+      ?.command?.slice(1)
+      .join(' ') ?? '',
+    'advance 20s',
+  );
 }
 
 function withDatabaseFiles(): void {

@@ -27,7 +27,7 @@ async function run(...commands: readonly string[]): Promise<void> {
 /** What swarmctl, the revisions and the findings say about the seed. */
 async function verdicts(): Promise<object> {
   const { store, clock } = dialogue.world;
-  const watch = new FindingsWatch({ store, clock, log: SILENT_LOGGER, examine: async () => [] });
+  const watch = new FindingsWatch({ store, clock, log: SILENT_LOGGER });
   const findings = (await dialogue.world.wait(watch.list(NEVER))).filter(({ id }) => id.endsWith(':seed'));
   return store.view((tx) => {
     const service = tx.find('service', by.name('seed'))[0] as Service;

@@ -36,7 +36,7 @@ function web(): { readonly service: Service; readonly tasks: readonly Task[] } {
 
 async function finding(): Promise<string | undefined> {
   const { store, clock } = dialogue.world;
-  const watch = new FindingsWatch({ store, clock, log: SILENT_LOGGER, examine: async () => [] });
+  const watch = new FindingsWatch({ store, clock, log: SILENT_LOGGER });
   const found = (await dialogue.world.wait(watch.list(NEVER))).find(({ id }) => id === 'service:web');
   return found && `${found.severity} ${found.code}: ${found.why}`;
 }

@@ -81,7 +81,7 @@ async function swarm() {
 describe('the findings of backups', () => {
   it('report a label that no job serves, until the command has made one', async () => {
     const { run, after } = await swarm();
-    const action = "swarmctl data backup files --schedule '@daily' --secret SECRET";
+    const action = 'swarmctl data backup files --schedule @daily --secret SECRET';
     expect(await after(0.1)).toMatchObject([{ code: 'backup-missing', action }]);
     expect(await run(SCHEDULE)).toMatchObject({ code: 0, out: 'files is backed up\n' });
     expect(await run([...SCHEDULE, '--keep', 'daily=3'])).toMatchObject({ code: 0 });
@@ -129,7 +129,7 @@ describe('the findings of backups', () => {
     expect(await after(55)).toEqual([]);
     const [finding] = await after(16);
     expect(finding).toMatchObject({ code: 'backup-overdue', why: expect.stringContaining('has not ended') });
-    expect(await run(`service rm ${/service rm (\S+),/.exec(finding?.action ?? '')?.[1]}`)).toMatchObject({ code: 0 });
+    expect(await run(finding?.steps[1]?.command?.slice(1).join(' ') ?? '')).toMatchObject({ code: 0 });
     expect(await after(0.1)).toMatchObject([{ code: 'backup-overdue' }]);
     scripts['backup'] = GOOD;
     await run('data backup files');

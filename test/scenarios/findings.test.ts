@@ -141,7 +141,9 @@ describe('the findings of a service', () => {
       expect(await after(400)).toEqual([
         'warning: the update of web failed and was rolled back: a new task failed: it ended with exit code 3',
       ]);
-      expect((await run('cluster doctor')).out).toContain('  or:  swarmctl cluster dismiss service:web\n');
+      expect((await run('cluster doctor')).out).toContain(
+        'or dismiss it:\n         swarmctl cluster dismiss service:web\n',
+      );
       expect((await run('cluster dismiss web')).err).toContain('no finding "web": you can dismiss service:web');
       expect(await run('cluster dismiss service:web')).toMatchObject({ code: 0 });
       expect(await run('cluster doctor')).toMatchObject({ code: 0 });

@@ -90,7 +90,7 @@ describe('labels for ports', () => {
       tx.create('node', create(NodeSchema, { id: 'n', description, status: { state: NodeStatus_State.READY } }));
       tx.create('service', create(ServiceSchema, { id: 's', spec }));
     });
-    const watch = new FindingsWatch({ store, clock, log: SILENT_LOGGER, examine: async () => [] });
+    const watch = new FindingsWatch({ store, clock, log: SILENT_LOGGER });
     expect(await watch.list(NEVER)).toMatchObject([
       { code: 'client-ip-lost', what: 'web cannot see the addresses of clients that connect through old' },
     ]);

@@ -1,16 +1,19 @@
 import { describe, expect, test } from 'vitest';
 
+import { remedy } from '../../base/index.js';
 import type { Finding } from '../../api/finding.js';
 import { serviceOf, swarmWith } from './swarm.test-helper.js';
 import { judge, reportedBy, type Verdict } from './verdict.js';
 
-const TOLD = { severity: 'warning', what: 'a problem', why: 'no nft', action: 'install it', sinceMs: 5 } as const;
+const TOLD = { severity: 'warning', what: 'a problem', why: 'no nft', sinceMs: 5 } as const;
+const MEND = remedy('see', ['swarmctl', 'node', 'ps', 'a b']);
 const WEB = serviceOf('web', 1);
 
 function verdictOf(findings: readonly Partial<Finding>[], services = [WEB]): Verdict {
   const swarm = swarmWith({ services });
   const rows = findings.map((given, at) => ({
     ...TOLD,
+    ...MEND,
     id: `id${at}`,
     code: 'behind' as const,
     subject: `n${at}`,
@@ -32,6 +35,12 @@ describe('the verdict', () => {
     expect(verdict).toMatchObject({ tone: 'critical', headline: '3 things need you' });
     expect(verdict.problems.map(({ href }) => href)).toEqual(['#/services/web', '#/nodes/n1', '#/stacks/a%20b']);
     expect([reportedBy(verdict, 'n1'), reportedBy(verdict, 'n2')]).toMatchObject([[TOLD], []]);
+  });
+
+  test('has each command as a line for a shell, with the socket', () => {
+    const swarm = swarmWith({ services: [WEB] });
+    swarm.health = { program: 'swarmd', findings: [{ ...TOLD, ...MEND, id: 'a', code: 'behind', subject: '' }] };
+    expect(judge(swarm, '/s').problems[0]?.steps).toEqual([{ caption: 'see:', line: "swarmctl -s /s node ps 'a b'" }]);
   });
 
   test('groups many lost nodes', () => {

@@ -1,13 +1,21 @@
 import type { Finding } from '../../api/finding.js';
+import { captionOf } from '../../base/remedy.js';
+import { commandLine } from '../../base/shell.js';
 import type { NodeRow, ServiceRow, TaskRow } from './rows.js';
 import { slotOf } from './summary.js';
 import type { Swarm } from './swarm.js';
-import { count, duration, names } from './text.js';
+import { count, duration, names, withSocket } from './text.js';
 
 /** If more nodes than this are not ready, they are listed as a single problem. */
 const NODES_LISTED_MAX = 5;
 
 export type Severity = 'critical' | 'warning';
+
+/** A step of a remedy, with its command as a line for a shell. */
+interface ShownStep {
+  readonly caption: string;
+  readonly line?: string;
+}
 
 /** A finding that needs a person's attention. */
 export interface Problem {
@@ -17,8 +25,7 @@ export interface Problem {
   readonly what: string;
   readonly sinceMs: number;
   readonly why: string;
-  /** What to do: a command or a piece of advice. */
-  readonly action: string;
+  readonly steps: readonly ShownStep[];
   /** The hash of the page with details. */
   readonly href?: string;
   /** The task whose log has details. */
@@ -38,12 +45,12 @@ export interface Verdict {
 }
 
 /** Presents the list of findings. */
-export function judge(swarm: Swarm): Verdict {
+export function judge(swarm: Swarm, socket?: string): Verdict {
   const { program, findings } = swarm.health;
   if (program === 'unknown') return { tone: 'note', headline: 'Checking the swarm', problems: [] };
   const lost = findings.filter(isLostNode);
   const problems = findings.flatMap((finding) => {
-    if (lost.length <= NODES_LISTED_MAX || !isLostNode(finding)) return problemsOf(finding, swarm);
+    if (lost.length <= NODES_LISTED_MAX || !isLostNode(finding)) return problemsOf(finding, swarm, socket);
     return finding === lost[0] ? [lostNodes(lost, finding.sinceMs, swarm)] : [];
   });
   return { tone: problems[0]?.severity ?? 'ok', headline: headline(swarm, problems), problems };
@@ -55,14 +62,18 @@ function headline(swarm: Swarm, problems: readonly Problem[]): string {
   return swarm.services.size === 0 ? 'The swarm is ready' : 'Everything is OK';
 }
 
-function problemsOf(finding: Finding, swarm: Swarm): readonly Problem[] {
-  const { id: key, severity, what, action, sinceMs, nodeId: node, serviceId: service, taskId, event } = finding;
+function problemsOf(finding: Finding, swarm: Swarm, socket: string | undefined): readonly Problem[] {
+  const { id: key, severity, what, sinceMs, nodeId: node, serviceId: service, taskId, event } = finding;
   if (severity === 'note') return [];
   const [task, href] = [swarm.tasks.get(taskId ?? ''), hrefOf(finding, swarm)];
   const about = { ...(node && { node }), ...(service && { service }), ...(task && { task: task.id }) };
   // The leader's explanation of a waiting task also names what a node lacks.
   const why = task?.why ?? finding.why;
-  return [{ key, severity, what, why, action, sinceMs, ...about, ...(href && { href }), ...(event && { event }) }];
+  const steps = finding.steps.map((step) => ({
+    caption: withSocket(captionOf(step), socket),
+    ...(step.command && { line: commandLine(step.command, withSocket('swarmctl', socket)) }),
+  }));
+  return [{ key, severity, what, why, steps, sinceMs, ...about, ...(href && { href }), ...(event && { event }) }];
 }
 
 function hrefOf({ serviceId = '', nodeId, stack }: Finding, swarm: Swarm): string | undefined {
@@ -81,7 +92,7 @@ function lostNodes(lost: readonly Finding[], sinceMs: number, { nodes }: Swarm):
     severity: 'warning',
     what: `${count(lost.length, 'node')} of ${nodes.size} are not ready`,
     why: names(lost.map(({ subject }) => subject)),
-    action: 'check that their daemons run and reach a manager',
+    steps: [{ caption: 'check that their daemons run and reach a manager' }],
     sinceMs,
     href: '#/nodes',
   };

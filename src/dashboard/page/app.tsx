@@ -6,8 +6,7 @@ import { mayIn, type Right } from '../model/roles.js';
 import { parseRoute, VIEWS, type Route } from '../model/route.js';
 import type { Viewer } from '../model/rows.js';
 import type { Swarm } from '../model/swarm.js';
-import { withSocket } from '../model/text.js';
-import { judge, type Verdict } from '../model/verdict.js';
+import { judge } from '../model/verdict.js';
 import { ActionDialog } from './act.js';
 import { ask } from './api.js';
 import { CronJobs } from './cron.js';
@@ -43,7 +42,7 @@ export function App({ refusal }: { readonly refusal: string | undefined }): JSX.
     swarm,
     nowMs,
     socket: viewer?.socket,
-    verdict: verdictFor(swarm, viewer),
+    verdict: judge(swarm, viewer?.socket),
     canAct: isFresh && mayIn(viewer, 'operate', undefined),
     canIn: (right: Right, stack: string | undefined) => isFresh && mayIn(viewer, right, stack),
   };
@@ -66,12 +65,6 @@ export function App({ refusal }: { readonly refusal: string | undefined }): JSX.
       {isHelping && <Help onClose={() => setHelping(false)} />}
     </>
   );
-}
-
-function verdictFor(swarm: Swarm, viewer: Viewer | undefined): Verdict {
-  const verdict = judge(swarm);
-  const problems = verdict.problems.map((each) => ({ ...each, action: withSocket(each.action, viewer?.socket) }));
-  return { ...verdict, problems };
 }
 
 /** The hash of the address is the route, so an ordinary link to an element would not work. */

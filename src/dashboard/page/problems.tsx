@@ -5,7 +5,7 @@ import { dateText, duration } from '../model/text.js';
 import type { Problem } from '../model/verdict.js';
 import { errorText, send } from './api.js';
 import { LogView } from './log-view.js';
-import { Mark, type ViewProps } from './parts.js';
+import { Command, Mark, type ViewProps } from './parts.js';
 
 /** Number of log lines below an opened problem. */
 const LOG_LINES = 20;
@@ -40,7 +40,7 @@ type RowProps = Shared & {
 };
 
 function Row({ problem, swarm, canAct, nowMs, isOpen, onToggle }: RowProps): JSX.Element {
-  const { severity, what, sinceMs, why, action, href, task, event } = problem;
+  const { severity, what, sinceMs, why, steps, href, task, event } = problem;
   const { dismiss, isSent, refusal } = useDismissal(problem);
   const hasLog = task !== undefined && (swarm.tasks.get(task)?.node ?? '') !== '';
   return (
@@ -52,7 +52,7 @@ function Row({ problem, swarm, canAct, nowMs, isOpen, onToggle }: RowProps): JSX
           for {duration(nowMs - sinceMs)}
         </span>
         <p>{why}</p>
-        <p class="action">{action}</p>
+        <Steps steps={steps} />
         {refusal !== undefined && <p class="problem">{refusal}</p>}
       </div>
       <div class="buttons">
@@ -74,6 +74,19 @@ function Row({ problem, swarm, canAct, nowMs, isOpen, onToggle }: RowProps): JSX
       </div>
       {isOpen && hasLog && <LogView tasks={[task]} tail={LOG_LINES} isShort />}
     </li>
+  );
+}
+
+function Steps({ steps }: Pick<Problem, 'steps'>): JSX.Element {
+  return (
+    <>
+      {steps.map(({ caption, line }, at) => (
+        <div class="action" key={at}>
+          {caption}
+          {line !== undefined && <Command text={line} />}
+        </div>
+      ))}
+    </>
   );
 }
 

@@ -1,5 +1,4 @@
 import type { Feature } from '../feature.js';
-import { clientIpFindings } from './model/findings.js';
 import { checkClientIp, checkPrivatePorts, CLIENT_IP_LABEL, PUBLISH_LABEL } from './model/index.js';
 
 export const ports: Feature = {
@@ -17,5 +16,4 @@ export const ports: Feature = {
       loss: 'tasks may go to nodes where they do not see the addresses of clients',
     },
   },
-  findings: clientIpFindings,
 };

@@ -1,7 +1,7 @@
 import assert from 'node:assert';
 
 import { DATA_PATH, IMAGE, MISTYPED_IMAGE, serverVariables, volumesOf } from './project.js';
-import { remediesIn } from './remedies.js';
+import { remediesOf } from './remedies.js';
 import { activateLater, disturb, otherNode, scaleBackLater, withoutHarm } from './steps.js';
 import type { CarelessUser, Move } from './user.js';
 
@@ -135,8 +135,8 @@ export async function acceptLoss(
 ): Promise<void> {
   const find = async () => (await user.stage.findings()).find(({ subject }) => subject === volume);
   await user.stage.until(`a finding about ${volume}`, async () => (await find())?.severity === 'critical');
-  const action = (await find())?.action ?? '';
-  const args = choose(remediesIn(action).flatMap((remedy) => (remedy.kind === 'swarmctl' ? [remedy.args] : [])));
+  const { action = '', steps = [] } = (await find()) ?? {};
+  const args = choose(remediesOf({ steps }).flatMap((remedy) => (remedy.kind === 'swarmctl' ? [remedy.args] : [])));
   assert(args?.[1] === 'assign', `the finding offers no assignment: ${action}`);
   for (const one of args.slice(2, args.indexOf('--node'))) user.stage.givesUp(one, args.at(-1));
   await user.succeed(args.join(' '));

@@ -1,3 +1,4 @@
+import type { Finding } from '../../../src/api/index.js';
 import type { Edits } from './project.js';
 import { READING } from './reasons.js';
 import { commandIn } from './tables.js';
@@ -35,12 +36,21 @@ function commandsIn(text: string): readonly Remedy[] {
       const words = rest.split(' ').map((word) => word.replaceAll("'", ''));
       const end = words.findIndex((word, at) => at >= 2 && !ARGUMENT.test(word));
       const args = end < 0 ? words : words.slice(0, end);
-      const isComplete = args.length > 2 || args[0] === 'cluster';
-      if (!isComplete || args.some((word) => PLACEHOLDER.test(word))) return [];
-      if (program === 'docker')
-        return /^(service|stack) (rm|scale|update) ./.test(args.join(' ')) ? { kind: program, args } : [];
-      const name = commandIn(args)?.name;
-      return name === undefined || NOT_FOLLOWED.includes(name) ? [] : { kind: 'swarmctl', args };
+      return toFollow([program ?? '', ...args]);
     },
   );
+}
+
+/** The commands that a finding offers. */
+export function remediesOf({ steps }: Pick<Finding, 'steps'>): readonly Remedy[] {
+  return steps.flatMap(({ command }) => (command === undefined ? [] : toFollow(command)));
+}
+
+function toFollow([program, ...args]: readonly string[]): Remedy | [] {
+  const isComplete = args.length > 2 || args[0] === 'cluster';
+  if (!isComplete || args.some((word) => PLACEHOLDER.test(word))) return [];
+  if (program === 'docker')
+    return /^(service|stack) (rm|scale|update) ./.test(args.join(' ')) ? { kind: program, args } : [];
+  const name = program === 'swarmctl' ? commandIn(args)?.name : undefined;
+  return name === undefined || NOT_FOLLOWED.includes(name) ? [] : { kind: 'swarmctl', args };
 }

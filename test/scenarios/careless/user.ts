@@ -4,7 +4,7 @@ import { NAMESPACE_LABEL } from '../../../src/api/index.js';
 import { randomInt, type Random } from '../../../src/base/index.js';
 import { LeftVolumes } from './left-volumes.js';
 import { composeFile, isProduction, serviceNameOf, volumesOf, type Project } from './project.js';
-import { remediesIn, type Remedy } from './remedies.js';
+import { remediesIn, remediesOf, type Remedy } from './remedies.js';
 import type { Answer, Outcome, Running, ShownService, Stage } from './stage.js';
 import { commandIn, keysIn } from './tables.js';
 
@@ -227,7 +227,7 @@ export class CarelessUser {
   async followFindings(): Promise<void> {
     const findings = await this.stage.findings();
     for (const { code, what, action } of findings) this.habits.note?.(`${code}: ${what}; do: ${action}`);
-    const commands = findings.flatMap(({ action }) => remediesIn(action)).filter((remedy) => 'args' in remedy);
+    const commands = findings.flatMap(remediesOf);
     if (commands.length > 0) await this.follow(this.pick(commands));
   }
 

@@ -88,9 +88,7 @@ export class SimStage implements Stage {
 
   findings(): Promise<readonly Finding[]> {
     const { store, clock } = this.world;
-    return this.world.wait(
-      new FindingsWatch({ store, clock, log: SILENT_LOGGER, examine: async () => [] }).list(NEVER),
-    );
+    return this.world.wait(new FindingsWatch({ store, clock, log: SILENT_LOGGER }).list(NEVER));
   }
 
   async pass(ms: number): Promise<void> {

@@ -13,8 +13,7 @@ export function lightSwarm({ script, watcher, hasLimits }: SwarmOptions): Swarm 
     hasLimits === true ? new FakeLog({ automatic: true, head: 0n }) : undefined,
   );
   const { store, clock } = world;
-  const newWatch = (): FindingsWatch =>
-    new FindingsWatch({ store, clock, log: SILENT_LOGGER, examine: async () => [] });
+  const newWatch = (): FindingsWatch => new FindingsWatch({ store, clock, log: SILENT_LOGGER });
   let watch = newWatch();
   let added = 0;
   let channel = world.channel();

@@ -43,7 +43,7 @@ export class VerdictRule {
       const sinceMs = this.#neededMs.get(key) ?? journal.nowMs;
       neededMs.set(key, sinceMs);
       if (!this.#isPast(sinceMs)) continue;
-      const isListed = problems.some((each) => each.id === id && each.why !== '' && each.action !== '');
+      const isListed = problems.some((each) => each.id === id && each.why !== '' && each.steps.length > 0);
       journal.judge(trouble, `${id} since ${seconds(sinceMs)}`, isListed, 'no finding says so');
     }
     this.#neededMs = neededMs;

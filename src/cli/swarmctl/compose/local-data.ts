@@ -1,3 +1,4 @@
+import { argv, commandLine } from '../../../base/index.js';
 import { isVolumeName, VolumeUsers } from '../../../features/data/model/index.js';
 import { homeOf, isConstrained, staysWithData, tyingVolumesOf, type Site } from './placement.js';
 import { membersOf, type Declared, type Member, type Named, type Project } from './project.js';
@@ -95,7 +96,7 @@ function checkAbsent(
     }
   }
   if (external === true && !users.some(isConstrained)) {
-    const assign = `swarmctl data assign ${name} --node NODE`;
+    const assign = commandLine(argv`swarmctl data assign ${name} --node NODE`);
     const text = facts.isAdmin
       ? `${name} is not on ${facts.place}: create it, or name its node with ${assign}`
       : `the swarm does not know the node of ${name}: an admin can run ${assign}`;

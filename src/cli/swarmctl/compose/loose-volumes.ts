@@ -1,4 +1,5 @@
 import { isOnNode, TaskState } from '../../../api/index.js';
+import { argv, commandLine } from '../../../base/index.js';
 import { localVolumesOf as volumesOfTask, volumePattern, volumeStorage } from '../../../features/data/model/index.js';
 import { leaderTiesVolumesWithOptions } from '../../../features/leader-abilities.js';
 import type { Session } from '../session.js';
@@ -40,7 +41,7 @@ export async function looseVolumesOf(
     if (isByDesign || !loose.has(name)) continue;
     const hostnames = [...nodeIds].map((id) => site.hostnames.get(id) ?? id).sort();
     const why = isScattered
-      ? `it is in use on ${hostnames.join(' and ')}; to choose one, run swarmctl data assign ${name} --node NODE`
+      ? `it is in use on ${hostnames.join(' and ')}; to choose one, run ${commandLine(argv`swarmctl data assign ${name} --node NODE`)}`
       : 'the leader is stock or older, and takes it for shared storage';
     remarks.note(`volumes.${own[0]?.key}`, `each node has its own ${name}, and tasks do not stay with it: ${why}`);
   }

@@ -1,6 +1,7 @@
 import { Option } from 'commander';
 
 import { DataVolumeSchema, msFromTimestamp, type DataVolume } from '../../../api/index.js';
+import { argv, commandLine } from '../../../base/index.js';
 import type { Report } from '../../../features/connection.js';
 import {
   assignVolumes,
@@ -125,7 +126,9 @@ async function list(session: Session, _args: readonly string[], flags: { readonl
   }
   for (const { name } of volumes.filter((one) => backupStateOf(one) === 'no run yet')) {
     await session.note(
-      oneLine(`if ${name} was restored, its earlier snapshots still count: swarmctl data snapshots ${name}`),
+      oneLine(
+        `if ${name} was restored, its earlier snapshots still count: ${commandLine(argv`swarmctl data snapshots ${name}`)}`,
+      ),
     );
   }
 }

@@ -87,15 +87,25 @@ describe('cluster doctor', () => {
 
       WARNING: 3 managers, 2 reachable: losing one more stops the swarm, since 2020-01-01T00:00:00.000Z (0 s ago)
         why: 2 of 3 must work for anything to be changed
-        do:  bring back the managers that do not answer, or replace them: swarmctl node add HOST --manager, or for a worker swarmctl node promote NODE
+        do:  bring back the managers that do not answer, or replace them:
+               swarmctl node add HOST --manager
+             or for a worker:
+               swarmctl node promote NODE
 
       WARNING: manager node3 (10.0.0.3:2377) does not answer: connection refused, since 2020-01-01T00:00:00.000Z (0 s ago)
         why: it does not count towards the quorum
-        do:  start it, or check the way to its port; if its log reports damage: swarmd recover there; if it is lost for good: swarmctl node demote node3 && swarmctl node rm --force node3
+        do:  start it, or check the way to its port
+             if its log reports damage, run there:
+               swarmd recover
+             if it is lost for good:
+               swarmctl node demote node3
+             then:
+               swarmctl node rm --force node3
 
       WARNING: the clock of manager beta (10.0.0.2:2377) is 2.4 s behind, since 2020-01-01T00:00:00.000Z (0 s ago)
         why: times of tasks and logs mislead, and by an hour or more certificates are refused
-        do:  on that machine: timedatectl set-ntp true
+        do:  on that machine:
+               timedatectl set-ntp true
 
       3 findings.
       "

@@ -9,7 +9,7 @@ import {
   type ExamineResponse,
   type Finding,
 } from '../../../api/index.js';
-import { counted, refusal } from '../../../base/index.js';
+import { argv, captionOf, commandLine, counted, refusal, remedy } from '../../../base/index.js';
 import { momentWords } from '../../../features/explain/manager/index.js';
 import { dismiss, identified, listedWith, readFindings } from '../../../features/findings/manager/index.js';
 import { diagnose, hostnameOf } from '../../../features/operator/manager/index.js';
@@ -107,7 +107,7 @@ export async function runDoctor(session: Session): Promise<readonly Finding[]> {
           paths,
           examination: messageJson(ExamineResponseSchema, response),
         })
-      : session.hinted(renderDiagnosis(session, response, findings, paths)),
+      : renderDiagnosis(session, response, findings, paths),
   );
   return findings;
 }
@@ -143,15 +143,25 @@ function renderDiagnosis(
   const coverage = parts
     .map((part) => [part.summary, ...part.unchecked].map(oneLine).join('\n  not checked: '))
     .join('\n');
-  return [table, `${coverage}\n`, ...findings.map((finding) => renderFinding(finding, nowMs)), `${summary}\n`].join(
-    '\n',
-  );
+  return [
+    table,
+    session.hinted(`${coverage}\n`),
+    ...findings.map((finding) => renderFinding(session, finding, nowMs)),
+    `${summary}\n`,
+  ].join('\n');
 }
 
-function renderFinding({ id, severity, what, why, action, sinceMs, event }: Finding, nowMs: number): string {
+/** Each command has a line of its own. The sentence of an older manager has its commands in it. */
+export function renderFinding(session: Pick<Session, 'command' | 'hinted'>, finding: Finding, nowMs: number): string {
+  const { id, severity, what, why, steps, sinceMs, event } = finding;
   const since = severity === 'note' ? '' : `, since ${momentWords(sinceMs, nowMs)}`;
-  const or = event === undefined ? '' : `  or:  swarmctl cluster dismiss ${oneLine(id)}\n`;
-  return `${MARKS[severity]}: ${oneLine(what)}${since}\n  why: ${oneLine(why)}\n  do:  ${oneLine(action)}\n${or}`;
+  const dismissal = event !== undefined && remedy('or dismiss it:', argv`swarmctl cluster dismiss ${id}`);
+  const lines = remedy({ steps }, dismissal).steps.flatMap((step) => [
+    session.hinted(captionOf(step)),
+    ...(step.command === undefined ? [] : [`  ${commandLine(step.command, session.command)}`]),
+  ]);
+  const head = session.hinted(`${MARKS[severity]}: ${oneLine(what)}${since}\n  why: ${oneLine(why)}`);
+  return `${head}\n  do:  ${lines.join('\n       ')}\n`;
 }
 
 function rowsOf({ self, members }: ExamineResponse, nowMs: number): readonly (readonly string[])[] {

@@ -1,7 +1,7 @@
 import { Option } from 'commander';
 
 import type { NodeSpec } from '../../../api/index.js';
-import { Code, counted, SwarmError } from '../../../base/index.js';
+import { argv, Code, commandLine, counted, SwarmError } from '../../../base/index.js';
 import { volumesOn } from '../../../features/data/client/node-volumes.js';
 import { followDrain, type DrainState } from '../../../features/rebalance/client/drain.js';
 import { drainedNode, safelyDrainedNode } from '../../../features/rebalance/model/index.js';
@@ -65,7 +65,7 @@ async function follow(session: Session, given: string, timeoutMs: number | undef
   });
   if (kind === 'drained') return;
   if (kind === 'cancelled') throw new SwarmError(Code.ABORTED, `node ${given}: the drain was taken back`);
-  const remedy = `it goes on; swarmctl node activate ${given} takes it back, swarmctl node drain ${given} ends it at once`;
+  const remedy = `it goes on; ${commandLine(argv`swarmctl node activate ${given}`)} takes it back, ${commandLine(argv`swarmctl node drain ${given}`)} ends it at once`;
   throw new SwarmError(Code.DEADLINE_EXCEEDED, `node ${given}: gave up waiting: ${shown}; ${remedy}`);
 }
 

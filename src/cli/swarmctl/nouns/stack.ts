@@ -8,7 +8,7 @@ import {
   timestampFromMs,
   type Deployment,
 } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { argv, Code, commandLine, SwarmError } from '../../../base/index.js';
 import {
   noRevisions,
   presentRevision,
@@ -110,7 +110,7 @@ function hidesRevisions({ flags }: Session, { revisions, deployments }: Stack): 
 async function readWithRevisions(session: Session, name: string): Promise<Stack> {
   const stack = await readStack(session, name);
   if (!hidesRevisions(session, stack)) return stack;
-  const text = `the revisions of stack ${name} are only for admins and those who may deploy it: swarmctl stack follow ${name} tells about its last deployment`;
+  const text = `the revisions of stack ${name} are only for admins and those who may deploy it: ${commandLine(argv`swarmctl stack follow ${name}`)} tells about its last deployment`;
   throw new SwarmError(Code.PERMISSION_DENIED, text);
 }
 

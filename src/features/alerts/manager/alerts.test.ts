@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 
+import { remedy } from '../../../base/index.js';
 import { by } from '../../../store/index.js';
 import { labelFindings } from '../../automation/manager/index.js';
 import { AlertWorld, HOOK, problem, withTarget } from './world.test-helper.js';
@@ -12,7 +13,7 @@ const OTHER_HOOK = 'https://other.example.org/hook';
 function thousands(severity: 'warning' | 'critical') {
   const long = '<€😀'.repeat(70);
   return Array.from({ length: 1_500 }, (_, at) =>
-    problem(`${severity}${at}`, { severity, what: long, why: long, action: long }),
+    problem(`${severity}${at}`, { severity, what: long, why: long, ...remedy(long) }),
   );
 }
 

@@ -6,7 +6,7 @@ import {
   type AlertEntry,
   type Finding,
 } from '../../../api/index.js';
-import type { Instant } from '../../../base/index.js';
+import { argv, remedy, type Instant, type RemedyStep } from '../../../base/index.js';
 import { SEVERITIES } from './target.js';
 
 /** Restarts and elections are over sooner, and wake nobody. */
@@ -83,7 +83,7 @@ function withinLimit(findings: readonly Finding[], entries: readonly AlertEntry[
     if (next === undefined) return own;
     const what = `more than ${ENTRIES_MAX} problems of this severity`;
     const why = `there are ${taken + own.length}, and the rest get no messages of their own`;
-    return [{ ...next, id, what, why, action: 'swarmctl cluster doctor' }, ...own.slice(0, room)];
+    return [{ ...next, id, what, why, ...remedy(argv`swarmctl cluster doctor`) }, ...own.slice(0, room)];
   });
 }
 
@@ -91,9 +91,18 @@ function restId(severity: string): string {
   return `more:${severity}`;
 }
 
-function entryOf({ id, severity, what, why, action, sinceMs }: Finding): AlertEntry {
-  const texts = { what: shortLine(what), why: shortLine(withoutHealthReport(why)), action: shortLine(action) };
+function entryOf({ id, severity, what, why, steps, sinceMs }: Finding): AlertEntry {
+  const texts = { what: shortLine(what), why: shortLine(withoutHealthReport(why)), action: shortAction(steps) };
   return create(AlertEntrySchema, { id, severity, ...texts, since: wholeTime(sinceMs) });
+}
+
+/** A command is whole or absent, because one that was cut would do something else. */
+function shortAction(steps: readonly RemedyStep[]): string {
+  const { action } = remedy({ steps });
+  if (Buffer.byteLength(action) <= TEXT_BYTES_MAX) return action;
+  return steps.length > 1
+    ? shortAction(steps.slice(0, -1))
+    : shortLine(steps[0]?.sentence || 'swarmctl cluster doctor');
 }
 
 function wholeTime(ms: number): ReturnType<typeof timestampFromMs> {

@@ -1,5 +1,5 @@
 import { msFromTimestamp, type Finding } from '../../../api/index.js';
-import type { Instant } from '../../../base/index.js';
+import { argv, remedy, type Instant } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { ALERTS_LABEL, wantsAlerts } from '../model/index.js';
 import type { Sight } from './decide.js';
@@ -33,7 +33,12 @@ export function deliveryFindings(tx: ReadTransaction): readonly Finding[] {
         subject: name,
         what: `alerts for ${name} do not reach ${hostOf(target)}`,
         why: lastError,
-        action: `try again: swarmctl alert test ${name}; or correct the URL: swarmctl alert add ${name} --url-file FILE`,
+        ...remedy(
+          'try again:',
+          argv`swarmctl alert test ${name}`,
+          'or correct the URL:',
+          argv`swarmctl alert add ${name} --url-file FILE`,
+        ),
         sinceMs: msFromTimestamp(failingSince),
       },
     ];
@@ -49,7 +54,7 @@ export function leaderlessFinding(tx: ReadTransaction, nodeId: string, sinceMs: 
     subject: name,
     what: `manager ${name} finds no leader`,
     why: 'too few managers run, or this one is cut off; without a leader tasks go on, but none is replaced',
-    action: `on ${name}: swarmctl cluster doctor`,
+    ...remedy(`on ${name}:`, argv`swarmctl cluster doctor`),
     sinceMs,
   };
 }

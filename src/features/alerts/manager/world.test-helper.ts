@@ -1,7 +1,7 @@
 import { onTestFinished } from 'vitest';
 
 import { Control, type Finding } from '../../../api/index.js';
-import { SILENT_LOGGER } from '../../../base/index.js';
+import { remedy, SILENT_LOGGER } from '../../../base/index.js';
 import { TestWorld, type Outcome } from '../../../cli/swarmctl/world.test-helper.js';
 import { LONE_LEADER_STATUS } from '../../../consensus/group/index.js';
 import { createClient } from '../../../rpc/index.js';
@@ -12,7 +12,7 @@ import { Alerts, type AlertsDeps } from './alerts.js';
 export const HOOK = 'https://ann:MARKER@hooks.example.org/MARKER?key=MARKER';
 
 export function problem(id: string, fields: Partial<Finding> = {}): Finding {
-  const texts = { what: `${id} does not run`, why: 'exit code 1', action: 'mend it' };
+  const texts = { what: `${id} does not run`, why: 'exit code 1', ...remedy('mend it') };
   return { id, severity: 'critical', code: 'service-down', subject: id, ...texts, sinceMs: 0, ...fields };
 }
 

@@ -6,6 +6,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '../../../api/index.js';
+import { remedy } from '../../../base/index.js';
 import { LABEL_PLACES, LABEL_RULES, type LabelRule } from '../../../specs/label-rules.js';
 import { ALERTS_LABEL, wantsAlerts } from '../../alerts/model/index.js';
 import { backedUpBy, BACKUP_LABEL, BACKUP_OF_LABEL } from '../../backups/model/index.js';
@@ -90,7 +91,7 @@ export function labelFindings(service: Service): readonly Finding[] {
       subject: name,
       what: `service ${name} has ${warnings.length === 1 ? 'a wrong label' : 'wrong labels'}`,
       why: warnings.join('; '),
-      action: 'correct the labels and deploy again',
+      ...remedy('correct the labels and deploy again'),
       sinceMs: msFromTimestamp(meta?.updatedAt),
       serviceId: id,
     },

@@ -11,7 +11,7 @@ import {
   type Node,
   type Task,
 } from '../../../api/index.js';
-import { Code, errorText, SwarmError, refusal } from '../../../base/index.js';
+import { argv, Code, commandLine, errorText, refusal, SwarmError } from '../../../base/index.js';
 import { ArgumentError, patiently, type Connection, type Report } from '../../connection.js';
 import { isVolumeName, nodeTrouble } from '../../data/model/index.js';
 import { BACKUP_FAILURES, backupFailureOf } from '../model/index.js';
@@ -61,7 +61,7 @@ export async function restore(
 
 /** The warning after a restore that has begun to write, and has not ended. */
 export function halfFilled({ target, node }: RestoreRequest): string {
-  return `volume ${target} on ${nodeName(node)} may be half filled: do not use it, and remove it there with docker volume rm ${target}`;
+  return `volume ${target} on ${nodeName(node)} may be half filled: do not use it, and remove it there with ${commandLine(argv`docker volume rm ${target}`)}`;
 }
 
 async function checkTarget(connection: Connection, { target, node }: RestoreRequest): Promise<void> {
@@ -118,7 +118,7 @@ async function assign(connection: Connection, { volume, target, node }: RestoreR
   try {
     await patiently(connection, () => connection.data.assignData(request, connection.stream));
   } catch (cause) {
-    const remedy = `before you deploy, run swarmctl data assign ${target} --node ${nodeName(node)}`;
+    const remedy = `before you deploy, run ${commandLine(argv`swarmctl data assign ${target} --node ${nodeName(node)}`)}`;
     throw new SwarmError(
       Code.ABORTED,
       `${target} is restored, but the swarm has not recorded it (${errorText(cause)}): ${remedy}`,

@@ -12,7 +12,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '../../../api/index.js';
-import { Code, SwarmError, refusal } from '../../../base/index.js';
+import { argv, Code, commandLine, refusal, SwarmError } from '../../../base/index.js';
 import { NAME_LENGTH_MAX, scheduleProblem } from '../../automation/manager/index.js';
 import { ArgumentError, readService, type Connection } from '../../connection.js';
 import { DATA_LABEL, isVolumeName, localVolumeSources, mountsVolume } from '../../data/model/index.js';
@@ -129,7 +129,7 @@ async function findVolume(connection: Connection, volume: string): Promise<Volum
   const { tasks } =
     serviceIds.length === 0 ? { tasks: [] } : await control.listTasks({ filters: { serviceIds } }, call);
   if (!isRecorded && users.length === local.length && tasks.every(({ nodeId }) => nodeId === '')) {
-    const remedy = `check its name, start its service, or run swarmctl data assign ${volume} --node NODE`;
+    const remedy = `check its name, start its service, or run ${commandLine(argv`swarmctl data assign ${volume} --node NODE`)}`;
     throw new SwarmError(Code.NOT_FOUND, `the swarm does not know the node of volume ${volume}: ${remedy}`);
   }
   const stack = users

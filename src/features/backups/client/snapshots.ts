@@ -1,5 +1,5 @@
 import { isComplete, LogStream } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { argv, Code, commandLine, SwarmError } from '../../../base/index.js';
 import type { Connection, Report } from '../../connection.js';
 import { usualName, type Series } from './job.js';
 import type { Repository } from './repository.js';
@@ -78,7 +78,7 @@ export function snapshotsOf(all: readonly Snapshot[], volume: string, ofJob: Ser
 
 /** The snapshot whose id begins with `given`, or else the newest that is finished. */
 export function chooseSnapshot(snapshots: readonly Snapshot[], volume: string, given: string | undefined): Snapshot {
-  const see = `see swarmctl data snapshots ${volume}`;
+  const see = `see ${commandLine(argv`swarmctl data snapshots ${volume}`)}`;
   if (given === undefined || given === 'latest') {
     const newest = snapshots.findLast(({ state }) => state !== 'unfinished');
     if (newest !== undefined) return newest;

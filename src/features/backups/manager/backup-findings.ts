@@ -7,6 +7,7 @@ import {
   type Finding,
   type Service,
 } from '../../../api/index.js';
+import { argv, remedy, type Remedy } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import {
   cronProblem,
@@ -77,12 +78,12 @@ export function backupFindings(tx: ReadTransaction, nowMs: number): readonly Fin
 function failure(job: Job, { name, failure: task, stopped, endedMs = 0 }: CronRun): Problem {
   const known = stopped === undefined ? backupFailureOf(task) : undefined;
   const cause = stopped ?? known?.why ?? (task === undefined ? 'its task lost its node' : taskReason(task));
-  const look = `see swarmctl service logs ${name}, then: swarmctl data backup ${job.volume}`;
+  const look = remedy('see', argv`swarmctl service logs ${name}`, 'then:', argv`swarmctl data backup ${job.volume}`);
   return {
     code: 'backup-failed',
     what: `the last backup of volume ${job.volume} ${stopped === undefined ? 'failed' : 'was stopped'}`,
     why: joinReasons(cause, lastSuccess(job)),
-    action: known === undefined ? look : `${known.remedy}; ${look}`,
+    ...remedy(known?.remedy, look),
     sinceMs: endedMs,
     ...(task && { taskId: task.id }),
   };
@@ -103,33 +104,33 @@ function overdue(tx: ReadTransaction, job: Job, nowMs: number): Problem | undefi
   // A run that began late must not end the finding before it has succeeded.
   const isSlow = run?.isAlive === true && run.unplaced === undefined && run.createdMs < dueMs + LATE_MS;
   if (isSlow && nowMs < dueMs + Math.max(SLOW.ms, SLOW.factor * usualMs)) return undefined;
-  const { why, action } = obstacle(tx, job, run);
+  const { why, ...mend } = obstacle(tx, job, run);
   return {
     code: 'backup-overdue',
     what: `the backup of volume ${job.volume} is overdue`,
     why: `${why}; ${lastSuccess(job)}`,
-    action,
+    ...mend,
     sinceMs: dueMs,
   };
 }
 
-function obstacle(tx: ReadTransaction, job: Job, run: CronRun | undefined): Pick<Problem, 'why' | 'action'> {
-  const now = `swarmctl data backup ${job.volume}`;
+function obstacle(tx: ReadTransaction, job: Job, run: CronRun | undefined): Pick<Problem, 'why' | keyof Remedy> {
+  const now = argv`swarmctl data backup ${job.volume}`;
   if (run?.unplaced !== undefined) {
     const why = `its run finds no node: ${taskReason(run.unplaced)}`;
-    const restore = `if the node is lost: swarmctl data restore ${job.volume} --as NEW --node NODE`;
-    return { why, action: `see swarmctl task why ${run.unplaced.id}; ${restore}` };
+    const restore = argv`swarmctl data restore ${job.volume} --as NEW --node NODE`;
+    return { why, ...remedy('see', argv`swarmctl task why ${run.unplaced.id}`, 'if the node is lost:', restore) };
   }
   if (run !== undefined) {
-    const action = `see swarmctl service logs ${run.name}; if it is stuck: swarmctl service rm ${run.name}, then ${now}`;
-    return { why: `run ${run.name} has not ended`, action };
+    const stuck = remedy('if it is stuck:', argv`swarmctl service rm ${run.name}`, 'then', now);
+    return { why: `run ${run.name} has not ended`, ...remedy('see', argv`swarmctl service logs ${run.name}`, stuck) };
   }
   if (isHeld(tx.find('cluster', by.all())[0])) {
-    return { why: 'the swarm is on hold', action: `swarmctl cluster release, or: ${now}` };
+    return { why: 'the swarm is on hold', ...remedy(argv`swarmctl cluster release`, 'or:', now) };
   }
   const skipped = recordOf(tx, job.service.id)?.skipped.at(-1);
   const isCause = skipped !== undefined && skipped.lastMs > (job.succeeded?.endedMs ?? 0);
-  return { why: isCause ? skipped.text : 'no run has started', action: now };
+  return { why: isCause ? skipped.text : 'no run has started', ...remedy(now) };
 }
 
 /** The volumes whose label reached the swarm: `docker stack deploy` passes it on, and makes no job of it. */
@@ -145,12 +146,12 @@ function wishesOf({ id, spec }: Service): readonly { readonly volume: string; re
 }
 
 function missing({ meta }: Service, volume: string, schedule: string): Problem {
-  const quoted = /^[\w*/,@ -]+$/.test(schedule) ? `'${schedule}'` : 'SCHEDULE';
+  const shown = /^[\w*/,@ -]+$/.test(schedule) ? schedule : 'SCHEDULE';
   return {
     code: 'backup-missing',
     what: `volume ${volume} asks for backups, and gets none`,
     why: `only swarmctl stack deploy makes a job of the label ${BACKUP_LABEL}`,
-    action: `swarmctl data backup ${volume} --schedule ${quoted} --secret SECRET`,
+    ...remedy(argv`swarmctl data backup ${volume} --schedule ${shown} --secret SECRET`),
     sinceMs: msFromTimestamp(meta?.updatedAt),
   };
 }

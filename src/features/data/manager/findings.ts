@@ -9,6 +9,7 @@ import {
   type Service,
   type Task,
 } from '../../../api/index.js';
+import { argv, remedy } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { lastBackups } from '../../backups/model/index.js';
 import {
@@ -80,7 +81,7 @@ function elsewhere(tx: ReadTransaction, service: Service, tasks: readonly Task[]
       code: 'data-elsewhere',
       what: `service ${nameOf(service)} runs on ${nodeName(tx, task.nodeId)}, but its volume ${record.volume} is on ${home}`,
       why: `a stock or older leader started it there, with other files; its next task starts on ${home}`,
-      action: `say which files count: swarmctl data assign ${record.volume} --node NODE`,
+      ...remedy('say which files count:', argv`swarmctl data assign ${record.volume} --node NODE`),
       sinceMs: createdMs(task),
     };
   }
@@ -96,7 +97,7 @@ function unpinned(tx: ReadTransaction, service: Service, nowMs: number): OfServi
     code: 'data-unpinned',
     what: `service ${nameOf(service)} may start without its data`,
     why: `a deployment under a stock or older leader dropped the constraint that keeps it on ${nodeName(tx, nodeId)}`,
-    action: `docker service update --constraint-add NODE.id==${nodeId} ${nameOf(service)}`,
+    ...remedy(argv`docker service update --constraint-add ${`NODE.id==${nodeId}`} ${nameOf(service)}`),
     sinceMs,
   };
 }
@@ -120,7 +121,7 @@ function leftBehind(tx: ReadTransaction, service: Service, tasks: readonly Task[
     code: 'data-left-behind',
     what: `service ${nameOf(service)} has left ${volumes.join(' and ')} behind on ${from}`,
     why: `it has moved to ${to}, and local volumes do not follow; the label ${DATA_LABEL}=stay prevents that`,
-    action: `to go back to those files: swarmctl data assign ${volumes.join(' ')} --node ${from}`,
+    ...remedy('to go back to those files:', argv`swarmctl data assign ${volumes} --node ${from}`),
     sinceMs: createdMs(last),
     event: earlier.id,
   };
@@ -136,7 +137,7 @@ function overlapping(tx: ReadTransaction, service: Service): OfService {
     code: 'data-overlap',
     what: `two tasks of service ${nameOf(service)} share its files during an update`,
     why,
-    action: OVERLAP_REMEDY,
+    ...remedy(OVERLAP_REMEDY),
     sinceMs: updatedMs(service),
   };
 }
@@ -153,7 +154,7 @@ function unsettled(tx: ReadTransaction, record: DataRecord, nowMs: number): Find
     subject,
     what: `${subject} has not cleaned up after a move of volume ${volume}`,
     why: settleError === '' ? 'it has not answered yet, and may have a half copy' : settleError,
-    action: `do not use ${volume} on ${subject}; the swarm keeps trying`,
+    ...remedy(`do not use ${volume} on ${subject}; the swarm keeps trying`),
     sinceMs: nowMs,
     nodeId,
   };

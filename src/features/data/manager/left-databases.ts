@@ -11,7 +11,7 @@ import {
   type Service,
   type VolumeUse,
 } from '../../../api/index.js';
-import { shellWord } from '../../../base/index.js';
+import { argv, remedy, type Argv, type Remedy } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { revisionsOf, servicesIn } from '../../deployments/model/index.js';
 import {
@@ -32,7 +32,7 @@ import {
   withUses,
 } from '../model/index.js';
 
-type Words = Pick<Finding, 'what' | 'why' | 'action'> & { readonly isMeant: boolean };
+type Words = Pick<Finding, 'what' | 'why' | keyof Remedy> & { readonly isMeant: boolean };
 
 /** A database that no server uses any more, and what has become of its last one. */
 interface Leaving {
@@ -96,28 +96,28 @@ function wordsOf(tx: ReadTransaction, leaving: Leaving): Words {
   const { record, server, service, successor, users } = leaving;
   const { volume } = record;
   const place = `volume ${volume} on ${homeName(record, tx.get('node', record.nodeId))}`;
-  const forget = `swarmctl data forget ${shellWord(volume)}`;
+  const forget = argv`swarmctl data forget ${volume}`;
   const kept = { what: `${place} keeps the database of ${server.service}`, isMeant: true };
   if (service === undefined && (server.stack === '' || !users.hasStack(server.stack))) {
     const why = `${server.stack === '' ? 'that service' : `stack ${server.stack}`} was removed, and the files stay`;
     return {
       ...kept,
       why,
-      action: `to use them again, mount it at ${server.target}; if you do not need them: ${forget}`,
+      ...remedy(`to use them again, mount it at ${server.target}`, 'if you do not need them:', forget),
     };
   }
   if (successor !== undefined && dataRecord(tx, successor)?.restoredFrom === volume) {
     const why = `the service now uses the restored ${successor}, which lacks what was written after the backup`;
-    return { ...kept, why, action: `when you have checked the restored data: ${forget}` };
+    return { ...kept, why, ...remedy('when you have checked the restored data:', forget) };
   }
-  const [back, drop] = [wayBack(tx, leaving), `if you do not need those data: ${forget}`];
+  const drop = remedy('if you do not need those data:', forget);
   const what = `${server.service} has left its database in ${place}`;
   if (successor !== undefined && isOlder(tx, successor, volume)) {
     const why = `it is back on ${successor}, and what it wrote meanwhile is only in ${volume}`;
-    const action = `to copy that out, mount ${volume} in a second database service; to use it again, ${back}; ${drop}`;
-    return { what, why, action, isMeant: false };
+    const copy = `to copy that out, mount ${volume} in a second database service`;
+    return { what, why, ...remedy(copy, wayBack(tx, leaving, 'to use it again'), drop), isMeant: false };
   }
-  return { what, why: reasonOf(leaving), action: `to go back, ${back}; ${drop}`, isMeant: false };
+  return { what, why: reasonOf(leaving), ...remedy(wayBack(tx, leaving, 'to go back'), drop), isMeant: false };
 }
 
 function reasonOf({ record, server, service, successor }: Leaving): string {
@@ -134,14 +134,17 @@ function reasonOf({ record, server, service, successor }: Leaving): string {
 }
 
 /** A rollback alone would last only until the next deployment of the stack's file. */
-function wayBack(tx: ReadTransaction, leaving: Leaving): string {
+function wayBack(tx: ReadTransaction, leaving: Leaving, aim: string): Remedy {
   const { record, server } = leaving;
-  const [mount, command] = [`mount ${record.volume} at ${server.target} as before`, rollbackCommand(tx, leaving)];
-  if (server.stack === '') return command === undefined ? mount : `run ${command}`;
-  return `${mount} in the file and deploy${command === undefined ? '' : `, or for now run ${command}`}`;
+  const [mount, command] = [
+    `${aim}, mount ${record.volume} at ${server.target} as before`,
+    rollbackCommand(tx, leaving),
+  ];
+  if (server.stack === '') return command === undefined ? remedy(mount) : remedy(`${aim}, run`, command);
+  return remedy(`${mount} in the file and deploy`, command && remedy('or for now run', command));
 }
 
-function rollbackCommand(tx: ReadTransaction, { record, server, service }: Leaving): string | undefined {
+function rollbackCommand(tx: ReadTransaction, { record, server, service }: Leaving): Argv | undefined {
   const hadIt = (earlier: Pick<Service, 'id' | 'spec'>): boolean =>
     nameOf(earlier) === server.service &&
     mountsOfVolume(earlier, record.volume).some(
@@ -149,11 +152,11 @@ function rollbackCommand(tx: ReadTransaction, { record, server, service }: Leavi
     );
   const revision = revisionsOf(tx, server.stack).findLast((one) => one.hasRun && servicesIn(one).some(hadIt));
   if (revision !== undefined) {
-    const prune = service === undefined ? ' --prune' : '';
-    return `swarmctl stack rollback ${shellWord(server.stack)} --to ${revision.number}${prune}`;
+    const prune = service === undefined ? ['--prune'] : [];
+    return argv`swarmctl stack rollback ${server.stack} --to ${revision.number} ${prune}`;
   }
   const isLastChange = service !== undefined && hadIt({ id: service.id, spec: service.previousSpec });
-  return isLastChange ? `swarmctl service rollback ${shellWord(server.service)}` : undefined;
+  return isLastChange ? argv`swarmctl service rollback ${server.service}` : undefined;
 }
 
 /** @param sibling a volume of the slot that is meant, if each slot has its own. */

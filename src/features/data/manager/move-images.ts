@@ -7,7 +7,7 @@ import {
   TaskState,
   type Task,
 } from '../../../api/index.js';
-import { refusal } from '../../../base/index.js';
+import { argv, commandLine, refusal } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { servicesOf } from '../model/index.js';
 import type { DataDeps } from './deps.js';
@@ -99,7 +99,7 @@ class Supply {
     const { from, to, target } = this.way;
     const [source, goal] = this.deps.store.view((tx) => [from, to].map(({ nodeId }) => tx.get('node', nodeId)));
     const pull = `pull it on ${to.nodeName}, or store a login with swarmctl registry login`;
-    const remedy = `${pull}, or send your own with swarmctl image push ${image}`;
+    const remedy = `${pull}, or send your own with ${commandLine(argv`swarmctl image push ${image}`)}`;
     // An archive loses the digest of its image.
     if (image.includes('@')) return { reason, remedy: pull, isUntried: !target.canCheck };
     const [one, other] = [source, goal].map((node) => node?.description?.platform?.architecture);

@@ -1,4 +1,5 @@
 import { createdMs, type DataRecord, type Finding } from '../../../api/index.js';
+import { remedy } from '../../../base/index.js';
 import { copiesOn, ownVolumeAdvice, type VolumeUsers } from '../model/index.js';
 
 /** A second copy of a project that got the volume under a stock or older leader. */
@@ -14,7 +15,7 @@ export function copyFinding(record: DataRecord, users: VolumeUsers): Finding | u
     subject: volume,
     what: `stack ${stack} uses volume ${volume}, which belongs to stack ${owner}`,
     why: `both are copies of one project, so ${stack} works on the data of ${owner}`,
-    action: `${ownVolumeAdvice(foreign)}; then deploy ${stack}`,
+    ...remedy(`${ownVolumeAdvice(foreign)}; then deploy ${stack}`),
     sinceMs: createdMs(service),
     serviceId: service.id,
   };

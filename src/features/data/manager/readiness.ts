@@ -1,5 +1,5 @@
 import type { MoveDataRequest, VolumeReport } from '../../../api/index.js';
-import { humanSize, refusal } from '../../../base/index.js';
+import { argv, commandLine, humanSize, refusal } from '../../../base/index.js';
 import type { DataDeps } from './deps.js';
 import { bringImages } from './move-images.js';
 import type { RemoteVolume, Tell } from './remote-volume.js';
@@ -46,7 +46,7 @@ async function measured(end: RemoteVolume, state: VolumeReport): Promise<VolumeR
 
 function checkCopying({ from, to, source, target }: Way): void {
   const { volume } = from;
-  const byHand = `copy the files yourself, then use swarmctl data assign ${volume} --node ${to.nodeName}`;
+  const byHand = `copy the files yourself, then use ${commandLine(argv`swarmctl data assign ${volume} --node ${to.nodeName}`)}`;
   if (source.remapsUsers || target.remapsUsers) {
     const { nodeName } = source.remapsUsers ? from : to;
     throw refusal(`the engine of ${nodeName} runs with userns-remap, so a copy would have the wrong owners: ${byHand}`);

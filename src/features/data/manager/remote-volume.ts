@@ -8,7 +8,7 @@ import {
   type VolumeReport,
   type VolumeSight,
 } from '../../../api/index.js';
-import { Code, isSwarmError, refusal, SwarmError, toSwarmError } from '../../../base/index.js';
+import { argv, Code, commandLine, isSwarmError, refusal, SwarmError, toSwarmError } from '../../../base/index.js';
 import { openTunnel, type Tunnel } from '../../../rpc/index.js';
 import { DATA_MOVE_LABEL } from '../model/index.js';
 import type { DataDeps } from './deps.js';
@@ -52,7 +52,7 @@ export class RemoteVolume {
   async confirm(record: DataRecord): Promise<void> {
     const { labels } = await this.settle(record);
     if (!record.arriving || record.nodeId !== this.nodeId || labels[DATA_MOVE_LABEL] === record.moveId) return;
-    const remedy = `go back to the source with swarmctl data assign ${this.volume} --node NODE`;
+    const remedy = `go back to the source with ${commandLine(argv`swarmctl data assign ${this.volume} --node NODE`)}`;
     throw refusal(`the copy of ${this.volume} was removed from ${this.nodeName}: ${remedy}`);
   }
 

@@ -10,7 +10,7 @@ import {
   type Task,
   type VolumeReport,
 } from '../../../api/index.js';
-import { Code, invalid, refusal, SwarmError } from '../../../base/index.js';
+import { argv, Code, commandLine, invalid, refusal, SwarmError } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import {
   DATA_LABEL,
@@ -85,7 +85,7 @@ export function checkAssignment(tx: ReadTransaction, wish: Wish): void {
     nodeId === wish.nodeId || wish.volumes.includes(volume) ? [] : volume,
   );
   if (left.length > 0) {
-    const command = `swarmctl data assign ${[...wish.volumes, ...left].join(' ')} --node ${to}`;
+    const command = commandLine(argv`swarmctl data assign ${[...wish.volumes, ...left]} --node ${to}`);
     throw refusal(`tasks mount ${left.join(' and ')} too, so name them all: ${command}`);
   }
   for (const task of liveTasksOf(tx, wish.volumes)) if (task.nodeId !== wish.nodeId) checkNoJob(task);
@@ -125,7 +125,7 @@ export function afterForgetting(tx: ReadTransaction, volume: string): DataRecord
 
 /** Refuses a move by what the two engines have. */
 export function checkEnds(volume: string, from: End, to: End): void {
-  const assign = `swarmctl data assign ${volume} --node ${to.name}`;
+  const assign = commandLine(argv`swarmctl data assign ${volume} --node ${to.name}`);
   if (!from.state.exists)
     throw refusal(`${from.name} has no volume ${volume}, so there is nothing to copy: use ${assign}`);
   const special = [from, to].find(({ state }) => state.exists && !state.isPlain);
@@ -148,7 +148,7 @@ export function checkReplacement({ volumes, replace }: MoveDataRequest, existing
   throw new SwarmError(
     Code.ALREADY_EXISTS,
     `${to} has ${existing.join(' and ')} already. To delete those files and put the present ones in their place: ` +
-      `swarmctl data move ${[...new Set([...volumes, ...existing])].join(' ')} --to ${to} --replace`,
+      commandLine(argv`swarmctl data move ${[...new Set([...volumes, ...existing])]} --to ${to} --replace`),
   );
 }
 
@@ -226,7 +226,7 @@ function checkSource(tx: ReadTransaction, record: DataRecord, to: string): void 
   if (trouble !== 'down' && trouble !== 'removed') return;
   throw refusal(
     `volume ${record.volume} is on ${homeName(record, node)}, which is ${trouble}, so it cannot be copied. ` +
-      `To go on with what ${to} has: swarmctl data assign ${record.volume} --node ${to}`,
+      `To go on with what ${to} has: ${commandLine(argv`swarmctl data assign ${record.volume} --node ${to}`)}`,
   );
 }
 
@@ -235,7 +235,7 @@ function checkUser(tx: ReadTransaction, task: Task, { volume, nodeId }: DataReco
   if (!isOnNode(task) || task.nodeId === nodeId) return;
   throw refusal(
     `service ${serviceNameOf(task)} uses a volume ${volume} on ${nodeName(tx, task.nodeId)}, not that on ` +
-      `${nodeName(tx, nodeId)}: first say which one counts, with swarmctl data assign ${volume} --node NODE`,
+      `${nodeName(tx, nodeId)}: first say which one counts, with ${commandLine(argv`swarmctl data assign ${volume} --node NODE`)}`,
   );
 }
 

@@ -10,6 +10,7 @@ import {
   type Service,
   type Task,
 } from '../../../api/index.js';
+import { argv, remedy } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import {
   databaseOf,
@@ -77,10 +78,9 @@ function waitingFinding(tx: ReadTransaction, service: Service, task: Task): Find
     subject: name,
     what: `a task of service ${name} waits, because ${filesText(wait)} have a server already`,
     why: `that server is ${wait.holder}, and ${TWO_SERVERS}`,
-    action:
-      first === undefined
-        ? `stop it with docker stop on the task's node, or give ${name} a volume of its own`
-        : secondServerRemedy(service, first, wait.rivalry),
+    ...(first === undefined
+      ? remedy("stop it on the task's node:", argv`docker stop CONTAINER`, `or give ${name} a volume of its own`)
+      : secondServerRemedy(service, first, wait.rivalry)),
     sinceMs: createdMs(task),
     serviceId: service.id,
     covers: [`service:${name}`],
@@ -101,7 +101,8 @@ function twoWritersFinding(tx: ReadTransaction, unsorted: readonly Running[]): F
       if (rivalry === Rivalry.NONE || isExcused(both, rivalry, second.mount, surroundingsIn(tx))) continue;
       const [oldName, newName] = both.map(nameOf);
       const who = oldName === newName ? `two tasks of service ${oldName}` : `services ${oldName} and ${newName}`;
-      const stop = oldName === newName ? '' : `stop the newer one at once: swarmctl service scale ${newName}=0; `;
+      const stop =
+        oldName !== newName && remedy('stop the newer one at once:', argv`swarmctl service scale ${`${newName}=0`}`);
       return {
         id: `data-twins:${second.mount.source}`,
         severity: 'critical',
@@ -109,7 +110,7 @@ function twoWritersFinding(tx: ReadTransaction, unsorted: readonly Running[]): F
         subject: second.mount.source,
         what: `${who} both write to ${filesText({ ...second.mount, database: database.name })}`,
         why: `${TWO_SERVERS}; a stock or older node has started the second one`,
-        action: stop + secondServerRemedy(second.service, first.service, rivalry),
+        ...remedy(stop, secondServerRemedy(second.service, first.service, rivalry)),
         sinceMs: Math.max(createdMs(first.task), createdMs(second.task)),
         serviceId: second.service.id,
       };

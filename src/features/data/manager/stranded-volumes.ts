@@ -1,5 +1,5 @@
 import { isRunnable, type DataRecord, type Finding } from '../../../api/index.js';
-import { listOf, shellWord } from '../../../base/index.js';
+import { argv, listOf, remedy } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { homeName, nodeTrouble, rejoinedAs, type VolumeUsers } from '../model/index.js';
 
@@ -33,10 +33,13 @@ export function strandedFindings(
       subject: home,
       what: `${home} is ${trouble}, and has ${volumes.length === 1 ? 'volume' : 'the volumes'} ${listOf(volumes)}`,
       why: isNeeded ? 'no task that needs those files can run elsewhere' : 'no service uses those files at present',
-      action:
-        trouble === 'drained'
-          ? `swarmctl node activate ${shellWord(home)}, or before you remove the node: swarmctl data move ${volumes.map(shellWord).join(' ')} --to NODE`
-          : `bring ${home} back; if it is lost, swarmctl data ls shows the last backups`,
+      ...(trouble === 'drained'
+        ? remedy(
+            argv`swarmctl node activate ${home}`,
+            'or before you remove the node:',
+            argv`swarmctl data move ${volumes} --to NODE`,
+          )
+        : remedy(`bring ${home} back`, 'if it is lost, see the last backups:', argv`swarmctl data ls`)),
       sinceMs: nowMs,
       nodeId,
     };

@@ -1,5 +1,5 @@
 import { VolumeTrouble, type DataRecord, type Finding, type Task } from '../../../api/index.js';
-import { shellWord } from '../../../base/index.js';
+import { argv, remedy, type Argv, type Remedy } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { lastBackups } from '../../backups/model/index.js';
 import { checkOf, dataOfTask, homeName, nodeTrouble, rejoinedAs, type VolumeUsers } from '../model/index.js';
@@ -7,7 +7,7 @@ import { nodeName, withCompanions } from './rules.js';
 
 const BACKUP_GUIDE = 'docs/operate/volume-backups.md#databases';
 
-type Trouble = Pick<Finding, 'code' | 'what' | 'why' | 'action'>;
+type Trouble = Pick<Finding, 'code' | 'what' | 'why' | keyof Remedy>;
 
 /** Why no task may start on the volume that the record's node has, and the ways on. */
 export function troubleText(tx: ReadTransaction, record: DataRecord): string | undefined {
@@ -33,26 +33,25 @@ export function troubleFinding(
 }
 
 function nodeRemoved(record: DataRecord, isMounted: boolean, hasBackup: boolean): Trouble {
-  const [name, home] = [shellWord(record.volume), homeName(record, undefined)];
+  const [name, home] = [record.volume, homeName(record, undefined)];
   return {
     code: 'data-node-removed',
     what: `volume ${record.volume} is on ${home}, which was removed from the swarm`,
     why: isMounted ? 'the tasks that need its files wait' : 'no service uses it, and the swarm cannot reach its files',
-    action: [
-      `if that machine still has the files, let it join again, and run swarmctl data assign ${name} --node NODE`,
-      hasBackup
-        ? `to restore its backup: swarmctl data restore ${name} --as NEW --node NODE`
-        : `to restore a database from its dump, follow ${BACKUP_GUIDE}`,
-      ...(isMounted ? [] : [`if you do not need it: swarmctl data forget ${name}`]),
-    ].join('; '),
+    ...remedy(
+      'if that machine still has the files, let it join again, and run',
+      argv`swarmctl data assign ${name} --node NODE`,
+      hasBackup ? restoring(name, 'NODE') : `to restore a database from its dump, follow ${BACKUP_GUIDE}`,
+      !isMounted && remedy('if you do not need it:', argv`swarmctl data forget ${name}`),
+    ),
   };
 }
 
 /** What to do for a task that waits because of one of its volumes. Correcting its service would not help. */
-export function dataRemedy(tx: ReadTransaction, task: Task): string | undefined {
+export function dataRemedy(tx: ReadTransaction, task: Task): Remedy | undefined {
   for (const record of dataOfTask(tx, task)) {
-    const remedy = (volumeTrouble(tx, record) ?? rejoined(tx, record))?.action ?? nodeRemedy(tx, record);
-    if (remedy !== undefined) return remedy;
+    const found = volumeTrouble(tx, record) ?? rejoined(tx, record) ?? nodeRemedy(tx, record);
+    if (found !== undefined) return remedy(found);
   }
   return undefined;
 }
@@ -62,38 +61,44 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord): Trouble | undef
   if (trouble === VolumeTrouble.NONE) return undefined;
   const { volume } = record;
   const home = homeName(record, tx.get('node', record.nodeId));
-  const accept = `swarmctl data assign ${volume} --node ${home}`;
+  const accept = argv`swarmctl data assign ${volume} --node ${home}`;
   if (trouble === VolumeTrouble.OUTDATED) {
     return {
       code: 'data-outdated',
       what: `volume ${volume} on ${home} is outdated, because its data have moved to ${movedTo}`,
       why: 'the swarm does not know of that move, as after a restore of its backup; no task starts on the old files',
-      action: `to go on with the newer files: ${assignment(tx, volume, movedTo)}; to go back to the old ones: ${accept}`,
+      ...remedy(
+        'to go on with the newer files:',
+        assignment(tx, volume, movedTo),
+        'to go back to the old ones:',
+        accept,
+      ),
     };
   }
   const isMissing = trouble === VolumeTrouble.MISSING;
-  const own = isMissing
-    ? `to begin with an empty volume: ${accept}`
-    : `to go on with the files that it has now: ${accept}`;
+  const own = isMissing ? 'to begin with an empty volume:' : 'to go on with the files that it has now:';
   return {
     code: isMissing ? 'data-missing' : 'data-made-anew',
     what: `volume ${volume} was removed from ${home}${isMissing ? '' : ' and made anew'}`,
     why: 'its files are not there any more, and no task starts without them unless you say so',
-    action: [...backups(tx, volume, home), ...otherCopies(tx, record, home), own].join('; '),
+    ...remedy(backup(tx, volume, home), otherCopy(tx, record, home), own, accept),
   };
 }
 
 /** A job that has not run yet counts too: a restored volume has the snapshots of the one that it came from. */
-function backups(tx: ReadTransaction, volume: string, home: string): readonly string[] {
-  if (lastBackups(tx)(volume) === undefined) return [];
-  return [`to restore its backup: swarmctl data restore ${volume} --as NEW --node ${home}`];
+function backup(tx: ReadTransaction, volume: string, home: string): Remedy | undefined {
+  return lastBackups(tx)(volume) === undefined ? undefined : restoring(volume, home);
 }
 
-function otherCopies(tx: ReadTransaction, { volume, earlierNodeIds }: DataRecord, home: string): readonly string[] {
+function restoring(volume: string, node: string): Remedy {
+  return remedy('to restore its backup:', argv`swarmctl data restore ${volume} --as NEW --node ${node}`);
+}
+
+function otherCopy(tx: ReadTransaction, { volume, earlierNodeIds }: DataRecord, home: string): Remedy | undefined {
   const earlier = earlierNodeIds.find((id) => nodeTrouble(tx.get('node', id)) === undefined);
-  if (earlier === undefined || nodeName(tx, earlier) === home) return [];
+  if (earlier === undefined || nodeName(tx, earlier) === home) return undefined;
   const name = nodeName(tx, earlier);
-  return [`if ${name} still has its older copy, to go back to that: ${assignment(tx, volume, name)}`];
+  return remedy(`if ${name} still has its older copy, to go back to that:`, assignment(tx, volume, name));
 }
 
 function rejoined(tx: ReadTransaction, record: DataRecord): Trouble | undefined {
@@ -103,26 +108,40 @@ function rejoined(tx: ReadTransaction, record: DataRecord): Trouble | undefined 
     code: 'data-node-rejoined',
     what: `volume ${record.volume} is on an earlier node named ${name}`,
     why: `${name} has joined the swarm anew, and may be another machine; the volume's tasks wait for the earlier node`,
-    action: `to go on with what ${name} has: ${assignment(tx, record.volume, name)}`,
+    ...remedy(`to go on with what ${name} has:`, assignment(tx, record.volume, name)),
   };
 }
 
-function nodeRemedy(tx: ReadTransaction, record: DataRecord): string | undefined {
+function nodeRemedy(tx: ReadTransaction, record: DataRecord): Remedy | undefined {
   const node = tx.get('node', record.nodeId);
   const [trouble, home] = [nodeTrouble(node), homeName(record, node)];
   if (trouble === 'drained' || trouble === 'paused') {
-    return `swarmctl node activate ${home}, or take the data elsewhere: swarmctl data move ${record.volume} --to NODE`;
+    return remedy(
+      argv`swarmctl node activate ${home}`,
+      'or take the data elsewhere:',
+      argv`swarmctl data move ${record.volume} --to NODE`,
+    );
   }
   if (trouble !== 'down' && trouble !== 'removed') return undefined;
   const { volume } = record;
-  const [
-    restore = `it has no backup of its own; if it is a database whose dump has one (see swarmctl data ls), follow ${BACKUP_GUIDE}`,
-  ] = backups(tx, volume, 'NODE');
-  const state = trouble === 'down' ? `bring ${home} back; if it is lost:` : `the node of ${volume} was removed;`;
-  return `${state} ${restore}; ${assignment(tx, volume, 'NODE')} goes on without a restore, and starts EMPTY unless NODE has the files`;
+  const restore =
+    backup(tx, volume, 'NODE') ??
+    remedy(
+      'it has no backup of its own',
+      'see',
+      argv`swarmctl data ls`,
+      `if it is a database whose dump has one, follow ${BACKUP_GUIDE}`,
+    );
+  const state = trouble === 'down' ? `bring ${home} back, unless it is lost` : `the node of ${volume} was removed`;
+  return remedy(
+    state,
+    restore,
+    'this goes on without a restore, and starts EMPTY unless NODE has the files:',
+    assignment(tx, volume, 'NODE'),
+  );
 }
 
 /** Volumes that a task mounts together change their node together. */
-function assignment(tx: ReadTransaction, volume: string, node: string): string {
-  return `swarmctl data assign ${withCompanions(tx, [volume]).join(' ')} --node ${node}`;
+function assignment(tx: ReadTransaction, volume: string, node: string): Argv {
+  return argv`swarmctl data assign ${withCompanions(tx, [volume])} --node ${node}`;
 }

@@ -8,6 +8,7 @@ import {
   type Service,
   type Task,
 } from '../../../api/index.js';
+import { argv, commandLine } from '../../../base/index.js';
 import { DATA_KIND, dataRecordIn, homeName, isMoving, nodeTrouble, rejoinedAs } from './data-record.js';
 import { localVolumesOf, mountsLocalVolumes } from './local-volumes.js';
 import { mustHandOver } from './volume-handover.js';
@@ -75,7 +76,7 @@ export class DataPlaces {
     const home = this.nodeOf(nodeId);
     const anew = rejoinedAs(first, home?.node, () => this.nodes().map(({ node }) => node));
     if (anew !== undefined) {
-      return `its volume ${volume} is on an earlier node named ${anew}: see swarmctl data assign ${volume} --node ${anew}`;
+      return `its volume ${volume} is on an earlier node named ${anew}: see ${commandLine(argv`swarmctl data assign ${volume} --node ${anew}`)}`;
     }
     if (home === undefined) {
       return `${this.#where(first)}, which has left the swarm: see swarmctl cluster doctor`;

@@ -1,4 +1,5 @@
 import { nameOf, Rivalry, type DataRecord } from '../../../api/index.js';
+import { remedy } from '../../../base/index.js';
 import { pinOf } from './data-pin.js';
 import type { WrittenMount } from './database-mounts.js';
 import { databaseOf } from './databases.js';
@@ -37,8 +38,8 @@ export function foreseenSecondServer(
     };
     const own = replicasOf(service) > 1n ? rivalryWith(service) : Rivalry.NONE;
     if (own !== Rivalry.NONE) {
-      const remedy = `keep one replica${unlessNoServer(service, own)}`;
-      return `${replicasOf(service)} replicas of ${nameOf(service)} would serve ${files}, and ${TWO_SERVERS}: ${remedy}`;
+      const { action } = remedy('keep one replica', unlessNoServer(service, own));
+      return `${replicasOf(service)} replicas of ${nameOf(service)} would serve ${files}, and ${TWO_SERVERS}: ${action}`;
     }
     const wasThere = before !== undefined && replicasOf(before) > 0n && writesTo(serviceAsWriter(before), mount);
     const writers = record?.writerServiceIds ?? [];
@@ -48,8 +49,8 @@ export function foreseenSecondServer(
       if (other.id === service.id || replicasOf(other) === 0n || !comesFirst(other)) continue;
       const rivalry = rivalryWith(other);
       if (rivalry === Rivalry.NONE) continue;
-      const remedy = secondServerRemedy(service, other, rivalry, swarm.handOver?.(other));
-      return `${nameOf(service)} would serve ${files} beside ${nameOf(other)}, and ${TWO_SERVERS}: ${remedy}`;
+      const { action } = secondServerRemedy(service, other, rivalry, swarm.handOver?.(other));
+      return `${nameOf(service)} would serve ${files} beside ${nameOf(other)}, and ${TWO_SERVERS}: ${action}`;
     }
   }
   return undefined;

@@ -1,5 +1,5 @@
 import { isOnNode, isRunnable, type Node, type Service, type ServiceSpec, type Task } from '../../../api/index.js';
-import { refusal } from '../../../base/index.js';
+import { argv, commandLine, refusal } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isDrainingSafely } from '../../rebalance/model/index.js';
 import { pinned, pinnedTask } from './data-pin.js';
@@ -37,7 +37,7 @@ export function checkOneNodePerVolume(tx: ReadTransaction, spec: ServiceSpec, ol
     const names = [...nodeIds].map((id) => tx.get('node', id)?.description?.hostname ?? id).sort();
     throw refusal(
       `label ${DATA_LABEL}: volume ${volume} is in use on ${names.join(' and ')}, and each node has its own files: ` +
-        `choose one with swarmctl data assign ${volume} --node NODE, or put {{.Task.Slot}} in the volume's name`,
+        `choose one with ${commandLine(argv`swarmctl data assign ${volume} --node NODE`)}, or put {{.Task.Slot}} in the volume's name`,
     );
   }
 }
@@ -52,8 +52,8 @@ export function checkSafeDrain(tx: ReadTransaction, old: Node, node: Node): void
   if (volumes.length === 0) return;
   const name = node.description?.hostname ?? node.id;
   throw refusal(
-    `tasks on ${name} stay with their data: first run swarmctl data move ${[...new Set(volumes)].sort().join(' ')} ` +
-      `--to NODE, or stop them until the node is active again with swarmctl node drain ${name}`,
+    `tasks on ${name} stay with their data: first run ${commandLine(argv`swarmctl data move ${[...new Set(volumes)].sort()} --to NODE`)}, ` +
+      `or stop them until the node is active again with ${commandLine(argv`swarmctl node drain ${name}`)}`,
   );
 }
 

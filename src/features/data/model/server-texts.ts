@@ -1,4 +1,5 @@
 import { isJob, nameOf, Rivalry, stackOf, type ServerWait } from '../../../api/index.js';
+import { argv, remedy, type Remedy } from '../../../base/index.js';
 import { DATA_SHARED_LABEL } from './labels.js';
 import type { DeclaredService } from './servers.js';
 
@@ -26,20 +27,22 @@ export function secondServerRemedy(
   second: DeclaredService,
   first: DeclaredService,
   rivalry: Rivalry,
-  handOver = `swarmctl service rm ${nameOf(first)}, which keeps the files`,
-): string {
-  const [name, unless] = [nameOf(second), unlessNoServer(second, rivalry)];
-  if (isJob(second)) return `give ${name} a client as its command, or stop ${nameOf(first)} for as long as it runs`;
-  if (second.id === first.id) return `keep one replica, also in its file: swarmctl service scale ${name}=1${unless}`;
-  const rename =
-    stackOf(second.spec) === stackOf(first.spec)
-      ? handOver && `; if ${name} is only the new name of ${nameOf(first)}: ${handOver}`
-      : '; to rename a stack, remove the old one before you deploy the new one';
-  return `if both are meant to run, give ${name} a volume of its own${rename}${unless}`;
+  handOver?: string,
+): Remedy {
+  const [name, old, unless] = [nameOf(second), nameOf(first), unlessNoServer(second, rivalry)];
+  if (isJob(second)) return remedy(`give ${name} a client as its command, or stop ${old} for as long as it runs`);
+  if (second.id === first.id)
+    return remedy('keep one replica, also in its file:', argv`swarmctl service scale ${`${name}=1`}`, unless);
+  const own = `if both are meant to run, give ${name} a volume of its own`;
+  if (stackOf(second.spec) !== stackOf(first.spec))
+    return remedy(own, 'to rename a stack, remove the old one before you deploy the new one', unless);
+  const renamed = `if ${name} is only the new name of ${old}:`;
+  if (handOver !== undefined) return remedy(own, handOver !== '' && `${renamed} ${handOver}`, unless);
+  return remedy(own, renamed, argv`swarmctl service rm ${old}`, 'that keeps the files', unless);
 }
 
-/** The last clause of a remedy. It is empty for a known server, whose files the label would destroy. */
-export function unlessNoServer(service: DeclaredService, rivalry: Rivalry): string {
-  if (rivalry === Rivalry.SERVERS) return '';
-  return `; only if ${nameOf(service)} is no database server, give it the label ${DATA_SHARED_LABEL}=true`;
+/** The last step of a remedy. There is none for a known server, whose files the label would destroy. */
+export function unlessNoServer(service: DeclaredService, rivalry: Rivalry): string | undefined {
+  if (rivalry === Rivalry.SERVERS) return undefined;
+  return `only if ${nameOf(service)} is no database server, give it the label ${DATA_SHARED_LABEL}=true`;
 }

@@ -1,4 +1,5 @@
 import { isDown, nodeName, type Node } from '../../../api/index.js';
+import { argv, remedy, type Remedy } from '../../../base/index.js';
 import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
 import { isStockOrOlder } from '../../../specs/older-managers.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
@@ -9,7 +10,7 @@ import { diskFullWords, isDiskFull, keepImagesMs, KEEP_IMAGES_DEFAULT } from '..
 /** Share of a disk in use that people should know of. */
 const FULL = 0.9;
 
-const BY_HAND = 'on that node: docker system prune';
+const BY_HAND = remedy('on that node:', argv`docker system prune`);
 
 /** Disks that are nearly full, and those that keep tasks away. Both share a code, because one leads to the other. */
 export function diskDiagnoses(tx: ReadTransaction, disks: ReadonlyMap<string, DiskUse>): readonly Diagnosis[] {
@@ -21,23 +22,24 @@ export function diskDiagnoses(tx: ReadTransaction, disks: ReadonlyMap<string, Di
   return nodes.flatMap((node) => {
     const isClosed = isDiskFull(node) && !isDown(node);
     const found = isClosed ? closedNode(node) : nearly.get(node.id);
-    return found === undefined ? [] : { ...found, action: remedy(node, found.subject, keepsAll) };
+    return found === undefined ? [] : { ...found, ...remedyFor(node, found.subject, keepsAll) };
   });
 }
 
-function closedNode(node: Node): Omit<Diagnosis, 'action'> {
+function closedNode(node: Node): Omit<Diagnosis, keyof Remedy> {
   const subject = nodeName(node);
   const what = `node ${subject} gets no new tasks`;
   return { severity: 'warning', code: 'node-disk-full', subject, what, why: diskFullWords(node), nodeId: node.id };
 }
 
-function remedy(node: Node, name: string, keepsAll: boolean): string {
+function remedyFor(node: Node, name: string, keepsAll: boolean): Remedy {
   if (isStockOrOlder(node)) return BY_HAND;
-  if (!hasAbility(node, CONTAINERS_ABILITY)) return 'make room on that node';
-  const now = `see what could go: swarmctl node prune ${name} --foreign --dry-run`;
-  return keepsAll
-    ? `${now}; to remove old images from now on: swarmctl cluster update --keep-images ${KEEP_IMAGES_DEFAULT}`
-    : now;
+  if (!hasAbility(node, CONTAINERS_ABILITY)) return remedy('make room on that node');
+  const later = remedy(
+    'to remove old images from now on:',
+    argv`swarmctl cluster update --keep-images ${KEEP_IMAGES_DEFAULT}`,
+  );
+  return remedy('see what could go:', argv`swarmctl node prune ${name} --foreign --dry-run`, keepsAll && later);
 }
 
 /** @param nameOf undefined for a node that was removed. */
@@ -54,7 +56,7 @@ export function fullDisks(
       subject,
       what: `the disk of node ${subject} is nearly full`,
       why: 'without room, images cannot be pulled and tasks fail',
-      action: BY_HAND,
+      ...BY_HAND,
       nodeId,
     };
   });

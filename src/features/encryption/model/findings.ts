@@ -8,7 +8,7 @@ import {
   type Network,
   type Node,
 } from '../../../api/index.js';
-import { listOf } from '../../../base/index.js';
+import { argv, listOf, remedy, type Remedy } from '../../../base/index.js';
 import { olderManagersWords } from '../../../specs/older-managers.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import {
@@ -18,7 +18,7 @@ import {
   nodesWithIncompatibleEngine,
 } from './network-options.js';
 
-type Fact = Pick<Finding, 'severity' | 'code' | 'what' | 'why' | 'action'>;
+type Fact = Pick<Finding, 'severity' | 'code' | 'what' | 'why' | keyof Remedy>;
 
 /** Where a swarm that encrypts its new networks falls short. */
 export function encryptionFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
@@ -45,7 +45,7 @@ function incompatibleEngines(nodes: readonly Node[]): readonly Fact[] {
       code: 'encryption-incompatible',
       what: `no encrypted packet passes between ${listOf(names)} and other nodes`,
       why: 'these versions of Docker number their keys differently from all others',
-      action: INCOMPATIBLE_ENGINE_REMEDY,
+      ...remedy(INCOMPATIBLE_ENGINE_REMEDY),
     },
   ];
 }
@@ -57,11 +57,19 @@ function clearText(networks: readonly Network[]): readonly Fact[] {
   const stacks = [...new Set(others.flatMap(({ spec }) => stackOf(spec) ?? []))];
   const single = others.filter(({ spec }) => stackOf(spec) === undefined).map(networkName);
   const steps = [
-    stacks.length > 0 && `for stack ${listOf(stacks)}: docker stack rm STACK, which keeps volumes, and deploy it again`,
+    stacks.length > 0 &&
+      remedy(`for stack ${listOf(stacks)}:`, argv`docker stack rm STACK`, 'and deploy it again', 'its volumes stay'),
     single.length > 0 &&
-      `for ${listOf(single)}: take its services off it, docker network rm NETWORK, and create it as before`,
+      remedy(
+        `for ${listOf(single)}: take its services off it,`,
+        argv`docker network rm NETWORK`,
+        'and create it as before',
+      ),
     others.length < clear.length &&
-      'while no service publishes a port through the routing mesh: swarmctl cluster update --network-opt encrypted',
+      remedy(
+        'while no service publishes a port through the routing mesh:',
+        argv`swarmctl cluster update --network-opt encrypted`,
+      ),
   ];
   return [
     {
@@ -69,7 +77,7 @@ function clearText(networks: readonly Network[]): readonly Fact[] {
       code: 'clear-text',
       what: `traffic between nodes is not encrypted in network ${listOf(clear.map(networkName))}`,
       why: 'networks cannot change, and these were created before encryption was turned on, or by a stock or older leader',
-      action: `create them again; ${steps.filter((step) => step !== false).join('; ')}`,
+      ...remedy('create them again', ...steps),
     },
   ];
 }
@@ -83,7 +91,7 @@ function ignoringManagers(nodes: readonly Node[]): readonly Fact[] {
       code: 'encryption-ignored',
       what: olderManagersWords(names),
       why: 'while such a manager leads, new networks are not encrypted unless they ask for it',
-      action: `run this release of swarmd there, or: swarmctl node demote ${names.join(' ')}`,
+      ...remedy('run this release of swarmd there, or:', argv`swarmctl node demote ${names}`),
     },
   ];
 }

@@ -1,4 +1,5 @@
 import { msFromTimestamp, taskState, TaskState, type Task } from '../../../api/index.js';
+import { argv, commandLine } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import type { Reason, TaskFacts } from './facts.js';
 import { loginAdvice } from './logins.js';
@@ -26,7 +27,7 @@ export function earlierFailures({ task, mates, tx }: TaskFacts): readonly Reason
 export function missingImage(tx: ReadTransaction, task: Task): readonly Reason[] {
   const { spec, status } = task;
   if (spec?.runtime.case !== 'container' || !/^no such image/i.test(status?.err ?? '')) return [];
-  const text = `if another machine has the image, run there: swarmctl image push ${spec.runtime.value.image}`;
+  const text = `if another machine has the image, run there: ${commandLine(argv`swarmctl image push ${spec.runtime.value.image}`)}`;
   return [{ kind: 'image-missing', text }, ...loginAdvice(tx, task)];
 }
 

@@ -10,7 +10,7 @@ import {
   type Node,
   type Task,
 } from '../../../api/index.js';
-import { listOf } from '../../../base/index.js';
+import { argv, listOf, remedy } from '../../../base/index.js';
 import { lossesUnder, olderManagers } from '../../../specs/label-losses.js';
 import { olderManagersWords } from '../../../specs/older-managers.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
@@ -32,7 +32,7 @@ export function holdFindings(tx: ReadTransaction): readonly Finding[] {
       subject: '',
       what: 'automation is on hold',
       why: 'no cron job starts, no new secret or config is rolled out, no stack rolls back, and old images stay',
-      action: 'swarmctl cluster release',
+      ...remedy(argv`swarmctl cluster release`),
       sinceMs: Date.parse(since) || msFromTimestamp(cluster?.meta?.updatedAt),
     },
   ];
@@ -59,7 +59,7 @@ export function olderManagerFindings(tx: ReadTransaction, nowMs: number): readon
       subject: '',
       what: olderManagersWords(managers),
       why: `while such a manager leads: ${lines.sort().join('; ')}`,
-      action: `run this release of swarmd there, or: swarmctl node demote ${managers.join(' ')}`,
+      ...remedy('run this release of swarmd there, or:', argv`swarmctl node demote ${managers}`),
       sinceMs: nowMs,
     },
   ];
@@ -71,7 +71,6 @@ export function nodeFindings(tx: ReadTransaction, node: Node, nowMs: number): re
   const sinceMs = updatedMs(node);
   if (state === NodeStatus_State.UNKNOWN && nowMs - sinceMs < UNKNOWN_MS) return [];
   const subject = nodeName(node);
-  const demotion = node.managerStatus === undefined ? '' : `swarmctl node demote ${node.id}, then `;
   return [
     {
       id: `node:${node.id}`,
@@ -80,7 +79,12 @@ export function nodeFindings(tx: ReadTransaction, node: Node, nowMs: number): re
       subject,
       what: `node ${subject} is ${state === NodeStatus_State.DOWN ? 'down' : 'not ready'}`,
       why: whereTasksWent(tx, node),
-      action: `see that its daemon runs and reaches its engine and a manager; if it is gone for good: ${demotion}swarmctl node rm --force ${node.id}`,
+      ...remedy(
+        'see that its daemon runs and reaches its engine and a manager',
+        'if it is gone for good:',
+        ...(node.managerStatus === undefined ? [] : [argv`swarmctl node demote ${node.id}`, 'then']),
+        argv`swarmctl node rm --force ${node.id}`,
+      ),
       sinceMs,
       nodeId: node.id,
     },

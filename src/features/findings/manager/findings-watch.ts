@@ -1,15 +1,16 @@
 import type { Finding } from '../../../api/index.js';
 import { errorText, Pace, runTogether, sleep, type Component } from '../../../base/index.js';
-import { by, type ReconcilerDeps } from '../../../store/index.js';
+import { by, type ReadTransaction, type ReconcilerDeps } from '../../../store/index.js';
 import { payloadFindings } from '../../automation/manager/index.js';
 import { stackFindings } from '../../deployments/manager/index.js';
 import { backupFindings } from '../../backups/manager/index.js';
 import { dataFindings } from '../../data/manager/index.js';
 // Not through the index of that folder: swarmctl would then load the Control service at every start.
 import { deploymentFindings } from '../../deployments/manager/deployment-rules.js';
-import { FEATURES } from '../../index.js';
+import { encryptionFindings } from '../../encryption/model/findings.js';
 import { loginFindings } from '../../logins/manager/index.js';
 import type { Diagnosis } from '../../operator/manager/index.js';
+import { clientIpFindings } from '../../ports/model/findings.js';
 import { holdFindings, nodeFindings, olderManagerFindings } from './cluster-rules.js';
 import { isDismissed } from './dismissals.js';
 import { identified, listed, superseded } from './listing.js';
@@ -26,19 +27,66 @@ const EXAMINED_IDLE_MS = 60_000;
 const REST_FACTOR = 50;
 const REST_MS_MAX = 15_000;
 
+/** The one way by which findings come into the list. */
+export interface FindingRule {
+  /** Decides how long its findings hold. `managers` stands for calls to other machines. */
+  readonly reads: 'managers' | 'store' | 'memory';
+  /** A finding replaces those of earlier rules that have its id, or that it covers. */
+  readonly find: (look: Look) => readonly Finding[] | Promise<readonly Finding[]>;
+}
+
+interface Look {
+  readonly nowMs: number;
+  readonly pace: Pace;
+  readonly signal: AbortSignal;
+  /** Of the earlier rules that read the same. */
+  readonly found: readonly Finding[];
+}
+
 export interface FindingsDeps extends Pick<ReconcilerDeps, 'store' | 'clock' | 'log'> {
-  /** Finds what the store does not tell: how the managers are, and what nodes report. */
-  readonly examine: (signal: AbortSignal) => Promise<readonly Diagnosis[]>;
+  /** Those that need more than the store. */
+  readonly rules?: () => readonly FindingRule[];
   /** Changes when the last examination is outdated, as after an election. */
   readonly standing?: () => string;
-  /** Findings that other components keep. */
-  readonly others?: () => readonly Finding[];
+}
+
+export function examinationRule(examine: (signal: AbortSignal) => Promise<readonly Diagnosis[]>): FindingRule {
+  // The examination only counts these nodes. The store has a finding for each.
+  const isListed = ({ code }: Diagnosis): boolean => code !== 'nodes-not-ready';
+  return {
+    reads: 'managers',
+    find: async ({ signal, nowMs }) => identified((await examine(signal)).filter(isListed), nowMs),
+  };
+}
+
+/** Findings of the same severity and age are listed in this order. */
+function storeRules(store: FindingsDeps['store'], services: ServiceFindings): readonly FindingRule[] {
+  const viewing =
+    (rule: (tx: ReadTransaction, nowMs: number) => readonly Finding[]): FindingRule['find'] =>
+    ({ nowMs }) =>
+      store.view((tx) => rule(tx, nowMs));
+  const ofNodes = async ({ nowMs, pace }: Look): Promise<readonly Finding[]> => {
+    const findings: Finding[] = [];
+    for (const node of store.view((tx) => tx.find('node', by.all()))) {
+      findings.push(...store.view((tx) => nodeFindings(tx, node, nowMs)));
+      if (pace.isDue()) await pace.rest();
+    }
+    return findings;
+  };
+  return [
+    ...[holdFindings, olderManagerFindings, loginFindings, backupFindings].map(viewing),
+    ofNodes,
+    ({ pace }: Look) => services.look(pace),
+    ...[dataFindings, encryptionFindings, clientIpFindings, stackFindings, payloadFindings].map(viewing),
+    ({ found }: Look) => store.view((tx) => deploymentFindings(tx, found, services.shortages)),
+  ].map((find) => ({ reads: 'store', find }));
 }
 
 /** Keeps the list of findings. Every manager has its own, so the list needs no leader and outlasts one. */
 export class FindingsWatch implements Component {
   readonly #deps: FindingsDeps;
   readonly #services: ServiceFindings;
+  readonly #storeRules: readonly FindingRule[];
   #examined = { atMs: -Infinity, standing: '', findings: [] as readonly Finding[] };
   #stored = { untilMs: -Infinity, findings: [] as readonly Finding[] };
   #latest: readonly Finding[] | undefined;
@@ -46,6 +94,7 @@ export class FindingsWatch implements Component {
   constructor(deps: FindingsDeps) {
     this.#deps = deps;
     this.#services = new ServiceFindings(deps);
+    this.#storeRules = storeRules(deps.store, this.#services);
   }
 
   /** The result of the last look; undefined before the first. */
@@ -78,52 +127,34 @@ export class FindingsWatch implements Component {
   }
 
   async #look(ageMsMax: number, signal: AbortSignal): Promise<readonly Finding[]> {
-    const { store, clock, others } = this.#deps;
-    await this.#examine(ageMsMax, signal);
-    if (ageMsMax === 0 || clock.monotonicMs() >= this.#stored.untilMs) await this.#readStore(signal);
-    const found = [...this.#examined.findings, ...this.#stored.findings, ...(others?.() ?? [])];
+    const { store, clock } = this.#deps;
+    const [atMs, standing] = [clock.monotonicMs(), this.#deps.standing?.() ?? ''];
+    if (atMs - this.#examined.atMs >= ageMsMax || standing !== this.#examined.standing) {
+      const findings = await this.#apply('managers', signal);
+      if (atMs >= this.#examined.atMs) this.#examined = { atMs, standing, findings };
+    }
+    const startMs = clock.monotonicMs();
+    if (ageMsMax === 0 || startMs >= this.#stored.untilMs) {
+      const findings = await this.#apply('store', signal);
+      this.#stored = {
+        untilMs: startMs + Math.min(REST_MS_MAX, REST_FACTOR * (clock.monotonicMs() - startMs)),
+        findings,
+      };
+    }
+    const kept = await this.#apply('memory', signal);
+    const found = [...this.#examined.findings, ...this.#stored.findings, ...kept];
     const open = store.view((tx) => found.filter((finding) => !isDismissed(tx, finding)));
     this.#latest = listed(open, this.#latest ?? []);
     return this.#latest;
   }
 
-  async #examine(ageMsMax: number, signal: AbortSignal): Promise<void> {
-    const { clock, examine } = this.#deps;
-    const [atMs, standing] = [clock.monotonicMs(), this.#deps.standing?.() ?? ''];
-    if (atMs - this.#examined.atMs < ageMsMax && standing === this.#examined.standing) return;
-    // The examination only counts these nodes. The store has a finding for each.
-    const diagnoses = (await examine(signal)).filter(({ code }) => code !== 'nodes-not-ready');
-    if (atMs >= this.#examined.atMs)
-      this.#examined = { atMs, standing, findings: identified(diagnoses, clock.nowMs()) };
-  }
-
-  async #readStore(signal: AbortSignal): Promise<void> {
-    const { store, clock } = this.#deps;
-    const [startMs, nowMs] = [clock.monotonicMs(), clock.nowMs()];
-    const pace = new Pace(clock, signal);
-    // Findings of the same severity and age are listed in this order.
-    const findings = store.view((tx) => [
-      ...holdFindings(tx),
-      ...olderManagerFindings(tx, nowMs),
-      ...loginFindings(tx),
-      ...backupFindings(tx, nowMs),
-      ...dataFindings(tx, nowMs),
-      ...FEATURES.flatMap((feature) => feature.findings?.(tx, nowMs) ?? []),
-      ...stackFindings(tx, nowMs),
-      ...payloadFindings(tx, nowMs),
-    ]);
-    for (const node of store.view((tx) => tx.find('node', by.all()))) {
-      findings.push(...store.view((tx) => nodeFindings(tx, node, nowMs)));
-      if (pace.isDue()) await pace.rest();
+  async #apply(reads: FindingRule['reads'], signal: AbortSignal): Promise<readonly Finding[]> {
+    const { clock } = this.#deps;
+    const look = { nowMs: clock.nowMs(), pace: new Pace(clock, signal), signal };
+    let found: readonly Finding[] = [];
+    for (const rule of [...this.#storeRules, ...(this.#deps.rules?.() ?? [])]) {
+      if (rule.reads === reads) found = superseded(found, await rule.find({ ...look, found }));
     }
-    const covered = new Set(findings.flatMap(({ covers = [] }) => covers));
-    const ofServices = (await this.#services.look(pace)).filter(({ id }) => !covered.has(id));
-    const found = [...findings, ...ofServices];
-    const all = superseded(
-      found,
-      store.view((tx) => deploymentFindings(tx, found, this.#services.shortages)),
-    );
-    const restMs = Math.min(REST_MS_MAX, REST_FACTOR * (clock.monotonicMs() - startMs));
-    this.#stored = { untilMs: startMs + restMs, findings: all };
+    return found;
   }
 }

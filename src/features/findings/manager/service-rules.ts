@@ -288,7 +288,7 @@ function causeIn(task: Task | undefined, { tx, service }: ServiceFacts): Cause {
   const look = hasRun ? argv`swarmctl service logs ${name}` : argv`swarmctl service ps ${name}`;
   const why = taskReason(task) || (hasEnded(task) ? 'its task ended' : 'its tasks are still starting');
   const ofData = hasEnded(task) ? undefined : dataRemedy(tx, task);
-  return { why, ...(ofData ? remedy(ofData) : remedy('see', look, 'then correct the service')), taskId: task.id };
+  return { why, ...(ofData ?? remedy('see', look, 'then correct the service')), taskId: task.id };
 }
 
 /** What tasks of a replaced spec did says nothing about the service. While its update waits, the old spec runs. */

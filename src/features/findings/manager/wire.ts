@@ -9,7 +9,7 @@ import {
   type ListFindingsResponse,
   type Operator,
 } from '../../../api/index.js';
-import { Code, isSwarmError } from '../../../base/index.js';
+import { Code, isSwarmError, remedy } from '../../../base/index.js';
 import type { CallOptions, RpcClient } from '../../../rpc/index.js';
 
 /** Maximum number of findings in an answer. */
@@ -26,7 +26,7 @@ function shortened(findings: readonly Finding[]): readonly Finding[] {
     subject: '',
     what: `there are ${findings.length} findings in all`,
     why: `only ${LISTED_MAX} of them are listed`,
-    action: 'solve those first',
+    ...remedy('solve those first'),
     sinceMs: next.sinceMs,
   };
   return [...findings.slice(0, LISTED_MAX), more];
@@ -34,7 +34,7 @@ function shortened(findings: readonly Finding[]): readonly Finding[] {
 
 export function findingsResponse(findings: readonly Finding[]): ListFindingsResponse {
   return create(ListFindingsResponseSchema, {
-    findings: shortened(findings).map(({ sinceMs, steps = [], follows: _follows, covers: _covers, ...texts }) => ({
+    findings: shortened(findings).map(({ sinceMs, steps, follows: _follows, covers: _covers, ...texts }) => ({
       ...texts,
       steps: steps.map(({ sentence, command = [] }) => ({ sentence, command: [...command] })),
       since: timestampFromMs(sinceMs),
@@ -59,6 +59,7 @@ export async function readFindings(
 export function findingFrom(listed: ListedFinding): Finding {
   const { id, severity, code, subject, what, why, action, since, nodeId, serviceId, taskId, stack, event } = listed;
   const optional = Object.entries({ nodeId, serviceId, taskId, stack, event }).filter(([, text]) => text !== '');
+  const steps = listed.steps.map(({ sentence, command }) => ({ sentence, ...(command.length > 0 && { command }) }));
   return {
     id,
     severity: severity === 'critical' || severity === 'note' ? severity : 'warning',
@@ -67,6 +68,7 @@ export function findingFrom(listed: ListedFinding): Finding {
     what,
     why,
     action,
+    steps: steps.length === 0 ? [{ sentence: action }] : steps,
     sinceMs: msFromTimestamp(since),
     ...Object.fromEntries(optional),
   };

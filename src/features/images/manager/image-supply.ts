@@ -1,5 +1,5 @@
 import { imageOfSpec, isSwarmImage, nameOf, NodeRole, NodeStatus_State, type Service } from '../../../api/index.js';
-import { Code, isSwarmError, within, type Clock } from '../../../base/index.js';
+import { argv, Code, isSwarmError, remedy, within, type Clock } from '../../../base/index.js';
 import { openTunnel, type TunnelOpener } from '../../../rpc/index.js';
 import { by, type Store } from '../../../store/index.js';
 import { runOf } from '../../automation/manager/index.js';
@@ -83,7 +83,7 @@ function diagnosis(image: string, services: readonly Service[]): Diagnosis {
     subject,
     what: `${who} cannot start on another node`,
     why: `no manager that is up has the image ${image}, and nodes get it from nowhere else`,
-    action: 'run swarmctl stack deploy again',
+    ...remedy('deploy the project again:', argv`swarmctl stack deploy`),
     serviceId: first.id,
   };
 }

@@ -1,4 +1,5 @@
 import type { Finding } from '../../../api/index.js';
+import { remedy, shellWord } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { loginsOf, registryServer } from '../model/index.js';
 
@@ -12,7 +13,11 @@ export function loginFindings(tx: ReadTransaction): readonly Finding[] {
       subject: prefix,
       what: `the login for ${prefix} is not renewed`,
       why: `${error}; new tasks get the last token, if this leader has one`,
-      action: `make this work on the leader, as the user of swarmd: echo ${registryServer(prefix)} | docker-credential-${helper} get`,
+      ...remedy('make this work on the leader, as the user of swarmd:', [
+        'sh',
+        '-c',
+        `echo ${shellWord(registryServer(prefix))} | ${shellWord(`docker-credential-${helper}`)} get`,
+      ]),
       sinceMs: updatedAtMs,
     }));
 }

@@ -1,5 +1,5 @@
 import type { Examination, ExamineResponse, MemberExamination } from '../../../api/index.js';
-import { counted } from '../../../base/index.js';
+import { argv, counted, remedy, type Remedy } from '../../../base/index.js';
 import type { Diagnosis, ManagerReport } from './diagnosis.js';
 
 /** Maximum number of entries that a follower may be behind: some seconds of writes at full speed. */
@@ -9,7 +9,9 @@ const LAG_ENTRIES_MAX = 1_000n;
 const MANAGERS_MAX = 7;
 
 /** A manager may not know the workers, so the advice names both ways. */
-const ADD_MANAGER = 'swarmctl node add HOST --manager, or for a worker swarmctl node promote NODE';
+function addManager(sentence: string): Remedy {
+  return remedy(sentence, argv`swarmctl node add HOST --manager`, 'or for a worker', argv`swarmctl node promote NODE`);
+}
 
 /** The manager that was asked, then the others in the order of their Raft ids. */
 export function reportsOf({ self, members }: ExamineResponse): readonly ManagerReport[] {
@@ -74,8 +76,11 @@ function quorum(self: Examination, reports: readonly ManagerReport[]): readonly 
         subject: '',
         what: `${headcount}, but none of them leads`,
         why: 'nothing can be changed and failed tasks are not replaced until a leader is elected; this takes seconds, unless managers do not reach each other',
-        action:
-          'ask again in ten seconds: swarmctl cluster doctor; then check that every manager reaches the port of every other',
+        ...remedy(
+          'ask again in ten seconds:',
+          argv`swarmctl cluster doctor`,
+          'then check that every manager reaches the port of every other',
+        ),
       },
     ];
   }
@@ -87,10 +92,9 @@ function quorum(self: Examination, reports: readonly ManagerReport[]): readonly 
         subject: '',
         what: `${headcount}: losing one more stops the swarm`,
         why: `${needed} of ${total} must work for anything to be changed`,
-        action:
-          reachable < total
-            ? `bring back the managers that do not answer, or replace them: ${ADD_MANAGER}`
-            : `add a manager: ${ADD_MANAGER}`,
+        ...addManager(
+          reachable < total ? 'bring back the managers that do not answer, or replace them:' : 'add a manager:',
+        ),
       },
     ];
   }
@@ -102,7 +106,7 @@ function quorum(self: Examination, reports: readonly ManagerReport[]): readonly 
       subject: '',
       what: '1 manager: losing it stops the swarm',
       why: 'its state exists nowhere else',
-      action: `swarmctl cluster backup FILE, or two more managers: ${ADD_MANAGER}`,
+      ...remedy(argv`swarmctl cluster backup FILE`, addManager('or two more managers:')),
     },
   ];
 }
@@ -115,10 +119,12 @@ function quorumLost(headcount: string, missing: number, reports: readonly Manage
     subject: '',
     what: `${headcount}: ${missing} more must come back before anything can be changed`,
     why: 'running tasks go on, but nothing is replaced, updated or scheduled',
-    action:
-      `start swarmd or docker on ${gone.join(', ')}; if they are lost for good, save what is here with ` +
-      'swarmctl cluster backup FILE, then make this manager the only one: stop its swarmd and start it again, this ' +
-      'once, with --force-new-cluster added',
+    ...remedy(
+      `start swarmd or docker on ${gone.join(', ')}`,
+      'if they are lost for good, save what is here with',
+      argv`swarmctl cluster backup FILE`,
+      'then make this manager the only one: stop its swarmd and start it again, this once, with --force-new-cluster added',
+    ),
   };
 }
 
@@ -132,7 +138,7 @@ function number(reports: readonly ManagerReport[]): readonly Diagnosis[] {
         subject: '',
         what: counted(total, 'manager'),
         why: `every write waits for ${Math.floor(total / 2) + 1} of them`,
-        action: `keep ${MANAGERS_MAX} or fewer: swarmctl node demote NODE`,
+        ...remedy(`keep ${MANAGERS_MAX} or fewer:`, argv`swarmctl node demote NODE`),
       },
     ];
   }
@@ -144,7 +150,7 @@ function number(reports: readonly ManagerReport[]): readonly Diagnosis[] {
       subject: '',
       what: `${counted(total, 'manager')}, an even number`,
       why: `${Math.floor((total - 2) / 2)} may fail, just as with ${counted(total - 1, 'manager')}, and the more there are the likelier one does`,
-      action: `add one: ${ADD_MANAGER}; or take one away: swarmctl node demote NODE`,
+      ...remedy(addManager('add one:'), 'or take one away:', argv`swarmctl node demote NODE`),
     },
   ];
 }
@@ -156,16 +162,25 @@ function unreachable(
 ): Diagnosis {
   const others = reports.filter((report) => report.answers && report.raftId !== raftId).length;
   const remain = others > Math.floor(reports.length / 2);
-  const start = `start it, or check the way to its port; if its log reports damage: swarmd recover there${autolock ? '; if it runs, it may wait for its unlock key: docker swarm unlock there' : ''}`;
+  const removal = remedy(
+    'if it is lost for good:',
+    argv`swarmctl node demote ${nodeId}`,
+    'then',
+    argv`swarmctl node rm --force ${nodeId}`,
+  );
   return {
     severity: 'warning',
     code: 'manager-unreachable',
     subject: name,
     what: `manager ${name} does not answer: ${error}`,
     why: 'it does not count towards the quorum',
-    action: remain
-      ? `${start}; if it is lost for good: swarmctl node demote ${nodeId} && swarmctl node rm --force ${nodeId}`
-      : start,
+    ...remedy(
+      'start it, or check the way to its port',
+      'if its log reports damage, run there:',
+      argv`swarmd recover`,
+      autolock && remedy('if it runs, it may wait for its unlock key, so run there:', argv`docker swarm unlock`),
+      remain && removal,
+    ),
   };
 }
 
@@ -179,7 +194,7 @@ function locked({ autolock }: Examination): readonly Diagnosis[] {
       subject: '',
       what: 'managers are locked at rest',
       why: 'after a restart each waits for the unlock key',
-      action: 'keep the key where you find it when no manager runs: swarmctl cluster unlock-key',
+      ...remedy('keep the key where you find it when no manager runs:', argv`swarmctl cluster unlock-key`),
     },
   ];
 }
@@ -198,7 +213,7 @@ function oneSided(response: ExamineResponse, reports: readonly ManagerReport[]):
           subject: name,
           what: `manager ${name} does not reach ${answering.get(raftId)?.name ?? ''}, which answers here`,
           why: 'the network works for some managers or in one direction only: elections may follow one another',
-          action: 'check firewalls and routes between the two, in both directions, for the port of the remote API',
+          ...remedy('check firewalls and routes between the two, in both directions, for the port of the remote API'),
         }),
       ),
   );
@@ -216,8 +231,9 @@ function leaderless(response: ExamineResponse, reports: readonly ManagerReport[]
         subject: name,
         what: `manager ${name} hears of no leader (${examination.role} in term ${examination.term})`,
         why: 'it does not count towards the quorum, and its attempts at an election may disturb the others',
-        action:
+        ...remedy(
           'check firewalls and routes between it and the leader, in both directions, for the port of the remote API',
+        ),
       }),
     );
 }
@@ -237,7 +253,11 @@ function disagreement(response: ExamineResponse, reports: readonly ManagerReport
       subject: '',
       what: `managers do not agree on the leader: ${said.join('; ')}`,
       why: `term ${newest.examination.term} is the newest; managers behind it have not heard of its election`,
-      action: 'ask again in ten seconds: swarmctl cluster doctor; if it stays, check the network between the managers',
+      ...remedy(
+        'ask again in ten seconds:',
+        argv`swarmctl cluster doctor`,
+        'if it stays, check the network between the managers',
+      ),
     },
   ];
 }
@@ -256,7 +276,7 @@ function lag(response: ExamineResponse, reports: readonly ManagerReport[]): read
         subject: name,
         what: `manager ${name} is ${committed - examination.appliedIndex} entries behind`,
         why: 'a quorum that needs it is as slow as it is, and it would lead only after it has caught up',
-        action: 'check its disk, its CPU and the way to it; if the number does not fall, restart it',
+        ...remedy('check its disk, its CPU and the way to it; if the number does not fall, restart it'),
       }),
     );
 }
@@ -272,7 +292,7 @@ function mixture(response: ExamineResponse, reports: readonly ManagerReport[]): 
       subject: '',
       what: `stock managers: ${stock.map(({ name }) => name).join(', ')}`,
       why: 'they report few details, and elections keep to their slower timing',
-      action: 'none; when all managers are of this program, elections take about a second',
+      ...remedy('none; when all managers are of this program, elections take about a second'),
     });
   }
   if (versions.size > 1) {
@@ -282,7 +302,7 @@ function mixture(response: ExamineResponse, reports: readonly ManagerReport[]): 
       subject: '',
       what: `managers run different versions: ${[...versions].sort().join(', ')}`,
       why: 'fine during an upgrade',
-      action: 'complete the upgrade',
+      ...remedy('complete the upgrade'),
     });
   }
   return findings;

@@ -5,6 +5,7 @@ import {
   type Examination,
   type MemberExamination,
 } from '../../../api/index.js';
+import { argv, remedy } from '../../../base/index.js';
 import type { Diagnosis } from './diagnosis.js';
 
 const SECOND_MS = 1_000;
@@ -70,9 +71,15 @@ function certificate(said: Examination, { nowMs, name }: ManagerContext): readon
       why: isOver
         ? 'no other node accepts it any more'
         : 'it should have been renewed by now, so renewing does not work',
-      action: isOver
-        ? 'check its clock; else, on that machine: docker swarm leave --force, and join again with docker swarm join'
-        : 'look for "renew" in its log, and check that a leader is there to sign',
+      ...(isOver
+        ? remedy(
+            'check its clock',
+            'else, on that machine:',
+            argv`docker swarm leave --force`,
+            'and join again with',
+            argv`docker swarm join --token TOKEN MANAGER`,
+          )
+        : remedy('look for "renew" in its log, and check that a leader is there to sign')),
     },
   ];
 }
@@ -87,7 +94,7 @@ function root(said: Examination, { nowMs, name }: ManagerContext): readonly Draf
       code: isOver ? 'root-expired' : 'root-expires',
       what: `the root CA that manager ${name} trusts ${isOver ? 'expired' : 'expires'} ${when(expiresMs)}`,
       why: 'after that no certificate of the swarm is valid',
-      action: 'swarmctl cluster ca --rotate',
+      ...remedy(argv`swarmctl cluster ca --rotate`),
     },
   ];
 }
@@ -102,7 +109,7 @@ function clock({ clockDifference, name }: ManagerContext): readonly Draft[] {
       code: 'clock-difference',
       what: `the clock of manager ${name} is ${text}`,
       why: 'times of tasks and logs mislead, and by an hour or more certificates are refused',
-      action: 'on that machine: timedatectl set-ntp true',
+      ...remedy('on that machine:', argv`timedatectl set-ntp true`),
     },
   ];
 }
@@ -117,7 +124,7 @@ function disk(said: Examination, { name }: ManagerContext): readonly Draft[] {
       code: 'slow-disk',
       what: `the disk of manager ${name} is slow: a sync takes ${milliseconds(medianMs)}, the worst ${milliseconds(maxMs)}`,
       why: 'every change waits for it, and followers may take a waiting leader for dead',
-      action: 'give the state directory a disk of its own; watch it with iostat -x 1',
+      ...remedy('give the state directory a disk of its own', 'watch it with', argv`iostat -x 1`),
     });
   }
   if (said.diskFreeBytes < FREE_BYTES_WARNING) {
@@ -126,7 +133,7 @@ function disk(said: Examination, { name }: ManagerContext): readonly Draft[] {
       code: 'disk-full',
       what: `manager ${name} has ${said.diskFreeBytes / 2n ** 20n} MiB of disk left`,
       why: 'a manager that cannot write stops',
-      action: 'make room where its state directory is: docker system prune, or a larger disk',
+      ...remedy('make room where its state directory is:', argv`docker system prune`, 'or a larger disk'),
     });
   }
   return drafts;
@@ -141,7 +148,7 @@ function loop(said: Examination, { name }: ManagerContext): readonly Draft[] {
       code: 'held-up',
       what: `manager ${name} was held up for ${milliseconds(maxMs)}`,
       why: 'it answers no calls meanwhile, and other managers may start an election',
-      action: 'look for what takes its CPU or memory: top, vmstat 1',
+      ...remedy('look for what takes its CPU or memory:', argv`top`, 'or', argv`vmstat 1`),
     },
   ];
 }
@@ -156,7 +163,7 @@ function lock(said: Examination, { name }: ManagerContext): readonly Draft[] {
       why: said.autolock
         ? 'whoever reads its disk reads every secret'
         : 'its next start asks for a key that may be lost',
-      action: 'it follows within seconds; if it does not, look for "encrypted anew" in its log',
+      ...remedy('it follows within seconds; if it does not, look for "encrypted anew" in its log'),
     },
   ];
 }

@@ -1,4 +1,5 @@
 import type { ExamineResponse } from '../../../api/index.js';
+import { argv, remedy } from '../../../base/index.js';
 import { type Diagnosis, named } from './diagnosis.js';
 
 /** Finds what is wrong with the cluster's nodes, as far as the manager that was asked knows. */
@@ -13,8 +14,12 @@ export function diagnoseNodes({ self }: ExamineResponse): readonly Diagnosis[] {
       subject: '',
       what: `${nodes.notReady} of ${nodes.total} nodes ${nodes.notReady === 1 ? 'is' : 'are'} not ready: ${named(nodes.notReadyNames, nodes.notReady)}`,
       why: 'nothing is scheduled there, and what ran there is replaced elsewhere',
-      action:
-        'swarmctl node ls; on the node: see that its daemon runs and reaches its engine and a manager; for one that is gone: swarmctl node rm --force NODE',
+      ...remedy(
+        argv`swarmctl node ls`,
+        'on the node: see that its daemon runs and reaches its engine and a manager',
+        'for one that is gone:',
+        argv`swarmctl node rm --force NODE`,
+      ),
     });
   }
   if (nodes.awaitingCertificate > 0) {
@@ -24,8 +29,13 @@ export function diagnoseNodes({ self }: ExamineResponse): readonly Diagnosis[] {
       subject: '',
       what: `${nodes.awaitingCertificate} of ${nodes.total} nodes wait for a certificate: ${named(nodes.awaitingCertificateNames, nodes.awaitingCertificate)}`,
       why: 'no new node gets in meanwhile, and one whose certificate ends is shut out',
-      action:
-        'ask again in ten seconds: swarmctl cluster doctor; if they still wait, check that the external CA runs and is reached (swarmctl cluster inspect names it), and look for "sign" in the log of the leader',
+      ...remedy(
+        'ask again in ten seconds:',
+        argv`swarmctl cluster doctor`,
+        'if they still wait, check that the external CA runs and is reached; it is named by',
+        argv`swarmctl cluster inspect`,
+        'and look for "sign" in the log of the leader',
+      ),
     });
   }
   if (!self.rootRotation) return findings;
@@ -36,7 +46,7 @@ export function diagnoseNodes({ self }: ExamineResponse): readonly Diagnosis[] {
       subject: '',
       what: 'a root rotation is about to complete',
       why: 'every node has a certificate of the new root',
-      action: 'none',
+      ...remedy('none'),
     });
   } else {
     findings.push({
@@ -45,7 +55,7 @@ export function diagnoseNodes({ self }: ExamineResponse): readonly Diagnosis[] {
       subject: '',
       what: `a root rotation waits for ${nodes.awaitingRotation} of ${nodes.total} nodes: ${named(nodes.awaitingRotationNames, nodes.awaitingRotation)}`,
       why: 'both roots count until every node has a certificate of the new one',
-      action: 'start these nodes; for one that is gone: swarmctl node rm --force NODE',
+      ...remedy('start these nodes', 'for one that is gone:', argv`swarmctl node rm --force NODE`),
     });
   }
   return findings;

@@ -7,7 +7,7 @@ import {
   type NodeProblems,
   type ProblemReport,
 } from '../../../api/index.js';
-import { counted } from '../../../base/index.js';
+import { counted, remedy } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import type { Diagnosis } from './diagnosis.js';
 
@@ -41,13 +41,13 @@ export function diagnoseNetworks(leader: Examination | undefined): readonly Diag
       subject: '',
       what: `${nodes === 1 ? '1 node has' : `${nodes} nodes have`} ${total} network problems in all`,
       why: `only ${listed.length} of them are listed`,
-      action: "solve those first; the leader's metric swarm_node_network_problems names every node",
+      ...remedy("solve those first; the leader's metric swarm_node_network_problems names every node"),
     });
   }
   return findings;
 }
 
-function findingOf({ nodeId, hostname, reason, remedy, since, tasks }: NodeProblem): Diagnosis {
+function findingOf({ nodeId, hostname, reason, remedy: advice, since, tasks }: NodeProblem): Diagnosis {
   const name = hostname || nodeId;
   const affected = tasks === 0 ? '' : ` that affects ${counted(tasks, 'task')}`;
   return {
@@ -56,7 +56,7 @@ function findingOf({ nodeId, hostname, reason, remedy, since, tasks }: NodeProbl
     subject: name,
     what: `node ${name} has a network problem${affected}`,
     why: reason,
-    action: remedy,
+    ...remedy(advice),
     nodeId,
     sinceMs: msFromTimestamp(since),
     detail: msFromTimestamp(since).toFixed(0),

@@ -7,7 +7,7 @@ import {
   type Examination,
   type NodeCopy,
 } from '../../../api/index.js';
-import { listOf } from '../../../base/index.js';
+import { argv, listOf, remedy } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import type { Diagnosis } from './diagnosis.js';
 
@@ -35,7 +35,12 @@ export function diagnoseCopies(leader: Examination | undefined): readonly Diagno
       subject: name,
       what: `node ${name} at ${addr} has ${copies.length === 1 ? 'a copy' : 'copies'}: ${placesOf(copies)}`,
       why: `another machine has the node's certificate, as after cloning a disk; ${outcome}`,
-      action: `shut the copy down, or run "docker swarm leave" there and join it as a new node; if it should replace ${name}, follow its log`,
+      ...remedy(
+        'shut the copy down, or run there:',
+        argv`docker swarm leave`,
+        'and join it as a new node',
+        `if it should replace ${name}, follow its log`,
+      ),
       nodeId,
       sinceMs: Math.min(...copies.map(({ since }) => msFromTimestamp(since))),
     };

@@ -1,4 +1,5 @@
 import { isIngressNetwork, MTU_OPTION, mtuOf, networkName, type Network } from '../../../api/index.js';
+import { argv, remedy } from '../../../base/index.js';
 import { GOSSIP_PORT } from '../../../gossip/index.js';
 import { named, type Diagnosis } from '../../operator/manager/index.js';
 import { hostOf, isLarge, pathKey, type End, type Fault } from './path-plan.js';
@@ -33,7 +34,11 @@ export function lossFindings(losses: readonly Loss[]): readonly Diagnosis[] {
       subject: '',
       what: `${Math.round((100 * lost) / sent)} % of the probes to ${name} were lost (${lost} of ${sent})${also}`,
       why: 'requests between nodes pause for each lost packet, some for seconds',
-      action: 'look for a bad or overloaded link (ip -s link), or a firewall that limits the rate of UDP',
+      ...remedy(
+        'look for a bad or overloaded link with',
+        argv`ip -s link`,
+        'or a firewall that limits the rate of UDP',
+      ),
     },
   ];
 }
@@ -74,7 +79,9 @@ function closedAt(node: End, faults: readonly Fault[]): Diagnosis {
     subject: node.name,
     nodeId: node.id,
     what: `nothing passes on ${paths.join(', nor on ')}`,
-    action: `allow ${rules.join(' and ')} ${FIREWALLS}, and likewise for nodes that were not checked; if an address is wrong, let its node join again with ${flags.join(' and ')}`,
+    ...remedy(
+      `allow ${rules.join(' and ')} ${FIREWALLS}, and likewise for nodes that were not checked; if an address is wrong, let its node join again with ${flags.join(' and ')}`,
+    ),
   };
 }
 
@@ -83,7 +90,7 @@ function closedWidely(faults: readonly Fault[]): Diagnosis {
     ...closed(faults),
     subject: '',
     what: `nothing passes on ${portsOf(faults)} between many nodes: ${some(faults.map(pathWords))}`,
-    action: `allow ${portsOf(faults)} from all nodes to all nodes ${FIREWALLS}`,
+    ...remedy(`allow ${portsOf(faults)} from all nodes to all nodes ${FIREWALLS}`),
   };
 }
 
@@ -103,14 +110,21 @@ function narrowPaths(faults: readonly Fault[], networks: readonly Network[]): re
   const { passes } = worst;
   const wide = networks.filter((network) => network.driverState?.name === 'overlay' && mtuOf(network) > passes);
   if (wide.length === 0) return [];
-  const option = `--opt ${MTU_OPTION}=${passes}`;
+  const option = `${MTU_OPTION}=${passes}`;
   const others = wide.filter((network) => !isIngressNetwork(network)).map(networkName);
-  const steps = [
-    ...(others.length === 0
-      ? []
-      : [`create ${some(others, NETWORKS_MAX)} again with ${option} (in a stack: driver_opts)`]),
-    ...wide.filter(isIngressNetwork).map((network) => ingressSteps(networkName(network), option)),
-  ];
+  const anew =
+    others.length > 0 && `or create ${some(others, NETWORKS_MAX)} again with --opt ${option} (in a stack: driver_opts)`;
+  const ingress = wide
+    .filter(isIngressNetwork)
+    .map(networkName)
+    .map((name) =>
+      remedy(
+        `${anew ? 'and' : 'or'} replace ${name}, while no service publishes a port:`,
+        argv`docker network rm ${name}`,
+        'then',
+        argv`docker network create ${name} --driver overlay --ingress --opt ${option}`,
+      ),
+    );
   const more = faults.filter((fault) => pathKey(fault) !== pathKey(worst)).map(pathWords);
   return [
     {
@@ -119,14 +133,15 @@ function narrowPaths(faults: readonly Fault[], networks: readonly Network[]): re
       subject: '',
       what: `only packets of up to ${passes} bytes pass ${pathWords(worst)}`,
       why: `overlay networks send up to ${worst.bytes}, so large requests and answers hang${more.length === 0 ? '' : `; also ${some(more)}`}`,
-      action: `on all nodes, stock ones too, lower the MTU of the interface for good (to try it: ip link set DEVICE mtu ${passes}). Or ${steps.join('; and ')}`,
+      ...remedy(
+        'on all nodes, stock ones too, lower the MTU of the interface for good',
+        'to try it:',
+        argv`ip link set DEVICE mtu ${passes}`,
+        anew,
+        ...ingress,
+      ),
     },
   ];
-}
-
-function ingressSteps(name: string, option: string): string {
-  const commands = `docker network rm ${name}; docker network create --driver overlay --ingress ${option} ${name}`;
-  return `replace ${name}, while no service publishes a port: ${commands}`;
 }
 
 function portsOf(faults: readonly Fault[]): string {

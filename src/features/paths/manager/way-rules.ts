@@ -1,4 +1,5 @@
 import type { ReportProbesRequest, WayResult } from '../../../api/index.js';
+import { argv, remedy } from '../../../base/index.js';
 import type { Diagnosis } from '../../operator/manager/index.js';
 
 /** Of each code. That is enough to act on. */
@@ -46,7 +47,7 @@ function waysOf({ answer }: WayAnswer): readonly WayResult[] {
   return ['in', 'out'].flatMap((wanted) => answer?.ways.find(({ way }) => way === wanted) ?? []);
 }
 
-function closedWay({ id, name }: WayAnswer, { way, reason, remedy }: WayResult): Diagnosis {
+function closedWay({ id, name }: WayAnswer, { way, reason, remedy: advice }: WayResult): Diagnosis {
   return {
     severity: 'warning',
     code: 'way-closed',
@@ -58,7 +59,7 @@ function closedWay({ id, name }: WayAnswer, { way, reason, remedy }: WayResult):
         ? `requests from other machines do not reach the published ports of node ${name}`
         : `requests from containers on node ${name} do not reach the outside`,
     why: reason.slice(0, LETTERS_MAX),
-    action: `on ${name}, ${remedy.slice(0, LETTERS_MAX)}`,
+    ...remedy(`on ${name}, ${advice.slice(0, LETTERS_MAX)}`),
   };
 }
 
@@ -70,6 +71,10 @@ function bypassedFirewall({ id, name }: WayAnswer): Diagnosis {
     nodeId: id,
     what: `published ports on node ${name} are open in spite of its rules in FORWARD`,
     why: 'its engine does not use iptables, but swarmd lets published ports pass there all the same',
-    action: `to filter them, run \`iptables -N DOCKER-USER\` on ${name}, and put your rules or a jump to them into that chain`,
+    ...remedy(
+      `to filter them, run on ${name}:`,
+      argv`iptables -N DOCKER-USER`,
+      'and put your rules or a jump to them into that chain',
+    ),
   };
 }

@@ -1,5 +1,5 @@
 import { isDown, isInMesh, nameOf, nodeName, type Finding } from '../../../api/index.js';
-import { listOf } from '../../../base/index.js';
+import { listOf, remedy } from '../../../base/index.js';
 import { isStockOrOlder } from '../../../specs/older-managers.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { keepsClientIp } from './client-ip.js';
@@ -19,7 +19,7 @@ export function clientIpFindings(tx: ReadTransaction, nowMs: number): readonly F
       subject: '',
       what: `${listOf(services.map(nameOf))} cannot see the addresses of clients that connect through ${names}`,
       why: 'stock Docker and older releases of swarmd replace the address with their own',
-      action: 'send clients to the other nodes, or run this release of swarmd there',
+      ...remedy('send clients to the other nodes, or run this release of swarmd there'),
       sinceMs: nowMs,
     },
   ];

@@ -1,4 +1,5 @@
 import { createdMs, msFromTimestamp, nameOf, type Finding, type Service, type Task } from '../../../api/index.js';
+import { argv, remedy, type Remedy } from '../../../base/index.js';
 import { AFTER_LABEL } from './labels.js';
 import { taskWait, updateWait, waitOf, type Wait } from './wait.js';
 
@@ -20,14 +21,14 @@ export function waitingInOrder(
     severity: Math.max(0, nowMs - sinceMs) >= PATIENCE_MS[wait.state] ? 'warning' : 'note',
     what: updateWait(service) === undefined ? `${name} has not started` : `${name} keeps its old tasks`,
     why: `it ${wait.text}`,
-    action: `${actionFor(wait, name)}; ${name} then goes on by itself`,
+    ...remedy(remedyFor(wait, name), `${name} then goes on by itself`),
     sinceMs,
   };
 }
 
-function actionFor({ state, service }: Wait, waiter: string): string {
-  if (state === 'failed') return 'correct what failed and update or deploy it';
-  if (state === 'blocked') return `deploy what it waits for, or correct the label ${AFTER_LABEL}`;
-  const logs = service === '' ? '' : ` and swarmctl service logs ${service}`;
-  return `if it takes too long, see swarmctl service ps ${service || waiter}${logs}`;
+function remedyFor({ state, service }: Wait, waiter: string): Remedy {
+  if (state === 'failed') return remedy('correct what failed and update or deploy it');
+  if (state === 'blocked') return remedy(`deploy what it waits for, or correct the label ${AFTER_LABEL}`);
+  const logs = service !== '' && remedy('and', argv`swarmctl service logs ${service}`);
+  return remedy('if it takes too long, see', argv`swarmctl service ps ${service || waiter}`, logs);
 }

@@ -1,5 +1,5 @@
 import { isDown, taskName, type Node, type Task, type TunnelStart } from '../../../api/index.js';
-import { Code, invalid, refusal, SwarmError } from '../../../base/index.js';
+import { Code, invalid, refusal, shellWord, SwarmError } from '../../../base/index.js';
 import { isStockOrOlder } from '../../../specs/older-managers.js';
 
 /** The node at the other end of a tunnel. */
@@ -39,7 +39,10 @@ export function lossOf({ name }: Destination, node: Node | undefined): SwarmErro
 /** The refusal for a node whose agent does not listen for tunnels; undefined if it may still begin to. */
 export function withoutAgent({ name, task }: Destination, node: Node | undefined): SwarmError | undefined {
   if (node === undefined || !isStockOrOlder(node)) return undefined;
-  const remedy = task === undefined ? 'upgrade it' : `use ssh -t ${name} docker exec -it ${taskName(task)} sh`;
+  const remedy =
+    task === undefined
+      ? 'upgrade it'
+      : `use ssh -t ${shellWord(name.startsWith('-') ? 'HOST' : name)} docker exec -it ${taskName(task)} sh`;
   const text = `node ${name} runs stock Docker or an older swarmd, which managers cannot reach into: ${remedy}`;
   return refusal(text);
 }

@@ -1,4 +1,5 @@
 import { minuteText, msFromTimestamp, type Finding } from '../../../api/index.js';
+import { argv, remedy } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { usersOf } from './records.js';
 
@@ -17,7 +18,7 @@ export function userFindings(tx: ReadTransaction, nowMs: number): readonly Findi
         subject: name,
         what: `the certificate of user ${name} ${nowMs < endMs ? 'expires soon' : 'has expired'}`,
         why: `managers refuse it from ${minuteText(endMs)} on`,
-        action: `swarmctl user renew ${name} --out DIRECTORY`,
+        ...remedy(argv`swarmctl user renew ${name} --out DIRECTORY`),
         sinceMs: endMs - NOTICE_MS,
       },
     ];

@@ -1,4 +1,5 @@
 import { msFromTimestamp, taskReason, type Finding, type Service } from '../../../../api/index.js';
+import { argv, remedy } from '../../../../base/index.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
 import { backedUpBy } from '../../../backups/model/index.js';
 import { CRON_DEADLINE_LABEL } from '../../model/index.js';
@@ -51,9 +52,9 @@ function unplacedRun(job: string, runs: readonly ComparedRun[], nowMs: number): 
       code: 'cron-no-node',
       what: `run ${name} of cron job ${job} finds no node`,
       why: taskReason(unplaced),
-      action: isOutdated
-        ? `the job has changed since: wait for its next time, or try it now: swarmctl service run ${job}`
-        : `correct the job or the nodes; see swarmctl task why ${unplaced.id}`,
+      ...(isOutdated
+        ? remedy('the job has changed since: wait for its next time, or try it now:', argv`swarmctl service run ${job}`)
+        : remedy('correct the job or the nodes', 'see', argv`swarmctl task why ${unplaced.id}`)),
       sinceMs,
       taskId: unplaced.id,
     };
@@ -70,7 +71,7 @@ function failedRun(job: string, runs: readonly CronRun[]): Problem | undefined {
     code: 'cron-failed',
     what: `the last run of cron job ${job} ${stopped === undefined ? 'failed' : 'was stopped'}`,
     why: stopped ?? (failure === undefined ? 'its task lost its node' : taskReason(failure)),
-    action: `see swarmctl service logs ${name}; to try again: swarmctl service run ${job}`,
+    ...remedy('see', argv`swarmctl service logs ${name}`, 'to try again:', argv`swarmctl service run ${job}`),
     sinceMs: endedMs,
     event: run.id,
     ...(failure && { taskId: failure.id }),
@@ -90,9 +91,9 @@ function skipping(job: string, times: SkippedTimes, runs: readonly CronRun[], no
     code: 'cron-skipped',
     what: `cron job ${job} skipped ${count === 1 ? 'a run' : `${count} runs`}`,
     why: cause?.failure === undefined ? text : `${text}: ${taskReason(cause.failure)}`,
-    action: isBlocked
-      ? `if the run is stuck, correct the job, or limit its runs with the label ${CRON_DEADLINE_LABEL}`
-      : `to make up for it: swarmctl service run ${job}`,
+    ...(isBlocked
+      ? remedy(`if the run is stuck, correct the job, or limit its runs with the label ${CRON_DEADLINE_LABEL}`)
+      : remedy('to make up for it:', argv`swarmctl service run ${job}`)),
     sinceMs: firstMs,
     event: `skipped-${firstMs}`,
   };
@@ -112,7 +113,7 @@ function overtakenRun(job: string, runs: readonly CronRun[], nowMs: number): Pro
     code: 'cron-unfinished',
     what: `run ${run.name} of cron job ${job} does not end`,
     why: `at least ${UNFINISHED_TIMES} later runs have begun`,
-    action: `swarmctl service rm ${run.name}, or limit runs with the label ${CRON_DEADLINE_LABEL}`,
+    ...remedy(argv`swarmctl service rm ${run.name}`, `or limit runs with the label ${CRON_DEADLINE_LABEL}`),
     sinceMs: run.createdMs,
     event: `unfinished-${run.id}`,
   };
@@ -126,7 +127,7 @@ function replacedRuns(job: string, runs: readonly CronRun[], replaced: CronRecor
     code: 'cron-unfinished',
     what: `the runs of cron job ${job} do not end`,
     why: `${replaced.count} in a row were replaced by the next one`,
-    action: `see swarmctl service logs ${job}; correct the job, or run it less often`,
+    ...remedy('see', argv`swarmctl service logs ${job}`, 'correct the job, or run it less often'),
     sinceMs: replaced.sinceMs,
     event: `replaced-${replaced.sinceMs}`,
   };

@@ -1,4 +1,5 @@
 import { isJob, isUpdating, msFromTimestamp, nameOf, type Finding, type Service } from '../../../../api/index.js';
+import { argv, remedy, type Remedy } from '../../../../base/index.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
 import { isHeld, IGNORED_LABEL, VERSIONS_LABEL, VERSION_LABEL } from '../../model/index.js';
 import { hasOwnLabels, isOwnLabel } from '../labels.js';
@@ -20,7 +21,7 @@ const LATE_MS = 300_000;
 
 export const EMPTY_DATA_WARNING = 'the update had no data, as from an empty file, so the old data stay';
 
-type Problem = Pick<Finding, 'code' | 'what' | 'why' | 'action' | 'sinceMs' | 'serviceId' | 'event'>;
+type Problem = Pick<Finding, 'code' | 'what' | 'why' | keyof Remedy | 'sinceMs' | 'serviceId' | 'event'>;
 
 /** At most one finding for each secret and config. */
 export function payloadFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
@@ -59,7 +60,10 @@ function withoutEffect({ table, name, payload }: About): Problem | undefined {
     code: 'label-without-effect',
     what: `a label of ${table} ${name} has no effect`,
     why,
-    action: `correct the stack file and deploy again, or use --add-label and --rm-label of: swarmctl ${table} update ${name}`,
+    ...remedy(
+      'correct the stack file and deploy again, or use --add-label and --rm-label of:',
+      argv`swarmctl ${table} update ${name}`,
+    ),
     sinceMs: msFromTimestamp(payload.meta?.updatedAt),
   };
 }
@@ -70,7 +74,7 @@ function emptied({ table, name, payload }: About): Problem | undefined {
     code: 'data-empty',
     what: `${table} ${name} has kept its old data`,
     why: EMPTY_DATA_WARNING,
-    action: 'put at least one byte into the file and deploy again',
+    ...remedy('put at least one byte into the file and deploy again'),
     sinceMs: msFromTimestamp(payload.meta?.updatedAt),
     event: String(payload.meta?.version?.index),
   };
@@ -86,8 +90,8 @@ function notArrived(tx: ReadTransaction, { table, name, payload }: About, nowMs:
       const common = { what, sinceMs, serviceId: service.id };
       if (fallback?.triedId === payload.id) {
         const why = 'an update of this service or its stack failed, and it went back to the old data';
-        const action = `deploy again, or correct the data: swarmctl ${table} update ${name} --file FILE`;
-        return { ...common, code: 'data-taken-back', why, action, event: payload.id };
+        const mend = remedy('deploy again, or correct the data:', argv`swarmctl ${table} update ${name} --file FILE`);
+        return { ...common, code: 'data-taken-back', why, ...mend, event: payload.id };
       }
       const waits =
         fallback !== undefined || referencesOf(service.spec).some((each) => each.id === id && each.name === name);
@@ -97,13 +101,13 @@ function notArrived(tx: ReadTransaction, { table, name, payload }: About, nowMs:
   return undefined;
 }
 
-function whyLate(tx: ReadTransaction, service: Service): Pick<Finding, 'why' | 'action'> {
+function whyLate(tx: ReadTransaction, service: Service): Pick<Finding, 'why' | keyof Remedy> {
   if (isHeld(tx.find('cluster', by.all())[0]))
-    return { why: 'the swarm is on hold', action: 'swarmctl cluster release' };
+    return { why: 'the swarm is on hold', ...remedy(argv`swarmctl cluster release`) };
   return {
     why: isUpdating(service)
       ? 'an earlier update has not ended'
       : 'the service or its stack keeps changing, or a stock manager leads',
-    action: `swarmctl service update --force ${nameOf(service)}`,
+    ...remedy(argv`swarmctl service update --force ${nameOf(service)}`),
   };
 }

@@ -1,4 +1,5 @@
 import { nameOf, taskState, TaskState, type StoreSnapshot } from '../../../../api/index.js';
+import { argv, commandLine } from '../../../../base/index.js';
 import { by, TRANSACTION_CHANGES_MAX, type ReadTransaction } from '../../../../store/index.js';
 import {
   DATA_KIND,
@@ -63,7 +64,7 @@ function tooMany({ changed, created }: RestorePlan): string | undefined {
 }
 
 function lostVolume({ text, volume }: { readonly text: string; readonly volume: string }): string {
-  const remedy = `choose another revision, or deploy the earlier version with the present volumes. If a node has the files: swarmctl data assign ${volume} --node NODE`;
+  const remedy = `choose another revision, or deploy the earlier version with the present volumes. If a node has the files: ${commandLine(argv`swarmctl data assign ${volume} --node NODE`)}`;
   return `${text}, so its running tasks would stop and none could start: ${remedy}`;
 }
 

@@ -11,7 +11,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '../../../../api/index.js';
-import { Code, errorText, newId, SwarmError } from '../../../../base/index.js';
+import { argv, Code, commandLine, errorText, newId, SwarmError } from '../../../../base/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
 import { areTwins, checkVolumeOwners, DATA_KIND, dataRecordIn, servedFiles } from '../../../data/model/index.js';
 import { failedUpdateMs, revisionsOf, servicesIn, servicesOfStack, type StackRevision } from '../../model/index.js';
@@ -205,7 +205,7 @@ function checkNoTwins(
     for (const service of made) {
       const twin = kept.find((other) => areTwins(service, other, volume));
       if (twin === undefined) continue;
-      const remedy = `swarmctl stack rollback ${stack} --to ${target.number} --prune removes ${nameOf(twin)} first`;
+      const remedy = `${commandLine(argv`swarmctl stack rollback ${stack} --to ${target.number} --prune`)} removes ${nameOf(twin)} first`;
       throw cannotGoBack(
         stack,
         target,
