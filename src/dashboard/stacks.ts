@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { nameOf, stackOf, type Service } from '../api/index.js';
 import { refusal, shellWord } from '../base/index.js';
 import { presentRevision, readStack, readStacks } from '../features/deployments/manager/index.js';
-import { planRollback, type PlannedRollback } from '../features/deployments/client/index.js';
+import { orderOf, planRollback, type PlannedRollback } from '../features/deployments/client/index.js';
 import { deployedBy, isFinished, servicesIn } from '../features/deployments/model/index.js';
 import { sameProgram } from '../specs/task-dirty.js';
 import { changedMeanwhile, needOurLeader, type ActionContext } from './action-context.js';
@@ -21,8 +21,8 @@ type Rollback = Extract<Action, { readonly kind: 'rollback-stack' }>;
 /** Lines of a plan. A stack may have 200 services. */
 const STEPS_MAX = 400;
 
-/** The record of a deployment takes 200 characters. */
-const ACTOR_LENGTH_MAX = 128;
+/** The account of an order has 128 characters, and ends with " (dashboard)". */
+const ACTOR_LENGTH_MAX = 116;
 
 export function stackRows(manager: MaskedManager, signal: AbortSignal): Promise<readonly StackRow[]> {
   return manager.unmasked(async ({ control }) =>
@@ -74,8 +74,8 @@ export async function rollStackBack(action: Rollback, version: string, context: 
   if (version === '') throw changedMeanwhile();
   const { actor, nowMs } = context;
   const id = createHash('sha256').update(`${actor.name} ${nowMs} ${version}`).digest('hex');
-  const account = `${actor.name.replace(/\p{Cc}/gu, ' ').slice(0, ACTOR_LENGTH_MAX)} (dashboard)`;
-  const outcome = await (await planned(action, context)).send({ id, account }, version);
+  const order = orderOf(id, `${actor.name.slice(0, ACTOR_LENGTH_MAX)} (dashboard)`);
+  const outcome = await (await planned(action, context)).send(order, version);
   if (outcome.case === 'outdated') throw changedMeanwhile();
 }
 

@@ -16,12 +16,11 @@ import { swarmctlProgram } from '../../src/cli/swarmctl/commands.js';
 import type { DeployFlags } from '../../src/cli/swarmctl/compose/deploy-project.js';
 import type { Program, World } from '../../src/cli/swarmctl/program.js';
 import { WAIT_OPTIONS } from '../../src/cli/swarmctl/service/options.js';
-import { planStack } from '../../src/cli/swarmctl/stack/deployer.js';
 import { followStack } from '../../src/cli/swarmctl/stack/follow-stack.js';
-import { newOrder } from '../../src/cli/swarmctl/stack/order.js';
 import { showPlan } from '../../src/cli/swarmctl/stack/show-plan.js';
-import { submitAgreed } from '../../src/cli/swarmctl/stack/submit-agreed.js';
+import { newOrder, submitAgreed } from '../../src/cli/swarmctl/stack/submit.js';
 import { VERSIONS_LABEL } from '../../src/features/automation/model/index.js';
+import { planDeployment } from '../../src/features/deployments/client/index.js';
 import { AFTER_LABEL } from '../../src/features/start-order/model/index.js';
 
 /** The file of a stack, at first that of `shop`. A dialogue has no docker command, so it writes the specs itself. */
@@ -54,16 +53,16 @@ export class DialogueStack {
     const options = [...WAIT_OPTIONS(), new Option('--prune'), new Option('--take-over'), new Option('--plan')];
     program.command<DeployFlags>({ usage: 'deploy', description: '', options }, async (session, _args, flags) => {
       const declared = create(DeclaredStackSchema, { items: [...this.#items.values()], prune: flags.prune === true });
-      const plan = () => planStack(session, { stack: this.name, declared, claims: {} }, world.files.random);
+      const plan = () => planDeployment(session, { stack: this.name, declared, claims: {} }, world.files.random);
       if (flags.plan === true) return showPlan(session, (await plan()).plan, []);
-      const agree = async () => ({ deployer: await plan() });
+      const agree = async () => ({ planned: await plan() });
       const sent = await submitAgreed(session, {
         stack: this.name,
         order: await newOrder(session, world),
         flags,
         agree,
       });
-      if (flags.detach !== true) await followStack(session, sent.accepted, sent);
+      if (flags.detach !== true) await followStack(session, sent);
     });
     return program;
   }

@@ -2,7 +2,7 @@ import { Control } from '../../../src/api/index.js';
 import type { Random } from '../../../src/base/index.js';
 import { runSwarmctl } from '../../../src/cli/swarmctl/commands.js';
 // swarmctl loads this on demand, and virtual time would not wait for that.
-import '../../../src/cli/swarmctl/compose/deploy-project.js';
+import '../../../src/cli/swarmctl/stack/deploy.js';
 import type { World } from '../../../src/cli/swarmctl/program.js';
 import { translatorEngine } from '../../../src/cli/swarmctl/stack/translator-engine.js';
 import { FakeTerminal } from '../../../src/cli/swarmctl/terminal.test-helper.js';

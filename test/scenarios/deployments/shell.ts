@@ -1,12 +1,11 @@
 import { runSwarmctl } from '../../../src/cli/swarmctl/commands.js';
 import { Program, type World } from '../../../src/cli/swarmctl/program.js';
 import type { Session } from '../../../src/cli/swarmctl/session.js';
-import { planStack } from '../../../src/cli/swarmctl/stack/deployer.js';
 import { followStack } from '../../../src/cli/swarmctl/stack/follow-stack.js';
-import { newOrder } from '../../../src/cli/swarmctl/stack/order.js';
 import { showPlan } from '../../../src/cli/swarmctl/stack/show-plan.js';
-import { submitAgreed } from '../../../src/cli/swarmctl/stack/submit-agreed.js';
+import { newOrder, submitAgreed } from '../../../src/cli/swarmctl/stack/submit.js';
 import { FakeTerminal } from '../../../src/cli/swarmctl/terminal.test-helper.js';
+import { planDeployment } from '../../../src/features/deployments/client/index.js';
 import { SIM_BACKUP_CRYPTO } from '../../../src/sim/backup-crypto.js';
 import { SimDisk } from '../../../src/sim/index.js';
 import { STACK } from '../mistakes/apps.js';
@@ -70,13 +69,13 @@ export class Shell {
   async #deploy(session: Session, world: World, { file, prune, takeOver, timeout }: Deploy): Promise<void> {
     const wish = { stack: STACK, declared: declare(file, this.style, prune), claims: {} };
     const agree = async () => {
-      const deployer = await planStack(session, wish, world.files.random);
-      await showPlan(session, deployer.plan, []);
-      return { deployer };
+      const planned = await planDeployment(session, wish, world.files.random);
+      await showPlan(session, planned.plan, []);
+      return { planned };
     };
     const flags = { yes: true, takeOver, ...(timeout !== undefined && { timeout }) };
     const sent = await submitAgreed(session, { stack: STACK, order: await newOrder(session, world), flags, agree });
-    await followStack(session, sent.accepted, sent);
+    await followStack(session, sent);
   }
 
   #start(given: Pick<Command, 'user' | 'line' | 'deploy'>, run: (world: World) => Promise<number>): Command {

@@ -1,19 +1,19 @@
-import { isSwarmImage, nameOf, stackOf, type Service } from '../../../api/index.js';
+import { type StackPlan, isSwarmImage, nameOf, stackOf, type Service } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
-import { confirm } from '../confirm.js';
-import { tellLeftDatabases } from '../left-databases.js';
+import {
+  emptyStack,
+  planDeployment,
+  PlanOutdated,
+  type Agreed,
+  type PlannedDeployment,
+  type Submission,
+} from '../../../features/deployments/client/index.js';
 import type { World } from '../program.js';
 import { oneLine } from '../render/text.js';
-import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
-import { emptyWish, planStack, type Deployer } from '../stack/deployer.js';
-import { followStack } from '../stack/follow-stack.js';
-import { newOrder } from '../stack/order.js';
 import { readStackFile } from '../stack/read-stack-file.js';
-import { showPlan } from '../stack/show-plan.js';
-import { submitAgreed, type Agreed, type Agreement, type Sent } from '../stack/submit-agreed.js';
-import { PlanOutdated } from '../stack/submit.js';
-import { UsageError } from '../usage-error.js';
+import type { PlanView } from '../stack/show-plan.js';
+import { newOrder, type SubmitFlags } from '../stack/submit.js';
 import type { Images } from './builds.js';
 import { ComposeCli, type ProjectFlags } from './compose-cli.js';
 import { declare, printNotes, sparedServices } from './declare.js';
@@ -23,21 +23,18 @@ import { buildImages, deliverImages, namesOf, unbuiltImages } from './images.js'
 import { prepare, type Prepared, type Tools } from './prepare.js';
 import { projectSteps } from './project-plan.js';
 import { stackText } from './stack-file.js';
-import { openWorkplace } from './workplace.js';
 
-export interface DeployFlags extends ProjectFlags, WaitFlags {
+export interface DeployFlags extends ProjectFlags, SubmitFlags {
   readonly plan?: boolean;
   readonly print?: boolean;
   readonly showValues?: boolean;
-  readonly yes?: boolean;
   readonly prune?: boolean;
-  readonly takeOver?: boolean;
   readonly withRegistryAuth?: boolean;
 }
 
 export type DeployWorld = Pick<World, 'docker' | 'openDocker' | 'openEngine' | 'describeClient' | 'files' | 'version'>;
 
-interface Deployment extends Prepared {
+interface TranslatedProject extends Prepared {
   readonly flags: DeployFlags;
   /** The stack file. It holds values from .env, so it travels only by standard input. */
   readonly text: string;
@@ -45,65 +42,41 @@ interface Deployment extends Prepared {
   readonly spared: readonly string[];
 }
 
-interface Planned {
-  readonly deployer: Deployer;
+interface ProjectPlan {
+  readonly planned: PlannedDeployment;
   /** What the docker command has warned of. */
   readonly messages: readonly string[];
 }
 
-/** Builds a Compose project, shows the plan, asks, deploys and waits. */
-export async function deployProject(
-  session: Session,
-  stack: string,
-  flags: DeployFlags,
-  world: DeployWorld,
-): Promise<void> {
-  // A wrong time-out must not be found only after the build.
-  timeoutOf(flags);
-  if (!isOnlyShown(flags) && flags.yes !== true && !session.terminal.isInputTyped) {
-    throw new UsageError('stack deploy: there is no terminal to ask at: add --yes, or --plan to see what would change');
-  }
-  const sent = await send(session, stack, flags, world);
-  if (sent === undefined) return;
-  await (flags.detach === true ? tellLeftDatabases(session, { stack }) : followStack(session, sent.accepted, sent));
+/**
+ * Presents a plan, and throws unless it may be carried out.
+ * @param messages what the docker command has warned of.
+ */
+export type Review = (plan: StackPlan, messages: readonly string[], view: PlanView, isFirst: boolean) => Promise<void>;
+
+/** The project that a command is about, and who sees its plans. */
+export interface ProjectRequest {
+  readonly stack: string;
+  readonly flags: DeployFlags;
+  readonly review: Review;
 }
 
-/** Goes on until the leader has accepted the deployment. Undefined after a preview. */
-async function send(
-  session: Session,
-  stack: string,
-  flags: DeployFlags,
-  world: DeployWorld,
-): Promise<Sent | undefined> {
-  const stopped = async (error: unknown): Promise<never> => {
-    if (session.signal.aborted && !isOnlyShown(flags)) await session.note('swarmctl: stopped; no service was changed');
-    throw error;
-  };
-  using workplace = await openWorkplace(session, world).catch(stopped);
-  const ready = await makeReady({ ...workplace, session }, stack, flags, world).catch(stopped);
-  if (ready === undefined) return undefined;
-  const { order } = ready;
-  const agree = (isFirst: boolean) => ready.agree(isFirst).catch(stopped);
-  return await submitAgreed(session, { stack, order, flags, agree });
-}
-
-/** Does all that comes before the plan. Undefined after a preview. */
-async function makeReady(
+/** Reads and builds a Compose project, so that it can be submitted. Undefined after a preview. */
+export async function readyProject(
   workplace: Omit<Tools, 'compose'>,
-  stack: string,
-  flags: DeployFlags,
+  { stack, flags, review }: ProjectRequest,
   world: DeployWorld,
-): Promise<Pick<Agreement, 'order' | 'agree'> | undefined> {
+): Promise<Pick<Submission, 'order' | 'agree'> | undefined> {
   const { session, docker, isAdmin } = workplace;
   // An empty plan is refused for a stack that is not the user's, and so before the build.
-  if (!isAdmin && flags.print !== true) await planStack(session, emptyWish(stack), world.files.random);
+  if (!isAdmin && flags.print !== true) await planDeployment(session, emptyStack(stack), world.files.random);
   const absolute = (path: string): string => world.files.absolute(path);
   const compose = await ComposeCli.open(session, { ...flags, stack }, { docker, absolute });
   const tools = { ...workplace, compose };
   const first = await prepare(tools);
   const spared = await sparedBy(compose, first, flags);
   if (isOnlyShown(flags)) {
-    await preview(tools, { ...first, flags, spared }, world);
+    await preview(tools, { ...first, flags, spared }, review, world);
     return undefined;
   }
   if (first.conflict !== undefined) throw refusal(first.conflict);
@@ -119,36 +92,34 @@ async function makeReady(
     return agreeOn(
       tools,
       { ...now, flags, spared: left, text: stackText(now.file, images) },
-      { images, isFirst },
+      { images, isFirst, review },
       world,
     );
   };
   return { order, agree };
 }
 
-/** Shows the plan, asks, and then delivers the images. */
+/** Has the plan reviewed, and then delivers the images. */
 async function agreeOn(
   tools: Tools,
-  deployment: Deployment,
-  { images, isFirst }: { readonly images: Images; readonly isFirst: boolean },
+  translated: TranslatedProject,
+  { images, isFirst, review }: { readonly images: Images; readonly isFirst: boolean; readonly review: Review },
   world: DeployWorld,
 ): Promise<Agreed> {
   const { session, docker } = tools;
-  const { project, flags, site, claims, directories } = deployment;
-  const finder = new ImageFinder(tools, deployment, { ...flags, built: images, isPreview: false });
+  const { project, flags, site, claims, directories } = translated;
+  const finder = new ImageFinder(tools, translated, { ...flags, built: images, isPreview: false });
   // A registry knows the digest of a built image only after the push, so such a project is planned again then.
   const isPushed = [...images.values()].some((image) => !isSwarmImage(image));
-  const shown = await plan(session, deployment, finder, world);
-  await show(session, shown, deployment);
-  if (flags.yes !== true)
-    await confirm(session, `Deploy ${project.name}?`, isFirst ? undefined : 'no service was changed');
-  await deliverImages(tools, { stack: project.name, images, plan: shown.deployer.plan }, finder);
-  const { deployer, messages } = isPushed ? await plan(session, deployment, finder, world) : shown;
-  if (isPushed && (await shown.deployer.isOutdated())) throw new PlanOutdated(project.name);
+  const shown = await plan(session, translated, finder, world);
+  await review(shown.planned.plan, shown.messages, viewOf(translated), isFirst);
+  await deliverImages(tools, { stack: project.name, images, plan: shown.planned.plan }, finder);
+  const { planned, messages } = isPushed ? await plan(session, translated, finder, world) : shown;
+  if (isPushed && (await shown.planned.isOutdated())) throw new PlanOutdated(project.name);
   for (const line of messages) if (!shown.messages.includes(line)) await session.note(line);
   // Compose creates the sources of bind mounts too.
   for (const path of directories) docker.makeDirectory(path);
-  return { deployer, claim: { volumes: claims, nodeId: site.nodeId, node: site.hostnames.get(site.nodeId) ?? '' } };
+  return { planned, claim: { volumes: claims, nodeId: site.nodeId, node: site.hostnames.get(site.nodeId) ?? '' } };
 }
 
 /** Without `--prune` these only word the plan, so a profile that Compose cannot read is then no obstacle. */
@@ -164,11 +135,16 @@ async function sparedBy(
   return sparedServices(project, all, site);
 }
 
-function isOnlyShown({ plan: isPlan, print }: DeployFlags): boolean {
+export function isOnlyShown({ plan: isPlan, print }: DeployFlags): boolean {
   return isPlan === true || print === true;
 }
 
-async function preview(tools: Tools, prepared: Omit<Deployment, 'text'>, world: DeployWorld): Promise<void> {
+async function preview(
+  tools: Tools,
+  prepared: Omit<TranslatedProject, 'text'>,
+  review: Review,
+  world: DeployWorld,
+): Promise<void> {
   const { session } = tools;
   const images = unbuiltImages(prepared);
   if (images.size > 0) {
@@ -181,33 +157,26 @@ async function preview(tools: Tools, prepared: Omit<Deployment, 'text'>, world: 
     return session.print(text);
   }
   const finder = new ImageFinder(tools, prepared, { ...prepared.flags, built: images, isPreview: true });
-  await show(session, await plan(session, { ...prepared, text }, finder, world), prepared);
+  const { planned, messages } = await plan(session, { ...prepared, text }, finder, world);
+  await review(planned.plan, messages, viewOf(prepared), true);
 }
 
 async function plan(
   session: Session,
-  deployment: Deployment,
+  translated: TranslatedProject,
   { find }: ImageFinder,
   world: DeployWorld,
-): Promise<Planned> {
-  const { project, site, claims, flags, text } = deployment;
+): Promise<ProjectPlan> {
+  const { project, site, claims, flags, text } = translated;
   const stack = project.name;
   const dockerFlags = [...(flags.withRegistryAuth === true ? ['--with-registry-auth'] : []), '--compose-file', '-'];
   const { items, messages } = await readStackFile(session, { stack, flags: dockerFlags, input: text, find }, world);
   const claimed = Object.fromEntries(claims.map((volume) => [volume, site.nodeId]));
-  const { declared, notes } = declare(items, deployment, flags.prune === true ? deployment.spared : undefined);
-  const wish = { stack, declared, claims: claimed };
-  return { deployer: await planStack(session, wish, world.files.random), messages: [...messages, ...notes] };
+  const { declared, notes } = declare(items, translated, flags.prune === true ? translated.spared : undefined);
+  const wanted = { stack, declared, claims: claimed };
+  return { planned: await planDeployment(session, wanted, world.files.random), messages: [...messages, ...notes] };
 }
 
-function show(
-  session: Session,
-  { deployer, messages }: Planned,
-  { project, spared, flags }: Omit<Deployment, 'text'>,
-): Promise<void> {
-  return showPlan(session, deployer.plan, messages, {
-    showValues: flags.showValues,
-    spared,
-    adapt: projectSteps(project),
-  });
+function viewOf({ project, spared, flags }: Omit<TranslatedProject, 'text'>): PlanView {
+  return { showValues: flags.showValues, spared, adapt: projectSteps(project) };
 }

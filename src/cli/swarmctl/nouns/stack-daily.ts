@@ -4,14 +4,15 @@ import { createdMs, nameOf, shownNodeName, stackOf, type Service, type Task } fr
 import { Code, errorText, oneLine, shellWord, SwarmError, type Random } from '../../../base/index.js';
 import { runCommand, type CommandEvent } from '../../../features/automation/client/run-command.js';
 import { cronRun, runOf } from '../../../features/automation/manager/index.js';
+import { isOfStack } from '../../../features/deployments/client/index.js';
 import { hasEndedItself, replicasOf } from '../../../specs/replicas.js';
 import { forEach } from '../each.js';
 import { printWithoutRuns, type ListFlags } from '../hidden-runs.js';
 import { repeatedOption, type Noun } from '../program.js';
-import { isOfStack, removeStack } from '../removal/remove-stack.js';
 import { eventText, type EventTexts } from '../render/events.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
+import { removeAndTell } from '../stack/remove.js';
 import { UsageError } from '../usage-error.js';
 import { addLogsCommand } from './logs.js';
 import { checkedSettings, exitWith, wordsOf, type ExecFlags } from './task-access.js';
@@ -69,7 +70,7 @@ export function addDailyCommands(noun: Noun, random: Random): void {
     (session, stacks, flags) => {
       const timeoutMs = timeoutOf(flags);
       stacks.forEach(checkName);
-      return forEach(session, stacks, (stack) => removeStack(session, stack, timeoutMs));
+      return forEach(session, stacks, (stack) => removeAndTell(session, stack, timeoutMs));
     },
   );
 }

@@ -35,7 +35,7 @@ export function addDeployCommand(noun: Noun, world: DeployWorld): void {
     },
     async (session, [stack = ''], flags) => {
       if (flags.composeFile !== undefined) return planStackFiles(session, stack, flags, world);
-      const { deployProject } = await import('../compose/deploy-project.js');
+      const { deployProject } = await import('../stack/deploy.js');
       return deployProject(session, stack, flags, world);
     },
   );

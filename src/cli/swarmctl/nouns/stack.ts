@@ -9,6 +9,7 @@ import {
   type Deployment,
 } from '../../../api/index.js';
 import { argv, Code, commandLine, SwarmError } from '../../../base/index.js';
+import { followingRecord, readDeployments } from '../../../features/deployments/client/index.js';
 import {
   noRevisions,
   presentRevision,
@@ -27,9 +28,7 @@ import { oneLine } from '../render/text.js';
 import { showValuesOption, WAIT_OPTIONS } from '../service/options.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
-import { lookAtRecord, readDeployments } from '../stack/deployer.js';
 import { followStack } from '../stack/follow-stack.js';
-import { deadlineOf } from '../stack/order.js';
 import { rollBack, type RollbackFlags } from '../stack/rollback.js';
 import { parseCount } from '../values/amounts.js';
 import { addDailyCommands } from './stack-daily.js';
@@ -155,7 +154,7 @@ function deploymentFacts(deployment: Deployment | undefined): { deployment?: str
 }
 
 async function follow(session: Session, name: string, flags: WaitFlags): Promise<void> {
-  const deadlineMs = deadlineOf(session, flags);
+  const timeoutMs = timeoutOf(flags);
   const last = (await readDeployments(session, name)).at(-1);
   if (last === undefined) {
     await readStack(session, name);
@@ -165,7 +164,7 @@ async function follow(session: Session, name: string, flags: WaitFlags): Promise
   const since = `began ${ago(last.startedAt, session.clock.nowMs())}`;
   const by = deployedBy(last) === '' ? '' : ` by ${oneLine(deployedBy(last))}`;
   await session.note(`the last deployment${by} ${since}${isFinished(last) ? ', and has ended as follows' : ''}`);
-  await followStack(session, last, { look: lookAtRecord(session), deadlineMs, printsRecord: session.flags.json });
+  await followStack(session, followingRecord(session, last, timeoutMs), session.flags.json);
 }
 
 async function rollback(session: Session, name: string, flags: RollbackFlags, world: DeployWorld): Promise<void> {

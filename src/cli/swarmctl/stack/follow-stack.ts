@@ -1,70 +1,43 @@
 import {
-  DeployedService_State,
   Deployment_Origin,
   Deployment_State,
   DeploymentSchema,
-  isRunnable,
   NAMESPACE_LABEL,
   PortConfig_Protocol,
   type DeployedService,
   type Deployment,
   type Service,
 } from '../../../api/index.js';
-import { Code, commandLine, errorText, shellWord, sleep, SwarmError } from '../../../base/index.js';
+import { Code, commandLine, shellWord, SwarmError } from '../../../base/index.js';
 import { patiently } from '../../../features/connection.js';
-import { isFinished, standingOf, wayBackCommand, witnessOf } from '../../../features/deployments/model/index.js';
+import { examineFailure, followDeployment, type Following } from '../../../features/deployments/client/index.js';
+import { standingOf, wayBackCommand } from '../../../features/deployments/model/index.js';
 import { endingWithLeftDatabases } from '../left-databases.js';
 import { messageJson, renderJson } from '../render/json.js';
 import { oneLine } from '../render/text.js';
 import { ProgressView } from '../service/progress-view.js';
 import type { Session } from '../session.js';
-import { readDeployments, type Look } from './deployer.js';
-
-/** Time between two looks. It grows with the time that the deployment has taken. */
-const LOOK_MS_MIN = 100;
-const LOOK_MS_MAX = 1_000;
-const LOOK_MS_PER_MS = 0.02;
-
-const LOG_LINES = 20n;
-
-/** The node of a failed task may be away. */
-const LOG_TIMEOUT_MS = 20_000;
-
-export interface Following {
-  readonly look: Look;
-  /** On the monotonic clock. */
-  readonly deadlineMs: number;
-  readonly printsRecord?: boolean;
-}
 
 /** Shows the progress of a deployment until it has ended. Unless it has succeeded, tells what runs now, and throws. */
-export function followStack(session: Session, accepted: Deployment, following: Following): Promise<void> {
-  return endingWithLeftDatabases(session, { stack: accepted.stack }, untilVerdict(session, accepted, following));
+export function followStack(session: Session, following: Following, printsRecord = false): Promise<void> {
+  const { stack } = following.deployment;
+  return endingWithLeftDatabases(session, { stack }, untilVerdict(session, following, printsRecord));
 }
 
-async function untilVerdict(session: Session, accepted: Deployment, following: Following): Promise<void> {
-  const { clock, signal } = session;
+async function untilVerdict(session: Session, following: Following, printsRecord: boolean): Promise<void> {
   const view = new ProgressView(session.terminal);
-  const startMs = clock.monotonicMs();
-  let deployment = accepted;
+  let { deployment } = following;
   try {
-    for (;;) {
-      await view.show(...deployment.services.filter(({ summary }) => summary !== '').map(progressOf));
-      if (isFinished(deployment)) break;
-      if (clock.monotonicMs() >= following.deadlineMs) throw timedOut(deployment);
-      await sleep(clock, Math.min(LOOK_MS_MAX, LOOK_MS_MIN + (clock.monotonicMs() - startMs) * LOOK_MS_PER_MS), signal);
-      deployment = await following.look(deployment);
-    }
+    await followDeployment(session, following, (event) => {
+      deployment = event.deployment;
+      return view.show(...deployment.services.filter(({ summary }) => summary !== '').map(progressOf));
+    });
   } catch (error) {
-    await session.note(
-      [
-        ...(signal.aborted ? ['swarmctl: stopped waiting; the swarm goes on with the deployment'] : []),
-        ...waysOn(session, deployment),
-      ].join('\n'),
-    );
+    const stopped = session.signal.aborted ? ['swarmctl: stopped waiting; the swarm goes on with the deployment'] : [];
+    await session.note([...stopped, ...waysOn(session, deployment)].join('\n'));
     throw error;
   }
-  if (following.printsRecord === true) await session.print(renderJson(messageJson(DeploymentSchema, deployment)));
+  if (printsRecord) await session.print(renderJson(messageJson(DeploymentSchema, deployment)));
   await conclude(session, deployment);
 }
 
@@ -102,53 +75,21 @@ async function conclude(session: Session, deployment: Deployment): Promise<void>
 }
 
 async function tellFailure(session: Session, deployment: Deployment): Promise<void> {
-  const { stack, services, number } = deployment;
-  const failed = services.filter(
-    ({ state, endedTaskIds }) => state === DeployedService_State.FAILED && endedTaskIds.length > 0,
-  );
-  const next = (await readDeployments(session, stack)).find((one) => one.number > number && number > 0);
-  const goesBack = next?.origin === Deployment_Origin.AUTOMATIC_ROLLBACK;
-  const subjects: string[] = [];
-  for (const member of failed) {
-    const request = { filters: { serviceIds: [member.serviceId] } };
-    const { tasks } = await patiently(session, () => session.control.listTasks(request, session.call));
-    const witness = witnessOf(member, tasks);
-    const lines = witness === undefined ? [] : await lastLines(session, witness.id);
-    if (lines.length > 0) await session.note([`last lines of ${member.name}:`, ...lines].join('\n  '));
-    // Restarts delete the failed task, so its place lasts longer. After a rollback, the place tells nothing of it.
-    const isUndone =
-      goesBack || !tasks.some((task) => isRunnable(task) && task.specVersion?.index === witness?.specVersion?.index);
-    subjects.push(witness !== undefined && isUndone ? witness.id : `${member.name}.${member.endedSlot}`);
+  const { stack, services } = deployment;
+  const { failedTasks, goesBack } = await examineFailure(session, deployment);
+  for (const { service, lastLines, logError } of failedTasks) {
+    const lines = logError === undefined ? lastLines : [...lastLines, `(cannot read the log: ${logError})`];
+    if (lines.length > 0) await session.note([`last lines of ${service}:`, ...lines.map(oneLine)].join('\n  '));
   }
   for (const member of services) {
     const standing = standingOf(member);
     if (standing !== undefined) await session.note(`${member.name} ${standing}`);
   }
-  for (const subject of subjects) await session.note(`more: ${session.command} task why ${shellWord(subject)}`);
+  for (const { task } of failedTasks) await session.note(`more: ${session.command} task why ${shellWord(task)}`);
   const back = wayBackCommand(deployment);
   if (goesBack) {
     await session.note(`the swarm is rolling it back: see ${session.command} stack follow ${stack}`);
   } else if (back !== undefined) await session.note(`to go back: ${commandLine(back, session.command)}`);
-}
-
-async function lastLines({ logs, signal }: Session, taskId: string): Promise<readonly string[]> {
-  const request = { selector: { taskIds: [taskId] }, options: { follow: false, tail: -LOG_LINES - 1n } };
-  const lines: string[] = [];
-  try {
-    for await (const { messages } of logs.subscribeLogs(request, { signal, timeoutMs: LOG_TIMEOUT_MS })) {
-      lines.push(...messages.map(({ data }) => Buffer.from(data).toString()));
-    }
-  } catch (error) {
-    lines.push(`(cannot read the log: ${errorText(error)})`);
-  }
-  return lines.map(oneLine);
-}
-
-function timedOut({ services }: Deployment): SwarmError {
-  const texts = services
-    .filter(({ state }) => state !== DeployedService_State.DONE)
-    .map(({ name, summary, reason }) => `${name}: ${summary || 'starting'}${reason === '' ? '' : ` (${reason})`}`);
-  return new SwarmError(Code.DEADLINE_EXCEEDED, `gave up waiting, and the swarm continues: ${texts.join('; ')}`);
 }
 
 function portLines({ spec, endpoint }: Service): readonly string[] {

@@ -5,15 +5,18 @@ import {
   PlannedStep_Kind,
   type PlannedStep,
 } from '../../../api/index.js';
+import {
+  planDeployment,
+  stackSurroundings,
+  storeOf,
+  unchangeableNetworks,
+} from '../../../features/deployments/client/index.js';
 import { itemName } from '../../../features/deployments/manager/index.js';
 import type { ShownStep } from '../pages/deploy-plan.js';
 import type { World } from '../program.js';
 import type { Session } from '../session.js';
-import { planStack } from './deployer.js';
 import { readStackFile } from './read-stack-file.js';
 import { showPlan } from './show-plan.js';
-import { unchangeableNetworks } from './stored-networks.js';
-import { stackSurroundings, storeOf } from './swarm-copy.js';
 
 interface FilesToPlan {
   readonly stack: string;
@@ -34,7 +37,7 @@ export async function planFiles(
   const ignored = copy.view((tx) => unchangeableNetworks(tx, stack, items));
   const sent = items.filter((item) => item.object.case !== 'network' || !ignored.has(itemName(item)));
   const declared = create(DeclaredStackSchema, { items: sent, prune });
-  const { plan } = await planStack(session, { stack, declared, claims: {} }, world.files.random);
+  const { plan } = await planDeployment(session, { stack, declared, claims: {} }, world.files.random);
   const steps = [...[...ignored.values()].map(asWarning), ...plan.steps];
   await showPlan(session, { ...plan, steps }, messages, { showValues, adapt: withoutRetry });
 }

@@ -7,6 +7,7 @@ import {
   type StackItem,
 } from '../../../api/index.js';
 import { Code, SILENT_LOGGER, SwarmError, refusal, type Random } from '../../../base/index.js';
+import { stackSurroundings, storeOf } from '../../../features/deployments/client/index.js';
 import { PUBLISH_LABEL } from '../../../features/ports/model/index.js';
 import { unknownNameWarnings } from '../../../features/start-order/model/index.js';
 import { controlService } from '../../../manager/control-api/index.js';
@@ -17,7 +18,6 @@ import { oneLine } from '../render/text.js';
 import type { Session } from '../session.js';
 import { withExactImages, type FindImage } from './stack-images.js';
 import { askingForNetworks } from './stored-networks.js';
-import { stackSurroundings, storeOf } from './swarm-copy.js';
 import { translatorEngine } from './translator-engine.js';
 
 const FIND_NOTHING: FindImage = async () => ({ policy: 'keep', answer: { kind: 'unasked' } });
@@ -96,6 +96,14 @@ function notingControl(
     note({ case: 'service', value: withNetworkNames(spec, newNetworks) });
   return {
     ...copy,
+    // The copy begins with the configs of the stack. The docker command asks for others by their names.
+    listConfigs: async (request, call) => {
+      const { configs } = await session.control.listConfigs(request, session.call);
+      await store.update((tx) => {
+        for (const config of configs) if (tx.get('config', config.id) === undefined) tx.create('config', config);
+      });
+      return copy.listConfigs(request, call);
+    },
     createNetwork: async (request, call) => {
       const reply = await copy.createNetwork(request, call);
       newNetworks.set(reply.network?.id ?? '', request.spec?.annotations?.name ?? '');

@@ -5,7 +5,7 @@ import { shownPlan, withoutTemplate } from '../../../features/explain/manager/in
 import { deployPlanJson, deployPlanText, type ShownStep } from '../pages/deploy-plan.js';
 import type { Session } from '../session.js';
 
-interface PlanView {
+export interface PlanView {
   readonly showValues?: boolean | undefined;
   /** The services whose profile is not selected. */
   readonly spared?: readonly string[];

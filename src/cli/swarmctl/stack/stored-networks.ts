@@ -1,20 +1,7 @@
-import {
-  create,
-  NAMESPACE_LABEL,
-  networkName,
-  PlannedStep_Action,
-  PlannedStep_Kind,
-  PlannedStepSchema,
-  stackOf,
-  type PlannedStep,
-  type StackItem,
-} from '../../../api/index.js';
+import { NAMESPACE_LABEL, networkName, stackOf } from '../../../api/index.js';
 import type { Router } from '../../../engine-api/index.js';
 import { withLabels } from '../../../features/automation/model/index.js';
-import { hasSameLabels, networkObstacle } from '../../../features/deployments/manager/index.js';
-import { by, type ReadTransaction, type Store } from '../../../store/index.js';
-
-const { NONE, REFUSE } = PlannedStep_Action;
+import { by, type Store } from '../../../store/index.js';
 
 /**
  * The docker command says nothing about a network that the stack has already. So in the copy of the swarm, these
@@ -44,23 +31,4 @@ export async function askingForNetworks(
       return api.handle({ ...request, body: async () => body });
     },
   };
-}
-
-/** The steps for the networks that the stack has already, by name, if whoever deploys cannot even change their labels. */
-export function unchangeableNetworks(
-  tx: ReadTransaction,
-  stack: string,
-  items: readonly StackItem[],
-): ReadonlyMap<string, PlannedStep> {
-  const steps = items.flatMap(({ object }) => {
-    if (object.case !== 'network') return [];
-    const name = object.value.annotations?.name ?? '';
-    const [old] = tx.find('network', by.name(name));
-    if (old === undefined || stackOf(old.spec) !== stack) return [];
-    const obstacle = networkObstacle(tx, old, object.value);
-    const detail = obstacle ?? (hasSameLabels(old, object.value) ? '' : 'warning: it keeps its old labels');
-    const action = obstacle === undefined ? NONE : REFUSE;
-    return create(PlannedStepSchema, { kind: PlannedStep_Kind.NETWORK, name, action, detail });
-  });
-  return new Map(steps.map((step) => [step.name, step]));
 }

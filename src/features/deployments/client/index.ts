@@ -1,2 +1,19 @@
 /** What a client does with a stack: it plans, deploys, follows, rolls back and removes it. */
+export { examineFailure, followDeployment, followingRecord, type Following } from './follow.js';
+export type { KeptVolume } from './kept-volumes.js';
+export { emptyStack, planDeployment, type PlannedDeployment } from './plan-deployment.js';
 export { planRollback, type PlannedRollback } from './plan-rollback.js';
+export { readDeployments } from './records.js';
+export { isOfStack, RemovalsRefused, removeStack, type RemovalEvent } from './remove-stack.js';
+export { awaitRollbackPlan, submitRollback } from './roll-back.js';
+export { unchangeableNetworks } from './stored-networks.js';
+export {
+  orderOf,
+  PlanOutdated,
+  StackBusy,
+  submitDeployment,
+  type Agreed,
+  type Submission,
+  type SubmitEvent,
+} from './submit.js';
+export { stackSurroundings, storeOf } from './swarm-copy.js';

@@ -1,10 +1,8 @@
-import type { MessageInitShape } from '@bufbuild/protobuf';
-
 import {
   create,
   OutdatedPlanSchema,
   type Acceptance,
-  type DeploymentOrderSchema,
+  type DeploymentOrder,
   type Deployments,
   type Explain,
 } from '../../../api/index.js';
@@ -12,6 +10,7 @@ import { refusal } from '../../../base/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
 import { askByLabel, type ControlAccess } from '../../automation/manager/index.js';
 import {
+  basisOf,
   cannotGoBack,
   checkRollback,
   planRestore,
@@ -24,7 +23,6 @@ import {
 import type { StackRevision } from '../model/index.js';
 import { STACK_ROLLBACK_LABEL } from '../../automation/model/index.js';
 import { unlessUnknown } from '../../leader-abilities.js';
-import { basisOf } from '../manager/basis.js';
 
 /** With more services, an older leader has no room for the record of a rollback in its transaction. */
 const OLDER_RECORDED_SERVICES_MAX = 180;
@@ -35,15 +33,13 @@ export interface RollbackAccess extends ControlAccess {
   readonly explain: RpcClient<typeof Explain>;
 }
 
-export interface RollbackWish {
+export interface RollbackRequest {
   readonly stack: string;
   readonly revision: number;
   readonly prune: boolean;
   /** The user whose role must allow it. */
   readonly user?: string;
 }
-
-type Order = MessageInitShape<typeof DeploymentOrderSchema>;
 
 export interface PlannedRollback {
   readonly stack: Stack;
@@ -58,28 +54,28 @@ export interface PlannedRollback {
    * record.
    * @param basis that of the plan which the user has seen.
    */
-  send(order: Order, basis: string): Promise<Acceptance['outcome']>;
+  send(order: DeploymentOrder, basis: string): Promise<Acceptance['outcome']>;
 }
 
 /** Has the leader try the rollback. */
-export async function planRollback(access: RollbackAccess, wish: RollbackWish): Promise<PlannedRollback> {
+export async function planRollback(access: RollbackAccess, request: RollbackRequest): Promise<PlannedRollback> {
   const { deployments, call } = access;
-  const plan = await deployments.planRollback(wish, call).catch(unlessUnknown);
+  const plan = await deployments.planRollback(request, call).catch(unlessUnknown);
   // If the stack changes before it is read, the basis is the older of the two, and the leader refuses it.
-  const stack = await readStack(access, wish.stack);
-  const target = rollbackTarget(stack, wish.revision);
+  const stack = await readStack(access, request.stack);
+  const target = rollbackTarget(stack, request.revision);
   const read = { stack, target, changes: planRestore(stack.names, target, stack.services) };
-  if (plan === undefined) return planForOlderLeader(access, wish, read);
+  if (plan === undefined) return planForOlderLeader(access, request, read);
   const { basis, volumeSwitches, obstacle } = plan;
   const send: PlannedRollback['send'] = async (order, seen) =>
-    (await deployments.rollbackStack({ ...wish, order, basis: seen }, call)).outcome;
+    (await deployments.rollbackStack({ ...request, order, basis: seen }, call)).outcome;
   return { ...read, basis, volumeSwitches, obstacle, send };
 }
 
 /** An older leader makes no checks, so the leader's run here. */
 async function planForOlderLeader(
   access: RollbackAccess,
-  wish: RollbackWish,
+  request: RollbackRequest,
   read: Pick<PlannedRollback, 'stack' | 'target' | 'changes'>,
 ): Promise<PlannedRollback> {
   const { stack, target, changes } = read;
@@ -93,15 +89,15 @@ async function planForOlderLeader(
     if (obstacle !== '') throw refusal(obstacle);
     const fits = Object.values(changes).flat().length <= OLDER_RECORDED_SERVICES_MAX;
     const answer =
-      fits && (await access.deployments.rollbackStack({ ...wish, order }, access.call).catch(unlessUnknown));
-    return answer ? answer.outcome : rollBackByLabel(access, wish, changes);
+      fits && (await access.deployments.rollbackStack({ ...request, order }, access.call).catch(unlessUnknown));
+    return answer ? answer.outcome : rollBackByLabel(access, request, changes);
   };
   return { ...read, basis: basisOf(stack.name, stack), volumeSwitches: verdict.switches, obstacle, send };
 }
 
 async function rollBackByLabel(
   access: RollbackAccess,
-  { stack, revision, prune }: RollbackWish,
+  { stack, revision, prune }: RollbackRequest,
   { kept }: RestorePlan,
 ): Promise<Acceptance['outcome']> {
   const anyService = async () => {

@@ -2,30 +2,30 @@ import { beforeEach, expect, it } from 'vitest';
 
 import { create, DeploymentOrderSchema, StackPlanSchema } from '../../../api/index.js';
 import { NEVER, refusal } from '../../../base/index.js';
+import type { PlannedDeployment } from '../../../features/deployments/client/index.js';
 import { SimClock } from '../../../sim/index.js';
 import type { Session } from '../session.js';
-import type { Deployer } from './deployer.js';
-import { submitAgreed } from './submit-agreed.js';
+import { submitAgreed } from './submit.js';
 
 let events: string[];
 
 beforeEach(() => void (events = []));
 
 /** Sends a deployment that claims the volume `pg`, and that the leader refuses. */
-function sendClaiming(isOutdated: Deployer['isOutdated']): Promise<unknown> {
+function sendClaiming(isOutdated: PlannedDeployment['isOutdated']): Promise<unknown> {
   const session = {
     clock: new SimClock(),
     signal: NEVER,
     note: async (text: string) => void events.push(text),
     data: { assignData: async () => void events.push('assigns') },
   } as unknown as Session;
-  const deployer: Deployer = {
+  const planned: PlannedDeployment = {
     plan: create(StackPlanSchema),
     isOutdated,
     deploy: () => Promise.reject(refusal('a port is taken')),
     look: () => expect.unreachable(),
   };
-  const agree = async () => ({ deployer, claim: { volumes: ['pg'], nodeId: 'node1', node: 'alpha' } });
+  const agree = async () => ({ planned, claim: { volumes: ['pg'], nodeId: 'node1', node: 'alpha' } });
   const order = create(DeploymentOrderSchema);
   return submitAgreed(session, { stack: 'shop', order, flags: { yes: true, takeOver: true }, agree });
 }

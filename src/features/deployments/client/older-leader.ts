@@ -12,21 +12,13 @@ import {
   type Service,
   type StackItem,
 } from '../../../api/index.js';
-import { Code, errorText, isSwarmError, Pace, SwarmError, type Random } from '../../../base/index.js';
-import { patiently } from '../../../features/connection.js';
-import {
-  deployedService,
-  itemName,
-  itemsToWrite,
-  judgeDeployment,
-  planStack,
-  wishFor,
-} from '../../../features/deployments/manager/index.js';
+import { Code, errorText, Pace, SwarmError, type Random } from '../../../base/index.js';
+import { type Connection, patiently } from '../../connection.js';
+import { unlessUnknown } from '../../leader-abilities.js';
+import { deployedService, itemName, itemsToWrite, judgeDeployment, planStack, wishFor } from '../manager/index.js';
 import { rehearse } from '../../../manager/rehearsal.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { resolveService } from '../resolve.js';
-import type { Session } from '../session.js';
-import type { DeclaredWish, Deployer } from './deployer.js';
+import type { StackToPlan, PlannedDeployment } from './plan-deployment.js';
 import { stackSurroundings, storeOf, wholeSwarm } from './swarm-copy.js';
 
 const { CREATED, UPDATED, REMOVED } = DeployedService_Change;
@@ -36,17 +28,17 @@ const { CREATED, UPDATED, REMOVED } = DeployedService_Change;
  * by one, and the record exists only in this process.
  */
 export async function planForOlderLeader(
-  session: Session,
-  wish: DeclaredWish,
+  connection: Connection,
+  wanted: StackToPlan,
   random: Random,
-): Promise<Omit<Deployer, 'isOutdated'>> {
-  const { clock, signal } = session;
-  const { stack, declared } = wish;
-  const swarm = await wholeSwarm(session, stack);
-  const secrets = await Promise.all(swarm.secrets.map((secret) => withKnownData(session, secret, declared.items)));
+): Promise<Omit<PlannedDeployment, 'isOutdated'>> {
+  const { clock, signal } = connection;
+  const { stack, declared } = wanted;
+  const swarm = await wholeSwarm(connection, stack, declared.items);
+  const secrets = await Promise.all(swarm.secrets.map((secret) => withKnownData(connection, secret, declared.items)));
   const plan = await planStack(
     { ...swarm, secrets },
-    { ...wish, user: '' },
+    { ...wanted, user: '' },
     {
       rehearse: (copy) => rehearse(copy, { clock, random, checkTemplate: checkTaskTemplates }, signal),
       permitsOf: () => undefined,
@@ -57,46 +49,46 @@ export async function planForOlderLeader(
     plan,
     deploy: async (order) => {
       const begun = { stack, order, origin: Deployment_Origin.DEPLOY, startedAt: timestampFromMs(clock.nowMs()) };
-      const services = await writeOneByOne(session, wish).catch((error: unknown) => {
+      const services = await writeOneByOne(connection, wanted).catch((error: unknown) => {
         throw new SwarmError(Code.ABORTED, `${errorText(error)}; the same command completes the deployment`);
       });
       return { case: 'accepted', value: create(DeploymentSchema, { ...begun, services }) };
     },
-    look: (deployment) => patiently(session, () => judged(session, deployment)),
+    look: (deployment) => patiently(connection, () => judged(connection, deployment)),
   };
 }
 
 /** Clients never get the data of a secret. A stock leader does not even compare them, and refuses others later. */
-async function withKnownData({ explain, call }: Session, secret: Secret, items: readonly StackItem[]): Promise<Secret> {
+async function withKnownData(
+  { explain, call }: Connection,
+  secret: Secret,
+  items: readonly StackItem[],
+): Promise<Secret> {
   const { id, spec } = secret;
   const object = items.find(
     (item) => item.object.case === 'secret' && itemName(item) === spec?.annotations?.name,
   )?.object;
   if (spec === undefined || object?.case !== 'secret') return secret;
   const { data } = object.value;
-  const { same } = await explain.compareSecret({ secretId: id, data }, call).catch((error: unknown) => {
-    if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
-    return { same: true };
-  });
-  return same ? { ...secret, spec: { ...spec, data } } : secret;
+  const answer = await explain.compareSecret({ secretId: id, data }, call).catch(unlessUnknown);
+  return answer?.same === false ? secret : { ...secret, spec: { ...spec, data } };
 }
 
-async function writeOneByOne(session: Session, { stack, declared }: DeclaredWish): Promise<DeployedService[]> {
-  const before = storeOf(session, await stackSurroundings(session, stack));
+async function writeOneByOne(connection: Connection, { stack, declared }: StackToPlan): Promise<DeployedService[]> {
+  const before = storeOf(connection, await stackSurroundings(connection, stack, declared.items));
   const items = before.view((tx) => itemsToWrite(tx, stack, declared));
   const members: DeployedService[] = [];
-  for (const item of items) members.push(...(await before.view((tx) => writeOther(session, tx, item))));
+  for (const item of items) members.push(...(await before.view((tx) => writeOther(connection, tx, item))));
   // Now the services can find the ids of what they refer to.
-  const after = storeOf(session, await stackSurroundings(session, stack));
-  const { control, call } = session;
+  const after = storeOf(connection, await stackSurroundings(connection, stack, declared.items));
+  const { control, call } = connection;
   for (const { object } of items) {
     if (object.case !== 'service') continue;
     const { serviceId, spec } = after.view((tx) => wishFor(tx, object.value, { stack, permits: undefined }));
+    const read = async () => (await control.getService({ serviceId }, call)).service as Service;
     const update = ({ meta }: Service) =>
       control.updateService({ serviceId, serviceVersion: meta?.version, spec }, call);
-    const { service } = await (serviceId === ''
-      ? control.createService({ spec }, call)
-      : onLatest(() => resolveService(session, serviceId), update));
+    const { service } = await (serviceId === '' ? control.createService({ spec }, call) : onLatest(read, update));
     if (service !== undefined) members.push(deployedService(service, serviceId === '' ? CREATED : UPDATED));
   }
   return members.sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -104,7 +96,7 @@ async function writeOneByOne(session: Session, { stack, declared }: DeclaredWish
 
 /** Writes anything but a declared service. It reads the transaction only before its first call. */
 async function writeOther(
-  { control, call }: Session,
+  { control, call }: Connection,
   tx: ReadTransaction,
   item: StackItem,
 ): Promise<DeployedService[]> {
@@ -127,7 +119,7 @@ async function writeOther(
   return [];
 }
 
-async function judged({ control, call, clock }: Session, deployment: Deployment): Promise<Deployment> {
+async function judged({ control, call, clock }: Connection, deployment: Deployment): Promise<Deployment> {
   const serviceIds = deployment.services.map(({ serviceId }) => serviceId);
   const [{ services }, { tasks }, { nodes }] = await Promise.all([
     control.listServices({ filters: { idPrefixes: serviceIds } }, call),

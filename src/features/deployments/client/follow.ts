@@ -1,0 +1,95 @@
+import { DeployedService_State, Deployment_Origin, isRunnable, type Deployment } from '../../../api/index.js';
+import { Code, errorText, sleep, SwarmError } from '../../../base/index.js';
+import { patiently, type Connection, type Report } from '../../connection.js';
+import { isFinished, witnessOf } from '../model/index.js';
+import { lookAtRecord, readDeployments, type Look } from './records.js';
+
+/** Time between two looks. It grows with the time that the deployment has taken. */
+const LOOK_MS_MIN = 100;
+const LOOK_MS_MAX = 1_000;
+const LOOK_MS_PER_MS = 0.02;
+
+const LOG_LINES = 20n;
+
+/** The node of a failed task may be away. */
+const LOG_TIMEOUT_MS = 20_000;
+
+/** A deployment that the leader has accepted, and the way to follow it. */
+export interface Following {
+  readonly deployment: Deployment;
+  readonly look: Look;
+  /** On the monotonic clock. */
+  readonly deadlineMs: number;
+}
+
+/** The task that explains why a service has failed. */
+export interface FailedTask {
+  readonly service: string;
+  /** Its id, or its place, such as `shop_web.2`. */
+  readonly task: string;
+  readonly lastLines: readonly string[];
+  readonly logError?: string;
+}
+
+/** The time counts from now. */
+export function followingRecord(connection: Connection, deployment: Deployment, timeoutMs = Infinity): Following {
+  return { deployment, look: lookAtRecord(connection), deadlineMs: connection.clock.monotonicMs() + timeoutMs };
+}
+
+/** Reports the record after each look, and returns it when the deployment has ended, well or not. */
+export async function followDeployment(
+  { clock, signal }: Connection,
+  { deployment, look, deadlineMs }: Following,
+  report: Report<{ readonly kind: 'progress'; readonly deployment: Deployment }>,
+): Promise<Deployment> {
+  const startMs = clock.monotonicMs();
+  for (let seen = deployment; ; seen = await look(seen)) {
+    await report({ kind: 'progress', deployment: seen });
+    if (isFinished(seen)) return seen;
+    if (clock.monotonicMs() >= deadlineMs) throw timedOut(seen);
+    await sleep(clock, Math.min(LOOK_MS_MAX, LOOK_MS_MIN + (clock.monotonicMs() - startMs) * LOOK_MS_PER_MS), signal);
+  }
+}
+
+function timedOut({ services }: Deployment): SwarmError {
+  const texts = services
+    .filter(({ state }) => state !== DeployedService_State.DONE)
+    .map(({ name, summary, reason }) => `${name}: ${summary || 'starting'}${reason === '' ? '' : ` (${reason})`}`);
+  return new SwarmError(Code.DEADLINE_EXCEEDED, `gave up waiting, and the swarm continues: ${texts.join('; ')}`);
+}
+
+/** `goesBack`: the swarm rolls the stack back by itself. */
+export async function examineFailure(
+  connection: Connection,
+  { stack, services, number }: Deployment,
+): Promise<{ readonly failedTasks: readonly FailedTask[]; readonly goesBack: boolean }> {
+  const next = (await readDeployments(connection, stack)).find((one) => one.number > number && number > 0);
+  const goesBack = next?.origin === Deployment_Origin.AUTOMATIC_ROLLBACK;
+  const failedTasks: FailedTask[] = [];
+  for (const failed of services) {
+    if (failed.state !== DeployedService_State.FAILED || failed.endedTaskIds.length === 0) continue;
+    const request = { filters: { serviceIds: [failed.serviceId] } };
+    const { tasks } = await patiently(connection, () => connection.control.listTasks(request, connection.call));
+    const witness = witnessOf(failed, tasks);
+    // Restarts delete the failed task, so its place lasts longer. After a rollback, the place tells nothing of it.
+    const isUndone =
+      goesBack || !tasks.some((task) => isRunnable(task) && task.specVersion?.index === witness?.specVersion?.index);
+    const task = witness !== undefined && isUndone ? witness.id : `${failed.name}.${failed.endedSlot}`;
+    const log = witness === undefined ? { lastLines: [] } : await endOfLog(connection, witness.id);
+    failedTasks.push({ service: failed.name, task, ...log });
+  }
+  return { failedTasks, goesBack };
+}
+
+async function endOfLog({ logs, signal }: Connection, taskId: string): Promise<Omit<FailedTask, 'service' | 'task'>> {
+  const request = { selector: { taskIds: [taskId] }, options: { follow: false, tail: -LOG_LINES - 1n } };
+  const lastLines: string[] = [];
+  try {
+    for await (const { messages } of logs.subscribeLogs(request, { signal, timeoutMs: LOG_TIMEOUT_MS })) {
+      lastLines.push(...messages.map(({ data }) => Buffer.from(data).toString()));
+    }
+    return { lastLines };
+  } catch (error) {
+    return { lastLines, logError: errorText(error) };
+  }
+}

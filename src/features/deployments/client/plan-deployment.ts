@@ -1,0 +1,125 @@
+import {
+  create,
+  DeclaredStackSchema,
+  encodedLength,
+  OutdatedPlanSchema,
+  PlannedStep_Kind,
+  StackItemSchema,
+  type Acceptance,
+  type DeclaredStack,
+  type DeploymentOrder,
+  type StackItem,
+  type StackPlan,
+} from '../../../api/index.js';
+import { Code, isSwarmError, type Random } from '../../../base/index.js';
+import { type Connection, patiently } from '../../connection.js';
+import { basisOf } from '../manager/index.js';
+import type { CallOptions } from '../../../rpc/index.js';
+import { lookAtRecord, type Look } from './records.js';
+import { unchangeableNetworks } from './stored-networks.js';
+import { stackSurroundings, storeOf } from './swarm-copy.js';
+
+/** Items of one message. A manager takes messages of 4 MiB, and an item may have 1.5. */
+const MESSAGE_BYTES_MAX = 2 ** 20;
+
+/** The leader plans every task of the stack before it answers. */
+const CALL_TIMEOUT_MS = 120_000;
+
+/** A stack that is planned, and the way to deploy it. */
+export interface PlannedDeployment {
+  readonly plan: StackPlan;
+  /** Whether the stack is no longer in the state for which it was planned. */
+  isOutdated(): Promise<boolean>;
+  /** Repeating it with the same order does no harm. */
+  deploy(order: DeploymentOrder, takeOver: boolean): Promise<Acceptance['outcome']>;
+  readonly look: Look;
+}
+
+export interface StackToPlan {
+  readonly stack: string;
+  readonly declared: DeclaredStack;
+  /** Volumes that will be assigned first, with the id of their node. */
+  readonly claims: Readonly<Record<string, string>>;
+}
+
+/** Has the leader plan the stack. In the place of a stock or older one, this program does its work. */
+export async function planDeployment(
+  connection: Connection,
+  wanted: StackToPlan,
+  random: Random,
+): Promise<PlannedDeployment> {
+  try {
+    const plan = await askForPlan(connection, wanted);
+    const { stack, declared } = wanted;
+    const { basis } = plan;
+    const planned: PlannedDeployment = {
+      plan,
+      isOutdated: async () => (await askForPlan(connection, emptyStack(stack))).basis !== basis,
+      deploy: async (order, takeOver) => {
+        const head = { stack, order, takeOver, basis };
+        const send = () => connection.deployments.deployStack(inMessages(head, declared), longCall(connection));
+        return (await patiently(connection, send)).outcome;
+      },
+      look: lookAtRecord(connection),
+    };
+    return basis === '' ? await checkedHere(connection, wanted, planned) : planned;
+  } catch (error) {
+    if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
+    const { planForOlderLeader } = await import('./older-leader.js');
+    return checkedHere(connection, wanted, await planForOlderLeader(connection, wanted, random));
+  }
+}
+
+export function emptyStack(stack: string): StackToPlan {
+  return { stack, declared: create(DeclaredStackSchema), claims: {} };
+}
+
+export function longCall({ signal }: Connection): CallOptions {
+  return { signal, timeoutMs: CALL_TIMEOUT_MS };
+}
+
+function askForPlan(connection: Connection, { stack, declared, claims }: StackToPlan): Promise<StackPlan> {
+  const ask = () => connection.deployments.planStack(inMessages({ stack, claims }, declared), longCall(connection));
+  return patiently(connection, ask);
+}
+
+/** A stock or older leader compares no networks, and checks no basis. So this program does both. */
+async function checkedHere(
+  connection: Connection,
+  { stack, declared }: StackToPlan,
+  planned: Omit<PlannedDeployment, 'isOutdated'>,
+): Promise<PlannedDeployment> {
+  const read = () => patiently(connection, () => stackSurroundings(connection, stack));
+  const swarm = await read();
+  const isOutdated = async () => basisOf(stack, await read()) !== basisOf(stack, swarm);
+  const networks = storeOf(connection, swarm).view((tx) => unchangeableNetworks(tx, stack, declared.items));
+  const steps = planned.plan.steps.map((step) =>
+    step.kind === PlannedStep_Kind.NETWORK ? (networks.get(step.name) ?? step) : step,
+  );
+  return {
+    ...planned,
+    plan: { ...planned.plan, steps },
+    isOutdated,
+    deploy: async (order, takeOver) =>
+      (await isOutdated()) ? { case: 'outdated', value: create(OutdatedPlanSchema) } : planned.deploy(order, takeOver),
+  };
+}
+
+async function* inMessages<T extends object>(
+  head: T,
+  declared: DeclaredStack,
+): AsyncGenerator<Partial<T> & { readonly declared: DeclaredStack }> {
+  const groups: StackItem[][] = [[]];
+  let bytes = 0;
+  for (const item of declared.items) {
+    if (bytes > MESSAGE_BYTES_MAX) {
+      groups.push([]);
+      bytes = 0;
+    }
+    groups.at(-1)?.push(item);
+    bytes += encodedLength(StackItemSchema, item);
+  }
+  const [first = [], ...rest] = groups;
+  yield { ...head, declared: { ...declared, items: first } };
+  for (const items of rest) yield { ...({} as Partial<T>), declared: create(DeclaredStackSchema, { items }) };
+}

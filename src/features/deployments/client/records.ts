@@ -1,0 +1,28 @@
+import type { Deployment } from '../../../api/index.js';
+import { Code, SwarmError } from '../../../base/index.js';
+import { patiently, type Connection } from '../../connection.js';
+import { DEPLOYMENT_KIND, deploymentResourceName, deploymentsIn } from '../model/index.js';
+
+/** Reads the record of a deployment as it is now. */
+export type Look = (deployment: Deployment) => Promise<Deployment>;
+
+export function lookAtRecord(connection: Connection): Look {
+  return async ({ stack, number }) => {
+    const [found] = await readRecords(connection, { names: [deploymentResourceName(stack, number)] });
+    if (found === undefined) throw new SwarmError(Code.NOT_FOUND, `stack ${stack} was removed meanwhile`);
+    return found;
+  };
+}
+
+/** Oldest first. */
+export async function readDeployments(connection: Connection, stack: string): Promise<readonly Deployment[]> {
+  const found = await readRecords(connection, { namePrefixes: [deploymentResourceName(stack, '')] });
+  return found.filter((deployment) => deployment.stack === stack);
+}
+
+async function readRecords(connection: Connection, filters: object): Promise<readonly Deployment[]> {
+  const request = { filters: { ...filters, kind: DEPLOYMENT_KIND } };
+  return deploymentsIn(
+    (await patiently(connection, () => connection.control.listResources(request, connection.call))).resources,
+  );
+}

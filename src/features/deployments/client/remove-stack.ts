@@ -1,0 +1,184 @@
+import {
+  type Node,
+  isOnNode,
+  NAMESPACE_LABEL,
+  stackOf,
+  type Annotations,
+  type Service,
+  type Task,
+} from '../../../api/index.js';
+import { pollUntil, Code, isSwarmError, shellWord, SwarmError } from '../../../base/index.js';
+import { CRON_OF_LABEL, oneOffOf } from '../../automation/model/index.js';
+import { type Report, type Connection, patiently } from '../../connection.js';
+import { nodeTrouble } from '../../data/model/index.js';
+import { type KeptVolume, keptVolumes } from './kept-volumes.js';
+
+const LOOK_PERIOD_MS = 250;
+
+/** A wait that takes longer gets a note. */
+const SLOW_END_MS = 2_000;
+
+interface Removal {
+  readonly kind: 'service' | 'secret' | 'config' | 'network';
+  readonly id: string;
+  readonly remove: () => Promise<unknown>;
+}
+
+/** By what the user reads, such as `secret shop_db`. */
+type Removals = ReadonlyMap<string, Removal>;
+
+export type RemovalEvent =
+  | { readonly kind: 'nothing-to-remove' }
+  /** All checks have passed. */
+  | { readonly kind: 'begun'; readonly keptVolumes: readonly KeptVolume[] }
+  /** `what`: such as `secret shop_db`. */
+  | { readonly kind: 'removed'; readonly what: string }
+  | { readonly kind: 'refused'; readonly error: SwarmError }
+  | { readonly kind: 'waiting'; readonly services: readonly string[] }
+  | { readonly kind: 'node-down'; readonly node: Node };
+
+/** Each refusal has been reported as an event. */
+export class RemovalsRefused extends Error {}
+
+/**
+ * Removes what `docker stack rm` does, and waits until the tasks have ended. Each step reads what is left, so the
+ * command can be repeated after an interrupt.
+ */
+export async function removeStack(
+  connection: Connection,
+  stack: string,
+  timeoutMs: number | undefined,
+  report: Report<RemovalEvent>,
+): Promise<void> {
+  const { control, call } = connection;
+  const { services: all } = await control.listServices({}, call);
+  const services = all.filter(({ spec }) => stackOf(spec) === stack);
+  const others = all.filter(({ spec }) => !isOfStack(stack, spec?.annotations, all));
+  const readTasks = async (): Promise<readonly Task[]> => {
+    const { tasks } = await patiently(connection, () => control.listTasks({}, call));
+    return tasks.filter((task) => isOfStack(stack, task.serviceAnnotations, all));
+  };
+  const [tasks, rest] = await Promise.all([readTasks(), otherRemovals(connection, stack)]);
+  const volumes = await keptVolumes(connection, { stack, services, tasks, others });
+  if (services.length + rest.size === 0 && !tasks.some(isOnNode)) await report({ kind: 'nothing-to-remove' });
+  // An older leader does not remove one-off commands with their service.
+  const commands = all.filter((job) => oneOffOf(job.spec?.annotations) !== undefined && !others.includes(job));
+  const first = serviceRemovals(connection, [...commands, ...services]);
+  await checkRights(connection, stack, [...first.values(), ...rest.values()]);
+  await report({ kind: 'begun', keptVolumes: volumes });
+  await perform(connection, first, report);
+  await untilEnded(connection, readTasks, timeoutMs, report);
+  await perform(connection, rest, report);
+}
+
+/** Runs of cron jobs and one-off commands belong where their service does, or by their name if that is gone. */
+export function isOfStack(stack: string, annotations: Annotations | undefined, services: readonly Service[]): boolean {
+  const own = stackOf({ annotations });
+  const parent = annotations?.labels[CRON_OF_LABEL] ?? oneOffOf(annotations);
+  if (own !== undefined || parent === undefined) return own === stack;
+  const service = services.find(({ spec }) => spec?.annotations?.name === parent);
+  return service === undefined ? parent.startsWith(`${stack}_`) : stackOf(service.spec) === stack;
+}
+
+/** Throws unless the user may make all the removals. An older manager cannot tell, and refuses them one by one. */
+async function checkRights(connection: Connection, stack: string, removals: readonly Removal[]): Promise<void> {
+  if (removals.length === 0) return;
+  const idsOf = (wanted: Removal['kind']): string[] => removals.flatMap(({ kind, id }) => (kind === wanted ? id : []));
+  const request = {
+    serviceIds: idsOf('service'),
+    secretIds: idsOf('secret'),
+    configIds: idsOf('config'),
+    networkIds: idsOf('network'),
+  };
+  await connection.userAccess.checkRemoval(request, connection.call).catch((error: unknown) => {
+    if (isSwarmError(error, Code.UNIMPLEMENTED)) return;
+    if (!isSwarmError(error, Code.PERMISSION_DENIED)) throw error;
+    const remedy = `an admin can run: swarmctl stack rm ${shellWord(stack)}`;
+    throw new SwarmError(error.code, `nothing was removed; ${remedy}. ${error.message}`);
+  });
+}
+
+function serviceRemovals({ control, call }: Connection, services: readonly Service[]): Removals {
+  return new Map(removalsOf('service', services, (serviceId) => control.removeService({ serviceId }, call)));
+}
+
+async function otherRemovals({ control, call }: Connection, stack: string): Promise<Removals> {
+  const request = { filters: { labels: { [NAMESPACE_LABEL]: stack } } };
+  const [{ secrets }, { configs }, { networks }] = await Promise.all([
+    control.listSecrets(request, call),
+    control.listConfigs(request, call),
+    control.listNetworks(request, call),
+  ]);
+  return new Map([
+    ...removalsOf('secret', secrets, (secretId) => control.removeSecret({ secretId }, call)),
+    ...removalsOf('config', configs, (configId) => control.removeConfig({ configId }, call)),
+    ...removalsOf('network', networks, (networkId) => control.removeNetwork({ networkId }, call)),
+  ]);
+}
+
+function removalsOf(
+  kind: Removal['kind'],
+  objects: readonly { readonly id: string; readonly spec?: { annotations?: Annotations | undefined } | undefined }[],
+  remove: (id: string) => Promise<unknown>,
+): readonly (readonly [string, Removal])[] {
+  return objects
+    .map(
+      ({ id, spec }) => [`${kind} ${spec?.annotations?.name ?? id}`, { kind, id, remove: () => remove(id) }] as const,
+    )
+    .sort(([a], [b]) => (a < b ? -1 : 1));
+}
+
+/** After a refusal, it goes on with the others. */
+async function perform({ signal }: Connection, removals: Removals, report: Report<RemovalEvent>): Promise<void> {
+  let isRefused = false;
+  for (const [what, { remove }] of removals) {
+    const error = await remove().then(
+      () => undefined,
+      (cause: unknown) => cause,
+    );
+    if (error === undefined || isSwarmError(error, Code.NOT_FOUND)) await report({ kind: 'removed', what });
+    else if (!isSwarmError(error) || signal.aborted) throw error;
+    else {
+      const refusal = new SwarmError(error.code, `${what} stays: ${error.message}`);
+      if (removals.size === 1) throw refusal;
+      isRefused = true;
+      await report({ kind: 'refused', error: refusal });
+    }
+  }
+  if (isRefused) throw new RemovalsRefused();
+}
+
+/** A node that is down cannot report an end. It stops its tasks when it is back. */
+async function untilEnded(
+  connection: Connection,
+  readTasks: () => Promise<readonly Task[]>,
+  timeoutMs: number | undefined,
+  report: Report<RemovalEvent>,
+): Promise<void> {
+  const { control, call, clock, signal } = connection;
+  const startMs = clock.monotonicMs();
+  let isTold = false;
+  const look = async (): Promise<readonly Node[] | undefined> => {
+    const waitedMs = clock.monotonicMs() - startMs;
+    const left = (await readTasks()).filter(isOnNode);
+    if (left.length === 0) return [];
+    const { nodes } = await patiently(connection, () => control.listNodes({}, call));
+    const hosts = nodes.filter(({ id }) => left.some(({ nodeId }) => nodeId === id));
+    const stopping = left.filter(({ nodeId }) =>
+      hosts.some((node) => node.id === nodeId && nodeTrouble(node) !== 'down'),
+    );
+    if (stopping.length === 0) return hosts;
+    const services = [...new Set(stopping.map(({ serviceAnnotations }) => serviceAnnotations?.name ?? ''))].sort();
+    if (timeoutMs !== undefined && waitedMs >= timeoutMs) {
+      throw new SwarmError(
+        Code.DEADLINE_EXCEEDED,
+        `gave up waiting: tasks of ${services.join(', ')} are still stopping`,
+      );
+    }
+    if (!isTold && waitedMs >= SLOW_END_MS) await report({ kind: 'waiting', services });
+    isTold = waitedMs >= SLOW_END_MS;
+    return undefined;
+  };
+  const down = await pollUntil(look, { clock, signal, periodMs: LOOK_PERIOD_MS });
+  for (const node of down ?? []) await report({ kind: 'node-down', node });
+}

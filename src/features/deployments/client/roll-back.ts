@@ -1,0 +1,39 @@
+import type { Deployment, DeploymentOrder } from '../../../api/index.js';
+import { patiently, type Connection, type Report } from '../../connection.js';
+import type { RestorePlan } from '../manager/index.js';
+import { longCall } from './plan-deployment.js';
+import { planRollback, type PlannedRollback, type RollbackRequest } from './plan-rollback.js';
+import { PlanOutdated, reportingLoss, untilPlanHolds, type SubmitEvent } from './submit.js';
+
+interface RollbackSubmission extends RollbackRequest {
+  readonly order: DeploymentOrder;
+  /** Throws unless the user agrees to the plan. */
+  readonly agree: (planned: PlannedRollback) => Promise<void>;
+}
+
+/** Waits for a leader, and for its plan of a large stack. */
+export function awaitRollbackPlan(connection: Connection, request: RollbackRequest): Promise<PlannedRollback> {
+  const { control, deployments, explain } = connection;
+  return patiently(connection, () =>
+    planRollback({ control, deployments, explain, call: longCall(connection) }, request),
+  );
+}
+
+/**
+ * Has the leader accept a rollback that the user has seen. A new plan keeps the revision, so two users who roll back at
+ * once do not go back two steps. An older leader may keep no record of the deployment.
+ */
+export function submitRollback(
+  connection: Connection,
+  { order, agree, ...request }: RollbackSubmission,
+  report: Report<SubmitEvent>,
+): Promise<{ readonly deployment: Deployment | undefined; readonly changes: RestorePlan }> {
+  return untilPlanHolds(async () => {
+    const planned = await awaitRollbackPlan(connection, request);
+    await agree(planned);
+    const sending = patiently(connection, () => planned.send(order, planned.basis));
+    const outcome = await reportingLoss(connection, sending, report);
+    if (outcome.case === 'outdated') throw new PlanOutdated(request.stack);
+    return { deployment: outcome.case === 'accepted' ? outcome.value : undefined, changes: planned.changes };
+  }, report);
+}

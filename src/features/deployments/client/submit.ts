@@ -1,0 +1,156 @@
+import { create, DeploymentOrderSchema, type Deployment, type DeploymentOrder } from '../../../api/index.js';
+import { Code, isSwarmError, pollUntil, printable, sleep, SwarmError } from '../../../base/index.js';
+import type { Connection, Report } from '../../connection.js';
+import { deployedBy, isInTheWay } from '../model/index.js';
+import type { Following } from './follow.js';
+import type { PlannedDeployment } from './plan-deployment.js';
+import { readDeployments } from './records.js';
+
+const LOOK_PERIOD_MS = 500;
+
+/** A swarm without a leader answers with UNKNOWN, as stock does, also when a call that was accepted is repeated. */
+const WITHOUT_ANSWER = [Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.UNKNOWN];
+
+/** Of one command. Of those that wait for a stack, each needs a new plan whenever another has had its turn. */
+const PLANS_MAX = 20;
+
+/** The leader takes 200 characters. */
+const ACCOUNT_LENGTH_MAX = 128;
+
+/** The volumes that a plan expects on a node, with that node's id and name. */
+export interface VolumeClaim {
+  readonly volumes: readonly string[];
+  readonly nodeId: string;
+  readonly node: string;
+}
+
+/** A plan to which the user has agreed. */
+export interface Agreed {
+  readonly planned: PlannedDeployment;
+  readonly claim?: VolumeClaim;
+}
+
+export interface Submission {
+  readonly stack: string;
+  /** All plans are sent with the same order, so at most one of them is carried out. */
+  readonly order: DeploymentOrder;
+  readonly takeOver: boolean;
+  /** Makes a plan, and throws unless the user agrees to it. */
+  readonly agree: (isFirst: boolean) => Promise<Agreed>;
+  /** For the wait for the stack's turn and for the deployment together. */
+  readonly timeoutMs: number | undefined;
+  /** Whether `agree` asks somebody. The time then begins anew after each answer. */
+  readonly asks: boolean;
+}
+
+export type SubmitEvent =
+  | { readonly kind: 'plan-outdated' | 'stopped-waiting' | 'answer-lost' }
+  | { readonly kind: 'waiting-for-turn'; readonly other: Deployment }
+  /** The deployment has not been accepted, but this much was done for it. */
+  | { readonly kind: 'volume-stays-assigned'; readonly volume: string; readonly node: string };
+
+export class PlanOutdated extends SwarmError {
+  constructor(stack: string) {
+    super(Code.ABORTED, `${stack} has changed since the plan was made`);
+  }
+}
+
+/** The time has run out before the stack's turn came. */
+export class StackBusy extends SwarmError {
+  constructor(readonly other: Deployment) {
+    const by = deployedBy(other) || 'somebody';
+    super(Code.DEADLINE_EXCEEDED, `gave up waiting for the deployment by ${by}, and changed no service`);
+  }
+}
+
+export function orderOf(id: string, account: string, commit = ''): DeploymentOrder {
+  return create(DeploymentOrderSchema, { id, account: printable(account).trim().slice(0, ACCOUNT_LENGTH_MAX), commit });
+}
+
+/** Has the leader accept a plan that the user has seen. Whenever the stack has changed since, it begins again. */
+export async function submitDeployment(
+  connection: Connection,
+  submission: Submission,
+  report: Report<SubmitEvent>,
+): Promise<Following> {
+  const { stack, order, takeOver, agree, asks, timeoutMs = Infinity } = submission;
+  const { clock, signal } = connection;
+  const assigned = new Map<string, string>();
+  let deadlineMs = Infinity;
+  const attempt = async (isFirst: boolean): Promise<Following> => {
+    const { planned, claim } = await agree(isFirst);
+    if (isFirst || asks) deadlineMs = clock.monotonicMs() + timeoutMs;
+    for (let isClaimed = false; ; isClaimed = true) {
+      if (!takeOver) await awaitTurn(connection, stack, deadlineMs, report);
+      if (!isClaimed && claim !== undefined && claim.volumes.length > 0) {
+        // Another deployment may have put these volumes to use on another node.
+        if (await planned.isOutdated()) throw new PlanOutdated(stack);
+        const { volumes, nodeId, node } = claim;
+        await connection.data.assignData({ volumes: [...volumes], nodeId, keepOutdated: true }, connection.call);
+        for (const volume of volumes) assigned.set(volume, node);
+      }
+      const outcome = await reportingLoss(connection, planned.deploy(order, takeOver), report);
+      if (outcome.case === 'accepted') return { deployment: outcome.value, look: planned.look, deadlineMs };
+      if (outcome.case === 'outdated') throw new PlanOutdated(stack);
+      await sleep(clock, LOOK_PERIOD_MS, signal);
+    }
+  };
+  try {
+    return await untilPlanHolds(attempt, report);
+  } catch (error) {
+    for (const [volume, node] of assigned) await report({ kind: 'volume-stays-assigned', volume, node });
+    throw error;
+  }
+}
+
+/** Repeats an attempt to plan, ask and deploy for as long as it throws PlanOutdated. */
+export async function untilPlanHolds<T>(
+  attempt: (isFirst: boolean) => Promise<T>,
+  report: Report<SubmitEvent>,
+): Promise<T> {
+  for (let plans = 1; ; plans++) {
+    try {
+      return await attempt(plans === 1);
+    } catch (error) {
+      if (!(error instanceof PlanOutdated)) throw error;
+      if (plans === PLANS_MAX) {
+        const remedy = 'stop whatever keeps changing the stack, and try again';
+        const text = `${error.message}, ${plans} times in a row, so no service was changed: ${remedy}`;
+        throw new SwarmError(Code.ABORTED, text);
+      }
+      await report({ kind: 'plan-outdated' });
+    }
+  }
+}
+
+/** The swarm may have got a deployment whose call has ended without an answer. */
+export function reportingLoss<T>({ signal }: Connection, call: Promise<T>, report: Report<SubmitEvent>): Promise<T> {
+  return call.catch(async (error: unknown) => {
+    if (signal.aborted || WITHOUT_ANSWER.some((code) => isSwarmError(error, code)))
+      await report({ kind: 'answer-lost' });
+    throw error;
+  });
+}
+
+async function awaitTurn(
+  connection: Connection,
+  stack: string,
+  deadlineMs: number,
+  report: Report<SubmitEvent>,
+): Promise<void> {
+  const { clock, signal } = connection;
+  let told: number | undefined;
+  const look = async (): Promise<true | undefined> => {
+    const other = (await readDeployments(connection, stack)).findLast(isInTheWay);
+    if (other === undefined) return true;
+    if (clock.monotonicMs() >= deadlineMs) throw new StackBusy(other);
+    if (told !== other.number) await report({ kind: 'waiting-for-turn', other });
+    told = other.number;
+    return undefined;
+  };
+  try {
+    await pollUntil(look, { clock, signal, periodMs: LOOK_PERIOD_MS });
+  } finally {
+    if (signal.aborted) await report({ kind: 'stopped-waiting' });
+  }
+}

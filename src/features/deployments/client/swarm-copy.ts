@@ -1,0 +1,68 @@
+import {
+  containerOfSpec,
+  create,
+  NAMESPACE_LABEL,
+  stackOf,
+  StoreSnapshotSchema,
+  type StackItem,
+  type StoreSnapshot,
+} from '../../../api/index.js';
+import type { Connection } from '../../connection.js';
+import { DATA_KIND } from '../../data/model/index.js';
+import { MemoryStore } from '../../../store/index.js';
+
+/**
+ * The stack, and what it may refer to. Secrets come without their data. Configs come with theirs, so only those of the
+ * stack and those that the items name are read.
+ */
+export async function stackSurroundings(
+  { control, call }: Connection,
+  stack: string,
+  items: readonly StackItem[] = [],
+): Promise<StoreSnapshot> {
+  const ofStack = { filters: { labels: { [NAMESPACE_LABEL]: stack } } };
+  // The names of old versions begin with that of their config.
+  const namePrefixes = [...new Set(items.flatMap(configNamesIn))];
+  const [{ nodes }, { services }, { networks }, { secrets }, own, named] = await Promise.all([
+    control.listNodes({}, call),
+    control.listServices(ofStack, call),
+    control.listNetworks({}, call),
+    control.listSecrets({}, call),
+    control.listConfigs(ofStack, call),
+    namePrefixes.length === 0 ? { configs: [] } : control.listConfigs({ filters: { namePrefixes } }, call),
+  ]);
+  const configs = [...own.configs, ...named.configs.filter(({ spec }) => stackOf(spec) !== stack)];
+  // The real one would come with the join tokens, and reading those is audited.
+  const clusters = [{ id: 'copy', spec: { annotations: { name: 'default' } } }];
+  return create(StoreSnapshotSchema, { nodes, services, networks, clusters, secrets, configs });
+}
+
+function configNamesIn({ object }: StackItem): readonly string[] {
+  if (object.case === 'config') return [object.value.annotations?.name ?? ''];
+  if (object.case !== 'service') return [];
+  return containerOfSpec(object.value.task)?.configs.map(({ configName }) => configName) ?? [];
+}
+
+/** All that a plan depends on. */
+export async function wholeSwarm(
+  connection: Connection,
+  stack: string,
+  items: readonly StackItem[],
+): Promise<StoreSnapshot> {
+  const { control, call } = connection;
+  const [surroundings, { clusters }, { services }, { tasks }, { volumes }, { resources }] = await Promise.all([
+    stackSurroundings(connection, stack, items),
+    control.listClusters({}, call),
+    control.listServices({}, call),
+    control.listTasks({}, call),
+    control.listVolumes({}, call),
+    control.listResources({ filters: { kind: DATA_KIND } }, call),
+  ]);
+  return { ...surroundings, clusters, services, tasks, volumes, resources };
+}
+
+export function storeOf({ clock }: Connection, swarm: StoreSnapshot): MemoryStore {
+  const store = new MemoryStore({}, { clock });
+  store.restore(swarm, 0n);
+  return store;
+}
