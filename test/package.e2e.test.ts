@@ -1,12 +1,27 @@
-import { copyFileSync, existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  cpSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 
 import { beforeAll, expect, it } from 'vitest';
 
-import { runCommand, type CommandResult } from './support/docker-cli.js';
+import { words, runCommand, type CommandResult } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
+import { addSwarmd, MACHINES, startMachine, type OurMachine } from './support/machines.js';
 import { NODE, npm, packCheckout, ROOT } from './support/package.js';
-import { installedClis, requires } from './support/requirements.js';
+import { importPostgres } from './support/postgres-image.js';
+import { installedClis, NEWEST_CLI, NEWEST_PLUGINS, requires } from './support/requirements.js';
 import { converged } from './support/swarm.js';
+
+/** A deployment builds and starts tasks, beside other test files. */
+const LONG = { timeout: 300_000 };
 
 const PROGRAMS = ['swarmd', 'swarmctl', 'swarm', 'swarm-rafttool'];
 
@@ -32,6 +47,9 @@ requires({ cli: true })('the package', () => {
       ...runtimes,
       tarball,
     ]);
+    for (const name of ['deploy-shop.ts', 'shop']) {
+      cpSync(`${home}/node_modules/swarmkit-ts/examples/${name}`, `${home}/${name}`, { recursive: true });
+    }
     mkdirSync(`${home}/old`);
     writeFileSync(`${home}/old/node`, '#!/bin/sh\n[ "$1" = --version ] && echo v20.11.0\n', { mode: 0o755 });
   });
@@ -92,7 +110,7 @@ requires({ cli: true })('the package', () => {
     await docker.ok(['service', 'rm', 'web']);
   });
 
-  it('exports the cluster simulator, with types', async () => {
+  it('exports the cluster simulator, and types for it and the client', async () => {
     const example = `${home}/simulate.ts`;
     copyFileSync(`${ROOT}examples/simulate.ts`, example);
     const { code, stdout } = await runCommand(NODE, [example]);
@@ -112,8 +130,57 @@ requires({ cli: true })('the package', () => {
       '--lib',
       'es2024,esnext.disposable',
     ];
-    const checked = await runCommand(`${ROOT}node_modules/.bin/tsc`, ['--ignoreConfig', ...options, ...types, example]);
+    const checked = await runCommand(`${ROOT}node_modules/.bin/tsc`, [
+      '--ignoreConfig',
+      ...options,
+      ...types,
+      example,
+      `${home}/deploy-shop.ts`,
+    ]);
     expect(checked).toMatchObject({ code: 0, stdout: '' });
+  });
+
+  requires({ ...MACHINES, newestClients: true, postgres: true })('its client', () => {
+    const tools = lab.makeDirectory();
+    let host: OurMachine;
+
+    beforeAll(async () => {
+      host = await addSwarmd(lab, await startMachine(lab, await lab.network(), 'm1'));
+      await importPostgres('postgres:17', lab.makeDirectory(), [host.engine]);
+      await host.engine.ok(words('tag busybox busybox:musl'));
+      await host.docker.ok(words(`swarm init --advertise-addr ${host.address}`));
+      symlinkSync(NEWEST_CLI, `${tools}/docker`);
+      symlinkSync(NEWEST_PLUGINS, `${tools}/cli-plugins`);
+    }, LONG.timeout);
+
+    function script(args: readonly string[], variables: Record<string, string>): Promise<CommandResult> {
+      const PATH = `${tools}:${process.env['PATH']}`;
+      const env = { PATH, DOCKER_CONFIG: tools, DOCKER_HOST: `unix://${host.swarmd.socketPath}`, ...variables };
+      return runCommand(NODE, args, { cwd: home, env, timeoutMs: LONG.timeout });
+    }
+
+    it('deploys examples/shop from a script, after saying what was wrong', LONG, async () => {
+      const example = (SWARM_SOCKET: string, DB_PASSWORD = '') =>
+        script(['deploy-shop.ts'], { SWARM_SOCKET, DB_PASSWORD });
+      const failure = (text: RegExp) => ({ code: 1, stdout: '', stderr: expect.stringMatching(text) });
+      const { controlSocket, socketPath } = host.swarmd;
+      expect(await example(`${tools}/none`)).toEqual(
+        failure(/^unreachable: no manager listens at .*none \(no such file/),
+      );
+      expect(await example(socketPath)).toEqual(failure(/^unreachable: no manager answers at .*control socket/));
+      expect(await example(controlSocket)).toEqual(failure(/^refused: .*DB_PASSWORD.*set it in \.env/));
+      const { code, stdout, stderr } = await example(controlSocket, 'secret');
+      expect(code, stdout + stderr).toBe(0);
+      expect(stdout).toMatch(/service shop_web: new.*shop runs as revision 1\n/s);
+      expect(await host.docker.ok(words('service ls --filter name=shop_web --format {{.Replicas}}'))).toBe('2/2');
+    });
+
+    it('plans, deploys, follows and rolls back a stack file through a docker context', LONG, async () => {
+      copyFileSync(`${ROOT}test/support/client-script.ts`, `${home}/client-script.ts`);
+      await host.docker.ok(['config', 'create', 'motto', `${home}/package.json`]);
+      const { code, stdout, stderr } = await script(['client-script.ts'], {});
+      expect(code, stdout + stderr).toBe(0);
+    });
   });
 
   it('names the required Node.js version if npm has installed none', async () => {

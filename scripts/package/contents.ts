@@ -11,8 +11,8 @@ import type { Architecture, NodeJs } from './node.ts';
 export const PROGRAMS = ['swarmd', 'swarmctl', 'swarm', 'swarm-rafttool'];
 const COMPLETED = ['swarmctl', 'swarm'];
 
-/** Caches of compiled code, and the library that only npm's package exports. */
-const LEFT_OUT = /\.compiled|\/simulation\.js$/;
+/** Caches of compiled code, and the libraries that only npm's package exports. */
+const LEFT_OUT = /\.compiled|\/(client|simulation)\.js$/;
 
 /** The file build.json. */
 export interface Build {

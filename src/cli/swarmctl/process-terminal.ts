@@ -108,9 +108,11 @@ export class ProcessTerminal implements Terminal {
     return line.done === true ? '' : line.value;
   }
 
-  readFile(path: string, bytesMax: number): Promise<Uint8Array> {
-    return bounded(createReadStream(path), path, bytesMax);
-  }
+  readonly readFile = readFileUpTo;
+}
+
+export function readFileUpTo(path: string, bytesMax: number): Promise<Uint8Array> {
+  return bounded(createReadStream(path), path, bytesMax);
 }
 
 /** Why a connection to a socket fails; undefined if it succeeds. */

@@ -74,8 +74,9 @@ export async function prepare(tools: Tools, earlier?: Prepared, built: BuiltImag
   const claims = volumesToClaim(project, site, { volumes, recorded, usualName, isAdmin }, remarks);
   const directories = site.isRemote === true ? [] : missingDirectories(tools, project, site, remarks);
   if (remarks.obstacles.length > 0) {
-    await session.note([`swarmctl: cannot deploy ${project.name}:`, ...remarks.obstacles.toSorted()].join('\n  '));
-    throw new ReportedFailure();
+    const text = [`cannot deploy ${project.name}:`, ...remarks.obstacles.toSorted()].join('\n  ');
+    await session.note(`swarmctl: ${text}`);
+    throw new ReportedFailure(text);
   }
   const { notes } = remarks;
   for (const note of notes) if (earlier?.notes.includes(note) !== true) await session.note(`note: ${note}`);

@@ -21,17 +21,22 @@ export async function showPlan(
   session: Session,
   plan: StackPlan,
   messages: readonly string[],
-  { showValues = false, spared, adapt = (step) => step }: PlanView = {},
+  view: PlanView = {},
 ): Promise<void> {
-  const steps = plan.steps.filter(isWorthShowing).map((step) => {
-    const detail = showValues ? step.detail : withoutTemplate(step.detail);
-    return adapt({ ...step, detail, plan: step.plan && shownPlan(step.plan, showValues) });
-  });
-  if (steps.length > 0) await session.print(session.flags.json ? deployPlanJson(steps) : deployPlanText(steps, spared));
+  const steps = shownSteps(plan, view);
+  if (steps.length > 0)
+    await session.print(session.flags.json ? deployPlanJson(steps) : deployPlanText(steps, view.spared));
   const warnings = new Set(steps.flatMap((step) => step.plan?.warnings ?? []));
   for (const line of messages) if (!warnings.has(line)) await session.note(printable(line));
   const refusal = refusalOf({ ...plan, steps });
   if (refusal !== undefined) throw refusal;
+}
+
+export function shownSteps(plan: StackPlan, { showValues = false, adapt = (step) => step }: PlanView): ShownStep[] {
+  return plan.steps.filter(isWorthShowing).map((step) => {
+    const detail = showValues ? step.detail : withoutTemplate(step.detail);
+    return adapt({ ...step, detail, plan: step.plan && shownPlan(step.plan, showValues) });
+  });
 }
 
 function isWorthShowing({ kind, action, detail }: PlannedStep): boolean {

@@ -1,0 +1,44 @@
+/** What `swarmkit-ts/client` exports. docs/reference/client.md describes it. */
+import { errorText } from '../base/index.js';
+import { DEFAULT_SOCKET } from '../cli/swarmctl/program.js';
+import { socketProblem } from '../cli/swarmctl/process-terminal.js';
+import { isContextName } from '../features/machines/client/ssh-target.js';
+import { SwarmClient } from './swarm-client.js';
+import { ClientError, type Client, type ConnectOptions } from './types.js';
+
+export { ClientError } from './types.js';
+export type * from './types.js';
+
+const NODE_MAJOR_MIN = 24;
+
+/** Connects to a manager, and checks that it answers. */
+export async function connect(options: ConnectOptions = {}): Promise<Client> {
+  const { context, socket = DEFAULT_SOCKET } = options;
+  if (Number.parseInt(process.versions.node, 10) < NODE_MAJOR_MIN) {
+    throw new ClientError('refused', `the client needs Node.js ${NODE_MAJOR_MIN} or later, not ${process.version}`);
+  }
+  if (context !== undefined && options.socket !== undefined) {
+    throw new ClientError('refused', 'socket and context both name the manager: give one');
+  }
+  if (context !== undefined && !isContextName(context)) {
+    throw new ClientError('refused', `context: ${JSON.stringify(context)} is not a name that docker context ls lists`);
+  }
+  const path = socket.replace(/^unix:\/\//, '');
+  const problem = context === undefined ? await socketProblem(path) : undefined;
+  if (problem?.isDenied === true) {
+    throw new ClientError('denied', `${path} is not open to this user: run as root, or name a docker context`);
+  }
+  const remedy = "name swarmd's control socket, or on another machine a docker context";
+  if (problem !== undefined) {
+    throw new ClientError('unreachable', `no manager listens at ${path} (${problem.cause}): ${remedy}`);
+  }
+  const client = new SwarmClient({ ...options, socket: path });
+  try {
+    await client.check();
+    return client;
+  } catch (error) {
+    client.close();
+    if (context !== undefined || !(error instanceof ClientError)) throw error;
+    throw new ClientError('unreachable', `no manager answers at ${path} (${errorText(error)}): ${remedy}`);
+  }
+}

@@ -1,0 +1,154 @@
+// All that `swarmkit-ts/client` promises. Later releases may add fields, and members of unions. Texts may change.
+
+/** Without `socket` and `context`, the client uses /var/run/swarmd.sock. */
+export interface ConnectOptions {
+  /** The path of a manager's control socket. */
+  readonly socket?: string | undefined;
+  /** The docker context that leads to a manager. */
+  readonly context?: string | undefined;
+  /** Stops all waiting. The swarm goes on with a deployment that it has accepted. */
+  readonly signal?: AbortSignal | undefined;
+  /** Takes the notes and warnings for people that swarmctl would print. */
+  readonly onNote?: ((text: string) => void) | undefined;
+}
+
+export interface Client extends Disposable {
+  /** What a deployment would do. It builds and changes nothing. */
+  plan(source: StackSource): Promise<Plan>;
+  /** Builds, deploys, and waits until the deployment has succeeded. */
+  deploy(source: StackSource, options?: DeployOptions): Promise<Deployment>;
+  /** Waits until the last deployment of the stack has succeeded. */
+  follow(stack: string, options?: FollowOptions): Promise<Deployment>;
+  /** Deploys an earlier revision, and waits until that has succeeded. */
+  rollBack(stack: string, options?: RollbackOptions): Promise<Deployment>;
+  /** What is wrong with the swarm, most severe first. */
+  findings(): Promise<readonly Finding[]>;
+  close(): void;
+}
+
+export type StackSource = ComposeProject | StackFiles;
+
+/** As for `swarmctl stack deploy`. */
+export interface ComposeProject {
+  readonly stack: string;
+  /** By default, Compose looks for them from the working directory. */
+  readonly composeFiles?: readonly string[];
+  readonly profiles?: readonly string[];
+  /** Files of variables, in place of `.env`. */
+  readonly envFiles?: readonly string[];
+  /** Removes the services that the files lack. */
+  readonly prune?: boolean;
+}
+
+/** As for `docker stack deploy`. */
+export interface StackFiles {
+  readonly stack: string;
+  readonly stackFiles: readonly string[];
+  /** Removes the services that the files lack. */
+  readonly prune?: boolean;
+}
+
+export interface FollowOptions {
+  /** Is called whenever the deployment has moved on. */
+  readonly onProgress?: (deployment: Deployment) => void;
+  /** How long to wait for the swarm. By default, there is no limit. */
+  readonly timeoutMs?: number;
+}
+
+export interface ChangeOptions extends FollowOptions {
+  /** Decides about the plan. If the stack changes before the swarm accepts it, it gets the new plan too. */
+  readonly confirm?: (plan: Plan) => boolean | Promise<boolean>;
+  /** Returns as soon as the swarm has accepted the deployment. */
+  readonly detach?: boolean;
+}
+
+export interface DeployOptions extends ChangeOptions {
+  /** Replaces a deployment of the stack that still runs, instead of waiting for it. */
+  readonly takeOver?: boolean;
+}
+
+export interface RollbackOptions extends ChangeOptions {
+  /** By default, the newest good revision before the present one. */
+  readonly revision?: number;
+  /** Removes the services that the revision lacks. */
+  readonly prune?: boolean;
+}
+
+export interface Plan {
+  readonly steps: readonly PlanStep[];
+  /** Such as that a service would change to another volume. */
+  readonly warnings: readonly string[];
+  /** The whole plan as swarmctl prints it. The values of variables are hidden. */
+  readonly text: string;
+}
+
+export interface PlanStep {
+  readonly kind: 'service' | 'network' | 'secret' | 'config';
+  readonly name: string;
+  /** `none`: it is as declared. `keep`: it is not declared, and stays without `prune`. */
+  readonly action: 'none' | 'create' | 'update' | 'remove' | 'keep';
+}
+
+export interface Deployment {
+  readonly stack: string;
+  /** `overtaken`: somebody changed its services before it ended. */
+  readonly state: 'running' | 'succeeded' | 'failed' | 'overtaken';
+  /** The revision that it has made, if the leader has recorded one. */
+  readonly revision: number | undefined;
+  /** The revision to which a rollback would undo it, if one has run before. */
+  readonly previousRevision: number | undefined;
+  readonly services: readonly ServiceProgress[];
+}
+
+export interface ServiceProgress {
+  readonly name: string;
+  readonly state: 'running' | 'succeeded' | 'failed' | 'overtaken';
+  /** Such as `1/2 running: 1 starting`, with the reason if it does not get on. */
+  readonly text: string;
+}
+
+export interface Finding {
+  /** The same for as long as the problem lasts. */
+  readonly id: string;
+  readonly severity: 'critical' | 'warning' | 'note';
+  /** Such as `service-down`. docs/reference/findings.md lists them. */
+  readonly code: string;
+  /** The name of the node, service or stack; empty for the whole swarm. */
+  readonly subject: string;
+  readonly what: string;
+  readonly why: string;
+  readonly since: Date;
+  /** What to do. A command is a program and its arguments, not quoted. Words in capitals are for the user to fill in. */
+  readonly remedy: readonly { readonly sentence: string; readonly command?: readonly string[] }[];
+}
+
+/**
+ * - `unreachable`: no manager or leader has answered. A deployment that was being sent may have arrived.
+ * - `denied`: the user's role does not allow it.
+ * - `refused`: an option, a file, a build or the plan is wrong, or the leader is too old.
+ * - `declined`: `confirm` has returned false.
+ * - `timeout`: the time is up. The swarm goes on with a deployment that it has accepted.
+ * - `failed`, `overtaken`: so the deployment has ended.
+ */
+export type ErrorCode =
+  | 'unreachable'
+  | 'denied'
+  | 'not-found'
+  | 'refused'
+  | 'declined'
+  | 'timeout'
+  | 'failed'
+  | 'overtaken';
+
+export class ClientError extends Error {
+  override readonly name = 'ClientError';
+
+  constructor(
+    readonly code: ErrorCode,
+    message: string,
+    /** As it was last seen, if the swarm has accepted it. */
+    readonly deployment?: Deployment,
+  ) {
+    super(message);
+  }
+}
