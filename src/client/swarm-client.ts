@@ -1,7 +1,7 @@
 import { create, DeclaredStackSchema, Deployment_State, STOCK_OR_OLDER } from '../api/index.js';
 import { errorText, isSwarmError, Code, LinkedController, NEVER, printable } from '../base/index.js';
 import { readyProject, type Review } from '../cli/swarmctl/compose/deploy-project.js';
-import { openWorkplace } from '../cli/swarmctl/compose/workplace.js';
+import { openToolchain } from '../cli/swarmctl/compose/toolchain.js';
 import { dialContext } from '../cli/swarmctl/dial-context.js';
 import { tellLeftDatabases } from '../cli/swarmctl/left-databases.js';
 import { deployWorld } from '../cli/swarmctl/process-deploy.js';
@@ -168,8 +168,8 @@ export class SwarmClient implements Client {
     }
     const { composeFiles: file = [], profiles: profile = [], envFiles: envFile = [] } = source;
     const flags = { file, profile, envFile, prune, plan: submit === undefined };
-    using workplace = await openWorkplace(session, world);
-    const ready = await readyProject({ ...workplace, session }, { stack, flags, review }, world);
+    using toolchain = await openToolchain(session, world);
+    const ready = await readyProject({ ...toolchain, session }, { stack, flags, review }, world);
     return ready && (await submit?.(ready));
   }
 

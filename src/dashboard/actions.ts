@@ -15,7 +15,7 @@ import { checkVersion, serviceOf, versionOf, type ActionContext } from './action
 import { planRun, startRun } from './cron-jobs.js';
 import { callOf, isLeaderOurs, type Manager } from './manager.js';
 import type { Action, Plan } from './model/details.js';
-import { isWanted } from './model/task-kind.js';
+import { isLive } from './model/task-kind.js';
 import { count, names, withSocket } from './model/text.js';
 import { taskLabel } from './model/verdict.js';
 import { changeStep, planSteps, rebalanceSteps } from './plan-steps.js';
@@ -132,7 +132,7 @@ async function planNode(action: NodeAction, context: ActionContext): Promise<Pla
   const { swarm } = context;
   const [node, isOurs] = await Promise.all([nodeOf(action, context), isLeaderOurs(context)]);
   const name = nodeName(node);
-  const tasks = [...swarm.tasksOfNode(node.id).values()].filter(isWanted);
+  const tasks = [...swarm.tasksOfNode(node.id).values()].filter(isLive);
   const labels = names(tasks.map((task) => taskLabel(swarm, task)).toSorted(), TASKS_NAMED);
   const others = [...swarm.nodes.values()].filter(
     ({ id, state, availability }) => id !== node.id && state === 'ready' && availability === 'active',

@@ -12,7 +12,7 @@ import {
   type ContainerMeter,
   type MeterLine,
 } from './model/meter.js';
-import { isWanted } from './model/task-kind.js';
+import { isLive } from './model/task-kind.js';
 import type { Reading } from './model/usage.js';
 
 /** How long the output of the measuring service is still read after somebody last asked. */
@@ -94,8 +94,8 @@ export class UsageMeter implements Component {
     const { clock, manager } = this.#deps;
     for (;;) {
       const [service, logs] = [meterService(this.#deps.feed.swarm), manager()?.logs];
-      const isWanted = clock.monotonicMs() - this.#wantedMs < WANTED_MS;
-      if (!isWanted) {
+      const isLive = clock.monotonicMs() - this.#wantedMs < WANTED_MS;
+      if (!isLive) {
         this.#metered.clear();
         this.#containers.clear();
         await this.#asked.wait(signal);
@@ -117,7 +117,7 @@ export class UsageMeter implements Component {
   /** For each machine. Processor time is the difference between two rounds. */
   #linesOfTwoRounds(): number {
     const { swarm } = this.#deps.feed;
-    const tasks = [...swarm.nodes.keys()].map((id) => [...swarm.tasksOfNode(id).values()].filter(isWanted).length);
+    const tasks = [...swarm.nodes.keys()].map((id) => [...swarm.tasksOfNode(id).values()].filter(isLive).length);
     return Math.min(TAIL_MAX, 2 * (MACHINE_LINES + CONTAINER_LINES * Math.max(0, ...tasks)));
   }
 

@@ -2,7 +2,7 @@ import { gossip as wire } from '../api/index.js';
 import { orAborted, sleep, WakeUp, within, type Clock } from '../base/index.js';
 import type { Background } from './background.js';
 import type { Budget } from './budget.js';
-import { hasAdditions, type Member, type Members } from './members.js';
+import { hasAdditions, type GossipMember, type Members } from './members.js';
 import type { Silence } from './silence.js';
 import type { Syncer } from './syncer.js';
 import { enveloped, PAYLOAD_BYTES_MAX } from './table-messages.js';
@@ -162,7 +162,7 @@ export class Confirmer {
       .ring()
       .filter(({ name }) => tables.attachments.takesPart(networkId, name) && !silence.silent.has(name));
     const able = answering.filter(hasAdditions);
-    const behind = (time: bigint): readonly Member[] =>
+    const behind = (time: bigint): readonly GossipMember[] =>
       able.filter(({ name }) => (round.confirmed.get(name) ?? 0n) < time);
     // Until the network is synced, participants may be unknown.
     if (syncer.synced.has(networkId)) {
@@ -188,7 +188,7 @@ export class Confirmer {
     return dueMs();
   }
 
-  #ask(networkId: string, { time, askedTime, sinceTime }: Round, asked: readonly Member[]): void {
+  #ask(networkId: string, { time, askedTime, sinceTime }: Round, asked: readonly GossipMember[]): void {
     const { budget, members, tables, teller, syncer } = this.deps;
     const nodeName = members.me.name;
     const fields = { nodeName, networkId, time, digest: tables.digest(networkId, nodeName) };

@@ -1,7 +1,7 @@
 import { Code, concatBytes, errorText, SwarmError, within, type Clock, type Logger } from '../base/index.js';
 import type { Budget } from './budget.js';
 import { SEAL_BYTES, type Keyring } from './keyring.js';
-import { memberAddress, type Member, type Members } from './members.js';
+import { memberAddress, type GossipMember, type Members } from './members.js';
 import { decodeStreamMessage, encodeStreamMessage, SEALED, type StreamMessage } from './messages.js';
 import { withNumber } from './msgpack.js';
 import type { Tables } from './tables.js';
@@ -84,7 +84,7 @@ export class Exchanges {
   }
 
   /** Sends a message about networks. Returns whether that worked. */
-  async send(member: Member, payload: Uint8Array, signal: AbortSignal): Promise<boolean> {
+  async send(member: GossipMember, payload: Uint8Array, signal: AbortSignal): Promise<boolean> {
     try {
       await this.#exchange(memberAddress(member), { kind: 'user', payload }, false, EXCHANGE_TIMEOUT_MS, signal);
       return true;

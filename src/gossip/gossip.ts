@@ -7,7 +7,7 @@ import { Budget } from './budget.js';
 import { Confirmer } from './confirmer.js';
 import { Exchanges } from './exchanges.js';
 import { Keyring, type GossipCipher } from './keyring.js';
-import { ADDITIONS_META, hasAdditions, memberAddress, Members, type Member } from './members.js';
+import { ADDITIONS_META, hasAdditions, memberAddress, Members, type GossipMember } from './members.js';
 import { addressBytes } from './messages.js';
 import { GOSSIP_PORT } from './port.js';
 import { Prober } from './prober.js';
@@ -89,7 +89,7 @@ export class Gossip implements Component, GossipReceiver {
   readonly #receiver: Receiver;
   readonly #background: Background;
   /** Earlier runs of other members whose entries are still kept, by name. */
-  readonly #replaced = new Map<string, { readonly untilMs: number; readonly successors: readonly Member[] }>();
+  readonly #replaced = new Map<string, { readonly untilMs: number; readonly successors: readonly GossipMember[] }>();
 
   constructor({ address: host, port = GOSSIP_PORT, resume, isRestart = false }: GossipOptions, deps: GossipDeps) {
     this.#deps = { ...deps, log: deps.log.child({ module: 'gossip' }), budget: new Budget(deps.clock) };
@@ -333,7 +333,7 @@ export class Gossip implements Component, GossipReceiver {
     for (const id of this.networks()) if (this.#tables.attachments.takesPart(id, node)) this.#deps.onChanged(id);
   }
 
-  #onJoined(member: Member): void {
+  #onJoined(member: GossipMember): void {
     const address = memberAddress(member);
     if (this.#replaced.has(member.name)) this.#forget(member.name);
     this.#syncer.onJoined(member);
@@ -344,7 +344,7 @@ export class Gossip implements Component, GossipReceiver {
     this.#deps.log.debug({ peer: member.name, addr: address.host }, 'a gossip member joined');
   }
 
-  #onGone(member: Member): void {
+  #onGone(member: GossipMember): void {
     const { name, state } = member;
     this.#tables.attachments.forget(name);
     this.#syncer.forgetNode(name);

@@ -20,7 +20,7 @@ export const ADDITIONS_META = new TextEncoder().encode('skts1');
 /** States of members; the index is the number on the wire. */
 const STATES = ['alive', 'suspect', 'dead', 'left'] as const;
 
-export interface Member extends MemberFacts {
+export interface GossipMember extends MemberFacts {
   readonly state: (typeof STATES)[number];
   /** Start of this state, in monotonic time. */
   readonly sinceMs: number;
@@ -37,8 +37,8 @@ interface Suspicion {
 export interface MembersDeps {
   readonly random: Random;
   readonly broadcasts: Broadcasts;
-  readonly onJoined: (member: Member) => void;
-  readonly onGone: (member: Member) => void;
+  readonly onJoined: (member: GossipMember) => void;
+  readonly onGone: (member: GossipMember) => void;
   /** Called when this member has refuted that it is suspect or dead. */
   readonly onRefuted: () => void;
   readonly monotonicMs: () => number;
@@ -51,7 +51,7 @@ export interface MembersDeps {
 export class Members {
   readonly #self: string;
   readonly #deps: MembersDeps;
-  readonly #members = new Map<string, Member>();
+  readonly #members = new Map<string, GossipMember>();
   readonly #suspicions = new Map<string, Suspicion>();
   /**
    * Members that may be earlier runs. They are not passed on until they answer, because stock engines drop a member
@@ -67,7 +67,7 @@ export class Members {
     this.#self = self.name;
     this.#deps = deps;
     const nowMs = deps.monotonicMs();
-    const me: Member = { ...self, state: 'alive', sinceMs: nowMs };
+    const me: GossipMember = { ...self, state: 'alive', sinceMs: nowMs };
     this.#members.set(me.name, me);
     this.#tellAlive(me);
     for (const facts of resumed) {
@@ -76,8 +76,8 @@ export class Members {
     }
   }
 
-  get me(): Member {
-    return this.#members.get(this.#self) as Member;
+  get me(): GossipMember {
+    return this.#members.get(this.#self) as GossipMember;
   }
 
   /** Known members, this one included. */
@@ -86,23 +86,23 @@ export class Members {
   }
 
   /** Another member, if it is alive or suspect. */
-  other(name: string): Member | undefined {
+  other(name: string): GossipMember | undefined {
     const member = this.#members.get(name);
     return member !== undefined && name !== this.#self && isThere(member) ? member : undefined;
   }
 
   /** The other members in the order of their names, starting after this one. */
-  ring(): readonly Member[] {
+  ring(): readonly GossipMember[] {
     if (this.#ring === undefined) {
       const names = [...this.#members.keys()].sort();
       const at = names.indexOf(this.#self);
       this.#ring = [...names.slice(at + 1), ...names.slice(0, at)];
     }
-    return this.#ring.map((name) => this.#members.get(name) as Member).filter(isThere);
+    return this.#ring.map((name) => this.#members.get(name) as GossipMember).filter(isThere);
   }
 
   /** Members with the same address and another name: earlier or later runs on that machine. */
-  rivals(member: MemberFacts): readonly Member[] {
+  rivals(member: MemberFacts): readonly GossipMember[] {
     return this.others().filter((other) => other.name !== member.name && sameAddress(other, member));
   }
 
@@ -117,12 +117,12 @@ export class Members {
   }
 
   /** The other members that are alive or suspect. */
-  others(): readonly Member[] {
+  others(): readonly GossipMember[] {
     return [...this.#members.values()].filter((member) => member.name !== this.#self && isThere(member));
   }
 
   /** Random other members. Includes recently dead ones, so that they can refute their death. */
-  some(count: number, nowMs: number): readonly Member[] {
+  some(count: number, nowMs: number): readonly GossipMember[] {
     const others = [...this.#members.values()].filter(
       (member) => member.name !== this.#self && (isThere(member) || nowMs - member.sinceMs < GONE_KEPT_MS),
     );
@@ -130,7 +130,7 @@ export class Members {
   }
 
   /** The next member to probe: each once per round, in random order. */
-  next(): Member | undefined {
+  next(): GossipMember | undefined {
     for (;;) {
       const name = this.#round.pop();
       if (name === undefined) break;
@@ -258,14 +258,14 @@ export class Members {
     return encodeMessage({ kind: 'dead', node: this.#self, incarnation, from: this.#self });
   }
 
-  #refute(me: Member, incarnation: number): void {
+  #refute(me: GossipMember, incarnation: number): void {
     const refuting = { ...me, incarnation: Math.max(me.incarnation, incarnation) + 1 };
     this.#members.set(me.name, refuting);
     this.#tellAlive(refuting);
     this.#deps.onRefuted();
   }
 
-  #tellAlive(member: Member): void {
+  #tellAlive(member: GossipMember): void {
     this.#tell(member.name, { ...plain(member), kind: 'alive' });
   }
 
@@ -304,7 +304,7 @@ function sameAddress(a: MemberFacts, b: MemberFacts): boolean {
   );
 }
 
-function isThere({ state }: Member): boolean {
+function isThere({ state }: GossipMember): boolean {
   return state === 'alive' || state === 'suspect';
 }
 

@@ -1,6 +1,6 @@
 import { sleep, within, type Clock, type Random } from '../base/index.js';
 import type { Budget } from './budget.js';
-import { memberAddress, pick, PROBE_PERIOD_MS, type Member, type Members } from './members.js';
+import { memberAddress, pick, PROBE_PERIOD_MS, type GossipMember, type Members } from './members.js';
 import { compound, encodeMessage, type MemberMessage, type Origin } from './messages.js';
 import type { PeerAddress } from './transport.js';
 
@@ -36,7 +36,7 @@ export class Prober {
   }
 
   /** Also tells a suspect member about the suspicion, so that it can refute it. */
-  ping(member: Member, sequence: number): void {
+  ping(member: GossipMember, sequence: number): void {
     const { origin } = this.deps;
     const { name: node, incarnation, state } = member;
     const messages = [encodeMessage({ kind: 'ping', sequence, node, origin })];
@@ -79,7 +79,7 @@ export class Prober {
   }
 
   /** Whether a member answers a ping, an indirect ping or a connection. Takes at most one probe period. */
-  async #answers(member: Member, slowdown: number, signal: AbortSignal): Promise<boolean> {
+  async #answers(member: GossipMember, slowdown: number, signal: AbortSignal): Promise<boolean> {
     const { clock, random, members, origin } = this.deps;
     const node = member.name;
     const target = memberAddress(member);

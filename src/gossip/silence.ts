@@ -3,7 +3,7 @@ import type { Clock } from '../base/index.js';
 import type { Background } from './background.js';
 import type { Budget } from './budget.js';
 import type { Exchanges } from './exchanges.js';
-import { hasAdditions, memberAddress, type Member, type Members } from './members.js';
+import { hasAdditions, memberAddress, type GossipMember, type Members } from './members.js';
 import type { Prober } from './prober.js';
 import { enveloped } from './table-messages.js';
 import type { Teller } from './teller.js';
@@ -83,7 +83,7 @@ export class Silence {
   }
 
   /** Pings a member until it answers. Answers to earlier pings no longer count. */
-  checkAnew(member: Member): void {
+  checkAnew(member: GossipMember): void {
     this.#watch(member, this.#watches.get(member.name)?.ticks ?? 0);
   }
 
@@ -168,7 +168,7 @@ export class Silence {
       .slice(0, SILENT_PINGS_MAX);
   }
 
-  #doubt(nodeNames: string[], ring: readonly Member[]): void {
+  #doubt(nodeNames: string[], ring: readonly GossipMember[]): void {
     const { budget, teller } = this.deps;
     const doubt = enveloped(wire.MessageType.DOUBT, wire.DoubtSchema, { nodeNames });
     for (const member of ring) {
@@ -178,7 +178,7 @@ export class Silence {
   }
 
   /** The next members in the ring. One that does not answer cannot watch, so this node takes over its neighbours. */
-  #neighbours(ring: readonly Member[]): ReadonlySet<string> {
+  #neighbours(ring: readonly GossipMember[]): ReadonlySet<string> {
     const neighbours = new Set<string>();
     let watchers = WATCHERS;
     let room = NEIGHBOURS_MAX;
@@ -194,7 +194,7 @@ export class Silence {
     return neighbours;
   }
 
-  #watch(member: Member, ticks: number): void {
+  #watch(member: GossipMember, ticks: number): void {
     const { clock, prober } = this.deps;
     const sequences = { firstSequence: prober.newSequence(), sequence: prober.newSequence() };
     const times = { sinceMs: clock.monotonicMs(), ticks, pingTicks: ticks, contactTicks: CONTACT_TICKS };

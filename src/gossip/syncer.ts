@@ -3,7 +3,7 @@ import { backOffMs, sleep, WakeUp, type Clock, type Random } from '../base/index
 import type { Background } from './background.js';
 import type { Budget } from './budget.js';
 import type { Exchanges } from './exchanges.js';
-import { hasAdditions, memberAddress, pick, type Member, type Members } from './members.js';
+import { hasAdditions, memberAddress, pick, type GossipMember, type Members } from './members.js';
 import { PAYLOAD_BYTES_MAX } from './table-messages.js';
 import type { Tables } from './tables.js';
 import type { Teller } from './teller.js';
@@ -132,14 +132,14 @@ export class Syncer {
     this.wakeUp.notify();
   }
 
-  onJoined(member: Member): void {
+  onJoined(member: GossipMember): void {
     const networks = this.#early.get(member.name);
     this.#early.delete(member.name);
     if (networks !== undefined) this.#sendEntries(member, this.deps.tables.bulk(networks, false), false);
   }
 
   /** Sends updates on a connection. If that fails or the budget is spent, a later exchange makes up for them. */
-  deliver(member: Member, payload: Uint8Array): void {
+  deliver(member: GossipMember, payload: Uint8Array): void {
     const { budget, members, exchanges, background } = this.deps;
     const makeUp = (): void => {
       if (members.other(member.name) !== undefined) this.#stale.add(member.name);
@@ -173,7 +173,7 @@ export class Syncer {
 
   async #exchangeAtRandom(signal: AbortSignal): Promise<void> {
     const { clock, budget, random, members, tables, exchanges, isSilent } = this.deps;
-    const answering = (): readonly Member[] => members.others().filter(({ name }) => !isSilent(name));
+    const answering = (): readonly GossipMember[] => members.others().filter(({ name }) => !isSilent(name));
     for (const member of pick(answering(), 1, random))
       await exchanges.exchangeState(memberAddress(member), false, signal);
     const left = new Set(tables.attachments.networks());
@@ -197,7 +197,7 @@ export class Syncer {
   }
 
   /** Sends a request or its answer. If either gets lost, the member that lacks entries asks again, on a connection. */
-  #sendEntries(member: Member, bulk: Uint8Array, mayBeDatagram: boolean): void {
+  #sendEntries(member: GossipMember, bulk: Uint8Array, mayBeDatagram: boolean): void {
     const { teller, exchanges, background } = this.deps;
     if (mayBeDatagram && bulk.length <= PAYLOAD_BYTES_MAX) teller.sendPayload(member, bulk);
     else background.start((signal) => exchanges.send(member, bulk, signal));
@@ -248,7 +248,7 @@ export class Syncer {
     );
   }
 
-  async #ask(member: Member, isWhole: boolean, isFirst: boolean, signal: AbortSignal): Promise<void> {
+  async #ask(member: GossipMember, isWhole: boolean, isFirst: boolean, signal: AbortSignal): Promise<void> {
     const { exchanges, tables } = this.deps;
     const { name } = member;
     this.deps.teller.introduce(memberAddress(member));

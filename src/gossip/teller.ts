@@ -3,7 +3,7 @@ import { backOffMs, sleep, WakeUp, type Clock, type Random } from '../base/index
 import type { Broadcasts } from './broadcasts.js';
 import type { Budget } from './budget.js';
 import type { Keyring } from './keyring.js';
-import { memberAddress, pick, type Member, type Members } from './members.js';
+import { memberAddress, pick, type GossipMember, type Members } from './members.js';
 import { compound, COMPOUND_BYTES_EACH, COMPOUND_MESSAGES_MAX, encodeMessage } from './messages.js';
 import { DATAGRAM_ROOM_BYTES } from './table-messages.js';
 import type { Tables } from './tables.js';
@@ -31,7 +31,7 @@ export interface TellerDeps {
   readonly memberNews: Broadcasts;
   readonly tables: Tables;
   /** Sends a message about networks on a connection. */
-  readonly deliver: (member: Member, payload: Uint8Array) => void;
+  readonly deliver: (member: GossipMember, payload: Uint8Array) => void;
 }
 
 /** Sends datagrams, and spreads the waiting updates. */
@@ -49,7 +49,7 @@ export class Teller {
   }
 
   /** Sends a message about networks. */
-  sendPayload(member: Member, payload: Uint8Array): void {
+  sendPayload(member: GossipMember, payload: Uint8Array): void {
     this.#send(member, userMessage(payload));
   }
 
@@ -117,7 +117,7 @@ export class Teller {
     for (const member of pick(participants, TOLD_AT_ONCE, random)) this.#send(member, datagram);
   }
 
-  #send(member: Member, message: Uint8Array): void {
+  #send(member: GossipMember, message: Uint8Array): void {
     this.sendTo(memberAddress(member), message);
   }
 }

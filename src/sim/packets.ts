@@ -17,7 +17,7 @@ import { sandboxPlace, type Device, type Sandbox, type SimKernel } from './kerne
 export class LostPacket extends Error {}
 
 /** A place on a machine. */
-export interface Site {
+export interface NetworkLocation {
   readonly kernel: SimKernel;
   readonly place: Place;
 }
@@ -29,7 +29,7 @@ interface Arrival {
 }
 
 /** What has an address in a network: a container's device, or else the bridge. */
-interface Station extends Site {
+interface Station extends NetworkLocation {
   readonly mac: string;
   readonly device?: Device;
 }
@@ -94,7 +94,7 @@ export class SimPackets {
   }
 
   /** Carries a packet from a bridge to an address, one way. */
-  send(from: Site, address: string): Station {
+  send(from: NetworkLocation, address: string): Station {
     const { kernel, place } = from;
     const local = stationAt(from, address);
     const neighbour = kernel.entries(place, 'neighbour').find(({ item }) => item.name.startsWith(`${address} `))?.item;
@@ -106,20 +106,20 @@ export class SimPackets {
     return station?.mac === neighbour.mac ? station : lose(to, `nothing has ${address} with ${neighbour.mac}`);
   }
 
-  #balance(site: Site, backend: string): Sandbox {
+  #balance(site: NetworkLocation, backend: string): Sandbox {
     need(site, 'tuning');
     const { balancer, endpoints } = need(site, 'balancer');
     if (!endpoints.includes(backend)) lose(site, `connections to ${backend} are reset`);
     return this.#exchange(site, balancer, backend).device?.sandbox ?? lose(site, `${backend} is no container`);
   }
 
-  #exchange(from: Site, source: string, destination: string): Station {
+  #exchange(from: NetworkLocation, source: string, destination: string): Station {
     const station = this.send(from, destination);
     if (this.send(station, source).kernel !== from.kernel) lose(station, `answers to ${source} go to another node`);
     return station;
   }
 
-  #tunnel(from: Site, tunnel: ItemOf<'tunnel'>, host: string): Site {
+  #tunnel(from: NetworkLocation, tunnel: ItemOf<'tunnel'>, host: string): NetworkLocation {
     if (![from.kernel.address, ''].includes(tunnel.source)) lose(from, `the machine does not have ${tunnel.source}`);
     const kernel = this.route(from.kernel.host, host) ?? lose(from, `${host} is unreachable`);
     const isGuarded = kernel.entry(ENCRYPTION, 'guard')?.item.vnis.includes(tunnel.vni) ?? false;
@@ -130,7 +130,7 @@ export class SimPackets {
   }
 }
 
-function answerThrough(entry: Site, inside: Site): void {
+function answerThrough(entry: NetworkLocation, inside: NetworkLocation): void {
   const { mac } = need(entry, 'bridge');
   const route = need(inside, 'return-routes').entries.find((one) => one.mac === mac);
   if (route?.address !== need(entry, 'balancer').balancer) lose(inside, `no route leads back to ${entry.kernel.host}`);
@@ -147,7 +147,7 @@ function encrypt(from: SimKernel, to: SimKernel, port: number): void {
   if (sealed.secret !== opened.secret) lose(receiver, `the secret of ${index} differs`);
 }
 
-function stationAt({ kernel, place }: Site, address: string): Station | undefined {
+function stationAt({ kernel, place }: NetworkLocation, address: string): Station | undefined {
   for (const { item, device } of kernel.entries(place)) {
     if (device?.address === address) return { kernel, place, mac: device.mac, device };
     if (item.kind === 'address' && item.name.startsWith(`${address}/`)) {
@@ -157,15 +157,15 @@ function stationAt({ kernel, place }: Site, address: string): Station | undefine
   return undefined;
 }
 
-function siteOf(device: Device): Site {
+function siteOf(device: Device): NetworkLocation {
   const site = { kernel: device.sandbox.kernel, place: device.network };
   return site.kernel.isPlugged(device) ? site : lose(site, `${device.address} has lost its cable`);
 }
 
-function need<Kind extends Item['kind']>(site: Site, kind: Kind, name = ''): ItemOf<Kind> {
+function need<Kind extends Item['kind']>(site: NetworkLocation, kind: Kind, name = ''): ItemOf<Kind> {
   return site.kernel.entry(site.place, kind, name)?.item ?? lose(site, `no ${kind} ${name}`.trimEnd());
 }
 
-function lose({ kernel, place }: Site, reason: string): never {
+function lose({ kernel, place }: NetworkLocation, reason: string): never {
   throw new LostPacket(`${kernel.host}, ${placeKey(place)}: ${reason}`);
 }

@@ -1,7 +1,7 @@
 import { fits, labelTexts, nodeTexts, type Filter } from './filter.js';
 import type { NodeRow, ServiceRow } from './rows.js';
 import type { Swarm } from './swarm.js';
-import { hasEnded, isWanted, kindOf, stateName, type TaskKind } from './task-kind.js';
+import { hasEnded, isLive, kindOf, stateName, type TaskKind } from './task-kind.js';
 
 /** Without the runs of cron jobs, which the page of their job lists. */
 export function listedServices({ services }: Swarm): readonly ServiceRow[] {
@@ -43,9 +43,9 @@ export function serviceFits(filter: Filter, swarm: Swarm, service: ServiceRow, h
     isShort ? 'short' : '',
     service.update?.state ?? '',
     service.isCron === true ? 'cron' : service.mode,
-    ...tasks.filter((task) => isWanted(task) && kindOf(task) !== 'running').map((task) => stateName(task.state)),
+    ...tasks.filter((task) => isLive(task) && kindOf(task) !== 'running').map((task) => stateName(task.state)),
   ];
-  const isOver = !tasks.some(isWanted);
+  const isOver = !tasks.some(isLive);
   const places = slots.filter(({ present }) => isOver || !hasEnded(present)).map(({ present }) => present.node);
   const nodes = [...new Set(places)].flatMap((id) => swarm.nodes.get(id) ?? []);
   const related = { node: nodes.map(({ name }) => name), label: [service, ...nodes].flatMap(labelTexts) };
@@ -55,6 +55,6 @@ export function serviceFits(filter: Filter, swarm: Swarm, service: ServiceRow, h
 export function nodeFits(filter: Filter, swarm: Swarm, node: NodeRow): boolean {
   if (filter.words.length === 0) return true;
   const tasks = [...swarm.tasksOfNode(node.id).values()];
-  const service = tasks.filter(isWanted).flatMap((task) => swarm.services.get(task.service)?.name ?? []);
+  const service = tasks.filter(isLive).flatMap((task) => swarm.services.get(task.service)?.name ?? []);
   return fits(filter, nodeTexts(node), { service, state: tasks.map(kindOf) });
 }

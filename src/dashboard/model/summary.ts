@@ -1,5 +1,5 @@
 import type { ServiceRow, TaskRow } from './rows.js';
-import { hasEnded, isWanted, STATE } from './task-kind.js';
+import { hasEnded, isLive, STATE } from './task-kind.js';
 
 const NONE: readonly TaskRow[] = [];
 
@@ -36,7 +36,7 @@ export function summarize(service: ServiceRow, tasks: Iterable<TaskRow>): Servic
   }
   const slots = [...places].map(([key, place]) => slotFrom(key, place)).toSorted(bySlot);
   // A slot that the service no longer has still shows its ended task for a while.
-  const live = slots.filter(({ present }) => isWanted(present));
+  const live = slots.filter(({ present }) => isLive(present));
   const done = isJob ? slots.filter(({ present }) => present.state === STATE.complete).length : 0;
   const isReplicated = service.mode === 'replicated' || service.mode === 'replicated-job';
   return {
@@ -67,7 +67,7 @@ function slotFrom(key: string, tasks: readonly TaskRow[]): Slot {
 
 /** Wanted tasks come first, then others that still exist, then ended ones. */
 function rank(task: TaskRow): number {
-  if (isWanted(task)) return task.state === STATE.running ? 3 : 2;
+  if (isLive(task)) return task.state === STATE.running ? 3 : 2;
   return hasEnded(task) ? 0 : 1;
 }
 

@@ -52,7 +52,7 @@ export function kindOf({ state, desired }: Pick<TaskRow, 'state' | 'desired'>): 
 }
 
 /** Whether the task is wanted: it runs, or is about to. */
-export function isWanted({ state, desired }: Pick<TaskRow, 'state' | 'desired'>): boolean {
+export function isLive({ state, desired }: Pick<TaskRow, 'state' | 'desired'>): boolean {
   return desired <= STATE.complete && state <= STATE.running;
 }
 

@@ -1,6 +1,6 @@
 import type { NodeRow } from './rows.js';
 import type { Swarm } from './swarm.js';
-import { isWanted } from './task-kind.js';
+import { isLive } from './task-kind.js';
 
 /** The measured usage of a node or task. `disk` is in bytes. */
 export interface Reading {
@@ -52,7 +52,7 @@ export interface Reserved {
 export function reservedOn(swarm: Swarm, node: Pick<NodeRow, 'id'>): Reserved {
   let [cpus, memory, tasks] = [0, 0, 0];
   for (const task of swarm.tasksOfNode(node.id).values()) {
-    if (!isWanted(task)) continue;
+    if (!isLive(task)) continue;
     cpus += task.cpus ?? 0;
     memory += task.memory ?? 0;
     tasks++;

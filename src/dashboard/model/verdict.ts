@@ -18,7 +18,7 @@ interface ShownStep {
 }
 
 /** A finding that needs a person's attention. */
-export interface Problem {
+export interface OpenFinding {
   /** The id of the finding. */
   readonly key: string;
   readonly severity: Severity;
@@ -41,7 +41,7 @@ export interface Verdict {
   readonly tone: 'ok' | 'note' | Severity;
   readonly headline: string;
   /** Worst first. */
-  readonly problems: readonly Problem[];
+  readonly problems: readonly OpenFinding[];
 }
 
 /** Presents the list of findings. */
@@ -56,13 +56,13 @@ export function judge(swarm: Swarm, socket?: string): Verdict {
   return { tone: problems[0]?.severity ?? 'ok', headline: headline(swarm, problems), problems };
 }
 
-function headline(swarm: Swarm, problems: readonly Problem[]): string {
+function headline(swarm: Swarm, problems: readonly OpenFinding[]): string {
   if (problems.some(({ key }) => key === 'no-leader')) return 'The swarm cannot be changed: no leader';
   if (problems.length > 0) return problems.length === 1 ? '1 thing needs you' : `${problems.length} things need you`;
   return swarm.services.size === 0 ? 'The swarm is ready' : 'Everything is OK';
 }
 
-function problemsOf(finding: Finding, swarm: Swarm, socket: string | undefined): readonly Problem[] {
+function problemsOf(finding: Finding, swarm: Swarm, socket: string | undefined): readonly OpenFinding[] {
   const { id: key, severity, what, sinceMs, nodeId: node, serviceId: service, taskId, event } = finding;
   if (severity === 'note') return [];
   const [task, href] = [swarm.tasks.get(taskId ?? ''), hrefOf(finding, swarm)];
@@ -86,7 +86,7 @@ function isLostNode({ code }: Finding): boolean {
   return code === 'nodes-not-ready';
 }
 
-function lostNodes(lost: readonly Finding[], sinceMs: number, { nodes }: Swarm): Problem {
+function lostNodes(lost: readonly Finding[], sinceMs: number, { nodes }: Swarm): OpenFinding {
   return {
     key: 'nodes',
     severity: 'warning',
@@ -99,7 +99,7 @@ function lostNodes(lost: readonly Finding[], sinceMs: number, { nodes }: Swarm):
 }
 
 /** The problems of a node, without the link to its page. */
-export function reportedBy({ problems }: Verdict, nodeId: string): readonly Problem[] {
+export function reportedBy({ problems }: Verdict, nodeId: string): readonly OpenFinding[] {
   return problems.filter(({ node }) => node === nodeId).map(({ href: _href, ...problem }) => problem);
 }
 

@@ -5,7 +5,7 @@ import type { LogLine } from '../model/details.js';
 import { logsHref } from '../model/route.js';
 import { listedServices, runsOf } from '../model/service-state.js';
 import { inOrder, names } from '../model/text.js';
-import { isWanted } from '../model/task-kind.js';
+import { isLive } from '../model/task-kind.js';
 import { taskLabel } from '../model/verdict.js';
 import { LogView } from './log-view.js';
 import { Empty, type ViewProps } from './parts.js';
@@ -74,7 +74,7 @@ function shortLabel(swarm: ViewProps['swarm'], id: string, service: string): str
 
 function silentNodes(swarm: ViewProps['swarm'], service: string): readonly string[] {
   const ids = new Set(
-    [...swarm.tasksOfService(service).values()].filter((task) => isWanted(task)).map(({ node }) => node),
+    [...swarm.tasksOfService(service).values()].filter((task) => isLive(task)).map(({ node }) => node),
   );
   return [...ids].flatMap((id) => {
     const node = swarm.nodes.get(id);

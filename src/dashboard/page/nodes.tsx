@@ -5,7 +5,7 @@ import { parseFilter } from '../model/filter.js';
 import type { NodeRow, TaskRow } from '../model/rows.js';
 import { nodeFits } from '../model/service-state.js';
 import type { Swarm } from '../model/swarm.js';
-import { hasEnded, isWanted } from '../model/task-kind.js';
+import { hasEnded, isLive } from '../model/task-kind.js';
 import { bytes, duration, inOrder } from '../model/text.js';
 import { reservedOn, type Reading, type Reserved, type Usage } from '../model/usage.js';
 import { nodeHref, reportedBy, taskHref, taskLabel } from '../model/verdict.js';
@@ -182,7 +182,7 @@ export function Node(props: ObjectProps): JSX.Element {
     );
   }
   const tasks = inOrder(swarm.tasksOfNode(node.id).values(), (task) => taskLabel(swarm, task));
-  const present = tasks.filter((task) => isWanted(task) || !hasEnded(task));
+  const present = tasks.filter((task) => isLive(task) || !hasEnded(task));
   const ended = tasks.filter((task) => !present.includes(task));
   const problems = reportedBy(props.verdict, node.id);
   const isActive = node.availability === 'active';

@@ -2,7 +2,7 @@ import type { JSX } from 'preact';
 
 import { listedServices } from '../model/service-state.js';
 import { entryKey } from '../model/swarm.js';
-import { isWanted, kindOf } from '../model/task-kind.js';
+import { isLive, kindOf } from '../model/task-kind.js';
 import { number, withSocket } from '../model/text.js';
 import { underWay } from '../model/verdict.js';
 import { What } from './history.js';
@@ -70,7 +70,7 @@ function Counts({ swarm }: ViewProps): JSX.Element {
   const reachable = managers.filter(({ state, isUnreachable }) => state === 'ready' && isUnreachable !== true).length;
   const services = listedServices(swarm).length;
   const running = [...swarm.tasks.values()].filter((task) => kindOf(task) === 'running').length;
-  const wanted = [...swarm.tasks.values()].filter(isWanted).length;
+  const wanted = [...swarm.tasks.values()].filter(isLive).length;
   return (
     <dl class="counts">
       <Count

@@ -9,7 +9,7 @@ import type { ServiceSummary } from '../model/summary.js';
 import type { Swarm } from '../model/swarm.js';
 import { kindOf, stateName, type TaskKind } from '../model/task-kind.js';
 import { ago, bytes, dateText, inOrder } from '../model/text.js';
-import { nodeHref, serviceHref, type Problem, type Verdict } from '../model/verdict.js';
+import { nodeHref, serviceHref, type OpenFinding, type Verdict } from '../model/verdict.js';
 
 /** The props of every view. */
 export interface ViewProps {
@@ -96,7 +96,7 @@ export function breakable(name: string): ComponentChildren {
 }
 
 /** Problems on the page that they would link to need no link, unless it leads to a task. */
-export function shownHere(problems: readonly Problem[], here: string): readonly Problem[] {
+export function shownHere(problems: readonly OpenFinding[], here: string): readonly OpenFinding[] {
   return problems.map((problem) => {
     const { href, ...rest } = problem;
     return href === here && problem.task === undefined ? rest : problem;

@@ -2,7 +2,7 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 
 import { dateText, duration } from '../model/text.js';
-import type { Problem } from '../model/verdict.js';
+import type { OpenFinding } from '../model/verdict.js';
 import { errorText, send } from './api.js';
 import { LogView } from './log-view.js';
 import { Command, Mark, type ViewProps } from './parts.js';
@@ -12,7 +12,7 @@ const LOG_LINES = 20;
 
 type Shared = Pick<ViewProps, 'swarm' | 'nowMs'> & { readonly canAct?: boolean };
 
-type ProblemsProps = Shared & { readonly problems: readonly Problem[] };
+type ProblemsProps = Shared & { readonly problems: readonly OpenFinding[] };
 
 export function Problems({ problems, swarm, nowMs, canAct = false }: ProblemsProps): JSX.Element {
   // Only one log at a time, because each takes one of the few connections that browsers open to a server.
@@ -33,7 +33,7 @@ export function Problems({ problems, swarm, nowMs, canAct = false }: ProblemsPro
 }
 
 type RowProps = Shared & {
-  readonly problem: Problem;
+  readonly problem: OpenFinding;
   /** Whether its log is shown. */
   readonly isOpen: boolean;
   readonly onToggle: () => void;
@@ -77,7 +77,7 @@ function Row({ problem, swarm, canAct, nowMs, isOpen, onToggle }: RowProps): JSX
   );
 }
 
-function Steps({ steps }: Pick<Problem, 'steps'>): JSX.Element {
+function Steps({ steps }: Pick<OpenFinding, 'steps'>): JSX.Element {
   return (
     <>
       {steps.map(({ caption, line }, at) => (
@@ -90,7 +90,7 @@ function Steps({ steps }: Pick<Problem, 'steps'>): JSX.Element {
   );
 }
 
-function useDismissal({ key: id, event }: Problem) {
+function useDismissal({ key: id, event }: OpenFinding) {
   const [sent, setSent] = useState<string>();
   const [refusal, setRefusal] = useState<string>();
   const dismiss = (): void => {

@@ -5,7 +5,7 @@ import type { ServiceRow } from '../model/rows.js';
 import { listedServices, runsOf, serviceFits, serviceKind } from '../model/service-state.js';
 import type { Swarm } from '../model/swarm.js';
 import { count, imageName, inOrder } from '../model/text.js';
-import { serviceHref, type Problem } from '../model/verdict.js';
+import { serviceHref, type OpenFinding } from '../model/verdict.js';
 import { breakable, Mark, Nothing, Replicas, Since, type ViewProps } from './parts.js';
 import { Table, type Column } from './table.js';
 
@@ -13,7 +13,7 @@ const MODES = { replicated: '', global: 'global', 'replicated-job': 'job', 'glob
 
 interface Row {
   readonly service: ServiceRow;
-  readonly problem: Problem | undefined;
+  readonly problem: OpenFinding | undefined;
 }
 
 export function Services(props: ViewProps & { readonly filter: string }): JSX.Element {

@@ -8,7 +8,7 @@ import { stackHref } from '../model/route.js';
 import type { ServiceRow } from '../model/rows.js';
 import { listedServices, runsOf, serviceKind } from '../model/service-state.js';
 import { count } from '../model/text.js';
-import { taskLabel, type Problem } from '../model/verdict.js';
+import { taskLabel, type OpenFinding } from '../model/verdict.js';
 import { Asked } from './asked.js';
 import { Deployments, useStackDetail } from './deployments.js';
 import { LogView } from './log-view.js';
@@ -35,7 +35,7 @@ const LOG_TASKS_MAX = 200;
 
 interface Standing {
   readonly services: readonly ServiceRow[];
-  readonly problems: readonly Problem[];
+  readonly problems: readonly OpenFinding[];
   readonly tone: Tone;
 }
 

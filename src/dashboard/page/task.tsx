@@ -5,7 +5,7 @@ import type { Explanation, TaskDetail } from '../model/details.js';
 import { stackOfService } from '../model/roles.js';
 import type { TaskRow } from '../model/rows.js';
 import type { Swarm } from '../model/swarm.js';
-import { hasEnded, isWanted, kindOf, STATE, stateName } from '../model/task-kind.js';
+import { hasEnded, isLive, kindOf, STATE, stateName } from '../model/task-kind.js';
 import { duration } from '../model/text.js';
 import { reasonOf, reportedBy, serviceHref, taskHref, taskLabel } from '../model/verdict.js';
 import { ask, errorText } from './api.js';
@@ -97,7 +97,7 @@ function find(swarm: Swarm, name: string): TaskRow | undefined {
   const known = swarm.tasks.get(name);
   if (known !== undefined) return known;
   const here = [...swarm.tasks.values()].filter((task) => taskLabel(swarm, task) === name);
-  return here.find(isWanted) ?? here.toSorted((a, b) => b.madeMs - a.madeMs)[0];
+  return here.find(isLive) ?? here.toSorted((a, b) => b.madeMs - a.madeMs)[0];
 }
 
 function successorOf(swarm: Swarm, { id, service, slot, node, madeMs }: TaskRow): TaskRow | undefined {

@@ -6,7 +6,7 @@ import { ApiError, Filters, jsonResponse, passOn, type HttpAnswer, type HttpRequ
 import type { MachineEngine } from '../routes/index.js';
 import { Holders, volumeNames } from './holders.js';
 import { removeImages, removeVolumes, type Prune, type PruneReport } from './one-by-one.js';
-import { sparedAmong, type Holdings, type SparedDeps } from './spared.js';
+import { sparedAmong, type VolumesAndImages, type SparedDeps } from './spared.js';
 
 /** Time to remove the holders. Afterwards that is tried again in the background. */
 const RELEASE_MS = 60_000;
@@ -71,7 +71,7 @@ export class GuardedPrunes {
 
   async #prune(
     request: HttpRequest,
-    list: () => Promise<Holdings>,
+    list: () => Promise<VolumesAndImages>,
     oneByOne: (prune: Prune) => Promise<PruneReport>,
   ): Promise<HttpAnswer> {
     const { machine, clock } = this.deps;
@@ -87,7 +87,10 @@ export class GuardedPrunes {
     }
   }
 
-  async #hold(list: () => Promise<Holdings>, signal: AbortSignal): Promise<{ spared: Holdings; isHeld: boolean }> {
+  async #hold(
+    list: () => Promise<VolumesAndImages>,
+    signal: AbortSignal,
+  ): Promise<{ spared: VolumesAndImages; isHeld: boolean }> {
     const seen = new Set<string>();
     const spared = { volumes: [] as string[], images: [] as string[] };
     for (let look = 0; look < LOOKS_MAX; look++) {
@@ -128,7 +131,7 @@ export class GuardedPrunes {
 }
 
 /** The release gives spared images their names back. */
-function withoutRestored(report: PruneReport, { images }: Holdings): PruneReport {
+function withoutRestored(report: PruneReport, { images }: VolumesAndImages): PruneReport {
   const ImagesDeleted = report.ImagesDeleted?.filter(({ Untagged = '' }) => !images.includes(Untagged));
   return ImagesDeleted === undefined ? report : { ...report, ImagesDeleted };
 }

@@ -2,7 +2,7 @@ import { NEVER, newId, type Random } from '../../base/index.js';
 import { PRUNE_LABEL } from '../../features/disks/model/index.js';
 import { ApiError } from '../http/index.js';
 import type { MachineCall, MachineEngine } from '../routes/index.js';
-import type { Holdings } from './spared.js';
+import type { VolumesAndImages } from './spared.js';
 
 const NAME_PREFIX = 'swarmkit-prune-';
 
@@ -23,7 +23,7 @@ export class Holders {
     private readonly random: Random,
   ) {}
 
-  async hold({ volumes, images }: Holdings, signal: AbortSignal): Promise<void> {
+  async hold({ volumes, images }: VolumesAndImages, signal: AbortSignal): Promise<void> {
     if (volumes.length > 0) await this.#create('', volumes);
     for (const image of images) {
       signal.throwIfAborted();

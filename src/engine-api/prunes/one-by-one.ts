@@ -1,7 +1,7 @@
 /** Prunes for a disk so full that the engine cannot create the containers that would hold what is spared. */
 import { ApiError, ApiVersion, Filters, type HttpRequest } from '../http/index.js';
 import { hasPrunedLabels, pruneUntilMs, type MachineEngine } from '../routes/index.js';
-import type { Holdings } from './spared.js';
+import type { VolumesAndImages } from './spared.js';
 
 /** From this API version on, a prune takes only volumes with the label, unless it has the filter `all`. */
 const ONLY_ANONYMOUS = '1.42';
@@ -46,7 +46,7 @@ interface ImageDeletion {
 export interface Prune {
   readonly machine: MachineEngine;
   readonly request: HttpRequest;
-  readonly spared: Holdings;
+  readonly spared: VolumesAndImages;
   readonly nowMs: number;
 }
 

@@ -14,7 +14,7 @@ const OF_A_MOVE = /\.swarmkit-(incomplete|replaced)$/;
 const RANDOM_NAME = /^[0-9a-f]{64}$/;
 
 /** Names of volumes and images. */
-export interface Holdings {
+export interface VolumesAndImages {
   readonly volumes: readonly string[];
   readonly images: readonly string[];
 }
@@ -27,7 +27,11 @@ export interface SparedDeps {
 }
 
 /** Chooses what a prune must leave alone. If the leader does not answer, that includes all the given images. */
-export async function sparedAmong(present: Holdings, deps: SparedDeps, signal: AbortSignal): Promise<Holdings> {
+export async function sparedAmong(
+  present: VolumesAndImages,
+  deps: SparedDeps,
+  signal: AbortSignal,
+): Promise<VolumesAndImages> {
   const answer = await askLeader(present, deps, signal);
   const moving = present.volumes.filter((name) => OF_A_MOVE.test(name));
   const volumes = new Set(moving.flatMap((name) => [name, name.replace(OF_A_MOVE, '')]));
@@ -50,7 +54,7 @@ function isGivenUp(stamp: Stamp | undefined): boolean {
 }
 
 async function askLeader(
-  { volumes, images }: Holdings,
+  { volumes, images }: VolumesAndImages,
   { node, clock, log }: SparedDeps,
   signal: AbortSignal,
 ): Promise<ListSparedResponse | undefined> {

@@ -39,7 +39,7 @@ interface InspectedContainer extends NetworkedContainer {
 }
 
 /** A container that should join a network, with the user's settings. */
-interface Wish {
+interface AttachmentRequest {
   readonly network: string;
   readonly endpoint: Endpoint | null | undefined;
   /** Empty if the container does not exist yet. */
@@ -216,7 +216,7 @@ async function join(
   context: RouteContext,
   attachments: ContainerAttachments,
   request: HttpRequest,
-  { network, endpoint, containerId }: Wish,
+  { network, endpoint, containerId }: AttachmentRequest,
 ): Promise<Joined | undefined> {
   const addresses = [endpoint?.IPAMConfig?.['IPv4Address'], endpoint?.IPAMConfig?.['IPv6Address']].filter(
     (address) => typeof address === 'string' && address !== '',

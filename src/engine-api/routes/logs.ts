@@ -156,7 +156,7 @@ async function* logChunks(
       // then in its next one, so that other calls do not wait for all of them.
       await sleep(context.clock, 0, request.signal);
       // Docker's agents publish both streams, whatever the request asks for.
-      const wanted = messages.filter((message) => isWanted(message, subscribe.options));
+      const wanted = messages.filter((message) => isSelected(message, subscribe.options));
       const frames = wanted.map((message) => frame(tty, streamType(message), logLine(message, given)));
       if (frames.length > 0) yield concatBytes(frames);
     }
@@ -168,7 +168,7 @@ async function* logChunks(
   }
 }
 
-function isWanted({ stream }: LogMessage, options: LogOptions['subscription']): boolean {
+function isSelected({ stream }: LogMessage, options: LogOptions['subscription']): boolean {
   return options?.streams === undefined || options.streams.includes(stream);
 }
 

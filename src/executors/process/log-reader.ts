@@ -34,7 +34,7 @@ export async function* readLog(
     const { records, next } = await log.read(cursor);
     cursor = next;
     for (const record of records) {
-      if (!isWanted(record, selection)) continue;
+      if (!isSelected(record, selection)) continue;
       yield messageOf(record);
       await throttle.passed(record.data.length, signal);
     }
@@ -71,7 +71,7 @@ async function lastRecordsFrom(
     const { records, next } = await log.read(cursor);
     if (records.length === 0) return { records: kept, next };
     cursor = next;
-    kept = [...kept, ...records.filter((record) => isWanted(record, selection))].slice(-count);
+    kept = [...kept, ...records.filter((record) => isSelected(record, selection))].slice(-count);
   }
 }
 
@@ -79,7 +79,7 @@ function isSame(one: LogCursor, other: LogCursor): boolean {
   return one.generation === other.generation && one.offset === other.offset;
 }
 
-function isWanted(record: LogRecord, selection: LogSelection): boolean {
+function isSelected(record: LogRecord, selection: LogSelection): boolean {
   return record.data.length > 0 && selects(selection, record.stream, record.timeMs);
 }
 

@@ -2,7 +2,7 @@ import { withoutPrefixLength } from '../../../src/base/index.js';
 import { PUBLISH_LABEL } from '../../../src/features/ports/model/index.js';
 import { ENCRYPTION, itemKey, placeKey, type Place } from '../../../src/overlay/index.js';
 import type { KernelEntry, SimKernel } from '../../../src/sim/kernel.js';
-import { LostPacket, type Site } from '../../../src/sim/packets.js';
+import { LostPacket, type NetworkLocation } from '../../../src/sim/packets.js';
 import type { Host } from './host.js';
 import { hasLabel } from './port-labels.js';
 import type { World } from './world.js';
@@ -23,7 +23,7 @@ export function leftovers(world: World, { kernel, engine, processes }: Host): re
   return [...tasks.map((id) => `task ${id}`), ...items].map((what) => `${kernel.host} has ${what}`);
 }
 
-function isNeeded(world: World, site: Site, { item, device }: KernelEntry): boolean {
+function isNeeded(world: World, site: NetworkLocation, { item, device }: KernelEntry): boolean {
   const { kernel, place } = site;
   switch (item.kind) {
     case 'bridge':
@@ -73,7 +73,7 @@ function isPublished({ running }: World, port: number): boolean {
   return running.some(({ task }) => task.endpoint?.ports.some(({ publishedPort }) => publishedPort === port));
 }
 
-function leadsSomewhere({ packets }: World, site: Site, address: string): boolean {
+function leadsSomewhere({ packets }: World, site: NetworkLocation, address: string): boolean {
   try {
     return packets.send(site, address).device?.sandbox.isRunning ?? true;
   } catch (error) {

@@ -2,7 +2,7 @@ import { NEVER, sleep } from '../../../src/base/index.js';
 import { networkPlace, type OpenTunnelSocket } from '../../../src/overlay/index.js';
 import type { SimGossipNetwork } from '../../../src/sim/gossip-network.js';
 import type { SimKernel } from '../../../src/sim/kernel.js';
-import { LostPacket, type SimPackets, type Site } from '../../../src/sim/packets.js';
+import { LostPacket, type SimPackets, type NetworkLocation } from '../../../src/sim/packets.js';
 import type { ProcessClock } from '../../../src/sim/process.js';
 
 /** What IPv4, UDP and VXLAN add to a datagram. */
@@ -37,7 +37,7 @@ export class TunnelSockets {
   }
 
   #send({ kernel, key }: Socket, address: string, datagram: Uint8Array): void {
-    const site: Site = { kernel, place: networkPlace({ key }) };
+    const site: NetworkLocation = { kernel, place: networkPlace({ key }) };
     const way = kernel.entries(site.place, 'tunnel').some(({ item }) => item.isEncrypted) ? 'esp' : 'vxlan';
     try {
       const to = this.packets.send(site, address).kernel;

@@ -11,8 +11,8 @@ import {
   type ServiceSpec,
 } from '../../../api/index.js';
 import { mountsOf } from './mounts.js';
-import { deployedContainer, type Site } from './placement.js';
-import type { Member } from './project.js';
+import { deployedContainer, type DeployTarget } from './placement.js';
+import type { NamedService } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** The only mode of a tmpfs that releases up to 0.9.0 took. They did not pass it on. */
@@ -24,8 +24,8 @@ const DROPPED_MODE = 0o1777;
  */
 export function amended(
   spec: ServiceSpec,
-  member: Member,
-  site: Pick<Site, 'services'>,
+  member: NamedService,
+  site: Pick<DeployTarget, 'services'>,
   remarks: Remarks,
 ): ServiceSpec {
   const { task } = spec;
@@ -56,7 +56,7 @@ export function amended(
 }
 
 /** The keys that {@link amended} restores, and that `docker stack deploy` alone may get wrong. */
-export function amendedKeys(member: Member): readonly string[] {
+export function amendedKeys(member: NamedService): readonly string[] {
   const { environment = {}, oom_score_adj } = member.service;
   const mounts = mountsOf(member);
   return [
@@ -92,7 +92,7 @@ function inEarlierOrder<T extends SecretReference | ConfigReference>(
 }
 
 /** `docker stack` fills empty variables from its own environment. */
-function withEmptyVariables(container: ContainerSpec, { service }: Member): ContainerSpec {
+function withEmptyVariables(container: ContainerSpec, { service }: NamedService): ContainerSpec {
   const env = container.env.map((entry) => {
     const [name = ''] = entry.split('=');
     return service.environment?.[name] === '' ? `${name}=` : entry;
@@ -101,12 +101,12 @@ function withEmptyVariables(container: ContainerSpec, { service }: Member): Cont
 }
 
 /** A name without a value removes the image's variable. */
-function withUnsetVariables(container: ContainerSpec, { service }: Member): ContainerSpec {
+function withUnsetVariables(container: ContainerSpec, { service }: NamedService): ContainerSpec {
   const unset = Object.entries(service.environment ?? {}).flatMap(([name, value]) => (value === null ? name : []));
   return { ...container, env: [...container.env, ...unset.sort()] };
 }
 
-function withModes(container: ContainerSpec, member: Member, isWanted: (mode: number) => boolean): ContainerSpec {
+function withModes(container: ContainerSpec, member: NamedService, isWanted: (mode: number) => boolean): ContainerSpec {
   const written = mountsOf(member);
   const mounts = container.mounts.map((mount): Mount => {
     const mode = written.find(({ target }) => target === mount.target)?.tmpfs?.mode;
@@ -119,7 +119,7 @@ function withModes(container: ContainerSpec, member: Member, isWanted: (mode: nu
 /** Before version 28, `docker stack` drops the key. A service that has run so has its files at the volume's root. */
 function withSubpaths(
   container: ContainerSpec,
-  { name, service }: Member,
+  { name, service }: NamedService,
   deployed: ContainerSpec | undefined,
   remarks: Remarks,
 ): ContainerSpec {

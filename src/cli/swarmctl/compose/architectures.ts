@@ -5,14 +5,14 @@ import { findImage } from '../../../features/images/client/push.js';
 import type { Session } from '../session.js';
 import { isBuiltForThisMachine, type BuiltImages } from './builds.js';
 import type { ComposeCli } from './compose-cli.js';
-import { deployedAs, type Site } from './placement.js';
-import { isGlobal, membersOf, replicasOf, type Member, type Project } from './project.js';
+import { deployedAs, type DeployTarget } from './placement.js';
+import { isGlobal, membersOf, replicasOf, type NamedService, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** Compose builds for it, but does not print it with the project. */
 const PLATFORM_VARIABLE = 'DOCKER_DEFAULT_PLATFORM';
 
-interface Tools {
+interface ArchitectureDeps {
   readonly session: Session;
   readonly compose: ComposeCli;
   readonly engine: ImageSource;
@@ -23,8 +23,8 @@ interface Tools {
  * node can run. A service is left out if its tasks show that its present nodes run such images.
  */
 export async function builtArchitecturesOf(
-  tools: Tools,
-  { project, site, built }: { readonly project: Project; readonly site: Site; readonly built: BuiltImages },
+  tools: ArchitectureDeps,
+  { project, site, built }: { readonly project: Project; readonly site: DeployTarget; readonly built: BuiltImages },
   remarks: Remarks,
 ): Promise<ReadonlyMap<string, string>> {
   const present = [...new Set(site.nodes.flatMap(({ description }) => description?.platform?.architecture ?? []))];
@@ -44,11 +44,11 @@ export async function builtArchitecturesOf(
 }
 
 /** The file itself asks for the platform, and for no task while no node has it. */
-function waitsForNodes(member: Member): boolean {
+function waitsForNodes(member: NamedService): boolean {
   return !isBuiltForThisMachine(member) && (isGlobal(member.service) || replicasOf(member.service) === 0);
 }
 
-function remedyFor({ service }: Member, variable: string): string {
+function remedyFor({ service }: NamedService, variable: string): string {
   if (variable !== '') return `it was built with ${PLATFORM_VARIABLE}=${variable}, so unset that in your shell or .env`;
   return service.build === undefined
     ? 'build or pull the image for their platform'
@@ -57,9 +57,9 @@ function remedyFor({ service }: Member, variable: string): string {
 
 /** A node may emulate other processors, and nothing else tells. */
 async function runsAlready(
-  { session, engine }: Tools,
-  member: Member,
-  site: Site,
+  { session, engine }: ArchitectureDeps,
+  member: NamedService,
+  site: DeployTarget,
   architectures: readonly string[],
 ): Promise<boolean> {
   const id = deployedAs(member, site)?.id;

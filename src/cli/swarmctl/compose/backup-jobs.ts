@@ -29,7 +29,7 @@ import {
   membersOf,
   replicasOf,
   type Declared,
-  type Member,
+  type NamedService,
   type Payload,
   type Project,
   type ProjectService,
@@ -134,7 +134,7 @@ function settingsOf({ project, key, volume, turn }: Candidate, remarks: Remarks)
   return { ...seriesOf(project.name, key), volume: name, schedule, keep: keep ?? '', allowsChanges, turn };
 }
 
-function checkJob({ name, service, project }: Member, isTaken: boolean, remarks: Remarks): void {
+function checkJob({ name, service, project }: NamedService, isTaken: boolean, remarks: Remarks): void {
   const key = `services.${name}`;
   if (`${project.name}_${name}`.length > NAME_LENGTH_MAX) {
     remarks.refuse(key, `with the stack's, its name has over ${NAME_LENGTH_MAX} characters: shorten the volume's key`);

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 
 import { isSwarmImage, parseImageReference, SWARM_IMAGE_DOMAIN } from '../../../api/index.js';
-import { isJob, membersOf, type Member, type Project } from './project.js';
+import { isJob, membersOf, type NamedService, type Project } from './project.js';
 
 /** The name of an image for each service. */
 export type Images = ReadonlyMap<string, string>;
@@ -17,7 +17,7 @@ export interface LocalImage {
   readonly builder: string | undefined;
   /** Its name in the swarm, without the tag. */
   readonly repository: string;
-  readonly users: readonly Member[];
+  readonly users: readonly NamedService[];
 }
 
 export function localImagesOf(project: Project): readonly LocalImage[] {
@@ -55,12 +55,12 @@ export function runImagesOf(project: Project, runId: string): ReadonlyMap<string
 }
 
 /** Undefined if the image does not come from this machine. */
-export function repositoryFor(member: Member): string | undefined {
+export function repositoryFor(member: NamedService): string | undefined {
   const source = sourceOf(member);
   return source && repositoryOf(source);
 }
 
-export function isBuiltForThisMachine(member: Member): boolean {
+export function isBuiltForThisMachine(member: NamedService): boolean {
   const { build, platform } = sourceOf(member)?.service ?? {};
   return build !== undefined && platform === undefined && !('platforms' in build);
 }
@@ -71,7 +71,7 @@ export function isBuiltForThisMachine(member: Member): boolean {
  * @param present those of the images on this machine, by name.
  */
 export function copiedArchitecturesOf(
-  member: Member,
+  member: NamedService,
   present: ReadonlyMap<string, string> | undefined,
 ): readonly string[] | undefined {
   const source = sourceOf(member);
@@ -87,31 +87,31 @@ export function copiedArchitecturesOf(
  * an earlier deployment, so that a service which is added replaces no task of the others.
  * @param deployed the image that a service has in the swarm.
  */
-export function withBuildersFirst(project: Project, deployed: (member: Member) => string): Project {
-  const hasBuilt = (one: Member): boolean =>
+export function withBuildersFirst(project: Project, deployed: (member: NamedService) => string): Project {
+  const hasBuilt = (one: NamedService): boolean =>
     one.service.build !== undefined && deployed(one).startsWith(`${repositoryOf(one)}:`);
   const members = membersOf(project).toSorted((a, b) => Number(hasBuilt(b)) - Number(hasBuilt(a)));
   return { ...project, services: Object.fromEntries(members.map(({ name, service }) => [name, service])) };
 }
 
 /** Services with the same build or name share one image, so that a migration runs the very code that follows it. */
-function sourceOf(member: Member): Member | undefined {
+function sourceOf(member: NamedService): NamedService | undefined {
   const members = membersOf(member.project);
   const builders = members.filter(({ service }) => service.build !== undefined);
-  const hasSameName = (one: Member): boolean => localNameOf(one) === localNameOf(member);
+  const hasSameName = (one: NamedService): boolean => localNameOf(one) === localNameOf(member);
   const builder = member.service.build === undefined ? builders.find(hasSameName) : member;
   if (builder === undefined) return members.find((one) => one.service.pull_policy === 'never' && hasSameName(one));
-  const recipe = ({ service }: Member): unknown => [service.build, service.platform, service.image];
+  const recipe = ({ service }: NamedService): unknown => [service.build, service.platform, service.image];
   const alike = builders.filter((one) => isDeepStrictEqual(recipe(one), recipe(builder)));
   return alike.find((one) => !isJob(one)) ?? alike[0];
 }
 
-function localNameOf({ name, service, project }: Member): string {
+function localNameOf({ name, service, project }: NamedService): string {
   return (service.image ?? `${project.name}-${name}`.toLowerCase()).replace(/:latest$/, '');
 }
 
 /** A name such as shop/web is not taken as a wish to publish the image on Docker Hub. */
-function repositoryOf(source: Member): string {
+function repositoryOf(source: NamedService): string {
   const name = localNameOf(source);
   const { domain, path } = parseImageReference(name);
   const hasRegistry = source.service.build !== undefined && name.startsWith(`${domain}/`);

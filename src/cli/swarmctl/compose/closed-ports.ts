@@ -1,8 +1,8 @@
 import { PortConfig_Protocol } from '../../../api/index.js';
 import type { Session } from '../session.js';
-import { deployedAs, type Site } from './placement.js';
+import { deployedAs, type DeployTarget } from './placement.js';
 import { hasAddress } from './ports.js';
-import { mapValues, type Member, type Port, type Project } from './project.js';
+import { mapValues, type NamedService, type Port, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** Says of the project's external networks too whether they are internal. */
@@ -21,7 +21,7 @@ export async function withExternalNetworks(session: Session, project: Project): 
  * Refuses ports that the routing mesh would open to clients which Compose keeps out. One that is open already stays so,
  * with a note: clients may rely on it by now.
  */
-export function checkClosedPorts(member: Member, site: Site, remarks: Remarks): void {
+export function checkClosedPorts(member: NamedService, site: DeployTarget, remarks: Remarks): void {
   const { name, service, project } = member;
   const ports = service.network_mode === 'host' ? [] : (service.ports ?? []);
   const networks = Object.keys(service.networks ?? {});
@@ -57,7 +57,7 @@ function isSame(a: Port, b: Port): boolean {
   return a.target === b.target && a.published === b.published && a.protocol === b.protocol;
 }
 
-function isPublished(port: Port, member: Member, site: Site): boolean {
+function isPublished(port: Port, member: NamedService, site: DeployTarget): boolean {
   const { target, published = 0, protocol = 'tcp' } = port;
   return (hasAddress(port) ? [] : (deployedAs(member, site)?.spec?.endpoint?.ports ?? [])).some(
     (one) =>

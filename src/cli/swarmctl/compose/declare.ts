@@ -3,7 +3,7 @@ import { BACKUP_OF_LABEL } from '../../../features/backups/model/index.js';
 import { mountsVolume } from '../../../features/data/model/index.js';
 import { oneLine } from '../render/text.js';
 import { amended, amendedKeys } from './amend.js';
-import type { Site } from './placement.js';
+import type { DeployTarget } from './placement.js';
 import { membersOf, type Project } from './project.js';
 import { Remarks } from './remarks.js';
 
@@ -13,7 +13,7 @@ import { Remarks } from './remarks.js';
  */
 export function declare(
   given: readonly StackItem[],
-  { project, site }: { readonly project: Project; readonly site: Site },
+  { project, site }: { readonly project: Project; readonly site: DeployTarget },
   spared: readonly string[] | undefined,
 ): { readonly declared: DeclaredStack; readonly notes: readonly string[] } {
   const remarks = new Remarks();
@@ -44,7 +44,7 @@ export function printNotes(project: Project): readonly string[] {
 export function sparedServices(
   project: Project,
   all: readonly string[],
-  { services }: Pick<Site, 'services'>,
+  { services }: Pick<DeployTarget, 'services'>,
 ): readonly string[] {
   const off = all.filter((name) => !(name in project.services)).map((name) => `${project.name}_${name}`);
   const resting = services.filter(({ spec }) => off.includes(spec?.annotations?.name ?? ''));

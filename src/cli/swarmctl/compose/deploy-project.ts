@@ -20,7 +20,7 @@ import { declare, printNotes, sparedServices } from './declare.js';
 import { ImageFinder } from './image-finder.js';
 import { pullNewImages } from './image-volumes.js';
 import { buildImages, deliverImages, namesOf, unbuiltImages } from './images.js';
-import { prepare, type Prepared, type Tools } from './prepare.js';
+import { prepare, type Prepared, type PreparationDeps } from './prepare.js';
 import { projectSteps } from './project-plan.js';
 import { stackText } from './stack-file.js';
 
@@ -63,16 +63,16 @@ export interface ProjectRequest {
 
 /** Reads and builds a Compose project, so that it can be submitted. Undefined after a preview. */
 export async function readyProject(
-  workplace: Omit<Tools, 'compose'>,
+  toolchain: Omit<PreparationDeps, 'compose'>,
   { stack, flags, review }: ProjectRequest,
   world: DeployWorld,
 ): Promise<Pick<Submission, 'order' | 'agree'> | undefined> {
-  const { session, docker, isAdmin } = workplace;
+  const { session, docker, isAdmin } = toolchain;
   // An empty plan is refused for a stack that is not the user's, and so before the build.
   if (!isAdmin && flags.print !== true) await planDeployment(session, emptyStack(stack), world.files.random);
   const absolute = (path: string): string => world.files.absolute(path);
   const compose = await ComposeCli.open(session, { ...flags, stack }, { docker, absolute });
-  const tools = { ...workplace, compose };
+  const tools = { ...toolchain, compose };
   const first = await prepare(tools);
   const spared = await sparedBy(compose, first, flags);
   if (isOnlyShown(flags)) {
@@ -101,7 +101,7 @@ export async function readyProject(
 
 /** Has the plan reviewed, and then delivers the images. */
 async function agreeOn(
-  tools: Tools,
+  tools: PreparationDeps,
   translated: TranslatedProject,
   { images, isFirst, review }: { readonly images: Images; readonly isFirst: boolean; readonly review: Review },
   world: DeployWorld,
@@ -140,7 +140,7 @@ export function isOnlyShown({ plan: isPlan, print }: DeployFlags): boolean {
 }
 
 async function preview(
-  tools: Tools,
+  tools: PreparationDeps,
   prepared: Omit<TranslatedProject, 'text'>,
   review: Review,
   world: DeployWorld,

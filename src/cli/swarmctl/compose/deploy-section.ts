@@ -2,15 +2,15 @@ import { NodeRole } from '../../../api/index.js';
 import { DATA_LABEL } from '../../../features/data/model/index.js';
 import { AFTER_LABEL, RESTART_LABEL, UNLESS_COMPLETED } from '../../../features/start-order/model/index.js';
 import { hasAbility, RUN_ONCE_ABILITY } from '../../../specs/abilities.js';
-import { staysWithData, type Site } from './placement.js';
-import { awaitedBy, isGlobal, isJob, type Member, type Named, type ProjectService } from './project.js';
+import { staysWithData, type DeployTarget } from './placement.js';
+import { awaitedBy, isGlobal, isJob, type NamedService, type Named, type ProjectService } from './project.js';
 import type { Labelled } from './stack-file.js';
 
 /** Retries of a job whose `restart` has no limit. Without one, a failing migration would never count as failed. */
 const JOB_RETRIES = 2;
 
 /** The key `deploy` of a service. What the user wrote there comes before what other keys imply. */
-export function deploySection(member: Member, site: Site, constraints: readonly string[]): Labelled {
+export function deploySection(member: NamedService, site: DeployTarget, constraints: readonly string[]): Labelled {
   const { service } = member;
   const { deploy = {} } = service;
   const job = {
@@ -30,7 +30,7 @@ export function deploySection(member: Member, site: Site, constraints: readonly 
   };
 }
 
-function labelsOf(member: Member, site: Site): Named<string | undefined> {
+function labelsOf(member: NamedService, site: DeployTarget): Named<string | undefined> {
   const { deploy } = member.service;
   const needed = awaitedBy(member);
   const written = deploy?.labels?.[AFTER_LABEL]?.match(/[^\s,]+/g) ?? [];
@@ -43,7 +43,7 @@ function labelsOf(member: Member, site: Site): Named<string | undefined> {
 }
 
 /** Earlier managers would report the label as a mistake, and refuse it from users with a role. */
-function mayRunOnce(member: Member, { nodes }: Site): boolean {
+function mayRunOnce(member: NamedService, { nodes }: DeployTarget): boolean {
   const { restart, deploy } = member.service;
   if (restart !== undefined || deploy?.restart_policy !== undefined || isJob(member)) return false;
   const managers = nodes.filter(({ role }) => role === NodeRole.MANAGER);
@@ -51,7 +51,7 @@ function mayRunOnce(member: Member, { nodes }: Site): boolean {
 }
 
 /** Without `restart` a service keeps the default of the swarm, or a lost node would end it for good. */
-function restartPolicyOf(member: Member): object | undefined {
+function restartPolicyOf(member: NamedService): object | undefined {
   const [kind, attempts] = member.service.restart?.split(':') ?? [];
   if (kind === 'no' || (kind === undefined && isJob(member))) return { condition: 'none' };
   if (isJob(member)) return { condition: 'on-failure', max_attempts: Number(attempts) || JOB_RETRIES };

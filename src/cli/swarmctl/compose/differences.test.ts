@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { create, NodeSchema, ServiceSchema, type ServiceSpecSchema } from '../../../api/index.js';
 import { localImagesOf, withBuildersFirst } from './builds.js';
 import { checkHiddenVariables } from './hidden-variables.js';
-import type { Site } from './placement.js';
+import type { DeployTarget } from './placement.js';
 import type { Named, Project } from './project.js';
 import { Remarks } from './remarks.js';
 import { translate } from './translate.js';
@@ -14,7 +14,7 @@ type Spec = MessageInitShape<typeof ServiceSpecSchema>;
 const container = (value: object): Spec => ({ task: { runtime: { case: 'container', value } } });
 
 /** A swarm with both architectures. It has the service `db` if there is a spec. */
-function siteWith(deployed?: Spec): Site {
+function siteWith(deployed?: Spec): DeployTarget {
   const spec = { ...deployed, annotations: { name: 'shop_db' } } as Spec;
   return {
     directory: '/srv/shop',

@@ -1,9 +1,9 @@
-import { deployedAs, type Site } from './placement.js';
-import { awaitedBy, isJob, replicasOf, type Member } from './project.js';
+import { deployedAs, type DeployTarget } from './placement.js';
+import { awaitedBy, isJob, replicasOf, type NamedService } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** Notes the keys that a swarm takes, but follows in another way than Compose. */
-export function noteDifferences(member: Member, site: Site, remarks: Remarks): void {
+export function noteDifferences(member: NamedService, site: DeployTarget, remarks: Remarks): void {
   const { name, service, project } = member;
   const key = `services.${name}`;
   const linked = (service.links ?? []).map((link) => link.split(':')[0]);
@@ -31,7 +31,7 @@ export function noteDifferences(member: Member, site: Site, remarks: Remarks): v
 }
 
 /** What holds for many services, and needs no remedy, is said only when they are new. */
-function noteOnce(member: Member, remarks: Remarks): void {
+function noteOnce(member: NamedService, remarks: Remarks): void {
   const { name, service } = member;
   const { healthcheck, deploy, network_mode } = service;
   if (healthcheck !== undefined && healthcheck.disable !== true && healthcheck.test?.[0] !== 'NONE') {
@@ -48,7 +48,7 @@ function noteOnce(member: Member, remarks: Remarks): void {
 }
 
 /** A command that needs other services, and does not look like a server. Each further attempt may write its rows again. */
-function mayBeSeed(member: Member): boolean {
+function mayBeSeed(member: NamedService): boolean {
   const { restart, deploy, healthcheck, ports = [], command, depends_on = {} } = member.service;
   const isServer = healthcheck !== undefined || ports.length > 0 || deploy !== undefined;
   return restart === undefined && !isServer && !isJob(member) && Boolean(command) && Object.keys(depends_on).length > 0;

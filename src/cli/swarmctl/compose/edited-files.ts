@@ -2,7 +2,7 @@ import { msFromTimestamp, taskState, TaskState } from '../../../api/index.js';
 import type { Session } from '../session.js';
 import type { DockerCommand } from './docker-command.js';
 import { isWithin } from './mounts.js';
-import { deployedAs, type Site } from './placement.js';
+import { deployedAs, type DeployTarget } from './placement.js';
 import { isJob, membersOf, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
@@ -10,7 +10,7 @@ import type { Remarks } from './remarks.js';
 export async function noteEditedFiles(
   { session, docker }: { readonly session: Session; readonly docker: DockerCommand },
   project: Project,
-  site: Site,
+  site: DeployTarget,
   remarks: Remarks,
 ): Promise<void> {
   const bound = membersOf(project).flatMap((member) => {

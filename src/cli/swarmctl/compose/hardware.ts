@@ -1,9 +1,9 @@
 import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL } from '../../../features/devices/model/index.js';
-import type { Member, Named } from './project.js';
+import type { NamedService, Named } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** The container labels for `devices`, `gpus` and `privileged`. */
-export function hardwareLabels(member: Member, remarks: Remarks): Named<string | undefined> {
+export function hardwareLabels(member: NamedService, remarks: Remarks): Named<string | undefined> {
   return {
     [DEVICES_LABEL]: devicesOf(member, remarks).join(',') || undefined,
     [GPUS_LABEL]: gpusOf(member, remarks),
@@ -11,7 +11,7 @@ export function hardwareLabels(member: Member, remarks: Remarks): Named<string |
   };
 }
 
-function devicesOf({ name, service }: Member, remarks: Remarks): readonly string[] {
+function devicesOf({ name, service }: NamedService, remarks: Remarks): readonly string[] {
   return (service.devices ?? []).map((device, at) => {
     const text =
       typeof device === 'string'
@@ -24,7 +24,7 @@ function devicesOf({ name, service }: Member, remarks: Remarks): readonly string
   });
 }
 
-function gpusOf({ name, service }: Member, remarks: Remarks): string | undefined {
+function gpusOf({ name, service }: NamedService, remarks: Remarks): string | undefined {
   const requests = {
     gpus: service.gpus,
     'deploy.resources.reservations.devices': service.deploy?.resources?.reservations?.devices,

@@ -1,5 +1,5 @@
 import type { ComposeCli } from './compose-cli.js';
-import { deployedContainer, type Site } from './placement.js';
+import { deployedContainer, type DeployTarget } from './placement.js';
 import { membersOf, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
@@ -7,7 +7,7 @@ import type { Remarks } from './remarks.js';
 export async function checkHiddenVariables(
   compose: Pick<ComposeCli, 'defaulted'>,
   project: Project,
-  site: Site,
+  site: DeployTarget,
   remarks: Remarks,
 ): Promise<void> {
   for (const member of membersOf(project)) {

@@ -7,7 +7,7 @@ import { isSettled, plainName, referenceIn, type ImageFacts, type ImageUse } fro
 import type { FindImage } from '../stack/stack-images.js';
 import type { Images } from './builds.js';
 import { TAG_DIGITS } from './content-name.js';
-import type { Prepared, Tools } from './prepare.js';
+import type { Prepared, PreparationDeps } from './prepare.js';
 import { membersOf } from './project.js';
 import { refusal } from './surroundings.js';
 
@@ -27,7 +27,7 @@ interface Options {
 
 /** Finds out what a project's image names stand for. It asks once for each, so the plans before and after a push agree. */
 export class ImageFinder {
-  readonly #tools: Tools;
+  readonly #tools: PreparationDeps;
   readonly #options: Options;
   readonly #nodeId: string;
   readonly #built: ReadonlySet<string>;
@@ -36,7 +36,7 @@ export class ImageFinder {
   readonly #facts = new Map<string, Promise<ImageFacts>>();
   readonly #pushed = new Set<string>();
 
-  constructor(tools: Tools, { project, site }: Pick<Prepared, 'project' | 'site'>, options: Options) {
+  constructor(tools: PreparationDeps, { project, site }: Pick<Prepared, 'project' | 'site'>, options: Options) {
     [this.#tools, this.#options, this.#nodeId] = [tools, options, site.nodeId];
     this.#built = new Set([...options.built.values()].map(plainName));
     const followers = membersOf(project).filter(

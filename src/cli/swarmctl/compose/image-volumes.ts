@@ -10,14 +10,14 @@ import type { Session } from '../session.js';
 import { localImagesOf, type BuiltImages } from './builds.js';
 import type { DockerCommand } from './docker-command.js';
 import { isWithin, volumeKeyFor } from './mounts.js';
-import { deployedAs, deployedContainer, isConstrained, type Site } from './placement.js';
-import { isGlobal, isJob, membersOf, replicasOf, type Declared, type Member, type Project } from './project.js';
+import { deployedAs, deployedContainer, isConstrained, type DeployTarget } from './placement.js';
+import { isGlobal, isJob, membersOf, replicasOf, type Declared, type NamedService, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** Time for a node to describe a container. It only yields a note, so a deployment does not wait long. */
 const INSPECT_MS = 5_000;
 
-interface Tools {
+interface ImageVolumeDeps {
   readonly session: Session;
   readonly docker: DockerCommand;
   readonly engine: ImageSource;
@@ -34,7 +34,12 @@ interface Inspected {
  * those of a new service get names, which its spec then remembers. A service that exists only gets a note: a new mount
  * would replace its task, and hide the files that it has.
  */
-export async function withImageVolumes(tools: Tools, project: Project, site: Site, remarks: Remarks): Promise<Project> {
+export async function withImageVolumes(
+  tools: ImageVolumeDeps,
+  project: Project,
+  site: DeployTarget,
+  remarks: Remarks,
+): Promise<Project> {
   const volumes: Record<string, Declared> = { ...project.volumes };
   const services = { ...project.services };
   const members = membersOf(project).filter((member) => !isJob(member));
@@ -74,7 +79,7 @@ export async function withImageVolumes(tools: Tools, project: Project, site: Sit
  * here, and ignores failures: the nodes may have the image, or a login.
  * @returns whether the project has services whose images' volumes get names.
  */
-export async function pullNewImages(tools: Tools, project: Project, site: Site): Promise<boolean> {
+export async function pullNewImages(tools: ImageVolumeDeps, project: Project, site: DeployTarget): Promise<boolean> {
   const takers = membersOf(project).filter((member) => !isJob(member) && takesNames(member, site));
   const availability = site.nodes.find(({ id }) => id === site.nodeId)?.spec?.availability;
   const localImageOf = localImages(tools, project);
@@ -90,39 +95,44 @@ export async function pullNewImages(tools: Tools, project: Project, site: Site):
   return takers.length > 0;
 }
 
-function takesNames(member: Member, site: Site): boolean {
+function takesNames(member: NamedService, site: DeployTarget): boolean {
   const hasOlderLeader = olderLeaderAmong(site.nodes) !== undefined;
   return deployedAs(member, site) === undefined && isSingle(member) && !hasOlderLeader;
 }
 
-function isSingle({ service }: Member): boolean {
+function isSingle({ service }: NamedService): boolean {
   return !isGlobal(service) && replicasOf(service) <= 1;
 }
 
-function isMounted({ service }: Member, target: string): boolean {
+function isMounted({ service }: NamedService, target: string): boolean {
   const tmpfs = (service.tmpfs ?? []).map((text) => text.split(':')[0] ?? '');
   return [...(service.volumes ?? []).map((mount) => mount.target), ...tmpfs].some((path) => cleaned(path) === target);
 }
 
 /** The names that an earlier deployment gave, by path. */
-function namedEarlier(member: Member, site: Site): ReadonlyMap<string, string> {
+function namedEarlier(member: NamedService, site: DeployTarget): ReadonlyMap<string, string> {
   const mounts = deployedContainer(member, site)?.mounts ?? [];
   const named = mounts.filter(({ volumeOptions }) => volumeOptions?.labels[IMAGE_VOLUME_LABEL] !== undefined);
   return new Map(named.map(({ target, source }) => [target, source]));
 }
 
 /** The paths of the image's volumes. If this machine lacks the image, the container of a task knows them. */
-async function declaredFor(tools: Tools, member: Member, site: Site, local?: Inspected): Promise<readonly string[]> {
+async function declaredFor(
+  tools: ImageVolumeDeps,
+  member: NamedService,
+  site: DeployTarget,
+  local?: Inspected,
+): Promise<readonly string[]> {
   const id = deployedAs(member, site)?.id;
   const found = local ?? (id === undefined ? undefined : await containerOf(tools.session, id));
   return Object.keys(found?.Config?.Volumes ?? {}).map(cleaned);
 }
 
 /** Finds the image of a service on this machine. It asks the engine once for each name. */
-function localImages({ engine, session, built }: Tools, project: Project) {
+function localImages({ engine, session, built }: ImageVolumeDeps, project: Project) {
   const own = new Map(localImagesOf(project).flatMap(({ name, users }) => users.map((user) => [user.name, name])));
   const answers = new Map<string, Promise<Inspected | undefined>>();
-  return ({ name, service }: Member): Promise<Inspected | undefined> => {
+  return ({ name, service }: NamedService): Promise<Inspected | undefined> => {
     const path = `/images/${encodeURIComponent(built?.get(name)?.name ?? own.get(name) ?? service.image ?? '')}/json`;
     const answer =
       answers.get(path) ?? unlessRefused(session, engine.json<Inspected>({ method: 'GET', path }, session.signal));

@@ -8,8 +8,8 @@ import { oneLine } from '../render/text.js';
 import { localImagesOf, runImagesOf, type BuiltImages, type Images, type LocalImage, type RunImage } from './builds.js';
 import { contentTag, earlierTags, type WholeImage } from './content-name.js';
 import type { ImageFinder } from './image-finder.js';
-import { deployedImage, type Site } from './placement.js';
-import type { Prepared, Tools } from './prepare.js';
+import { deployedImage, type DeployTarget } from './placement.js';
+import type { Prepared, PreparationDeps } from './prepare.js';
 import { refusal } from './surroundings.js';
 
 /** Time to remove the names of a run, also after Ctrl-C. */
@@ -19,7 +19,11 @@ const CLEAN_UP_MS = 20_000;
  * Builds, and tags each image by its content: an unchanged one replaces no task. Other deployments may build the same
  * names on this engine meanwhile, so the results are found by names that only this run has.
  */
-export async function buildImages(tools: Tools, { project, site }: Prepared, random: Random): Promise<BuiltImages> {
+export async function buildImages(
+  tools: PreparationDeps,
+  { project, site }: Prepared,
+  random: Random,
+): Promise<BuiltImages> {
   const local = localImagesOf(project);
   const builders = local.flatMap(({ builder }) => builder ?? []);
   const own = runImagesOf(project, newId(random));
@@ -47,8 +51,8 @@ export function namesOf(built: BuiltImages): Images {
 
 /** Through a context, an admin builds on the manager, which lacks the images of the user's own machine. */
 async function build(
-  { session, compose, isAdmin }: Tools,
-  site: Site,
+  { session, compose, isAdmin }: PreparationDeps,
+  site: DeployTarget,
   services: readonly string[],
   own: ReadonlyMap<string, RunImage>,
 ): Promise<void> {
@@ -65,7 +69,7 @@ async function build(
 }
 
 /** After a failed build some names are missing, so the result does not count. */
-async function removeNames({ session, docker }: Tools, own: ReadonlyMap<string, RunImage>): Promise<void> {
+async function removeNames({ session, docker }: PreparationDeps, own: ReadonlyMap<string, RunImage>): Promise<void> {
   const names = [...own.values()].map(({ image }) => image);
   if (names.length === 0) return;
   const remove = (signal: AbortSignal) => docker.run(['rmi', '--no-prune', ...names], {}, signal);
@@ -76,7 +80,12 @@ async function removeNames({ session, docker }: Tools, own: ReadonlyMap<string, 
  * A name that a service has stays if it stands for the same content, whichever release gave it. An image that has the
  * name already keeps it, because the nodes have that one.
  */
-async function tagByContent(tools: Tools, local: LocalImage, site: Site, built: WholeImage): Promise<string> {
+async function tagByContent(
+  tools: PreparationDeps,
+  local: LocalImage,
+  site: DeployTarget,
+  built: WholeImage,
+): Promise<string> {
   const { session, docker, engine } = tools;
   const { repository, users } = local;
   const tag = contentTag(built);
@@ -95,7 +104,7 @@ async function tagByContent(tools: Tools, local: LocalImage, site: Site, built: 
   return give(`${repository}:${tag}`, built.image);
 }
 
-async function wholeImage({ session, engine }: Tools, image: ImageInspect): Promise<WholeImage> {
+async function wholeImage({ session, engine }: PreparationDeps, image: ImageInspect): Promise<WholeImage> {
   const inspected = platformInspections(image).map((call) => engine.json<ImageInspect>(call, session.signal));
   // Engines before 28.1 refuse the call.
   return { image, parts: await Promise.all(inspected).catch(() => []) };
@@ -115,7 +124,7 @@ export function unbuiltImages({ project, site }: Prepared): Images {
 
 /** Brings the built images to their registry, or to the nodes. */
 export async function deliverImages(
-  tools: Tools,
+  tools: PreparationDeps,
   { stack, images, plan }: { readonly stack: string; readonly images: Images; readonly plan: StackPlan },
   finder: ImageFinder,
 ): Promise<void> {
@@ -138,7 +147,11 @@ export async function deliverImages(
  * An election, a silent node or a broken one that gets no task must not prevent the deployment: the manager has the
  * image, and a node asks for it when it gets a task.
  */
-async function sendToNodes({ session, engine }: Tools, name: string, needing: ReadonlySet<string>): Promise<void> {
+async function sendToNodes(
+  { session, engine }: PreparationDeps,
+  name: string,
+  needing: ReadonlySet<string>,
+): Promise<void> {
   const say = (line: string): Promise<void> => session.note(`  ${oneLine(line)}`);
   const report = pushProgress(session, name, say);
   const sent = await pushImage(session, { name, nodes: [] }, engine, report).catch(async (error: unknown) => {

@@ -1,14 +1,14 @@
 import { argv, commandLine } from '../../../base/index.js';
 import { isVolumeName, VolumeUsers } from '../../../features/data/model/index.js';
-import { homeOf, isConstrained, staysWithData, tyingVolumesOf, type Site } from './placement.js';
-import { membersOf, type Declared, type Member, type Named, type Project } from './project.js';
+import { homeOf, isConstrained, staysWithData, tyingVolumesOf, type DeployTarget } from './placement.js';
+import { membersOf, type Declared, type NamedService, type Named, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
 const PROJECT_LABEL = 'com.docker.compose.project';
 export const VOLUME_LABEL = 'com.docker.compose.volume';
 
 /** What the manager's engine holds, in the words of its API. */
-export interface Holdings {
+export interface EngineInventory {
   readonly volumes: readonly {
     readonly Name: string;
     readonly Driver: string;
@@ -22,7 +22,7 @@ export interface Holdings {
   }[];
 }
 
-export interface DataFacts extends Pick<Holdings, 'volumes'> {
+export interface DataFacts extends Pick<EngineInventory, 'volumes'> {
   /** The volumes whose node the swarm knows. */
   readonly recorded: readonly string[];
   /** The project's name under `docker compose up`. */
@@ -34,11 +34,16 @@ export interface DataFacts extends Pick<Holdings, 'volumes'> {
 /** A volume that ties services to a node, and that the swarm does not know yet. */
 interface NewVolume extends Declared {
   readonly key: string;
-  readonly users: readonly Member[];
+  readonly users: readonly NamedService[];
 }
 
 /** The volumes to assign to this node before their first task, which could otherwise start on any node. */
-export function volumesToClaim(project: Project, site: Site, facts: DataFacts, remarks: Remarks): readonly string[] {
+export function volumesToClaim(
+  project: Project,
+  site: DeployTarget,
+  facts: DataFacts,
+  remarks: Remarks,
+): readonly string[] {
   const [mounting, recorded] = [new VolumeUsers(site.services), new Set(facts.recorded)];
   const isUnused = (name: string): boolean => mounting.of(name).length === 0;
   const isNew = ({ name }: { readonly name: string }): boolean => !recorded.has(name) && isUnused(name);
@@ -67,7 +72,11 @@ export function volumesToClaim(project: Project, site: Site, facts: DataFacts, r
 }
 
 /** If the other users of a volume chose its node, a service with a further tie could find none. */
-function needsThisNode(users: readonly Member[], site: Site, isNew: (volume: Declared) => boolean): boolean {
+function needsThisNode(
+  users: readonly NamedService[],
+  site: DeployTarget,
+  isNew: (volume: Declared) => boolean,
+): boolean {
   if (users.length === 1) return false;
   if (users.some((member) => homeOf(member, site)?.nodeId === site.nodeId)) return true;
   const isFree = users.every((member) => !isConstrained(member) && tyingVolumesOf(member, site).every(isNew));
@@ -105,7 +114,7 @@ function checkAbsent(
 }
 
 /** The Compose projects on this machine that use the stack's volumes, or the names of its networks. */
-export function rivalsOf(project: Project, { containers, networks }: Holdings): readonly string[] {
+export function rivalsOf(project: Project, { containers, networks }: EngineInventory): readonly string[] {
   const own = (declared: Project['volumes']): readonly (string | undefined)[] =>
     Object.values(declared ?? {}).flatMap(({ name, external }) => (external === true ? [] : name));
   // Tasks inherit the project's label from their image.

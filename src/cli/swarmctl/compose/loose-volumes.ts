@@ -4,7 +4,7 @@ import { localVolumesOf as volumesOfTask, volumePattern, volumeStorage } from '.
 import { leaderTiesVolumesWithOptions } from '../../../features/leader-abilities.js';
 import type { Session } from '../session.js';
 import { localVolumesOf } from './mounts.js';
-import { isSpread, type Site } from './placement.js';
+import { isSpread, type DeployTarget } from './placement.js';
 import { membersOf, replicasOf, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
@@ -15,7 +15,7 @@ import type { Remarks } from './remarks.js';
 export async function looseVolumesOf(
   session: Session,
   project: Project,
-  site: Site,
+  site: DeployTarget,
   remarks: Remarks,
 ): Promise<ReadonlySet<string>> {
   const uses = membersOf(project).flatMap((member) =>

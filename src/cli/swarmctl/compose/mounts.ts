@@ -5,7 +5,7 @@ import {
   picked,
   replicasOf,
   type Declared,
-  type Member,
+  type NamedService,
   type Mount,
   type Named,
   type Project,
@@ -55,7 +55,7 @@ export function isWithin(path: string, directory: string): boolean {
 }
 
 /** The named volumes of a service whose files are on one node. */
-export function localVolumesOf({ service, project }: Member): readonly (Declared & { readonly key: string })[] {
+export function localVolumesOf({ service, project }: NamedService): readonly (Declared & { readonly key: string })[] {
   return (service.volumes ?? []).flatMap(({ type, source: key = '' }) => {
     const volume = type === 'volume' ? project.volumes?.[key] : undefined;
     const isLocal = volumeStorage(volume?.driver, volume?.driver_opts) !== 'shared';
@@ -64,7 +64,7 @@ export function localVolumesOf({ service, project }: Member): readonly (Declared
 }
 
 /** The paths of the machine that a service mounts, directly or as the device of a volume. */
-export function hostPathsOf({ service, project }: Member): readonly string[] {
+export function hostPathsOf({ service, project }: NamedService): readonly string[] {
   return (service.volumes ?? []).flatMap(({ type, source = '' }) => {
     if (type === 'bind') return [source];
     const device = project.volumes?.[source]?.driver_opts?.['device'] ?? '';
@@ -73,7 +73,7 @@ export function hostPathsOf({ service, project }: Member): readonly string[] {
 }
 
 /** All that a service mounts, by whichever key. */
-export function mountsOf({ name, service }: Member, remarks = new Remarks()): readonly Mount[] {
+export function mountsOf({ name, service }: NamedService, remarks = new Remarks()): readonly Mount[] {
   const { volumes = [], tmpfs = [], shm_size } = service;
   return [
     ...volumes,
@@ -82,7 +82,7 @@ export function mountsOf({ name, service }: Member, remarks = new Remarks()): re
   ];
 }
 
-export function translateMounts(member: Member, remarks: Remarks): readonly object[] {
+export function translateMounts(member: NamedService, remarks: Remarks): readonly object[] {
   const { name, service } = member;
   return mountsOf(member, remarks).map((mount, at) => {
     if (mount.source?.endsWith('/docker.sock') === true && !isGlobal(service)) {

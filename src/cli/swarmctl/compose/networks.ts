@@ -1,12 +1,16 @@
 import { ENCRYPTED_OPTION, MTU_OPTION } from '../../../api/index.js';
-import type { Site } from './placement.js';
-import { mapValues, picked, type Member, type Named, type Project } from './project.js';
+import type { DeployTarget } from './placement.js';
+import { mapValues, picked, type NamedService, type Named, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** The key under which the stack file declares the network of the machine. */
 const HOST = 'swarmkit-host';
 
-export function translateNetworks({ networks, services }: Project, site: Site, remarks: Remarks): Named<object> {
+export function translateNetworks(
+  { networks, services }: Project,
+  site: DeployTarget,
+  remarks: Remarks,
+): Named<object> {
   const declared = mapValues(networks, (network, key) => {
     const { name, external, driver = 'overlay', driver_opts = {} } = network;
     if (external === true) return { name, external };
@@ -28,7 +32,7 @@ export function translateNetworks({ networks, services }: Project, site: Site, r
 }
 
 /** The networks of a service, with all names that it would have under Compose. */
-export function attachmentsOf({ name, service, project }: Member, remarks: Remarks): Named<object> {
+export function attachmentsOf({ name, service, project }: NamedService, remarks: Remarks): Named<object> {
   const { network_mode, networks, container_name, hostname } = service;
   if (network_mode === 'host') return { [HOST]: {} };
   if (network_mode !== undefined) {

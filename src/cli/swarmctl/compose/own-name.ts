@@ -1,6 +1,6 @@
 import { CRON_LABEL } from '../../../features/automation/model/index.js';
-import { deployedAs, deployedContainer, type Site } from './placement.js';
-import { isGlobal, isJob, replicasOf, type Member } from './project.js';
+import { deployedAs, deployedContainer, type DeployTarget } from './placement.js';
+import { isGlobal, isJob, replicasOf, type NamedService } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /**
@@ -17,7 +17,7 @@ const NAME = /^[\w-]{1,50}$/;
  * virtual address, and exists only once a task is healthy. So a single replica gets a hostname that begins with it. A service
  * that was deployed without it stays so, or its task would be replaced.
  */
-export function hostnameOf(member: Member, site: Site, remarks: Remarks): string | undefined {
+export function hostnameOf(member: NamedService, site: DeployTarget, remarks: Remarks): string | undefined {
   const { name, service } = member;
   const hostname = service.hostname ?? (takesName(member, site) ? name + DOMAIN : undefined);
   const check = service.healthcheck?.disable === true ? '' : (service.healthcheck?.test?.join(' ') ?? '');
@@ -34,7 +34,7 @@ export function hostnameOf(member: Member, site: Site, remarks: Remarks): string
   return hostname;
 }
 
-function takesName(member: Member, site: Site): boolean {
+function takesName(member: NamedService, site: DeployTarget): boolean {
   const { name, service } = member;
   const runsOnce = isJob(member) || service.deploy?.labels?.[CRON_LABEL] !== undefined;
   if (runsOnce || isGlobal(service) || replicasOf(service) > 1 || service.network_mode !== undefined) return false;

@@ -1,6 +1,6 @@
 import type { Session } from '../session.js';
-import { deployedContainer, type Site } from './placement.js';
-import type { Member, Named, Payload, Project } from './project.js';
+import { deployedContainer, type DeployTarget } from './placement.js';
+import type { NamedService, Named, Payload, Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** What a swarm gives a secret or config by default, and that with the right to execute. */
@@ -10,7 +10,12 @@ const [READABLE, EXECUTABLE] = [0o444, 0o555];
  * The secrets or configs of a service. Compose mounts a file as it is, so a script stays executable. A task that was
  * deployed without that right has not needed it, and is not replaced for it.
  */
-export function usesOf(member: Member, kind: 'secrets' | 'configs', site: Site, remarks: Remarks): readonly object[] {
+export function usesOf(
+  member: NamedService,
+  kind: 'secrets' | 'configs',
+  site: DeployTarget,
+  remarks: Remarks,
+): readonly object[] {
   const deployed = deployedContainer(member, site)?.[kind] ?? [];
   return (member.service[kind] ?? []).map((use, at) => {
     const { source, target = source, mode } = use;

@@ -15,11 +15,11 @@ import { IMAGE_LABEL } from '../stack/stack-images.js';
 import { copiedArchitecturesOf, isBuiltForThisMachine, repositoryFor } from './builds.js';
 import { hostPathsOf, isWithin, localVolumesOf } from './mounts.js';
 import { hasAddress } from './ports.js';
-import { isGlobal, type Member } from './project.js';
+import { isGlobal, type NamedService } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** Where a project is deployed. */
-export interface Site {
+export interface DeployTarget {
   /** The folder of the project. */
   readonly directory: string;
   /** The node of the manager that the command uses. */
@@ -59,7 +59,10 @@ const LOOPBACK = /^(127\.|::1$)/;
  * The node to which files or an address tie a service: this one, or the one of an earlier deployment. For what is
  * outside the project, the file's own placement comes first. An address goes with the service's volumes if it can.
  */
-export function homeOf(member: Member, site: Site): { readonly nodeId: string; readonly cause: string } | undefined {
+export function homeOf(
+  member: NamedService,
+  site: DeployTarget,
+): { readonly nodeId: string; readonly cause: string } | undefined {
   const { service } = member;
   const own = projectPathOf(member, site);
   if (own !== undefined) return { nodeId: site.nodeId, cause: own };
@@ -75,32 +78,41 @@ export function homeOf(member: Member, site: Site): { readonly nodeId: string; r
 }
 
 /** Under Compose all replicas share a volume. They still do, unless the file asks for several nodes. */
-export function staysWithData(member: Member, site: Site): boolean {
+export function staysWithData(member: NamedService, site: DeployTarget): boolean {
   const names = tyingVolumesOf(member, site).map(({ name }) => name);
   return names.length > 0 && !names.some((name) => PER_NODE_OR_TASK.test(name)) && !isSpread(member);
 }
 
-export function tyingVolumesOf(member: Member, { looseVolumes }: Site): ReturnType<typeof localVolumesOf> {
+export function tyingVolumesOf(
+  member: NamedService,
+  { looseVolumes }: DeployTarget,
+): ReturnType<typeof localVolumesOf> {
   return localVolumesOf(member).filter(({ name }) => looseVolumes?.has(name) !== true);
 }
 
-export function isConstrained({ service }: Member): boolean {
+export function isConstrained({ service }: NamedService): boolean {
   return (service.deploy?.placement?.constraints ?? []).length > 0;
 }
 
-export function deployedAs({ name, project }: Member, { services }: Pick<Site, 'services'>): Service | undefined {
+export function deployedAs(
+  { name, project }: NamedService,
+  { services }: Pick<DeployTarget, 'services'>,
+): Service | undefined {
   return services.find(({ spec }) => spec?.annotations?.name === `${project.name}_${name}`);
 }
 
-export function deployedContainer(member: Member, site: Pick<Site, 'services'>): ContainerSpec | undefined {
+export function deployedContainer(
+  member: NamedService,
+  site: Pick<DeployTarget, 'services'>,
+): ContainerSpec | undefined {
   return containerOfSpec(deployedAs(member, site)?.spec?.task);
 }
 
-export function deployedImage(member: Member, site: Pick<Site, 'services'>): string {
+export function deployedImage(member: NamedService, site: Pick<DeployTarget, 'services'>): string {
   return deployedAs(member, site)?.spec?.annotations?.labels[IMAGE_LABEL] ?? '';
 }
 
-export function constraintsOf(member: Member, site: Site, remarks: Remarks): readonly string[] {
+export function constraintsOf(member: NamedService, site: DeployTarget, remarks: Remarks): readonly string[] {
   const { name, service } = member;
   const constraints = [...(service.deploy?.placement?.constraints ?? [])];
   const home = homeOf(member, site);
@@ -122,12 +134,12 @@ export function constraintsOf(member: Member, site: Site, remarks: Remarks): rea
   return constraints;
 }
 
-function builtArchitecture(member: Member, site: Site): string {
+function builtArchitecture(member: NamedService, site: DeployTarget): string {
   return site.builtArchitectures?.get(member.name) ?? earlierArchitecture(member, site) ?? site.architecture;
 }
 
 /** Ours follows the constraints of the file. */
-function earlierArchitecture(member: Member, site: Site): string | undefined {
+function earlierArchitecture(member: NamedService, site: DeployTarget): string | undefined {
   const constraints = deployedAs(member, site)?.spec?.task?.placement?.constraints ?? [];
   return constraints.flatMap((one) => /^node\.platform\.arch==(\w+)/.exec(one)?.[1] ?? []).at(-1);
 }
@@ -136,7 +148,7 @@ function earlierArchitecture(member: Member, site: Site): string | undefined {
  * An image that comes without a registry reaches most nodes with one architecture only. A service that was deployed
  * without the constraint stays so: its tasks may run elsewhere, where the engine emulates or keeps all platforms.
  */
-function copiedArchitecture(member: Member, site: Site, remarks: Remarks): readonly string[] {
+function copiedArchitecture(member: NamedService, site: DeployTarget, remarks: Remarks): readonly string[] {
   const all = copiedArchitecturesOf(member, site.imageArchitectures)?.map(engineArchitecture);
   const written = member.service.deploy?.placement?.constraints ?? [];
   if (all === undefined || written.some((one) => one.includes('node.platform.arch'))) return [];
@@ -160,24 +172,24 @@ function onArchitecture(architecture: string): string {
   return `node.platform.arch==${engineArchitecture(architecture)}`;
 }
 
-function projectPathOf(member: Member, { directory }: Site): string | undefined {
+function projectPathOf(member: NamedService, { directory }: DeployTarget): string | undefined {
   return hostPathsOf(member).find((path) => isWithin(path, directory));
 }
 
 /** The node that has the recorded volumes of a service, if that is one node. */
-function dataNodeOf(member: Member, { records, nodes }: Site): Node | undefined {
+function dataNodeOf(member: NamedService, { records, nodes }: DeployTarget): Node | undefined {
   const service = { name: `${member.project.name}_${member.name}`, labels: member.service.deploy?.labels ?? {} };
   const patterns = localVolumesOf(member).flatMap(({ name }) => volumePattern(name, '', service) ?? []);
   const own = records.filter(({ volume }) => patterns.some((pattern) => slotOfVolume(pattern, volume) !== undefined));
   return nodes.find(({ id }) => own.length > 0 && own.every(({ nodeId }) => nodeId === id));
 }
 
-export function earlierHomeOf(member: Member, site: Site): string | undefined {
+export function earlierHomeOf(member: NamedService, site: DeployTarget): string | undefined {
   const constraints = deployedAs(member, site)?.spec?.task?.placement?.constraints ?? [];
   return [...site.hostnames.keys()].find((id) => constraints.includes(`node.id==${id}`));
 }
 
-export function isSpread({ service }: Member): boolean {
+export function isSpread({ service }: NamedService): boolean {
   const { preferences = [], max_replicas_per_node = 0 } = service.deploy?.placement ?? {};
   return isGlobal(service) || preferences.length > 0 || max_replicas_per_node > 0;
 }

@@ -1,4 +1,4 @@
-import type { Member, Port } from './project.js';
+import type { NamedService, Port } from './project.js';
 import type { Remarks } from './remarks.js';
 
 const EVERY_ADDRESS = ['', '0.0.0.0', '::'];
@@ -9,7 +9,7 @@ export function hasAddress({ host_ip = '' }: Port): boolean {
 
 /** The entries of `ports`, and those of the label for ports on one address. */
 export function translatePorts(
-  { name, service }: Member,
+  { name, service }: NamedService,
   remarks: Remarks,
 ): { readonly open: readonly object[]; readonly onAddress: readonly string[] } {
   // One port may be listed for 0.0.0.0 and for ::.

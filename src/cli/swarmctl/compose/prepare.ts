@@ -9,10 +9,10 @@ import type { ComposeCli } from './compose-cli.js';
 import { noteEditedFiles } from './edited-files.js';
 import { withImageVolumes } from './image-volumes.js';
 import { checkLeader } from './leader.js';
-import { rivalsOf, VOLUME_LABEL, volumesToClaim, type Holdings } from './local-data.js';
+import { rivalsOf, VOLUME_LABEL, volumesToClaim, type EngineInventory } from './local-data.js';
 import { looseVolumesOf } from './loose-volumes.js';
 import { hostPathsOf, isWithin } from './mounts.js';
-import { homeOf, type Site } from './placement.js';
+import { homeOf, type DeployTarget } from './placement.js';
 import { membersOf, type Project } from './project.js';
 import { withProjectFiles } from './project-files.js';
 import { imageArchitecturesOf, readProject } from './read-project.js';
@@ -20,9 +20,9 @@ import { Remarks } from './remarks.js';
 import type { StackFile } from './stack-file.js';
 import { readSite } from './surroundings.js';
 import { translate } from './translate.js';
-import type { Workplace } from './workplace.js';
+import type { Toolchain } from './toolchain.js';
 
-export interface Tools extends Workplace {
+export interface PreparationDeps extends Toolchain {
   readonly session: Session;
   readonly compose: ComposeCli;
 }
@@ -32,7 +32,7 @@ export interface Prepared {
   /** Without the volumes of its images. */
   readonly written: Project;
   readonly project: Project;
-  readonly site: Site;
+  readonly site: DeployTarget;
   readonly file: StackFile;
   /** Volumes to assign to the manager's node. */
   readonly claims: readonly string[];
@@ -47,7 +47,11 @@ export interface Prepared {
  * Reads and translates the project, and changes nothing. Prints all obstacles in one message, or else the notes.
  * @param earlier the result from before the images were there. Its project is not read again, nor its notes printed.
  */
-export async function prepare(tools: Tools, earlier?: Prepared, built: BuiltImages = new Map()): Promise<Prepared> {
+export async function prepare(
+  tools: PreparationDeps,
+  earlier?: Prepared,
+  built: BuiltImages = new Map(),
+): Promise<Prepared> {
   const { session, compose, engine, address, isAdmin } = tools;
   const swarm = await readSite(session, engine, { address, directory: compose.invocation.directory });
   const remarks = new Remarks();
@@ -63,8 +67,8 @@ export async function prepare(tools: Tools, earlier?: Prepared, built: BuiltImag
   const file = translate(project, site, remarks);
   checkLeader(project, file, site.nodes, remarks);
   if (!isAdmin) requireRegistries(project, remarks);
-  const holdings = isAdmin ? await holdingsOf(tools) : { volumes: [], networks: [], containers: [] };
-  const { volumes } = holdings;
+  const inventory = isAdmin ? await inventoryOf(tools) : { volumes: [], networks: [], containers: [] };
+  const { volumes } = inventory;
   const recorded = site.records.map(({ volume }) => volume);
   const mayHaveRun = volumes.some(({ Name, Labels }) => {
     const declared = project.volumes?.[Labels?.[VOLUME_LABEL] ?? ''];
@@ -88,11 +92,16 @@ export async function prepare(tools: Tools, earlier?: Prepared, built: BuiltImag
     claims,
     directories,
     notes,
-    conflict: conflictWith(rivalsOf(project, holdings), session),
+    conflict: conflictWith(rivalsOf(project, inventory), session),
   };
 }
 
-async function withItsFiles(tools: Tools, project: Project, site: Site, remarks: Remarks): Promise<Project> {
+async function withItsFiles(
+  tools: PreparationDeps,
+  project: Project,
+  site: DeployTarget,
+  remarks: Remarks,
+): Promise<Project> {
   const { docker, compose } = tools;
   const isOutside = (path: string): boolean => !isWithin(path, site.directory);
   const isUnclear = site.isRemote === true && membersOf(project).flatMap(hostPathsOf).some(isOutside);
@@ -123,7 +132,7 @@ function conflictWith(rivals: readonly string[], { flags: { context } }: Session
   return `Compose still runs this project ${place}: run ${stops.join(' and ')} first; named volumes stay`;
 }
 
-async function holdingsOf({ engine, session }: Tools): Promise<Holdings> {
+async function inventoryOf({ engine, session }: PreparationDeps): Promise<EngineInventory> {
   const get = <T>(path: string): Promise<T | undefined> =>
     engine.json<T>({ method: 'GET', path }, session.signal).catch((error: unknown) => {
       // A manager may have no engine.
@@ -131,14 +140,19 @@ async function holdingsOf({ engine, session }: Tools): Promise<Holdings> {
       throw error;
     });
   const [volumes, networks = [], containers = []] = await Promise.all([
-    get<{ readonly Volumes: Holdings['volumes'] | null }>('/volumes'),
-    get<Holdings['networks']>('/networks'),
-    get<Holdings['containers']>('/containers/json'),
+    get<{ readonly Volumes: EngineInventory['volumes'] | null }>('/volumes'),
+    get<EngineInventory['networks']>('/networks'),
+    get<EngineInventory['containers']>('/containers/json'),
   ]);
   return { volumes: volumes?.Volumes ?? [], networks, containers };
 }
 
-function missingDirectories({ docker, session }: Tools, project: Project, site: Site, remarks: Remarks): string[] {
+function missingDirectories(
+  { docker, session }: PreparationDeps,
+  project: Project,
+  site: DeployTarget,
+  remarks: Remarks,
+): string[] {
   const local = membersOf(project).filter((member) => homeOf(member, site)?.nodeId === site.nodeId);
   return local.flatMap(({ name, service }) =>
     (service.volumes ?? []).flatMap(({ type, source = '', bind }, at) => {

@@ -15,7 +15,7 @@ import { dirname } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 
 import { create, ServiceSchema } from '../../../api/index.js';
-import type { Site } from './placement.js';
+import type { DeployTarget } from './placement.js';
 import { processDocker } from './process-docker.js';
 import type { Project, ProjectService } from './project.js';
 import { withProjectFiles } from './project-files.js';
@@ -42,7 +42,7 @@ for (const [path, text] of Object.entries(FILES)) {
 }
 symlinkSync('a', `${root}/shop/linked/b`);
 
-const SITE: Site = {
+const SITE: DeployTarget = {
   directory: `${root}/shop`,
   nodeId: 'n1',
   isRemote: true,
@@ -58,7 +58,7 @@ const bind = (path: string, read_only = true) => ({ type: 'bind', source: `${roo
 
 function sent(
   service: ProjectService,
-  site: Partial<Site> = {},
+  site: Partial<DeployTarget> = {},
   volumes: Project['volumes'] = { pg: { name: 'shop_pg' } },
 ) {
   using docker = processDocker();
@@ -68,7 +68,7 @@ function sent(
   return { web: services['web'], configs, notes: remarks.notes.join('\n'), obstacles: remarks.obstacles.join('\n') };
 }
 
-function deployed(container: object, constraints: string[] = []): Partial<Site> {
+function deployed(container: object, constraints: string[] = []): Partial<DeployTarget> {
   const task = { runtime: { case: 'container', value: container } as const, placement: { constraints } };
   return { services: [create(ServiceSchema, { spec: { annotations: { name: 'shop_web' }, task } })] };
 }

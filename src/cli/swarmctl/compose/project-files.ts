@@ -3,10 +3,10 @@ import { posix, relative } from 'node:path';
 
 import type { DockerCommand, FoundFile } from './docker-command.js';
 import { hostPathsOf, isWithin, localVolumesOf } from './mounts.js';
-import { deployedContainer, earlierHomeOf, homeOf, staysWithData, type Site } from './placement.js';
+import { deployedContainer, earlierHomeOf, homeOf, staysWithData, type DeployTarget } from './placement.js';
 import {
   membersOf,
-  type Member,
+  type NamedService,
   type Mount,
   type Payload,
   type PayloadUse,
@@ -29,7 +29,7 @@ const NAME_LENGTH_MAX = 58;
 const KEY_PREFIX = 'file.';
 
 export interface FileFacts {
-  readonly site: Site;
+  readonly site: DeployTarget;
   readonly docker: Pick<DockerCommand, 'filesAt'>;
   /** Sources of bind mounts that the project names relative to its folder or to `~`, also outside that folder. */
   readonly relativePaths: ReadonlySet<string>;
@@ -63,7 +63,7 @@ export function withProjectFiles(project: Project, facts: FileFacts, remarks: Re
 }
 
 interface Bind {
-  readonly member: Member;
+  readonly member: NamedService;
   readonly mount: Mount;
   readonly key: string;
 }
@@ -95,7 +95,7 @@ function filesToSend(bind: Bind, facts: FileFacts, remarks: Remarks): readonly F
   return [];
 }
 
-function hasTravelled({ member, mount }: Bind, site: Site): boolean {
+function hasTravelled({ member, mount }: Bind, site: DeployTarget): boolean {
   return (deployedContainer(member, site)?.configs ?? []).some(
     ({ configName, target }) =>
       configName.startsWith(`${member.project.name}_${KEY_PREFIX}`) &&
@@ -143,7 +143,7 @@ function rightsOf({ mode, uid, gid }: FoundFile): Omit<PayloadUse, 'source'> {
 }
 
 /** The files have tied the service to a node. It stays there if that node has more of it, which nothing else ties. */
-function withItsNode(member: Member, site: Site, remarks: Remarks): ProjectService {
+function withItsNode(member: NamedService, site: DeployTarget, remarks: Remarks): ProjectService {
   const { name, service } = member;
   const { deploy } = service;
   const written = deploy?.placement?.constraints ?? [];
@@ -159,7 +159,7 @@ function withItsNode(member: Member, site: Site, remarks: Remarks): ProjectServi
   return { ...service, deploy: { ...deploy, placement: { ...deploy?.placement, constraints } } };
 }
 
-function checkDevices({ volumes = {} }: Project, { directory }: Site, remarks: Remarks): void {
+function checkDevices({ volumes = {} }: Project, { directory }: DeployTarget, remarks: Remarks): void {
   for (const [key, { driver_opts }] of Object.entries(volumes)) {
     const device = driver_opts?.['device'];
     if (device === undefined || !isWithin(device, directory)) continue;

@@ -131,13 +131,13 @@ export interface Payload extends Declared {
 }
 
 /** A service with its name, in its project. */
-export interface Member {
+export interface NamedService {
   readonly name: string;
   readonly service: ProjectService;
   readonly project: Project;
 }
 
-export function membersOf(project: Project): readonly Member[] {
+export function membersOf(project: Project): readonly NamedService[] {
   return Object.entries(project.services).map(([name, service]) => ({ name, service, project }));
 }
 
@@ -145,7 +145,7 @@ export function isGlobal({ deploy }: ProjectService): boolean {
   return deploy?.mode?.startsWith('global') === true;
 }
 
-export function isJob({ name, service, project }: Member): boolean {
+export function isJob({ name, service, project }: NamedService): boolean {
   const awaitsEnd = ({ depends_on }: ProjectService): boolean =>
     depends_on?.[name]?.condition === 'service_completed_successfully';
   return service.deploy?.mode?.endsWith('-job') === true || Object.values(project.services).some(awaitsEnd);
@@ -155,7 +155,7 @@ export function isJob({ name, service, project }: Member): boolean {
  * The services that must be ready before this one starts. Compose keeps optional dependencies on services whose profile
  * is off. Of an optional one that only has to start, nothing is expected that would be worth a blocked deployment.
  */
-export function awaitedBy({ service, project }: Member): readonly string[] {
+export function awaitedBy({ service, project }: NamedService): readonly string[] {
   return Object.entries(service.depends_on ?? {}).flatMap(([name, { condition, required }]) =>
     name in project.services && (required !== false || condition !== 'service_started') ? name : [],
   );

@@ -6,18 +6,22 @@ import { withExternalNetworks } from './closed-ports.js';
 import type { ComposeCli } from './compose-cli.js';
 import { checkHiddenVariables } from './hidden-variables.js';
 import { withNamedVolumes } from './mounts.js';
-import { deployedImage, type Site } from './placement.js';
+import { deployedImage, type DeployTarget } from './placement.js';
 import type { Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
-interface Tools {
+interface ReadProjectDeps {
   readonly session: Session;
   readonly compose: ComposeCli;
   readonly engine: ImageSource;
 }
 
 /** The project as Compose reads it, with what the swarm knows about it. */
-export async function readProject({ session, compose }: Tools, site: Site, remarks: Remarks): Promise<Project> {
+export async function readProject(
+  { session, compose }: ReadProjectDeps,
+  site: DeployTarget,
+  remarks: Remarks,
+): Promise<Project> {
   const read = await withExternalNetworks(session, await compose.read(remarks));
   if (session.environment['SUDO_USER'] !== undefined) await checkHiddenVariables(compose, read, site, remarks);
   return withNamedVolumes(
@@ -28,7 +32,7 @@ export async function readProject({ session, compose }: Tools, site: Site, remar
 
 /** The architectures of the images that this machine gives to the nodes without building them, by name. */
 export async function imageArchitecturesOf(
-  { session, engine }: Tools,
+  { session, engine }: ReadProjectDeps,
   project: Project,
 ): Promise<ReadonlyMap<string, string>> {
   const found = new Map<string, string>();

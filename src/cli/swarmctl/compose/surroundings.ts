@@ -4,7 +4,7 @@ import { DATA_KIND, dataRecordIn } from '../../../features/data/model/index.js';
 import type { ImageSource } from '../program.js';
 import type { Session } from '../session.js';
 import type { DockerCommand } from './docker-command.js';
-import type { Site } from './placement.js';
+import type { DeployTarget } from './placement.js';
 
 /** The first docker command whose stack files may have jobs. */
 const DOCKER_MAJOR_MIN = 23;
@@ -43,7 +43,7 @@ export async function readSite(
   session: Session,
   engine: ImageSource,
   { address, directory }: { readonly address: string; readonly directory: string },
-): Promise<Site> {
+): Promise<DeployTarget> {
   const { control, call, signal } = session;
   const isRemote = session.flags.context !== undefined;
   const [{ nodes }, { services }, { resources }, { networks }] = await Promise.all([

@@ -5,13 +5,13 @@ import { abilityLabels, RUN_ONCE_ABILITY } from '../../../specs/abilities.js';
 import { localImagesOf } from './builds.js';
 import { rivalsOf, volumesToClaim } from './local-data.js';
 import { withNamedVolumes } from './mounts.js';
-import type { Site } from './placement.js';
+import type { DeployTarget } from './placement.js';
 import type { Named, Project } from './project.js';
 import { Remarks } from './remarks.js';
 import { stackText } from './stack-file.js';
 import { translate } from './translate.js';
 
-const SITE: Site = {
+const SITE: DeployTarget = {
   directory: '/srv/shop',
   nodeId: 'n1',
   architecture: 'x86_64',

@@ -9,12 +9,12 @@ import { translateMounts } from './mounts.js';
 import { attachmentsOf, translateNetworks } from './networks.js';
 import { hostnameOf } from './own-name.js';
 import { usesOf } from './payloads.js';
-import { constraintsOf, type Site } from './placement.js';
+import { constraintsOf, type DeployTarget } from './placement.js';
 import { translatePorts } from './ports.js';
 import {
   mapValues,
   picked,
-  type Member,
+  type NamedService,
   type Named,
   type Payload,
   type Project,
@@ -30,7 +30,7 @@ const VERSIONS_KEPT = '3';
 const LITERAL_BRACES = /\{\{(?![^{}]*\.(Service|Node|Task)\.)/g;
 
 /** Turns a Compose project into a file for `docker stack deploy`. Secrets and configs must be files by now. */
-export function translate(project: Project, site: Site, remarks: Remarks): StackFile {
+export function translate(project: Project, site: DeployTarget, remarks: Remarks): StackFile {
   checkKeys(project, remarks);
   return {
     services: mapValues(project.services, (service, name) =>
@@ -43,7 +43,7 @@ export function translate(project: Project, site: Site, remarks: Remarks): Stack
   };
 }
 
-function translateService(member: Member, site: Site, remarks: Remarks): StackService {
+function translateService(member: NamedService, site: DeployTarget, remarks: Remarks): StackService {
   const { service } = member;
   checkClosedPorts(member, site, remarks);
   noteDifferences(member, site, remarks);
@@ -76,12 +76,12 @@ function translateService(member: Member, site: Site, remarks: Remarks): StackSe
 }
 
 /** On Linux, Compose ignores a credential spec, and an engine refuses it. */
-function mayRunOnWindows({ platform = '' }: ProjectService, { nodes }: Site): boolean {
+function mayRunOnWindows({ platform = '' }: ProjectService, { nodes }: DeployTarget): boolean {
   return platform.startsWith('windows') || nodes.some(({ description }) => description?.platform?.os === 'windows');
 }
 
 /** In a spec an empty list means the image's entrypoint. Engines take one empty word for none. */
-function entrypointOf({ name, service }: Member, remarks: Remarks): ProjectService['entrypoint'] {
+function entrypointOf({ name, service }: NamedService, remarks: Remarks): ProjectService['entrypoint'] {
   if (service.entrypoint?.length !== 0) return service.entrypoint;
   if ((service.command ?? []).length === 0) {
     remarks.refuse(`services.${name}.entrypoint`, "a task without it loses the image's CMD too: write that as command");

@@ -5,7 +5,7 @@ import {
   type DeployWorld,
   type Review,
 } from '../compose/deploy-project.js';
-import { openWorkplace } from '../compose/workplace.js';
+import { openToolchain } from '../compose/toolchain.js';
 import { confirm } from '../confirm.js';
 import { tellLeftDatabases } from '../left-databases.js';
 import { timeoutOf } from '../service/wait-flags.js';
@@ -37,8 +37,8 @@ export async function deployProject(
     throw error;
   };
   const send = async () => {
-    using workplace = await openWorkplace(session, world).catch(stopped);
-    const ready = await readyProject({ ...workplace, session }, { stack, flags, review }, world).catch(stopped);
+    using toolchain = await openToolchain(session, world).catch(stopped);
+    const ready = await readyProject({ ...toolchain, session }, { stack, flags, review }, world).catch(stopped);
     if (ready === undefined) return undefined;
     const agree = (isFirst: boolean) => ready.agree(isFirst).catch(stopped);
     return await submitAgreed(session, { stack, order: ready.order, flags, agree });

@@ -37,7 +37,8 @@ async function untilVerdict(session: Session, following: Following, printsRecord
     await session.note([...stopped, ...waysOn(session, deployment)].join('\n'));
     throw error;
   }
-  if (printsRecord) await session.print(renderJson(messageJson(DeploymentSchema, deployment)));
+  if (printsRecord)
+    await session.print(renderJson(messageJson(DeploymentSchema, { ...deployment, stackStatus: undefined })));
   await conclude(session, deployment);
 }
 

@@ -1,7 +1,7 @@
 import { AlertEntrySchema, create, timestampFromMs, type AlertEntry } from '../../../api/index.js';
 import { backOffMs, type BackOffPolicy, type Logger } from '../../../base/index.js';
 import type { Store } from '../../../store/index.js';
-import { decide, timesOf, type Sight, type Times } from './decide.js';
+import { decide, timesOf, type FindingsSnapshot, type Times } from './decide.js';
 import type { LedgerKeeper } from './ledger-keeper.js';
 import { afterDelivery, afterFailure, isPending } from './ledger.js';
 import { noticesOf } from './message.js';
@@ -42,7 +42,7 @@ export class Courier {
    * Managers that do not send count how long problems last, so that changing leaders cannot put a message off. They do
    * not count absence: a new leader must first hear from the nodes.
    */
-  async look(target: StoredTarget, sight: Sight, isSender: boolean, signal: AbortSignal): Promise<void> {
+  async look(target: StoredTarget, sight: FindingsSnapshot, isSender: boolean, signal: AbortSignal): Promise<void> {
     this.#seen = timesOf(sight.wanted, this.#seen, sight.at);
     this.#missed = new Map([...this.#missed].filter(([id]) => isSender && !sight.present.has(id)));
     if (this.#isBusy) return;
@@ -67,7 +67,7 @@ export class Courier {
     return error;
   }
 
-  #decide(sight: Sight): void {
+  #decide(sight: FindingsSnapshot): void {
     const { ledger } = this.#keeper;
     const { entries, missed } = decide(ledger.entries, sight, { seen: this.#seen, missed: this.#missed });
     this.#missed = missed;

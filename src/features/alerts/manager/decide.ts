@@ -28,7 +28,7 @@ const TEXT_BYTES_MAX = 500;
 export type Times = ReadonlyMap<string, number>;
 
 /** The list of findings at one moment, for one target. */
-export interface Sight {
+export interface FindingsSnapshot {
   /** The problems that the target wants to hear of. */
   readonly wanted: readonly Finding[];
   /** Ids of all problems. One that has become less severe, or exempt, has not ended. */
@@ -45,7 +45,7 @@ export function timesOf(objects: readonly { readonly id: string }[], before: Tim
 /** Adds entries for problems that have lasted, and ends those whose problems have stayed away. */
 export function decide(
   entries: readonly AlertEntry[],
-  sight: Sight,
+  sight: FindingsSnapshot,
   times: { readonly seen: Times; readonly missed: Times },
 ): { readonly entries: AlertEntry[]; readonly missed: Times } {
   const { at, present } = sight;

@@ -2,12 +2,17 @@ import { msFromTimestamp, type Finding } from '../../../api/index.js';
 import { argv, remedy, type Instant } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { ALERTS_LABEL, wantsAlerts } from '../model/index.js';
-import type { Sight } from './decide.js';
+import type { FindingsSnapshot } from './decide.js';
 import { ledgerOf, mutedUntilMs, targetsOf } from './records.js';
 import { hostOf, type Target } from './target.js';
 
 /** A target hears of the failures of other targets, but not of its own. */
-export function sightOf(tx: ReadTransaction, target: Target, findings: readonly Finding[], at: Instant): Sight {
+export function sightOf(
+  tx: ReadTransaction,
+  target: Target,
+  findings: readonly Finding[],
+  at: Instant,
+): FindingsSnapshot {
   const problems = findings.filter(({ id, severity }) => severity !== 'note' && id !== failureId(target));
   const isSevere = ({ severity }: Finding): boolean => severity === 'critical' || target.minSeverity !== 'critical';
   const isExempt = ({ serviceId = '' }: Finding): boolean =>

@@ -22,7 +22,7 @@ interface Access extends ControlAccess {
 }
 
 /** A request in the form of a label, which our managers fulfil and never store. */
-interface Wish {
+interface LabelRequest {
   readonly label: string;
   readonly value: string;
 }
@@ -36,7 +36,7 @@ interface Wish {
 export async function askByLabel(
   { control, explain, call }: Access,
   find: () => Promise<Service>,
-  { label, value }: Wish,
+  { label, value }: LabelRequest,
   check: (service: Service) => void = () => undefined,
 ): Promise<Service> {
   const isStored = ({ spec }: Service): boolean => spec?.annotations?.labels[label] !== undefined;

@@ -39,7 +39,7 @@ const SLOW = { ms: 3_600_000, factor: 2 };
 /** The volumes of a service with a volume for each slot are reported up to this slot. */
 const SLOTS_MAX = 20n;
 
-type Problem = Omit<Finding, 'id' | 'severity' | 'subject' | 'serviceId'>;
+type BackupFinding = Omit<Finding, 'id' | 'severity' | 'subject' | 'serviceId'>;
 
 interface Job {
   readonly service: Service;
@@ -53,7 +53,7 @@ export function backupFindings(tx: ReadTransaction, nowMs: number): readonly Fin
   const services = tx.find('service', by.all());
   const covered = new Set<string>();
   const findings: Finding[] = [];
-  const report = (service: Service, key: string, problem: Problem): void => {
+  const report = (service: Service, key: string, problem: BackupFinding): void => {
     const subject = nameOf(service);
     findings.push({ id: `backup:${key}`, severity: 'warning', subject, serviceId: service.id, ...problem });
   };
@@ -75,7 +75,7 @@ export function backupFindings(tx: ReadTransaction, nowMs: number): readonly Fin
   return findings;
 }
 
-function failure(job: Job, { name, failure: task, stopped, endedMs = 0 }: CronRun): Problem {
+function failure(job: Job, { name, failure: task, stopped, endedMs = 0 }: CronRun): BackupFinding {
   const known = stopped === undefined ? backupFailureOf(task) : undefined;
   const cause = stopped ?? known?.why ?? (task === undefined ? 'its task lost its node' : taskReason(task));
   const look = remedy('see', argv`swarmctl service logs ${name}`, 'then:', argv`swarmctl data backup ${job.volume}`);
@@ -90,7 +90,7 @@ function failure(job: Job, { name, failure: task, stopped, endedMs = 0 }: CronRu
 }
 
 /** Judges by the clock alone, so that it holds whatever kept the run from starting or ending. */
-function overdue(tx: ReadTransaction, job: Job, nowMs: number): Problem | undefined {
+function overdue(tx: ReadTransaction, job: Job, nowMs: number): BackupFinding | undefined {
   const { service, succeeded } = job;
   // Wrong labels have a finding of their own.
   const settings = cronProblem(service.spec) === undefined ? cronSettings(service.spec) : undefined;
@@ -114,7 +114,7 @@ function overdue(tx: ReadTransaction, job: Job, nowMs: number): Problem | undefi
   };
 }
 
-function obstacle(tx: ReadTransaction, job: Job, run: CronRun | undefined): Pick<Problem, 'why' | keyof Remedy> {
+function obstacle(tx: ReadTransaction, job: Job, run: CronRun | undefined): Pick<BackupFinding, 'why' | keyof Remedy> {
   const now = argv`swarmctl data backup ${job.volume}`;
   if (run?.unplaced !== undefined) {
     const why = `its run finds no node: ${taskReason(run.unplaced)}`;
@@ -145,7 +145,7 @@ function wishesOf({ id, spec }: Service): readonly { readonly volume: string; re
   });
 }
 
-function missing({ meta }: Service, volume: string, schedule: string): Problem {
+function missing({ meta }: Service, volume: string, schedule: string): BackupFinding {
   const shown = /^[\w*/,@ -]+$/.test(schedule) ? schedule : 'SCHEDULE';
   return {
     code: 'backup-missing',

@@ -29,7 +29,7 @@ import { keepOptionVolumes } from './option-volumes.js';
 import { abandoned, settled } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
 import { hasLocalVolumes, keepsRecords, repin } from './users.js';
-import { Visits } from './visits.js';
+import { VolumeWorkQueue } from './volume-work-queue.js';
 
 /** For a node that cannot clean up, such as while a container mounts the half copy. */
 const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 30_000, perLaneMax: 4 };
@@ -45,7 +45,7 @@ export class DataKeeper implements Component {
   ) {}
 
   run(signal: AbortSignal): Promise<void> {
-    const settling = new Visits(RETRIES, {
+    const settling = new VolumeWorkQueue(RETRIES, {
       ...this.deps,
       claims: this.claims,
       visit: (nodeId, volume, inner) => this.#settle(nodeId, volume, inner),
@@ -58,7 +58,7 @@ export class DataKeeper implements Component {
     ]);
   }
 
-  #begin(tx: ReadTransaction, settling: Visits): Reconciler {
+  #begin(tx: ReadTransaction, settling: VolumeWorkQueue): Reconciler {
     const all = new Set(
       tx.find('service', by.all()).flatMap((service) => (hasLocalVolumes(service) ? service.id : [])),
     );

@@ -15,7 +15,7 @@ import type { DataDeps } from './deps.js';
 import { leftDatabase } from './left-databases.js';
 import { nodesWithLeftovers } from './records.js';
 import { nodeName } from './rules.js';
-import { VolumeSurvey, type Sight } from './survey.js';
+import { VolumeSurvey, type LastReport } from './survey.js';
 
 const TROUBLES: Readonly<Record<VolumeTrouble, string | undefined>> = {
   [VolumeTrouble.NONE]: undefined,
@@ -51,7 +51,7 @@ function listed(
   tx: ReadTransaction,
   record: DataRecord,
   users: VolumeUsers,
-  sight: Sight,
+  sight: LastReport,
   backup: LastBackup | undefined,
 ): DataVolume {
   const { volume, nodeId, earlierNodeIds } = record;
@@ -79,7 +79,7 @@ function listed(
 }
 
 /** Why no task can start on the volume, in a few words each. */
-function obstaclesOf(tx: ReadTransaction, record: DataRecord, { exists }: Sight): readonly string[] {
+function obstaclesOf(tx: ReadTransaction, record: DataRecord, { exists }: LastReport): readonly string[] {
   if (record.movingTo !== '') return [`moving to ${nodeName(tx, record.movingTo)}`];
   const trouble = nodeTrouble(tx.get('node', record.nodeId));
   const ofNode = trouble === undefined ? (record.arriving ? ['arriving'] : []) : [`node ${trouble}`];

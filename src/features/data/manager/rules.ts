@@ -41,7 +41,7 @@ const VOLUMES_MAX = 24;
 const TIED =
   '. In a Compose project, a bind mount or a port with an address adds that constraint: remove it, and deploy again';
 
-interface Wish {
+interface VolumeRequest {
   readonly volumes: readonly string[];
   readonly nodeId: string;
 }
@@ -53,7 +53,11 @@ interface End {
 }
 
 /** The records of the volumes to copy: the named ones and their companions, unless they are on the node already. */
-export function planMove(tx: ReadTransaction, wish: Wish, obstacleOn: DataDeps['obstacleOn']): readonly DataRecord[] {
+export function planMove(
+  tx: ReadTransaction,
+  wish: VolumeRequest,
+  obstacleOn: DataDeps['obstacleOn'],
+): readonly DataRecord[] {
   const to = checkWish(tx, wish);
   const group = whatMovesWith(tx, wish.volumes).map((volume) => requiredRecord(tx, volume));
   const busy = group.find(isMoving);
@@ -76,7 +80,7 @@ export function planMove(tx: ReadTransaction, wish: Wish, obstacleOn: DataDeps['
 }
 
 /** Refuses to part volumes that a task mounts together: the user must name each one that is given up. */
-export function checkAssignment(tx: ReadTransaction, wish: Wish): void {
+export function checkAssignment(tx: ReadTransaction, wish: VolumeRequest): void {
   const to = checkWish(tx, wish);
   const records = whatMovesWith(tx, wish.volumes).flatMap((volume) => dataRecord(tx, volume) ?? []);
   const moving = records.find(({ movingTo }) => movingTo !== '');
@@ -161,7 +165,7 @@ export function beingMoved(volume: string): SwarmError {
 }
 
 /** Returns the name of the node. */
-function checkWish(tx: ReadTransaction, { volumes, nodeId }: Wish): string {
+function checkWish(tx: ReadTransaction, { volumes, nodeId }: VolumeRequest): string {
   if (volumes.length === 0 || volumes.length > VOLUMES_MAX) {
     throw invalid(`volumes: name 1 to ${VOLUMES_MAX}`);
   }

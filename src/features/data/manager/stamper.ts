@@ -15,7 +15,7 @@ import { checkHome } from './checks.js';
 import type { VolumeClaims } from './claims.js';
 import type { DataDeps } from './deps.js';
 import { RemoteVolume } from './remote-volume.js';
-import { Visits } from './visits.js';
+import { VolumeWorkQueue } from './volume-work-queue.js';
 
 /** Stock and older nodes refuse until they are upgraded, and then they connect anew. */
 const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 600_000, perLaneMax: 4 };
@@ -31,21 +31,21 @@ export class Stamper implements Component {
   ) {}
 
   run(signal: AbortSignal): Promise<void> {
-    const visits = new Visits(RETRIES, {
+    const queue = new VolumeWorkQueue(RETRIES, {
       ...this.deps,
       claims: this.claims,
       visit: (nodeId, volume, inner) => this.#visit(nodeId, volume, inner),
       complaint: 'cannot stamp, will retry',
     });
     return runTogether(signal, [
-      (inner) => runReconciler((tx) => this.#begin(tx, visits), this.deps, inner),
-      (inner) => visits.run(inner),
+      (inner) => runReconciler((tx) => this.#begin(tx, queue), this.deps, inner),
+      (inner) => queue.run(inner),
     ]);
   }
 
-  #begin(tx: ReadTransaction, visits: Visits): Reconciler {
+  #begin(tx: ReadTransaction, queue: VolumeWorkQueue): Reconciler {
     const plan = (record: DataRecord, nodeIds = nodesToVisit(record)): void => {
-      for (const id of nodeIds) visits.plan(id, record.volume);
+      for (const id of nodeIds) queue.plan(id, record.volume);
     };
     for (const record of dataRecords(tx)) plan(record);
     const changedIds = new Set<string>();

@@ -18,7 +18,7 @@ const ANSWER_MS = { inspect: 15_000, measure: 15 * 60_000 };
 const REST_FACTOR = 20;
 
 /** What the node of a volume has last said about it. */
-export interface Sight {
+export interface LastReport {
   /** Undefined until the node has answered. */
   readonly exists?: boolean | undefined;
   readonly size?: { readonly bytes: bigint; readonly atMs: number } | undefined;
@@ -30,7 +30,7 @@ export interface Sight {
 interface Entry {
   presence?: { readonly atMs: number; readonly exists: boolean | undefined; readonly error: string };
   measurement?:
-    | { readonly atMs: number; readonly restMs: number; readonly size: Sight['size']; readonly error: string }
+    | { readonly atMs: number; readonly restMs: number; readonly size: LastReport['size']; readonly error: string }
     | undefined;
   inspecting?: Promise<void> | undefined;
   measuring?: Promise<void> | undefined;
@@ -54,7 +54,7 @@ export class VolumeSurvey {
     this.#entries.clear();
   }
 
-  sightOf(record: DataRecord): Sight {
+  sightOf(record: DataRecord): LastReport {
     const entry = this.#entries.get(keyOf(record)) ?? {};
     const note = this.#obstacleTo(record) || noteOf(entry);
     return { exists: entry.presence?.exists, size: entry.measurement?.size, note };

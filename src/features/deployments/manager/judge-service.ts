@@ -36,7 +36,7 @@ const REPORT_MS = 500;
 const ALLOCATION_MS = 15_000;
 
 /** The swarm at one moment. */
-export interface Sight {
+export interface SwarmSnapshot {
   readonly serviceOf: (id: string) => Service | undefined;
   readonly tasksOf: (serviceId: string) => readonly Task[];
   readonly nodes: ReadonlyMap<string, Node>;
@@ -62,7 +62,7 @@ interface Tasks {
 }
 
 /** How far a service of a deployment is. */
-export function judgeService(member: DeployedService, sight: Sight, course: Course): DeployedService {
+export function judgeService(member: DeployedService, sight: SwarmSnapshot, course: Course): DeployedService {
   if (member.change === DeployedService_Change.REMOVED) return judgeRemoval(member, sight);
   const service = sight.serviceOf(member.serviceId);
   if (service === undefined) return overtaken(member, 'it was removed');
@@ -103,12 +103,12 @@ function aimOf({ isJob, change }: DeployedService, service: Service, isOwn: bool
   return isOwn && !isFailure ? 'rollback' : 'forward';
 }
 
-function lacksAllocation(task: Task, { nowMs }: Sight): boolean {
+function lacksAllocation(task: Task, { nowMs }: SwarmSnapshot): boolean {
   const isNew = taskState(task) === TaskState.NEW && task.desiredState <= TaskState.RUNNING;
   return isNew && nowMs - createdMs(task) >= ALLOCATION_MS;
 }
 
-function judgeRemoval(member: DeployedService, sight: Sight): DeployedService {
+function judgeRemoval(member: DeployedService, sight: SwarmSnapshot): DeployedService {
   const { tasksOf, nodes } = sight;
   const isLeft = (task: Task): boolean =>
     isStopping({ ...task, desiredState: TaskState.REMOVE }, nodes.get(task.nodeId)) || isUnheard(task, sight);
@@ -117,7 +117,7 @@ function judgeRemoval(member: DeployedService, sight: Sight): DeployedService {
 }
 
 /** A new leader has only old news of a task until its node has reported. It may have crashed, or not have stopped. */
-function isUnheard(task: Task, { nodes, nowMs }: Pick<Sight, 'nodes' | 'nowMs'>): boolean {
+function isUnheard(task: Task, { nodes, nowMs }: Pick<SwarmSnapshot, 'nodes' | 'nowMs'>): boolean {
   const node = nodes.get(task.nodeId);
   if (node === undefined || hasEnded(task)) return false;
   const isJustBack = Math.abs(nowMs - updatedMs(node)) < REPORT_MS;
@@ -128,7 +128,7 @@ function sortTasks(
   { isJob, change }: DeployedService,
   service: Service,
   isOwn: boolean,
-  { tasksOf, nodes, nowMs }: Sight,
+  { tasksOf, nodes, nowMs }: SwarmSnapshot,
   { startedMs }: Course,
 ): Tasks {
   const run = service.jobStatus?.jobIteration?.index ?? 0n;

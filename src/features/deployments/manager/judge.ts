@@ -8,7 +8,7 @@ import {
 } from '../../../api/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { stackSettings } from '../../automation/manager/index.js';
-import { judgeService, type Sight } from './judge-service.js';
+import { judgeService, type SwarmSnapshot } from './judge-service.js';
 
 const { WORKING, WAITING, DONE, FAILED, HELD_BACK, OVERTAKEN } = DeployedService_State;
 
@@ -16,7 +16,7 @@ const { WORKING, WAITING, DONE, FAILED, HELD_BACK, OVERTAKEN } = DeployedService
 const AFTERMATH_MS = 5_000;
 
 /** The record of a running deployment as it should be now. It has succeeded if all its services are done at once. */
-export function judgeDeployment(deployment: Deployment, sight: Sight): Deployment {
+export function judgeDeployment(deployment: Deployment, sight: SwarmSnapshot): Deployment {
   const { nowMs } = sight;
   const present = deployment.services.flatMap(({ serviceId }) => sight.serviceOf(serviceId) ?? []);
   const course = {

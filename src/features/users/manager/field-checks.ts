@@ -27,7 +27,7 @@ export interface Scope extends Asker {
   readonly stored: Annotations | undefined;
 }
 
-export type Problem = string | undefined;
+export type Objection = string | undefined;
 
 /** Where a port without a number ends up. Sources: SwarmKit's allocator; Linux's default. */
 const ANY_MESH_PORT = '30000-32767';
@@ -66,19 +66,19 @@ export const NETWORK_DRIVERS: Drivers = {
 };
 export const ADDRESS_DRIVERS: Drivers = { names: ['', 'default'], options: [] };
 
-export function driverProblem(driver: Driver | undefined, { names, options }: Drivers): Problem {
+export function driverProblem(driver: Driver | undefined, { names, options }: Drivers): Objection {
   if (!names.includes(driver?.name ?? ''))
     return `a driver other than ${names.filter(Boolean).join(', ')} is ${FOR_ADMINS}`;
   const option = Object.keys(driver?.options ?? {}).find((key) => !options.includes(key));
   return option === undefined ? undefined : `the option ${option} is ${FOR_ADMINS}`;
 }
 
-export function mountTypeProblem({ type }: Mount): Problem {
+export function mountTypeProblem({ type }: Mount): Objection {
   const isAllowed = [Mount_Type.VOLUME, Mount_Type.TMPFS, Mount_Type.CLUSTER].includes(type);
   return isAllowed ? undefined : 'a bind mount is only for the role admin; use a volume or a config';
 }
 
-export function mountSourceProblem({ type, source }: Mount, scope: Scope): Problem {
+export function mountSourceProblem({ type, source }: Mount, scope: Scope): Objection {
   if (source === '' || granted(scope.user, 'volumes').includes(source)) return undefined;
   if (type === Mount_Type.CLUSTER) return notGranted(scope.user, 'volumes', source);
   if (type !== Mount_Type.VOLUME) return undefined;
@@ -92,14 +92,14 @@ export function mountSourceProblem({ type, source }: Mount, scope: Scope): Probl
 export function portProblem(
   { publishedPort, publishMode }: Pick<PortConfig, 'publishedPort' | 'publishMode'>,
   { user }: Scope,
-): Problem {
+): Objection {
   const any = publishMode === PortConfig_PublishMode.HOST ? ANY_HOST_PORT : ANY_MESH_PORT;
   const range = publishedPort === 0 ? any : `${publishedPort}`;
   if (hasPorts(user, range)) return undefined;
   return `${publishedPort === 0 ? 'without a number it may become any, and ' : ''}${notGranted(user, 'ports', range)}`;
 }
 
-export function containerLabelProblem({ labels }: ContainerSpec, scope: Scope): Problem {
+export function containerLabelProblem({ labels }: ContainerSpec, scope: Scope): Objection {
   const value = labels[PUBLISH_LABEL];
   const parsed = value === undefined ? { ports: [] } : parsePrivatePorts(value);
   const problem =
@@ -111,7 +111,7 @@ export function containerLabelProblem({ labels }: ContainerSpec, scope: Scope): 
   return problem === undefined ? labelProblem(labels) : `${PUBLISH_LABEL}: ${problem}`;
 }
 
-export function networkProblem({ target }: NetworkAttachmentConfig, { user, facts }: Scope): Problem {
+export function networkProblem({ target }: NetworkAttachmentConfig, { user, facts }: Scope): Objection {
   const network = facts.get('network', target);
   if (network?.spec?.annotations === undefined) return `network ${target} does not exist`;
   const { annotations } = network.spec;
@@ -121,7 +121,7 @@ export function networkProblem({ target }: NetworkAttachmentConfig, { user, fact
 }
 
 /** An alias takes the connections for that name. `docker stack deploy` always adds the service's short name. */
-export function aliasProblem({ target, aliases }: NetworkAttachmentConfig, scope: Scope): Problem {
+export function aliasProblem({ target, aliases }: NetworkAttachmentConfig, scope: Scope): Objection {
   if (!isShared(target, scope)) return undefined;
   const short = scope.name.slice(scope.stack.length + 1);
   if (aliases.includes(short) && isNameOfOthers(short, scope)) {
@@ -133,7 +133,7 @@ export function aliasProblem({ target, aliases }: NetworkAttachmentConfig, scope
 }
 
 /** Engines also resolve the hostnames of containers. */
-export function hostnameProblem({ runtime, networks }: TaskSpec, scope: Scope): Problem {
+export function hostnameProblem({ runtime, networks }: TaskSpec, scope: Scope): Objection {
   const hostname = runtime.case === 'container' ? runtime.value.hostname : '';
   if (hostname === '' || !networks.some(({ target }) => isShared(target, scope))) return undefined;
   const parts = partsAroundTemplates(hostname, scope);
@@ -171,7 +171,12 @@ function isNameOfOthers(name: string, scope: Scope): boolean {
 }
 
 /** Both count: if the id is of old data, or unknown, the leader goes by the name. */
-export function payloadProblem(table: 'secret' | 'config', id: string, name: string, { user, facts }: Scope): Problem {
+export function payloadProblem(
+  table: 'secret' | 'config',
+  id: string,
+  name: string,
+  { user, facts }: Scope,
+): Objection {
   const meant = [facts.get(table, id), facts.named(table, name)].flatMap((each) => each?.spec?.annotations ?? []);
   if (meant.length === 0) return `${table} ${name} does not exist`;
   const foreign = meant

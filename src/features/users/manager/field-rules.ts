@@ -15,14 +15,14 @@ import {
   payloadProblem,
   portProblem,
   VOLUME_DRIVERS,
-  type Problem,
+  type Objection,
   type Scope,
 } from './field-checks.js';
 import { labelProblem } from './label-rules.js';
 import { FOR_ADMINS } from './refusal.js';
 
 /** `admin`: the field must be unset. Otherwise the fields of a message in it have their own rules. */
-type Rule<M = Message> = 'free' | 'admin' | ((message: M, scope: Scope) => Problem);
+type Rule<M = Message> = 'free' | 'admin' | ((message: M, scope: Scope) => Objection);
 
 /** The others, such as `rtprio`, would put a task above the node's own programs. */
 const ULIMITS = ['core', 'memlock', 'nofile', 'nproc', 'stack'];
@@ -196,6 +196,6 @@ function isSet(value: unknown): boolean {
   return typeof value === 'object' && value !== null ? Object.keys(value).length > 0 : Boolean(value);
 }
 
-function unless(isAllowed: boolean, what: string): Problem {
+function unless(isAllowed: boolean, what: string): Objection {
   return isAllowed ? undefined : `${what} is ${FOR_ADMINS}`;
 }

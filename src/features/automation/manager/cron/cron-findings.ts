@@ -16,7 +16,7 @@ const SLOW_FACTOR = 2;
 /** A job is reported when this many further times have begun while its runs do not end. */
 const UNFINISHED_TIMES = 3;
 
-type Problem = Omit<Finding, 'id' | 'subject' | 'serviceId'>;
+type CronFinding = Omit<Finding, 'id' | 'subject' | 'serviceId'>;
 
 /** What is wrong with a cron job: at most one finding. Backup jobs have findings of their own. */
 export function cronFindings(tx: ReadTransaction, job: Service, nowMs: number): readonly Finding[] {
@@ -40,7 +40,7 @@ export function cronFindings(tx: ReadTransaction, job: Service, nowMs: number): 
   return problem === undefined ? [] : [{ id: `cron:${name}`, subject: name, serviceId: job.id, ...problem }];
 }
 
-function unplacedRun(job: string, runs: readonly ComparedRun[], nowMs: number): Problem | undefined {
+function unplacedRun(job: string, runs: readonly ComparedRun[], nowMs: number): CronFinding | undefined {
   const lastEnded = runs.findLastIndex(({ state }) => state !== 'running');
   for (const [at, { name, unplaced, isOutdated }] of runs.entries()) {
     // The later run tells how the corrected job does.
@@ -62,7 +62,7 @@ function unplacedRun(job: string, runs: readonly ComparedRun[], nowMs: number): 
   return undefined;
 }
 
-function failedRun(job: string, runs: readonly CronRun[]): Problem | undefined {
+function failedRun(job: string, runs: readonly CronRun[]): CronFinding | undefined {
   const run = runs.findLast(({ state }) => state !== 'running');
   if (run?.state !== 'failed') return undefined;
   const { name, failure, stopped, endedMs = 0 } = run;
@@ -78,7 +78,7 @@ function failedRun(job: string, runs: readonly CronRun[]): Problem | undefined {
   };
 }
 
-function skipping(job: string, times: SkippedTimes, runs: readonly CronRun[], nowMs: number): Problem | undefined {
+function skipping(job: string, times: SkippedTimes, runs: readonly CronRun[], nowMs: number): CronFinding | undefined {
   const { firstMs, lastMs, count, reason, text } = times;
   const startMs = (run: CronRun): number => run.timeMs ?? run.createdMs;
   const overlapped = runs.filter((run) => startMs(run) <= lastMs && (run.endedMs ?? Infinity) > lastMs);
@@ -99,7 +99,7 @@ function skipping(job: string, times: SkippedTimes, runs: readonly CronRun[], no
   };
 }
 
-function overtakenRun(job: string, runs: readonly CronRun[], nowMs: number): Problem | undefined {
+function overtakenRun(job: string, runs: readonly CronRun[], nowMs: number): CronFinding | undefined {
   const run = runs.find(({ state }) => state === 'running');
   if (run === undefined || isUsual(run, runs, nowMs)) return undefined;
   if (
@@ -119,7 +119,11 @@ function overtakenRun(job: string, runs: readonly CronRun[], nowMs: number): Pro
   };
 }
 
-function replacedRuns(job: string, runs: readonly CronRun[], replaced: CronRecord['replaced']): Problem | undefined {
+function replacedRuns(
+  job: string,
+  runs: readonly CronRun[],
+  replaced: CronRecord['replaced'],
+): CronFinding | undefined {
   if (!replaced || replaced.count < UNFINISHED_TIMES) return undefined;
   if (runs.some(({ state, createdMs }) => state === 'complete' && createdMs >= replaced.sinceMs)) return undefined;
   return {

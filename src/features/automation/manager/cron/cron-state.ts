@@ -53,11 +53,11 @@ export function cronRun(run: Service, tasks: readonly Task[]): CronRun {
   const open = slots.filter((slot) => !slot.some(isComplete));
   const { name = '', labels = {} } = run.spec?.annotations ?? {};
   const stopped = labels[CRON_STOPPED_LABEL];
-  const hasEnded = slots.length >= tasksOfRun(run) && !open.flat().some(isWanted);
+  const hasEnded = slots.length >= tasksOfRun(run) && !open.flat().some(isUnfinished);
   const isOver = hasEnded || stopped !== undefined;
   const ends = slots.flatMap((slot) => slot.find(isComplete) ?? slot).map(statusMs);
   const timeMs = Date.parse(labels[CRON_TIME_LABEL] ?? '');
-  const unplaced = isOver ? [] : own.filter((task) => isWanted(task) && taskState(task) < TaskState.ASSIGNED);
+  const unplaced = isOver ? [] : own.filter((task) => isUnfinished(task) && taskState(task) < TaskState.ASSIGNED);
   return {
     id: run.id,
     name,
@@ -67,7 +67,7 @@ export function cronRun(run: Service, tasks: readonly Task[]): CronRun {
     endedMs: stopped !== undefined ? updatedMs(run) : isOver ? Math.max(0, ...ends) : undefined,
     stopped,
     isAlive: own.some(isAlive),
-    isWorking: open.some((slot) => slot.some((task) => isWanted(task) && isAlive(task)) && !slot.some(hasFailed)),
+    isWorking: open.some((slot) => slot.some((task) => isUnfinished(task) && isAlive(task)) && !slot.some(hasFailed)),
     unplaced: unplaced.sort((a, b) => createdMs(a) - createdMs(b))[0],
     failure: open
       .flat()
@@ -114,7 +114,7 @@ function tasksOfRun({ spec }: Service): number {
 }
 
 /** Whether the task is to run, or is about to be replaced. */
-export function isWanted(task: Task): boolean {
+export function isUnfinished(task: Task): boolean {
   return isRunnable(task) && !isComplete(task);
 }
 

@@ -17,7 +17,7 @@ import { planCron, type CronPlan, type RunToStop } from './cron-plan.js';
 import { CRON_RECORD_KIND, recordOf, removeRecord, writeRecord } from './cron-record.js';
 import { newRun, runOf, runsOf, timedName } from './cron-run.js';
 import { cronSettings, isCronJob, type CronSettings } from './cron-settings.js';
-import { comparedRun, isWanted, scheduledSinceMs } from './cron-state.js';
+import { comparedRun, isUnfinished, scheduledSinceMs } from './cron-state.js';
 
 /** Maximum time between two checks of the clock, because somebody may set it. */
 const LOOK_MS = 30_000;
@@ -191,7 +191,7 @@ function endStopped(batch: Batch, job: Service): void {
       .filter(({ spec }) => spec?.annotations?.labels[CRON_STOPPED_LABEL] !== undefined)
       .flatMap(({ id }) => tx.find('task', by.service(id))),
   );
-  for (const task of tasks.filter(isWanted)) {
+  for (const task of tasks.filter(isUnfinished)) {
     batch.update((tx) => tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN }));
   }
 }

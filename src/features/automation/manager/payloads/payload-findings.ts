@@ -21,7 +21,7 @@ const LATE_MS = 300_000;
 
 export const EMPTY_DATA_WARNING = 'the update had no data, as from an empty file, so the old data stay';
 
-type Problem = Pick<Finding, 'code' | 'what' | 'why' | keyof Remedy | 'sinceMs' | 'serviceId' | 'event'>;
+type PayloadFinding = Pick<Finding, 'code' | 'what' | 'why' | keyof Remedy | 'sinceMs' | 'serviceId' | 'event'>;
 
 /** At most one finding for each secret and config. */
 export function payloadFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
@@ -53,7 +53,7 @@ interface About {
   readonly payload: Payload;
 }
 
-function withoutEffect({ table, name, payload }: About): Problem | undefined {
+function withoutEffect({ table, name, payload }: About): PayloadFinding | undefined {
   const why = payloadLabelWarning(payload.spec);
   if (why === undefined) return undefined;
   return {
@@ -68,7 +68,7 @@ function withoutEffect({ table, name, payload }: About): Problem | undefined {
   };
 }
 
-function emptied({ table, name, payload }: About): Problem | undefined {
+function emptied({ table, name, payload }: About): PayloadFinding | undefined {
   if (payload.spec?.annotations?.labels[IGNORED_LABEL] !== EMPTY_DATA) return undefined;
   return {
     code: 'data-empty',
@@ -80,7 +80,7 @@ function emptied({ table, name, payload }: About): Problem | undefined {
   };
 }
 
-function notArrived(tx: ReadTransaction, { table, name, payload }: About, nowMs: number): Problem | undefined {
+function notArrived(tx: ReadTransaction, { table, name, payload }: About, nowMs: number): PayloadFinding | undefined {
   const sinceMs = msFromTimestamp(payload.meta?.createdAt);
   for (const { id } of oldVersions(tx, table, name)) {
     for (const service of tx.find('service', table === 'secret' ? by.referencedSecret(id) : by.referencedConfig(id))) {

@@ -2,7 +2,7 @@ import { errorText, RetryByKey, type RetryByKeyOptions } from '../../../base/ind
 import type { VolumeClaims } from './claims.js';
 import type { DataDeps } from './deps.js';
 
-export interface VisitsDeps extends Pick<DataDeps, 'clock' | 'log'> {
+export interface VolumeWorkDeps extends Pick<DataDeps, 'clock' | 'log'> {
   readonly claims: VolumeClaims;
   readonly visit: (nodeId: string, volume: string, signal: AbortSignal) => Promise<void>;
   /** The log's message after a failure. */
@@ -10,11 +10,11 @@ export interface VisitsDeps extends Pick<DataDeps, 'clock' | 'log'> {
 }
 
 /** The leader's own work on volumes of nodes. It is retried, gives way to commands, and no node holds up another. */
-export class Visits {
+export class VolumeWorkQueue {
   /** A key is a node's id and a volume. */
   readonly #queue: RetryByKey;
 
-  constructor(retries: RetryByKeyOptions, { clock, log, claims, visit, complaint }: VisitsDeps) {
+  constructor(retries: RetryByKeyOptions, { clock, log, claims, visit, complaint }: VolumeWorkDeps) {
     this.#queue = new RetryByKey(retries, {
       clock,
       laneOf: (key) => key.split(' ')[0] ?? '',

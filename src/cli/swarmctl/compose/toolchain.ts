@@ -9,7 +9,7 @@ import { checkEngine, checkTools } from './surroundings.js';
 const PLATFORMS: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64', armv7l: 'arm/v7' };
 
 /** The programs with which a project is built and deployed. */
-export interface Workplace {
+export interface Toolchain {
   /** It uses the engine that builds. */
   readonly docker: DockerCommand;
   /** The engine that builds answers about `/images`, and the manager about all else. */
@@ -21,10 +21,10 @@ export interface Workplace {
 }
 
 /** On a manager, or through a docker context. */
-export async function openWorkplace(
+export async function openToolchain(
   session: Session,
   world: Pick<World, 'openDocker' | 'openEngine'>,
-): Promise<Workplace & Disposable> {
+): Promise<Toolchain & Disposable> {
   const opened: Disposable[] = [];
   const keep = <T extends Disposable>(resource: T): T => {
     opened.unshift(resource);
@@ -53,7 +53,7 @@ async function throughContext(
   session: Session,
   { docker, usual, context }: { readonly docker: DockerCommand; readonly usual: string; readonly context: string },
   keep: (reach: Reach) => Reach,
-): Promise<Workplace> {
+): Promise<Toolchain> {
   const { environment, signal } = session;
   // This call has the best words for a context that does not work.
   await session.health.check({}, session.call);
