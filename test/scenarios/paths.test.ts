@@ -88,7 +88,7 @@ describe('the paths between nodes', () => {
       {
         what: `only packets of up to 1500 bytes pass from ${b.name} to ${c.name}`,
         action: expect.stringMatching(
-          /mtu 1500\)\. Or create jumbo again with --opt \S+mtu=1500 \(in a stack: driver_opts\)$/,
+          /mtu 1500, or create jumbo again with --opt \S+mtu=1500 \(in a stack: driver_opts\)$/,
         ),
       },
     ]);

@@ -3,8 +3,14 @@ import { isSwarmError, within } from '../../../base/index.js';
 import { findImage, localImage } from '../../../features/images/client/push.js';
 import { askRegistry, failedAnswer, type RegistryAnswer } from '../../../features/images/client/registry.js';
 import { imageFingerprint } from '../../../platform/docker-client/index.js';
-import { isSettled, plainName, referenceIn, type ImageFacts, type ImageUse } from '../stack/image-choice.js';
-import type { FindImage } from '../stack/stack-images.js';
+import {
+  isSettled,
+  plainName,
+  referenceIn,
+  type ImageFacts,
+  type ImageUse,
+} from '../../../features/images/client/image-choice.js';
+import type { FindImage } from '../../../features/images/client/stack-images.js';
 import type { Images } from './builds.js';
 import { TAG_DIGITS } from './content-name.js';
 import type { Prepared, PreparationDeps } from './prepare.js';

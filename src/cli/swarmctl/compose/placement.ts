@@ -11,7 +11,7 @@ import {
 } from '../../../api/index.js';
 import { slotOfVolume, volumePattern } from '../../../features/data/model/index.js';
 import { CONTAINERS_ABILITY } from '../../../specs/abilities.js';
-import { IMAGE_LABEL } from '../stack/stack-images.js';
+import { IMAGE_LABEL } from '../../../features/images/client/stack-images.js';
 import { copiedArchitecturesOf, isBuiltForThisMachine, repositoryFor } from './builds.js';
 import { hostPathsOf, isWithin, localVolumesOf } from './mounts.js';
 import { hasAddress } from './ports.js';

@@ -6,14 +6,14 @@ import {
   create,
   CAConfigSchema,
   ClusterSpecSchema,
-  type Cluster,
   type ClusterSpec,
   type ExternalCA,
   type Node,
 } from '../../../api/index.js';
-import { sleep } from '../../../base/index.js';
+import { listOf } from '../../../base/index.js';
 import { certificatesOfFile, privateKeyOfFile } from '../../../ca/pem-files.js';
 import { readCluster } from '../../../features/connection.js';
+import { awaitRotation, unrotatedNodes } from '../../../features/operator/client/root-rotation.js';
 import { shownNodeName } from '../names.js';
 import { repeatedOption, type Noun } from '../program.js';
 import { counted } from '../render/human.js';
@@ -23,14 +23,8 @@ import { asUsage, UsageError } from '../usage-error.js';
 import { parseDuration } from '../values/duration.js';
 import { parseExternalCa, withRootOfFile } from '../values/external-ca.js';
 
-/** Poll interval while a rotation is in progress. */
-const LOOK_PERIOD_MS = 500;
-
 /** Size limit for PEM files. Real ones are far smaller. */
 const PEM_BYTES_MAX = 256 * 1024;
-
-/** Nodes listed by name. The others are only counted. */
-const NAMED_MAX = 10;
 
 interface CaFlags {
   readonly rotate?: boolean;
@@ -70,7 +64,7 @@ export function addCaCommand(noun: Noun): void {
 async function show(session: Session): Promise<void> {
   const cluster = await readCluster(session);
   const root = new TextDecoder().decode(cluster.rootCa?.caCert);
-  const waitsFor = await unrotated(session, cluster);
+  const waitsFor = await unrotatedNodes(session, cluster);
   if (session.flags.json) {
     const rotating = cluster.rootCa?.rootRotation !== undefined;
     return session.print(renderJson({ root, rotating, waitsFor: waitsFor.map(({ id }) => id) }));
@@ -146,35 +140,20 @@ async function pemOf(
 async function followRotation(session: Session): Promise<void> {
   let said = '';
   try {
-    for (;;) {
-      const cluster = await readCluster(session);
-      if (cluster.rootCa?.rootRotation === undefined) return;
-      const text = progressText(await unrotated(session, cluster));
+    await awaitRotation(session, async (waitsFor) => {
+      const text = progressText(waitsFor);
       if (text !== said) await session.note(text);
       said = text;
-      await sleep(session.clock, LOOK_PERIOD_MS, session.signal);
-    }
+    });
   } catch (error) {
     if (session.signal.aborted) await session.note('swarmctl: the rotation continues: see swarmctl cluster ca');
     throw error;
   }
 }
 
-/** Nodes whose certificate is not from the new root yet. */
-async function unrotated(session: Session, cluster: Cluster): Promise<readonly Node[]> {
-  const next = cluster.rootCa?.rootRotation?.caCert;
-  if (next === undefined) return [];
-  // Import on demand: parsing certificates needs a library that no other command uses.
-  const { hasIssuer, rootIssuer } = await import('../../../ca/index.js');
-  const issuer = rootIssuer(next);
-  const { nodes } = await session.control.listNodes({}, session.call);
-  return nodes.filter((node) => !hasIssuer(node, issuer));
-}
-
 function progressText(waitsFor: readonly Node[]): string {
   if (waitsFor.length === 0) return 'Root rotation: every node has its new certificate.';
-  const names = waitsFor.slice(0, NAMED_MAX).map((node) => `${shownNodeName(node)}${isDown(node) ? ' (down)' : ''}`);
-  const more = waitsFor.length > NAMED_MAX ? ` and ${waitsFor.length - NAMED_MAX} more` : '';
+  const names = waitsFor.map((node) => `${shownNodeName(node)}${isDown(node) ? ' (down)' : ''}`);
   const hint = waitsFor.some(isDown) ? ' Nodes that are down hold it up until they return or are removed.' : '';
-  return `Root rotation: waiting for ${counted(waitsFor.length, 'node')}: ${names.join(', ')}${more}.${hint}`;
+  return `Root rotation: waiting for ${counted(waitsFor.length, 'node')}: ${listOf(names)}.${hint}`;
 }

@@ -2,7 +2,7 @@ import { ServiceSchema } from '../../../api/index.js';
 import { startRun } from '../../../features/automation/client/cron.js';
 import type { Noun } from '../program.js';
 import { messageJson, renderJson } from '../render/json.js';
-import { resolveService } from '../resolve.js';
+import { resolveService } from '../../../features/resolve.js';
 import { followService } from '../service/follow.js';
 import { WAIT_OPTIONS } from '../service/options.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';

@@ -16,7 +16,7 @@ import { eventText, type EventTexts } from '../render/events.js';
 import { humanSize } from '../render/human.js';
 import { renderJson } from '../render/json.js';
 import type { Column } from '../render/table.js';
-import { resolve, resolveReadyNode } from '../resolve.js';
+import { resolve, resolveReadyNode } from '../../../features/resolve.js';
 import { followService } from '../service/follow.js';
 import { WAIT_OPTIONS } from '../service/options.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';

@@ -19,7 +19,7 @@ import { ago, humanSize } from '../render/human.js';
 import { redraw } from '../render/redraw.js';
 import type { Column } from '../render/table.js';
 import { oneLine } from '../render/text.js';
-import { resolveReadyNode } from '../resolve.js';
+import { resolveReadyNode } from '../../../features/resolve.js';
 import { followService } from '../service/follow.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';

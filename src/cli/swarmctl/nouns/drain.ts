@@ -7,7 +7,7 @@ import { followDrain, type DrainState } from '../../../features/rebalance/client
 import { drainedNode, safelyDrainedNode } from '../../../features/rebalance/model/index.js';
 import { forEach } from '../each.js';
 import type { Noun } from '../program.js';
-import { resolveNode } from '../resolve.js';
+import { resolveNode } from '../../../features/resolve.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { parseMilliseconds } from '../values/duration.js';

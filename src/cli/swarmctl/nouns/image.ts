@@ -8,7 +8,7 @@ import { architectureOf } from '../../../features/images/client/receivers.js';
 import { byteProgress } from '../byte-progress.js';
 import { nodeNames } from '../names.js';
 import { listOption, ReportedFailure, type Program, type World } from '../program.js';
-import { resolveNode } from '../resolve.js';
+import { resolveNode } from '../../../features/resolve.js';
 import type { Session } from '../session.js';
 
 const DEFAULT_ENGINE = 'unix:///var/run/docker.sock';

@@ -28,7 +28,7 @@ import { networkPage } from '../pages/network.js';
 import { listOption, type Noun, type Program } from '../program.js';
 import { renderPage } from '../render/page.js';
 import type { Column } from '../render/table.js';
-import { resolve } from '../resolve.js';
+import { resolve } from '../../../features/resolve.js';
 import type { Session } from '../session.js';
 import { badValue, UsageError } from '../usage-error.js';
 import { parseLabels, parseOptions } from '../values/pairs.js';

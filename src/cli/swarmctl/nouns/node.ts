@@ -22,7 +22,7 @@ import { tasksTable } from '../pages/tasks.js';
 import { listOption, type Noun, type Program, type World } from '../program.js';
 import { renderPage } from '../render/page.js';
 import type { Column } from '../render/table.js';
-import { resolveNode } from '../resolve.js';
+import { resolveNode } from '../../../features/resolve.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { changeLabels, withLabels, type LabelFlags } from '../values/pairs.js';

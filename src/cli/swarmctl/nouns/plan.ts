@@ -6,7 +6,7 @@ import { planText, shownPlan, withoutTemplate } from '../../../features/explain/
 import { planJson } from '../pages/deploy-plan.js';
 import type { Noun } from '../program.js';
 import { renderJson } from '../render/json.js';
-import { resolveService } from '../resolve.js';
+import { resolveService } from '../../../features/resolve.js';
 import type { ServiceFlags } from '../service/flags.js';
 import { createOptions, serviceOptions, showValuesOption, updateOptions } from '../service/options.js';
 import { lookUpReferences, withEnvironmentFiles } from '../service/references.js';

@@ -8,7 +8,7 @@ import { listOption, type Noun, type Program } from '../program.js';
 import { ago, humanSize } from '../render/human.js';
 import { entry, pairs, renderPage, section } from '../render/page.js';
 import type { Column } from '../render/table.js';
-import { resolve } from '../resolve.js';
+import { resolve } from '../../../features/resolve.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { changeLabels, parseLabels, type LabelFlags } from '../values/pairs.js';

@@ -43,7 +43,7 @@ import { messageJson, renderJson } from '../render/json.js';
 import { renderPage } from '../render/page.js';
 import type { Column } from '../render/table.js';
 import { oneLine } from '../render/text.js';
-import { resolveService } from '../resolve.js';
+import { resolveService } from '../../../features/resolve.js';
 import type { ServiceFlags } from '../service/flags.js';
 import { followService } from '../service/follow.js';
 import { createOptions, serviceOptions, updateOptions, WAIT_OPTIONS } from '../service/options.js';

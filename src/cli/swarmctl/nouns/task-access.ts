@@ -2,7 +2,7 @@ import { Option } from 'commander';
 
 import { attach, exec, isProcess } from '../../../features/tunnels/client/exec.js';
 import { CommandExit, repeatedOption, type Noun } from '../program.js';
-import { resolveTask } from '../resolve.js';
+import { resolveTask } from '../../../features/resolve.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import type { CopyFlags } from './task-copy.js';

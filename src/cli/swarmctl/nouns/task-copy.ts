@@ -8,7 +8,7 @@ import {
 } from '../../../features/tunnels/client/copy.js';
 import { localFiles } from '../../../platform/local-files/index.js';
 import { byteProgress } from '../byte-progress.js';
-import { resolveTask } from '../resolve.js';
+import { resolveTask } from '../../../features/resolve.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 

@@ -9,7 +9,7 @@ import { lastState, portsText, reason, shownTasks, tasksTable } from '../pages/t
 import type { Program } from '../program.js';
 import { renderPage } from '../render/page.js';
 import type { Column } from '../render/table.js';
-import { resolveTask } from '../resolve.js';
+import { resolveTask } from '../../../features/resolve.js';
 import type { Session } from '../session.js';
 import { addLogsCommand } from './logs.js';
 import { addAccessCommands } from './task-access.js';

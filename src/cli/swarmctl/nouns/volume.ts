@@ -20,7 +20,7 @@ import { availabilityWord, volumePage } from '../pages/volume.js';
 import { listOption, repeatedOption, type Noun, type Program } from '../program.js';
 import { renderPage } from '../render/page.js';
 import type { Column } from '../render/table.js';
-import { resolve } from '../resolve.js';
+import { resolve } from '../../../features/resolve.js';
 import type { Session } from '../session.js';
 import { badValue, UsageError } from '../usage-error.js';
 import { parseChoice } from '../values/choice.js';

@@ -17,7 +17,7 @@ import { Code, isSwarmError } from '../../../base/index.js';
 import { listOption, type Program } from '../program.js';
 import { messageJson } from '../render/json.js';
 import { oneLine } from '../render/text.js';
-import { resolveNode, resolveService } from '../resolve.js';
+import { resolveNode, resolveService } from '../../../features/resolve.js';
 import type { Session } from '../session.js';
 import { badValue, UsageError } from '../usage-error.js';
 

@@ -2,7 +2,7 @@ import { ExplainTaskResponseSchema, TaskState, type ExplainTaskResponse } from '
 import type { Noun } from '../program.js';
 import type { Column } from '../render/table.js';
 import { oneLine } from '../render/text.js';
-import { resolveTask } from '../resolve.js';
+import { resolveTask } from '../../../features/resolve.js';
 import type { Session } from '../session.js';
 
 const COLUMNS: readonly Column[] = [

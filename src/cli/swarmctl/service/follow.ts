@@ -1,103 +1,15 @@
-import { isJob, UpdateStatus_UpdateState, type Service } from '../../../api/index.js';
-import { Code, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
-import { patiently, readService } from '../../../features/connection.js';
-import { THRESHOLDS } from '../../../specs/replicas.js';
-import { judgeProgress, type Aim, type Progress, type ServiceView } from '../../../specs/service-progress.js';
+import { awaitService, type FollowOptions } from '../../../features/deployments/client/follow-service.js';
 import type { Session } from '../session.js';
 import { ProgressView } from './progress-view.js';
 
-/** Minimum poll interval. */
-const LOOK_PERIOD_MS = 250;
-
-/** Minimum ratio of pause to poll duration, so that a large service is polled less often. */
-const PAUSE_PER_LOOK = 4;
-
-export interface FollowOptions {
-  readonly aim: Aim;
-  /** Give up if the service is not settled by then. Undefined: no limit. */
-  readonly timeoutMs?: number | undefined;
-}
-
-/**
- * Shows the progress of a service until it is as declared.
- * @throws SwarmError if it cannot get there: the update was paused or rolled back, tasks failed for good, or the time
- * is up.
- */
+/** Shows the progress of a service until it is as declared, and fails as {@link awaitService} does. */
 export async function followService(session: Session, serviceId: string, options: FollowOptions): Promise<void> {
-  const { clock, signal } = session;
   const view = new ProgressView(session.terminal);
-  const startMs = clock.monotonicMs();
-  let since: Pick<Progress, 'state' | 'reasons'> = { state: 'working', reasons: [] };
-  let sinceMs = startMs;
-  let cause = '';
   try {
-    while (true) {
-      const lookedMs = clock.monotonicMs();
-      const seen = await lookPatiently(session, serviceId);
-      const progress = withVersion(judgeProgress(seen, options.aim), seen.service);
-      cause = rollbackCause(seen.service) ?? cause;
-      await view.show(progress);
-      const nowMs = clock.monotonicMs();
-      const { state, reasons } = progress;
-      if (since.state !== state) sinceMs = nowMs;
-      // Why a task failed is not shown while its successor runs, if only for a moment.
-      if (since.state !== state || reasons.length > 0) since = { state, reasons };
-      if (state !== 'working' && nowMs - sinceMs >= THRESHOLDS.command.steadyMs)
-        return conclude(seen, { ...progress, ...since }, cause);
-      if (options.timeoutMs !== undefined && nowMs - startMs >= options.timeoutMs) throw timedOut(progress);
-      await sleep(clock, Math.max(LOOK_PERIOD_MS, (nowMs - lookedMs) * PAUSE_PER_LOOK), signal);
-    }
+    await awaitService(session, serviceId, options, (progress) => view.show(progress));
   } catch (error) {
-    if (signal.aborted)
+    if (session.signal.aborted)
       await session.note(`swarmctl: stopped waiting; the swarm goes on: see swarmctl service ps ${serviceId}`);
     throw error;
   }
-}
-
-/** "0/3 running" alone would look like an outage while the other version serves. */
-function withVersion(progress: Progress, service: Service): Progress {
-  if (isJob(service) || !progress.isChanging) return progress;
-  const { ROLLBACK_STARTED, ROLLBACK_PAUSED } = UpdateStatus_UpdateState;
-  const isBack = [ROLLBACK_STARTED, ROLLBACK_PAUSED].some((state) => state === service.updateStatus?.state);
-  return { ...progress, headline: `${isBack ? 'previous' : 'new'} version ${progress.headline}` };
-}
-
-function conclude({ service }: ServiceView, progress: Progress, cause: string): void {
-  if (progress.state === 'settled') return;
-  const isRolledBack = service.updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_COMPLETED;
-  const failure = isRolledBack && cause !== '' ? cause : (progress.failure ?? '');
-  throw new SwarmError(Code.ABORTED, `service ${progress.name}: ${failure}${detailsOf(progress)}`);
-}
-
-function timedOut(progress: Progress): SwarmError {
-  const message = `service ${progress.name}: gave up waiting: ${progress.headline}${detailsOf(progress)}`;
-  return new SwarmError(Code.DEADLINE_EXCEEDED, message);
-}
-
-export function detailsOf({ reasons }: Progress): string {
-  return reasons.length === 0 ? '' : ` (${reasons.join('; ')})`;
-}
-
-/** Why a rollback began. The status loses this message when the rollback ends. */
-function rollbackCause({ updateStatus }: Service): string | undefined {
-  return updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_STARTED ? updateStatus.message : undefined;
-}
-
-async function lookPatiently(session: Session, serviceId: string): Promise<ServiceView> {
-  try {
-    return await patiently(session, () => look(session, serviceId));
-  } catch (error) {
-    if (!isSwarmError(error, Code.NOT_FOUND)) throw error;
-    throw new SwarmError(Code.NOT_FOUND, `service ${serviceId} was removed meanwhile`);
-  }
-}
-
-async function look(session: Session, serviceId: string): Promise<ServiceView> {
-  const { control, call } = session;
-  const service = await readService(session, serviceId);
-  const [{ tasks }, { nodes }] = await Promise.all([
-    control.listTasks({ filters: { serviceIds: [serviceId] } }, call),
-    control.listNodes({}, call),
-  ]);
-  return { service, tasks, nodes };
 }

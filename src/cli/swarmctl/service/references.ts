@@ -1,6 +1,6 @@
 import type { Config, Secret } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
-import { resolve } from '../resolve.js';
+import { resolve } from '../../../features/resolve.js';
 import type { Session } from '../session.js';
 import { parseEnvironmentFile } from '../values/env-file.js';
 import { addedNames } from './container.js';

@@ -2,7 +2,7 @@ import { fromJson, type JsonValue } from '@bufbuild/protobuf';
 
 import { ServiceSpecSchema, serviceNetworks, type ServiceSpec } from '../../../api/index.js';
 import { decodeText, errorText } from '../../../base/index.js';
-import { resolve } from '../resolve.js';
+import { resolve } from '../../../features/resolve.js';
 import type { Session } from '../session.js';
 import { asUsage, UsageError } from '../usage-error.js';
 

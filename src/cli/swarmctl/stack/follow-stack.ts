@@ -61,7 +61,7 @@ async function conclude(session: Session, deployment: Deployment): Promise<void>
   if (state === Deployment_State.OVERTAKEN) {
     throw new SwarmError(
       Code.ABORTED,
-      `the deployment was overtaken: ${reason}; see ${session.command} stack follow ${stack}`,
+      `the deployment was overtaken: ${reason}; see ${session.command} stack follow ${shellWord(stack)}`,
     );
   }
   if (state === Deployment_State.FAILED) {
@@ -89,7 +89,7 @@ async function tellFailure(session: Session, deployment: Deployment): Promise<vo
   for (const { task } of failedTasks) await session.note(`more: ${session.command} task why ${shellWord(task)}`);
   const back = wayBackCommand(deployment);
   if (goesBack) {
-    await session.note(`the swarm is rolling it back: see ${session.command} stack follow ${stack}`);
+    await session.note(`the swarm is rolling it back: see ${session.command} stack follow ${shellWord(stack)}`);
   } else if (back !== undefined) await session.note(`to go back: ${commandLine(back, session.command)}`);
 }
 

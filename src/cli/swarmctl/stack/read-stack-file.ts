@@ -16,7 +16,7 @@ import type { MemoryStore } from '../../../store/index.js';
 import type { RunDocker } from '../compose/docker-command.js';
 import { oneLine } from '../render/text.js';
 import type { Session } from '../session.js';
-import { withExactImages, type FindImage } from './stack-images.js';
+import { withExactImages, type FindImage } from '../../../features/images/client/stack-images.js';
 import { askingForNetworks } from './stored-networks.js';
 import { translatorEngine } from './translator-engine.js';
 

@@ -1,3 +1,4 @@
+import { shellWord } from '../../../base/index.js';
 import { shownNodeName } from '../../../api/index.js';
 import {
   RemovalsRefused,
@@ -41,7 +42,7 @@ export async function removeAndTell(session: Session, stack: string, timeoutMs: 
     await removeStack(session, stack, timeoutMs, tell);
   } catch (error) {
     if (begun.keptLines === undefined) throw error;
-    const again = `${session.command} stack rm ${stack}`;
+    const again = `${session.command} stack rm ${shellWord(stack)}`;
     await session.note(`swarmctl: stack ${stack} is not removed yet: to go on, correct any refusal, and run ${again}`);
     throw error instanceof RemovalsRefused ? new ReportedFailure() : error;
   } finally {
@@ -55,6 +56,6 @@ function keptLine({ command }: Session, volume: KeptVolume, names: Names): strin
   if (kind !== 'local') return `kept cluster volume ${name}; see ${command} volume ls, and ${command} volume rm`;
   const where = volume.hostname ?? volume.nodeIds.map((id) => names.get(id) ?? id).join(', ');
   if (volume.user !== undefined) return `kept volume ${name} on ${where}, which service ${volume.user} uses`;
-  const forget = volume.hostname === undefined ? '' : `, then ${command} data forget ${name}`;
-  return `kept volume ${name} on ${where}; to delete its data: docker volume rm ${name} there${forget}`;
+  const forget = volume.hostname === undefined ? '' : `, then ${command} data forget ${shellWord(name)}`;
+  return `kept volume ${name} on ${where}; to delete its data: docker volume rm ${shellWord(name)} there${forget}`;
 }

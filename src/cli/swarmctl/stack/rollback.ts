@@ -12,7 +12,7 @@ import { endingWithLeftDatabases, tellLeftDatabases } from '../left-databases.js
 import { restoreText } from '../pages/stack.js';
 import type { World } from '../program.js';
 import { oneLine } from '../render/text.js';
-import { resolveService } from '../resolve.js';
+import { resolveService } from '../../../features/resolve.js';
 import { followService } from '../service/follow.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';

@@ -1,5 +1,5 @@
 import type { Deployment, DeploymentOrder } from '../../../api/index.js';
-import { newId, SwarmError } from '../../../base/index.js';
+import { newId, SwarmError, shellWord } from '../../../base/index.js';
 import type { Report } from '../../../features/connection.js';
 import {
   orderOf,
@@ -55,7 +55,7 @@ export function submitNotes(session: Session, stack: string): Report<SubmitEvent
       case 'stopped-waiting':
         return 'swarmctl: stopped waiting; no service was changed';
       case 'answer-lost':
-        return `swarmctl: the swarm may have got the deployment, and then goes on: see ${session.command} stack follow ${stack}`;
+        return `swarmctl: the swarm may have got the deployment, and then goes on: see ${session.command} stack follow ${shellWord(stack)}`;
       case 'volume-stays-assigned':
         return `swarmctl: volume ${event.volume} was assigned to ${event.node}, and stays so`;
     }

@@ -9,8 +9,7 @@ import {
   type ServiceSpec,
   type StackItem,
 } from '../../../api/index.js';
-import { shellWord } from '../../../base/index.js';
-import { oneLine } from '../render/text.js';
+import { oneLine, shellWord } from '../../../base/index.js';
 import {
   chooseImage,
   digestOf,

@@ -1,5 +1,5 @@
 import { parseImageReference, type ImageReference, type Platform } from '../../../api/index.js';
-import type { RegistryAnswer } from '../../../features/images/client/registry.js';
+import type { RegistryAnswer } from './registry.js';
 
 /** An image as a spec names it. */
 export interface ExactImage {

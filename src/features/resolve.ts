@@ -10,24 +10,23 @@ import {
   type Node,
   type Service,
   type Task,
-} from '../../api/index.js';
-import { Code, isSwarmError, SwarmError, refusal } from '../../base/index.js';
-import { CRON_OF_LABEL } from '../../features/automation/model/index.js';
-import { lookupsAt, type Named } from '../../rpc/index.js';
-import { replicasOf } from '../../specs/replicas.js';
-import type { Session } from './session.js';
-import { UsageError } from './usage-error.js';
+} from '../api/index.js';
+import { Code, isSwarmError, SwarmError, refusal } from '../base/index.js';
+import { CRON_OF_LABEL } from './automation/model/index.js';
+import { lookupsAt, type Named } from '../rpc/index.js';
+import { replicasOf } from '../specs/replicas.js';
+import { ArgumentError, type Connection } from './connection.js';
 
 /** Matches listed in the error for an ambiguous name. */
 const MATCHES_SHOWN_MAX = 5;
 
 /** Finds the one object that a user means. */
 export async function resolve<K extends keyof Named>(
-  { control, call }: Session,
+  { control, call }: Connection,
   kind: K,
   given: string,
 ): Promise<Named[K]> {
-  if (given === '') throw new UsageError(`the id or name of a ${kind} must not be empty`);
+  if (given === '') throw new ArgumentError(`the id or name of a ${kind} must not be empty`);
   const { by, objects } = await findObjects(given, lookupsAt(control, call)[kind]);
   const [first] = objects;
   if (first === undefined) throw new SwarmError(Code.NOT_FOUND, `${kind} ${given} not found`);
@@ -52,11 +51,11 @@ function ambiguous(
 const SELF = 'self';
 
 /** Finds a node by id, hostname or id prefix, or the node of the manager that answers. */
-export async function resolveNode(session: Session, given: string): Promise<Node> {
-  return resolve(session, 'node', given === SELF ? await ownNodeId(session) : given);
+export async function resolveNode(connection: Connection, given: string): Promise<Node> {
+  return resolve(connection, 'node', given === SELF ? await ownNodeId(connection) : given);
 }
 
-async function ownNodeId({ operator, call }: Session): Promise<string> {
+async function ownNodeId({ operator, call }: Connection): Promise<string> {
   try {
     return (await operator.examine({ askMembers: false }, call)).self?.nodeId ?? SELF;
   } catch (error) {
@@ -66,8 +65,8 @@ async function ownNodeId({ operator, call }: Session): Promise<string> {
   }
 }
 
-export function resolveService(session: Session, given: string): Promise<Service> {
-  return resolve(session, 'service', given);
+export function resolveService(connection: Connection, given: string): Promise<Service> {
+  return resolve(connection, 'service', given);
 }
 
 /**
@@ -75,39 +74,39 @@ export function resolveService(session: Session, given: string): Promise<Service
  * service. If a service has only one place, its name is enough.
  * @param wanted which of the two to take while a new task stands by for the old one.
  */
-export async function resolveTask(session: Session, given: string, wanted: 'old' | 'new' = 'old'): Promise<Task> {
-  const tasks = await tasksInPlace(session, given);
-  const inPlace = presentOf(tasks.length > 0 ? tasks : await tasksOfOnlyPlace(session, given), wanted);
+export async function resolveTask(connection: Connection, given: string, wanted: 'old' | 'new' = 'old'): Promise<Task> {
+  const tasks = await tasksInPlace(connection, given);
+  const inPlace = presentOf(tasks.length > 0 ? tasks : await tasksOfOnlyPlace(connection, given), wanted);
   if (inPlace !== undefined) return inPlace;
-  return resolve(session, 'task', given).catch(async (error: unknown) => {
+  return resolve(connection, 'task', given).catch(async (error: unknown) => {
     if (!isSwarmError(error, Code.NOT_FOUND)) throw error;
-    throw new SwarmError(Code.NOT_FOUND, error.message + (await taskHint(session, given)));
+    throw new SwarmError(Code.NOT_FOUND, error.message + (await taskHint(connection, given)));
   });
 }
 
 /** Users often leave out the slot or the name of the stack, and do not know that the slots of jobs start at 0. */
-async function taskHint(session: Session, given: string): Promise<string> {
-  const { services } = await session.control.listServices({}, session.call);
+async function taskHint(connection: Connection, given: string): Promise<string> {
+  const { services } = await connection.control.listServices({}, connection.call);
   const names = [given, given.replace(/\.[^.]*$/, '')];
   const meant =
     services.find((service) => names.includes(nameOf(service))) ??
     services.find((service) => names.some((name) => nameOf(service).endsWith(`_${name}`)));
   if (meant === undefined) return '';
-  const { name, places } = await placesOf(session, meant);
+  const { name, places } = await placesOf(connection, meant);
   const [place] = places.keys();
   if (place === undefined) return `: service ${name} has no tasks`;
-  return `: write it like ${name}.${place}; ${session.command} service ps ${name} lists the tasks`;
+  return `: write it like ${name}.${place}; swarmctl service ps ${name} lists the tasks`;
 }
 
-async function tasksOfOnlyPlace(session: Session, name: string): Promise<readonly Task[]> {
-  const [service] = (await session.control.listServices({ filters: { names: [name] } }, session.call)).services;
-  const [only, ...others] = service === undefined ? [] : (await placesOf(session, service)).places.values();
+async function tasksOfOnlyPlace(connection: Connection, name: string): Promise<readonly Task[]> {
+  const [service] = (await connection.control.listServices({ filters: { names: [name] } }, connection.call)).services;
+  const [only, ...others] = service === undefined ? [] : (await placesOf(connection, service)).places.values();
   return only === undefined || others.length > 0 ? [] : only;
 }
 
 /** The tasks that are not being removed, by their slot or node. For a cron job, those of its last run. */
 async function placesOf(
-  { control, call }: Session,
+  { control, call }: Connection,
   given: Service,
 ): Promise<{ readonly name: string; readonly places: ReadonlyMap<string, readonly Task[]> }> {
   const runs = await control.listServices({ filters: { labels: { [CRON_OF_LABEL]: nameOf(given) } } }, call);
@@ -121,7 +120,7 @@ async function placesOf(
 }
 
 /** The tasks at a place of a service. The last dot separates service and place; ids have no dots. */
-async function tasksInPlace({ control, call }: Session, given: string): Promise<readonly Task[]> {
+async function tasksInPlace({ control, call }: Connection, given: string): Promise<readonly Task[]> {
   const dot = given.lastIndexOf('.');
   if (dot <= 0) return [];
   const [name, place] = [given.slice(0, dot), given.slice(dot + 1)];
@@ -147,8 +146,8 @@ function presentOf(tasks: readonly Task[], wanted: 'old' | 'new'): Task | undefi
 }
 
 /** After a restore or a rejoin, the node that a machine was has the same name, and is down. */
-export async function resolveReadyNode(session: Session, given: string): Promise<Node> {
-  const { nodes } = await session.control.listNodes({ filters: { names: [given] } }, session.call);
+export async function resolveReadyNode(connection: Connection, given: string): Promise<Node> {
+  const { nodes } = await connection.control.listNodes({ filters: { names: [given] } }, connection.call);
   const [ready, ...others] = nodes.filter(({ status }) => status?.state === NodeStatus_State.READY);
-  return ready !== undefined && others.length === 0 ? ready : resolveNode(session, given);
+  return ready !== undefined && others.length === 0 ? ready : resolveNode(connection, given);
 }
