@@ -46,6 +46,7 @@ export function storeLatest(tx: WriteTransaction, random: Random, latest: Latest
   const old = oldRecordOf(tx, stack);
   const stored = new Map(deploymentsOf(tx, stack).map((one) => [one.number, one]));
   const history = historyOf(tx, stack, old);
+  if (old !== undefined && isOnlyImported(history, stored, latest)) return;
   for (const one of [...history.filter((each) => each.number !== number), latest]) {
     const before = stored.get(one.number);
     stored.delete(one.number);
@@ -54,6 +55,18 @@ export function storeLatest(tx: WriteTransaction, random: Random, latest: Latest
   for (const repeated of stored.values()) removeDeployment(tx, repeated);
   if (old === undefined || equals(StackStatusSchema, latestIn(history, stack).stackStatus, latest.stackStatus)) return;
   tx.remove('resource', old.id);
+}
+
+/** The records of an older release stay as they are until there is more to store than its own status. */
+function isOnlyImported(
+  history: readonly Deployment[],
+  stored: ReadonlyMap<number, Deployment>,
+  latest: Latest,
+): boolean {
+  const isSame = (one: Deployment, other: Deployment | undefined): boolean =>
+    other !== undefined && equals(DeploymentSchema, one, other);
+  const isStored = (one: Deployment): boolean => isSame({ ...one, stackStatus: undefined }, stored.get(one.number));
+  return history.length === stored.size && isSame(latest, history.at(-1)) && history.every(isStored);
 }
 
 /** The last automatic rollback, until somebody deploys again. New data count as that if only data went back. */
