@@ -19,6 +19,10 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a stock engine 
   describe.each(everyCli())('with CLI $version', (cli) => comparison(cli));
 });
 
+/** A stock engine takes start-first with a host port in silence, and then waits for ever. */
+const PORT_ORDER_WARNING =
+  'with a port in host mode, old tasks stop first, as new ones need their ports: remove start-first';
+
 function comparison(cli: InstalledCli): void {
   const lab = useLab();
   // A version that both engines and the client know. The client might otherwise send more to ours.
@@ -36,7 +40,9 @@ function comparison(cli: InstalledCli): void {
     const node = line.includes('$node') ? await docker.ok(['node', 'ls', '--quiet']) : '';
     const { code, stdout, stderr } = await docker.run(wordsOf(line.replace('$node', node)), { env });
     if (code !== 0) failed.add(line);
-    const lines = neutral(`exit code ${code}\n${stdout}${stderr}`).split('\n');
+    const lines = neutral(`exit code ${code}\n${stdout}${stderr.replaceAll(`${PORT_ORDER_WARNING}\n`, '')}`).split(
+      '\n',
+    );
     return isOrdered ? lines : lines.sort();
   }
 
