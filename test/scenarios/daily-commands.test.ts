@@ -29,13 +29,14 @@ async function begin() {
   });
   await cluster.wait(cluster.addManager().life?.node.ready ?? Promise.resolve());
   const { service, after } = operated(cluster);
-  const start = (command: string) => {
+  const start = (command: string, columns?: number) => {
     const shell = Object.assign(new TestWorld(), { clock: cluster.clock });
     shell.terminal.input = 'data';
+    shell.terminal.columns = columns;
     shell.channel = cluster.network.host(cluster.manager.host).dialSocket(CONTROL_SOCKET);
     return { ended: shell.run(command), interrupt: () => shell.interrupt.abort(canceled('swarmctl')) };
   };
-  const run = (command: string) => cluster.wait(start(command).ended, 120_000);
+  const run = (command: string, columns?: number) => cluster.wait(start(command, columns).ended, 120_000);
   await run(`network create --name shop_default --driver overlay ${SHOP}`);
   await run(`secret create shop_key ${SHOP}`);
   await run(`config create shop_conf ${SHOP}`);
@@ -69,11 +70,11 @@ describe('stack ps and stack logs', () => {
     expect((await run('stack logs shop db')).out).toBe('');
   });
 
-  it('leave runs of cron jobs out of tables, and say how to see them', async () => {
+  it('leave runs of cron jobs out of tables at a terminal, and say how to see them', async () => {
     const { run } = await begin();
     for (let runs = 0; runs < 3; runs++) await run('service run shop_report');
     const runsIn = async (command: string) => {
-      const { out, err } = await run(command);
+      const { out, err } = await run(command, 200);
       return [new Set(out.match(/shop_report-[\w-]+/g)).size, err];
     };
     expect(await runsIn('service ls')).toEqual([0, 'not listed: 3 runs of cron jobs; see swarmctl service ls --all\n']);
@@ -83,6 +84,7 @@ describe('stack ps and stack logs', () => {
     ]);
     for (const command of ['service ls --all', 'service ls --json', 'stack ps shop --all'])
       expect(await runsIn(command)).toEqual([3, '']);
+    expect(new Set((await run('service ls')).out.match(/shop_report-[\w-]+/g)).size).toBe(3);
     expect(JSON.parse((await run('stack ps shop --json')).out)).toHaveLength(4);
     expect((await run('service ls --quiet')).out.match(/\S+/g)).toHaveLength(6);
     expect((await run('stack ps shop --quiet')).out.match(/\S+/g)).toHaveLength(4);

@@ -7,13 +7,14 @@ export interface ListFlags {
   readonly quiet?: boolean;
 }
 
-/** Prints a list whose table leaves out these runs of cron jobs, and says so. `--quiet` and `--json` hide nothing. */
+/** Prints a list. At a terminal, its table leaves out these runs of cron jobs, and says so. */
 export async function printWithoutRuns(
   session: Session,
   { runs, flags, command }: { readonly runs: readonly Service[]; readonly flags: ListFlags; readonly command: string },
   print: (hiddenIds: ReadonlySet<string>) => Promise<void>,
 ): Promise<void> {
-  const hidden = flags.all === true || flags.quiet === true || session.flags.json ? [] : runs;
+  const isForScript = session.terminal.columns === undefined || flags.quiet === true || session.flags.json;
+  const hidden = flags.all === true || isForScript ? [] : runs;
   await print(new Set(hidden.map(({ id }) => id)));
   if (hidden.length === 0) return;
   await session.note(

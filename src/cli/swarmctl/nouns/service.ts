@@ -142,7 +142,7 @@ function addChanges(noun: Noun): void {
 function addReaders(noun: Noun): void {
   const all = new Option('-a, --all', 'show all tasks (default: only those meant to run)');
   const quiet = new Option('-q, --quiet', 'show ids only');
-  const withRuns = new Option('-a, --all', 'also show the runs of cron jobs, as --quiet and --json always do');
+  const withRuns = new Option('-a, --all', 'also show the runs of cron jobs, which the table leaves out at a terminal');
   noun.command<ListFlags>(
     { usage: 'ls', aliases: ['list'], description: 'List services', options: [withRuns, quiet] },
     (session, _args, flags) => list(session, flags),

@@ -41,10 +41,7 @@ export function addDailyCommands(noun: Noun, random: Random): void {
       aliases: ['tasks'],
       description: 'List the tasks of a stack, with those of its jobs and one-off commands',
       options: [
-        new Option(
-          '-a, --all',
-          'show all tasks (default: not those that were stopped or replaced, nor earlier cron runs)',
-        ),
+        new Option('-a, --all', 'show all tasks (default: not those that were stopped or replaced)'),
         new Option('-q, --quiet', 'show ids only'),
       ],
     },
