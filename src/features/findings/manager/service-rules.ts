@@ -23,7 +23,7 @@ import {
 import { argv, commandLine, remedy, type Remedy } from '../../../base/index.js';
 import { isPerNode } from '../../../manager/orchestrator/index.js';
 import { lackWords, needsOf } from '../../../specs/abilities.js';
-import { replicaKey, THRESHOLDS, type Replica } from '../../../specs/replicas.js';
+import { isLive, replicaKey, THRESHOLDS, type Replica } from '../../../specs/replicas.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
 import { by } from '../../../store/index.js';
 import { automaticChange } from '../../automation/model/index.js';
@@ -245,8 +245,7 @@ function failedJob(facts: ServiceFacts): Trouble | undefined {
 function waitingJob(facts: ServiceFacts): Trouble | undefined {
   const task = unplaced(facts);
   // It may wait for the room that the job's other tasks take.
-  const isBusy = (other: Task): boolean =>
-    isRunnable(other) && !hasEnded(other) && taskState(other) >= TaskState.ASSIGNED;
+  const isBusy = (other: Task): boolean => isLive(other) && taskState(other) >= TaskState.ASSIGNED;
   if (task === undefined || facts.tasks.some(isBusy)) return undefined;
   const name = nameOf(facts.service);
   return { code: 'job-waits', what: `job ${name} finds no node`, sinceMs: createdMs(task), ...causeIn(task, facts) };

@@ -2,7 +2,6 @@ import {
   hasEnded,
   isDown,
   isDrained,
-  isRunnable,
   NodeSpec_Availability,
   statusMs,
   TaskState,
@@ -12,6 +11,7 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { monotonicAt, newId, type Instant, type Logger, type Pace, type Random } from '../../../base/index.js';
+import { isLive } from '../../../specs/replicas.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
 import { by, type Batch, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { dataOfTask } from '../../data/model/index.js';
@@ -29,7 +29,6 @@ import {
   reasonOf,
   type MoveReason,
 } from './move-rules.js';
-import { isLive } from './spread.js';
 
 /** Pause before a task is moved again after its move has failed or was given up. */
 const BACK_OFF_MS = 60_000;
@@ -245,9 +244,7 @@ function giveUpAtMs({ task, sinceMs }: Replacement): number {
 function isToLeave(tx: ReadTransaction, task: Task): boolean {
   if (taskWait(task) !== undefined) return false;
   const mode = tx.get('service', task.serviceId)?.spec?.mode.case;
-  if (mode === 'replicated') return isLive(task);
-  if (mode !== 'replicatedJob' && mode !== 'globalJob') return false;
-  return isRunnable(task) && !hasEnded(task);
+  return (mode === 'replicated' || mode === 'replicatedJob' || mode === 'globalJob') && isLive(task);
 }
 
 function isLost(node: Node | undefined): boolean {

@@ -9,6 +9,7 @@ import {
   type Pace,
   type Random,
 } from '../../../base/index.js';
+import { isLive } from '../../../specs/replicas.js';
 import {
   by,
   runReconciler,
@@ -20,7 +21,7 @@ import {
 import { movedFrom } from '../model/index.js';
 import { immovableReason, isReplacement, movesOnJoin } from './move-rules.js';
 import { Moves } from './moves.js';
-import { isLive, planSpread, type SpreadMove } from './spread.js';
+import { planSpread, type SpreadMove } from './spread.js';
 
 /** How long a node must be ready before tasks move to it, so that nodes that come and go get none. */
 const JOIN_SETTLE_MS = 30_000;

@@ -1,4 +1,4 @@
-import { hasEnded, TaskState, type Node, type Service, type Task } from '../../../api/index.js';
+import type { Node, Service, Task } from '../../../api/index.js';
 
 /** A task that should run on another node. */
 export interface SpreadMove {
@@ -142,9 +142,4 @@ function pathOf(service: Service, node: Node): readonly string[] {
     }
     return [];
   });
-}
-
-/** Whether the task should run and has not ended. */
-export function isLive(task: Task): boolean {
-  return task.desiredState <= TaskState.RUNNING && !hasEnded(task);
 }
