@@ -37,6 +37,20 @@ describe('control groups', () => {
     expect(content('swarmkit-ts', 'cgroup.subtree_control')).toBe('+memory +cpu +pids');
   });
 
+  it('of version 2 are below the group that systemd delegates, and are also found at the top', async () => {
+    const unit = join('system.slice', 'swarmd.service');
+    writeFileSync(join(root, 'cgroup.controllers'), 'memory cpu pids');
+    mkdirSync(join(root, unit, 'swarmd'), { recursive: true });
+    writeFileSync(join(root, unit, 'cgroup.procs'), '77\n');
+    const [earlier = ''] = await new Cgroups(root, CLOCK, `0::/${unit}\n`).create('t0', LIMITS);
+    writeFileSync(earlier, '');
+    const cgroups = new Cgroups(root, CLOCK, `0::/${unit}/swarmd\n`);
+    expect(await cgroups.create('t1', LIMITS)).toEqual([join(root, unit, 'swarmkit-ts', 't1', 'cgroup.procs')]);
+    expect(content(unit, 'cgroup.subtree_control')).toBe('+memory +cpu +pids');
+    expect(content(unit, 'swarmd', 'cgroup.procs')).toBe('77');
+    expect(cgroups.entrances('t0')).toEqual([join(root, 'swarmkit-ts', 't0', 'cgroup.procs')]);
+  });
+
   it('allow as much swap as memory, if the kernel counts it', async () => {
     writeFileSync(join(root, 'cgroup.controllers'), 'memory cpu pids');
     mkdirSync(join(root, 'swarmkit-ts', 't1'), { recursive: true });

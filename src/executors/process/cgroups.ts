@@ -1,14 +1,17 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { readFile, rmdir, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 
 import { Code, SwarmError, errorText, sleep, NEVER } from '../../base/index.js';
 import type { Clock } from '../../base/index.js';
 import { makeDirectories } from '../../platform/make-directory.js';
+import { aboutOwnProcess } from '../../platform/proc.js';
 import { errorCode, isMissing } from './files.js';
 
 /** The parent of the groups of all tasks with limits. */
 const PARENT = 'swarmkit-ts';
+/** The group in which systemd starts the agent, below the one that it delegates to the unit. */
+const AGENT_GROUP = 'swarmd';
 /** CPU accounting period in microseconds. Source: the kernel's default. */
 const CPU_PERIOD_US = 100_000;
 /** Minimum CPU quota that the kernel accepts, in microseconds. */
@@ -39,6 +42,8 @@ export class Cgroups {
   constructor(
     readonly root: string,
     readonly clock: Clock,
+    /** The agent's own groups, as in /proc/self/cgroup. */
+    readonly memberships = aboutOwnProcess('cgroup'),
   ) {}
 
   /**
@@ -116,11 +121,14 @@ export class Cgroups {
   }
 
   async #createUnified(taskId: string, settings: readonly Setting[]): Promise<readonly string[]> {
-    const parent = join(this.root, PARENT);
+    const top = this.#delegated() ?? this.root;
+    const parent = join(top, PARENT);
     const group = join(parent, taskId);
     await makeDirectories(parent);
+    // A group with processes cannot pass controllers on, and tasks may be left there from before the unit had a subgroup.
+    if (top !== this.root) for (const pid of await members(top)) await move(pid, join(top, AGENT_GROUP));
     const controllers = settings.map(({ controller }) => `+${controller}`).join(' ');
-    for (const folder of [this.root, parent]) await writeFile(join(folder, 'cgroup.subtree_control'), controllers);
+    for (const folder of [top, parent]) await writeFile(join(folder, 'cgroup.subtree_control'), controllers);
     await makeDirectories(group);
     for (const {
       unified: [file, value],
@@ -145,19 +153,27 @@ export class Cgroups {
 
   #groupsOf(taskId: string): readonly string[] {
     const parents = this.#unified()
-      ? [join(this.root, PARENT)]
+      ? [this.#delegated() ?? [], this.root].flat().map((top) => join(top, PARENT))
       : (['memory', 'cpu', 'pids'] as const).map((controller) => this.#legacyParent(controller));
     return parents.map((parent) => join(parent, taskId)).filter((group) => existsSync(group));
   }
 
+  /** The group of the agent's unit, whose limits then apply to all tasks. Before systemd 254 it cannot have subgroups. */
+  #delegated(): string | undefined {
+    const own = this.#ownGroup('');
+    return basename(own) === AGENT_GROUP ? join(this.root, dirname(own)) : undefined;
+  }
+
   /** Below the agent's own group if that is visible, so that the agent's limits apply to its tasks too. */
   #legacyParent(controller: string): string {
-    const line = readFileSync('/proc/self/cgroup', 'latin1')
-      .split('\n')
-      .map((text) => text.split(':'))
-      .find(([, names]) => names?.split(',').includes(controller));
-    const own = join(this.root, controller, line?.[2] ?? '/');
+    const own = join(this.root, controller, this.#ownGroup(controller));
     return join(existsSync(own) ? own : join(this.root, controller), PARENT);
+  }
+
+  /** @param controller empty for version 2. */
+  #ownGroup(controller: string): string {
+    const lines = this.memberships.split('\n').map((text) => text.split(':'));
+    return lines.find(([, names]) => names?.split(',').includes(controller))?.[2] ?? '/';
   }
 }
 
@@ -203,6 +219,14 @@ async function members(group: string): Promise<readonly number[]> {
   } catch (error) {
     if (isMissing(error)) return [];
     throw error;
+  }
+}
+
+async function move(pid: number, group: string): Promise<void> {
+  try {
+    await writeFile(join(group, 'cgroup.procs'), `${pid}`);
+  } catch (error) {
+    if (!isMissing(error)) throw error;
   }
 }
 

@@ -64,6 +64,10 @@ const CPU_WEIGHT = `# A container has a weight of 100. Many busy ones must not m
 CPUWeight=1000
 `;
 
+const SUBGROUP = `# It leaves the unit's own group free for the groups of tasks with limits. systemd before 254 ignores it.
+DelegateSubgroup=swarmd
+`;
+
 /**
  * @param command program and arguments.
  * @param isDocker whether the Docker engine runs the tasks, and systemd owns the socket.
@@ -88,7 +92,7 @@ KillMode=process
 Delegate=yes
 # As for Docker: when memory runs out, the kernel kills tasks first.
 OOMScoreAdjust=-500
-${isDocker ? CPU_WEIGHT : ''}LimitNOFILE=1048576
+${isDocker ? CPU_WEIGHT : SUBGROUP}LimitNOFILE=1048576
 TasksMax=infinity
 
 [Install]
