@@ -1,4 +1,5 @@
 // Tasks outlive their node by design. This ends those of stopped nodes, by the records of the process executor.
+import { spawnSync } from 'node:child_process';
 // Node.js 20 has no globSync, and must get as far as the check of its version.
 import * as fs from 'node:fs';
 import { basename, dirname } from 'node:path';
@@ -22,10 +23,21 @@ function readRecord(path) {
 
 function killGroup({ pid, startTime }) {
   try {
-    const stat = fs.readFileSync(`/proc/${pid}/stat`, 'latin1');
-    // Another process may have this id by now. Source of the field: proc(5).
-    if (stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] === startTime) process.kill(-pid, 'SIGKILL');
+    // Another process may have this id by now.
+    if (startTimeOf(pid) === startTime) process.kill(-pid, 'SIGKILL');
   } catch (error) {
     if (error.code !== 'ENOENT' && error.code !== 'ESRCH') throw error;
   }
+}
+
+/** As the process executor records it. Source of the field: proc(5). */
+function startTimeOf(pid) {
+  if (!fs.existsSync('/proc/self/stat')) {
+    const options = { env: { PATH: '/bin:/usr/bin', LC_ALL: 'C', TZ: 'UTC' }, encoding: 'latin1' };
+    return spawnSync('ps', ['-p', `${pid}`, '-o', 'lstart='], options)
+      .stdout.trim()
+      .replaceAll(/\s+/g, ' ');
+  }
+  const stat = fs.readFileSync(`/proc/${pid}/stat`, 'latin1');
+  return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19];
 }

@@ -17,8 +17,8 @@ const START_TIMEOUT_MS = 30_000;
 const CONVERGE_TIMEOUT_MS = 60_000;
 const ANSWER_TIMEOUT_MS = 10_000;
 const STOP_TIMEOUT_MS = 20_000;
-/** Longest path of a socket. Source: unix(7). */
-const SOCKET_PATH_BYTES_MAX = 107;
+/** Longest path of a socket. Sources: unix(7) of Linux, and unix(4) of macOS. */
+const SOCKET_PATH_BYTES_MAX = process.platform === 'linux' ? 107 : 103;
 const USAGE = `usage: ${process.env.npm_lifecycle_event === 'start' ? 'npm start --' : 'swarmkit-ts'} [--once] [--port 4242]
   --once   check that the replicas answer, stop everything and exit
   --port   of the manager; the workers take the two behind it`;
@@ -327,11 +327,7 @@ function readOptions() {
 }
 
 function checkNode() {
-  if (process.platform !== 'linux') {
-    throw new Error(
-      'nodes run only on Linux: run this in a Linux machine or in WSL. swarmctl works here: see "With Docker" in README.md.',
-    );
-  }
+  if (process.platform === 'win32') throw new Error('on Windows, run this in WSL: tasks need sh.');
   const major = Number(process.versions.node.split('.')[0]);
   if (major >= 24) return;
   throw new Error(

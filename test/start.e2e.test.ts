@@ -9,6 +9,7 @@ import { runCommand, words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import { NODE, ROOT } from './support/package.js';
 import { installedClis, requires } from './support/requirements.js';
+import { HEAVY } from './support/time-limits.js';
 import { waitFor } from './support/wait.js';
 
 /** Writes its process id and the place of its configs to a file in $0, and marks a clean stop beside it. */
@@ -74,5 +75,19 @@ requires({ cli: true })('npm start', () => {
     expect(await ended).toEqual([0, null]);
     await waitFor('the end of the task', () => identify(Number(pid)) === undefined);
     expect([existsSync(configs), readdirSync(temporary)]).toEqual([false, []]);
+  });
+});
+
+requires({ root: true, netns: true })('npm start without what only Linux has', () => {
+  const lab = useLab();
+
+  it('runs its swarm, and ends its tasks', async () => {
+    const temporary = lab.makeDirectory('t');
+    const args = [NODE, `${ROOT}scripts/start.mjs`, '--once'];
+    const options = { env: { TMPDIR: temporary }, ...HEAVY };
+    const { code, stdout, stderr } = await runCommand(`${ROOT}test/support/without-linux.sh`, args, options);
+    expect([code, stdout], stderr).toEqual([0, expect.stringContaining('all 3 replicas answered')]);
+    for (const url of stdout.match(/http:\S+/g) ?? []) await expect(fetch(url)).rejects.toThrow('fetch failed');
+    expect(globSync(`${temporary}/swarmkit-ts-*`)).toEqual([]);
   });
 });

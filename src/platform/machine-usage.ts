@@ -1,24 +1,20 @@
 import { readFile, statfs } from 'node:fs/promises';
-import { availableParallelism } from 'node:os';
+import { availableParallelism, cpus, freemem, totalmem } from 'node:os';
 
 import type { DiskSpace, MachineSample } from '../agent/exec/index.js';
+import { hasProc } from './proc.js';
 
 /** Length of a clock tick in /proc/stat. Source: Linux, where it is fixed for programs. */
 export const TICK_MS = 10;
 
 /** Measures this machine. `dataDir` is a directory on the file system that holds the tasks' data. */
 export async function measureMachine(dataDir: string): Promise<MachineSample> {
-  const [stat, memory, disk] = await Promise.all([
-    readFile('/proc/stat', 'latin1'),
-    readFile('/proc/meminfo', 'latin1'),
-    statfs(dataDir),
-  ]);
-  const memoryBytesTotal = memoryField(memory, 'MemTotal');
+  const [cpuMs, disk] = await Promise.all([machineBusyMs(), statfs(dataDir)]);
   return {
-    cpuMs: busyMs(stat),
-    memoryBytes: memoryBytesTotal - memoryField(memory, 'MemAvailable'),
+    cpuMs,
+    memoryBytes: totalmem() - freemem(),
     processors: availableParallelism(),
-    memoryBytesTotal,
+    memoryBytesTotal: totalmem(),
     diskBytes: (disk.blocks - disk.bfree) * disk.bsize,
     // Leaves out the blocks reserved for root, as `df` does, because the disk is full for other users without them.
     diskBytesTotal: (disk.blocks - disk.bfree + disk.bavail) * disk.bsize,
@@ -44,7 +40,8 @@ export function busyMs(stat: string): number {
   return (user + nice + system + irq + softirq) * TICK_MS;
 }
 
-function memoryField(text: string, name: string): number {
-  const kilobytes = new RegExp(`^${name}:\\s*(\\d+) kB$`, 'm').exec(text)?.[1];
-  return Number(kilobytes ?? 0) * 1024;
+/** Node.js leaves out the time for soft interrupts, in which Linux handles packets. */
+async function machineBusyMs(): Promise<number> {
+  if (hasProc()) return busyMs(await readFile('/proc/stat', 'latin1'));
+  return cpus().reduce((sum, { times: { user, nice, sys } }) => sum + user + nice + sys, 0);
 }

@@ -1,7 +1,6 @@
-import { readFileSync } from 'node:fs';
-
 import type { ContainerSpec } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
+import { aboutOwnProcess } from '../../platform/proc.js';
 
 /** Linux capabilities, in the order of their bits. Source: capabilities(7). */
 const NAMES: readonly string[] = (
@@ -17,7 +16,7 @@ export type HasCapability = (name: string) => boolean;
 
 /** The agent's own capabilities, as reported by the kernel. */
 export function ownCapabilities(): HasCapability {
-  const bits = BigInt(`0x${/^CapEff:\s*([0-9a-f]+)$/m.exec(readFileSync('/proc/self/status', 'latin1'))?.[1] ?? '0'}`);
+  const bits = BigInt(`0x${/^CapEff:\s*([0-9a-f]+)$/m.exec(aboutOwnProcess('status'))?.[1] ?? '0'}`);
   return (name) => ((bits >> BigInt(NAMES.indexOf(name))) & 1n) === 1n;
 }
 

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { stat, writeFile } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 
@@ -11,6 +11,7 @@ import { capabilitySet, ownCapabilities } from './capabilities.js';
 import { checkBelowDirectory, dependencyFiles, writeDependencyFiles } from '../dependency-files.js';
 import { checkKept } from '../kept-in-memory.js';
 import { makeDirectories } from '../../platform/make-directory.js';
+import { aboutOwnProcess } from '../../platform/proc.js';
 import { taskEnvironment, withVariables } from './environment.js';
 import { findExecutable } from './executable.js';
 import { readIfExists, replaceFile } from './files.js';
@@ -193,7 +194,7 @@ export function oomScoreOf(ofSpec: bigint, ofAgent: bigint): number {
 }
 
 function ownOomScore(): bigint {
-  return BigInt(readFileSync('/proc/self/oom_score_adj', 'latin1').trim());
+  return BigInt(aboutOwnProcess('oom_score_adj').trim());
 }
 
 /** Setting a lower score than the agent's own needs a privilege. */

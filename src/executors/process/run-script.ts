@@ -1,9 +1,12 @@
+import { constants } from 'node:os';
+
 import { shellQuoted } from '../../base/index.js';
 import { isShellName } from './environment.js';
 
-/** Signals that the supervising shell ignores: all but KILL, CHLD, STOP and the two of the C library. */
-const TRAPPED = Array.from({ length: 64 }, (_, index) => index + 1).filter(
-  (signal) => ![9, 17, 19, 32, 33].includes(signal),
+const { SIGKILL, SIGCHLD, SIGSTOP } = constants.signals;
+/** Signals that the supervising shell ignores: all but KILL, CHLD, STOP and the two of Linux's C library. */
+const TRAPPED = Array.from({ length: process.platform === 'linux' ? 64 : 31 }, (_, index) => index + 1).filter(
+  (signal) => ![SIGKILL, SIGCHLD, SIGSTOP, 32, 33].includes(signal),
 );
 
 /** The inputs for the script of a supervising shell. */
@@ -40,7 +43,7 @@ read -r go || exit 0
 (
 exec 3>&1 </dev/null >>${shellQuoted(files.stdout)} 2>>${shellQuoted(files.stderr)}
 ${enter(plan)}
-read -r pid rest </proc/self/stat
+read -r pid rest 2>/dev/null </proc/self/stat || pid=$(exec /bin/sh -c 'echo $PPID')
 echo "$pid" >${shellQuoted(files.main)}
 echo "$pid" >&3
 exec 3>&-

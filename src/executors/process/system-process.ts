@@ -1,11 +1,13 @@
 import { readFileSync } from 'node:fs';
 
+import { hasProc } from '../../platform/proc.js';
 import { errorCode, isMissing } from './files.js';
+import { ps } from './ps.js';
 
 /** Identifies a process, even if its id is used again later. */
 export interface ProcessIdentity {
   readonly pid: number;
-  /** Clock ticks between boot and the start of the process. */
+  /** Clock ticks between boot and the start of the process, or without /proc the date of that start. */
   readonly startTime: string;
   readonly bootId: string;
 }
@@ -20,16 +22,26 @@ export function fieldsAfterName(stat: string): readonly string[] {
 
 /** The identity of a running process. Undefined if there is none, or only a zombie. */
 export function identify(pid: number): ProcessIdentity | undefined {
+  const [state = '', startTime] = hasProc() ? statusInProc(pid) : statusByPs(pid);
+  return startTime === undefined || /^[ZX]/.test(state) ? undefined : { pid, startTime, bootId: bootId() };
+}
+
+/** Empty if there is no such process. */
+type Status = readonly [state?: string | undefined, startTime?: string | undefined];
+
+function statusInProc(pid: number): Status {
   try {
     const fields = fieldsAfterName(readFileSync(`/proc/${pid}/stat`, 'latin1'));
-    const [state] = fields;
-    const startTime = fields[19];
-    if (state === 'Z' || state === 'X' || startTime === undefined) return undefined;
-    return { pid, startTime, bootId: bootId() };
+    return [fields[0], fields[19]];
   } catch (error) {
-    if (isMissing(error)) return undefined;
+    if (isMissing(error)) return [];
     throw error;
   }
+}
+
+function statusByPs(pid: number): Status {
+  const [[state, ...date] = []] = ps(['-p', `${pid}`], ['stat', 'lstart']);
+  return state === undefined ? [] : [state, date.join(' ')];
 }
 
 /** Whether exactly this process is still running. */
@@ -49,12 +61,13 @@ export function signalGroup(pid: number, signal: number): boolean {
     process.kill(-pid, signal);
     return true;
   } catch (error) {
-    if (errorCode(error) === 'ESRCH') return false;
+    // macOS refuses signals to a group that has only zombies.
+    if (errorCode(error) === 'ESRCH' || (errorCode(error) === 'EPERM' && process.platform === 'darwin')) return false;
     throw error;
   }
 }
 
 /** An id that changes with every boot. */
 export function bootId(): string {
-  return readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim();
+  return hasProc() ? readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim() : (statusByPs(1)[1] ?? '');
 }

@@ -2,17 +2,21 @@ import { readdir, readFile } from 'node:fs/promises';
 
 import type { TaskSample, UsageSample } from '../../agent/exec/index.js';
 import { measureMachine, TICK_MS } from '../../platform/machine-usage.js';
+import { hasProc } from '../../platform/proc.js';
 import { readJson } from '../../base/index.js';
 import { readIfExists } from './files.js';
 import { taskPaths, type Directories } from './paths.js';
+import { ps, psTimeMs } from './ps.js';
 import { fieldsAfterName, type ProcessIdentity } from './system-process.js';
 
 /** The key of the page size in a process's auxiliary vector. Source: getauxval(3). */
 const AT_PAGESZ = 6n;
 
+type ProcessSample = TaskSample & { readonly session: number };
+
 /** Measures the machine and the processes of tasks. Each task is a session of its own. */
 export async function measureProcesses(directories: Directories): Promise<UsageSample> {
-  const sessions = await sessionSamples(await pageBytes());
+  const sessions = totalsBySession(hasProc() ? await samplesInProc() : samplesByPs());
   const tasks = new Map<string, TaskSample>();
   for (const taskId of await readdir(directories.tasks)) {
     const text = await readIfExists(taskPaths(directories, taskId).supervisor);
@@ -29,23 +33,33 @@ export async function pageBytes(): Promise<number> {
   return Number(vector[vector.findIndex((key, at) => at % 2 === 0 && key === AT_PAGESZ) + 1]);
 }
 
-/** The total usage of each session's processes, by session id. */
-async function sessionSamples(page: number): Promise<ReadonlyMap<number, TaskSample>> {
+function totalsBySession(samples: readonly ProcessSample[]): ReadonlyMap<number, TaskSample> {
   const sessions = new Map<number, TaskSample>();
-  const pids = (await readdir('/proc')).filter((name) => /^\d+$/.test(name));
-  const stats = await Promise.all(pids.map((pid) => readFile(`/proc/${pid}/stat`, 'latin1').catch(() => '')));
-  for (const stat of stats) {
-    const used = processSample(stat, page);
-    if (used === undefined) continue;
-    const { session, cpuMs, memoryBytes } = used;
+  for (const { session, cpuMs, memoryBytes } of samples) {
     const sum = sessions.get(session) ?? { cpuMs: 0, memoryBytes: 0 };
     sessions.set(session, { cpuMs: sum.cpuMs + cpuMs, memoryBytes: sum.memoryBytes + memoryBytes });
   }
   return sessions;
 }
 
+async function samplesInProc(): Promise<readonly ProcessSample[]> {
+  const page = await pageBytes();
+  const pids = (await readdir('/proc')).filter((name) => /^\d+$/.test(name));
+  const stats = await Promise.all(pids.map((pid) => readFile(`/proc/${pid}/stat`, 'latin1').catch(() => '')));
+  return stats.flatMap((stat) => processSample(stat, page) ?? []);
+}
+
+/** The ps of macOS shows no sessions, so this counts only the task's process group. */
+function samplesByPs(): readonly ProcessSample[] {
+  return ps(['-A'], ['pgid', 'rss', 'time']).map(([group, kibibytes, time = '']) => ({
+    session: Number(group),
+    cpuMs: psTimeMs(time),
+    memoryBytes: Number(kibibytes) * 1024,
+  }));
+}
+
 /** Parses /proc/PID/stat. CPU time includes that of ended children. Undefined for an empty text. */
-export function processSample(stat: string, page: number): (TaskSample & { readonly session: number }) | undefined {
+export function processSample(stat: string, page: number): ProcessSample | undefined {
   if (stat === '') return undefined;
   const fields = fieldsAfterName(stat).map(Number);
   const [session = 0, rss = 0] = [fields[3], fields[21]];
