@@ -5,7 +5,7 @@ import { basename } from 'node:path';
 import { gzipSync } from 'node:zlib';
 
 import { copied, file, pathsBelow, ROOT, withoutIgnored, type PackedFile } from './files.ts';
-import { LICENCES, withNode } from './licences.ts';
+import { LICENCES, withKoffi, withNode } from './licences.ts';
 import type { Architecture, NodeJs } from './node.ts';
 
 export const PROGRAMS = ['swarmd', 'swarmctl', 'swarm', 'swarm-rafttool'];
@@ -32,7 +32,7 @@ export interface Contents {
 }
 
 /** Reads the built checkout. */
-export function contentsOf(architecture: Architecture, node: NodeJs): Contents {
+export function contentsOf(architecture: Architecture, node: NodeJs, koffi: PackedFile): Contents {
   const launchers = [...PROGRAMS, 'start.sh'].map((name) => `bin/${name}`);
   const bundles = pathsBelow('dist/programs').filter((path) => !LEFT_OUT.test(path));
   const programs = [...launchers, 'package.json', ...bundles].map(copied);
@@ -42,8 +42,9 @@ export function contentsOf(architecture: Architecture, node: NodeJs): Contents {
     ...programs,
     // Where bin/start.sh looks for it.
     file(`node_modules/${node.name}/bin/node`, node.program, true),
+    koffi,
     file('build.json', `${JSON.stringify(build, undefined, 2)}\n`),
-    file(LICENCES, withNode(readFileSync(`${ROOT}dist/${LICENCES}`, 'utf8'), node)),
+    file(LICENCES, withKoffi(withNode(readFileSync(`${ROOT}dist/${LICENCES}`, 'utf8'), node))),
     ...withoutIgnored(['README.md', 'CHANGELOG.md', ...pathsBelow('docs'), ...pathsBelow('examples')]).map(copied),
   ];
   return { build, home, shared: [...pathsBelow('dist/man').map(manualPage), ...COMPLETED.flatMap(completion)] };

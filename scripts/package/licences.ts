@@ -32,6 +32,11 @@ export function withNode(licences: string, node: { readonly version: string; rea
   return licences.includes(added) ? licences : licences + added;
 }
 
+/** Its packages with the native library have no licence file. */
+export function withKoffi(licences: string): string {
+  return licences + section('Koffi', [text('koffi-licence')]);
+}
+
 function libraryOf(module: string, root: string): string | undefined {
   if (module.startsWith('\0')) return `${root}node_modules/rolldown`;
   // The checkout itself may lie in a folder node_modules.

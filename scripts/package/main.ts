@@ -9,7 +9,7 @@ import { contentsOf } from './contents.ts';
 import { deb } from './deb.ts';
 import { ROOT } from './files.ts';
 import { LICENCES } from './licences.ts';
-import { NODE_PACKAGES, nodeFor, type Architecture } from './node.ts';
+import { koffiFor, NODE_PACKAGES, nodeFor, type Architecture } from './node.ts';
 import { tarball } from './tarball.ts';
 
 const ARCHITECTURES = Object.keys(NODE_PACKAGES) as readonly Architecture[];
@@ -43,7 +43,7 @@ async function writePackages(architectures: readonly Architecture[], directory: 
   const outdated = directory === USUAL_DIRECTORY ? packagesIn(directory) : [];
   for (const name of ['SHA256SUMS', ...outdated]) rmSync(`${directory}/${name}`, { force: true });
   for (const architecture of architectures) {
-    const contents = contentsOf(architecture, await nodeFor(architecture));
+    const contents = contentsOf(architecture, await nodeFor(architecture), await koffiFor(architecture));
     const name = `swarmkit-ts_${contents.build.version}_${architecture}`;
     const [debBytes, tarBytes] = await Promise.all([deb(contents, time), tarball(contents, time)]);
     write(`${name}.deb`, debBytes);

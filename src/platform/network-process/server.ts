@@ -9,7 +9,7 @@ import { NetworkDaemon } from '../../overlay/index.js';
 import { AesGcm } from '../cipher.js';
 import { SystemClock } from '../clock.js';
 import { lockDirectory } from '../disk-lock.js';
-import { GossipNetwork, LinuxMachine, openTunnelSocket } from '../network/index.js';
+import { GossipNetwork, LinuxMachine } from '../network/index.js';
 import { servePlugin } from '../plugin-server.js';
 import { CryptoRandom } from '../random.js';
 import { Channel } from './channel.js';
@@ -103,7 +103,7 @@ function createDaemon(machine: LinuxMachine, state: SavedState, log: Logger): Ne
     random: new CryptoRandom(),
     cipher: new AesGcm(),
     transport: (version) => new GossipNetwork(GOSSIP_PORT, version, log),
-    openSocket: openTunnelSocket,
+    openSocket: machine.openSocket,
     checkWays: (ends) => machine.ways.check(ends),
     save: (saved) => state.write(saved),
   });

@@ -1,4 +1,3 @@
 /** Networks between nodes on a Linux machine. */
 export { GossipNetwork } from './gossip-network.js';
 export { LinuxMachine } from './linux-machine.js';
-export { openTunnelSocket } from './tunnel-socket.js';

@@ -17,11 +17,13 @@ import { IngressLink } from './ingress-link.js';
 import { linkMtu } from './links.js';
 import { askByDatagram, askOnConnection, DNS_PORT, serversOfMachine } from './name-clients.js';
 import { namespaceKeys } from './namespaces.js';
+import { NativeSockets } from './native-sockets.js';
 import { Relays } from './relays.js';
 import { watchRules } from './rule-watch.js';
 import { ownSource } from './source-address.js';
 import { NetworkNamespace } from './network-namespace.js';
 import { runBatch } from './tools.js';
+import { tunnelSockets } from './tunnel-socket.js';
 import { WayProbes } from './way-probes.js';
 
 /** This machine, read and changed with `ip`, `bridge`, `nft` and `iptables`. */
@@ -41,6 +43,8 @@ export class LinuxMachine implements NetworkMachine {
   /** By sandbox. */
   readonly #containers = new Map<string, { readonly container: Container; readonly rules: ContainerRules }>();
   readonly #finder = new ContainerFinder();
+  readonly #sockets = NativeSockets.load();
+  readonly openSocket = tunnelSockets(this.#sockets);
   readonly #watching = new AbortController();
   /** Addresses that the containers must still forget. Networks do not wait for that. */
   readonly #moved: string[] = [];
@@ -114,6 +118,7 @@ export class LinuxMachine implements NetworkMachine {
         key,
         (question) => this.#listener?.onQuestion(question),
         (moved) => this.#forget(moved),
+        this.#sockets,
         this.log,
       );
     this.#namespaces.set(key, namespace);

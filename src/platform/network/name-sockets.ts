@@ -1,8 +1,11 @@
 import { spawn } from 'node:child_process';
-import type { RemoteInfo, Socket as DatagramSocket } from 'node:dgram';
+import { createSocket, type RemoteInfo, type Socket as DatagramSocket } from 'node:dgram';
 import { once } from 'node:events';
-import type { Server, Socket } from 'node:net';
+import { closeSync } from 'node:fs';
+import { createServer, type Server, type Socket } from 'node:net';
 
+import { errorText } from '../../base/index.js';
+import type { NativeSockets } from './native-sockets.js';
 import { inNamespace, OWN_NODE, TOOL_ENVIRONMENT, type Namespace } from './tools.js';
 
 /** Time-out for opening the sockets, in milliseconds. */
@@ -23,11 +26,7 @@ export interface NameSockets {
   readonly forwarder: DatagramSocket;
 }
 
-/**
- * Opens sockets at an address and passes them to the parent process. A socket always stays in the namespace where it
- * was opened, but a Node.js process can only open sockets in its own. The ports are shared, so that a successor can
- * listen before this process ends.
- */
+/** Opens the sockets in the namespace where it runs, and passes them to the parent process. */
 const OPENER = `
 const { createSocket } = require('node:dgram');
 const { createServer } = require('node:net');
@@ -58,7 +57,38 @@ export function excessPort(port: number): number {
   return port + 1;
 }
 
-export function openNameSockets(namespace: Namespace, address: string, port: number): Promise<NameSockets> {
+/** The ports are shared, so that a successor can listen before this process ends. Without `native`, it takes a process. */
+export async function openNameSockets(
+  native: NativeSockets | undefined,
+  namespace: Namespace,
+  address: string,
+  port: number,
+): Promise<NameSockets> {
+  if (native === undefined) return openByProcess(namespace, address, port);
+  const opened: number[] = [];
+  const open = (type: 'udp' | 'tcp', at: number): { readonly fd: number } => {
+    const fd = native.bind(namespace, type, address, at);
+    opened.push(fd);
+    return { fd };
+  };
+  try {
+    const [forwarder, server] = [open('udp', 0), open('tcp', port)];
+    const [excess, questions] = [open('udp', excessPort(port)), open('udp', port)];
+    return {
+      forwarder: createSocket('udp4').bind(forwarder),
+      connections: createServer().listen(server),
+      excess: createSocket('udp4').bind(excess),
+      questions: createSocket('udp4').bind(questions),
+      received: [],
+      accepted: [],
+    };
+  } catch (error) {
+    for (const fd of opened) closeSync(fd);
+    throw new Error(`no name server at ${address}: ${errorText(error)}`, { cause: error });
+  }
+}
+
+function openByProcess(namespace: Namespace, address: string, port: number): Promise<NameSockets> {
   const ports = [port, excessPort(port)].map(String);
   const [program = '', ...args] = inNamespace(namespace, [OWN_NODE, '-e', OPENER, address, ...ports]);
   return new Promise((resolve, reject) => {

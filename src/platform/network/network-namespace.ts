@@ -16,6 +16,7 @@ import { DNS_PORT } from './name-clients.js';
 import { NameListener } from './name-listener.js';
 import { openNameSockets } from './name-sockets.js';
 import { namespaceId, namespaceName, namespacePath } from './namespaces.js';
+import type { NativeSockets } from './native-sockets.js';
 import { balancerRules, TABLE } from './rules.js';
 import { readDevices } from './namespace-reading.js';
 import { Table } from './tables.js';
@@ -39,6 +40,7 @@ export class NetworkNamespace {
     private readonly onQuestion: MachineListener['onQuestion'],
     /** Called for remote addresses that have got another MAC address. */
     private readonly onMoved: (addresses: readonly string[]) => void,
+    private readonly sockets: NativeSockets | undefined,
     log: Logger,
   ) {
     this.#clamp = new Clamp(log);
@@ -51,12 +53,11 @@ export class NetworkNamespace {
       await this.#remove();
       return [];
     }
-    const [devices, balancer, clamp, tuned] = await Promise.all([
-      readDevices(namespace, this.key),
-      this.#balancer.read(namespace),
-      this.#clamp.read(namespace),
-      isTuned(namespace),
-    ]);
+    // One after the other, because each program that runs beside another costs a new shell.
+    const devices = await readDevices(namespace, this.key);
+    const balancer = await this.#balancer.read(namespace);
+    const clamp = await this.#clamp.read(namespace);
+    const tuned = await isTuned(namespace);
     this.#noteMacs(devices);
     const servers = [...this.nameServers.keys()].map((name): Item => ({ kind: 'name-server', name }));
     return [...devices, ...balancer, ...clamp, ...(tuned ? [{ kind: 'tuning', name: '' } as const] : []), ...servers];
@@ -120,7 +121,7 @@ export class NetworkNamespace {
 
   async #serveNames(server: string): Promise<void> {
     if (this.nameServers.has(server)) return;
-    const sockets = await openNameSockets(this.#namespace, server, DNS_PORT);
+    const sockets = await openNameSockets(this.sockets, this.#namespace, server, DNS_PORT);
     this.nameServers.set(server, new NameListener(sockets, { network: this.key, server }, this.onQuestion));
   }
 

@@ -1,8 +1,9 @@
 import { spawn } from 'node:child_process';
-import type { Socket } from 'node:dgram';
+import { createSocket, type Socket } from 'node:dgram';
 
 import type { OpenTunnelSocket } from '../../overlay/index.js';
 import { namespacePath } from './namespaces.js';
+import type { NativeSockets } from './native-sockets.js';
 import { inNamespace, OWN_NODE, TOOL_ENVIRONMENT } from './tools.js';
 
 const TIMEOUT_MS = 20_000;
@@ -15,11 +16,18 @@ socket.on('error', (error) => process.send(error.message, () => process.exit()))
 socket.bind({ address, port: Number(port), exclusive: true }, () => process.send('', socket, () => process.exit()));
 `;
 
-export const openTunnelSocket: OpenTunnelSocket = async ({ key, address, port }, onDatagram) => {
-  const socket = await socketFrom(inNamespace(namespacePath(key), [OWN_NODE, '-e', OPENER, address, `${port}`]));
-  socket.on('error', () => undefined).on('message', onDatagram);
-  return { send: (to, datagram) => socket.send(datagram, port, to), close: () => void socket.close() };
-};
+/** Without `native`, each socket takes a process. */
+export function tunnelSockets(native: NativeSockets | undefined): OpenTunnelSocket {
+  return async ({ key, address, port }, onDatagram) => {
+    const namespace = namespacePath(key);
+    const socket =
+      native === undefined
+        ? await socketFrom(inNamespace(namespace, [OWN_NODE, '-e', OPENER, address, `${port}`]))
+        : createSocket('udp4').bind({ fd: native.bind(namespace, 'udp', address, port) });
+    socket.on('error', () => undefined).on('message', onDatagram);
+    return { send: (to, datagram) => socket.send(datagram, port, to), close: () => void socket.close() };
+  };
+}
 
 /** Waits for the end of the opener, which could take datagrams until then. */
 function socketFrom([program = '', ...args]: readonly string[]): Promise<Socket> {

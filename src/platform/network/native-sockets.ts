@@ -1,0 +1,92 @@
+import { closeSync, openSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { getSystemErrorName } from 'node:util';
+
+import type { Namespace } from './tools.js';
+
+/** Source: Linux, where they are the same on amd64 and arm64. */
+const CLONE_NEWNET = 0x4000_0000;
+const [AF_INET, SOCK_CLOEXEC, SOL_SOCKET] = [2, 0x8_0000, 1];
+const TYPES = { tcp: 1, udp: 2 } as const;
+const SHARING = { SO_REUSEADDR: 2, SO_REUSEPORT: 15 } as const;
+
+type Argument = number | Uint8Array | Int32Array;
+type Call = (...args: Argument[]) => number;
+type Name = 'setns' | 'socket' | 'setsockopt' | 'bind';
+
+/** The part of the library Koffi that is used here. */
+interface Koffi {
+  load(path: string): { func(declaration: string): Call };
+  errno(): number;
+}
+
+/**
+ * Opens sockets in other network namespaces, which Node.js alone cannot. A socket stays where it was opened, so this
+ * thread enters the namespace for just that call.
+ */
+export class NativeSockets {
+  readonly #own = openSync('/proc/self/ns/net', 'r');
+  readonly #calls: Readonly<Record<Name, Call>>;
+
+  private constructor(private readonly koffi: Koffi) {
+    const libc = koffi.load('libc.so.6');
+    this.#calls = {
+      setns: libc.func('int setns(int, int)'),
+      socket: libc.func('int socket(int, int, int)'),
+      setsockopt: libc.func('int setsockopt(int, int, int, const void *, uint32_t)'),
+      bind: libc.func('int bind(int, const void *, uint32_t)'),
+    };
+  }
+
+  /** Undefined if the library is not installed beside this program, or is not made for this machine. */
+  static load(program = process.argv[1] ?? ''): NativeSockets | undefined {
+    const { arch } = process;
+    try {
+      return new NativeSockets(
+        createRequire(program)(`@koromix/koffi-linux-${arch}/linux_${arch}/koffi.node`) as Koffi,
+      );
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** Returns the descriptor of a socket at an IPv4 address. Others can share its port, unless that is 0. */
+  bind(namespace: Namespace, type: keyof typeof TYPES, address: string, port: number): number {
+    const socket = this.#inside(namespace, () => this.#call('socket', AF_INET, TYPES[type] | SOCK_CLOEXEC, 0));
+    const place = Buffer.from([AF_INET, 0, port >> 8, port & 0xff, ...address.split('.').map(Number)]);
+    // Of UDP sockets with SO_REUSEADDR alone, the latest gets all datagrams.
+    const options = type === 'tcp' ? Object.values(SHARING) : [SHARING.SO_REUSEADDR];
+    try {
+      for (const option of port === 0 ? [] : options) {
+        this.#call('setsockopt', socket, SOL_SOCKET, option, Int32Array.of(1), 4);
+      }
+      this.#call('bind', socket, Buffer.concat([place], 16), 16);
+      return socket;
+    } catch (error) {
+      closeSync(socket);
+      throw error;
+    }
+  }
+
+  #inside<T>(namespace: Namespace, work: () => T): T {
+    if (namespace === undefined) return work();
+    const other = openSync(namespace, 'r');
+    try {
+      this.#call('setns', other, CLONE_NEWNET);
+    } finally {
+      closeSync(other);
+    }
+    try {
+      return work();
+    } finally {
+      // Left there, this process would change the wrong namespace. swarmd starts a new one.
+      if (this.#calls.setns(this.#own, CLONE_NEWNET) !== 0) process.abort();
+    }
+  }
+
+  #call(name: Name, ...args: Argument[]): number {
+    const result = this.#calls[name](...args);
+    if (result < 0) throw new Error(`${name} ${getSystemErrorName(-this.koffi.errno())}`);
+    return result;
+  }
+}
