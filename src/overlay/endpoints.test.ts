@@ -9,7 +9,9 @@ it('waits for the container of an endpoint only while its task exists', () => {
   const endpoints = new Endpoints({ created: [endpoint], gone: [] });
   const spec = { ...EMPTY_SPEC, tasks: { [owner.taskId]: owner.task } };
   for (const nowMs of [0, 60_000]) expect(endpoints.list(spec, () => false, nowMs)).toHaveLength(1);
+  expect(endpoints.expiryMs).toBe(120_000);
   expect(endpoints.list(EMPTY_SPEC, () => false, 60_000)).toEqual([]);
+  expect(endpoints.expiryMs).toBe(Infinity);
 });
 
 it('tells a task from the replacement that waits with the same address', () => {

@@ -14,6 +14,8 @@ export interface SavedEndpoints {
 
 /** The endpoints of this machine: those that the engine has created here, and those that swarmd has seen running. */
 export class Endpoints {
+  /** When the first endpoint of the last list is dropped, unless its container appears. */
+  expiryMs = Infinity;
   readonly #created: Map<string, Endpoint>;
   #gone: Set<string>;
   /** By id, in monotonic time. */
@@ -61,6 +63,7 @@ export class Endpoints {
       if (this.#created.has(endpoint.id)) this.#created.set(endpoint.id, endpoint);
     }
     const byAddress = Map.groupBy(owners, ({ attachment }) => addressKey(attachment));
+    this.expiryMs = Infinity;
     return [...all.values()].flatMap((endpoint) => {
       const { id, container } = endpoint;
       const isPresent = container !== undefined && hasContainer(container);
@@ -69,8 +72,10 @@ export class Endpoints {
       const absentMaxMs = owner === undefined ? ORPHAN_MAX_MS : ABSENT_MAX_MS;
       const mayAppear = container?.process === undefined && nowMs - sinceMs < absentMaxMs;
       if (isPresent) this.#absentSinceMs.delete(id);
-      else if (mayAppear) this.#absentSinceMs.set(id, sinceMs);
-      else {
+      else if (mayAppear) {
+        this.#absentSinceMs.set(id, sinceMs);
+        this.expiryMs = Math.min(this.expiryMs, sinceMs + absentMaxMs);
+      } else {
         this.remove(id);
         return [];
       }

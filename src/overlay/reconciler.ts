@@ -134,12 +134,13 @@ export class Reconciler {
   }
 
   async #followContainers(signal: AbortSignal): Promise<never> {
+    const { clock, endpoints } = this.deps;
     for (;;) {
-      await sleep(this.deps.clock, WATCH_PERIOD_MS, signal);
+      await sleep(clock, WATCH_PERIOD_MS, signal);
       this.#present.clear();
       const isSteady = ({ container, isPresent }: LocalEndpoint): boolean =>
-        isPresent && container !== undefined && this.#has(container);
-      if (this.#endpoints.every(isSteady)) this.#judge();
+        isPresent === (container !== undefined && this.#has(container));
+      if (this.#endpoints.every(isSteady) && clock.monotonicMs() < endpoints.expiryMs) this.#judge();
       else this.look();
     }
   }
