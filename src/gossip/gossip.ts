@@ -303,6 +303,7 @@ export class Gossip implements Component, GossipReceiver {
       origin: { ...this.#self, node: this.name },
       send: (to, message) => this.#teller.sendTo(to, message),
       contact: (to, node, timeoutMs, signal) => this.#exchanges.contact(to, node, timeoutMs, signal),
+      hasJustAnswered: (name) => this.#silence.hasJustAnswered(name),
       onProbed: () => {
         this.#tables.expire();
         this.#teller.wakeUp.notify();

@@ -17,6 +17,8 @@ export interface ProberDeps {
   readonly members: Members;
   readonly origin: Origin;
   readonly onProbed: () => void;
+  /** Whether a member has just answered the pings to this node's neighbours, so that a probe would tell nothing new. */
+  readonly hasJustAnswered: (name: string) => boolean;
   readonly send: (to: PeerAddress, message: Uint8Array) => void;
   /** Whether a member answers on a connection before the time-out. */
   readonly contact: (to: PeerAddress, node: string, timeoutMs: number, signal: AbortSignal) => Promise<boolean>;
@@ -59,7 +61,8 @@ export class Prober {
       const { slowdown } = budget;
       const endMs = clock.monotonicMs() + slowdown * PROBE_PERIOD_MS;
       const member = members.next();
-      const hasFailed = member !== undefined && !(await this.#answers(member, slowdown, signal));
+      const isProven = member === undefined || (member.state === 'alive' && this.deps.hasJustAnswered(member.name));
+      const hasFailed = !isProven && !(await this.#answers(member, slowdown, signal));
       const nowMs = clock.monotonicMs();
       // After a stall of this node, answers may be waiting unread.
       if (nowMs < endMs + slowdown * ACK_TIMEOUT_MS) {
@@ -87,8 +90,9 @@ export class Prober {
     const answer = this.#answer(sequence, slowdown * PROBE_PERIOD_MS, signal);
     const timeoutMs = slowdown * ACK_TIMEOUT_MS;
     this.ping(member, sequence);
-    const isQuick = await Promise.race([answer, sleep(clock, timeoutMs, signal).then(() => false)]);
-    if (isQuick) return true;
+    const late = Promise.withResolvers<false>();
+    const timer = clock.setTimer(timeoutMs, () => late.resolve(false));
+    if (await Promise.race([answer, late.promise]).finally(() => timer.cancel())) return true;
     const helpers = members.others().filter((other) => other.name !== node && other.state === 'alive');
     const request = encodeMessage({ kind: 'indirect-ping', sequence, node, target, wantsNack: false, origin });
     for (const helper of pick(helpers, INDIRECT_PINGS, random)) this.deps.send(memberAddress(helper), request);

@@ -69,6 +69,8 @@ export interface SilenceDeps {
 export class Silence {
   readonly #watches = new Map<string, Watch>();
   readonly #silent: Set<string>;
+  /** The tick in which each member has last answered. */
+  readonly #answered = new Map<string, number>();
   #ticks = 0;
 
   constructor(
@@ -80,6 +82,11 @@ export class Silence {
 
   get silent(): ReadonlySet<string> {
     return this.#silent;
+  }
+
+  /** Whether a member has answered the latest of the pings that neighbours get. */
+  hasJustAnswered(name: string): boolean {
+    return !this.#watches.has(name) && this.#ticks - (this.#answered.get(name) ?? -Infinity) < IDLE_PING_TICKS;
   }
 
   /** Pings a member until it answers. Answers to earlier pings no longer count. */
@@ -123,6 +130,7 @@ export class Silence {
     const { name } = watch;
     budget.onHeard(name, clock.monotonicMs() - watch.sinceMs);
     this.#watches.delete(name);
+    this.#answered.set(name, this.#ticks);
     members.prove(name);
     if (this.#silent.delete(name)) onChanged(name);
     // A member that was only busy answers the first ping too. It has lost nothing, and needs no more work.
@@ -131,6 +139,7 @@ export class Silence {
 
   forget(name: string): void {
     this.#watches.delete(name);
+    this.#answered.delete(name);
     this.#silent.delete(name);
   }
 

@@ -77,11 +77,10 @@ export class Teller {
       trickles = waiting > 0 && waiting <= TRICKLE_MAX ? trickles + 1 : 0;
       if (budget.hasReserve) this.#tellAll();
       for (const networkId of pick(networks, networks.length, random)) if (budget.hasRoom) this.#tellIn(networkId);
-      await sleep(
-        clock,
-        budget.isCalm ? backOffMs(Math.max(trickles, 1), PAUSE_BACK_OFF) : budget.slowdown * PAUSE_BACK_OFF.maxMs,
-        signal,
-      );
+      const pauseMs = budget.isCalm
+        ? backOffMs(Math.max(trickles, 1), PAUSE_BACK_OFF)
+        : budget.slowdown * PAUSE_BACK_OFF.maxMs;
+      if (waiting > 0 || networks.length > 0) await sleep(clock, pauseMs, signal);
       await this.wakeUp.waitUntil(clock, waiting > 0 ? repeatAtMs : undefined, signal);
     }
   }
