@@ -1,8 +1,8 @@
 import { runApart } from './apart.js';
-import type { Row } from './row.js';
+import { inRounds, type Row } from './row.js';
 
 /** The dump and the load of a database, beside the same programs piped by hand. */
-export async function run(): Promise<readonly Row[]> {
+export function run(): Promise<readonly Row[]> {
   const flags = process.argv.filter((argument) => argument === '--quick');
-  return (await runApart<readonly Row[]>(new URL('dumps/run.js', import.meta.url), flags)).flat();
+  return inRounds(async () => (await runApart<readonly Row[]>(new URL('dumps/run.js', import.meta.url), flags)).flat());
 }

@@ -76,7 +76,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
 const NAMES = [...Object.keys(CASES), ...Object.keys(BENCHMARKS)];
 const RUN_PART = new URL('comparison/run.js', import.meta.url);
 /** Ends a part that hangs. */
-const PART_MS_MAX = 600_000;
+const PART_MS_MAX = 900_000;
 
 const isBusy = process.argv.includes('--busy');
 const given = process.argv.slice(2).filter((argument) => argument !== '--busy' && argument !== '--quick');

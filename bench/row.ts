@@ -1,3 +1,6 @@
+import { setting } from './quick.js';
+import { median } from './surroundings.js';
+
 /** One result of a benchmark. */
 export interface Row {
   readonly name: string;
@@ -15,4 +18,18 @@ export interface Benchmark {
 /** A row; without `stock` if that was not measured. */
 export function rowOf(name: string, unit: string, value: number | undefined, stock: number | undefined): Row {
   return { name, value: value ?? Number.NaN, unit, ...(stock === undefined ? {} : { stock }) };
+}
+
+/** Repeats a benchmark that measures once, and returns the medians. A row that one round lacks has no value. */
+export async function inRounds(measure: () => Promise<readonly Row[]>): Promise<readonly Row[]> {
+  const rounds = setting('BENCH_ROUNDS', { usual: 3, quick: 1 });
+  const all: Row[] = [];
+  for (let round = 0; round < rounds; round++) all.push(...(await measure()));
+  const middle = (values: readonly number[]): number =>
+    values.length < rounds || values.some(Number.isNaN) ? Number.NaN : median(values);
+  return [...Map.groupBy(all, ({ name }) => name)].map(([name, rows]) => {
+    const stock = rows.flatMap((row) => row.stock ?? []);
+    const value = middle(rows.map((row) => row.value));
+    return rowOf(name, rows[0]?.unit ?? '', value, stock.length === 0 ? undefined : middle(stock));
+  });
 }

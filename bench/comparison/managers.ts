@@ -5,7 +5,7 @@ import { ManagerGroup } from '../manager-group.js';
 import { pause, type ManagerKind } from '../manager.js';
 import { IDLE_MS } from '../quick.js';
 import { measureStart } from '../start.bench.js';
-import { inTurns, Surroundings, type Swarm } from '../surroundings.js';
+import { Surroundings, type Swarm } from '../surroundings.js';
 import type { RoundsOf } from './cases.js';
 import { writtenMib } from './disk.js';
 import { measureRounds, secondsFor } from './rounds.js';
@@ -41,7 +41,7 @@ export function services(): Promise<RoundsOf<'services'>> {
 export function idle(): Promise<RoundsOf<'idle'>> {
   return withAgents(async (swarms) => {
     await pause(IDLE_MS);
-    return inTurns(swarms, 1, async ({ manager }) => ({ memory: manager.child.usage().rssMib }));
+    return measureRounds(swarms, { rounds: 3 }, async ({ manager }) => ({ memory: manager.child.usage().rssMib }));
   });
 }
 
