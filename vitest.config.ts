@@ -76,6 +76,16 @@ export default defineConfig({
       },
       {
         test: {
+          name: 'vm',
+          include: ['test/vm/*.test.ts'],
+          globalSetup: ['test/support/global-setup.ts'],
+          testTimeout: 900_000,
+          hookTimeout: 900_000,
+          ...(canUnshare ? { pool: ownNetwork } : {}),
+        },
+      },
+      {
+        test: {
           name: 'record-release',
           include: ['test/support/releases/record-release.ts'],
           globalSetup: ['test/support/global-setup.ts'],

@@ -1,5 +1,6 @@
-// Installs the Debian packages that the end-to-end tests and the kernel tests need, if possible.
+// Installs the Debian packages that the end-to-end tests and the tests under QEMU need, if possible.
 import { chmodSync, existsSync, rmSync, writeFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 
 import { onInterrupt, runChild } from './children.mjs';
 
@@ -15,8 +16,16 @@ const EMULATOR_PACKAGES = [
   ['qemu-system-x86', '/usr/bin/qemu-system-x86_64'],
   ['tcpdump', '/usr/bin/tcpdump'],
 ];
+const VM_PACKAGES = [
+  ...EMULATOR_PACKAGES,
+  ['qemu-system-arm', '/usr/bin/qemu-system-aarch64'],
+  ['kmod', '/sbin/depmod'],
+  ['xz-utils', '/usr/bin/xz'],
+  ['openssh-client', '/usr/bin/ssh'],
+];
 const END_TO_END_PACKAGES = [
   ['systemd', '/lib/systemd/systemd'],
+  ['procps', '/usr/bin/ps'],
   ['sudo', '/usr/bin/sudo'],
   ['curl', '/usr/bin/curl'],
   ['openssl', '/usr/bin/openssl'],
@@ -95,6 +104,8 @@ rm -r download
 busybox depmod -b . "$(ls lib/modules)"
 mv "$0.new" "$0"`;
 
+const MAKE_IMAGE = fileURLToPath(new URL('../test/vm/make-image.sh', import.meta.url));
+
 /** Debian checks this file before it starts a newly installed service. */
 const SERVICE_POLICY = '/usr/sbin/policy-rc.d';
 
@@ -112,6 +123,19 @@ export async function installEmulatorAndKernel() {
   process.stdout.write(`unpacking Debian's kernel into ${KERNEL}: some 400 MB, half a minute\n`);
   const { status } = await runChild('sh', ['-ec', UNPACK_KERNEL, KERNEL], { stdio: ['ignore', 'ignore', 'inherit'] });
   if (status !== 0) process.stdout.write('linux-image-amd64 could not be unpacked: the kernel tests will be skipped\n');
+}
+
+/** The same for the tests with virtual machines. Their disk images are made once. */
+export async function installVirtualMachines() {
+  if (process.arch !== 'x64') return;
+  await installPackages(VM_PACKAGES);
+  for (const architecture of ['amd64', 'arm64']) {
+    const folder = `/var/cache/swarmkit-ts/debian-13-${architecture}`;
+    if (existsSync(folder) || reasonNotToInstall() !== undefined) continue;
+    process.stdout.write(`making a disk image in ${folder}: some 1 GB, a minute or two\n`);
+    const { status } = await runChild(MAKE_IMAGE, [architecture, folder], { stdio: ['ignore', 'ignore', 'inherit'] });
+    if (status !== 0) process.stdout.write('it could not be made: the tests that need it will be skipped\n');
+  }
 }
 
 async function unpack({ name, packages, finish, otherwise }) {

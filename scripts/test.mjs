@@ -1,19 +1,22 @@
 // Runs the tests that this machine supports: `npm test`, or `npm test -- unit|e2e [vitest options]`.
 // Without options, it leaves the slow variants of end-to-end tests to `npm run test:all`.
-// Slow groups run only when they are named: `npm run test:kernel`, `npm run test:machine` and `npm run test:soak`.
+// Slow groups run only when they are named: `npm run test:kernel`, `test:machine`, `test:soak` and `test:vm`.
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 import { onInterrupt, runChild } from './children.mjs';
 import { installCondaPrograms } from './conda-programs.mjs';
-import { installEmulatorAndKernel, installSystemPackages } from './system-packages.mjs';
+import { installEmulatorAndKernel, installSystemPackages, installVirtualMachines } from './system-packages.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 /** The Node.js for the programs: the one from npm if it exists for this machine. */
 const NODE = [`${root}node_modules/.bin/node`].find((path) => existsSync(path)) ?? process.execPath;
-const DEFAULT_PROJECTS = ['unit', 'e2e'];
+const IS_LINUX = process.platform === 'linux';
+const DEFAULT_PROJECTS = IS_LINUX ? ['unit', 'e2e'] : ['unit'];
+/** Their unit tests use the real machine, and what only Linux has. */
+const FOR_LINUX = ['src/executors', 'src/platform', 'src/cli/swarmd'];
 /** Durations in minutes, measured on two cores. The user sees them at the start. */
-const MINUTES = { unit: 6, e2e: 29, kernel: 20, machine: 45, soak: 32 };
+const MINUTES = { unit: 6, e2e: 29, kernel: 20, machine: 45, soak: 32, vm: 30 };
 const SHORT_MINUTES = 25;
 const SLOWEST_SHOWN = 10;
 const SKIPPED = ['pending', 'skipped', 'todo'];
@@ -24,11 +27,15 @@ const given = process.argv.slice(2);
 const projects = Object.hasOwn(MINUTES, given[0]) ? [given.shift()] : DEFAULT_PROJECTS;
 const isShort = process.argv.length === 2;
 if (given[0] === 'all') given.shift();
-const minutes = isShort ? SHORT_MINUTES : projects.reduce((sum, project) => sum + MINUTES[project], 0);
+const minutes = isShort && IS_LINUX ? SHORT_MINUTES : projects.reduce((sum, project) => sum + MINUTES[project], 0);
 process.stdout.write(`${projects.join(' and ')} tests: up to ${minutes} minutes on two cores\n`);
-if (projects.some((project) => ['e2e', 'machine', 'soak'].includes(project))) await installSystemPackages(isShort);
-if (projects.some((project) => ['e2e', 'machine'].includes(project))) await installCondaPrograms(isShort);
+if (!IS_LINUX)
+  process.stdout.write(`skipped, since they need Linux: end-to-end tests, and those in ${FOR_LINUX.join(', ')}\n`);
+if (projects.some((project) => ['e2e', 'machine', 'soak', 'vm'].includes(project)))
+  await installSystemPackages(isShort);
+if (projects.some((project) => ['e2e', 'machine', 'vm'].includes(project))) await installCondaPrograms(isShort);
 if (projects.includes('kernel')) await installEmulatorAndKernel();
+if (projects.includes('vm')) await installVirtualMachines();
 process.exitCode = await runTests();
 
 async function runTests() {
@@ -54,6 +61,7 @@ async function vitest(project, directory) {
   const report = `${directory}.json`;
   const options = ['--project', project, '--reporter=default', '--reporter=json', `--outputFile.json=${report}`];
   if (isShort && project === 'e2e') options.push('--tags-filter=!long');
+  if (!IS_LINUX) options.push(...FOR_LINUX.map((folder) => `--exclude=${folder}/**`));
   const { status } = await runChild(
     NODE,
     [`${root}node_modules/vitest/vitest.mjs`, 'run', '--passWithNoTests', ...options, ...given],

@@ -42,8 +42,9 @@ onServers('swarmctl node add', () => {
 
   beforeAll(async () => {
     await servers.start();
-    await node2.ok(`for user in ann bob eve; do useradd --create-home --password '*' $user; done
-      cp /etc/ssh/keys/root /etc/ssh/keys/ann; cp /etc/ssh/keys/root /etc/ssh/keys/bob
+    await node2.ok(`for user in ann bob eve tom; do useradd --create-home --password '*' $user; done
+      for user in ann bob tom; do cp /etc/ssh/keys/root /etc/ssh/keys/$user; done
+      printf 'tom ALL=(ALL) NOPASSWD: ALL\\nDefaults:tom requiretty\\n' >/etc/sudoers.d/tty
       printf 'ann ALL=(ALL) NOPASSWD: ALL\\nbob ALL=(ALL) ALL\\n' >/etc/sudoers.d/test`);
     untouched = await traces();
     await ok('--context prod node add root@node1 --init');
@@ -57,6 +58,7 @@ onServers('swarmctl node add', () => {
     ],
     ['a refused key', 'eve@node2', /^swarmctl: eve@node2: ssh fails \(.*Permission denied.*ssh-copy-id\n$/],
     ['sudo with a password', 'bob@node2', /^swarmctl: bob@node2: cannot become root \(.*password is required.*\n$/],
+    ['sudo that wants a terminal', 'tom@node2', /^swarmctl: tom@node2: cannot become root .*requiretty.*\n$/],
   ])('gives one message for %s', async (_name, host, message) => {
     expect(await refused(`${JOIN} ${host}`)).toMatch(message);
   });
@@ -71,6 +73,25 @@ onServers('swarmctl node add', () => {
       'for cli in /usr/bin/docker /usr/local/bin/docker; do [ ! -e $cli ] || mount --bind /dev/null $cli; done';
     await meanwhile(node2, hide, 'umount /usr/bin/docker /usr/local/bin/docker || true');
     expect(await refused(`${JOIN} root@node2`)).toMatch(/^swarmctl: root@node2: Docker is not installed.*\n$/);
+  });
+
+  it('gives one message for an nftables that refuses the rules of networks', async () => {
+    await node2.write(
+      '/root/nft',
+      '#!/bin/sh\n[ "$1" = --check ] || exec /usr/sbin/nft "$@"\necho "Error: syntax" >&2; exit 1\n',
+    );
+    await meanwhile(node2, 'install /root/nft /usr/local/sbin', 'rm /usr/local/sbin/nft');
+    expect(await refused(`${JOIN} root@node2`)).toMatch(/^swarmctl: root@node2: .*rules that nft refuses.*syntax.*\n$/);
+  });
+
+  it('refuses to create a context with a key whose passphrase only a terminal can give', async () => {
+    const change = (from: string, to: string): string => `ssh-keygen -p -P '${from}' -N '${to}' -f ~/.ssh/id_ed25519`;
+    await meanwhile(laptop, change('', 'teapot'), change('teapot', ''));
+    const command = `${ROOT}bin/swarmctl --context other node add root@node2 --init`;
+    const said = await laptop.ok(`: >/run/said
+      { until grep -q passphrase /run/said; do sleep 0.1; done; echo teapot; until grep -q ended /run/said; do sleep 0.1; done; } |
+        script --quiet --flush --command '${command}; echo ended with $?' /run/said`);
+    expect([said, await traces()]).toEqual([expect.stringMatching(/ssh-add[^]*ended with 1/), untouched]);
   });
 
   it('gives one message for closed ports of the machine', async () => {
@@ -108,5 +129,16 @@ onServers('swarmctl node add', () => {
     );
     await node2.ok('touch /run/enough; test ! -e /opt/.swarmkit-ts-upload');
     expect(await seen).toBe('');
+  });
+
+  it("waits while another program holds dpkg's lock, and names it", async () => {
+    await servers.makePackages();
+    const hold = `import fcntl, time; lock = open("/var/lib/dpkg/lock-frontend", "w"); fcntl.lockf(lock, fcntl.LOCK_EX); time.sleep(600)`;
+    await node1.ok(`systemd-run --unit holder /usr/bin/python3 -c '${hold}'`);
+    await laptop.ok(': >/run/said');
+    const upgrade = laptop.ok(`${ROOT}bin/swarmctl node upgrade --yes root@node1 >/run/said 2>&1; cat /run/said`);
+    await laptop.until(`grep 'for python3 .* holds dpkg' /run/said`);
+    await node1.ok('systemctl stop holder');
+    expect(await upgrade).toContain('Upgraded 1 of 1');
   });
 });

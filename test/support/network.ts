@@ -46,6 +46,16 @@ export class TestNetwork {
     return `swkbr${this.#id}`;
   }
 
+  /** Adds a tap device for a virtual machine, and chooses that machine's address. */
+  async tap(): Promise<{ readonly device: string; readonly address: string }> {
+    const host = ++this.#lastHost;
+    const device = `swk${this.#id}p${host}`;
+    noteNetwork(this.#directory, 'links', device);
+    await ip('tuntap', 'add', device, 'mode', 'tap');
+    await ip('link', 'set', device, 'master', this.#bridge, 'up');
+    return { device, address: `10.213.${this.#id}.${host}` };
+  }
+
   /** Adds a namespace to the network. */
   async namespace(): Promise<NetworkNamespace> {
     const host = ++this.#lastHost;

@@ -25,6 +25,13 @@ cp --parents --dereference $(ldd /bin/sh | grep -o '/[^ ]*') root
 for name in sh wget; do ln -s busybox "root/bin/$name"; done
 chmod -R a+rX root && tar -C root -cf image.tar . && rm -r root`;
 
+/** Makes the files of an image with Traefik, and returns the path of their archive. */
+export async function makeTraefik(directory: string): Promise<string> {
+  const { code, stderr } = await runCommand('sh', ['-ec', COLLECT, TRAEFIK], { cwd: directory, ...HEAVY });
+  if (code !== 0) throw new Error(`cannot make an image of Traefik: ${stderr}`);
+  return `${directory}/image.tar`;
+}
+
 /** A swarm on real engines that have an image of Traefik. Its first host leads, and its managers serve users. */
 export class ProxyLab {
   /** Takes the commands. */
@@ -45,12 +52,11 @@ export class ProxyLab {
   /** Names the hosts n1, n2 and so on. */
   static async start(lab: Lab, roles: readonly ('manager' | 'worker')[]): Promise<ProxyLab> {
     const [lan, directory] = [await lab.network(), lab.makeDirectory()];
-    const { code, stderr } = await runCommand('sh', ['-ec', COLLECT, TRAEFIK], { cwd: directory, ...HEAVY });
-    if (code !== 0) throw new Error(`cannot make an image of Traefik: ${stderr}`);
+    const image = await makeTraefik(directory);
     const swarmd = await swarmdAsking(lan.address, directory);
     const started = roles.map(async (_role, at) => {
       const host = await Host.start(lab, `n${at + 1}`, await lan.namespace(), swarmd, ['--listen-users', ':2376']);
-      await host.docker.ok(['import', `${directory}/image.tar`, TRAEFIK_IMAGE], HEAVY);
+      await host.docker.ok(['import', image, TRAEFIK_IMAGE], HEAVY);
       await host.docker.ok(['tag', 'busybox', SITE_IMAGE]);
       return host;
     });

@@ -67,11 +67,16 @@ export interface Requirements {
   readonly lintian?: boolean;
   /** QEMU, Debian's kernel for it, and tcpdump. */
   readonly emulator?: boolean;
+  /** QEMU, tcpdump, and the disk images of Debian 13. */
+  readonly virtualMachines?: boolean;
 }
 
 /** Debian's kernel and its modules. `npm run test:kernel` unpacks them. */
 export const KERNEL = '/var/cache/swarmkit-ts/kernel';
 export const QEMU = '/usr/bin/qemu-system-x86_64';
+/** The start of the names of two folders with disk images. `npm run test:vm` makes them. */
+export const DEBIAN_13 = '/var/cache/swarmkit-ts/debian-13';
+export const QEMU_ARM = '/usr/bin/qemu-system-aarch64';
 export const TCPDUMP = '/usr/bin/tcpdump';
 const BUSYBOX = '/bin/busybox';
 const UNSHARE = '/usr/bin/unshare';
@@ -217,6 +222,9 @@ export function missing(requirements: Requirements): readonly string[] {
   if (requirements.lintian === true && !isExecutable(LINTIAN)) reasons.push(`needs ${LINTIAN} (Debian: lintian)`);
   if (requirements.emulator === true && ![QEMU, TCPDUMP, KERNEL].every((path) => existsSync(path)))
     reasons.push(`needs Debian on x86-64 with qemu-system-x86, tcpdump and a kernel in ${KERNEL}`);
+  const forMachines = [QEMU, QEMU_ARM, TCPDUMP, `${DEBIAN_13}-amd64`, `${DEBIAN_13}-arm64`];
+  if (requirements.virtualMachines === true && !forMachines.every((path) => existsSync(path)))
+    reasons.push(`needs Debian on x86-64 with QEMU, tcpdump and the disk images in ${DEBIAN_13}-*`);
   return reasons;
 }
 

@@ -104,6 +104,7 @@ export class Servers {
     await node.write('/etc/systemd/system/test-sshd.service', SSHD_UNIT);
     const hostKey = await node.ok(`hostname ${name}; hostname >/etc/hostname; echo 127.0.1.1 ${name} >>/etc/hosts
       id sshd >/dev/null 2>&1 || useradd --system sshd; usermod --password '*' root; mkdir -p /var/empty
+      rm -f /root/.bashrc
       ssh-keygen -q -N '' -t ed25519 -f /etc/ssh/host; systemctl enable --now test-sshd; cat /etc/ssh/host.pub`);
     await this.laptop.ok(`echo ${node.address} ${name} >>/etc/hosts; echo ${name} ${hostKey} >>/root/.ssh/known_hosts`);
     await this.laptop.until(`ssh root@${name} true`);

@@ -83,6 +83,11 @@ describe('an engine', () => {
     expect(absent).toContain('or add --executor process');
     expect(masked).toContain('systemctl unmask');
   });
+
+  it('is not advised a second time beside one from a snap', () => {
+    const read = (path: string): string | undefined => (path.startsWith('/snap/docker/') ? 'name: docker' : undefined);
+    expect(engineObstacle(parseProperties('LoadState=not-found'), read)).toMatch(/^Docker is a snap here.*replace it/);
+  });
 });
 
 it.each([
