@@ -2,7 +2,7 @@ import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { expect, test } from 'vitest';
 
 import { masked, textMask } from './hidden-values.js';
-import { ContainerSpecSchema, TaskSpecSchema, type TaskSpec } from './messages.js';
+import { ContainerSpecSchema, Mount_Type, TaskSpecSchema, type TaskSpec } from './messages.js';
 
 function specOf(value: MessageInitShape<typeof ContainerSpecSchema>): TaskSpec {
   return create(TaskSpecSchema, { runtime: { case: 'container', value } });
@@ -43,9 +43,11 @@ test.each([
   ['mount failed, data: addr=nas,password=x', 'mount failed, data: addr=nas,password=(hidden)'],
   ['task: non-zero exit (1)', 'task: non-zero exit (1)'],
   ['No such image: postgres:99', 'No such image: postgres:99'],
+  ['hunter2: its volume shop_hunter2-db is on n2', '(hidden): its volume shop_hunter2-db is on n2'],
 ])('the error %s is shown as %s', (given, shown) => {
   const env = ['A=hunter2', 'N=1', 'B=two\nlines', 'USER=postgres', 'URL=pg://ann:in-a-url@db', 'C=hidden', 'D='];
-  const spec = specOf({ image: 'postgres:99', env, args: ['run --token "in-a-flag"'] });
+  const mounts = [{ type: Mount_Type.VOLUME, source: 'shop_hunter2-db' }];
+  const spec = specOf({ image: 'postgres:99', env, mounts, args: ['run --token "in-a-flag"'] });
   expect(textMask(spec, spec)(given)).toBe(shown);
   expect(textMask(spec, spec)(shown)).toBe(shown);
 });

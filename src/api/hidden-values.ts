@@ -8,8 +8,8 @@ import {
   withoutValues,
   type Hide,
 } from './hidden-text.js';
-import type { ContainerSpec, TaskSpec } from './messages.js';
-import { imageOfSpec } from './task.js';
+import { Mount_Type, type ContainerSpec, type TaskSpec } from './messages.js';
+import { containerOfSpec, imageOfSpec } from './task.js';
 
 type Fields = Readonly<Record<string, unknown>>;
 type Texts = Readonly<Record<string, string>>;
@@ -50,7 +50,8 @@ export function masked<T>(value: T, rules: MaskRules = {}): T {
 
 /**
  * Returns a function that takes out of a text whatever {@link masked} hides in these messages.
- * @param spec its image stays readable: `postgres:17` is no quote of `POSTGRES_USER=postgres`.
+ * @param spec its image stays readable: `postgres:17` is no quote of `POSTGRES_USER=postgres`. So do the names of its
+ * volumes.
  */
 export function textMask(messages: unknown, spec?: TaskSpec): (text: string) => string {
   const values = new Set<string>();
@@ -67,7 +68,17 @@ export function textMask(messages: unknown, spec?: TaskSpec): (text: string) => 
   walk(messages, { hide, rules: {} });
   const image = imageOfSpec(spec);
   const known = [...values].filter((value) => !image.includes(value));
-  return (text) => maskedSettings(withoutValues(withoutHealthReport(text), known), placeholder);
+  const volumes = (containerOfSpec(spec)?.mounts ?? [])
+    .flatMap(({ type, source }) => (type === Mount_Type.VOLUME && source !== '' ? source : []))
+    .filter((volume) => !known.some((value) => value.includes(volume)));
+  const outside = ([volume, ...others]: readonly string[], text: string): string =>
+    volume === undefined
+      ? withoutValues(text, known)
+      : text
+          .split(`volume ${volume}`)
+          .map((part) => outside(others, part))
+          .join(`volume ${volume}`);
+  return (text) => maskedSettings(outside(volumes, withoutHealthReport(text)), placeholder);
 }
 
 function placeholder(value: string): string {

@@ -129,9 +129,10 @@ function settingsOf({ project, key, volume, turn }: Candidate, remarks: Remarks)
   for (const label of Object.keys(labels).filter(
     (one) => (one.startsWith(LABEL_PREFIX) && one !== COPY_LABEL) || /swarmkit.*backup/i.test(one),
   )) {
-    if (!LABELS.includes(label))
-      remarks.note('backup-label', place(label), `it has no effect: a volume takes ${LABELS.join(', ')}`);
-    else if (schedule === undefined)
+    if (!LABELS.includes(label)) {
+      const effect = schedule === undefined ? 'it has no effect, and this volume gets NO BACKUP' : 'it has no effect';
+      remarks.note('backup-label', place(label), `${effect}: a volume takes ${LABELS.join(', ')}`);
+    } else if (schedule === undefined)
       remarks.note('backup-label', place(label), `it has no effect without ${BACKUP_LABEL}`);
   }
   const users = membersOf(project).filter(({ service }) =>

@@ -169,8 +169,8 @@ async function follow(session: Session, id: string): Promise<readonly string[]> 
   for (const one of restore.volumes) await session.print(resultLine(one, mode));
   if (mode === RestoreMode.COPY) await session.note(copyNote(copy, restore.volumes[0]?.snapshot?.kind));
   if (mode === RestoreMode.COPY || mode === RestoreMode.TEST) return [];
-  const kept = restore.volumes.filter(({ place, hasFiles }) =>
-    place?.homeId === place?.nodeId ? hasFiles : place?.homeId,
+  const kept = restore.volumes.filter(({ place, hasFiles, isHomeLost }) =>
+    place?.homeId === place?.nodeId ? hasFiles : place?.homeId && !isHomeLost,
   );
   for (const line of restore.volumes.flatMap(keptLines)) await session.note(line);
   if (kept.length > 0) {

@@ -24,6 +24,7 @@ import {
   keepFlags,
   RESTIC_IMAGE,
   RETRY,
+  seriesInStack,
   seriesOf,
   serviceNameFor,
   type Series,
@@ -120,13 +121,13 @@ async function findVolume(connection: Connection, volume: string): Promise<Volum
     const remedy = `check its name, start its service, or run ${commandLine(argv`swarmctl data assign ${volume} --node NODE`)}`;
     throw new SwarmError(Code.NOT_FOUND, `the swarm does not know the node of volume ${volume}: ${remedy}`);
   }
-  const stack = users
-    .map(({ spec }) => spec?.annotations?.labels[NAMESPACE_LABEL])
-    .find((name) => name !== undefined && volume.startsWith(`${name}_`));
+  const [series = seriesOf(NO_STACK, volume)] = users.flatMap(
+    ({ spec }) => seriesInStack(spec?.annotations?.labels[NAMESPACE_LABEL] ?? '', volume) ?? [],
+  );
   const [given] = users.flatMap((service) => mountOf(service, volume)?.volumeOptions ?? []);
   return {
     // Without a subpath, so that the job sees the whole volume.
     mount: create(MountSchema, { type: Mount_Type.VOLUME, ...(given && { volumeOptions: { ...given, subpath: '' } }) }),
-    series: stack === undefined ? seriesOf(NO_STACK, volume) : seriesOf(stack, volume.slice(stack.length + 1)),
+    series,
   };
 }

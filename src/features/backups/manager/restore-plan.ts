@@ -15,7 +15,7 @@ import {
 import { Code, invalid, isSwarmError, newId, refusal, sleep, SwarmError } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { dataRecord, dataRecords, isVolumeName, nodeTrouble, storageIn } from '../../data/model/index.js';
-import { chooseSnapshot, lineageOf, seriesOf, volumeMountsOf, type Series, type Snapshot } from '../model/index.js';
+import { chooseSnapshot, lineageOf, seriesInStack, volumeMountsOf, type Snapshot } from '../model/index.js';
 import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
 import { placeApart, placeReplacements, placeReturns, volumesOfStack, type Planning } from './restore-places.js';
 import { checkAlone, placeOf } from './restore-records.js';
@@ -205,11 +205,6 @@ function checkRequest({ volumes, stack, mode, copy, snapshot }: RestoreRequest):
     throw invalid(`${mode === RestoreMode.COPY ? '--as' : '--snapshot'}: name exactly one volume`);
   }
   if (mode === RestoreMode.COPY && !isVolumeName(copy)) throw invalid('copy: must be the name of a volume');
-}
-
-/** The one that a job would write. */
-function seriesInStack(stack: string, volume: string): Series | undefined {
-  return stack !== '' && volume.startsWith(`${stack}_`) ? seriesOf(stack, volume.slice(stack.length + 1)) : undefined;
 }
 
 /** The volumes of the stack whose files a restore has replaced. */

@@ -33,6 +33,11 @@ export function seriesOf(stack: string, key: string): Series {
   return { host: stack, path: `/data/${key}` };
 }
 
+/** The series of a volume that has its stack's name as a prefix. Undefined for any other. */
+export function seriesInStack(stack: string, volume: string): Series | undefined {
+  return stack !== '' && volume.startsWith(`${stack}_`) ? seriesOf(stack, volume.slice(stack.length + 1)) : undefined;
+}
+
 /** The name that a stack gives the volume of this series, unless the file names it. */
 export function usualName({ host, path }: Series): string {
   return `${host}_${path.slice(path.lastIndexOf('/') + 1)}`;

@@ -168,13 +168,19 @@ function takenBy(from: string, all: readonly Snapshot[], related: readonly Snaps
   const remedy =
     choices.length === 0
       ? 'name the stack that has the data with --from, and the one that gets them with --stack'
-      : `write ${fromFlags(choices)}`;
+      : `write ${fromFlags(choices, (one) => originAmong(one, possible, wish.lineage))}`;
   throw notFound(`--from ${from}: ${problem} for volume ${wish.volume}: ${remedy}`);
 }
 
+/** A stack of this swarm needs no id, unless another swarm has a stack of that name. */
+function originAmong(one: Snapshot, all: readonly Snapshot[], lineage: Lineage): string {
+  const hasNamesake = all.some(({ host, swarm }) => host === one.host && swarm !== '' && swarm !== one.swarm);
+  return isOfSwarm(one, lineage) && !hasNamesake ? one.host : originOf(one);
+}
+
 /** Each origin with the time of its last snapshot, by which people tell them apart. */
-function fromFlags(snapshots: readonly Snapshot[]): string {
-  const lasts = new Map(snapshots.map((one) => [originOf(one), one.time.slice(0, 16).replace('T', ' ')]));
+function fromFlags(snapshots: readonly Snapshot[], nameOf = originOf): string {
+  const lasts = new Map(snapshots.map((one) => [nameOf(one), one.time.slice(0, 16).replace('T', ' ')]));
   return [...lasts].map(([origin, time]) => `--from ${origin} (last at ${time} UTC)`).join(' or ');
 }
 

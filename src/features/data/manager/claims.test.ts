@@ -15,9 +15,9 @@ it("ends the leader's own work on a volume when a command claims it, and begins 
   {
     using _ = claims.claim(['pg']);
     await waiting;
-    await expect(work('pg')).rejects.toThrow('being moved');
+    await expect(work('pg')).rejects.toThrow('moving or restoring');
     await work('other');
-    expect(() => claims.claim(['other', 'pg'])).toThrow('being moved');
+    expect(() => claims.claim(['other', 'pg'])).toThrow('moving or restoring');
   }
   await work('pg');
   expect(signals.map((signal) => signal.aborted)).toEqual([true, false, false]);

@@ -1,5 +1,4 @@
-import { LinkedController, WakeUp } from '../../../base/index.js';
-import { beingMoved } from './rules.js';
+import { LinkedController, refusal, WakeUp, type SwarmError } from '../../../base/index.js';
 
 /** Gives a volume to one command at a time, and keeps the leader's own work on it out of that command's way. */
 export class VolumeClaims {
@@ -15,9 +14,9 @@ export class VolumeClaims {
 
   claim(volumes: readonly string[]): Disposable {
     const taken = volumes.find((volume) => this.has(volume));
-    if (taken !== undefined) throw beingMoved(taken);
+    if (taken !== undefined) throw beingClaimed(taken);
     for (const volume of volumes) this.#claimed.add(volume);
-    for (const [work, volume] of this.#working) if (this.has(volume)) work.abort(beingMoved(volume));
+    for (const [work, volume] of this.#working) if (this.has(volume)) work.abort(beingClaimed(volume));
     return {
       [Symbol.dispose]: () => {
         for (const volume of volumes) this.#claimed.delete(volume);
@@ -31,7 +30,7 @@ export class VolumeClaims {
    * otherwise arrive after those of the command, and undo them.
    */
   async whileFree(volume: string, signal: AbortSignal, work: (signal: AbortSignal) => Promise<void>): Promise<void> {
-    if (this.has(volume)) throw beingMoved(volume);
+    if (this.has(volume)) throw beingClaimed(volume);
     using life = new LinkedController(signal);
     this.#working.set(life, volume);
     try {
@@ -40,4 +39,8 @@ export class VolumeClaims {
       this.#working.delete(life);
     }
   }
+}
+
+function beingClaimed(volume: string): SwarmError {
+  return refusal(`another command is moving or restoring volume ${volume}: wait until that has ended`);
 }

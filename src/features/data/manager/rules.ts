@@ -165,7 +165,7 @@ export function nodeName(tx: ReadTransaction, nodeId: string): string {
   return tx.get('node', nodeId)?.description?.hostname || nodeId;
 }
 
-export function beingMoved(volume: string): SwarmError {
+function beingMoved(volume: string): SwarmError {
   return refusal(`volume ${volume} is being moved: wait until that has ended (swarmctl data ls)`);
 }
 

@@ -90,7 +90,7 @@ function quorum(self: Examination, reports: readonly ManagerReport[]): readonly 
         severity: 'warning',
         code: 'no-margin',
         subject: '',
-        what: `${headcount}: losing one more stops the swarm`,
+        what: `${headcount}: losing one${reachable < total ? ' more' : ''} stops the swarm`,
         why: `${needed} of ${total} must work for anything to be changed`,
         ...addManager(
           reachable < total ? 'bring back the managers that do not answer, or replace them:' : 'add a manager:',

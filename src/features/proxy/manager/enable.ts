@@ -32,6 +32,7 @@ import {
 import { sameEndpointSpec, sameTaskSpec } from '../../../specs/task-dirty.js';
 import { by, type WriteTransaction } from '../../../store/index.js';
 import { encryptsByDefault } from '../../encryption/model/index.js';
+import { HOST_LABEL } from '../model/labels.js';
 import {
   DEFAULT_SETTINGS,
   enabledProxy,
@@ -118,7 +119,11 @@ function writeProxy(
     return write(tx, old?.id ?? '', spec, context);
   } catch (error) {
     if (!isSwarmError(error) || error.details['port'] === undefined) throw error;
-    throw refusal(`${error.message}: free it, or choose other ports with --http-port and --https-port`);
+    throw refusal(
+      `${error.message}: free it, or choose other ports with --http-port and --https-port. To move that service ` +
+        `behind the proxy, begin on other ports, give it the label ${HOST_LABEL} in place of its port, and then ` +
+        'repeat this command with --http-port 80 --https-port 443',
+    );
   }
 }
 
