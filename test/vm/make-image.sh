@@ -24,7 +24,7 @@ install_amd64() {
 # This machine cannot run the packages' scripts, so it does by hand what the tests need of them. The kernel has pages of
 # 16 KiB, as on a Raspberry Pi 5.
 install_arm64() {
-  bootstrap --variant=extract --skip=check/qemu --include='?essential' --include="mawk,netbase,$packages,linux-image-arm64-16k"
+  bootstrap --variant=extract --skip=check/qemu --include='?essential' --include="mawk,netbase,libstdc++6,$packages,linux-image-arm64-16k"
   cd "$root"
   # Without its database, dpkg would only mislead.
   rm usr/bin/dpkg*
