@@ -36,15 +36,15 @@ requires(NEEDS)('a swarm on Debian 13', () => {
   const until = (script: string): Promise<string> => patiently(script, () => workstation.ok(script));
   const sql = (text: string): string => inTask('shop_db', `psql -Atc '${text}'`);
 
-  /** An emulated server is still setting up its networks when the command's own doctor looks. */
-  async function addWorker({ name }: Server): Promise<void> {
+  /** Returns a later report of the doctor: when the command's own looks, an emulated server has no networks yet. */
+  async function addWorker({ name }: Server): Promise<string> {
     expect(await workstation.ok(`swarmctl node add root@${name}`)).toContain('it is a node of the swarm');
     const checked = async (): Promise<string> => {
       const { stdout } = await workstation.run('swarmctl cluster doctor');
       if (!stdout.includes('Paths between nodes: 2 of 2 checked')) throw new Error(stdout);
       return stdout;
     };
-    expect(await patiently('the check of all paths', checked)).not.toMatch(/CRITICAL|nothing passes/);
+    return patiently('the check of all paths', checked);
   }
 
   /** After a first answer, none may fail. */
@@ -86,7 +86,8 @@ requires(NEEDS)('a swarm on Debian 13', () => {
     ]);
     expect(said).toContain('encrypting');
     const traefik = await readFile(await makeTraefik(lab.makeDirectory()));
-    await Promise.all([addWorker(node2), node1.ok(`docker import - ${TRAEFIK_IMAGE}`, traefik)]);
+    const [report] = await Promise.all([addWorker(node2), node1.ok(`docker import - ${TRAEFIK_IMAGE}`, traefik)]);
+    expect(report).not.toMatch(/CRITICAL|nothing passes/);
   });
 
   it('deploys a Compose project', async () => {
@@ -178,7 +179,8 @@ requires(NEEDS)('a swarm on Debian 13', () => {
     await workstation.ok('docker node rm --force node2');
     const node3 = await Server.boot('node3', 'arm64', site);
     servers = [node1, node3];
-    await addWorker(node3);
+    // The doctor rightly misses node2 and the proxy.
+    expect(await addWorker(node3)).not.toContain('nothing passes');
     const flags = '--detach --no-resolve-image --constraint node.platform.arch==aarch64 --network shop_default';
     const serve = 'uname -m >/tmp/index.html; exec httpd -f -h /tmp';
     await workstation.ok(`docker service create ${flags} --name arm -p 8081:80 ${SITE_IMAGE} sh -c '${serve}'`);
