@@ -75,9 +75,16 @@ export function maskedCommand(words: readonly string[], hide: Hide): string[] {
   });
 }
 
-/** Hides the values wherever the text quotes them. Short ones count only in quotes or after `=`. */
-export function withoutValues(text: string, values: Iterable<string>): string {
-  const quoted = [...values]
+/**
+ * Hides the values wherever the text quotes them. Short ones count only in quotes or after `=`.
+ * @param names stay readable where they stand as whole words, even if a value is part of one.
+ */
+export function withoutValues(text: string, values: readonly string[], names: readonly string[] = []): string {
+  if (names.length > 0) {
+    const parts = text.split(new RegExp(String.raw`(?<![\w.-])(${names.map(literal).join('|')})(?!\.?[\w-])`));
+    return parts.map((part, at) => (at % 2 === 0 ? withoutValues(part, values) : part)).join('');
+  }
+  const quoted = values
     .flatMap((value) => [value, value.replace(/^["']|["']?;?$/g, ''), JSON.stringify(value).slice(1, -1)])
     .filter((value) => value !== '' && text.includes(value))
     .sort((a, b) => b.length - a.length);
@@ -90,8 +97,12 @@ export function withoutValues(text: string, values: Iterable<string>): string {
 }
 
 function quotedOrAssigned(value: string): RegExp {
-  const literal = value.replace(/[^\w\s]/g, String.raw`\$&`);
-  return new RegExp(String.raw`(?<=["'])${literal}(?=\\?["'])|(?<==)${literal}(?!\w)`);
+  return new RegExp(String.raw`(?<=["'])${literal(value)}(?=\\?["'])|(?<==)${literal(value)}(?!\w)`);
+}
+
+/** The source of a pattern that matches exactly this text. */
+function literal(text: string): string {
+  return text.replace(/[^\w\s]/g, String.raw`\$&`);
 }
 
 function replaced(text: string, patterns: readonly RegExp[], hide: Hide): string {

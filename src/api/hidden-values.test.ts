@@ -44,6 +44,11 @@ test.each([
   ['task: non-zero exit (1)', 'task: non-zero exit (1)'],
   ['No such image: postgres:99', 'No such image: postgres:99'],
   ['hunter2: its volume shop_hunter2-db is on n2', '(hidden): its volume shop_hunter2-db is on n2'],
+  [
+    'cannot mount "shop_hunter2-db". Remove shop_hunter2-db.',
+    'cannot mount "shop_hunter2-db". Remove shop_hunter2-db.',
+  ],
+  ['volume shop_hunter2-db2, my.shop_hunter2-db', 'volume shop_(hidden)-db2, my.shop_(hidden)-db'],
 ])('the error %s is shown as %s', (given, shown) => {
   const env = ['A=hunter2', 'N=1', 'B=two\nlines', 'USER=postgres', 'URL=pg://ann:in-a-url@db', 'C=hidden', 'D='];
   const mounts = [{ type: Mount_Type.VOLUME, source: 'shop_hunter2-db' }];

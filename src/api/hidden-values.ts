@@ -71,14 +71,7 @@ export function textMask(messages: unknown, spec?: TaskSpec): (text: string) => 
   const volumes = (containerOfSpec(spec)?.mounts ?? [])
     .flatMap(({ type, source }) => (type === Mount_Type.VOLUME && source !== '' ? source : []))
     .filter((volume) => !known.some((value) => value.includes(volume)));
-  const outside = ([volume, ...others]: readonly string[], text: string): string =>
-    volume === undefined
-      ? withoutValues(text, known)
-      : text
-          .split(`volume ${volume}`)
-          .map((part) => outside(others, part))
-          .join(`volume ${volume}`);
-  return (text) => maskedSettings(outside(volumes, withoutHealthReport(text)), placeholder);
+  return (text) => maskedSettings(withoutValues(withoutHealthReport(text), known, volumes), placeholder);
 }
 
 function placeholder(value: string): string {
