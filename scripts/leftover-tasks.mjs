@@ -30,7 +30,7 @@ function killGroup({ pid, startTime }) {
   }
 }
 
-/** As the process executor records it. Source of the field: proc(5). */
+/** As `identify` of the process executor records it, which the npm package does not export. Source: proc(5). */
 function startTimeOf(pid) {
   if (!fs.existsSync('/proc/self/stat')) {
     const options = { env: { PATH: '/bin:/usr/bin', LC_ALL: 'C', TZ: 'UTC' }, encoding: 'latin1' };

@@ -8,10 +8,9 @@ it('waits for the container of an endpoint only while its task exists', () => {
   const { owner, ...endpoint } = testEndpoint(testPlan('blue', 1), 5);
   const endpoints = new Endpoints({ created: [endpoint], gone: [] });
   const spec = { ...EMPTY_SPEC, tasks: { [owner.taskId]: owner.task } };
-  for (const nowMs of [0, 60_000]) expect(endpoints.list(spec, () => false, nowMs)).toHaveLength(1);
-  expect(endpoints.expiryMs).toBe(120_000);
-  expect(endpoints.list(EMPTY_SPEC, () => false, 60_000)).toEqual([]);
-  expect(endpoints.expiryMs).toBe(Infinity);
+  const waiting = { endpoints: [{ id: endpoint.id }], expiryMs: 120_000 };
+  for (const nowMs of [0, 60_000]) expect(endpoints.list(spec, () => false, nowMs)).toMatchObject(waiting);
+  expect(endpoints.list(EMPTY_SPEC, () => false, 60_000)).toEqual({ endpoints: [], expiryMs: Infinity });
 });
 
 it('tells a task from the replacement that waits with the same address', () => {
@@ -22,6 +21,6 @@ it('tells a task from the replacement that waits with the same address', () => {
   for (const old of [owner.task, unstarted]) {
     const endpoints = new Endpoints({ created: [endpoint], gone: [] });
     const listed = endpoints.list({ ...EMPTY_SPEC, tasks: { old, next } }, () => true, 0);
-    expect(listed).toMatchObject([{ owner: { taskId: 'old' } }]);
+    expect(listed.endpoints).toMatchObject([{ owner: { taskId: 'old' } }]);
   }
 });

@@ -12,10 +12,14 @@ export interface SavedEndpoints {
   readonly gone: readonly string[];
 }
 
+export interface EndpointList {
+  readonly endpoints: readonly LocalEndpoint[];
+  /** When the first of them is dropped, unless its container appears. */
+  readonly expiryMs: number;
+}
+
 /** The endpoints of this machine: those that the engine has created here, and those that swarmd has seen running. */
 export class Endpoints {
-  /** When the first endpoint of the last list is dropped, unless its container appears. */
-  expiryMs = Infinity;
   readonly #created: Map<string, Endpoint>;
   #gone: Set<string>;
   /** By id, in monotonic time. */
@@ -49,7 +53,7 @@ export class Endpoints {
   }
 
   /** All endpoints with their tasks. Drops those whose containers have ended. */
-  list(spec: NodeSpec, hasContainer: (container: Container) => boolean, nowMs: number): readonly LocalEndpoint[] {
+  list(spec: NodeSpec, hasContainer: (container: Container) => boolean, nowMs: number): EndpointList {
     const owners = Object.entries(spec.tasks).flatMap(([taskId, task]) =>
       task.attachments.map((attachment) => ({ taskId, task, attachment })),
     );
@@ -63,8 +67,8 @@ export class Endpoints {
       if (this.#created.has(endpoint.id)) this.#created.set(endpoint.id, endpoint);
     }
     const byAddress = Map.groupBy(owners, ({ attachment }) => addressKey(attachment));
-    this.expiryMs = Infinity;
-    return [...all.values()].flatMap((endpoint) => {
+    let expiryMs = Infinity;
+    const endpoints = [...all.values()].flatMap((endpoint) => {
       const { id, container } = endpoint;
       const isPresent = container !== undefined && hasContainer(container);
       const sinceMs = this.#absentSinceMs.get(id) ?? nowMs;
@@ -74,13 +78,14 @@ export class Endpoints {
       if (isPresent) this.#absentSinceMs.delete(id);
       else if (mayAppear) {
         this.#absentSinceMs.set(id, sinceMs);
-        this.expiryMs = Math.min(this.expiryMs, sinceMs + absentMaxMs);
+        expiryMs = Math.min(expiryMs, sinceMs + absentMaxMs);
       } else {
         this.remove(id);
         return [];
       }
       return [{ ...endpoint, isPresent, ...(owner === undefined ? {} : { owner }) }];
     });
+    return { endpoints, expiryMs };
   }
 }
 

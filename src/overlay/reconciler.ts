@@ -1,7 +1,7 @@
 import { runTogether, sleep, WakeUp, type Clock, type Logger, type Random } from '../base/index.js';
 import { CHECK_PERIOD_MS } from './check-periods.js';
 import { Conditions } from './conditions.js';
-import type { Endpoints } from './endpoints.js';
+import type { EndpointList, Endpoints } from './endpoints.js';
 import { isFact, type LocalEndpoint } from './facts.js';
 import type { GossipClient } from './gossip-client.js';
 import { ENCRYPTION, FENCE, HOST, networkPlace, type NetworkMachine, type Place } from './machine.js';
@@ -32,7 +32,7 @@ export class Reconciler {
   #spec: NodeSpec;
   #source: string | undefined;
   #linkMtu: number | undefined;
-  #endpoints: readonly LocalEndpoint[] = [];
+  #listed: EndpointList = { endpoints: [], expiryMs: Infinity };
   /** Containers that existed at the last look. Looking at all of them for each decision would take too long. */
   readonly #present = new Set<string>();
   #isSwept = false;
@@ -95,9 +95,9 @@ export class Reconciler {
     if (this.signal.aborted) return;
     const { gossip, endpoints, clock } = this.deps;
     const [spec, { wakeAtMs }] = [this.#spec, gossip];
-    this.#endpoints = endpoints.list(spec, (container) => this.#has(container), clock.monotonicMs());
+    this.#listed = endpoints.list(spec, (container) => this.#has(container), clock.monotonicMs());
     const found = (place: Place) => this.places.get(place)?.found;
-    const facts = { spec, endpoints: this.#endpoints, source: this.#source, linkMtu: this.#linkMtu, found };
+    const facts = { spec, endpoints: this.#listed.endpoints, source: this.#source, linkMtu: this.#linkMtu, found };
     gossip.follow(spec);
     this.wanted = wantedState({ ...facts, views: gossip.views });
     // This node's own entries are part of what it hears.
@@ -134,13 +134,14 @@ export class Reconciler {
   }
 
   async #followContainers(signal: AbortSignal): Promise<never> {
-    const { clock, endpoints } = this.deps;
+    const { clock } = this.deps;
     for (;;) {
       await sleep(clock, WATCH_PERIOD_MS, signal);
       this.#present.clear();
       const isSteady = ({ container, isPresent }: LocalEndpoint): boolean =>
         isPresent === (container !== undefined && this.#has(container));
-      if (this.#endpoints.every(isSteady) && clock.monotonicMs() < endpoints.expiryMs) this.#judge();
+      const { endpoints, expiryMs } = this.#listed;
+      if (endpoints.every(isSteady) && clock.monotonicMs() < expiryMs) this.#judge();
       else this.look();
     }
   }

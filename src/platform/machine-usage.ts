@@ -2,7 +2,7 @@ import { readFile, statfs } from 'node:fs/promises';
 import { availableParallelism, cpus, freemem, totalmem } from 'node:os';
 
 import type { DiskSpace, MachineSample } from '../agent/exec/index.js';
-import { hasProc } from './proc.js';
+import { HAS_PROC } from './proc.js';
 
 /** Length of a clock tick in /proc/stat. Source: Linux, where it is fixed for programs. */
 export const TICK_MS = 10;
@@ -42,6 +42,6 @@ export function busyMs(stat: string): number {
 
 /** Node.js leaves out the time for soft interrupts, in which Linux handles packets. */
 async function machineBusyMs(): Promise<number> {
-  if (hasProc()) return busyMs(await readFile('/proc/stat', 'latin1'));
+  if (HAS_PROC) return busyMs(await readFile('/proc/stat', 'latin1'));
   return cpus().reduce((sum, { times: { user, nice, sys } }) => sum + user + nice + sys, 0);
 }

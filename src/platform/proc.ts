@@ -1,11 +1,9 @@
 import { existsSync, readFileSync } from 'node:fs';
 
 /** Whether the kernel describes its processes in /proc. macOS does not. */
-export function hasProc(): boolean {
-  return existsSync('/proc/self/stat');
-}
+export const HAS_PROC = existsSync('/proc/self/stat');
 
 /** A file in /proc/self. Empty on a system without them. */
 export function aboutOwnProcess(file: string): string {
-  return hasProc() ? readFileSync(`/proc/self/${file}`, 'latin1') : '';
+  return HAS_PROC ? readFileSync(`/proc/self/${file}`, 'latin1') : '';
 }

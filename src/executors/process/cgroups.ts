@@ -10,7 +10,7 @@ import { errorCode, isMissing } from './files.js';
 
 /** The parent of the groups of all tasks with limits. */
 const PARENT = 'swarmkit-ts';
-/** The group in which systemd starts the agent, below the one that it delegates to the unit. */
+/** The group in which systemd starts the agent: `DelegateSubgroup` in the unit that `swarmd setup` writes. */
 const AGENT_GROUP = 'swarmd';
 /** CPU accounting period in microseconds. Source: the kernel's default. */
 const CPU_PERIOD_US = 100_000;

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 
-import { hasProc } from '../../platform/proc.js';
+import { HAS_PROC } from '../../platform/proc.js';
 import { errorCode, isMissing } from './files.js';
 import { ps } from './ps.js';
 
@@ -22,7 +22,7 @@ export function fieldsAfterName(stat: string): readonly string[] {
 
 /** The identity of a running process. Undefined if there is none, or only a zombie. */
 export function identify(pid: number): ProcessIdentity | undefined {
-  const [state = '', startTime] = hasProc() ? statusInProc(pid) : statusByPs(pid);
+  const [state = '', startTime] = HAS_PROC ? statusInProc(pid) : statusByPs(pid);
   return startTime === undefined || /^[ZX]/.test(state) ? undefined : { pid, startTime, bootId: bootId() };
 }
 
@@ -69,5 +69,5 @@ export function signalGroup(pid: number, signal: number): boolean {
 
 /** An id that changes with every boot. */
 export function bootId(): string {
-  return hasProc() ? readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim() : (statusByPs(1)[1] ?? '');
+  return HAS_PROC ? readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim() : (statusByPs(1)[1] ?? '');
 }

@@ -2,7 +2,7 @@ import { readdir, readFile } from 'node:fs/promises';
 
 import type { TaskSample, UsageSample } from '../../agent/exec/index.js';
 import { measureMachine, TICK_MS } from '../../platform/machine-usage.js';
-import { hasProc } from '../../platform/proc.js';
+import { HAS_PROC } from '../../platform/proc.js';
 import { readJson } from '../../base/index.js';
 import { readIfExists } from './files.js';
 import { taskPaths, type Directories } from './paths.js';
@@ -16,7 +16,7 @@ type ProcessSample = TaskSample & { readonly session: number };
 
 /** Measures the machine and the processes of tasks. Each task is a session of its own. */
 export async function measureProcesses(directories: Directories): Promise<UsageSample> {
-  const sessions = totalsBySession(hasProc() ? await samplesInProc() : samplesByPs());
+  const sessions = totalsBySession(HAS_PROC ? await samplesInProc() : samplesByPs());
   const tasks = new Map<string, TaskSample>();
   for (const taskId of await readdir(directories.tasks)) {
     const text = await readIfExists(taskPaths(directories, taskId).supervisor);
