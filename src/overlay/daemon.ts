@@ -9,6 +9,7 @@ import { namesOf } from './items.js';
 import { joinedEndpoints } from './joined-networks.js';
 import { ENCRYPTION, FENCE, HOST, networkPlace, placeKey, RELAYS, type NetworkMachine, type Place } from './machine.js';
 import { NameServer } from './name-server.js';
+import { untilNamespace } from './namespace-wait.js';
 import { EMPTY_SPEC, type Container, type Endpoint, type NodeSpec } from './node-spec.js';
 import { PathProbes, type OpenTunnelSocket } from './path-probes.js';
 import { cableOf, subnetWith } from './plan.js';
@@ -24,11 +25,6 @@ const MACHINE_TIMEOUT_MS = 15_000;
 const IN_FLIGHT_MS = 100;
 /** The longest delay of a container's start for other nodes. A lost first packet would cost as much. */
 const LOCATED_MAX_MS = 1_000;
-/**
- * Engines before 28 create a container's namespace after they have taken its cables. It is looked for this often, or
- * after this share of the wait so far: on a slow machine, the looks would take the time that the engine needs.
- */
-const NAMESPACE_PERIOD = { leastMs: 4, share: 0.02 };
 
 /** What one network process leaves to the next. Plain JSON. It holds keys, and must end with a reboot. */
 export interface SavedNetworks {
@@ -264,10 +260,7 @@ export class NetworkDaemon implements NetworkService {
     if (this.#awaited.has(container.sandbox)) return;
     this.#awaited.add(container.sandbox);
     await this.#atMost(ADDRESS_TIMEOUT_MS, async (signal) => {
-      const [sinceMs, { leastMs, share }] = [clock.monotonicMs(), NAMESPACE_PERIOD];
-      while (!machine.hasContainer(container)) {
-        await sleep(clock, Math.max(leastMs, share * (clock.monotonicMs() - sinceMs)), signal);
-      }
+      await untilNamespace(() => machine.hasContainer(container), clock, signal);
       this.#reconciler.decide();
     }).finally(() => this.#awaited.delete(container.sandbox));
   }
