@@ -119,10 +119,11 @@ requires(NEEDS)('a swarm on Debian 13', () => {
   });
 
   it('answers over HTTPS through its proxy, from another node', async () => {
+    // Without --detach, the CLI asks five times a second, and the emulated engine has no time left for health checks.
     await workstation.ok(`swarmctl proxy enable --image ${TRAEFIK_IMAGE} --acme-directory none --constraint node.role==manager
       openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=shop -addext subjectAltName=DNS:${DOMAIN} -keyout key -out cert
       swarmctl certificate add --cert cert --key key
-      docker service update --quiet --label-add com.swarmkit.host=${DOMAIN} shop_web`);
+      docker service update --detach --label-add com.swarmkit.host=${DOMAIN} shop_web`);
     const flags = `--cacert cert --resolve ${DOMAIN}:443:${node1.address}`;
     await until(`curl --fail ${flags} https://${DOMAIN}`);
     await expectSums(`https://${DOMAIN}`, flags);
