@@ -16,7 +16,7 @@ const DEFAULT_PROJECTS = IS_LINUX ? ['unit', 'e2e'] : ['unit'];
 /** Their unit tests use the real machine, and what only Linux has. */
 const FOR_LINUX = ['src/executors', 'src/platform', 'src/cli/swarmd'];
 /** Durations in minutes, measured on two cores. The user sees them at the start. */
-const MINUTES = { unit: 6, e2e: 29, kernel: 20, machine: 45, soak: 32, vm: 30 };
+const MINUTES = { unit: 6, e2e: 29, kernel: 20, machine: 45, soak: 32, vm: 35 };
 const SHORT_MINUTES = 25;
 const SLOWEST_SHOWN = 10;
 const SKIPPED = ['pending', 'skipped', 'todo'];
