@@ -119,7 +119,7 @@ requires(NEEDS)('a swarm on Debian 13', () => {
   });
 
   it('answers over HTTPS through its proxy, from another node', async () => {
-    // Without --detach, the CLI asks five times a second, and the emulated engine has no time left for health checks.
+    // Without --detach, the CLI polls the emulated manager, whose engine needs that time for health checks.
     await workstation.ok(`swarmctl proxy enable --image ${TRAEFIK_IMAGE} --acme-directory none --constraint node.role==manager
       openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=shop -addext subjectAltName=DNS:${DOMAIN} -keyout key -out cert
       swarmctl certificate add --cert cert --key key
@@ -175,16 +175,13 @@ requires(NEEDS)('a swarm on Debian 13', () => {
     expect(await node2.ok('swarmd setup --undo >&2; pgrep --count --full "sleep 1d$" || true')).toBe('0');
   });
 
-  it('takes a worker with arm64', async () => {
+  it('takes a worker with arm64, which runs a container', async () => {
     await node2.powerOff();
     await workstation.ok('docker node rm --force node2');
     const node3 = await Server.boot('node3', 'arm64', site);
     servers = [node1, node3];
     // The doctor rightly misses node2 and the proxy.
     expect(await addWorker(node3)).not.toContain('nothing passes');
-  });
-
-  it('runs a container on arm64, which answers through every node', async () => {
     const flags = '--detach --no-resolve-image --constraint node.platform.arch==aarch64 --network shop_default';
     const serve = 'uname -m >/tmp/index.html; exec httpd -f -h /tmp';
     await workstation.ok(`docker service create ${flags} --name arm -p 8081:80 ${SITE_IMAGE} sh -c '${serve}'`);
