@@ -35,7 +35,9 @@ export async function* serveUpgraded(
   session.on('stream', (stream, headers) => void beginServerCall(stream, headers, environment));
   session.on('error', end).on('close', end);
   onAbort(signal, end);
-  pipeline(input, outer).then(end, end);
+  // The session must never see the end of its input: Node.js would close the other half too, and fail an assertion
+  // at the session's next write, which ends the process.
+  pipeline(input, outer, { end: false }).then(end, end);
   try {
     yield* outer;
   } catch {
