@@ -1,4 +1,4 @@
-import { spawn, type ChildProcess } from 'node:child_process';
+import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import {
   copyFileSync,
@@ -109,6 +109,21 @@ it('a set-up that is interrupted ends npm and its rest, so that the next one wor
   expect(readdirSync(`${root}/.tmp`)).toEqual([]);
   expect(await once(setUp(root), 'exit')).toEqual([0, null]);
   expect(existsSync(`${root}/node_modules/tool`)).toBe(true);
+});
+
+it.each([
+  ['darwin', '22.12.0', 'install Node.js 24 or later'],
+  ['linux', '18.20.0', 'is too old: install Node.js'],
+  ['win32', '24.0.0', 'run this in WSL'],
+])('a set-up on %s with Node.js %s names the remedy before it installs anything', (platform, version, remedy) => {
+  const root = checkout({
+    'disguise.cjs': `Object.defineProperty(process, 'platform', { value: '${platform}' });
+      Object.defineProperty(process.versions, 'node', { value: '${version}' });`,
+  });
+  const env = { ...process.env, ROOT: root, PATH: `${root}/npm:${process.env['PATH']}` };
+  const args = ['--require', `${root}/disguise.cjs`, `${root}/scripts/setup.mjs`];
+  const { status, stderr } = spawnSync(process.execPath, args, { env, encoding: 'utf8' });
+  expect([status, stderr, existsSync(`${root}/calls`)]).toEqual([1, expect.stringContaining(remedy), false]);
 });
 
 it('a set-up needs no network after the user has installed the dependencies', async () => {
