@@ -7,7 +7,7 @@ import { missing, NEWEST_CLI, NEWEST_PLUGINS } from '../test/support/requirement
 import { pause, type Manager } from './manager.js';
 import { endedChildrenMs, numberIn } from './processes.js';
 import { IS_QUICK, setting } from './quick.js';
-import type { Row } from './row.js';
+import { inRounds, type Row } from './row.js';
 import { Surroundings } from './surroundings.js';
 import { figure } from './table.js';
 
@@ -75,10 +75,7 @@ const COMMANDS = {
   'cluster doctor': 'cluster doctor',
 };
 
-interface Cost {
-  readonly work: string;
-  readonly value: number;
-  readonly unit: string;
+interface Cost extends Row {
   readonly ratioMax?: number;
 }
 
@@ -87,15 +84,14 @@ export async function run(): Promise<readonly Row[]> {
   const lacking = missing({ newestClients: true });
   if (lacking.length > 0) throw new Error(`growth ${lacking.join('; ')}. On Debian, "npm test" installs that`);
   const chosen = process.env['BENCH_PARTS']?.split(',') ?? Object.keys(LOADS);
-  await using surroundings = await Surroundings.create();
   const lines = [
     ['load', 'work', 'usual', 'ten times', 'ratio', 'goal'],
     ['---', '---', '---:', '---:', '---:', '---:'],
   ];
   for (const [name, load] of Object.entries(LOADS).filter(([one]) => chosen.includes(one))) {
     const size = IS_QUICK ? load.usualSize / GROWTH : load.usualSize;
-    const usual = await measure(surroundings, load, size);
-    const large = await measure(surroundings, load, size * GROWTH);
+    const usual = await inRounds(() => measure(load, size));
+    const large = await inRounds(() => measure(load, size * GROWTH));
     const title = `${figure(size)} and ${figure(size * GROWTH)} ${name}`;
     lines.push(...usual.map((cost, at) => [at === 0 ? title : '', ...compared(cost, large[at]?.value ?? Number.NaN)]));
   }
@@ -103,10 +99,10 @@ export async function run(): Promise<readonly Row[]> {
   return [];
 }
 
-function compared({ work, value, unit, ratioMax }: Cost, large: number): readonly string[] {
+function compared({ name, value, unit, ratioMax }: Cost, large: number): readonly string[] {
   const ratio = (large / value).toFixed(1);
   return [
-    work,
+    name,
     `${figure(value)} ${unit}`,
     `${figure(large)} ${unit}`,
     large / value > (ratioMax ?? Infinity) ? `**${ratio}**` : ratio,
@@ -114,7 +110,8 @@ function compared({ work, value, unit, ratioMax }: Cost, large: number): readonl
   ];
 }
 
-async function measure(surroundings: Surroundings, load: Load, size: number): Promise<readonly Cost[]> {
+async function measure(load: Load, size: number): Promise<readonly Cost[]> {
+  await using surroundings = await Surroundings.create();
   const name = `growth-${size}`;
   const [state, folder] = [`${surroundings.directory}/${name}`, `${surroundings.directory}/${name}-project`];
   await mkdir(folder);
@@ -144,8 +141,8 @@ async function measure(surroundings: Surroundings, load: Load, size: number): Pr
     if (code !== 0 && !hasWarned)
       throw new Error(`swarmctl ${line}: exit code ${code}\n${stdout.slice(-2_000)}${stderr}`);
     const limits = { unit: 'ms', ratioMax: COMMAND_RATIO_MAX };
-    costs.push({ work: `${work}: swarmctl`, value: endedChildrenMs() - clientBefore, ...limits });
-    costs.push({ work: `${work}: swarmd`, value: leaderMs() - leaderBefore, ...limits });
+    costs.push({ name: `${work}: swarmctl`, value: endedChildrenMs() - clientBefore, ...limits });
+    costs.push({ name: `${work}: swarmd`, value: leaderMs() - leaderBefore, ...limits });
     process.stderr.write(
       `${size}, ${work}: ${costs
         .slice(-2)
@@ -159,7 +156,7 @@ async function measure(surroundings: Surroundings, load: Load, size: number): Pr
   const idleMs = ((leaderMs() - idleBefore) * 60_000) / IDLE_MS;
   return [
     ...costs,
-    { work: 'an idle minute', value: idleMs, unit: 'ms', ratioMax: IDLE_RATIO_MAX },
+    { name: 'an idle minute', value: idleMs, unit: 'ms', ratioMax: IDLE_RATIO_MAX },
     ...room(manager, state),
   ];
 }
@@ -167,9 +164,9 @@ async function measure(surroundings: Surroundings, load: Load, size: number): Pr
 function room({ child }: Manager, directory: string): readonly Cost[] {
   const diskKib = Number.parseInt(execFileSync('du', ['-sk', directory], { encoding: 'utf8' }), 10);
   return [
-    { work: 'memory, idle', value: child.usage().rssMib, unit: 'MiB' },
-    { work: 'memory, at most', value: numberIn(Number(child.process.pid), 'status', 'VmHWM') / 1_024, unit: 'MiB' },
-    { work: 'state directory', value: diskKib / 1_024, unit: 'MiB' },
+    { name: 'memory, idle', value: child.usage().rssMib, unit: 'MiB' },
+    { name: 'memory, at most', value: numberIn(Number(child.process.pid), 'status', 'VmHWM') / 1_024, unit: 'MiB' },
+    { name: 'state directory', value: diskKib / 1_024, unit: 'MiB' },
   ];
 }
 

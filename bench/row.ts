@@ -21,15 +21,15 @@ export function rowOf(name: string, unit: string, value: number | undefined, sto
 }
 
 /** Repeats a benchmark that measures once, and returns the medians. A row that one round lacks has no value. */
-export async function inRounds(measure: () => Promise<readonly Row[]>): Promise<readonly Row[]> {
+export async function inRounds<R extends Row>(measure: () => Promise<readonly R[]>): Promise<readonly R[]> {
   const rounds = setting('BENCH_ROUNDS', { usual: 3, quick: 1 });
-  const all: Row[] = [];
+  const all: R[] = [];
   for (let round = 0; round < rounds; round++) all.push(...(await measure()));
   const middle = (values: readonly number[]): number =>
     values.length < rounds || values.some(Number.isNaN) ? Number.NaN : median(values);
-  return [...Map.groupBy(all, ({ name }) => name)].map(([name, rows]) => {
+  return [...Map.groupBy(all, ({ name }) => name).values()].map((rows) => {
     const stock = rows.flatMap((row) => row.stock ?? []);
     const value = middle(rows.map((row) => row.value));
-    return rowOf(name, rows[0]?.unit ?? '', value, stock.length === 0 ? undefined : middle(stock));
+    return { ...(rows[0] as R), value, ...(stock.length === 0 ? {} : { stock: middle(stock) }) };
   });
 }

@@ -1,8 +1,10 @@
 import { runApart } from './apart.js';
-import type { Row } from './row.js';
+import { inRounds, type Row } from './row.js';
 
 /** Commands in tasks of other nodes, and large copies between nodes. */
-export async function run(): Promise<readonly Row[]> {
+export function run(): Promise<readonly Row[]> {
   const flags = process.argv.filter((argument) => argument === '--quick');
-  return (await runApart<readonly Row[]>(new URL('tunnels/run.js', import.meta.url), flags)).flat();
+  return inRounds(async () =>
+    (await runApart<readonly Row[]>(new URL('tunnels/run.js', import.meta.url), flags)).flat(),
+  );
 }

@@ -5,14 +5,14 @@ import { Lab } from '../../test/support/lab.js';
 import { installedClis, missing } from '../../test/support/requirements.js';
 import { swarmctl } from '../../test/support/swarmctl.js';
 import { numberIn, textOf } from '../processes.js';
-import { setting } from '../quick.js';
+import { IS_QUICK, setting } from '../quick.js';
 import type { Row } from '../row.js';
 import { median } from '../surroundings.js';
 import { COPIES, PLAIN_TAR, type Copy } from './copies.js';
 import { limitLinks, startSwarm, type TunnelSwarm } from './swarm.js';
 
 const MEGABYTES = setting('BENCH_MEGABYTES', { usual: 1_000, quick: 100 });
-const ROUNDS = setting('BENCH_ROUNDS', { usual: 21, quick: 3 });
+const EXECS = IS_QUICK ? 3 : 21;
 const MEGABITS = setting('BENCH_MEGABITS', { usual: 0, quick: 0 });
 
 const lacking = missing({ root: true, dockerd: true, netns: true, cli: true });
@@ -62,7 +62,7 @@ async function execRows({ worker, follower }: TunnelSwarm): Promise<readonly Row
     'docker exec true, at a follower (goal: 100 more)': () => follower.docker.ok(['exec', id, 'true']),
     'swarmctl task exec true, at a follower': () => swarmctl(follower.swarmd, ['task', 'exec', 'web.1', 'true']),
   }).map(([name, run]) => ({ name, run, times: [] as number[] }));
-  for (let round = 0; round < ROUNDS; round++) for (const { run, times } of ways) times.push(await timed(run));
+  for (let round = 0; round < EXECS; round++) for (const { run, times } of ways) times.push(await timed(run));
   return ways.map(({ name, times }) => ({ name, value: median(times), unit: 'ms' }));
 }
 
