@@ -72,8 +72,10 @@ function checkout(more: Readonly<Record<string, string>> = {}, name = 'setup-'):
   return root;
 }
 
+const envIn = (root: string) => ({ ...process.env, ROOT: root, PATH: `${root}/npm:${process.env['PATH']}` });
+
 function setUp(root: string, more: Readonly<Record<string, string>> = {}, script = 'setup'): ChildProcess {
-  const env = { ...process.env, ...more, ROOT: root, PATH: `${root}/npm:${process.env['PATH']}` };
+  const env = { ...envIn(root), ...more };
   return spawn(process.execPath, [`${root}/scripts/${script}.mjs`], { env, stdio: ['ignore', 'pipe', 'ignore'] });
 }
 
@@ -120,9 +122,8 @@ it.each([
     'disguise.cjs': `Object.defineProperty(process, 'platform', { value: '${platform}' });
       Object.defineProperty(process.versions, 'node', { value: '${version}' });`,
   });
-  const env = { ...process.env, ROOT: root, PATH: `${root}/npm:${process.env['PATH']}` };
   const args = ['--require', `${root}/disguise.cjs`, `${root}/scripts/setup.mjs`];
-  const { status, stderr } = spawnSync(process.execPath, args, { env, encoding: 'utf8' });
+  const { status, stderr } = spawnSync(process.execPath, args, { env: envIn(root), encoding: 'utf8' });
   expect([status, stderr, existsSync(`${root}/calls`)]).toEqual([1, expect.stringContaining(remedy), false]);
 });
 
