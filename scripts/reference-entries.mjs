@@ -210,6 +210,7 @@ export const LABELS = {
     '`swarmctl stack deploy`',
     'the volumes that stand for [folders of a project](folders.md), and that the node fills',
   ],
+  tracked: ['config', '`swarmctl stack deploy`', 'whether git tracked the file of the project that it holds'],
   'data.copy': [
     'local volume',
     '`swarmctl stack deploy`',

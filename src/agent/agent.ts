@@ -39,7 +39,13 @@ import { taskAccess } from '../features/tunnels/agent/task-access.js';
 import { AgentTunnels } from '../features/tunnels/agent/tunnels.js';
 import { UsageReports } from '../features/usage/agent/usage-reports.js';
 import type { CsiPlugins } from '../rpc/index.js';
-import { abilityLabels, COMPOSE_ABILITY, LABELS_ABILITY, RUN_ONCE_ABILITY } from '../specs/abilities.js';
+import {
+  abilityLabels,
+  COMPOSE_ABILITY,
+  FOLDERS_ABILITY,
+  LABELS_ABILITY,
+  RUN_ONCE_ABILITY,
+} from '../specs/abilities.js';
 import { NetworkAttachments } from './attachments.js';
 import { CopyMark, saysCopy, type CopyMarkDeps } from './copy-mark.js';
 import type { AgentDatabase } from './database.js';
@@ -457,7 +463,7 @@ export class Agent implements Component {
       const csiInfo = await this.#worker.volumes.describe(signal);
       const { engine } = described;
       const own = {
-        ...abilityLabels([LABELS_ABILITY, RUN_ONCE_ABILITY, COMPOSE_ABILITY]),
+        ...abilityLabels([LABELS_ABILITY, RUN_ONCE_ABILITY, COMPOSE_ABILITY, FOLDERS_ABILITY]),
         ...(await this.#disk.labels(signal)),
       };
       return {

@@ -51,7 +51,7 @@ export interface WorkerDeps {
   /** The last description of this node, for templates. */
   readonly describe: () => NodeDescription | undefined;
   readonly swarmImages?: Pick<SwarmImages, 'stepFor'>;
-  readonly volumeGate?: Pick<VolumeGate, 'stepFor' | 'serverStepFor' | 'release'>;
+  readonly volumeGate?: Pick<VolumeGate, 'stepFor' | 'serverStepFor' | 'checkFolder' | 'release'>;
   /** CSI plugins of this machine. Absent: none. */
   readonly csiPlugins?: CsiPlugins;
   /** Called when a volume is no longer published or used on this node. */
@@ -339,12 +339,16 @@ export class Worker {
   }
 
   #controllerOf(task: Task): Controller {
-    const { executor, clock, log, describe, swarmImages } = this.#deps;
+    const { executor, clock, log, describe, swarmImages, volumeGate } = this.#deps;
     return withBackupPipe(task, {
       clock,
       log,
       controllerOf: (one) =>
-        executor.controller(expandTaskSpec(one, describe()), this.#dependencies.restrict(one, describe)),
+        executor.controller(expandTaskSpec(one, describe()), {
+          ...this.#dependencies.restrict(one, describe),
+          checkFolder: async (volume, archiveId, signal) =>
+            volumeGate?.checkFolder({ taskId: one.id, volume, archiveId }, signal),
+        }),
       fetchImage: (one, signal) => swarmImages?.stepFor(one)?.(signal),
       tasks: () => [...this.tasks()],
     });

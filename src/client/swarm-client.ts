@@ -7,6 +7,7 @@ import { tellLeftDatabases } from '../cli/swarmctl/left-databases.js';
 import { deployWorld } from '../cli/swarmctl/process-deploy.js';
 import { readFileUpTo } from '../cli/swarmctl/process-terminal.js';
 import { Session } from '../cli/swarmctl/session.js';
+import { conflictNotes } from '../cli/swarmctl/stack/conflicts.js';
 import { readStackFile } from '../cli/swarmctl/stack/read-stack-file.js';
 import { followServices } from '../cli/swarmctl/stack/rollback.js';
 import { newOrder, submitNotes } from '../cli/swarmctl/stack/submit.js';
@@ -206,6 +207,7 @@ export class SwarmClient implements Client {
     }).catch((error: unknown) => {
       throw clientErrorOf(error, seen);
     });
+    await session.notes(await conflictNotes(session, seen.stack));
     await tellLeftDatabases(session, { stack: seen.stack });
     if (ended.state === Deployment_State.SUCCEEDED) return seen;
     if (ended.state === Deployment_State.OVERTAKEN) throw new ClientError('overtaken', ended.reason, seen);

@@ -55,7 +55,7 @@ export function planOf(plan: StackPlan, messages: readonly string[], view: PlanV
       action: PlannedStep_Action[action].toLowerCase() as PlanStep['action'],
     })),
     warnings: [...new Set([...warnings, ...messages])],
-    text: deployPlanText(steps, view.spared),
+    text: deployPlanText(steps, view.spared, view.files),
   };
 }
 

@@ -8,6 +8,7 @@ import {
   Deployments,
   EngineConnections,
   Explain,
+  Folders,
   Health,
   Images,
   Logs,
@@ -67,6 +68,7 @@ export class Connection {
   readonly deployments: RpcClient<typeof Deployments>;
   readonly engineConnections: RpcClient<typeof EngineConnections>;
   readonly explain: RpcClient<typeof Explain>;
+  readonly folders: RpcClient<typeof Folders>;
   readonly operator: RpcClient<typeof Operator>;
   readonly paths: RpcClient<typeof Paths>;
   readonly proxy: RpcClient<typeof SwarmProxy>;
@@ -104,6 +106,7 @@ export class Connection {
     this.deployments = createClient(Deployments, channel);
     this.engineConnections = createClient(EngineConnections, channel);
     this.explain = createClient(Explain, channel);
+    this.folders = createClient(Folders, channel);
     this.operator = createClient(Operator, channel);
     this.paths = createClient(Paths, channel);
     this.proxy = createClient(SwarmProxy, channel);

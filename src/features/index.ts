@@ -10,6 +10,7 @@ import { disks } from './disks/feature.js';
 import { encryption } from './encryption/feature.js';
 import { explain } from './explain/feature.js';
 import type { Feature, Label, LeaderService } from './feature.js';
+import { folders } from './folders/feature.js';
 import { groups } from './groups/feature.js';
 import { images } from './images/feature.js';
 import { logins } from './logins/feature.js';
@@ -40,6 +41,7 @@ export const FEATURES: readonly Feature[] = [
   encryption,
   deployments,
   compose,
+  folders,
   groups,
   images,
   logins,

@@ -11,6 +11,7 @@ import { goBackIfWanted, DeploymentServer, type DeploymentDeps } from '../featur
 import { CleanupServer } from '../features/disks/manager/index.js';
 import type { ExplainDeps } from '../features/explain/manager/index.js';
 import type { FindingRule } from '../features/findings/manager/index.js';
+import { folderServices } from '../features/folders/manager/index.js';
 import { ImageServer } from '../features/images/manager/index.js';
 import { LoginKeeper, registryServices } from '../features/logins/manager/index.js';
 import type { BackupCrypto } from '../features/operator/manager/index.js';
@@ -107,6 +108,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     { services: [planning.explain.service()], onLeader: [...planning.components, ...automation.components] },
     { services: [deployments.service()], onLeader: [deployments.history, deployments] },
     { services: [data.service(), data.checks()], onLeader: [data] },
+    { services: folderServices({ ...base, tunnels: tunnels.opener }) },
     { services: [restores.service()], onLeader: [restores] },
     { services: [swarmBackups.service()], onLeader: [swarmBackups] },
     { services: registryServices(deps), onLeader: [logins] },

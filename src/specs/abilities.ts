@@ -11,6 +11,8 @@ export const LABELS_ABILITY = 'labels';
 export const RUN_ONCE_ABILITY = 'run-once';
 /** What every agent after 0.10.0 announces: its program knows the labels with which services behave as under Compose. */
 export const COMPOSE_ABILITY = 'compose';
+/** What every agent after 0.11.0 announces: its program keeps what services have written to a project's folders. */
+export const FOLDERS_ABILITY = 'folders';
 /** What every agent announces that runs tasks on a Docker Engine. */
 export const CONTAINERS_ABILITY = 'containers';
 export const GPUS_ABILITY = 'gpus';

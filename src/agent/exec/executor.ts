@@ -1,4 +1,4 @@
-import type { Config, EncryptionKey, Node, NodeDescription, Secret, Task } from '../../api/index.js';
+import type { Config, EncryptionKey, FolderCheck, Node, NodeDescription, Secret, Task } from '../../api/index.js';
 import type { Controller } from './controller.js';
 import type { ImageStore } from './images.js';
 import type { JoinedNetwork } from './joined-network.js';
@@ -22,6 +22,11 @@ export interface Dependencies {
    * takes too long. Undefined when the task has no such volume.
    */
   volume(volumeId: string, signal: AbortSignal): Promise<string> | undefined;
+  /**
+   * Asks the leader about the volume of a project's folder. Undefined under a stock or older leader.
+   * @param archiveId that of the settings that the volume has.
+   */
+  checkFolder?(volume: string, archiveId: string, signal: AbortSignal): Promise<FolderCheck | undefined>;
 }
 
 /** How to connect a container without a service to a network of the swarm, in terms of the Engine API. */

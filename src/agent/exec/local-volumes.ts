@@ -1,3 +1,4 @@
+import type { ConflictChoice, FileConflict } from '../../api/index.js';
 import type { OneAtATime } from '../../base/index.js';
 import type { MountedFiles } from './mounted-files.js';
 import type { VolumeStamps, VolumeUser } from './volume-stamps.js';
@@ -29,6 +30,8 @@ export interface LocalVolumes {
   transfer(from: string, to: string, signal: AbortSignal): Promise<boolean>;
   /** Removes its files. */
   clear(name: string, signal: AbortSignal): Promise<void>;
+  /** The conflicts in the volume of a project's folder, after the chosen one is resolved. */
+  conflicts?(name: string, choice: ConflictChoice, signal: AbortSignal): Promise<FileConflict[]>;
   /** Fails if the engine remaps users. */
   open(name: string, signal: AbortSignal): Promise<OpenVolume>;
 }

@@ -4,6 +4,7 @@ import { leftDatabaseNotes, type Subject } from '../../features/data/client/left
 import { recordedVolumes } from '../../features/data/client/node-volumes.js';
 import { errorLine, ReportedFailure } from './program.js';
 import type { Session } from './session.js';
+import { conflictNotes } from './stack/conflicts.js';
 
 /** Ends a command with the notes about left databases. A change that was made does not fail because this look does. */
 export async function tellLeftDatabases(session: Session, subject: Subject): Promise<void> {
@@ -15,17 +16,26 @@ export async function tellLeftDatabases(session: Session, subject: Subject): Pro
   }
 }
 
-/** The same after waiting for a change. If that has failed or taken too long, the lines follow the error. */
+/**
+ * The same after waiting for a change, and for a stack also the conflicts in its files. If the change has failed or taken
+ * too long, the lines follow the error.
+ */
 export async function endingWithLeftDatabases(session: Session, subject: Subject, wait: Promise<void>): Promise<void> {
+  const conflicts = async () => ('stack' in subject ? conflictNotes(session, subject.stack) : []);
   try {
     await wait;
   } catch (error) {
     if (error instanceof ManagerSilent) throw error;
     const isVerdict = isSwarmError(error, Code.ABORTED) || isSwarmError(error, Code.DEADLINE_EXCEEDED);
-    const lines = isVerdict ? leftDatabaseNotes(await recordedVolumes(session).catch(() => []), subject) : [];
+    if (!isVerdict) throw error;
+    const lines = [
+      ...(await conflicts()),
+      ...leftDatabaseNotes(await recordedVolumes(session).catch(() => []), subject),
+    ];
     if (lines.length === 0) throw error;
     await session.note(errorLine(error) + lines.map(oneLine).join('\n'));
     throw new ReportedFailure();
   }
+  await session.notes(await conflicts());
   await tellLeftDatabases(session, subject);
 }

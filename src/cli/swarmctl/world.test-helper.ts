@@ -84,11 +84,16 @@ export class TestWorld {
   readonly #deployments: BoundService;
   readonly #services: readonly BoundService[];
 
-  constructor() {
+  /** @param keepsVersions whether the Control service knows old versions of secrets, as that of a real manager does. */
+  constructor(keepsVersions = false) {
     const proposer = new FakeLog({ automatic: true, head: 0n });
     this.store = new MemoryStore({}, { clock: immediateClock(this.clock), proposer });
+    const planningClock = immediateClock(this.clock);
+    const base = { store: this.store, clock: planningClock, random: new SeededRandom(3), log: SILENT_LOGGER };
+    const automation = new Automation({ ...base, check: checkStored }, goBackIfWanted);
     let tokens = 0;
     const control = controlService({
+      ...(keepsVersions && { automation }),
       store: this.store,
       clock: immediateClock(this.clock),
       random: new SeededRandom(1),
@@ -107,15 +112,12 @@ export class TestWorld {
         canRemoveMember: () => this.members.length > 2,
       },
     });
-    const planningClock = immediateClock(this.clock);
     this.planning = createPlanning({
       store: this.store,
       clock: planningClock,
       random: new SeededRandom(2),
       log: SILENT_LOGGER,
     });
-    const base = { store: this.store, clock: planningClock, random: new SeededRandom(3), log: SILENT_LOGGER };
-    const automation = new Automation({ ...base, check: checkStored }, goBackIfWanted);
     this.#deployments = createDeployments({ ...base, automation, readBarrier: async () => undefined }).service();
     const health = new HealthServer();
     health.set('ControlAPI', 'serving');

@@ -296,6 +296,7 @@ export class DockerController implements Controller {
     const container = await this.#joined(await this.#prepared(signal), signal);
     if (container.State.Status === 'created') {
       this.#checkBindSources();
+      await prepareFolders('start', this.#task, this.#dependencies, this.#engine, signal);
       await this.#client?.untilAttached(signal);
       if (!container.Config.Tty)
         this.#client?.keepErrors(await errorOutput(this.#engine.client, container, this.#life.signal));
@@ -386,7 +387,7 @@ export class DockerController implements Controller {
     // Other tasks may just try, as some images name the wrong processor.
     if (isStandingBy(this.#task)) await checkArchitecture(this.#engine, imageName(image), signal);
     try {
-      await prepareFolders(this.#task, this.#dependencies, this.#engine, signal);
+      await prepareFolders('create', this.#task, this.#dependencies, this.#engine, signal);
       await this.#create(await this.#clusterVolumes(signal), signal);
     } catch (error) {
       throw withPullFailure(error, failure);

@@ -1,7 +1,5 @@
-import { execFile } from 'node:child_process';
-import { lchown, readFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { dirname, posix } from 'node:path';
-import { promisify } from 'node:util';
 
 import { containerSpec, TemporaryError, type Dependencies } from '../../agent/exec/index.js';
 import { Mount_Type, stackOf, taskName, type Mount, type Task } from '../../api/index.js';
@@ -13,23 +11,24 @@ import { imageName } from './container-config.js';
 import { userOfContainer } from './container-user.js';
 import { rootOfContainers } from './engine-traits.js';
 import type { Engine } from './engine.js';
+import { giveToUser, type Filling } from './folder-owners.js';
 import { directoryOf, type EngineVolume } from './local-volumes.js';
 import { OpenFolder, unlessMissing, type Owner } from './open-folder.js';
 import { renewFiles } from './renew-files.js';
 
-/** Both lie beside the `_data` of a volume, where no container sees them. */
+/** It lies beside the `_data` of a volume, where no container sees it. */
 const STATE_FILE = 'swarmkit-folder.json';
-const ASIDE = 'swarmkit-replaced';
 
-interface FolderState {
-  readonly filling?: 'begun' | 'done';
-  /** The owner of the folder on the machine that sent it. */
-  readonly senderUid?: number | undefined;
+interface FolderState extends Filling {
+  readonly filling?: 'begun' | 'done' | undefined;
+  /** The services that had the volume when it was filled, and have not started since. */
+  readonly firstServices?: readonly string[];
   /** The subpaths that belong to the user of a service. */
   readonly given?: readonly string[];
 }
 
 interface Work {
+  readonly before: 'create' | 'start';
   readonly task: Task;
   readonly dependencies: Dependencies;
   readonly engine: Engine;
@@ -39,11 +38,25 @@ interface Work {
   readonly signal: AbortSignal;
 }
 
+/** A volume whose turn it is. */
+interface Folder {
+  readonly name: string;
+  readonly root: OpenFolder;
+  readonly mounts: readonly Mount[];
+  /** Whether it is bound to a directory of the node. */
+  readonly isBound: boolean;
+  readonly isCopy: boolean;
+  state: FolderState;
+  readonly remember: (more: FolderState) => Promise<void>;
+}
+
 /**
- * Makes the volumes that stand for folders of a project ready for a task: it fills a new one, renews settings, makes the
- * subpaths, and lets the task's user write. The task's image must be there.
+ * Makes the volumes that stand for folders of a project ready for a task, whose image must be there. A new volume is
+ * filled before the container is created. One that is in use changes only right before the start: until then the old task
+ * may still write, and the update may never happen.
  */
 export async function prepareFolders(
+  before: Work['before'],
   task: Task,
   dependencies: Dependencies,
   engine: Engine,
@@ -59,7 +72,7 @@ export async function prepareFolders(
   const mounts = container.mounts.filter(({ type, source }) => type === Mount_Type.VOLUME && names.includes(source));
   for (const [name, own] of Map.groupBy(mounts, ({ source }) => source)) {
     await engine.folderTurns
-      .run(() => prepareFolder(name, own, { task, dependencies, engine, base, user, signal }))
+      .run(() => prepareFolder(name, own, { before, task, dependencies, engine, base, user, signal }))
       .catch((error: unknown) => {
         if (error instanceof TemporaryError || signal.aborted) throw error;
         throw refusal(`cannot prepare volume ${name}: ${errorText(error)}`);
@@ -68,7 +81,7 @@ export async function prepareFolders(
 }
 
 async function prepareFolder(name: string, mounts: readonly Mount[], work: Work): Promise<void> {
-  const { task, engine, base, signal } = work;
+  const { engine, signal } = work;
   const volume =
     (await engine.find<EngineVolume>(`/volumes/${encodeURIComponent(name)}`, signal)) ?? (await create(mounts, work));
   const [directory, beside] = [await directoryOf(engine, volume), await engine.localPath(dirname(volume.Mountpoint))];
@@ -78,43 +91,87 @@ async function prepareFolder(name: string, mounts: readonly Mount[], work: Work)
   }
   await using root = await OpenFolder.at(directory);
   const statePath = `${beside}/${STATE_FILE}`;
-  let state = JSON.parse((await readFile(statePath, 'utf8').catch(unlessMissing)) ?? '{}') as FolderState;
-  const remember = async (more: FolderState): Promise<void> => {
-    state = { ...state, ...more };
-    await new NodeDisk().writeFileAtomic(statePath, Buffer.from(JSON.stringify(state)), 0o600);
+  const folder: Folder = {
+    name,
+    root,
+    mounts,
+    isBound: volume.Labels?.[DIRECTORY_LABEL] !== undefined,
+    isCopy: mounts.some(({ volumeOptions }) => volumeOptions?.labels[COPY_LABEL] !== undefined),
+    state: JSON.parse((await readFile(statePath, 'utf8').catch(unlessMissing)) ?? '{}') as FolderState,
+    remember: async (more) => {
+      folder.state = { ...folder.state, ...more };
+      await new NodeDisk().writeFileAtomic(statePath, Buffer.from(JSON.stringify(folder.state)), 0o600);
+    },
   };
-  const flush = async (): Promise<void> => void (await promisify(execFile)('sync', ['-f', directory]));
-  const isEmpty = (await root.names()).length === 0;
-  const isNew = state.filling === undefined && isEmpty && volume.Labels?.[DATA_MOVE_LABEL] === undefined;
-  const seed = isNew || state.filling === 'begun' ? archiveOf(name, 'once', work) : undefined;
-  if (seed !== undefined) {
-    const files = await unpacked(seed);
-    await remember({ filling: 'begun' });
-    for (const file of files) {
-      const owner = { uid: base.uid + (file.uid ?? 0), gid: base.gid + (file.gid ?? 0) };
-      await root.withParentOf(file.path, (parent, last) => parent.write(last, file, owner));
-    }
-    await flush();
-    await remember({ filling: 'done', senderUid: (await root.owner()).uid });
+  const { filling, filledMs } = folder.state;
+  const isDue = filledMs === undefined || partsOf(containerSpec(work.task), name, 'once').length > 0;
+  const mayBeNew = filling === undefined && isDue && volume.Labels?.[DATA_MOVE_LABEL] === undefined;
+  if (filling === 'begun' || (mayBeNew && (await root.names()).length === 0)) await fill(folder, work);
+  if (work.before === 'create') return;
+  await renew(folder, work);
+  await prepareMounts(folder, work);
+}
+
+async function fill(folder: Folder, work: Work): Promise<void> {
+  const { name, root, remember } = folder;
+  const { task, dependencies, engine, base, signal } = work;
+  const { serviceIds = [], hasSeveralUsers = false } = (await dependencies.checkFolder?.(name, '', signal)) ?? {};
+  const seed = archiveOf(name, 'once', work);
+  const files = seed === undefined ? [] : (await unpacked(seed)).files;
+  await remember({ filling: 'begun' });
+  for (const file of files) {
+    const owner = { uid: base.uid + (file.uid ?? 0), gid: base.gid + (file.gid ?? 0) };
+    await root.withParentOf(file.path, (parent, last) => parent.write(last, file, owner));
   }
+  await renew(folder, work);
+  if (seed !== undefined) await root.flush();
+  await remember({
+    // Data may still come, as long as the volume stays empty.
+    filling: seed && 'done',
+    filledMs: engine.clock.nowMs(),
+    senderUid: (await root.owner()).uid,
+    firstServices: [task.serviceId, ...serviceIds],
+    hasSeveralUsers,
+  });
+}
+
+async function renew({ name, root, mounts, isBound, isCopy, state }: Folder, work: Work): Promise<void> {
+  const { dependencies, engine, base, signal } = work;
   const settings = archiveOf(name, 'always', work);
-  const aside = `${beside}/${ASIDE}/${task.id}`;
-  const replaced = settings === undefined ? [] : await renewFiles(settings, { root, aside, flush });
-  if (replaced.length > 0)
-    engine.log.warn({ volume: name, aside, replaced }, 'renewed files that a service had changed');
-  for (const { readonly, volumeOptions } of mounts) {
-    const path = posix.resolve('/', volumeOptions?.subpath ?? '').slice(1);
-    await root.withParentOf(path, async (parent, last) => {
-      const isMissing = (await parent.stat(last)) === undefined;
-      if (isMissing) await parent.makeFolder(last, 0o755, await parent.owner());
+  if (settings === undefined) return;
+  await renewFiles(settings, {
+    root,
+    base,
+    isBound,
+    isUnwritten: isCopy || state.filling === 'begun',
+    mounted: isCopy ? [] : mounts.map(subpathOf),
+    seed: () => archiveOf(name, 'once', work),
+    isNewer: async (archiveId) => (await dependencies.checkFolder?.(name, archiveId, signal))?.isNewer ?? true,
+    nowMs: engine.clock.nowMs(),
+  });
+}
+
+/** Makes the subpaths, and lets the task's user write. */
+async function prepareMounts(folder: Folder, work: Work): Promise<void> {
+  const { root, isBound, isCopy, remember } = folder;
+  const { firstServices = [] } = folder.state;
+  const isFirst = firstServices.includes(work.task.serviceId);
+  for (const mount of folder.mounts) {
+    const [path, { given = [] }] = [subpathOf(mount), folder.state];
+    await root.withParentOf(path, async (parent, name) => {
+      const isMissing = (await parent.stat(name)) === undefined;
+      if (isMissing) await parent.makeFolder(name, 0o755, await parent.owner());
       // The files in a directory of the node are the user's own.
-      const isOurs = volume.Labels?.[DIRECTORY_LABEL] === undefined || isEmpty || isMissing;
-      const isRead = readonly && volumeOptions?.labels[COPY_LABEL] === undefined;
-      if (!isOurs || isRead || state.given?.includes(path) === true) return;
-      const unused = [base.uid, state.senderUid];
-      if (await giveToUser(parent, last, unused, work)) await remember({ given: [...(state.given ?? []), path] });
+      if ((isBound && !isFirst && !isMissing) || (mount.readonly && !isCopy) || given.includes(path)) return;
+      const claim = { ...folder.state, ...work, isCopy, isFirst: isFirst || isMissing };
+      if (await giveToUser(parent, name, claim)) await remember({ given: [...given, path] });
     });
   }
+  if (isFirst) await remember({ firstServices: firstServices.filter((id) => id !== work.task.serviceId) });
+}
+
+function subpathOf({ volumeOptions }: Mount): string {
+  return posix.resolve('/', volumeOptions?.subpath ?? '').slice(1);
 }
 
 /** Refuses to begin empty where the containers of `docker compose up` show that this machine has the folder. */
@@ -143,24 +200,4 @@ function archiveOf(volume: string, sending: Sending, { task, dependencies }: Wor
   const parts = partsOf(containerSpec(task), volume, sending);
   if (parts.length === 0) return undefined;
   return Buffer.concat(parts.flatMap(({ secretId }) => dependencies.secret(secretId)?.spec?.data ?? []));
-}
-
-/**
- * Nobody can run chown on a node's volume as on a folder, so the first user other than root gets what is mounted.
- * @param unused the owners from whom it may be taken.
- */
-async function giveToUser(parent: OpenFolder, name: string, unused: readonly unknown[], work: Work): Promise<boolean> {
-  const top = await parent.stat(name);
-  const user = top !== undefined && unused.includes(top.uid) ? await work.user() : undefined;
-  if (top === undefined || user === undefined || user.uid === 0) return false;
-  const give = async (folder: OpenFolder, one: string): Promise<void> => {
-    if ((await folder.stat(one))?.uid !== top.uid) return;
-    await lchown(folder.pathOf(one), work.base.uid + user.uid, work.base.gid + user.gid).catch(unlessMissing);
-  };
-  if (top.isDirectory()) {
-    await using inner = await parent.enter(name);
-    await inner.walk(give);
-  }
-  await give(parent, name);
-  return true;
 }

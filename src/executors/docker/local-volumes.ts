@@ -5,6 +5,7 @@ import { basename, dirname } from 'node:path';
 import { promisify } from 'node:util';
 
 import type { LocalVolume, LocalVolumes, Measurement, OpenVolume } from '../../agent/exec/index.js';
+import type { ConflictChoice, FileConflict } from '../../api/index.js';
 import {
   canceled,
   Code,
@@ -22,6 +23,7 @@ import { measureDisk } from '../../platform/machine-usage.js';
 import { CheckedArchives } from './checked-archives.js';
 import { hasSecurityOption } from './engine-traits.js';
 import { containerPath, type Engine } from './engine.js';
+import { conflictsIn } from './kept-versions.js';
 import { EngineFiles } from './mounted-files.js';
 import { clearFiles, transferFiles } from './transfer-files.js';
 import { measureFiles } from './volume-files.js';
@@ -112,6 +114,13 @@ export class EngineVolumes implements LocalVolumes {
 
   async clear(name: string, signal: AbortSignal): Promise<void> {
     await clearFiles(await this.#directory(name, signal));
+  }
+
+  async conflicts(name: string, choice: ConflictChoice, signal: AbortSignal): Promise<FileConflict[]> {
+    const volume = await this.engine.find<EngineVolume>(volumePath(name), signal);
+    const directory = volume && (await directoryOf(this.engine, volume));
+    if (directory === undefined) return [];
+    return this.engine.folderTurns.run(() => conflictsIn(directory, choice, this.engine.clock.nowMs()));
   }
 
   async open(name: string, outer: AbortSignal): Promise<OpenVolume> {

@@ -1,11 +1,29 @@
+import { execFile } from 'node:child_process';
 import { constants, type Stats } from 'node:fs';
-import { chmod, lchown, lstat, lutimes, mkdir, open, readdir, rename, rm, symlink } from 'node:fs/promises';
+import {
+  chmod,
+  lchown,
+  lstat,
+  lutimes,
+  mkdir,
+  open,
+  readdir,
+  readlink,
+  realpath,
+  rename,
+  rm,
+  symlink,
+  type FileHandle,
+} from 'node:fs/promises';
+import { promisify } from 'node:util';
 
-import type { SentFile } from '../../features/data/model/sent-files.js';
+import { digestOfContent, SENT_BYTES_MAX, type SentFile } from '../../features/data/model/sent-files.js';
 
-const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants;
+const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_RDWR } = constants;
 
 const FRESH = '.swarmkit-partial';
+
+type Visit = (parent: OpenFolder, name: string, path: string) => Promise<void>;
 
 export interface Owner {
   readonly uid: number;
@@ -17,7 +35,7 @@ export interface Owner {
  * entry through the descriptor of its directory, and follows no link.
  */
 export class OpenFolder implements AsyncDisposable {
-  private constructor(private readonly handle: Awaited<ReturnType<typeof open>>) {}
+  private constructor(private readonly handle: FileHandle) {}
 
   static async at(path: string): Promise<OpenFolder> {
     return new OpenFolder(await open(path, O_RDONLY | O_DIRECTORY));
@@ -55,14 +73,17 @@ export class OpenFolder implements AsyncDisposable {
   }
 
   /** Visits what a directory holds before the directory. */
-  async walk(visit: (parent: OpenFolder, name: string, path: string) => Promise<void>, prefix = ''): Promise<void> {
-    for (const name of await this.names()) {
-      if ((await this.stat(name))?.isDirectory() === true) {
-        await using inner = await this.enter(name);
-        await inner.walk(visit, `${prefix}${name}/`);
-      }
-      await visit(this, name, prefix + name);
+  async walk(visit: Visit, prefix = ''): Promise<void> {
+    for (const name of await this.names()) await this.walkFrom(name, visit, prefix);
+  }
+
+  /** The same for one entry. */
+  async walkFrom(name: string, visit: Visit, prefix = ''): Promise<void> {
+    if ((await this.stat(name))?.isDirectory() === true) {
+      await using inner = await this.enter(name).catch(unlessMissing);
+      await inner?.walk(visit, `${prefix}${name}/`);
     }
+    await visit(this, name, prefix + name);
   }
 
   /** Undefined unless it is a plain file of at most this size. */
@@ -71,6 +92,37 @@ export class OpenFolder implements AsyncDisposable {
     await using file = await open(this.pathOf(name), O_RDONLY | O_NOFOLLOW | O_NONBLOCK);
     const stats = await file.stat();
     return stats.isFile() && stats.size <= bytesMax ? await file.readFile() : undefined;
+  }
+
+  /** Of a file's content or a link's target. Undefined for anything that cannot have been sent. */
+  async digestOf(name: string): Promise<string | undefined> {
+    const isLink = (await this.stat(name))?.isSymbolicLink() === true;
+    const content = await (isLink ? readlink(this.pathOf(name), 'buffer') : this.read(name, SENT_BYTES_MAX));
+    return content && digestOfContent(content);
+  }
+
+  /**
+   * Opens a file to change it in place, because a container that mounts it by its name would not see another one.
+   * Undefined unless it is a plain file with one name, which fits into memory and which no process executes.
+   */
+  async edit(name: string): Promise<FileHandle | undefined> {
+    if ((await this.stat(name))?.isFile() !== true) return undefined;
+    const file = await open(this.pathOf(name), O_RDWR | O_NOFOLLOW | O_NONBLOCK).catch(() => undefined);
+    const stats = await file?.stat();
+    if (stats?.isFile() === true && stats.nlink === 1 && stats.size <= SENT_BYTES_MAX) return file;
+    await file?.close();
+    return undefined;
+  }
+
+  /** For a file or a directory. */
+  async chmod(name: string, mode: number): Promise<void> {
+    await using file = await open(this.pathOf(name), O_RDONLY | O_NOFOLLOW | O_NONBLOCK);
+    await file.chmod(mode);
+  }
+
+  /** Puts all that was written to its file system on the disk. */
+  async flush(): Promise<void> {
+    await promisify(execFile)('sync', ['-f', await realpath(this.pathOf('.'))]);
   }
 
   async makeFolder(name: string, mode: number, { uid, gid }: Owner): Promise<void> {
@@ -99,6 +151,12 @@ export class OpenFolder implements AsyncDisposable {
   [Symbol.asyncDispose](): Promise<void> {
     return this.handle.close();
   }
+}
+
+/** Gives a file that {@link OpenFolder.edit} has opened other content. */
+export async function overwrite(file: FileHandle, content: Uint8Array): Promise<void> {
+  for (let at = 0; at < content.length; ) at += (await file.write(content, at, content.length - at, at)).bytesWritten;
+  await file.truncate(content.length);
 }
 
 export function unlessMissing(error: NodeJS.ErrnoException): undefined {

@@ -1,95 +1,168 @@
-import { createHash } from 'node:crypto';
-import { mkdir, readlink, rename, rmdir, unlink, writeFile } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import type { Stats } from 'node:fs';
+import { rmdir, unlink } from 'node:fs/promises';
 
-import { digestOfPacked, SENT_BYTES_MAX, unpacked, type SentFile } from '../../features/data/model/sent-files.js';
-import type { OpenFolder } from './open-folder.js';
+import {
+  archiveIdOf,
+  digestOfContent,
+  digestOfPacked,
+  unpacked,
+  type Archive,
+  type SentFile,
+} from '../../features/data/model/sent-files.js';
+import { deletionsIn, isUnchanged, mergeFile, type KnownFile } from '../../features/folders/model/merge.js';
+import { KeptVersions } from './kept-versions.js';
+import { overwrite, type OpenFolder, type Owner } from './open-folder.js';
+import { SentList } from './sent-list.js';
 
-/** It lies in the volume, so that moves and backups carry it. A web server may serve it, so it holds only digests. */
-const LIST = '.swarmkit-sent';
+/** Stands for the digest of what no project can have sent. */
+const OTHER = 'other';
 
-interface SentList {
-  readonly digest?: string;
-  /** By the digest of the path: that of the content, a space and the mode. */
-  readonly files?: Readonly<Record<string, string>>;
-}
+/** While one of these has content, SQLite has changed a database without changing its file. */
+const JOURNALS = ['-wal', '-journal'];
 
 export interface Renewal {
   readonly root: OpenFolder;
-  /** A directory outside the volume, for what a service has written and the renewal replaces. */
-  readonly aside: string;
-  /** Puts all that is written on the disk. */
-  readonly flush: () => Promise<void>;
+  /** The host's ids of a container's root. */
+  readonly base: Owner;
+  /** Whether the volume is a directory of the node, which began as a checkout of the project. */
+  readonly isBound: boolean;
+  /** Whether no service can have written to it. */
+  readonly isUnwritten: boolean;
+  /** The paths that the task mounts. */
+  readonly mounted: readonly string[];
+  /** The archive with which the volume was filled. */
+  readonly seed: () => Uint8Array | undefined;
+  /** Whether the archive is of a newer revision than the one with this id. */
+  readonly isNewer: (archiveId: string) => Promise<boolean>;
+  readonly nowMs: number;
 }
 
-/**
- * Writes the files that have changed since the last archive, and removes those that have left it. All others stay as the
- * services have made them. Repeating it after a crash does no harm.
- * @returns the paths that were put aside.
- */
-export async function renewFiles(archive: Uint8Array, { root, aside, flush }: Renewal): Promise<readonly string[]> {
-  const { digest, files: earlier = {} } = listIn(await root.read(LIST, SENT_BYTES_MAX));
-  if (digest === digestOfPacked(archive)) return [];
-  const sent = await unpacked(archive);
-  const files = Object.fromEntries(sent.map((file) => [hashOf(file.path), `${hashOf(file.content)} ${file.mode}`]));
-  const isAsSent = async (parent: OpenFolder, name: string, path: string, list = earlier): Promise<boolean> => {
-    const content = await contentOf(parent, name);
-    return content !== undefined && list[hashOf(path)]?.startsWith(hashOf(content)) === true;
-  };
-  if (Object.keys(earlier).some((key) => !(key in files))) {
-    await root.walk(async (parent, name, path) => {
-      if (!(hashOf(path) in earlier) || hashOf(path) in files) return;
-      if (await isAsSent(parent, name, path)) await unlink(parent.pathOf(name));
-      // What a service has written stays, and so does its folder.
-      else await rmdir(parent.pathOf(name)).catch(() => undefined);
+/** Brings the settings of an archive into a volume, and loses nothing that a service wrote. A crash does no harm. */
+export async function renewFiles(archive: Uint8Array, renewal: Renewal): Promise<void> {
+  const { root, isNewer, nowMs } = renewal;
+  const [list, digest] = [await SentList.of(root), digestOfPacked(archive)];
+  if (list.digest === digest || (list.digest !== undefined && !(await isNewer(archiveIdOf(list.digest))))) return;
+  await using versions = await KeptVersions.of(root, nowMs);
+  await new Merge(list, versions, renewal).run(await unpacked(archive));
+  await list.save(digest);
+}
+
+class Merge {
+  #seeded: ReadonlyMap<string, SentFile> | undefined;
+
+  constructor(
+    private readonly list: SentList,
+    private readonly versions: KeptVersions,
+    private readonly renewal: Renewal,
+  ) {}
+
+  async run(archive: Archive): Promise<void> {
+    const { list, versions } = this;
+    const { root, mounted } = this.renewal;
+    const isDeleted = deletionsIn(archive);
+    const paths = archive.files.map(({ path }) => path);
+    await list.keepOnly(paths, async (parent, name, path, known) => {
+      await versions.dropSent(path);
+      if (isDeleted(path, known) && !mounted.includes(path)) await this.#remove(parent, name, path, known);
     });
+    for (const file of archive.files) {
+      const { path, kind, isTracked } = file;
+      const known = list.get(path);
+      if (known !== undefined && isUnchanged(known, file)) {
+        list.set(path, { ...known, isTracked });
+        continue;
+      }
+      try {
+        await root.withParentOf(path, (parent, name) =>
+          kind === 'folder' ? this.#makeFolder(parent, name, file) : this.#merge(parent, name, file),
+        );
+      } catch (error) {
+        if ((error as NodeJS.ErrnoException).code !== 'ENOTDIR') throw error;
+        // A service has put a file or link in the place of a folder above it.
+        await versions.dropSent(path);
+        if (kind !== 'folder') await versions.keepSent(file, await root.owner());
+      }
+    }
   }
-  const replaced: string[] = [];
-  const renew = async (file: SentFile, parent: OpenFolder, name: string): Promise<void> => {
+
+  async #remove(parent: OpenFolder, name: string, path: string, known: KnownFile): Promise<void> {
+    if ((await parent.stat(name))?.isDirectory() === true) await rmdir(parent.pathOf(name)).catch(() => undefined);
+    else if (await this.#isAsWritten(parent, name, known)) await unlink(parent.pathOf(name));
+    else await this.versions.keepDeletion(path);
+  }
+
+  async #makeFolder(parent: OpenFolder, name: string, { path, mode, isTracked, content }: SentFile): Promise<void> {
     const present = await parent.stat(name);
-    if (file.kind === 'folder' && present?.isDirectory() === true) return;
-    const isKnown = (await isAsSent(parent, name, file.path)) || (await isAsSent(parent, name, file.path, files));
-    if (present !== undefined && !isKnown) {
-      await putAside(parent, name, `${aside}/${file.path}`);
-      replaced.push(file.path);
-    } else if (present !== undefined && file.kind === 'folder') await unlink(parent.pathOf(name));
-    await parent.write(name, file, present ?? (await parent.owner()));
-  };
-  for (const file of sent) {
-    const key = hashOf(file.path);
-    if (earlier[key] !== files[key]) await root.withParentOf(file.path, (parent, name) => renew(file, parent, name));
+    if (present?.isDirectory() !== true) {
+      if (present !== undefined && !(await this.#isAsWritten(parent, name, this.list.get(path)))) return;
+      if (present !== undefined) await unlink(parent.pathOf(name));
+      await parent.makeFolder(name, mode, await parent.owner());
+    }
+    this.list.set(path, { sent: digestOfContent(content), mode, isTracked });
   }
-  await flush();
-  const content = Buffer.from(JSON.stringify({ digest: digestOfPacked(archive), files }));
-  await root.write(LIST, { kind: 'file', mode: 0o644, content }, await root.owner());
-  return replaced;
-}
 
-/** A volume that is bound to a directory may lie on another file system. */
-async function putAside(parent: OpenFolder, name: string, path: string): Promise<void> {
-  await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-  await rename(parent.pathOf(name), path).catch(async (error: NodeJS.ErrnoException) => {
-    const content = error.code === 'EXDEV' ? await contentOf(parent, name) : undefined;
-    if (content === undefined) throw error;
-    await writeFile(path, content, { flag: 'wx', mode: 0o600 });
-    await unlink(parent.pathOf(name));
-  });
-}
+  async #merge(parent: OpenFolder, name: string, file: SentFile): Promise<void> {
+    const { list, versions } = this;
+    const { path, kind, content } = file;
+    // An empty directory is what a mount of a missing file has left.
+    if ((await parent.stat(name))?.isDirectory() === true) await rmdir(parent.pathOf(name)).catch(() => undefined);
+    const present = await parent.stat(name);
+    const live = present && (await this.#digestOf(parent, name));
+    const known = await this.#known(file, live);
+    const { action, next } = mergeFile(known, file, live);
+    list.set(path, next);
+    if (action !== 'none' || next.sent !== known.sent || known.isUnsent === true) await versions.dropSent(path);
+    if (action === 'none') return;
+    const owner = await this.#ownerOf(parent, file, present);
+    const mode = present?.isFile() ? withLiveWriters(file.mode, present.mode) : file.mode;
+    if (action === 'leave') return versions.keepSent({ ...file, mode }, owner);
+    await using edited = kind === 'file' && this.renewal.mounted.includes(path) ? await parent.edit(name) : undefined;
+    if (action === 'replace') await versions.keepLive(parent, name, path, edited);
+    if (edited === undefined) return await parent.write(name, { ...file, mode }, owner);
+    if (live !== next.sent) await overwrite(edited, content);
+    await edited.chown(owner.uid, owner.gid);
+    await edited.chmod(mode);
+  }
 
-async function contentOf(parent: OpenFolder, name: string): Promise<Uint8Array | undefined> {
-  const isLink = (await parent.stat(name))?.isSymbolicLink() === true;
-  return isLink ? readlink(parent.pathOf(name), 'buffer') : parent.read(name, SENT_BYTES_MAX);
-}
+  /** A live file that was never sent as a setting is data. */
+  async #known({ path, content }: SentFile, live: string | undefined): Promise<KnownFile> {
+    const { isUnwritten, isBound, seed } = this.renewal;
+    const known = this.list.get(path);
+    if (isUnwritten && live !== OTHER) return { mode: known?.mode, written: live };
+    if (known !== undefined || live === undefined) return known ?? {};
+    if (isBound && this.list.digest === undefined) return { written: digestOfContent(content) };
+    if (this.#seeded === undefined) {
+      const archive = seed();
+      this.#seeded = new Map(archive && (await unpacked(archive)).files.map((file) => [file.path, file]));
+    }
+    const first = this.#seeded.get(path);
+    const sent = first && digestOfContent(first.content);
+    return { sent, written: sent, mode: first?.mode, isData: true };
+  }
 
-/** A service may have overwritten the list. */
-function listIn(content: Buffer | undefined): SentList {
-  try {
-    return { ...(JSON.parse(String(content)) as SentList) };
-  } catch {
-    return {};
+  /** The sender's id only takes the place of root, and for a live file only if nobody else could read it. */
+  async #ownerOf(parent: OpenFolder, { uid, gid = 0, mode }: SentFile, present: Stats | undefined): Promise<Owner> {
+    const { base } = this.renewal;
+    const owner = present ?? (await parent.owner());
+    const isFree = owner.uid === base.uid && (present === undefined || (mode & 0o004) === 0);
+    return isFree && uid !== undefined ? { uid: base.uid + uid, gid: base.gid + gid } : owner;
+  }
+
+  async #isAsWritten(parent: OpenFolder, name: string, known: KnownFile | undefined): Promise<boolean> {
+    return this.renewal.isUnwritten || (await this.#digestOf(parent, name)) === known?.written;
+  }
+
+  async #digestOf(parent: OpenFolder, name: string): Promise<string> {
+    for (const suffix of this.renewal.isUnwritten ? [] : JOURNALS) {
+      // The name with the suffix may be too long.
+      const journal = await parent.stat(name + suffix).catch(() => undefined);
+      if (journal?.isFile() === true && journal.size > 0) return OTHER;
+    }
+    return (await parent.digestOf(name)) ?? OTHER;
   }
 }
 
-function hashOf(content: string | Uint8Array): string {
-  return createHash('sha256').update(content).digest('base64url').slice(0, 22);
+/** Checkouts differ in whether the group and others may write. So those who may still read a file keep that right. */
+function withLiveWriters(mode: number, liveMode: number): number {
+  return (mode & 0o755) | (liveMode & 0o022 & (mode >> 1));
 }

@@ -1,4 +1,3 @@
-import { spawnSync } from 'node:child_process';
 import {
   accessSync,
   constants,
@@ -12,9 +11,6 @@ import {
 import { join } from 'node:path';
 
 import type { LocalFile } from '../../features/compose/model/folder-roots.js';
-
-/** The names of some millions of files. */
-const LIST_BYTES_MAX = 256 * 2 ** 20;
 
 /** Follows a link only if that is the root, as a bind mount does. */
 export function treeAt(root: string, isLeftOut: (path: string) => boolean): readonly LocalFile[] {
@@ -43,10 +39,4 @@ export function treeAt(root: string, isLeftOut: (path: string) => boolean): read
   };
   if (existsSync(root)) visit('');
   return found;
-}
-
-export function trackedIn(folder: string): ReadonlySet<string> | undefined {
-  const options = { cwd: folder, encoding: 'utf8', maxBuffer: LIST_BYTES_MAX } as const;
-  const { status, stdout } = spawnSync('git', ['ls-files', '-z', '--recurse-submodules'], options);
-  return status === 0 ? new Set(stdout.split('\0').filter(Boolean)) : undefined;
 }

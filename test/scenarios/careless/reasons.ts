@@ -14,6 +14,8 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
     'service run, data backup, data restore',
   ),
 
+  'The users in test/scenarios/folders run it, on the files of a project.': list('stack conflicts'),
+
   'It needs ssh and systemd, which the tests in test/machine have.': list('node add, node upgrade'),
 
   'It changes who manages or belongs to the swarm. The simulator quorum and the chaos test do that.': list(

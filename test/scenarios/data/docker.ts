@@ -68,6 +68,8 @@ export function simulatedTools(files: ReadonlyMap<string, object>, nodeId: strin
     exists: (path) => files.has(path),
     treeAt: () => [],
     trackedIn: () => undefined,
+    ignoredIn: () => new Set(),
+    deletedIn: () => new Set(),
     filesAt: () => undefined,
     makeDirectory: absent,
     reach: absent,

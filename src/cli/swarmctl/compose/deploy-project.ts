@@ -201,6 +201,6 @@ async function plan(
   return { planned: await planDeployment(session, wanted, world.files.random), messages: [...messages, ...notes] };
 }
 
-function viewOf({ project, spared, flags }: TranslatedProject): PlanView {
-  return { showValues: flags.showValues, spared, adapt: projectSteps(project) };
+function viewOf({ project, spared, flags, folders }: TranslatedProject): PlanView {
+  return { showValues: flags.showValues, spared, adapt: projectSteps(project), files: folders.checkout.changes() };
 }

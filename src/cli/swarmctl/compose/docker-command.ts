@@ -1,12 +1,11 @@
 import type { Router } from '../../../engine-api/index.js';
-import type { FolderFacts } from '../../../features/compose/model/folder-roots.js';
-import type { FoundFile } from '../../../features/compose/model/project-files.js';
+import type { ProjectDisk } from '../../../features/compose/model/folder-roots.js';
 import type { Connection } from '../../../features/connection.js';
 import type { Environment } from '../docker-relay.js';
 import type { ImageSource } from '../../../features/images/client/image-source.js';
 
 /** The docker command of this machine, and the files that it reads. `process-docker.ts` has the real one. */
-export interface DockerCommand extends Disposable, Pick<FolderFacts['docker'], 'treeAt' | 'trackedIn'> {
+export interface DockerCommand extends Disposable, ProjectDisk {
   run(args: readonly string[], options: RunOptions, signal: AbortSignal): Promise<DockerResult>;
   /** The same command with other variables, and the engine that it then uses. */
   reach(environment: Environment): Reach;
@@ -14,9 +13,6 @@ export interface DockerCommand extends Disposable, Pick<FolderFacts['docker'], '
   carry?(connection: Connection, environment: Environment, context: string): Reach;
   /** Returns a path at which the command can read the text until this is disposed. On Linux no folder has the file. */
   lend(text: string | Uint8Array): string;
-  exists(path: string): boolean;
-  /** The file itself, or those below a folder, of which it finds at most one too many. Undefined if it cannot look. */
-  filesAt(path: string, countMax: number): readonly FoundFile[] | undefined;
   makeDirectory(path: string): void;
 }
 

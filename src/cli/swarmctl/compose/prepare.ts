@@ -18,7 +18,7 @@ import { isWithin } from '../../../features/compose/model/mounts.js';
 import { homeOf, type DeployTarget } from '../../../features/compose/model/placement.js';
 import { membersOf, type Project } from '../../../features/compose/model/project.js';
 import { withProjectFiles } from '../../../features/compose/model/project-files.js';
-import { readFolders, type FolderDeps, type ProjectFolders } from './project-folders.js';
+import { hasSameFiles, readFolders, type FolderDeps, type ProjectFolders } from './project-folders.js';
 import { imageArchitecturesOf, readProject } from './read-project.js';
 import { noteLines, Remarks, type Note } from '../../../features/compose/model/remarks.js';
 import type { StackFile } from '../../../features/compose/model/stack-file.js';
@@ -51,7 +51,8 @@ export interface Prepared {
 
 /**
  * Reads and translates the project, and changes nothing. Prints all obstacles in one message, or else the notes.
- * @param earlier the result from before the images were there. Its project is not read again, nor its notes printed.
+ * @param earlier the result from before the images were there. Its notes are not printed again, and its project is
+ * read again only if somebody has sent other files since.
  */
 export async function prepare(
   tools: PreparationDeps,
@@ -62,11 +63,11 @@ export async function prepare(
   const read = await readSite(session, engine, { address, directory: compose.invocation.directory });
   const swarm = { ...read, wantsNewDefaults: tools.wantsNewDefaults === true };
   const remarks = new Remarks();
+  const valid = earlier && hasSameFiles(earlier.project.name, earlier.site, swarm) ? earlier : undefined;
   const folders =
-    earlier?.folders ?? (await readFolders(tools, await readProject(tools, swarm, remarks), swarm, remarks));
+    valid?.folders ?? (await readFolders(tools, await readProject(tools, swarm, remarks), swarm, remarks));
   const written =
-    earlier?.written ??
-    (tools.only === undefined ? await withBackups(tools, folders.project, remarks) : folders.project);
+    valid?.written ?? (tools.only === undefined ? await withBackups(tools, folders.project, remarks) : folders.project);
   const mounted = await withImageVolumes({ ...tools, built }, written, swarm, remarks);
   const site = {
     ...swarm,
@@ -74,7 +75,7 @@ export async function prepare(
     builtArchitectures: await builtArchitecturesOf(tools, { project: mounted, site: swarm, built }, remarks),
     looseVolumes: await looseVolumesOf(session, mounted, swarm, remarks),
   };
-  const project = withProjectFiles(mounted, { ...folders, site, docker: tools.docker }, remarks);
+  const project = withProjectFiles(mounted, { ...folders, site, docker: folders.checkout }, remarks);
   if (site.isRemote !== true) await noteEditedFiles(tools, project, site, remarks);
   const file = translate(project, site, remarks);
   // The specs are made after the build, but wrong values are refused before it.

@@ -18,7 +18,8 @@ import { join } from 'node:path';
 import { Code, isSwarmError, OneAtATime, SwarmError } from '../../../base/index.js';
 import type { FoundFile } from '../../../features/compose/model/project-files.js';
 import { DockerClient } from '../../../platform/docker-client/index.js';
-import { trackedIn, treeAt } from '../../../platform/local-files/tree.js';
+import { deletedIn, ignoredIn, trackedIn } from '../../../platform/local-files/git.js';
+import { treeAt } from '../../../platform/local-files/tree.js';
 import { CarriedEngine } from '../carried-engine.js';
 import { DockerRelay, withContext, type Environment } from '../docker-relay.js';
 import type { ImageSource } from '../program.js';
@@ -75,6 +76,8 @@ export function processDocker(memory = '/dev/shm'): DockerCommand {
       filesAt,
       treeAt,
       trackedIn,
+      ignoredIn,
+      deletedIn,
       makeDirectory: (path) => void mkdirSync(path, { recursive: true }),
       [Symbol.dispose]: giveBack,
     };

@@ -14,7 +14,8 @@ import { dirname } from 'node:path';
 
 import { afterAll, expect, it } from 'vitest';
 
-import { create, ServiceSchema } from '../../../api/index.js';
+import { create, Mount_Type, ServiceSchema } from '../../../api/index.js';
+import { Checkout } from '../../../features/compose/model/checkout.js';
 import type { DeployTarget } from '../../../features/compose/model/placement.js';
 import { processDocker } from './process-docker.js';
 import type { Project, ProjectService } from '../../../features/compose/model/project.js';
@@ -65,7 +66,11 @@ function sent(
   const remarks = new Remarks();
   const facts = {
     site: { ...SITE, ...site },
-    docker,
+    docker: new Checkout(
+      docker,
+      { folders: undefined, earlier: [], kept: new Map(), deleted: new Set() },
+      { ...SITE, home: '/' },
+    ),
     relativePaths: new Map([[`${root}/shared/a.conf`, '../shared/a.conf']]),
   };
   const { services, configs } = withProjectFiles({ name: 'shop', services: { web: service }, volumes }, facts, remarks);
@@ -114,8 +119,21 @@ it('keeps bind mounts on a manager, except those that have travelled', () => {
   expect(sent(service, { isRemote: false })).toMatchObject({ web: service, notes: '', obstacles: '' });
   const { web, configs } = sent(service);
   const configName = `${Object.values(configs ?? {})[0]?.name}.v2`;
-  const site = deployed({ configs: [{ configName, target: { case: 'file', value: { name: '/t/1.sql' } } }] });
+  const site = deployed({
+    mounts: [{ type: Mount_Type.TMPFS, target: '/t' }],
+    configs: [{ configName, target: { case: 'file', value: { name: '/t/1.sql' } } }],
+  });
   expect(sent(service, { ...site, isRemote: false })).toEqual({ web, configs, notes: '', obstacles: '' });
+});
+
+it("hides the image's files in a folder, but replaces no tasks for that unless it is asked to", () => {
+  const service = { volumes: [bind('shop/init')] };
+  const { web, configs } = sent(service);
+  expect(web?.volumes).toMatchObject([{ type: 'tmpfs', target: '/t', read_only: true }]);
+  const configName = Object.values(configs ?? {})[0]?.name;
+  const site = deployed({ configs: [{ configName, target: { case: 'file', value: { name: '/t/1.sql' } } }] });
+  expect(sent(service, site)).toMatchObject({ web: { volumes: [] }, notes: expect.stringContaining('--new-defaults') });
+  expect(sent(service, { ...site, wantsNewDefaults: true })).toMatchObject({ web, notes: '' });
 });
 
 it('keeps a service on its node if only its files had tied it to its other data', () => {

@@ -1,5 +1,6 @@
 import { Code, isSwarmError, refusal } from '../../../base/index.js';
-import { knownFolders, type FolderFacts } from '../../../features/compose/model/folder-roots.js';
+import type { Checkout } from '../../../features/compose/model/checkout.js';
+import { containersOfStack, knownFolders, type FolderFacts } from '../../../features/compose/model/folder-roots.js';
 import { folderSettingsOf } from '../../../features/compose/model/folder-settings.js';
 import { withFolders, type BoundFolder, type WithFolders } from '../../../features/compose/model/folders.js';
 import type { EngineInventory } from '../../../features/compose/model/local-data.js';
@@ -8,6 +9,7 @@ import type { DeployTarget } from '../../../features/compose/model/placement.js'
 import { membersOf, type Project } from '../../../features/compose/model/project.js';
 import type { Remarks } from '../../../features/compose/model/remarks.js';
 import { DIRECTORY_LABEL } from '../../../features/data/model/index.js';
+import { openCheckout } from '../../../features/folders/client/checkout.js';
 import type { Session } from '../session.js';
 import type { ComposeCli } from './compose-cli.js';
 import type { Toolchain } from './toolchain.js';
@@ -19,7 +21,9 @@ export interface FolderDeps extends Toolchain {
   readonly mayBindFolders?: boolean;
 }
 
-export interface ProjectFolders extends WithFolders, Pick<FolderFacts, 'relativePaths'> {}
+export interface ProjectFolders extends WithFolders, Pick<FolderFacts, 'relativePaths'> {
+  readonly checkout: Checkout;
+}
 
 /** {@link withFolders}, with what this machine and the manager have. */
 export async function readFolders(
@@ -36,16 +40,23 @@ export async function readFolders(
     (site.isRemote === true || hasOuterFolders) && paths.some((path) => !isWithin(path, site.directory));
   const relativePaths = isUnclear ? await compose.relativePaths(project) : new Map<string, string>();
   const where = { directory: site.directory, home: session.environment['HOME'] ?? '/' };
-  const facts = {
-    ...where,
-    site,
-    docker,
-    engine,
-    mayBindFolders,
-    relativePaths,
-    settings: folderSettingsOf(project, where, remarks),
-  };
-  return { ...withFolders(project, facts, remarks), relativePaths };
+  const facts = { ...where, site, relativePaths, settings: folderSettingsOf(project, where, remarks) };
+  const checkout = await openCheckout(session, project, { ...facts, docker });
+  const folders = withFolders(project, { ...facts, docker: checkout, engine, mayBindFolders }, remarks);
+  return { ...folders, relativePaths, checkout };
+}
+
+/** Whether the stack has the same files in both states of the swarm. What a checkout sends depends on them. */
+export function hasSameFiles(stack: string, one: DeployTarget, other: DeployTarget): boolean {
+  const idsIn = (site: DeployTarget): string =>
+    containersOfStack(stack, site)
+      .flatMap(({ secrets, configs }) => [
+        ...secrets.map(({ secretId }) => secretId),
+        ...configs.map(({ configId }) => configId),
+      ])
+      .sort()
+      .join();
+  return idsIn(one) === idsIn(other);
 }
 
 /** The specs name only the volume, so they stay the same wherever the next deployment comes from, and after a move. */

@@ -27,6 +27,7 @@ import { renderJson } from '../render/json.js';
 import { showValuesOption, WAIT_OPTIONS } from '../service/options.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
+import { conflictsCommand, type ConflictFlags } from '../stack/conflicts.js';
 import { followStack } from '../stack/follow-stack.js';
 import { rollBack, type RollbackFlags } from '../stack/rollback.js';
 import { parseCount } from '../values/amounts.js';
@@ -53,6 +54,17 @@ export function addStackCommands(program: Program, world: DeployWorld): void {
     (session, [name = ''], flags) => follow(session, name, flags),
   );
   addDailyCommands(noun, world);
+  noun.command<ConflictFlags>(
+    {
+      usage: 'conflicts <stack>',
+      description: 'List the files that both a service and the project have changed, and choose between their versions',
+      options: [
+        new Option('--take <ids...>', 'use the version that was kept aside, and keep the current one aside instead'),
+        new Option('--discard <ids...>', 'delete the version that was kept aside'),
+      ],
+    },
+    (session, [name = ''], flags) => conflictsCommand(session, name, flags),
+  );
   noun.command<RollbackFlags>(
     {
       usage: 'rollback <stack>',

@@ -6,6 +6,7 @@ import {
 } from '../../../api/index.js';
 import { compareTexts, printable } from '../../../base/index.js';
 import { forecastLines, stepLines, type ShownPlan } from '../../../features/explain/manager/index.js';
+import { fileChangeLines, type FileChange } from '../../../features/folders/model/changes.js';
 import { messageJson, renderJson } from '../render/json.js';
 
 export interface ShownStep extends PlannedStep {
@@ -26,16 +27,26 @@ const ACTIONS: Readonly<Record<PlannedStep['action'], string>> = {
   [REFUSE]: 'is refused',
 };
 
+const FILE_ACTIONS = { add: 'create', fill: 'create', change: 'update', remove: 'remove' } as const;
+
+/** The names of the secrets and configs in which a project's files travel. */
+const CARRIER = /_(files\.[\da-f]{8}\.\w+-\d+|file\..*\.[\da-f]{8})$/;
+
 const SPARED = 'stays as it is, because its profile is not selected with --profile';
 
 /**
  * What a deployment would do, object by object. Changes of volumes come last, where the user is asked.
  * @param spared the services whose profile is not selected.
  */
-export function deployPlanText(steps: readonly ShownStep[], spared: readonly string[] = []): string {
-  const sorted = inOrder(steps);
+export function deployPlanText(
+  steps: readonly ShownStep[],
+  spared: readonly string[] = [],
+  files?: readonly FileChange[],
+): string {
+  const sorted = inOrder(steps).filter((step) => files === undefined || !carriesFiles(step));
   return [
     ...sorted.flatMap((step) => [...linesOf(step, spared), ...warningLines(step)]),
+    ...fileChangeLines(files ?? []),
     ...forecastLines(steps.flatMap(({ action, plan }) => (action === NONE ? [] : (plan?.slots ?? [])))),
     ...sorted.flatMap(({ volumeSwitches }) => volumeSwitches.map((text) => `warning: ${text}`)),
   ]
@@ -43,7 +54,7 @@ export function deployPlanText(steps: readonly ShownStep[], spared: readonly str
     .join('\n');
 }
 
-export function deployPlanJson(steps: readonly ShownStep[]): string {
+export function deployPlanJson(steps: readonly ShownStep[], files: readonly FileChange[] = []): string {
   const rows = inOrder(steps).map(({ kind, name, action, detail, stranded, volumeSwitches, plan }) => ({
     kind: PlannedStep_Kind[kind].toLowerCase(),
     name,
@@ -53,11 +64,18 @@ export function deployPlanJson(steps: readonly ShownStep[]): string {
     ...(volumeSwitches.length === 0 ? {} : { volumeSwitches }),
     ...(plan === undefined ? {} : { plan: planJson(plan) }),
   }));
-  return renderJson(rows);
+  return renderJson([
+    ...rows,
+    ...files.map(({ path, action }) => ({ kind: 'file', name: path, action: FILE_ACTIONS[action] })),
+  ]);
 }
 
 export function planJson(plan: ShownPlan): object {
   return { ...messageJson(PlanServiceResponseSchema, plan), differences: plan.differences };
+}
+
+function carriesFiles({ kind, name, action }: ShownStep): boolean {
+  return (kind === SECRET || kind === CONFIG) && action !== REFUSE && CARRIER.test(name);
 }
 
 function inOrder(steps: readonly ShownStep[]): readonly ShownStep[] {

@@ -1,5 +1,5 @@
 import { nameOf } from '../../../api/index.js';
-import { oneLine, refusal } from '../../../base/index.js';
+import { oneLine, printable, refusal } from '../../../base/index.js';
 import type { RestorePlan } from '../../../features/deployments/manager/index.js';
 import {
   awaitRollbackPlan,
@@ -7,6 +7,8 @@ import {
   submitRollback,
   type PlannedRollback,
 } from '../../../features/deployments/client/index.js';
+import { rollbackChanges } from '../../../features/folders/client/sent-files.js';
+import { fileChangeLines } from '../../../features/folders/model/changes.js';
 import { confirm } from '../confirm.js';
 import { endingWithLeftDatabases, tellLeftDatabases } from '../left-databases.js';
 import { restoreText } from '../pages/stack.js';
@@ -54,6 +56,8 @@ async function show(session: Session, plan: PlannedRollback, flags: RollbackFlag
   const { stack, target, changes, obstacle, volumeSwitches } = plan;
   await session.print(restoreText(stack.names, target, changes, flags));
   if (obstacle !== '') throw refusal(`nothing was changed: ${obstacle}`);
+  for (const line of fileChangeLines(await rollbackChanges(session, stack, target.number)))
+    await session.print(printable(line));
   for (const text of volumeSwitches) await session.note(oneLine(`warning: ${text}`));
 }
 

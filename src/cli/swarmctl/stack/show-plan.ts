@@ -2,6 +2,7 @@ import { PlannedStep_Action, PlannedStep_Kind, type PlannedStep, type StackPlan 
 import { printable } from '../../../base/index.js';
 import { refusalOf } from '../../../features/deployments/manager/index.js';
 import { shownPlan, withoutTemplate } from '../../../features/explain/manager/index.js';
+import type { FileChange } from '../../../features/folders/model/changes.js';
 import { deployPlanJson, deployPlanText, type ShownStep } from '../pages/deploy-plan.js';
 import type { Session } from '../session.js';
 
@@ -9,6 +10,8 @@ export interface PlanView {
   readonly showValues?: boolean | undefined;
   /** The services whose profile is not selected. */
   readonly spared?: readonly string[];
+  /** What happens to the files of a project. */
+  readonly files?: readonly FileChange[];
   /** Adapts a step to the kind of file that is deployed. */
   readonly adapt?: (step: ShownStep) => ShownStep;
 }
@@ -25,7 +28,9 @@ export async function showPlan(
 ): Promise<void> {
   const steps = shownSteps(plan, view);
   if (steps.length > 0)
-    await session.print(session.flags.json ? deployPlanJson(steps) : deployPlanText(steps, view.spared));
+    await session.print(
+      session.flags.json ? deployPlanJson(steps, view.files) : deployPlanText(steps, view.spared, view.files),
+    );
   const warnings = new Set(steps.flatMap((step) => step.plan?.warnings ?? []));
   for (const line of messages) if (!warnings.has(line)) await session.note(printable(line));
   const refusal = refusalOf({ ...plan, steps });

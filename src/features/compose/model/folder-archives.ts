@@ -1,17 +1,23 @@
 import { createHash } from 'node:crypto';
 import { posix } from 'node:path';
 
-import { humanSize } from '../../../base/index.js';
+import type { SentFolder } from '../../../api/index.js';
+import { humanSize, listOf } from '../../../base/index.js';
+import { COMPOSE_ABILITY, FOLDERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
 import {
   packed,
   partsOf,
   partTarget,
   SENT_BYTES_MAX,
+  type Archive,
   type Sending,
-  type SentFile,
+  type UnreadFile,
 } from '../../data/model/sent-files.js';
-import { PLACEHOLDER, writtenPath } from './folder-names.js';
-import { containersOfStack, type FolderFacts, type LocalFile, type Root } from './folder-roots.js';
+import { pathsDownTo } from '../../folders/model/merge.js';
+import { isSameFile } from './checkout.js';
+import { FolderContents, type SentRoot } from './folder-contents.js';
+import { writtenPath } from './folder-names.js';
+import { containersOfStack, emptyEntry, type FolderFacts, type LocalFile } from './folder-roots.js';
 import { sendingOf, settingText } from './folder-settings.js';
 import type { Payload, PayloadUse } from './project.js';
 import type { Remarks } from './remarks.js';
@@ -24,12 +30,6 @@ const PROJECT_BYTES_MAX = 32 * 2 ** 20;
 
 /** In the name of a secret whose files git has chosen. */
 const BY_GIT = 'git';
-
-export interface SentRoot extends Root {
-  readonly volume: string;
-  /** The paths of other volumes below it. */
-  readonly inner: readonly string[];
-}
 
 /** Packs the files of one folder after the other into secrets. */
 export class FolderArchives {
@@ -54,79 +54,120 @@ export class FolderArchives {
    * @param isOnNode whether its data are in a directory of a node.
    */
   sent(root: SentRoot, isOnNode: boolean): readonly PayloadUse[] {
-    const { docker, settings } = this.facts;
-    const sourceOf = (path: string): string => posix.join(root.source, path);
-    const isLeftOut = (path: string): boolean =>
-      posix.basename(path) === '.git' ||
-      (root.kind !== 'copy' && PLACEHOLDER.test(path)) ||
-      root.inner.includes(sourceOf(path)) ||
-      sendingOf(sourceOf(path), settings) === 'never';
-    if (!docker.exists(root.source) && root.inner.length === 0) return this.kept(root);
-    const tree = docker.treeAt(root.source, isLeftOut);
-    const isOpen = root.kind !== 'copy' && sendingOf(root.source, settings) === undefined && tree.length > 0;
-    const tracked = isOpen && tree[0]?.kind === 'folder' ? docker.trackedIn(root.source) : undefined;
-    if (isOpen && tracked === undefined && this.#deployed(root, 'always')[0]?.includes(`.${BY_GIT}-`) === true) {
-      const remedy = `deploy from a checkout with git installed, or write ${settingText(writtenPath(root.path), 'send', 'always')}`;
-      this.#refuse(root, `git has told which files are settings, and does not know this folder: ${remedy}`);
-    }
-    const named = new Set(root.binds.map(({ source }) => source));
-    const isSetting = (file: LocalFile): boolean => {
-      const sending = root.kind === 'copy' ? 'always' : sendingOf(sourceOf(file.path), settings);
-      if (sending !== undefined) return sending === 'always';
-      if (file.kind !== 'file' || !named.has(sourceOf(file.path))) return tracked?.has(file.path) === true;
-      return file.size <= SENT_BYTES_MAX && !file.read().includes(0);
-    };
-    const renewedPaths = withFoldersAbove(tree.filter(isSetting).map(({ path }) => path));
-    const files = tree.map((file) =>
-      file.path === '' && file.kind === 'file' ? { ...file, path: nameOf(root) } : file,
-    );
-    const renewed = files.filter(({ path }, at) => path !== '' && renewedPaths.has(tree[at]?.path ?? ''));
-    const data = files.filter(({ kind }, at) => kind === 'folder' || !renewedPaths.has(tree[at]?.path ?? ''));
-    return [
-      ...(root.kind === 'copy' ? [] : this.#seed(root, data, isOnNode)),
-      ...this.#settings(root, renewed, tracked),
-    ];
+    const contents = new FolderContents(root, this.facts);
+    const isMissing = !this.facts.docker.exists(root.source) && root.inner.length === 0;
+    if (isMissing && !contents.last?.archiveId) return this.kept(root);
+    return [...(root.kind === 'copy' ? [] : this.#seed(contents, isOnNode)), ...this.#settings(contents)];
   }
 
   /** The data are sent until the volume exists. Its tasks keep those secrets, or the next deployment would replace them. */
-  #seed(root: SentRoot, data: readonly LocalFile[], isOnNode: boolean): readonly PayloadUse[] {
+  #seed(contents: FolderContents, isOnNode: boolean): readonly PayloadUse[] {
+    const { root, data } = contents;
     const record = this.facts.site.records.find(({ volume }) => volume === root.volume);
-    const files = data.filter(({ kind }) => kind !== 'folder');
+    const files = data.map((file) => contents.asData(file));
     const [deployed] = this.#deployed(root, 'once');
-    const digest = obstacleIn(files) === undefined ? digestOf(files) : 'unknown';
-    const isSame = deployed?.includes(`.${digest}-`) === true;
-    const isDue = record === undefined ? !this.#isMounted(root) : record.isNew && !isSame && files.length > 0;
-    if (isDue && !isOnNode) {
-      return data.length === 0 ? [] : this.#pack(root, 'once', digest, data);
+    const isSame = obstacleIn(data) === undefined && deployed?.includes(`.${digestOf(files)}-`) === true;
+    const hasOthers = !isSame && files.some(({ size }) => size > 0);
+    const isDue = record === undefined ? !this.#isMounted(root) : record.isNew && hasOthers;
+    if (!isDue || isOnNode) {
+      if (hasOthers) contents.noteUnsent(this.remarks);
+      return this.kept(root, ['once']);
     }
-    if (files.length > 0 && !isSame) {
-      const remedy = `if they are settings, write ${settingText(writtenPath(root.path), 'send', 'always')}; to hear no more, "send: never"`;
-      const text = 'the swarm has its own data there, so the files that git does not track are not sent';
-      this.remarks.note('unsent-files', writtenPath(root.path), text, { remedy });
-    }
-    return this.kept(root, ['once']);
+    const archive = data.length > 0 && this.#canSend(root, data) ? this.#pack(root, files) : undefined;
+    this.facts.docker.send(root.source, data, true);
+    return archive === undefined ? [] : this.#split(root, 'once', digestOf(files), archive);
   }
 
-  #settings(root: SentRoot, files: readonly LocalFile[], tracked: ReadonlySet<string> | undefined) {
-    // A read-only volume must have the folders on which others are mounted.
-    const gaps = root.kind === 'copy' ? root.inner.map((path) => posix.relative(root.source, path)) : [];
-    const isRenewed = this.#deployed(root, 'always').length > 0 && (root.kind === 'copy' || tracked !== undefined);
-    if (files.length + gaps.length === 0 && !isRenewed) return [];
-    const own = gaps.flatMap((path) => this.facts.docker.treeAt(posix.join(root.source, path), Boolean).slice(0, 1));
-    const mountPoints = gaps.map((path, at) => mountPoint(path, own.length === gaps.length ? own[at] : undefined));
-    return this.#pack(root, 'always', tracked === undefined ? 'all' : BY_GIT, [...files, ...mountPoints]);
+  #settings(contents: FolderContents): readonly PayloadUse[] {
+    const { root, settings, last } = contents;
+    const { docker } = this.facts;
+    const word = this.#isChosenByGit(contents) ? BY_GIT : 'all';
+    if (!this.#canSend(root, settings)) return [];
+    const files = [...settings, ...this.#mountPoints(root)].map((file) => contents.asSetting(file));
+    docker.send(root.source, settings);
+    if (last !== undefined && isAsSent(files, last)) return this.kept(root, ['always']);
+    const isRenewed = this.#deployed(root, 'always').length > 0 && (root.kind === 'copy' || word === BY_GIT);
+    if (files.length === 0 && last === undefined && !isRenewed) return [];
+    if (root.isKnown) this.#noteOlderNodes(root);
+    const archive = this.#pack(root, files, docker.before.folders && this.#sequel(contents, files));
+    return archive === undefined ? [] : this.#split(root, 'always', word, archive);
   }
 
-  #pack(root: SentRoot, sending: Sending, word: string, files: readonly LocalFile[]): readonly PayloadUse[] {
+  /** Refuses a checkout without git where git has chosen before, because new settings would be taken for data. */
+  #isChosenByGit({ root, settings, data }: FolderContents): boolean {
+    const { docker } = this.facts;
+    if (root.kind !== 'folder' || sendingOf(root.source, this.facts.settings) !== undefined) return false;
+    if (docker.trackedIn(root.source) !== undefined) return true;
+    if (this.#deployed(root, 'always')[0]?.includes(`.${BY_GIT}-`) !== true) return false;
+    const isLocal = ({ kind, path }: LocalFile): boolean =>
+      kind !== 'folder' && !docker.before.kept.has(posix.join(root.source, path));
+    if ([...settings, ...data].some(isLocal)) {
+      const remedy = `deploy from a checkout with git installed, or if it holds no data, write ${settingText(writtenPath(root.path), 'send', 'always')}`;
+      this.#refuse(root, `git has told which files are settings, and does not know this folder: ${remedy}`);
+    }
+    return true;
+  }
+
+  /** A read-only volume must have the folders on which others are mounted. */
+  #mountPoints({ kind, inner, source }: SentRoot): readonly LocalFile[] {
+    return (kind === 'copy' ? inner : []).map((path) => {
+      const [found] = this.facts.docker.treeAt(path, Boolean);
+      return emptyEntry(posix.relative(source, path), found?.kind === 'file' ? 'file' : 'folder');
+    });
+  }
+
+  /** What becomes of the files that earlier archives had. A node may have missed any of those, so the lists carry over. */
+  #sequel(contents: FolderContents, files: readonly UnreadFile[]): Omit<Archive, 'files'> {
+    const { root, last } = contents;
+    const sent = new Set(files.flatMap(({ path }) => pathsDownTo(path)));
+    const { spared = [], removed = [] } = Object.groupBy(last?.settings ?? [], ({ path }) =>
+      root.kind === 'copy' || this.facts.docker.before.deleted.has(posix.join(root.source, path))
+        ? 'removed'
+        : 'spared',
+    );
+    // After the removal of a stack, only its volume knows what was sent.
+    const isUnknown = root.isKnown && root.kind !== 'copy' && (!last?.archiveId || last.isOutdated);
+    const unsent = (...lists: readonly (readonly string[] | undefined)[]): readonly string[] => [
+      ...new Set(lists.flatMap((list) => list ?? [])).difference(sent),
+    ];
+    return {
+      revision: (last?.revision ?? 0) + 1,
+      spared: unsent(
+        last?.spared,
+        spared.flatMap(({ kind, path }) => (kind === 'folder' ? [] : path)),
+        isUnknown ? contents.unsentPaths() : [],
+      ),
+      removed: unsent(
+        last?.removed,
+        removed.flatMap(({ isTracked, path }) => (isTracked === true ? [] : path)),
+      ),
+    };
+  }
+
+  #noteOlderNodes({ path }: SentRoot): void {
+    const { nodes, hostnames } = this.facts.site;
+    const older = nodes.filter((node) => hasAbility(node, COMPOSE_ABILITY) && !hasAbility(node, FOLDERS_ABILITY));
+    if (older.length === 0) return;
+    const text = 'an older swarmd may overwrite what services wrote there, or remove files that this checkout lacks';
+    const remedy = `upgrade ${listOf(older.map(({ id }) => hostnames.get(id) ?? id))}`;
+    this.remarks.note('older-node', writtenPath(path), text, { remedy });
+  }
+
+  #canSend(root: SentRoot, files: readonly LocalFile[]): boolean {
     const obstacle = obstacleIn(files);
-    const archive = obstacle === undefined ? packed(files.map((file) => sentFile(file, sending))) : new Uint8Array();
-    if (obstacle !== undefined || this.#bytes + archive.length > PROJECT_BYTES_MAX) {
-      const size = `compressed, it has ${sizeOf(archive.length)}, and a project may send ${sizeOf(PROJECT_BYTES_MAX)} in all`;
-      const remedy = `leave it or a part of it out, as with ${settingText(writtenPath(root.path), 'send', 'never')}, and bring that with swarmctl task cp; or build it into the image`;
-      this.#refuse(root, `${obstacle ?? size}: ${remedy}`);
-      return [];
-    }
-    this.#bytes += archive.length;
+    if (obstacle !== undefined) this.#refuseFiles(root, obstacle);
+    return obstacle === undefined;
+  }
+
+  #pack(root: SentRoot, files: readonly UnreadFile[], more?: Omit<Archive, 'files'>): Uint8Array | undefined {
+    const archive = packed(files, PROJECT_BYTES_MAX - this.#bytes, more);
+    if (archive === undefined)
+      this.#refuseFiles(root, `with it, the project's files exceed ${sizeOf(PROJECT_BYTES_MAX)} after compression`);
+    this.#bytes += archive?.length ?? 0;
+    return archive;
+  }
+
+  #split(root: SentRoot, sending: Sending, word: string, archive: Uint8Array): readonly PayloadUse[] {
     return Array.from({ length: Math.ceil(archive.length / PART_BYTES) }, (_, at) => {
       const file = this.facts.docker.lend(archive.subarray(at * PART_BYTES, (at + 1) * PART_BYTES));
       return this.#declare(root, sending, at, { name: `${this.stack}_files.${idOf(root)}.${word}-${at}`, file });
@@ -140,6 +181,8 @@ export class FolderArchives {
   }
 
   #deployed({ volume }: SentRoot, sending: Sending): readonly string[] {
+    const last = this.facts.docker.before.folders?.find((folder) => folder.volume === volume);
+    if (sending === 'always' && last !== undefined) return last.secretNames;
     const all = containersOfStack(this.stack, this.facts.site).map((container) => partsOf(container, volume, sending));
     return all.find((parts) => parts.length > 0)?.map(({ secretName }) => secretName) ?? [];
   }
@@ -149,34 +192,25 @@ export class FolderArchives {
     return mounts.some(({ source }) => source === volume);
   }
 
+  #refuseFiles(root: SentRoot, obstacle: string): void {
+    const remedy = `leave it or a part of it out, as with ${settingText(writtenPath(root.path), 'send', 'never')}, and bring that with swarmctl task cp; or build it into the image`;
+    this.#refuse(root, `${obstacle}: ${remedy}`);
+  }
+
   #refuse({ binds, path }: SentRoot, text: string): void {
     this.remarks.refuse(binds[0]?.key ?? writtenPath(path), `${writtenPath(path)} cannot be sent; ${text}`);
   }
 }
 
-/** That of a single file in its volume. */
-export function nameOf({ source }: Pick<Root, 'source'>): string {
-  return posix.basename(source);
-}
-
-/** What differs between two checkouts would replace tasks. So settings have no owner, time or right of others to write. */
-function sentFile(file: LocalFile, sending: Sending): SentFile {
-  const { path, mode, uid, gid, changedMs } = file;
-  const kind = file.kind === 'unreadable' ? 'file' : file.kind;
-  const content = kind === 'folder' ? new Uint8Array() : file.read();
-  if (sending === 'always') return { path, kind, content, mode: mode & 0o755 };
-  return { path, kind, content, mode: mode & 0o777, uid, gid, changedMs };
-}
-
-function mountPoint(path: string, found: LocalFile | undefined): LocalFile {
-  const kind = found?.kind === 'file' ? 'file' : 'folder';
-  return { path, kind, size: 0, mode: 0o755, uid: 0, gid: 0, changedMs: 0, read: () => new Uint8Array() };
-}
-
-function withFoldersAbove(paths: readonly string[]): ReadonlySet<string> {
-  const all = new Set(paths);
-  for (const path of all) if (path.includes('/')) all.add(posix.dirname(path));
-  return all;
+/** Release 0.11.0 did not say what git tracked. That alone is no reason to replace tasks. */
+function isAsSent(files: readonly UnreadFile[], { settings, isOutdated }: SentFolder): boolean {
+  const byPath = new Map(settings.map((file) => [file.path, file]));
+  const isSame = (file: UnreadFile): boolean => {
+    const earlier = byPath.get(file.path);
+    if (earlier === undefined || !isSameFile(file, earlier)) return false;
+    return file.kind === 'folder' || (earlier.isTracked ?? file.isTracked) === file.isTracked;
+  };
+  return !isOutdated && files.length === settings.length && files.every(isSame);
 }
 
 function obstacleIn(files: readonly LocalFile[]): string | undefined {
@@ -186,9 +220,9 @@ function obstacleIn(files: readonly LocalFile[]): string | undefined {
   return bytes > SENT_BYTES_MAX ? `it has ${sizeOf(bytes)}, and may have ${sizeOf(SENT_BYTES_MAX)}` : undefined;
 }
 
-function digestOf(files: readonly LocalFile[]): string {
+function digestOf(files: readonly UnreadFile[]): string {
   const hash = createHash('sha256');
-  for (const file of files) hash.update(`${file.path}\0${file.size}\0`).update(file.read());
+  for (const file of files) if (file.kind !== 'folder') hash.update(`${file.path}\0${file.size}\0`).update(file.read());
   return hash.digest('hex').slice(0, 8);
 }
 

@@ -66,8 +66,16 @@ export function sendingOf(source: string, settings: ReadonlyMap<string, FolderSe
 }
 
 /** For a message: what to write into the Compose file. */
-export function settingText(path: string, key: keyof FolderSettings, value: string): string {
-  return `"${FOLDERS_KEY}: { ${path}: { ${key}: ${value} } }"`;
+export function settingText(paths: string | readonly string[], key: keyof FolderSettings, value: string): string {
+  // Compose expands variables in values, but not in keys.
+  const setting = `{ ${key}: ${scalar(value.split('$').join('$$'))} }`;
+  const entries = [paths].flat().map((path) => `${scalar(path)}: ${setting}`);
+  return `"${FOLDERS_KEY}: { ${entries.join(', ')} }"`;
+}
+
+function scalar(text: string): string {
+  if (/^[\w./~-]+$/.test(text) && text !== '~') return text;
+  return /\p{Cc}/u.test(text) ? JSON.stringify(text) : `'${text.replaceAll("'", "''")}'`;
 }
 
 function isMapping(value: unknown): value is Named<unknown> {

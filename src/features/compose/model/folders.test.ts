@@ -11,6 +11,7 @@ import { processDocker } from '../../../cli/swarmctl/compose/process-docker.js';
 import { abilityLabels, COMPOSE_ABILITY } from '../../../specs/abilities.js';
 import { dataResource, FOLDERS_LABEL, outdatedFolder } from '../../data/model/index.js';
 import { unpacked } from '../../data/model/sent-files.js';
+import { Checkout } from './checkout.js';
 import { folderOfVolume, keyOfFolder } from './folder-names.js';
 import type { FolderFacts } from './folder-roots.js';
 import { folderSettingsOf } from './folder-settings.js';
@@ -73,9 +74,9 @@ function tried({ mounts, files = {}, tracked, settings, site: given, engine }: T
   const facts = {
     ...where,
     site,
-    docker,
+    docker: new Checkout(docker, { folders: undefined, earlier: [], kept: new Map(), deleted: new Set() }, where),
     mayBindFolders: true,
-    relativePaths: new Map(),
+    relativePaths: new Map([[`${base}/media`, '../media']]),
     settings: folderSettingsOf(written, where, remarks),
   };
   const { project, bound } = withFolders(
@@ -96,7 +97,7 @@ function tried({ mounts, files = {}, tracked, settings, site: given, engine }: T
 async function sent({ project }: { readonly project: Project }, sending: string): Promise<readonly string[]> {
   const parts = project.services['app']?.secrets?.filter(({ target }) => target?.includes(`/${sending}.`)) ?? [];
   const archive = Buffer.concat(parts.map(({ source }) => readFileSync(project.secrets?.[source]?.file ?? '')));
-  const files = parts.length === 0 ? [] : await unpacked(archive);
+  const files = parts.length === 0 ? [] : (await unpacked(archive)).files;
   return files.flatMap(({ kind, path }) => (kind === 'folder' ? [] : path));
 }
 
@@ -143,6 +144,10 @@ describe('through a context', () => {
     expect(obstacles).toBe('');
   });
 
+  it('says that a folder outside the project is not shared with other projects', () => {
+    expect(tried({ mounts: { app: ['../media:/media'] } }).notes).toContain('../media: this stack gets its own volume');
+  });
+
   it('leaves small read-only files to configs, and copies the others', async () => {
     const many = Object.fromEntries(Array.from({ length: 40 }, (_, at) => [`many/${at}`, 'a']));
     const files = { ...many, small: 'a', large: randomBytes(2 ** 20), 'py/__init__.py': '', 'py/a.py': 'a' };
@@ -168,10 +173,12 @@ describe('through a context', () => {
     const first = tried(source);
     const seeds = ({ project }: typeof first) =>
       Object.entries(project.secrets ?? {}).filter(([key]) => key.includes('once'));
-    expect(tried({ ...source, site: after(first) }).notes).toBe('');
+    expect(tried({ ...source, site: after(first) }).notes).toMatch(
+      /^\.: an older swarmd may overwrite[^\n]*upgrade m1$/,
+    );
     const later = tried({ ...source, files: { ...files, 'local/b': '2' }, site: after(first) });
     expect(seeds(later)).toEqual(seeds(first).map(([key, { name }]) => [key, { name, external: true }]));
-    expect(later.notes).toContain('the files that git does not track are not sent');
+    expect(later.notes).toContain('./local/b: not sent, because the swarm has its own data there');
   });
 
   it('does not take a checkout without git for one without settings', () => {
@@ -194,6 +201,10 @@ describe('through a context', () => {
     ['.backup: a folder takes send, from, name, labels', { settings: { './data': { backup: '@daily' } } }],
     ['a part of the volume of ./data', { settings: { './data/a': { labels: {} } } }],
     ['a manager is too old', { site: { nodes: [manager([])] } }],
+    [
+      "{ './a,b [1]''s': { send: never } }",
+      { mounts: { app: ["./a,b [1]'s:/a"] }, files: { "a,b [1]'s/large": 2 ** 29 } },
+    ],
     ['send: never', { files: { 'data/large': 2 ** 29 } }],
   ])('refuses with "%s"', (text, more) => {
     expect(tried({ mounts: { app: ['./data:/data'] }, ...more }).obstacles).toContain(text);

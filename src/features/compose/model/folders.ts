@@ -4,8 +4,9 @@ import { argv, commandLine } from '../../../base/index.js';
 import { COMPOSE_ABILITY } from '../../../specs/abilities.js';
 import { COPY_LABEL, FOLDERS_LABEL } from '../../data/model/index.js';
 import { managersHave } from './defaults.js';
-import { FolderArchives, nameOf, type SentRoot } from './folder-archives.js';
-import { keyOfFolder, writtenPath } from './folder-names.js';
+import { FolderArchives } from './folder-archives.js';
+import { nameOf, type SentRoot } from './folder-contents.js';
+import { keyOfFolder, projectPath, writtenPath } from './folder-names.js';
 import { placeOf, takesVolume, type Place } from './folder-places.js';
 import { bindsOf, knownFolders, rootsOf, type Bind, type FolderFacts, type Root } from './folder-roots.js';
 import { HERE, FOLDERS_KEY, settingText } from './folder-settings.js';
@@ -123,6 +124,17 @@ function noteNewVolumes(stack: string, held: readonly Settled[], remarks: Remark
   const fetch = argv`swarmctl task cp ${`${stack}_${bind?.member.name}.1:${bind?.mount.target}`} FOLDER`;
   const remedy = `swarmctl data ls shows volumes such as ${example?.volume} with their nodes, and ${commandLine(fetch)} fetches files`;
   for (const { path } of fresh) remarks.note('project-files', writtenPath(path), FILES_NOTE, example && { remedy });
+  for (const { path } of fresh.filter((root) => root.kind !== 'copy' && /^(\.\.|~)(\/|$)/.test(root.path))) {
+    remarks.note(
+      'outer-folder',
+      path,
+      'this stack gets its own volume, which other projects with that path do not see',
+      {
+        remedy:
+          'to share the files, mount the same absolute path of a node or the same external volume in each project',
+      },
+    );
+  }
 }
 
 /** The directory of the manager to which the volume is bound, unless the data have moved on. */
@@ -162,9 +174,9 @@ function copiesOf(project: Project, binds: readonly Bind[], roots: readonly Sett
   });
 }
 
-function checkSettings(roots: readonly Settled[], { settings, site }: FolderFacts, remarks: Remarks): void {
+function checkSettings(roots: readonly Settled[], { settings, site, docker }: FolderFacts, remarks: Remarks): void {
   for (const [source, { name, labels, from }] of settings) {
-    const key = `${FOLDERS_KEY}.${writtenPath(posix.relative(site.directory, source) || '.')}`;
+    const key = `${FOLDERS_KEY}.${projectPath(source, site)}`;
     const own = roots.find(
       (root) => root.source === source && (root.kind !== 'copy' || (name ?? labels) === undefined),
     );
@@ -175,7 +187,10 @@ function checkSettings(roots: readonly Settled[], { settings, site }: FolderFact
       remarks.refuse(`${key}.labels`, `only a folder that is a volume has labels, and this is a bind mount: ${remedy}`);
     } else if (own === undefined && isOfVolume && above !== undefined && above.kind !== 'copy') {
       remarks.refuse(key, `it is a part of the volume of ${writtenPath(above.path)}: write that path`);
-    } else if (own === undefined && (isOfVolume || above === undefined)) {
+    } else if (
+      own === undefined &&
+      (isOfVolume || (above === undefined && (docker.exists(source) || !docker.wasSent(source))))
+    ) {
       remarks.note('project-files', key, 'it has no effect, because no active service may write there');
     }
   }

@@ -1,10 +1,12 @@
-import { createHash } from 'node:crypto';
 import { posix, relative } from 'node:path';
 
-import { COMPOSE_ABILITY } from '../../../specs/abilities.js';
+import { Mount_Type } from '../../../api/index.js';
+import { COMPOSE_ABILITY, FOLDERS_ABILITY } from '../../../specs/abilities.js';
 import { FOLDERS_LABEL } from '../../data/model/index.js';
+import { TRACKED_LABEL } from '../../folders/model/labels.js';
+import type { Checkout } from './checkout.js';
 import { managersHave } from './defaults.js';
-import { PLACEHOLDER, writtenPath } from './folder-names.js';
+import { KEY_PREFIX, keyOfFile, PLACEHOLDER, projectPath } from './folder-names.js';
 import { hostPathsOf, isWithin, localVolumesOf } from './mounts.js';
 import { deployedContainer, earlierHomeOf, homeOf, staysWithData, type DeployTarget } from './placement.js';
 import {
@@ -25,12 +27,6 @@ const FILE_BYTES_MAX = 500 * 2 ** 10;
 const FOLDER_FILES_MAX = 32;
 const FOLDER_BYTES_MAX = 2 ** 20;
 
-/** A config's name has up to 64 characters, and its old versions get a suffix such as `.v123`. */
-const NAME_LENGTH_MAX = 58;
-
-/** Begins the key of a config that stands for a file of the project. */
-const KEY_PREFIX = 'file.';
-
 export const FILES_NOTE = 'the files will live in the swarm, and what services write does not reach this machine';
 
 export interface FoundFile {
@@ -47,7 +43,7 @@ export interface FoundFile {
 
 export interface FileFacts {
   readonly site: DeployTarget;
-  readonly docker: { filesAt(path: string, countMax: number): readonly FoundFile[] | undefined };
+  readonly docker: Checkout;
   /** Sources of bind mounts that the project names relative to its folder or to `~`, each as it is written. */
   readonly relativePaths: ReadonlyMap<string, string>;
 }
@@ -57,26 +53,36 @@ export interface FileFacts {
  * also stay configs on a manager, or the service would be tied to that node and leave its data.
  */
 export function withProjectFiles(project: Project, facts: FileFacts, remarks: Remarks): Project {
+  const { site, docker } = facts;
   const configs: Record<string, Payload> = { ...project.configs };
   const services: Record<string, ProjectService> = {};
   for (const member of membersOf(project)) {
     const { name, service } = member;
     const uses: PayloadUse[] = [];
-    const volumes = (service.volumes ?? []).filter((mount) => {
+    const volumes = (service.volumes ?? []).flatMap((mount) => {
       const files = filesToSend({ member, mount }, facts, remarks);
-      for (const file of files ?? []) {
-        const path = posix.join(mount.source ?? '', file.path);
-        const source = keyFor(project.name, relative(facts.site.directory, path));
-        configs[source] = { name: `${project.name}_${source}`, file: path };
-        uses.push({ source, target: posix.join(mount.target, file.path), ...rightsOf(file) });
+      if (files === undefined) return mount;
+      const { source: root = '', target } = mount;
+      for (const file of files) {
+        const path = posix.join(root, file.path);
+        const source = keyOfFile(project.name, relative(site.directory, path));
+        const labels = { [TRACKED_LABEL]: String(docker.isTracked(root, file.path)) };
+        const config = { name: `${project.name}_${source}`, file: docker.readable(path) };
+        configs[source] = managersHave(FOLDERS_ABILITY, site) ? { ...config, labels } : config;
+        uses.push({ source, target: posix.join(target, file.path), ...rightsOf(file) });
       }
-      return files === undefined;
+      docker.send(
+        root,
+        docker.treeAt(root, () => false).filter(({ size }) => size > 0),
+      );
+      return files[0]?.path === '' ? [] : coverOf({ member, mount }, site, remarks);
     });
     const changed = { ...service, volumes, configs: [...(service.configs ?? []), ...uses] };
     const isSent = uses.length > 0 || service.labels?.[FOLDERS_LABEL] !== undefined;
-    services[name] = isSent ? withItsNode({ ...member, service: changed }, facts.site, remarks) : service;
+    services[name] = isSent ? withItsNode({ ...member, service: changed }, site, remarks) : service;
   }
-  if (facts.site.isRemote === true) checkDevices(project, facts.site, remarks);
+  if (site.isRemote === true) checkDevices(project, site, remarks);
+  docker.noteKeptFiles(remarks);
   return { ...project, services, configs };
 }
 
@@ -94,8 +100,23 @@ function filesToSend(bind: FileBind, facts: FileFacts, remarks: Remarks): readon
   const isNew = !hasTravelled(bind, site);
   if (site.isRemote === true ? !isOwn : isNew) return undefined;
   if (!travelsAsConfigs(bind, site, docker)) return undefined;
-  if (isNew) remarks.note('project-files', writtenPath(relative(site.directory, source) || '.'), FILES_NOTE);
+  if (isNew) remarks.note('project-files', projectPath(source, site), FILES_NOTE);
   return docker.filesAt(source, FOLDER_FILES_MAX)?.filter(({ size }) => size > 0);
+}
+
+/** An empty mount below the configs of a folder hides what the image has there. Adding it would replace tasks. */
+function coverOf(bind: FileBind, site: DeployTarget, remarks: Remarks): readonly Mount[] {
+  const { source = '', target } = bind.mount;
+  const { mounts = [] } = deployedContainer(bind.member, site) ?? {};
+  const isCovered = mounts.some((one) => one.type === Mount_Type.TMPFS && one.target === target);
+  if (isCovered || site.wantsNewDefaults === true || !hasTravelled(bind, site))
+    return [{ type: 'tmpfs', target, read_only: true, tmpfs: { mode: 0o755 } }];
+  const remedy = 'to hide them as Compose does, deploy once with --new-defaults';
+  remarks.note('image-files', projectPath(source, site), "the image's own files stay visible in", {
+    about: target,
+    remedy,
+  });
+  return [];
 }
 
 /** Configs need nothing of a node. None can be empty, so a folder with an empty file stays with them only if it must. */
@@ -116,14 +137,6 @@ export function hasTravelled({ member, mount }: FileBind, site: DeployTarget): b
       target.case === 'file' &&
       isWithin(target.value.name, mount.target),
   );
-}
-
-/** The same on every machine that has the project. */
-function keyFor(stack: string, path: string): string {
-  const hash = createHash('sha256').update(path).digest('hex').slice(0, 8);
-  const room = NAME_LENGTH_MAX - `${stack}_${KEY_PREFIX}.${hash}`.length;
-  const name = posix.basename(path).replaceAll(/[^\w.-]+/g, '-');
-  return `${KEY_PREFIX}${name.slice(0, Math.max(room, 0))}.${hash}`;
 }
 
 /**

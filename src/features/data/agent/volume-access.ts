@@ -84,6 +84,8 @@ async function serve({ volume, action, image }: VolumeAccess, work: Work): Promi
       return report(work, { exists: await swapFiles(volume, action.value, volumes, signal) });
     case 'discard':
       return discardScratch(volume, volumes, signal);
+    case 'conflicts':
+      return report(work, { conflicts: (await volumes.conflicts?.(volume, action.value, signal)) ?? [] });
     case 'findImage':
       return report(work, { exists: await hasImage(action.value, work) });
     case 'sendImage':

@@ -1,6 +1,13 @@
 import { RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
 import { TemporaryError, type MountedFiles } from '../../../agent/exec/index.js';
-import { VolumeChecks, type Task, type VolumeSight } from '../../../api/index.js';
+import {
+  FolderChecks,
+  VolumeChecks,
+  type CheckFolderRequest,
+  type FolderCheck,
+  type Task,
+  type VolumeSight,
+} from '../../../api/index.js';
 import { aborted, backOffMs, Code, errorText, isSwarmError, sleep, type Clock } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 import { localVolumesOf } from '../model/index.js';
@@ -61,14 +68,34 @@ export class VolumeGate {
     return step && backingOff(this.deps.clock, step);
   }
 
+  /** Undefined under a stock or older leader. */
+  async checkFolder(
+    request: Omit<CheckFolderRequest, '$typeName'>,
+    signal: AbortSignal,
+  ): Promise<FolderCheck | undefined> {
+    try {
+      return await createClient(FolderChecks, this.#connected()).checkFolder(request, {
+        signal,
+        timeoutMs: RPC_TIMEOUT_MS,
+      });
+    } catch (error) {
+      if (isSwarmError(error, Code.UNIMPLEMENTED)) return undefined;
+      throw new TemporaryError(`cannot check its volume ${request.volume} yet: ${errorText(error)}`, error);
+    }
+  }
+
   /** The task has ended, or is removed. */
   release(taskId: string): void {
     this.#servers?.release(taskId);
   }
 
-  async #obstacle({ id: taskId }: Task, seer: VolumeSights, signal: AbortSignal): Promise<string> {
+  #connected(): RpcChannel {
     if (this.#channel === undefined) throw new TemporaryError('the node has no connection to a manager');
-    const leader = createClient(VolumeChecks, this.#channel);
+    return this.#channel;
+  }
+
+  async #obstacle({ id: taskId }: Task, seer: VolumeSights, signal: AbortSignal): Promise<string> {
+    const leader = createClient(VolumeChecks, this.#connected());
     const sights: VolumeSight[] = [];
     for (;;) {
       const answer = await leader.checkVolumes({ taskId, sights }, { signal, timeoutMs: RPC_TIMEOUT_MS });

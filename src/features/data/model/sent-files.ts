@@ -1,8 +1,14 @@
-import { createHash } from 'node:crypto';
+import { createHash, hash } from 'node:crypto';
 import { promisify } from 'node:util';
 import { brotliCompressSync, brotliDecompress, constants } from 'node:zlib';
 
-import type { ContainerSpec, SecretReference } from '../../../api/index.js';
+import {
+  create,
+  ListedFileSchema,
+  type ContainerSpec,
+  type ListedFile,
+  type SecretReference,
+} from '../../../api/index.js';
 import { invalid } from '../../../base/index.js';
 import { FOLDERS_LABEL } from './labels.js';
 
@@ -10,6 +16,9 @@ import { FOLDERS_LABEL } from './labels.js';
 export const SENT_BYTES_MAX = 256 * 2 ** 20;
 
 const DIGEST_BYTES = 32;
+
+/** How much more than the limit is read before the first attempt to compress it. */
+const PROBE_FACTOR = 1.25;
 
 const PART_TARGET = /^\/\.swarmkit\/([^/]+)\/(once|always)\.(\d+)$/;
 
@@ -27,6 +36,26 @@ export interface SentFile {
   readonly uid?: number;
   readonly gid?: number;
   readonly changedMs?: number;
+  /** Whether git tracks it. Release 0.11.0 did not say. */
+  readonly isTracked?: boolean;
+  /** Whether `send: always` covers it. */
+  readonly isForced?: boolean;
+}
+
+/** A file whose content is read only when it is needed. */
+export interface UnreadFile extends Omit<SentFile, 'content'> {
+  readonly size: number;
+  readonly read: () => Uint8Array;
+}
+
+export interface Archive {
+  readonly files: readonly SentFile[];
+  /** Makes the archive differ from an earlier one with the same files, so that tasks take it for a change. */
+  readonly revision?: number;
+  /** Files and folders that are in the project, but are no settings any more. */
+  readonly spared?: readonly string[];
+  /** Deleted files of which a node does not know that they may be removed. */
+  readonly removed?: readonly string[];
 }
 
 export function folderVolumesOf(container: Pick<ContainerSpec, 'labels'> | undefined): readonly string[] {
@@ -39,7 +68,11 @@ export function partTarget(volume: string, sending: Sending, at: number): string
 }
 
 export function isPartTarget(container: ContainerSpec, target: string): boolean {
-  return folderVolumesOf(container).includes(PART_TARGET.exec(target)?.[1] ?? '');
+  return folderVolumesOf(container).includes(volumeOfPart(target) ?? '');
+}
+
+export function volumeOfPart(target: string): string | undefined {
+  return PART_TARGET.exec(target)?.[1];
 }
 
 /** The secrets that make up an archive, in their order. */
@@ -50,12 +83,62 @@ export function partsOf({ secrets }: ContainerSpec, volume: string, sending: Sen
   return parts;
 }
 
-/** A SHA-256 digest, and then what it covers, under Brotli: a line of JSON that lists the files, and their contents. */
-export function packed(files: readonly SentFile[]): Uint8Array {
-  const index = files.map(({ content, ...facts }) => ({ ...facts, size: content.length }));
-  const plain = Buffer.concat([Buffer.from(`${JSON.stringify(index)}\n`), ...files.map(({ content }) => content)]);
+/**
+ * A SHA-256 digest, and then what it covers, under Brotli: a line of JSON that lists the files, their contents, and the
+ * other fields of the archive as JSON, if it has any. Undefined as soon as it exceeds `bytesMax`.
+ */
+export function packed(
+  files: readonly UnreadFile[],
+  bytesMax: number,
+  more?: Omit<Archive, 'files'>,
+): Uint8Array | undefined {
+  const index = `${JSON.stringify(files.map(({ read: _, size, ...facts }) => ({ ...facts, size })))}\n`;
+  const rest = more === undefined ? '' : JSON.stringify(more);
+  const plain = Buffer.alloc(files.reduce((sum, { size }) => sum + size, Buffer.byteLength(index + rest)));
+  let end = plain.write(index);
+  for (const { path, size, read } of files) {
+    const content = read();
+    if (content.length !== size) throw invalid(`${path} has changed while it was read: stop what writes to it`);
+    plain.set(content, end);
+    end += size;
+    // A folder of photos is refused before most of them are read.
+    const isProbed = end > bytesMax * PROBE_FACTOR && end - size <= bytesMax * PROBE_FACTOR;
+    if (isProbed && compressed(plain.subarray(0, end), bytesMax) === undefined) return undefined;
+  }
+  plain.write(rest, end);
+  const body = compressed(plain, bytesMax);
+  return body && Buffer.concat([createHash('sha256').update(plain).digest(), body]);
+}
+
+function compressed(plain: Uint8Array, bytesMax: number): Uint8Array | undefined {
   const params = { [constants.BROTLI_PARAM_QUALITY]: 5, [constants.BROTLI_PARAM_LGWIN]: 24 };
-  return Buffer.concat([createHash('sha256').update(plain).digest(), brotliCompressSync(plain, { params })]);
+  try {
+    return brotliCompressSync(plain, { params, maxOutputLength: Math.max(1, bytesMax - DIGEST_BYTES) });
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE') return undefined;
+    throw error;
+  }
+}
+
+export function digestOfContent(content: string | Uint8Array): string {
+  return hash('sha256', content, 'base64url').slice(0, 22);
+}
+
+export function isText(content: Uint8Array): boolean {
+  return !Buffer.from(content.buffer, content.byteOffset, content.length).includes(0);
+}
+
+export function listedFile({ content, ...facts }: SentFile): ListedFile {
+  return create(ListedFileSchema, { ...facts, digest: digestOfContent(content), size: content.length });
+}
+
+/** Any secret may be given as an archive, so an id must not show its first bytes. Empty without a digest. */
+export function archiveIdOf(digest: string | undefined): string {
+  return digest === undefined ? '' : digestOfContent(digest);
+}
+
+export function isBelowRoot(path: string): boolean {
+  return path.split('/').every((step) => !['', '.', '..'].includes(step));
 }
 
 export function digestOfPacked(archive: Uint8Array): string {
@@ -63,7 +146,7 @@ export function digestOfPacked(archive: Uint8Array): string {
 }
 
 /** @throws InvalidArgument unless the archive is whole, and all its paths stay below the root. */
-export async function unpacked(archive: Uint8Array): Promise<readonly SentFile[]> {
+export async function unpacked(archive: Uint8Array): Promise<Archive> {
   const plain = await promisify(brotliDecompress)(archive.subarray(DIGEST_BYTES), {
     maxOutputLength: SENT_BYTES_MAX * 1.25,
   }).catch(() => Buffer.alloc(0));
@@ -72,10 +155,11 @@ export async function unpacked(archive: Uint8Array): Promise<readonly SentFile[]
   }
   let end = plain.indexOf('\n') + 1;
   const index = JSON.parse(plain.toString('utf8', 0, end)) as (Omit<SentFile, 'content'> & { size: number })[];
-  return index.map(({ size, ...file }) => {
-    if (file.path !== '' && file.path.split('/').some((step) => ['', '.', '..'].includes(step))) {
+  const files = index.map(({ size, ...file }) => {
+    if (file.path !== '' && !isBelowRoot(file.path)) {
       throw invalid(`the sent file ${JSON.stringify(file.path)} is not below its folder`);
     }
     return { ...file, mode: file.mode & 0o777, content: plain.subarray(end, (end += size)) };
   });
+  return { ...(JSON.parse(plain.toString('utf8', end) || '{}') as Omit<Archive, 'files'>), files };
 }

@@ -1,7 +1,10 @@
+import { isDeepStrictEqual } from 'node:util';
+
 import type { JsonObject, JsonValue } from '@bufbuild/protobuf';
 
 import { HIDDEN, IMAGE_LABEL, type ServiceSpec } from '../../../api/index.js';
 import { AUTO_LABEL } from '../../automation/model/index.js';
+import { volumeOfPart } from '../../data/model/sent-files.js';
 import { textOf, valueText, wordsOf } from './field-words.js';
 import { fieldHolds, maskedValue, type Path } from './shown-values.js';
 import { diffJson, diffSpecs, isObject, pathOf, valueOf, type FieldChange } from './spec-diff.js';
@@ -44,6 +47,8 @@ const ITEMS = new Map<string, Items>([
   ['ulimits', { key: ({ name }) => textOf(name), main: 'soft' }],
 ]);
 
+const WITHOUT_VALUES = { kind: 'changed', before: '', after: '' } as const;
+
 /** Enough of a digest to tell two images apart, as the docker command shows it. */
 const DIGEST = /(@sha256:\w{12})\w+$/;
 
@@ -72,14 +77,26 @@ function describeField(change: FieldChange, view: ChangeView): readonly Change[]
     return [{ ...valuesOf(path, before, name === 'replicas' ? (after ?? '0') : after, view), title, topic }];
   }
   const [old, now] = [byKey(before, items), byKey(after, items)];
-  const changes = [...new Set([...old.keys(), ...now.keys()])].flatMap((key) => {
+  const { parts = [], keys = [] } = Object.groupBy(new Set([...old.keys(), ...now.keys()]), (key) =>
+    name === 'secrets' && volumeOfPart(key) !== undefined ? 'parts' : 'keys',
+  );
+  const volumes = new Set(parts.filter((key) => !isDeepStrictEqual(old.get(key), now.get(key))).map(volumeOfPart));
+  const files = [...volumes].map((volume) => ({
+    ...WITHOUT_VALUES,
+    title: `files of volume ${volume}`,
+    topic: 'files',
+  }));
+  const changes = keys.flatMap((key) => {
     const item = `${title} ${name === 'networks' ? (view.networkName?.(key) ?? key) : key}`;
     const pair = [old.get(key), now.get(key)] as const;
     if (items !== undefined) return describeItem({ path, title: item, main: items.main }, pair, view);
     return pair[0] === pair[1] ? [] : [{ ...valuesOf([...path, key], ...pair, view), title: item }];
   });
-  const order = { kind: 'changed', title: `order of the ${title}s`, before: '', after: '' } as const;
-  return (changes.length > 0 ? changes : [order]).map((one) => ({ ...one, topic: `${title}s` }));
+  const order = { ...WITHOUT_VALUES, title: `order of the ${title}s` };
+  return [
+    ...(changes.length + files.length > 0 ? changes : [order]).map((one) => ({ ...one, topic: `${title}s` })),
+    ...files,
+  ];
 }
 
 function describeItem(
@@ -93,9 +110,7 @@ function describeItem(
   }
   return diffJson(before, after).flatMap((change) => {
     if (/^(secret|config)Id$/.test(change.field)) {
-      return before[main] === after[main]
-        ? [{ kind: 'changed', title: `data of ${title}`, before: '', after: '' }]
-        : [];
+      return before[main] === after[main] ? [{ ...WITHOUT_VALUES, title: `data of ${title}` }] : [];
     }
     const inner = [...path, ...pathOf(change.field)];
     const words = change.field === main ? [] : wordsOf(inner, path.length);
@@ -133,7 +148,7 @@ function valuesOf(
   { showValues = false }: ChangeView,
 ): Pick<Change, 'kind' | 'before' | 'after'> {
   const field = path.join('.');
-  if (field === 'task.forceUpdate') return { kind: 'changed', before: '', after: '' };
+  if (field === 'task.forceUpdate') return WITHOUT_VALUES;
   const texts = [before, after].map((value) => {
     if (value === undefined) return '';
     if (!showValues && fieldHolds(path) === 'text') return HIDDEN;

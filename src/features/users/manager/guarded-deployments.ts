@@ -28,11 +28,11 @@ export function guardedDeployments(client: Client, guard: Guard, planRefused: Pl
     },
     deployStack: async (requests, options) => client.deployStack(streamOf(await checked(requests, guard)), options),
     planRollback: async (request, options) => {
-      allow(guard, request.stack);
+      allowDeploying(guard, request.stack);
       return client.planRollback({ ...request, user: guard.user.name }, options);
     },
     rollbackStack: async (request, options) => {
-      allow(guard, request.stack);
+      allowDeploying(guard, request.stack);
       return client.rollbackStack({ ...request, user: guard.user.name }, options);
     },
   };
@@ -66,16 +66,16 @@ async function checked<T extends Part>(requests: AsyncIterable<T>, guard: Guard)
   const all: T[] = [];
   for await (const request of requests) {
     // Only the first message has to name the stack.
-    if (all.length === 0 || request.stack) allow(guard, request.stack);
+    if (all.length === 0 || request.stack) allowDeploying(guard, request.stack);
     if (all.length === PARTS_MAX) throw needsRole(guard.user, `a stack in more than ${PARTS_MAX} parts`, 'admin');
     const declared = withStoredLogins(guard, create(DeclaredStackSchema, request.declared));
     all.push({ ...request, declared, user: guard.user.name });
   }
-  if (all.length === 0) allow(guard, '');
+  if (all.length === 0) allowDeploying(guard, '');
   return all;
 }
 
-function allow(guard: Guard, stack = ''): void {
+export function allowDeploying(guard: Guard, stack = ''): void {
   if (!hasRole(guard.user, 'deploy')) throw needsRole(guard.user, `deploying ${stack}`, 'deploy');
   guard.allowStack(stack);
 }

@@ -5,6 +5,7 @@ import {
   Data,
   Deployments,
   Explain,
+  Folders,
   Health,
   Images,
   Logs,
@@ -27,6 +28,7 @@ import { actionOf } from '../../audit/manager/index.js';
 import type { Guard } from './guard.js';
 import { guardedControl, guardedExplain, guardedLogs, guardedRemovalCheck, guardedTunnels } from './guarded-clients.js';
 import { guardedDeployments, inNameOf, type PlanRefused } from './guarded-deployments.js';
+import { guardedFolders } from './guarded-folders.js';
 import { guardedImages } from './guarded-images.js';
 import { withHiddenLogins } from './hidden-logins.js';
 import type { Pass } from './passes.js';
@@ -52,6 +54,7 @@ export function guardedServices(
     entry(Tunnels, (all) => guardedTunnels(all, guard)),
     entry(Explain, (all) => guardedExplain(all, guard)),
     entry(Deployments, (all) => guardedDeployments(all, guard, planRefused)),
+    entry(Folders, (all) => guardedFolders(all, guard)),
     entry(Images, (all) => guardedImages(all, guard)),
     entry(Data, ({ listData }) => ({ listData })),
     entry(SwarmBackups, ({ hasRepository }) => ({ hasRepository })),

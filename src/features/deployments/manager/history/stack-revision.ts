@@ -18,6 +18,7 @@ import {
 import { newId, type Random } from '../../../../base/index.js';
 import { declareKind, type WriteTransaction } from '../../../../store/index.js';
 import { unpinned } from '../../../data/model/index.js';
+import { recordFolders } from '../../../folders/model/records.js';
 import {
   asByPerson,
   withLabels,
@@ -129,6 +130,7 @@ export function recordRevision(
     payload: { typeUrl: 'docker.swarmkit.v1.StoreSnapshot+deflate', value: new Uint8Array(value) },
   });
   if (value.length <= REVISIONS_BYTES_MAX) tx.create('resource', resource);
+  recordFolders(tx, random, services, { number, from });
   return revisionFrom(tx.get('resource', resource.id) ?? resource);
 }
 

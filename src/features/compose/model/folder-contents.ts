@@ -1,0 +1,147 @@
+import { posix } from 'node:path';
+
+import type { SentFolder } from '../../../api/index.js';
+import { isText, SENT_BYTES_MAX, type UnreadFile } from '../../data/model/sent-files.js';
+import { pathsDownTo } from '../../folders/model/merge.js';
+import { hasContentOf } from './checkout.js';
+import { PLACEHOLDER, projectPath } from './folder-names.js';
+import type { FolderFacts, LocalFile, Root } from './folder-roots.js';
+import { sendingOf, settingText } from './folder-settings.js';
+import type { Remarks } from './remarks.js';
+
+/** The files with which a node keeps track of a volume come into a project with `swarmctl task cp`. */
+const NEVER_SENT = /(^|\/)\.(git|swarmkit-(sent|partial|kept-\w+))$/;
+
+/** More unsent files than this are hardly settings, and advice names their folders. */
+const ADVISED_MAX = 3;
+
+export interface SentRoot extends Root {
+  readonly volume: string;
+  /** The paths of other volumes below it. */
+  readonly inner: readonly string[];
+}
+
+/** Tells the settings of a folder from its data. A node makes a wrong guess harmless. */
+export class FolderContents {
+  /** Both go by the path from the root's source, and hold the folders above their files. */
+  readonly settings: readonly LocalFile[];
+  readonly data: readonly LocalFile[];
+  /** What the volume was sent last. */
+  readonly last: SentFolder | undefined;
+  readonly #leftOut: string[] = [];
+  readonly #named: ReadonlySet<string>;
+  readonly #seeded: ReadonlyMap<string, SentFolder['data'][number]>;
+  readonly #settingPaths: ReadonlySet<string>;
+
+  constructor(
+    readonly root: SentRoot,
+    private readonly facts: FolderFacts,
+  ) {
+    this.last = facts.docker.before.folders?.find(({ volume }) => volume === root.volume);
+    this.#named = new Set(root.binds.map(({ source }) => posix.relative(root.source, source)));
+    this.#seeded = new Map(this.last?.data.map((file) => [file.path, file]));
+    const tree = facts.docker.treeAt(root.source, (path) => this.#isLeftOut(path));
+    this.#settingPaths = new Set(tree.filter((file) => this.#isSetting(file)).flatMap(({ path }) => pathsDownTo(path)));
+    this.settings = tree.filter(({ path, kind }) => this.#settingPaths.has(path) && (path !== '' || kind !== 'folder'));
+    this.data = tree.filter(({ path, kind }) => kind === 'folder' || !this.#settingPaths.has(path));
+  }
+
+  asData(file: LocalFile): UnreadFile {
+    const { mode, uid, gid, changedMs } = file;
+    return { ...this.#unread(file), mode: mode & 0o777, uid, gid, changedMs };
+  }
+
+  /** It belongs to the owner of its folder, unless it is mounted by its name or others may not read it. */
+  asSetting(file: LocalFile): UnreadFile {
+    const { path, kind, mode, uid, gid } = file;
+    const { docker } = this.facts;
+    const plain = { ...this.#unread(file), mode: mode & 0o755 };
+    // Under older managers, only an archive with the same bytes leaves the tasks alone.
+    if (docker.before.folders === undefined) return plain;
+    const isOwned = kind === 'file' && (this.#named.has(path) || (mode & 0o004) === 0);
+    return {
+      ...plain,
+      ...(isOwned && { uid, gid, mode: mode & 0o777 }),
+      ...(this.#sendingOf(path) === 'always' && { isForced: true }),
+      isTracked: docker.isTracked(this.root.source, path),
+    };
+  }
+
+  /** The outermost paths of the checkout that hold no setting. */
+  unsentPaths(): readonly string[] {
+    return this.#outermost([...this.#leftOut, ...this.data.map(({ path }) => path)]);
+  }
+
+  /** Names the data that differ from those with which the volume was filled. The advice covers no setting. */
+  noteUnsent(remarks: Remarks): void {
+    const unsent = this.data.filter(
+      (file) => file.size > 0 && !hasContentOf(file, this.#seeded.get(this.#pathInVolume(file))),
+    );
+    const written = (path: string): string => projectPath(this.#sourceOf(path), this.facts);
+    const paths = unsent.map(({ path }) => path);
+    const areFew = paths.length <= ADVISED_MAX;
+    const silenced = (areFew ? paths : this.#outermost(paths).slice(0, ADVISED_MAX)).map(written);
+    const remedies = [`to hear no more of them, write ${settingText(silenced, 'send', 'never')}`];
+    if (areFew && unsent.every(isTextFile)) remedies.push('for one that is a setting, write "send: always" instead');
+    const text = 'not sent, because the swarm has its own data there';
+    for (const path of paths) remarks.note('unsent-files', written(path), text, { remedy: remedies.join(', and ') });
+  }
+
+  #isLeftOut(path: string): boolean {
+    const { kind, inner } = this.root;
+    if (NEVER_SENT.test(path) || (kind !== 'copy' && PLACEHOLDER.test(path))) return true;
+    const isLeftOut = inner.includes(this.#sourceOf(path)) || this.#sendingOf(path) === 'never';
+    if (isLeftOut) this.#leftOut.push(path);
+    return isLeftOut;
+  }
+
+  #isSetting(file: LocalFile): boolean {
+    const { root, last } = this;
+    const { docker } = this.facts;
+    const [source, path] = [this.#sourceOf(file.path), this.#pathInVolume(file)];
+    const sending = root.kind === 'copy' ? 'always' : this.#sendingOf(file.path);
+    if (sending !== undefined) return sending === 'always';
+    if (docker.before.kept.has(source)) return true;
+    const isTracked = docker.isTracked(root.source, file.path);
+    // A folder that only a placeholder keeps in git may be added after the volume was filled.
+    if (file.kind === 'folder') {
+      const isFilled = root.isKnown && docker.before.folders !== undefined;
+      return isTracked && isFilled && path !== '' && !this.#seeded.has(path);
+    }
+    if (docker.wasSent(source)) return isTracked || isTextFile(file);
+    if (file.kind !== 'file' || !this.#named.has(file.path)) return isTracked;
+    const wasData = this.#seeded.has(path) || (file.size === 0 && last?.spared.includes(path) === true);
+    return isTextFile(file) && (!wasData || (isTracked && file.size > 0));
+  }
+
+  #outermost(paths: readonly string[]): readonly string[] {
+    return [...new Set(paths.flatMap((path) => pathsDownTo(path).find((one) => !this.#settingPaths.has(one)) ?? []))];
+  }
+
+  #unread(file: LocalFile): Omit<UnreadFile, 'mode'> {
+    const kind = file.kind === 'unreadable' ? 'file' : file.kind;
+    const read = (): Uint8Array => (kind === 'folder' ? new Uint8Array() : file.read());
+    return { path: this.#pathInVolume(file), kind, size: file.size, read };
+  }
+
+  #pathInVolume({ path, kind }: LocalFile): string {
+    return path === '' && kind === 'file' ? nameOf(this.root) : path;
+  }
+
+  #sourceOf(path: string): string {
+    return posix.join(this.root.source, path);
+  }
+
+  #sendingOf(path: string): ReturnType<typeof sendingOf> {
+    return sendingOf(this.#sourceOf(path), this.facts.settings);
+  }
+}
+
+/** That of a single file in its volume. */
+export function nameOf({ source }: Pick<Root, 'source'>): string {
+  return posix.basename(source);
+}
+
+function isTextFile(file: LocalFile): boolean {
+  return file.kind !== 'unreadable' && file.size <= SENT_BYTES_MAX && isText(file.read());
+}

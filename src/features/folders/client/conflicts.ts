@@ -1,0 +1,41 @@
+import { FileConflict_Kept, type FileConflict, type FolderConflicts } from '../../../api/index.js';
+import { pathOfSent } from '../../compose/model/folder-names.js';
+import { patiently, type Connection } from '../../connection.js';
+
+/** A conflict with its place. Its path is that in the project. */
+export interface Conflict extends Pick<FileConflict, 'id' | 'path' | 'atMs' | 'isSettled'> {
+  /** The version that is not in use. */
+  readonly kept: 'service' | 'project' | 'deletion';
+  readonly folder: FolderConflicts;
+}
+
+export interface StackConflicts {
+  readonly conflicts: readonly Conflict[];
+  /** One sentence for each node that has not answered. */
+  readonly problems: readonly string[];
+}
+
+export async function listConflicts(connection: Connection, stack: string): Promise<StackConflicts> {
+  const { folders } = await patiently(connection, () => connection.folders.listConflicts({ stack }, connection.call));
+  return {
+    conflicts: folders.flatMap((folder) =>
+      folder.conflicts.map(({ id, path, kept, atMs, isSettled }) => ({
+        id,
+        path: pathOfSent(stack, folder.volume, path),
+        kept: (FileConflict_Kept[kept] ?? 'service').toLowerCase() as Conflict['kept'],
+        atMs,
+        isSettled,
+        folder,
+      })),
+    ),
+    problems: folders.flatMap(({ volume, error }) => (error ? `cannot look for conflicts in ${volume}: ${error}` : [])),
+  };
+}
+
+export async function resolveConflict(
+  { folders, call }: Connection,
+  { id, folder: { volume, nodeId, serviceId } }: Conflict,
+  discard: boolean,
+): Promise<void> {
+  await folders.resolveConflict({ volume, nodeId, serviceId, choice: { id, discard } }, call);
+}

@@ -1,0 +1,87 @@
+import {
+  containerOfSpec,
+  create,
+  FolderConflictsSchema,
+  isJob,
+  Mount_Type,
+  nameOf,
+  NodeStatus_State,
+  type FolderConflicts,
+  type ResolveConflictRequest,
+  type Service,
+} from '../../../api/index.js';
+import { errorText, refusal, within } from '../../../base/index.js';
+import { FOLDERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import type { DataDeps } from '../../data/manager/deps.js';
+import { RemoteVolume } from '../../data/manager/remote-volume.js';
+import { COPY_LABEL, dataRecord, isMoving } from '../../data/model/index.js';
+import { servicesOfStack } from '../../deployments/model/index.js';
+import { byFolder, folderRecord } from '../model/records.js';
+
+/** Each deployment ends with this question, so a silent node must not hold it up for long. */
+const ANSWER_MS = 10_000;
+
+type Deps = Pick<DataDeps, 'store' | 'clock' | 'tunnels'>;
+
+export function listConflicts(stack: string, deps: Deps, signal: AbortSignal): Promise<FolderConflicts[]> {
+  const ask = async (folder: FolderConflicts): Promise<FolderConflicts> => {
+    try {
+      const { conflicts } = await within(deps.clock, ANSWER_MS, signal, (limited) =>
+        new RemoteVolume(folder.volume, folder.nodeId, deps, limited).ask({ case: 'conflicts', value: {} }),
+      );
+      return { ...folder, conflicts };
+    } catch (error) {
+      signal.throwIfAborted();
+      return { ...folder, error: errorText(error) };
+    }
+  };
+  return Promise.all(deps.store.view((tx) => placesOf(tx, stack)).map(ask));
+}
+
+/** The request names a service that may write to the volume, so that the user's right to that service is enough. */
+export async function resolveConflict(
+  { volume, nodeId, serviceId, choice }: ResolveConflictRequest,
+  deps: Deps,
+  signal: AbortSignal,
+): Promise<void> {
+  const [service, record] = deps.store.view((tx) => [tx.get('service', serviceId), dataRecord(tx, volume)] as const);
+  if (service === undefined || !writesTo(service, volume))
+    throw refusal(`no service may write to volume ${volume}: deploy one that mounts it without :ro`);
+  if (record !== undefined && (isMoving(record) || record.nodeId !== nodeId))
+    throw refusal(`volume ${volume} is being moved: run the command again afterwards`);
+  await new RemoteVolume(volume, nodeId, deps, signal).ask({ case: 'conflicts', value: choice ?? {} });
+}
+
+/** Only a volume that gets settings and is no read-only copy can have conflicts. */
+function placesOf(tx: ReadTransaction, stack: string): readonly FolderConflicts[] {
+  return [...byFolder(servicesOfStack(tx, stack))].flatMap(([volume, services]) => {
+    const mounts = services.flatMap((service) => mountsOf(service, volume));
+    if (mounts.some(({ volumeOptions }) => volumeOptions?.labels[COPY_LABEL] !== undefined)) return [];
+    if (folderRecord(tx, volume, services).archiveIds.length === 0) return [];
+    const home = dataRecord(tx, volume);
+    const places = home === undefined ? services.flatMap(({ id }) => tx.find('task', by.service(id))) : [home];
+    return [...new Set(places.map(({ nodeId }) => nodeId))]
+      .flatMap((id) => tx.get('node', id) ?? [])
+      .filter((node) => hasAbility(node, FOLDERS_ABILITY))
+      .filter(({ status }) => home !== undefined || status?.state !== NodeStatus_State.DOWN)
+      .map(({ id, description }) =>
+        create(FolderConflictsSchema, {
+          volume,
+          nodeId: id,
+          hostname: description?.hostname ?? id,
+          services: services.filter((service) => !isJob(service)).map(nameOf),
+          serviceId: (services.find((service) => writesTo(service, volume)) ?? services[0])?.id ?? '',
+        }),
+      );
+  });
+}
+
+function mountsOf({ spec }: Service, volume: string) {
+  const { mounts = [] } = containerOfSpec(spec?.task) ?? {};
+  return mounts.filter(({ type, source }) => type === Mount_Type.VOLUME && source === volume);
+}
+
+function writesTo(service: Service, volume: string): boolean {
+  return mountsOf(service, volume).some(({ readonly }) => !readonly);
+}

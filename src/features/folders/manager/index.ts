@@ -1,0 +1,1 @@
+export { folderServices } from './services.js';

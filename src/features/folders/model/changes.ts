@@ -1,0 +1,29 @@
+import { compareTexts } from '../../../base/index.js';
+
+/** Of each action. The others are counted. */
+const NAMED_MAX = 5;
+
+/** What a deployment or rollback does to a file, unless a service has changed it. */
+export interface FileChange {
+  /** As a Compose file writes it, such as `./conf/app.ini`. */
+  readonly path: string;
+  /** `fill`: it is data, and is sent once into a new volume. */
+  readonly action: 'add' | 'change' | 'remove' | 'fill';
+}
+
+const ACTIONS = [
+  { action: 'add', sign: '+', remark: '' },
+  { action: 'fill', sign: '+', remark: ' (data, sent only once)' },
+  { action: 'change', sign: '~', remark: '' },
+  { action: 'remove', sign: '-', remark: '' },
+] as const;
+
+/** For a plan. */
+export function fileChangeLines(changes: readonly FileChange[]): readonly string[] {
+  const lines = ACTIONS.flatMap(({ action, sign, remark }) => {
+    const paths = changes.flatMap((change) => (change.action === action ? change.path : [])).sort(compareTexts);
+    const more = paths.length > NAMED_MAX ? [`and ${paths.length - NAMED_MAX} more`] : [];
+    return [...paths.slice(0, NAMED_MAX), ...more].map((text) => `  ${sign} ${text}${remark}`);
+  });
+  return lines.length === 0 ? [] : ['files:', ...lines];
+}

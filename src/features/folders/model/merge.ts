@@ -1,0 +1,63 @@
+import { digestOfContent, isText, type Archive, type SentFile } from '../../data/model/sent-files.js';
+
+/** What a volume remembers about a path that was sent to it. */
+export interface KnownFile {
+  /** The digest and mode of the version that was sent last. */
+  readonly sent?: string | undefined;
+  readonly mode?: number | undefined;
+  /** The digest of what a deployment wrote last. Any other content is a service's, even if it was sent later. */
+  readonly written?: string | undefined;
+  readonly isTracked?: boolean | undefined;
+  /** Whether it was data at any time. Tracking it with git does not end that. */
+  readonly isData?: boolean | undefined;
+  /** Whether the last archive lacked it. */
+  readonly isUnsent?: boolean | undefined;
+}
+
+/** `replace` and `leave` are conflicts, in which the volume keeps the other version too. */
+export type MergeAction = 'none' | 'write' | 'replace' | 'leave';
+
+/** Whether the live file need not even be read. */
+export function isUnchanged(known: KnownFile, { content, mode }: SentFile): boolean {
+  return known.isUnsent !== true && known.mode === mode && known.sent === digestOfContent(content);
+}
+
+/**
+ * Compares the version that was sent last, the one that is sent now, and the live one.
+ * @param live its digest; undefined if nothing is there.
+ */
+export function mergeFile(
+  known: KnownFile,
+  file: SentFile,
+  live: string | undefined,
+): { readonly action: MergeAction; readonly next: KnownFile } {
+  const { content, mode, isTracked } = file;
+  const isPlaceholder = content.length === 0 && (isTracked !== true || known.isData === true);
+  if (isPlaceholder && live !== undefined) return { action: 'none', next: { ...known, isTracked: false } };
+  const sent = digestOfContent(content);
+  const action = actionFor(known, file, sent, live);
+  const written = action === 'write' || action === 'replace' ? sent : known.written;
+  const isData = known.isData === true || !isText(content) || (action === 'leave' && isTracked === false);
+  return { action, next: { sent, mode, written, isTracked, ...(isData && { isData }) } };
+}
+
+function actionFor(known: KnownFile, file: SentFile, sent: string, live: string | undefined): MergeAction {
+  const isEdited = known.sent !== sent;
+  if (live === undefined) return isEdited || known.isUnsent === true ? 'write' : 'none';
+  if (live === known.written) return live === sent && known.mode === file.mode ? 'none' : 'write';
+  if (live === sent || !isEdited) return 'none';
+  const isSetting = file.isTracked === true && known.isData !== true && isText(file.content);
+  return file.content.length > 0 && (isSetting || file.isForced === true) ? 'replace' : 'leave';
+}
+
+/** Tells whether the project has deleted a file that this archive lacks. Otherwise it is only not sent. */
+export function deletionsIn({ spared = [], removed = [] }: Archive): (path: string, known: KnownFile) => boolean {
+  const [kept, gone] = [new Set(spared), new Set(removed)];
+  return (path, { isTracked }) =>
+    gone.has(path) || (isTracked === true && !pathsDownTo(path).some((one) => kept.has(one)));
+}
+
+/** For `a/b`: the empty path of the root, `a` and `a/b`. */
+export function pathsDownTo(path: string): readonly string[] {
+  return ['', ...path.split('/').map((_, at, steps) => steps.slice(0, at + 1).join('/'))];
+}
