@@ -4,8 +4,10 @@ import { dirname } from 'node:path';
 
 import { beforeAll, expect, it } from 'vitest';
 
+import { runFolders } from './scenarios/folders/scenario.js';
 import { homeWith } from './support/compose-judge/project.js';
 import { runCommand, words } from './support/docker-cli.js';
+import { EngineStage } from './support/folder-stage.js';
 import { useLab } from './support/lab.js';
 import { IN_FULL_RUN } from './support/long-tests.js';
 import { addSwarmd, MACHINES, startMachine, type OurMachine } from './support/machines.js';
@@ -13,6 +15,8 @@ import { importPostgres } from './support/postgres-image.js';
 import { COMPOSE_5, requires } from './support/requirements.js';
 import { nodeIs, runningTasks } from './support/swarm.js';
 import { SWARMCTL, swarmctl } from './support/swarmctl.js';
+import { installEarlier } from './support/traffic/builds.js';
+import { waitFor } from './support/wait.js';
 
 const LONG = { timeout: 300_000, ...IN_FULL_RUN };
 
@@ -36,6 +40,8 @@ const APP = {
 
 const ROWS = 'CREATE TABLE t AS SELECT generate_series(1, 1000); CHECKPOINT';
 
+const SEEDS = (process.env['FOLDER_REAL_SEEDS'] ?? '1,2,3').split(',').map(Number);
+
 const NEEDED = { ...MACHINES, newestClients: true, newestEngine: true, compose5: true, postgres: true };
 
 requires(NEEDED)('the folders of a Compose project', () => {
@@ -53,7 +59,8 @@ requires(NEEDED)('the folders of a Compose project', () => {
     const token = await m1.docker.ok(words('swarm join-token --quiet worker'));
     await w1.docker.ok(words(`swarm join --token ${token} ${m1.address}:2377`));
     await nodeIs(m1.docker, 'w1', 'Ready');
-    await swarmctl(m1.swarmd, words(`user add ci --role deploy --stack shop --stack blog --out ${home}/ci`));
+    const stacks = SEEDS.map((seed) => `--stack seed${seed}`).join(' ');
+    await swarmctl(m1.swarmd, words(`user add ci --role deploy --stack shop --stack blog ${stacks} --out ${home}/ci`));
     const keys = ['ca', 'cert', 'key'].map((file) => `${file}=${home}/ci/${file}.pem`).join();
     await run(home, `docker context create ci --docker host=tcp://${m1.address}:2376,${keys}`);
     await run(home, `docker context create prod --docker host=unix://${m1.swarmd.socketPath}`);
@@ -120,12 +127,98 @@ requires(NEEDED)('the folders of a Compose project', () => {
     );
     const onManager = await shop('2');
     await writeFile(`${onManager}/site/seed`, 'other');
-    expect(await run(onManager, 'swarmctl stack deploy shop --yes')).toContain('./site: the swarm has its own data');
+    expect(await run(onManager, 'swarmctl stack deploy shop --yes')).toMatch(
+      /site\/seed: not sent[^]*is deployed[^]*warning: .\/app.ini was replaced/,
+    );
     expect(await inTask('shop_app', reading)).toBe('2sent+seed++2kept\npage\nseed\nuploads\n999\n');
     await run(home, 'swarmctl stack rollback shop --yes');
     expect(await inTask('shop_app', reading)).toBe('1sent+seed++1kept\nold\npage\nseed\nuploads\n999\n');
     expect(await count('shop')).toBe('1000\n');
     expect(await tasksOf('shop_db', 'shop_app')).toMatchObject([{ Node: to }, { Node: to }]);
+  });
+
+  it.each(SEEDS)(
+    'loses nothing between a laptop, CI and the application (seed %i)',
+    { ...LONG, timeout: 900_000 },
+    async (seed) => {
+      const stage = new EngineStage(`seed${seed}`, 'swarmctl --context ci', { lab, machines: [m1, w1], run });
+      expect(await runFolders(stage, seed, 7)).toContain('  + ./app.ini');
+    },
+  );
+
+  it('brings settings back after a failed migration, although the rollback replaces no task', LONG, async () => {
+    const shared = { ...APP, volumes: ['./code:/code'] };
+    const services = {
+      migrate: { image: 'busybox', volumes: shared.volumes, command: ['sh', '/code/migrate'] },
+      app: { ...shared, depends_on: { migrate: { condition: 'service_completed_successfully' } } },
+    };
+    const deploy = async (script: string, code: number) =>
+      run(
+        await checkout({ services }, { 'code/migrate': script }),
+        'swarmctl --context prod stack deploy back --yes',
+        code,
+      );
+    await deploy('true', 0);
+    const [before] = await tasksOf('back_app');
+    await deploy('false', 1);
+    expect(await run(home, 'swarmctl stack rollback back --to 1 --yes')).toContain('~ ./code/migrate');
+    await waitFor('the earlier file', async () => (await inTask('back_app', 'cat /code/migrate')) === 'true');
+    expect(await tasksOf('back_app')).toMatchObject([{ ID: before?.ID }]);
+  });
+
+  it('lets an application that becomes user 1000 keep its files, whoever else mounts them', LONG, async () => {
+    const mounts = ['./media:/media', './both:/both', './app.env:/app.env'];
+    const app = { ...APP, user: '0', volumes: mounts };
+    const side = (folder: string) => ({ ...APP, user: '65534', volumes: [`./${folder}:/srv`] });
+    const deploy = async (services: object): Promise<void> => {
+      const directory = await checkout({ services }, { 'media/a': '', 'both/a': '', 'app.env': 'a' });
+      await run(directory, 'chown -R 1000:1000 media both app.env');
+      await run(directory, 'chmod 600 app.env');
+      await run(directory, 'swarmctl --context prod stack deploy owners --yes');
+    };
+    const script =
+      'for f in /media/a /media/b /both/a /both/b /app.env; do echo >>$f || exit; done; stat -c %u /media /media/* /app.env';
+    const write = () => swarmctl(m1.swarmd, [...words('task exec --user 1000:1000 owners_app.1 sh -c'), script]);
+    await deploy({ app, first: side('both') });
+    expect(await write()).toBe('1000\n'.repeat(4));
+    expect(await inTask('owners_first', 'touch /srv/c && echo written')).toBe('written\n');
+    await deploy({ app, first: side('both'), later: side('media') });
+    expect(await write()).toBe('1000\n'.repeat(4));
+  });
+
+  it('keeps the files and the tasks of a project that release 0.11.0 has deployed', {
+    ...LONG,
+    timeout: 900_000,
+  }, async () => {
+    const earlier = await installEarlier(lab, '0.11.0');
+    const old = await addSwarmd(lab, await startMachine(lab, await lab.network(), 'old'), [], earlier);
+    await old.docker.ok(words(`swarm init --advertise-addr ${old.address}`));
+    await run(home, `docker context create old --docker host=unix://${old.swarmd.socketPath}`);
+    const stageOf = (program: string) =>
+      new EngineStage('old', `${program} --context old`, { lab, machines: [old], run });
+    const [before, after] = [stageOf(`${dirname(earlier)}/swarmctl`), stageOf('swarmctl')];
+    const tracked = { 'conf/a': '1', 'conf/b': '1', 'conf/logs/.gitkeep': '', 'site/empty': '', 'certs/ca': '1' };
+    const ignored = { 'app.db': '\0', 'db.json': '[]', 'site/key': 'k', 'certs/key': 'k' };
+    const project = (files: object) => ({
+      mounts: { web: ['conf', 'app.db', 'db.json', 'site:ro', 'certs:ro'] },
+      files: new Map(Object.entries({ ...tracked, ...files })),
+      tracked: new Set(Object.keys(tracked)),
+    });
+    await before.deploy(project(ignored));
+    for (const path of ['app.db', 'db.json', 'conf/b']) await before.write(path, 'rows');
+    const [{ ID }, files] = [await before.task('web'), await before.read()];
+    await after.deploy(project(ignored));
+    await old.swarmd.stop();
+    await old.installAnotherBuild();
+    await old.swarmd.startActive();
+    await nodeIs(old.docker, 'old', 'Ready');
+    for (const own of [{ 'app.db': '', 'db.json': '' }, ignored]) await after.deploy(project(own));
+    await before.deploy(project(ignored));
+    expect([(await after.task('web')).ID, await after.read()]).toEqual([ID, files]);
+    await after.deploy(project({ 'conf/a': '2', 'site/empty': '2' }));
+    expect(await after.read()).toEqual(new Map([...files, ['conf/a', '2'], ['site/empty', '2']]));
+    await after.rollBack(1);
+    expect(await after.read()).toEqual(files);
   });
 
   it('takes over the rows that docker compose has left on the manager, and moves them', LONG, async () => {

@@ -11,7 +11,7 @@ import { goBackIfWanted, DeploymentServer, type DeploymentDeps } from '../featur
 import { CleanupServer } from '../features/disks/manager/index.js';
 import type { ExplainDeps } from '../features/explain/manager/index.js';
 import type { FindingRule } from '../features/findings/manager/index.js';
-import { folderServices } from '../features/folders/manager/index.js';
+import { FolderKeeper, folderServices } from '../features/folders/manager/index.js';
 import { ImageServer } from '../features/images/manager/index.js';
 import { LoginKeeper, registryServices } from '../features/logins/manager/index.js';
 import type { BackupCrypto } from '../features/operator/manager/index.js';
@@ -84,6 +84,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
   const tunnels = createTunnels(deps, agents);
   const loginFor = logins.authFor.bind(logins);
   const data = new DataServer({ ...base, tunnels: tunnels.opener, obstacleOn: planning.obstacleOn, loginFor });
+  const folders = { ...base, tunnels: tunnels.opener };
   const images = new ImageServer({ ...base, agents, tunnels: tunnels.opener });
   const usage = new UsageServer({ ...base, agents, leader: deps.leader });
   const paths = new PathChecks({ ...base, agents });
@@ -108,7 +109,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     { services: [planning.explain.service()], onLeader: [...planning.components, ...automation.components] },
     { services: [deployments.service()], onLeader: [deployments.history, deployments] },
     { services: [data.service(), data.checks()], onLeader: [data] },
-    { services: folderServices({ ...base, tunnels: tunnels.opener }) },
+    { services: folderServices(folders), onLeader: [new FolderKeeper(folders)] },
     { services: [restores.service()], onLeader: [restores] },
     { services: [swarmBackups.service()], onLeader: [swarmBackups] },
     { services: registryServices(deps), onLeader: [logins] },

@@ -68,13 +68,18 @@ export async function startMachine(
 }
 
 /** Starts a swarmd with its own Node.js, /usr/local/sbin and resolv.conf. The last names no working server. */
-export async function addSwarmd(lab: Lab, machine: Machine, flags: readonly string[] = []): Promise<OurMachine> {
+export async function addSwarmd(
+  lab: Lab,
+  machine: Machine,
+  flags: readonly string[] = [],
+  program = SWARMD,
+): Promise<OurMachine> {
   const home = lab.makeDirectory('m');
   const nodePath = `${home}/node_modules/node-linux-${process.arch}/bin/node`;
   await mkdir(dirname(nodePath), { recursive: true });
   await link(process.execPath, nodePath).catch(() => copyFile(process.execPath, nodePath));
   await cp(dirname(SWARMD), `${home}/bin`, { recursive: true });
-  await symlink(join(SWARMD, '../../dist'), `${home}/dist`);
+  await symlink(join(program, '../../dist'), `${home}/dist`);
   await mkdir(`${home}/sbin`);
   if (machine.legacyFor === 'swarmd') await linkLegacy(`${home}/sbin`);
   await writeFile(`${home}/resolv.conf`, 'nameserver 127.0.0.1\n');

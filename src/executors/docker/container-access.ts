@@ -36,7 +36,7 @@ export class ContainerAccess {
     this.#path = containerPath(container.Id);
   }
 
-  async *serve(action: AccessAction): Parts {
+  async *serve(action: Exclude<AccessAction, { readonly case: 'renewFolders' }>): Parts {
     const { client, signal } = this;
     switch (action.case) {
       case 'exec':

@@ -234,6 +234,10 @@ export class DockerController implements Controller {
         Code.NOT_FOUND,
         `task ${this.#name} has no container: see swarmctl task why ${this.#task.id}`,
       );
+    if (action.case === 'renewFolders') {
+      yield { case: 'ready', value: {} };
+      return await prepareFolders('start', this.#task, this.#dependencies, this.#engine, signal);
+    }
     const asksForLog = action.case === 'attach' && action.value.noStream && hasEnded(container.State.Status);
     if (asksForLog && this.#client !== undefined) return yield* this.#client.lastErrors(signal);
     const parts = new ContainerAccess(this.#engine.client, container, input, signal).serve(action);

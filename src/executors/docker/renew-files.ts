@@ -128,7 +128,7 @@ class Merge {
   async #known({ path, content }: SentFile, live: string | undefined): Promise<KnownFile> {
     const { isUnwritten, isBound, seed } = this.renewal;
     const known = this.list.get(path);
-    if (isUnwritten && live !== OTHER) return { mode: known?.mode, written: live };
+    if (isUnwritten && live !== OTHER) return { mode: known?.mode, isTracked: known?.isTracked, written: live };
     if (known !== undefined || live === undefined) return known ?? {};
     if (isBound && this.list.digest === undefined) return { written: digestOfContent(content) };
     if (this.#seeded === undefined) {

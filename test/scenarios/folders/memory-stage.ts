@@ -228,7 +228,7 @@ export class MemoryStage implements Stage, Disposable {
           if (part.case !== 'start' || part.value.kind.case !== 'volume') return;
           const { volume, action } = part.value.kind.value;
           const choice = action.case === 'conflicts' ? action.value : create(ConflictChoiceSchema);
-          yield { part: { case: 'ready', value: {} } };
+          yield { part: { case: 'ready', value: { answer: '' } } };
           yield { part: { case: 'volumeReport', value: { conflicts: await conflictsIn(pathOf(volume), choice, 0) } } };
           return;
         }

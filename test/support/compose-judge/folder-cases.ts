@@ -23,6 +23,11 @@ export const FOLDER_CASES: Readonly<Record<string, Case>> = {
       inside('/filled/deep/run >/filled/deep/out; cat /filled/deep/out', 'ran'),
     ],
   },
+  'a small folder in the place of one that the image has': {
+    services: { covered: { build: { context: 'covered', network: 'none' }, volumes: ['./small:/usr:ro'] } },
+    files: { 'small/own': 'own', 'covered/Dockerfile': 'FROM busybox\nCOPY Dockerfile /usr/default\n' },
+    sights: [inside('ls /usr; touch /usr/a', 'own\ntouch: /usr/a: Read-only file system')],
+  },
   'settings that no config can carry': {
     services: {
       settings: {

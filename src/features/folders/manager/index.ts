@@ -1,1 +1,2 @@
+export { FolderKeeper } from './keeper.js';
 export { folderServices } from './services.js';

@@ -32,7 +32,7 @@ export function mergeFile(
   live: string | undefined,
 ): { readonly action: MergeAction; readonly next: KnownFile } {
   const { content, mode, isTracked } = file;
-  const isPlaceholder = content.length === 0 && (isTracked !== true || known.isData === true);
+  const isPlaceholder = content.length === 0 && ((isTracked ?? known.isTracked) !== true || known.isData === true);
   if (isPlaceholder && live !== undefined) return { action: 'none', next: { ...known, isTracked: false } };
   const sent = digestOfContent(content);
   const action = actionFor(known, file, sent, live);

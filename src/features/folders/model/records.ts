@@ -20,7 +20,9 @@ import { automaticChange } from '../../automation/model/index.js';
 import { archiveIdOf, digestOfPacked, folderVolumesOf, partsOf, type Sending } from '../../data/model/sent-files.js';
 import { HISTORY_MAX, ordered, type Holder } from './order.js';
 
-const KIND = { name: 'com.swarmkit.folder', description: 'The order of the settings that projects have sent' };
+export const FOLDER_KIND = 'com.swarmkit.folder';
+
+const KIND = { name: FOLDER_KIND, description: 'The order of the settings that projects have sent' };
 
 const nameFor = (volume: string): string => `${KIND.name}/${withCaseKept(volume)}`;
 
