@@ -3,6 +3,7 @@ import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
 
 import {
+  Mount_BindOptions_Propagation,
   Mount_Type,
   PortConfig_PublishMode,
   Privileges_AppArmorOpts_AppArmorMode,
@@ -372,4 +373,12 @@ describe('data from the engine', () => {
       'csinode/csi',
     ]);
   });
+});
+
+it.each([
+  [{ createmountpoint: true }, undefined],
+  [{ propagation: Mount_BindOptions_Propagation.RSLAVE }, 'rslave'],
+])('leaves the default propagation of a bind mount to the engine: %j', (bindOptions, Propagation) => {
+  const mount = create(MountSchema, { source: '/', target: '/host', bindOptions });
+  expect(engineMount(mount).BindOptions).toMatchObject({ Propagation });
 });

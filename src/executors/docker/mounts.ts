@@ -140,8 +140,13 @@ export function volumeRequests(mounts: readonly Mount[]): readonly object[] {
   });
 }
 
-function propagationName(propagation: Mount_BindOptions_Propagation): string {
-  return (Mount_BindOptions_Propagation[propagation] ?? 'RPRIVATE').toLowerCase();
+/**
+ * A spec cannot tell `rprivate` from no choice, so the engine chooses. It takes `rprivate` too, except for a source in or
+ * above its own directory, where it refuses that.
+ */
+function propagationName(propagation: Mount_BindOptions_Propagation): string | undefined {
+  if (propagation === Mount_BindOptions_Propagation.RPRIVATE) return undefined;
+  return Mount_BindOptions_Propagation[propagation]?.toLowerCase();
 }
 
 /** Parses further options, which come as JSON text. Invalid JSON is ignored, as by the engine. */

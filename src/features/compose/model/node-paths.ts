@@ -13,6 +13,8 @@ export function createsSource(member: NamedService, mount: Mount, site: DeployTa
   if (mount['x-on-node'] === true || isWithin(source, site.directory)) return false;
   const earlier = deployedContainer(member, site)?.mounts.find((one) => one.source === source);
   if (earlier?.bindOptions?.createmountpoint === true) return true;
+  // It always exists, and stock and older nodes cannot mount it with bind options.
+  if (source === '/') return false;
   if (earlier !== undefined && !hasComposeDefaults(member, site)) return false;
   const constraints = member.service.deploy?.placement?.constraints ?? [];
   const hasOneNode =
