@@ -135,6 +135,13 @@ describe('a replicated service', () => {
     expect(judge(ended)).toMatchObject({ state: 'settled', headline: '0/2 running: 2 completed' });
   });
 
+  test('gives no task up before the restart policy was applied to it', () => {
+    const running = task(1, TaskState.RUNNING);
+    expect(judge([running, task(2, TaskState.FAILED)]).state).toBe('working');
+    const held = task(2, TaskState.REJECTED, { desired: TaskState.READY });
+    expect(judge([running, held])).toMatchObject({ state: 'failed', failure: '1 task cannot start' });
+  });
+
   test('has failed if its other tasks failed and will not be restarted', () => {
     const failed = task(2, TaskState.FAILED, { desired: TaskState.SHUTDOWN, err: 'exit 1' });
     expect(judge([task(1, TaskState.STARTING), failed]).state).toBe('working');

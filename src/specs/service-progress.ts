@@ -214,11 +214,21 @@ function updateFailure(service: Service, aim: Aim): string | undefined {
   }
 }
 
-/** Set if the service cannot settle, because tasks failed and the restart policy does not restart them. */
+/**
+ * Set if the service cannot settle. The orchestrator shuts a failed task down when it applies the restart policy, so
+ * nothing is decided before. A replacement that fails while it is still held could not even be prepared.
+ */
 function endFailure(slots: readonly Slot[], desired: number, done: number): string | undefined {
-  const dead = slots.filter(({ current, ended }) => current.length === 0 && ended !== undefined && !isComplete(ended));
-  if (dead.length === 0 || done + dead.length < desired) return undefined;
-  return `${counted(dead.length, 'task')} failed and will not be restarted`;
+  const failed = slots.flatMap(({ current, ended }) =>
+    current.length === 0 && ended && !isComplete(ended) ? ended : [],
+  );
+  const dead = count(failed, (task) => !isRunnable(task));
+  const rejected = count(failed, ({ desiredState }) => desiredState === TaskState.READY);
+  if (dead + rejected === 0 || done + dead + rejected < desired) return undefined;
+  return [
+    ...(dead > 0 ? [`${counted(dead, 'task')} failed and will not be restarted`] : []),
+    ...(rejected > 0 ? [`${counted(rejected, 'task')} cannot start`] : []),
+  ].join(', and ');
 }
 
 function isRunning(task: Task): boolean {
