@@ -1,21 +1,34 @@
+import { posix } from 'node:path';
+
 import type { DataRecord, VolumeUse } from '../../../api/index.js';
-import { withoutTag } from '../../data/model/index.js';
+import { DATABASES, withoutTag } from '../../data/model/index.js';
+import type { DeployTarget } from './placement.js';
 import type { Project } from './project.js';
 
 /**
  * By key: the volumes that this project has left behind under another name of its stack. Many projects have a volume
  * `data` or a service `db`, so every volume of that stack must fit, with its services, their images and their paths.
+ * Unrelated projects run the same databases too. So the stack must also have had a volume of another program, or the
+ * name of the project's folder.
  */
 export function formerNamesOf(
   project: Project,
-  records: readonly DataRecord[],
+  { records, directory }: Pick<DeployTarget, 'records' | 'directory'>,
   isUnused: (volume: string) => boolean,
 ): ReadonlyMap<string, string> {
   const named = records.filter(({ stack, volume }) => stack !== project.name && volume.startsWith(`${stack}_`));
-  const former = [...Map.groupBy(named, ({ stack }) => stack).values()].find((ofStack) =>
-    ofStack.every((record) => isUnused(record.volume) && fits(project, record)),
+  const isTelling = (record: DataRecord): boolean =>
+    record.stack === posix.basename(directory).toLowerCase() || !holdsDatabase(record);
+  const former = [...Map.groupBy(named, ({ stack }) => stack).values()].find(
+    (ofStack) => ofStack.every((record) => isUnused(record.volume) && fits(project, record)) && ofStack.some(isTelling),
   );
   return new Map(former?.map((record) => [keyOf(record), record.volume]));
+}
+
+function holdsDatabase({ database, uses }: DataRecord): boolean {
+  const isServer = ({ image, serverDirectory }: VolumeUse): boolean =>
+    serverDirectory !== '' || DATABASES.some(({ images }) => images.test(posix.basename(image)));
+  return database !== '' || uses.some(isServer);
 }
 
 function fits({ services }: Project, record: DataRecord): boolean {

@@ -63,7 +63,7 @@ export function volumesToClaim(
     .filter((volume) => volume.users.length > 0 && isVolumeName(volume.name) && isNew(volume));
   const drivers = new Map(facts.volumes.map(({ Name, Driver }) => [Name, Driver]));
   const [place, there] = site.isRemote === true ? [site.hostnames.get(site.nodeId), 'there'] : ['this machine', 'here'];
-  const formerNames = formerNamesOf(project, site.records, isUnused);
+  const formerNames = formerNamesOf(project, site, isUnused);
   for (const volume of volumes) {
     const { key, name } = volume;
     if (!drivers.has(name)) checkAbsent(volume, { ...facts, stack: project.name, place, formerNames }, remarks);

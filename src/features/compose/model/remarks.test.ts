@@ -26,5 +26,23 @@ it.each<[string, object, readonly string[], string | undefined]>([
   const db = { image: 'postgres:17', volumes: [{ type: 'volume', source: 'pg', target: '/pg' }] };
   const uses = [{ service: 'old_db', stack: 'old', image: 'postgres', target: '/pg', ...change }];
   const records = ['old_pg', ...others].map((volume) => create(DataRecordSchema, { volume, stack: 'old', uses }));
-  expect(formerNamesOf({ name: 'shop', services: { db } }, records, () => true).get('pg')).toBe(wanted);
+  expect(
+    formerNamesOf({ name: 'shop', services: { db } }, { records, directory: '/srv/old' }, () => true).get('pg'),
+  ).toBe(wanted);
+});
+
+it.each([
+  [['postgres'], undefined],
+  [['postgres', 'redis'], undefined],
+  [['postgres', 'nextcloud'], 'old_postgres'],
+])('does not recognize a project in another folder by its databases alone: %j', (images, wanted) => {
+  const services = Object.fromEntries(
+    images.map((image) => [image, { image, volumes: [{ type: 'volume', source: image, target: '/d' }] }]),
+  );
+  const records = images.map((image) => {
+    const uses = [{ service: `old_${image}`, stack: 'old', image, target: '/d' }];
+    return create(DataRecordSchema, { volume: `old_${image}`, stack: 'old', uses });
+  });
+  const names = formerNamesOf({ name: 'shop', services }, { records, directory: '/srv/shop' }, () => true);
+  expect(names.get('postgres')).toBe(wanted);
 });
