@@ -57,7 +57,7 @@ describe('a port', () => {
     ['for IPv6 only', { ports: [ipv6] }, undefined, ['ports.0'], []],
     ['for IPv6 that is open already', { ports: [ipv6] }, OPEN, [], ['ports.0']],
     ['for both families', { ports: [{ ...PORT, host_ip: '0.0.0.0' }, ipv6] }, undefined, [], ['ports.1']],
-    ['for IPv6 on the node', { ports: [{ ...ipv6, mode: 'host' }] }, undefined, [], ['ports.0']],
+    ['for IPv6 on the node', { ports: [{ ...ipv6, mode: 'host' }] }, undefined, [], ['ports.0', 'ports']],
   ])('%s is refused or noted', (_what, db, deployed, refused, noted) => {
     expect(translated(db, deployed)).toMatchObject({ refused, noted });
   });

@@ -3,10 +3,8 @@ import {
   Deployment_State,
   DeploymentSchema,
   NAMESPACE_LABEL,
-  PortConfig_Protocol,
   type DeployedService,
   type Deployment,
-  type Service,
 } from '../../../api/index.js';
 import { Code, commandLine, oneLine, shellWord, SwarmError } from '../../../base/index.js';
 import { patiently } from '../../../features/connection.js';
@@ -18,6 +16,7 @@ import { messageJson, renderJson } from '../render/json.js';
 import { showRoutes } from '../routes.js';
 import { ProgressView } from '../service/progress-view.js';
 import type { Session } from '../session.js';
+import { portLines } from './port-lines.js';
 
 /** Shows the progress of a deployment until it has ended. Unless it has succeeded, tells what runs now, and throws. */
 export function followStack(session: Session, following: Following, printsRecord = false): Promise<void> {
@@ -73,7 +72,7 @@ async function conclude(session: Session, deployment: Deployment): Promise<void>
   const { services } = await patiently(session, () => session.control.listServices(request, session.call));
   const isBack = origin === Deployment_Origin.ROLLBACK || origin === Deployment_Origin.AUTOMATIC_ROLLBACK;
   const result = `${stack} is ${isBack ? 'rolled back' : 'deployed'}${revision === 0 ? '' : `, as revision ${revision}`}`;
-  await session.note([result, ...services.flatMap(portLines).sort()].join('\n'));
+  await session.note([result, ...(await portLines(session, services))].join('\n'));
   if (services.some(({ spec }) => hasHostLabel(spec))) await showRoutes(session, (route) => route.stack === stack);
 }
 
@@ -93,13 +92,4 @@ async function tellFailure(session: Session, deployment: Deployment): Promise<vo
   if (goesBack) {
     await session.note(`the swarm is rolling it back: see ${session.command} stack follow ${shellWord(stack)}`);
   } else if (back !== undefined) await session.note(`to go back: ${commandLine(back, session.command)}`);
-}
-
-function portLines({ spec, endpoint }: Service): readonly string[] {
-  return (endpoint?.ports ?? [])
-    .filter(({ publishedPort }) => publishedPort !== 0)
-    .map(
-      ({ publishedPort, targetPort, protocol }) =>
-        `  port ${publishedPort}/${PortConfig_Protocol[protocol].toLowerCase()} -> ${spec?.annotations?.name}:${targetPort}`,
-    );
 }

@@ -1,6 +1,14 @@
 import { describe, expect, it } from 'vitest';
 
-import { create, DataRecordSchema, NodeRole, NodeSchema, ServiceSchema, type Service } from '../../../api/index.js';
+import {
+  create,
+  DataRecordSchema,
+  NodeRole,
+  NodeSchema,
+  PortConfig_PublishMode,
+  ServiceSchema,
+  type Service,
+} from '../../../api/index.js';
 import { abilityLabels } from '../../../specs/abilities.js';
 import type { DeployTarget } from './placement.js';
 import { mapValues, type Named, type Project } from './project.js';
@@ -26,7 +34,7 @@ const deployed = (name: string, task = {}): Service => create(ServiceSchema, { s
 /** @param records the node of each volume that has one. */
 function translated(services: Named<object>, records: Named<string> = {}, existing: readonly Service[] = []) {
   const engineOf = (id: string) => ({
-    labels: abilityLabels(['labels', 'run-once', 'compose', ...(id === 'w1' ? ['privileged'] : [])]),
+    labels: abilityLabels(['labels', 'run-once', 'compose', 'containers', ...(id === 'w1' ? ['privileged'] : [])]),
   });
   const site: DeployTarget = {
     directory: '/srv/shop',
@@ -35,7 +43,7 @@ function translated(services: Named<object>, records: Named<string> = {}, existi
     hostnames: new Map(['m1', 'w1'].map((id) => [id, id])),
     services: existing,
     nodes: ['m1', 'w1'].map((id) =>
-      create(NodeSchema, { id, role: NodeRole.MANAGER, description: { hostname: id, engine: engineOf(id) } }),
+      create(NodeSchema, { id, spec: {}, role: NodeRole.MANAGER, description: { hostname: id, engine: engineOf(id) } }),
     ),
     records: Object.entries(records).map(([volume, nodeId]) => create(DataRecordSchema, { volume, nodeId })),
   };
@@ -144,5 +152,42 @@ describe('a backend', () => {
       translated({ b: { ...ROUTED, networks: { web: null } } }, {}, existing).file.services['b']?.deploy['placement'];
     expect(placement([deployed('edge_proxy', task)])).toEqual({ constraints: ['node.id==w1'] });
     expect(placement([])).toEqual({ constraints: ['node.id==m1'] });
+  });
+});
+
+describe('a port with mode: host', () => {
+  const a = { ports: [{ target: 80, published: '80', mode: 'host' }] };
+  const endpoint = { ports: [{ targetPort: 80, publishedPort: 80, publishMode: PortConfig_PublishMode.HOST }] };
+  const holding = (name: string, ...constraints: string[]): Service =>
+    create(ServiceSchema, { spec: { annotations: { name }, endpoint, task: { placement: { constraints } } } });
+
+  it.each<[string, Parameters<typeof translated>, string]>([
+    ['a new service', [{ a }], 'm1'],
+    ['a new service with a volume', [{ a: { ...a, ...mounts('x') } }], 'm1'],
+    ['a service that gets the port', [{ a }, {}, [deployed('shop_a')]], 'm1'],
+    ['a service that another manager has tied', [{ a }, {}, [holding('shop_a', 'node.id==w1')]], 'w1'],
+  ])('ties %s to a node', (_what, given, node) => {
+    const { file, remarks } = translated(...given);
+    expect(file.services['a']?.deploy.placement?.constraints).toEqual([`node.id==${node}`]);
+    expect(remarks.notes).toEqual([`services.a: runs only on ${node}, because it uses a port with mode: host`]);
+  });
+
+  it.each<[string, Parameters<typeof translated>]>([
+    ['was deployed without the tie', [{ a }, {}, [holding('shop_a')]]],
+    ['has its data on another node', [{ a: { ...a, ...mounts('x') } }, { x: 'w1' }]],
+    ['may have unrecorded data', [{ a: { ...a, ...mounts('x') } }, {}, [deployed('shop_a')]]],
+    ['has its group on another node', [{ a: { ...a, ...mounts('x') }, b: { ...mounts('x'), ...on('w1') } }]],
+    ['is allowed only on another node', [{ a: { ...a, privileged: true } }]],
+    ['has two replicas', [{ a: { ...a, scale: 2 } }]],
+    ['shares the number with another stack', [{ a }, {}, [holding('blog_a')]]],
+    ['shares the number within the project', [{ a, b: a }]],
+  ])('gets only a note if the service %s', (_what, given) => {
+    const { file, remarks } = translated(...given);
+    expect([file.services['a']?.deploy.placement?.constraints, remarks.obstacles]).toEqual([[], []]);
+    expect(remarks.noted).toContainEqual(expect.objectContaining({ kind: 'host-port', key: 'services.a.ports' }));
+  });
+
+  it("leaves the file's own placement alone", () => {
+    for (const placed of [on('w1'), SPREAD]) expect(translated({ a: { ...a, ...placed } }).remarks.notes).toEqual([]);
   });
 });

@@ -12,6 +12,7 @@ import { argv, commandLine, compareTexts, listOf } from '../../../base/index.js'
 import { meetsNeeds, rightsNeeds } from '../../../specs/abilities.js';
 import { GROUP_LABEL } from '../../groups/model/labels.js';
 import { hasComposeDefaults } from './defaults.js';
+import { hostPortConstraints } from './host-ports.js';
 import { networkModeSettings, ownerOf } from './network-mode.js';
 import { isConstrained, isSpread, staysWithData, tyingVolumesOf, type DeployTarget } from './placement.js';
 import { mapValues, membersOf, type NamedService, type Project } from './project.js';
@@ -66,6 +67,8 @@ export function withGroups(file: StackFile, project: Project, site: DeployTarget
     for (const member of group.members) names.set(member.name, name);
     if (second !== undefined || added.get(first?.name ?? '')?.needsProxy === true)
       checkOneNode(group, nodesOf, site, remarks);
+    for (const member of group.members)
+      added.get(member.name)?.constraints.unshift(...hostPortConstraints(member, group, site, remarks));
   }
   const services = mapValues(file.services, ({ labels, deploy, ...rest }, name) => ({
     ...rest,

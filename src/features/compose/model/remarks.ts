@@ -14,6 +14,7 @@ export type NoteKind =
   | 'health-check'
   | 'hidden-variable'
   | 'home'
+  | 'host-port'
   | 'ipv6-port'
   | 'kept-difference'
   | 'late-name'

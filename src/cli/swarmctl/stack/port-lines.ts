@@ -1,0 +1,39 @@
+import {
+  nameOf,
+  nodeName,
+  PortConfig_Protocol,
+  PortConfig_PublishMode,
+  type PortConfig,
+  type Service,
+} from '../../../api/index.js';
+import { listOf } from '../../../base/index.js';
+import { patiently, type Connection } from '../../../features/connection.js';
+import { isLive } from '../../../specs/replicas.js';
+
+/** One line for each published port. A port in host mode answers only where its tasks run, so its line names those nodes. */
+export async function portLines(connection: Connection, services: readonly Service[]): Promise<readonly string[]> {
+  const lines: string[] = [];
+  for (const service of services) {
+    const ports = (service.endpoint?.ports ?? []).filter(({ publishedPort }) => publishedPort !== 0);
+    const nodes = ports.some(isOnHost) ? await patiently(connection, () => nodesOf(connection, service)) : [];
+    for (const port of ports) {
+      const published = `${port.publishedPort}/${PortConfig_Protocol[port.protocol].toLowerCase()}`;
+      const where = isOnHost(port) ? ` (on ${listOf(nodes) || 'no node'})` : '';
+      lines.push(`  port ${published} -> ${nameOf(service)}:${port.targetPort}${where}`);
+    }
+  }
+  return lines.sort();
+}
+
+function isOnHost({ publishMode }: PortConfig): boolean {
+  return publishMode === PortConfig_PublishMode.HOST;
+}
+
+async function nodesOf({ control, call }: Connection, { id }: Service): Promise<readonly string[]> {
+  const [{ tasks }, { nodes }] = await Promise.all([
+    control.listTasks({ filters: { serviceIds: [id] } }, call),
+    control.listNodes({}, call),
+  ]);
+  const used = new Set(tasks.filter(isLive).map(({ nodeId }) => nodeId));
+  return nodes.filter((node) => used.has(node.id)).map(nodeName);
+}
