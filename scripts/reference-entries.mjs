@@ -124,6 +124,11 @@ export const LABELS = {
     'the number of [GPUs](devices.md#gpus) that each task has to itself, or `all` to share them',
   ],
   privileged: ['container', USER, '`true`: run [privileged](devices.md), on nodes that allow it'],
+  'post-start': [
+    'container',
+    '`swarmctl`',
+    '`true` or `privileged`: run the [hooks](compose.md#hooks) in the variable `SWARM_POST_START`',
+  ],
   'can.': [
     'engine',
     'nodes',

@@ -31,6 +31,7 @@ import { volumeAccess } from '../features/data/agent/volume-access.js';
 import { VolumeGate } from '../features/data/agent/volume-gate.js';
 import { VolumeSights } from '../features/data/agent/volume-sights.js';
 import { Cleaner, DiskWatch, PruneQuestions, type CleanerDeps } from '../features/disks/agent/index.js';
+import { HOOKS_ABILITY } from '../features/hooks/model/index.js';
 import { imageTaker } from '../features/images/agent/image-offers.js';
 import { SwarmImages } from '../features/images/agent/swarm-images.js';
 import { probeTaker } from '../features/paths/agent/probe-orders.js';
@@ -457,7 +458,7 @@ export class Agent implements Component {
       const csiInfo = await this.#worker.volumes.describe(signal);
       const { engine } = described;
       const own = {
-        ...abilityLabels([LABELS_ABILITY, RUN_ONCE_ABILITY, COMPOSE_ABILITY]),
+        ...abilityLabels([LABELS_ABILITY, RUN_ONCE_ABILITY, COMPOSE_ABILITY, HOOKS_ABILITY]),
         ...(await this.#disk.labels(signal)),
       };
       return {

@@ -2,7 +2,8 @@
 const UNHEALTHY = 'dockerexec: unhealthy container';
 
 const REPORT_START = `${UNHEALTHY}: `;
-const REPORT = new RegExp(`${REPORT_START}.*`, 'g');
+const HOOK_REPORT_START = '; the hook printed: ';
+const REPORT = new RegExp(`(?:(?<=${UNHEALTHY}): |${HOOK_REPORT_START}).*`, 'g');
 
 /** Characters that a report keeps of the command's start, and of the output's end. Each failed task stores one. */
 const COMMAND_LENGTH_MAX = 120;
@@ -21,28 +22,43 @@ export interface FailedProbe {
 export function unhealthyText(probe: FailedProbe | undefined): string {
   if (probe === undefined) return UNHEALTHY;
   const { test, exitCode, output } = probe;
-  const [command, printed] = [charactersOf(test.slice(1).join(' ')), charactersOf(output)];
+  const command = charactersOf(test.slice(1).join(' '));
   const start = command.slice(0, COMMAND_LENGTH_MAX).join('') + (command.length > COMMAND_LENGTH_MAX ? '…' : '');
-  const end = (printed.length > OUTPUT_LENGTH_MAX ? '…' : '') + printed.slice(-OUTPUT_LENGTH_MAX).join('');
+  const end = endOf(output);
   const result = exitCode === undefined ? 'failed' : `ended with ${exitCode}`;
   return `${REPORT_START}health check "${start}" ${result}${end === '' ? ' and printed nothing' : `: ${end}`}`;
 }
 
+/** What a failed hook printed, to end its task's error. It is hidden like the report of a health check. */
+export function hookReport(output: string): string {
+  const end = endOf(output);
+  return end === '' ? '' : HOOK_REPORT_START + end;
+}
+
 /** A health check may print anything that its task can read, so this drops the rest of each line with a report. */
 export function withoutHealthReport(text: string): string {
-  return text.includes(REPORT_START) ? text.replace(REPORT, UNHEALTHY) : text;
+  return hasReport(text) ? text.replace(REPORT, '') : text;
 }
 
 /** Joins the parts of a finding's reason. One with a report comes last, because alerts drop all that follows it. */
 export function joinReasons(...parts: readonly (string | false | undefined)[]): string {
   const texts = parts.flatMap((part) => part || []);
-  return texts.sort((a, b) => Number(a.includes(REPORT_START)) - Number(b.includes(REPORT_START))).join('; ');
+  return texts.sort((a, b) => Number(hasReport(a)) - Number(hasReport(b))).join('; ');
 }
 
-/** What follows {@link UNHEALTHY} in a task's error; empty without a report. */
+/** The report that ends a task's error; empty without one. */
 export function healthReportIn(error: string): string {
-  const at = error.indexOf(REPORT_START);
-  return at < 0 ? '' : error.slice(at + UNHEALTHY.length);
+  const at = error.search(REPORT);
+  return at < 0 ? '' : error.slice(at);
+}
+
+function hasReport(text: string): boolean {
+  return text.includes(REPORT_START) || text.includes(HOOK_REPORT_START);
+}
+
+function endOf(output: string): string {
+  const printed = charactersOf(output);
+  return (printed.length > OUTPUT_LENGTH_MAX ? '…' : '') + printed.slice(-OUTPUT_LENGTH_MAX).join('');
 }
 
 function charactersOf(text: string): readonly string[] {

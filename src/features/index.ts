@@ -11,6 +11,7 @@ import { encryption } from './encryption/feature.js';
 import { explain } from './explain/feature.js';
 import type { Feature, Label, LeaderService } from './feature.js';
 import { groups } from './groups/feature.js';
+import { hooks } from './hooks/feature.js';
 import { images } from './images/feature.js';
 import { logins } from './logins/feature.js';
 import { machines } from './machines/feature.js';
@@ -41,6 +42,7 @@ export const FEATURES: readonly Feature[] = [
   deployments,
   compose,
   groups,
+  hooks,
   images,
   logins,
   machines,

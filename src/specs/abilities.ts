@@ -2,6 +2,7 @@ import { ABILITY_LABEL_PREFIX, containerLabelsOf, type Node, type TaskSpec } fro
 import { FOLDERS_LABEL } from '../features/data/model/labels.js';
 import { rightsOf } from '../features/devices/model/index.js';
 import { networkModeOf } from '../features/groups/model/labels.js';
+import { allowsPrivilegedHooks, HOOKS_ABILITY, POST_START_LABEL } from '../features/hooks/model/index.js';
 import { needsClientIp, privatePortsOf } from '../features/ports/model/index.js';
 import { isProxyTask } from '../features/proxy/model/labels.js';
 
@@ -30,6 +31,7 @@ export interface Need {
 const NEEDS: readonly ((spec: TaskSpec) => readonly Need[])[] = [
   portNeeds,
   rightsNeeds,
+  hookNeeds,
   networkModeNeeds,
   folderNeeds,
   proxyNeeds,
@@ -89,7 +91,17 @@ export function rightsNeeds(spec: TaskSpec | undefined): readonly Need[] {
       need(deviceAbility(hostPath), hostPath, `--allow-device ${hostPath}, and see that the device exists`),
     ),
     ...(gpus === 0 ? [] : [need(GPUS_ABILITY, 'GPUs', '--allow-gpus, and see that nvidia-smi -L lists a card')]),
-    ...(privileged ? [need(PRIVILEGED_ABILITY, 'privileged tasks', '--allow-privileged')] : []),
+    ...(privileged || allowsPrivilegedHooks(containerLabelsOf(spec))
+      ? [need(PRIVILEGED_ABILITY, 'privileged tasks', '--allow-privileged')]
+      : []),
+  ];
+}
+
+function hookNeeds(spec: TaskSpec): readonly Need[] {
+  if (containerLabelsOf(spec)[POST_START_LABEL] === undefined) return NONE;
+  return [
+    { ability: HOOKS_ABILITY, lack: 'does not know post_start hooks', remedy: 'upgrade swarmd' },
+    { ability: CONTAINERS_ABILITY, lack: 'has no containers for hooks', remedy: 'start swarmd with --executor docker' },
   ];
 }
 

@@ -31,6 +31,12 @@ function spec(container: object = {}, task: object = {}, service: object = {}): 
 }
 
 const volume = (Source: string, rest = {}) => spec({ Mounts: [{ Type: 'volume', Source, Target: '/d', ...rest }] });
+const bound = (Source: string, rest = {}) => volume(Source, { Type: 'bind', ReadOnly: true, ...rest });
+const hooked = (label: string, hook = {}) =>
+  spec({
+    Labels: { 'com.swarmkit.post-start': label },
+    Env: [`SWARM_POST_START=${JSON.stringify([{ command: ['id'], ...hook }])}`],
+  });
 const joining = (Target: string, Aliases: string[] = [], service = {}) =>
   spec({}, { Networks: [{ Target, Aliases }] }, service);
 const port = (PublishedPort: number) =>
@@ -72,6 +78,10 @@ describe('something new', () => {
     ['in no stack', spec({}, {}, { Labels: {} })],
     ['mounts[0].type: a bind mount', spec(BIND)],
     ['a bind mount', spec({ mOUNTS: [{ source: '/srv', target: '/srv' }] })],
+    ['mount /etc/localtime read-only', bound('/etc/localtime', { ReadOnly: false })],
+    ['a bind mount', bound('/etc/localtime/../hosts')],
+    ['bind_options.propagation', bound('/etc/timezone', { BindOptions: { Propagation: 'rshared' } })],
+    ['a privileged hook', hooked('privileged', { privileged: true })],
     ['--volume-add blog_data', volume('blog_data')],
     ['--volume-add shop_eu_data', volume('shop_eu_data')],
     ['--volume-add shop_disk', volume('shop_disk', { Type: 'cluster' })],
@@ -113,6 +123,9 @@ describe('something new', () => {
 
   test.each([
     volume(''),
+    bound('/etc/localtime'),
+    bound('/etc/timezone', { BindOptions: { CreateMountpoint: true } }),
+    hooked('true', { user: 'root' }),
     volume('shop_db_data-{{ .Task.Slot }}'),
     volume('{{.Service.Name}}-{{.Task.Slot}}', { VolumeOptions: { Labels: SHOP, DriverConfig: { Name: 'local' } } }),
     joining('proxy', ['web', 'shop_www']),
@@ -158,6 +171,51 @@ describe('something new', () => {
       refusal(text),
     );
   });
+});
+
+describe('a network with a name of its own', () => {
+  const add = (world: UserWorld, Name: string) =>
+    world.ask('deploy', 'POST /networks/create', { Name, Labels: SHOP, Driver: 'overlay' });
+
+  test('is refused if anybody else has a claim on the name', async () => {
+    await using world = await UserWorld.start();
+    await world.make('services', spec({}, {}, { Name: 'blog_web', Labels: inStack('blog') }));
+    await world.setUser('view', { stacks: ['wiki'], networks: ['planned'] });
+    const id = await world.make('networks', { Name: 'taken', Driver: 'overlay' });
+    for (const [text, names] of Object.entries({
+      'is reserved': ['Ingress', 'docker_gwbridge', 'swarm-proxy', 'swarm-proxy-2', `overlay-${id}`],
+      'belongs to another stack': ['BLOG_back', 'wiki_back', 'later_default'],
+      'granted to another user': ['planned'],
+      'the id of another network': [id, id.slice(0, 12)],
+      'taken exists': ['Taken'],
+    })) {
+      for (const name of names) expect(await add(world, name), name).toEqual(refusal(text));
+    }
+  });
+
+  test("is the user's only while no other stack is in it", async () => {
+    await using world = await UserWorld.start();
+    const join = () => world.ask('deploy', 'POST /services/create', joining('app_net', ['db']));
+    expect(await add(world, 'app_net')).toMatchObject({ status: 201 });
+    expect(await join()).toMatchObject({ status: 201 });
+    expect(await world.ask('deploy', 'DELETE /services/shop_web')).toMatchObject({ status: 200 });
+    await world.make('services', joining('app_net', [], { Name: 'blog_web', Labels: inStack('blog') }));
+    expect(await join()).toEqual(refusal('--network-add app_net'));
+    expect(await world.ask('deploy', 'DELETE /networks/app_net')).toEqual(refusal('not only for'));
+    await world.ask('admin', 'DELETE /services/blog_web');
+    expect(await world.ask('deploy', 'DELETE /networks/app_net')).toMatchObject({ status: 204 });
+  });
+});
+
+test('a hook gets no more rights than exec', async () => {
+  await using world = await UserWorld.start();
+  const unmarked = await world.ask('deploy', 'POST /services/create', hooked('true', { privileged: true }));
+  expect(unmarked).toEqual({ status: 400, text: expect.stringContaining('must be privileged') });
+  for (const ofAdmin of [spec(BIND), hooked('privileged', { privileged: true })]) {
+    await world.make('services', ofAdmin);
+    expect(await update(world, 'deploy', hooked('true'))).toEqual(refusal('as it is now'));
+    await world.ask('admin', 'DELETE /services/shop_web');
+  }
 });
 
 test('encryption of the whole swarm cannot be avoided', async () => {

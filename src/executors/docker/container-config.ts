@@ -21,6 +21,7 @@ import {
 } from '../../api/index.js';
 import { oneOffOf } from '../../features/automation/model/index.js';
 import { EXPOSE_LABEL, parseExposedPorts } from '../../features/groups/model/labels.js';
+import { isHookVariable } from '../../features/hooks/model/index.js';
 import type { PrivatePort } from '../../features/ports/model/index.js';
 import { isPatient } from '../../features/start-order/model/index.js';
 import type { HealthSettings } from '../../platform/docker-client/index.js';
@@ -93,7 +94,7 @@ function configOf(task: Task, container: ContainerSpec, surroundings: ContainerS
     // The end of the client's input is the end of a one-off command's.
     ...(oneOffOf(task.serviceAnnotations) === undefined ? {} : { OpenStdin: true, StdinOnce: true }),
     User: container.user,
-    Env: [...container.env, ...genericResourceEnv(task)],
+    Env: [...container.env.filter((entry) => !isHookVariable(entry)), ...genericResourceEnv(task)],
     Hostname: container.hostname,
     WorkingDir: container.dir,
     ExposedPorts: Object.fromEntries([...exposed, ...ports.map(portKey)].map((key) => [key, {}])),

@@ -28,6 +28,7 @@ import {
 } from '../../api/index.js';
 import {
   Code,
+  LinkedController,
   SwarmError,
   WakeUp,
   canceled,
@@ -38,6 +39,7 @@ import {
   NEVER,
 } from '../../base/index.js';
 import { oneOffOf } from '../../features/automation/model/index.js';
+import { hooksOf, type Hook } from '../../features/hooks/model/index.js';
 import { keepsAddress } from '../../features/ports/model/index.js';
 import { hasHostLabel } from '../../features/proxy/model/labels.js';
 import { UNPOOL_MS } from '../../features/proxy/model/traefik.js';
@@ -60,6 +62,7 @@ import { checkMounts, checkMountVersions, uncreatedSources, volumeRequests } fro
 import { networkMode } from './networks.js';
 import { OneOffClient } from './one-off-client.js';
 import { endpointIn } from './overlay-copy.js';
+import { PostStart } from './post-start.js';
 import { makeProxyFolder, writeRoutes } from './proxy-folder.js';
 import { SharedNetwork } from './shared-network.js';
 import { containerStatusOf, failureOf, portStatusOf } from './status.js';
@@ -69,6 +72,9 @@ export const TASK_ID_LABEL = 'com.docker.swarm.task.id';
 
 /** Wait before an interrupted log is read again, in milliseconds. */
 const LOG_RETRY_MS = 500;
+
+/** The engine reports the end of a container this much later than that of the commands in it, at most. */
+const EXIT_LAG_MS = 1_000;
 
 const REMOVED = 'its container was removed before it started, and is created again';
 
@@ -90,6 +96,7 @@ export class DockerController implements Controller {
   readonly #dependencies: Dependencies;
   readonly #engine: Engine;
   readonly #grants: Grants;
+  readonly #hooks: readonly Hook[];
   readonly #networks: TaskNetworks;
   readonly #shared: SharedNetwork;
   /** Only for a one-off command. */
@@ -99,6 +106,7 @@ export class DockerController implements Controller {
     const container = containerSpec(task);
     if (container.image === '') throw new SwarmError(Code.INVALID_ARGUMENT, 'dockerexec: image required');
     checkMounts(container.mounts);
+    this.#hooks = hooksOf(container);
     this.#task = task;
     this.#mayHaveRun = taskState(task) >= TaskState.STARTING;
     this.#name = taskName(task);
@@ -307,9 +315,45 @@ export class DockerController implements Controller {
     } else await this.#networks.restore(signal);
     const test = container.Config.Healthcheck?.Test ?? [];
     const isChecked = test.length > 0 && test[0] !== 'NONE';
-    if (isChecked && this.#networks.reachOthers && keepsAddress(this.#task.spec)) await this.#announce(signal, 'early');
+    const isReadyLater = isChecked || this.#hooks.length > 0;
+    if (isReadyLater && this.#networks.reachOthers && keepsAddress(this.#task.spec))
+      await this.#announce(signal, 'early');
+    if (this.#hooks.length > 0) await this.#runHooks(container, signal);
     if (isChecked && (await this.#watch('health', signal, firstStart)) === 'ended') return 'ended';
     if (this.#networks.reachOthers) await this.#announce(signal);
+  }
+
+  /** Stops the container and throws if a hook fails. A container that has crashed meanwhile is the likelier cause. */
+  async #runHooks(started: ContainerInspect, signal: AbortSignal): Promise<void> {
+    const failure = await this.#hookFailure(started, signal);
+    if (failure === undefined) return;
+    await sleep(this.#engine.clock, EXIT_LAG_MS, signal);
+    const container = await this.#engine.inspect(this.#name, signal);
+    if (hasEnded(container.State.Status)) {
+      const early = new SwarmError(Code.ABORTED, `the container ended before its hooks: ${failure}`);
+      throw failureOf(this.#task, container, undefined) ?? early;
+    }
+    await this.shutdown(signal);
+    throw new SwarmError(Code.ABORTED, failure);
+  }
+
+  /** A sidecar's hook may wait for its owner, so it must not outlast that. */
+  async #hookFailure(container: ContainerInspect, signal: AbortSignal): Promise<string | undefined> {
+    const wakeUp = new WakeUp();
+    using _owner = this.#shared.watch(wakeUp);
+    using both = new LinkedController(signal);
+    const watchOwner = async (): Promise<never> => {
+      for (;;) {
+        await this.#checkOwner(container, signal);
+        await wakeUp.wait(both.signal);
+      }
+    };
+    const hooks = new PostStart(this.#engine, this.#task.id, container.Id).run(this.#hooks, both.signal);
+    const over = canceled('the wait for hooks');
+    const end = (): void => both.abort(over);
+    const [watched] = await Promise.allSettled([watchOwner().finally(end), hooks.finally(end)]);
+    if (watched.status === 'rejected' && watched.reason !== over) throw watched.reason;
+    return hooks;
   }
 
   /** The container to start. A prune takes that of a waiting task for a stopped one, and may take its image too. */

@@ -13,7 +13,7 @@ type Look =
 
 /**
  * One observation. Commands and Compose files have the variables NAME for the project and P for the first two digits
- * of its ports. Commands also have HOST, the host's address, and DIR, the project's folder.
+ * of its ports. Commands also have HOST, the host's address, DIR, the project's folder, and ENGINE_DIR.
  */
 export type Sight = Look & {
   /** Under Compose, and in the swarm unless {@link differs} is set. */

@@ -101,7 +101,13 @@ export class TriedProject {
 
   #variables(): Readonly<Record<string, string>> {
     const { host, name, digits, directory } = this.setting;
-    return { NAME: name, P: String(digits), HOST: host.address, DIR: directory };
+    return {
+      NAME: name,
+      P: String(digits),
+      HOST: host.address,
+      DIR: directory,
+      ENGINE_DIR: `${host.dockerd.directory}/data`,
+    };
   }
 
   #run(command: string, args: string): Promise<CommandResult> {

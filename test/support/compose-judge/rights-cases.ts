@@ -7,6 +7,10 @@ const NO_MKDIR = {
   syscalls: [{ names: ['mkdir', 'mkdirat'], action: 'SCMP_ACT_ERRNO' }],
 };
 
+/** Only a privileged command has capabilities beyond the first 32. */
+const RIGHTS = 'grep -q "^CapBnd:.00000000" /proc/self/status && echo plain || echo privileged';
+const REPORT = `mkdir -p /dev/shm/hooks; echo $$(id -u) $$PWD $$OWN $$ADDED $$(${RIGHTS}) >>/dev/shm/hooks/log`;
+
 /** The settings for which a stack file has no words. */
 export const RIGHTS_CASES: Readonly<Record<string, Case>> = {
   'rights that are given up': {
@@ -27,6 +31,36 @@ export const RIGHTS_CASES: Readonly<Record<string, Case>> = {
       inside('grep ^Groups /proc/1/status | grep -ow 4711', '4711'),
       inside('grep -o timeout:7 /etc/resolv.conf', 'timeout:7'),
       inside("grep -E ' /(run|plain) ' /proc/1/mounts | grep noexec | cut -d' ' -f2; stat -c %a /run", '/plain\n1750'),
+    ],
+  },
+  "the machine's root and the engine's directory": {
+    services: { collector: { volumes: ['/:/host:ro', '${ENGINE_DIR}/containers:/logs:ro'] } },
+    sights: [
+      inside('ls "/host$DIR" | grep -x compose.yaml', 'compose.yaml'),
+      inside('ls /logs/*/hostname | grep -c -m 1 .', '1'),
+    ],
+  },
+  'hooks with rights of their own': {
+    services: {
+      hooked: {
+        user: '7',
+        command: ['sleep', '9999'],
+        stop_signal: 'SIGKILL',
+        environment: { OWN: 'own' },
+        healthcheck: { test: 'test -e /ready', interval: '1s', timeout: '30s', retries: 100 },
+        post_start: [
+          { command: `sh -c '${REPORT}'` },
+          { command: ['sh', '-c', REPORT], user: '0', working_dir: '/www', environment: ['ADDED={{{x}} $$y'] },
+          { command: ['sh', '-c', `${REPORT}; touch /ready`], user: '0', privileged: true },
+        ],
+      },
+    },
+    sights: [
+      inside('cat /dev/shm/hooks/log', '7 / own plain\n0 /www own {{{x}} $y plain\n0 / own privileged'),
+      inspect(
+        ({ Config, HostConfig }) => [/ADDED/.test(JSON.stringify(Config)), HostConfig['Privileged']],
+        [false, false],
+      ),
     ],
   },
   'rights that are gained': {

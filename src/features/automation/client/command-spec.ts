@@ -21,6 +21,7 @@ import {
   volumeInSlot,
   withServiceValues,
 } from '../../data/model/index.js';
+import { POST_START_LABEL } from '../../hooks/model/index.js';
 import { ADDRESS_LABEL, CLIENT_IP_LABEL, IPV6_LABEL, PUBLISH_LABEL } from '../../ports/model/index.js';
 import { ONE_OFF_OF_LABEL, oneOffPrefix, singleRun } from '../model/index.js';
 
@@ -104,7 +105,10 @@ function containerFor({ id, spec }: Service, container: ContainerSpec, overrides
 }
 
 function isForCommands(label: string): boolean {
-  return label.startsWith(LABEL_PREFIX) && ![PUBLISH_LABEL, CLIENT_IP_LABEL, IPV6_LABEL, ADDRESS_LABEL].includes(label);
+  return (
+    label.startsWith(LABEL_PREFIX) &&
+    ![PUBLISH_LABEL, CLIENT_IP_LABEL, IPV6_LABEL, ADDRESS_LABEL, POST_START_LABEL].includes(label)
+  );
 }
 
 /** The leader places a task by the records of its volumes. Without them, the files are where the service last ran. */

@@ -1,3 +1,4 @@
+import { HOOK_KEYS } from '../../hooks/model/index.js';
 import type { Named, Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
@@ -8,7 +9,7 @@ export const UNCHANGED_KEYS = words(`cap_add cap_drop command dns dns_opt dns_se
 const TRANSLATED_KEYS =
   words(`build configs container_name cpus credential_spec depends_on deploy devices entrypoint environment
   extra_hosts gpus hostname image labels links mem_limit mem_reservation network_mode networks pids_limit platform ports
-  privileged pull_policy restart scale secrets security_opt shm_size tmpfs ulimits volumes`);
+  post_start privileged pull_policy restart scale secrets security_opt shm_size tmpfs ulimits volumes`);
 
 /** Compose has applied them already, or they change nothing in a running application. */
 const SPENT_KEYS = words('attach develop env_file expose extends label_file profiles');
@@ -22,6 +23,7 @@ const KNOWN_KEYS: Named<readonly string[]> = {
   'services.*.gpus.*': words('capabilities count driver'),
   'services.*.networks.*': words('aliases driver_opts ipv4_address ipv6_address'),
   'services.*.ports.*': words('app_protocol host_ip mode name protocol published target'),
+  'services.*.post_start.*': HOOK_KEYS,
   'services.*.volumes.*': words('bind consistency read_only source target tmpfs type volume'),
   'services.*.volumes.*.bind': words('create_host_path propagation selinux'),
   'services.*.volumes.*.tmpfs': words('mode size'),
@@ -46,7 +48,7 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
   [/^volumes_from$/, 'tasks do not see other containers: mount the same named volume in both services'],
   [/^external_links$/, 'tasks do not see other containers: join both to an external overlay network'],
   [/^runtime$/, "tasks use the engine's default runtime: remove it, and set default-runtime on the nodes, or use gpus"],
-  [/^(post_start|pre_stop)$/, 'tasks have no hooks: move the command into the entrypoint'],
+  [/^pre_stop$/, 'tasks run no hook before they stop: let the entrypoint run the command on the stop signal'],
   [/^device_ids$/, 'the swarm chooses the cards: use count'],
 ];
 

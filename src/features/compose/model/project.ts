@@ -50,6 +50,7 @@ export interface ProjectService {
   readonly devices?: readonly (string | Named<string>)[];
   readonly gpus?: readonly DeviceRequest[];
   readonly privileged?: boolean;
+  readonly post_start?: readonly { readonly command?: readonly string[] | null }[];
   readonly ulimits?: Named<number | object>;
   readonly restart?: string;
   readonly scale?: number;

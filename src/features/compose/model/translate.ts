@@ -8,6 +8,7 @@ import { deploySection } from './deploy-section.js';
 import { noteDifferences } from './differences.js';
 import { withGroups } from './groups.js';
 import { hardwareLabels } from './hardware.js';
+import { postStartSettings } from './hooks.js';
 import { checkKeys, UNCHANGED_KEYS } from './keys.js';
 import { translateMounts } from './mounts.js';
 import { attachmentsOf, translateNetworks } from './networks.js';
@@ -47,6 +48,7 @@ function translateService(member: NamedService, site: DeployTarget, remarks: Rem
   checkClosedPorts(member, site, remarks);
   noteDifferences(member, site, remarks);
   const { open, onAddress } = translatePorts(member, remarks);
+  const hooks = postStartSettings(member, remarks);
   return {
     image: service.image,
     ...picked(service, UNCHANGED_KEYS),
@@ -55,12 +57,16 @@ function translateService(member: NamedService, site: DeployTarget, remarks: Rem
     security_opt: securityOptionsOf(service.security_opt, site.directory),
     hostname: hostnameOf(member, site, remarks),
     entrypoint: entrypointOf(member, remarks),
-    environment: mapValues(service.environment, (value) => value?.replaceAll(LITERAL_BRACES, '{{"{{"}}') ?? null),
+    environment: {
+      ...mapValues(service.environment, (value) => value?.replaceAll(LITERAL_BRACES, '{{"{{"}}') ?? null),
+      ...hooks.environment,
+    },
     labels: {
       ...hardwareLabels(member, remarks),
       ...addressLabels(member, site, remarks),
       [PUBLISH_LABEL]: onAddress.join(',') || undefined,
       [FIRST_START_LABEL]: hasComposeDefaults(member, site) ? PATIENT : undefined,
+      ...hooks.labels,
       ...service.labels,
     },
     ports: open,
@@ -73,7 +79,7 @@ function translateService(member: NamedService, site: DeployTarget, remarks: Rem
     ulimits: mapValues(service.ulimits, (limit) =>
       typeof limit === 'number' ? limit : { soft: 0, hard: 0, ...limit },
     ),
-    deploy: deploySection(member, site, constraintsOf(member, site, remarks)),
+    deploy: deploySection(member, site, [...constraintsOf(member, site, remarks), ...hooks.constraints]),
   };
 }
 

@@ -16,6 +16,7 @@ import {
 } from '../../../api/index.js';
 import { VERSION_OF_LABEL } from '../../automation/model/index.js';
 import { NETWORK_MODE_LABEL, networkModeOf, parseNetworkMode } from '../../groups/model/labels.js';
+import { allowsPrivilegedHooks, POST_START_LABEL } from '../../hooks/model/index.js';
 import {
   ADDRESS_LABEL,
   fixedAddressesOf,
@@ -27,6 +28,7 @@ import { HOST_LABEL, hostsOf, isProxyNetwork } from '../../proxy/model/index.js'
 import { granted } from '../model/index.js';
 import { hasHost, hasPorts } from './grant.js';
 import { labelProblem } from './label-rules.js';
+import { isOwnNetwork } from './network-names.js';
 import { isOwn, isOwnName, otherStacks, type Asker } from './ownership.js';
 import { FOR_ADMINS, notGranted } from './refusal.js';
 
@@ -47,6 +49,8 @@ const ANY_HOST_PORT = '32768-60999';
 /** Templates that yield only the characters of a name. Others can compute any text. */
 const PLAIN_TEMPLATE = /\{\{\s*\.(?:Task\.(?:Slot|ID)|Service\.ID|Node\.(?:ID|Hostname))\s*\}\}/g;
 const NAME_TEMPLATE = /\{\{\s*\.(?:Service|Task)\.Name\s*\}\}/g;
+
+const TIME_ZONE_FILES = ['/etc/localtime', '/etc/timezone'];
 
 interface Drivers {
   readonly names: readonly string[];
@@ -84,7 +88,11 @@ export function driverProblem(driver: Driver | undefined, { names, options }: Dr
   return option === undefined ? undefined : `the option ${option} is ${FOR_ADMINS}`;
 }
 
-export function mountTypeProblem({ type }: Mount): Objection {
+export function mountTypeProblem({ type, source, readonly }: Mount): Objection {
+  if (type === Mount_Type.BIND && TIME_ZONE_FILES.includes(source))
+    return readonly
+      ? undefined
+      : `a writable bind mount is only for the role admin; mount ${source} read-only, with :ro`;
   const isAllowed = [Mount_Type.VOLUME, Mount_Type.TMPFS, Mount_Type.CLUSTER].includes(type);
   return isAllowed ? undefined : 'a bind mount is only for the role admin; use a volume or a config';
 }
@@ -111,6 +119,7 @@ export function portProblem(
 }
 
 export function containerLabelProblem({ labels }: ContainerSpec, scope: Scope): Objection {
+  if (allowsPrivilegedHooks(labels)) return `${POST_START_LABEL}: a privileged hook is ${FOR_ADMINS}`;
   const sharing = ownerProblem(labels[NETWORK_MODE_LABEL], scope);
   if (sharing !== undefined) return `${NETWORK_MODE_LABEL}: ${sharing}`;
   const value = labels[PUBLISH_LABEL];
@@ -151,7 +160,7 @@ export function networkProblem({ target }: NetworkAttachmentConfig, { user, fact
   if (network?.spec?.annotations === undefined) return `network ${target} does not exist`;
   const { annotations } = network.spec;
   if (isPredefinedNetwork(network)) return `the network ${annotations.name} is ${FOR_ADMINS}`;
-  const isAllowed = isOwn(user, annotations) || granted(user, 'networks').includes(annotations.name);
+  const isAllowed = isOwnNetwork({ user, facts }, network) || granted(user, 'networks').includes(annotations.name);
   return isAllowed ? undefined : notGranted(user, 'networks', annotations.name);
 }
 
@@ -215,8 +224,8 @@ function couldBeNameOfOthers(parts: readonly string[], { user, facts }: Scope): 
     .some(({ spec }) => withoutDigits(spec?.annotations?.name) === shape && !isOwn(user, spec?.annotations));
 }
 
-function isShared(networkId: string, { user, facts }: Scope): boolean {
-  return !isOwn(user, facts.get('network', networkId)?.spec?.annotations);
+function isShared(networkId: string, scope: Scope): boolean {
+  return !isOwnNetwork(scope, scope.facts.get('network', networkId));
 }
 
 function isNameOfOthers(name: string, scope: Scope): boolean {

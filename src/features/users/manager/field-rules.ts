@@ -127,10 +127,15 @@ export const FIELD_RULES = new Map([
   }),
   rules(api.Privileges_SeccompOptsSchema, [], { mode: 'admin', profile: 'admin' }),
   rules(api.Privileges_AppArmorOptsSchema, [], { mode: 'admin' }),
-  rules(api.MountSchema, ['target', 'readonly', 'consistency', 'volumeOptions', 'tmpfsOptions'], {
+  rules(api.MountSchema, ['target', 'readonly', 'consistency', 'bindOptions', 'volumeOptions', 'tmpfsOptions'], {
     type: mountTypeProblem,
     source: mountSourceProblem,
-    bindOptions: 'admin',
+  }),
+  rules(api.Mount_BindOptionsSchema, ['createmountpoint'], {
+    propagation: 'admin',
+    nonrecursive: 'admin',
+    readonlynonrecursive: 'admin',
+    readonlyforcerecursive: 'admin',
   }),
   rules(api.Mount_VolumeOptionsSchema, ['nocopy', 'subpath'], {
     labels: ({ labels }) => labelProblem(labels),

@@ -104,6 +104,7 @@ function withFetched(local: Facts, fetched: ReadonlyMap<string, readonly object[
   };
   return {
     proxy: () => local.proxy(),
+    users: () => local.users(),
     all: (table) => listOf(table) ?? local.all(table),
     get: ((table: JudgedTable, id: string) => {
       const list = listOf(table, id);

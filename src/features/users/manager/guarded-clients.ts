@@ -6,6 +6,7 @@ import {
   create,
   masked,
   ServiceSpecSchema,
+  stackOf,
   textMask,
   Tunnels,
   UpdateServiceRequest_Rollback,
@@ -14,6 +15,7 @@ import {
   type Explain,
   type LogMessage,
   type Logs,
+  type Network,
   type Service,
   type Task,
   type UserAccess,
@@ -72,6 +74,7 @@ function reads(guard: Guard): Partial<ControlClient> {
   ): T => (guard.owns(object.spec?.annotations) ? object : masked(object));
   const service = (each: Service): Service =>
     guard.owns(each.spec?.annotations) ? each : hiddenOnce(store, 'service', each, hiddenService);
+  const shownNetwork = (each: Network): Network => (guard.ownsStack(stackOf(each.spec)) ? each : masked(each));
   const task = (each: Task): Task =>
     guard.ownsService(each.serviceId) ? each : hiddenOnce(store, 'task', each, hiddenTask);
   return {
@@ -88,8 +91,8 @@ function reads(guard: Guard): Partial<ControlClient> {
     listServices: changing(control.listServices, ({ services }) => ({ services: services.map(service) })),
     getTask: changing(control.getTask, (reply) => ({ task: reply.task && task(reply.task) })),
     listTasks: changing(control.listTasks, ({ tasks }) => ({ tasks: tasks.map(task) })),
-    getNetwork: changing(control.getNetwork, ({ network }) => ({ network: network && shown(network) })),
-    listNetworks: changing(control.listNetworks, ({ networks }) => ({ networks: networks.map(shown) })),
+    getNetwork: changing(control.getNetwork, ({ network }) => ({ network: network && shownNetwork(network) })),
+    listNetworks: changing(control.listNetworks, ({ networks }) => ({ networks: networks.map(shownNetwork) })),
     getSecret: changing(control.getSecret, ({ secret }) => ({ secret: secret && shown(secret) })),
     listSecrets: changing(control.listSecrets, ({ secrets }) => ({ secrets: secrets.map(shown) })),
     getConfig: changing(control.getConfig, ({ config }) => ({ config: config && shown(config) })),

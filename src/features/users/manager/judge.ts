@@ -15,8 +15,10 @@ import { referencesOf } from '../../automation/manager/index.js';
 import { planRestore } from '../../deployments/manager/index.js';
 import { REVISION_KIND, sortedRevisions } from '../../deployments/model/index.js';
 import { oneOffOf, STACK_ROLLBACK_LABEL, VERSIONS_LABEL } from '../../automation/model/index.js';
+import { granted } from '../model/index.js';
 import { fieldProblems } from './field-rules.js';
-import { isOwnName, ownerOf, whyNotOwn, type Asker, type JudgedTable, type NamedTable } from './ownership.js';
+import { networkNameProblem } from './network-names.js';
+import { isOwn, isOwnName, ownerOf, whyNotOwn, type Asker, type JudgedTable, type NamedTable } from './ownership.js';
 import { refusal } from './refusal.js';
 
 // What the role deploy may change. Each function returns, or throws the refusal.
@@ -35,7 +37,7 @@ type Spec = Objects[NamedTable]['spec'];
 export function judgeNew(asker: Asker, table: NamedTable, spec: Spec): void {
   judgeSpec(asker, table, spec, undefined);
   const name = spec?.annotations?.name ?? '';
-  if (!isOwnName(asker, name))
+  if (!isFreelyNamed(asker, table, spec) && !isOwnName(asker, name))
     throw refusal(asker.user, `${table} ${name}: that name belongs to another stack; choose another`);
   if (table === 'service') judgeStackRollback(asker, spec as ServiceSpec);
   else if (table !== 'network') judgeReceivers(asker, table, name);
@@ -121,7 +123,9 @@ function judgeSpec(asker: Asker, table: NamedTable, spec: Spec, stored: Spec, wh
   const { user, facts } = asker;
   const annotations = table === 'service' ? ownerOf(facts, spec?.annotations) : spec?.annotations;
   const what = `${table} ${spec?.annotations?.name ?? ''}${when}`;
-  const foreign = whyNotOwn(user, annotations);
+  const foreign = isFreelyNamed(asker, table, spec)
+    ? networkNameProblem(asker, stackOf(spec) ?? '', annotations?.name ?? '')
+    : whyNotOwn(user, annotations);
   if (foreign !== undefined || spec === undefined) throw refusal(user, `${what}: ${foreign}`);
   const scope = {
     user,
@@ -133,6 +137,13 @@ function judgeSpec(asker: Asker, table: NamedTable, spec: Spec, stored: Spec, wh
   };
   const problems = fieldProblems(SCHEMAS[table], spec, scope);
   if (problems.length > 0) throw refusal(user, `${what}: ${problems.slice(0, PROBLEMS_SHOWN).join('\n')}`);
+}
+
+/** Whether it is a network of the user's stack without that stack's prefix. */
+function isFreelyNamed({ user }: Asker, table: NamedTable, spec: Spec): boolean {
+  return (
+    table === 'network' && granted(user, 'stacks').includes(stackOf(spec) ?? '') && !isOwn(user, spec?.annotations)
+  );
 }
 
 function required<T extends JudgedTable>({ facts }: Asker, table: T, id: string): Objects[T] {

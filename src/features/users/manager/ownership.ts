@@ -3,6 +3,7 @@ import { by, type Objects, type ReadTransaction } from '../../../store/index.js'
 import { CRON_OF_LABEL, oneOffOf } from '../../automation/model/index.js';
 import { storedSettings } from '../../proxy/model/index.js';
 import { granted } from '../model/index.js';
+import { usersOf } from './records.js';
 import { notGranted } from './refusal.js';
 
 export type NamedTable = 'service' | 'network' | 'secret' | 'config';
@@ -15,6 +16,7 @@ export interface Facts {
   /** Ignores the case, as the store does. */
   named<T extends NamedTable>(table: T, name: string): Objects[T] | undefined;
   proxy(): ProxySettings | undefined;
+  users(): readonly User[];
 }
 
 export interface Asker {
@@ -28,6 +30,7 @@ export function factsIn(tx: ReadTransaction): Facts {
     all: (table) => tx.find(table, by.all()),
     named: (table, name) => tx.find(table, by.name(name))[0],
     proxy: () => storedSettings(tx),
+    users: () => usersOf(tx),
   };
 }
 

@@ -1,0 +1,15 @@
+import { containerOfSpec } from '../../api/index.js';
+import type { Feature } from '../feature.js';
+import { HOOKS_ABILITY, hooksOf, POST_START_LABEL } from './model/index.js';
+
+export const hooks: Feature = {
+  labels: {
+    [POST_START_LABEL]: {
+      deploy: 'checked',
+      place: 'container',
+      check: (_value, { task }) => hooksOf(containerOfSpec(task)),
+      loss: 'tasks without a constraint for hooks may go to nodes that skip them',
+      ability: HOOKS_ABILITY,
+    },
+  },
+};

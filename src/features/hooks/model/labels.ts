@@ -1,0 +1,1 @@
+export const POST_START_LABEL = 'com.swarmkit.post-start';
