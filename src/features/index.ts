@@ -12,6 +12,7 @@ import { explain } from './explain/feature.js';
 import type { Feature, Label, LeaderService } from './feature.js';
 import { folders } from './folders/feature.js';
 import { groups } from './groups/feature.js';
+import { hooks } from './hooks/feature.js';
 import { images } from './images/feature.js';
 import { logins } from './logins/feature.js';
 import { machines } from './machines/feature.js';
@@ -43,6 +44,7 @@ export const FEATURES: readonly Feature[] = [
   compose,
   folders,
   groups,
+  hooks,
   images,
   logins,
   machines,

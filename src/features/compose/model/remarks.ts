@@ -14,6 +14,7 @@ export type NoteKind =
   | 'health-check'
   | 'hidden-variable'
   | 'home'
+  | 'host-port'
   | 'image-files'
   | 'ipv6-port'
   | 'kept-difference'
