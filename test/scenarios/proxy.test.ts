@@ -229,9 +229,29 @@ it('reports a wrong port and a proxy that is behind, across leaders, until they 
   expect(await codes(10)).toEqual([]);
 });
 
+it('refuses a constraint that leaves it no node, and only warns of one that it has already', async () => {
+  const { cluster, run, stored } = await begin(2);
+  const edge = `${ENABLE} --constraint node.labels.edge==true --detach`;
+  const node = cluster.store.view((tx) => tx.find('node', by.all())[0]?.id);
+  expect(await run(edge)).toMatchObject({ code: 1, err: expect.stringContaining('edge==true: no node meets it') });
+  await run(ENABLE);
+  const before = stored('swarm-proxy');
+  expect((await run(edge)).code).toBe(1);
+  await run(`node update ${node} --add-label edge=true`);
+  await run(`node drain ${node}`);
+  await cluster.step(1_000);
+  expect(await run(edge)).toMatchObject({ code: 1, err: expect.stringContaining('are down, drained or paused') });
+  expect(stored('swarm-proxy')).toBe(before);
+  await run(`node activate ${node}`);
+  expect(await run(edge)).toMatchObject({ code: 0, err: '' });
+  await run(`node update ${node} --rm-label edge`);
+  expect(await run(edge)).toMatchObject({ code: 0, err: expect.stringContaining('no node meets it') });
+});
+
 it('gives the keys only to nodes that have a task of the proxy', async () => {
   const { cluster, run } = await begin();
-  await run(`${ENABLE} --constraint node.role==worker --detach`);
+  await cluster.wait(cluster.addWorker().life?.node.ready ?? Promise.resolve());
+  expect((await run(`${ENABLE} --constraint node.role==worker --detach`)).code).toBe(0);
   const channel = cluster.network.host(cluster.manager.host).dialSocket(CONTROL_SOCKET);
   const parts = createClient(SwarmProxy, channel).followRoutes({}, { signal: NEVER });
   await expect(cluster.wait(parts[Symbol.asyncIterator]().next())).rejects.toThrow('has no task of the proxy');

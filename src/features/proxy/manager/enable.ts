@@ -1,12 +1,18 @@
 import {
   create,
+  isDown,
   isEncryptedNetwork,
+  isRunnable,
   nameOf,
   NetworkSpecSchema,
+  nodeMatches,
+  NodeSpec_Availability,
   OVERLAY_DRIVER,
+  parseConstraints,
   ProxySettingsSchema,
   serviceNetworks,
   type EnableProxyRequest,
+  type Node,
   type ProxySettings,
   type Service,
   type ServiceSpec,
@@ -54,13 +60,14 @@ export function enableProxy(tx: WriteTransaction, request: EnableProxyRequest, c
   if (old === undefined && tx.find('service', by.name(PROXY_NAME)).length > 0) {
     throw refusal(`another service has the name ${PROXY_NAME}, which the proxy needs: remove or rename it`);
   }
+  const unplaced = checkNodes(tx, wanted, old);
   const settings = withNetwork(tx, wanted, context);
   const { id: serviceId } = writeProxy(tx, old, proxyServiceSpec(settings), context);
   putSettings(tx, context.random, { ...settings, serviceId });
   const former = settings.networkId === wanted.networkId ? undefined : tx.get('network', wanted.networkId);
   const removal = former && commandLine(argv`docker network rm ${nameOf(former)}`);
   const moved = `the proxy and its services move to an encrypted network; when they have, run ${removal}`;
-  return { serviceId, warnings: [...(removal ? [moved] : []), ...attachAll(tx, settings, context)] };
+  return { serviceId, warnings: [...unplaced, ...(removal ? [moved] : []), ...attachAll(tx, settings, context)] };
 }
 
 export function disableProxy(tx: WriteTransaction, force: boolean, context: ChangeContext): void {
@@ -95,6 +102,31 @@ function problemIn(settings: ProxySettings): string | undefined {
     return `--trusted-proxies ${JSON.stringify(odd)}: must be an address or a subnet, such as 192.0.2.0/24`;
   const arePorts = [httpPort, httpsPort].every((port) => port >= 1 && port <= PORT_MAX) && httpPort !== httpsPort;
   return arePorts ? undefined : `--http-port and --https-port: must be two different ports from 1 to ${PORT_MAX}`;
+}
+
+/** A global service leaves the excluded nodes at once. Constraints that the proxy has already only get a warning. */
+function checkNodes(tx: WriteTransaction, { constraints }: ProxySettings, old: Service | undefined): readonly string[] {
+  const parsed = parseConstraints(constraints);
+  const serving = new Set(
+    old &&
+      tx
+        .find('task', by.service(old.id))
+        .filter(isRunnable)
+        .map(({ nodeId }) => nodeId),
+  );
+  const meeting = tx.find('node', by.all()).filter((node) => nodeMatches(parsed, node));
+  const canServe = (node: Node): boolean =>
+    serving.has(node.id) || (!isDown(node) && node.spec?.availability === NodeSpec_Availability.ACTIVE);
+  if (constraints.length === 0 || meeting.some(canServe)) return [];
+  const [lack, remedy] =
+    meeting.length === 0
+      ? ['no node meets it', 'label or add a node first']
+      : ['the nodes that meet it are down, drained or paused', 'bring one back first'];
+  const problem =
+    `--constraint ${constraints.join()}: ${lack}, so the proxy can serve no site: ` +
+    `${remedy}, correct the constraint, or remove it with --constraint none`;
+  if (old?.spec?.task?.placement?.constraints.join() === constraints.join()) return [problem];
+  throw refusal(problem);
 }
 
 /** Networks cannot change, so the proxy gets a new one once the swarm encrypts. */
