@@ -1,4 +1,5 @@
 import { HIDDEN, type PlannedSlot, type PlanServiceResponse, type RebalanceResponse } from '../api/index.js';
+import { stopsLast } from '../specs/update-order.js';
 import { forecastLines, type Change } from '../features/explain/manager/index.js';
 import { count } from './model/text.js';
 
@@ -52,6 +53,6 @@ function slotStep({ slot, stops, start }: PlannedSlot, service: string): string 
     start === undefined
       ? []
       : [start.error === '' ? `starts on ${start.hostname || start.nodeId}` : `waits: ${start.error}`];
-  const steps = start?.first === true ? [...started, ...stopped] : [...stopped, ...started];
+  const steps = stopsLast({ stops, start }) ? [...started, ...stopped] : [...stopped, ...started];
   return `${service}.${slot} ${steps.join(', then ')}`;
 }

@@ -68,7 +68,8 @@ function noting(trial: Trial, waiting: Task[]): Trial {
     verdicts: (task) => trial.verdicts(task),
     place: async (tasks, pace) => {
       const placed = await trial.place(tasks, pace);
-      for (const { task, nodeId } of placed) if (nodeId === undefined) waiting.push(task);
+      // The plan tries one that stands by again, without the old task.
+      for (const { task, nodeId } of placed) if (nodeId === undefined && task.standby === undefined) waiting.push(task);
       return placed;
     },
   };

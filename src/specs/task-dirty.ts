@@ -2,6 +2,7 @@ import { createRegistry, equals } from '@bufbuild/protobuf';
 
 import {
   EndpointSpecSchema,
+  isRunnable,
   nodeMatches,
   parseConstraints,
   PlacementSchema,
@@ -41,12 +42,14 @@ export class DirtyCheck {
   readonly #constraints = new WeakMap<Placement, readonly Constraint[]>();
 
   /**
-   * Whether the task must be replaced to match its service. A task with the service's spec version never is. Any other
+   * Whether the task must be replaced to match its service. One with another spec version than the service's
    * must have the same endpoint spec, and may differ in only one of these:
    * - the placement, if its node satisfies the new one;
    * - the pull options, if its image has been pulled.
    */
   isDirty(service: Service, task: Task, node: Node | undefined): boolean {
+    // Going back to the task's own spec also brings back constraints that its node may have stopped meeting.
+    if (task.adoptedPlacement && isRunnable(task) && node && !this.placementFits(service.spec?.task, node)) return true;
     if (isOfPresentVersion(service, task)) return false;
     const difference = this.#difference(service.spec?.task, task.spec);
     const specMatches =
@@ -81,6 +84,16 @@ export class DirtyCheck {
     known.set(actual, difference);
     return difference;
   }
+}
+
+/** The task's spec, with the constraints that bind the task now. */
+export function bindingSpec({ spec, adoptedPlacement }: Task): TaskSpec | undefined {
+  return spec && adoptedPlacement ? { ...spec, placement: adoptedPlacement } : spec;
+}
+
+export function sameConstraints(one: TaskSpec | undefined, other: TaskSpec | undefined): boolean {
+  const text = (spec: TaskSpec | undefined): string => withoutPins(spec?.placement?.constraints ?? []).join();
+  return one?.placement === other?.placement || text(one) === text(other);
 }
 
 /** Whether two task specs are equal but for the pin. Cheap for the same object, as in tasks of one service. */

@@ -1,4 +1,11 @@
-import { hasEnded, UpdateConfig_UpdateOrder, UpdateStatus_UpdateState, type Service, type Task } from '../api/index.js';
+import {
+  hasEnded,
+  UpdateConfig_UpdateOrder,
+  UpdateStatus_UpdateState,
+  type PlannedSlot,
+  type Service,
+  type Task,
+} from '../api/index.js';
 import { dataOfTask, servedFiles, sharesData } from '../features/data/model/index.js';
 import { holdsPortOfNode, keepsAddress } from '../features/ports/model/index.js';
 import type { ReadTransaction } from '../store/index.js';
@@ -11,6 +18,11 @@ import type { ReadTransaction } from '../store/index.js';
 export function startsFirst(tx: ReadTransaction, service: Service, slot: readonly Task[]): boolean {
   const needsWhatOldHas = (): boolean => holdsPortOfNode(service.spec) || keepsAddress(service.spec?.task);
   return asksToStartFirst(service) && !needsWhatOldHas() && !servesDatabase(tx, service, slot);
+}
+
+/** Whether a plan names the old task after the new one. In either order, it runs while the new one waits for a node. */
+export function stopsLast({ stops, start }: Pick<PlannedSlot, 'stops' | 'start'>): boolean {
+  return start !== undefined && (start.first || (start.error !== '' && stops.some(({ nodeId }) => nodeId !== '')));
 }
 
 /** If only the node can tell, the new task waits there, and the leader stops the old one then. */

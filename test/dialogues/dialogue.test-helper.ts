@@ -136,11 +136,11 @@ export class ServiceDialogue {
     this.#cluster.host(nodeId).executor.crash(id, exitCode);
   }
 
-  /** The task with this name. For the name of a slot: its newest task that has not ended. */
+  /** The task with this name. For the name of a slot: its newest task that has not ended. `#1` is its first. */
   #task(given: string): Task {
     const { tasks } = this.#trace;
     const inSlot = [...tasks].filter(([name, task]) => name.split('#')[0] === given && !isTerminal(taskState(task)));
-    const task = inSlot.at(-1)?.[1] ?? tasks.get(given);
+    const task = inSlot.at(-1)?.[1] ?? tasks.get(given.replace(/#1$/, ''));
     if (task === undefined) throw new Error(`there is no task ${given}`);
     return task;
   }

@@ -8,6 +8,7 @@ import {
   type Node,
   type Task,
 } from '../../src/api/index.js';
+import { SetMap } from '../../src/base/index.js';
 import { by, type ReadTransaction, type StoreEvent } from '../../src/store/index.js';
 import type { StoreWatcher } from '../../src/sim/observer.js';
 import { TaskIndex } from './task-index.js';
@@ -20,8 +21,8 @@ import { TaskIndex } from './task-index.js';
 export class PlacementRules implements StoreWatcher {
   readonly #tasks = new TaskIndex();
   readonly #nodes = new Map<string, Node>();
-  /** By the id of a task that was prepared while the old one ran: the id of that one. */
-  readonly #replaced = new Map<string, string>();
+  /** By the id of a task that was prepared while the old one ran: the ids of that one and of its restarts. */
+  readonly #replaced = new SetMap<string, string>();
   /** Tasks assigned to a node since the last commit. */
   readonly #placed: Task[] = [];
   /**
@@ -57,7 +58,7 @@ export class PlacementRules implements StoreWatcher {
 
   #keep(task: Task): void {
     this.#tasks.set(task);
-    if (task.standby !== undefined) this.#replaced.set(task.id, task.standby.taskId);
+    if (task.standby !== undefined) this.#replaced.add(task.id, task.standby.taskId);
   }
 
   /** A held task and the one that it replaces never run together. The latest counts instead of its old task. */
@@ -65,7 +66,7 @@ export class PlacementRules implements StoreWatcher {
     const here = this.#tasks.onNode(latest.nodeId).filter(holds);
     const ids = new Set(here.map(({ id }) => id));
     const isBesideOld = (task: Task): boolean =>
-      task.desiredState !== TaskState.RUNNING && ids.has(this.#replaced.get(task.id) ?? '');
+      task.desiredState !== TaskState.RUNNING && [...this.#replaced.get(task.id)].some((id) => ids.has(id));
     return here.filter((task) => task.id === latest.id || (task.id !== latest.standby?.taskId && !isBesideOld(task)));
   }
 

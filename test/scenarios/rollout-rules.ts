@@ -16,7 +16,7 @@ import {
 } from '../../src/api/index.js';
 import { DATA_KIND, dataRecordIn, localVolumesOf } from '../../src/features/data/model/index.js';
 import { WAITS_LABEL } from '../../src/features/start-order/model/index.js';
-import { byLastChange } from '../../src/manager/orchestrator/task.js';
+import { byLastChange, hasNoRoom } from '../../src/manager/orchestrator/task.js';
 import type { StoreWatcher } from '../../src/sim/observer.js';
 import { by, type ReadTransaction, type StoreEvent } from '../../src/store/index.js';
 import { DATA_PATH } from './careless/project.js';
@@ -83,10 +83,11 @@ export class RolloutRules implements StoreWatcher {
 
   /**
    * Records that a slot is no longer stopped by an update: its newest task is running or has ended, and does not wait
-   * for its predecessor. A removed slot does not count as stopped either.
+   * for its predecessor. A removed slot does not count as stopped either, nor does one that has no node when a later
+   * update gets to it.
    */
   #cameBack(task: Task): void {
-    const isGivenUp = task.desiredState === TaskState.REMOVE;
+    const isGivenUp = task.desiredState === TaskState.REMOVE || (hasNoRoom(task) && !isWanted(task));
     const isThrough = taskState(task) >= TaskState.RUNNING && task.desiredState !== TaskState.READY;
     // A running task that should run counts, even if the service has just changed.
     const isUp = taskState(task) === TaskState.RUNNING && task.desiredState === TaskState.RUNNING;
@@ -137,14 +138,14 @@ export class RolloutRules implements StoreWatcher {
     }
   }
 
-  /** Whether the slot's last task failed and no node has room for the next one. An update does not wait for that. */
+  /** Whether the slot's last task failed or lost its node, and the next finds none. An update does not wait for it. */
   #isWithoutRoom(serviceId: string, slot: string): boolean {
     const [next, last] = this.#tasks
       .ofService(serviceId)
       .filter((task) => slotOf(task) === slot)
       .toSorted((left, right) => byLastChange(right, left));
     if (next?.status?.state !== TaskState.PENDING || next.status.err === '' || last === undefined) return false;
-    return taskState(last) > TaskState.SHUTDOWN;
+    return taskState(last) > TaskState.SHUTDOWN || !this.#isGood(last.nodeId);
   }
 
   #isGood(nodeId: string): boolean {

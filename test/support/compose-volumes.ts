@@ -57,7 +57,7 @@ export async function changeProjectWithVolumes({ hosts: [m1, m2], folder, run }:
   const before = await runningTasks(m1.docker, 'notes_db');
   for (const flag of ['--plan', '--yes']) {
     const refused = await deploy({ db: { mem_reservation: '9000g' } }, flag, 1);
-    expect(refused).toContain('running tasks of notes_db would stop, and no node can take their replacements');
+    expect(refused).toContain('no node can take the replacements of the running tasks of notes_db');
   }
   expect(await runningTasks(m1.docker, 'notes_db')).toMatchObject(before.map(({ ID }) => ({ ID })));
   await m1.docker.ok(words('stack rm notes'));

@@ -23,7 +23,7 @@ import {
 } from './assignment-change.js';
 import { findDependency, type Dependency, type DependencyIndex } from './dependencies.js';
 import { DriverSecrets, type SecretRequest } from './driver-secrets.js';
-import { isEcho } from './task-equality.js';
+import { forAgent, isEcho } from './task-equality.js';
 
 /** Limits of one message. Remaining changes go into the next one. */
 export interface MessageLimits {
@@ -218,7 +218,7 @@ export class AssignmentSet {
     if (sent === undefined || !this.#isEcho(sent, task)) {
       const copy = this.logins === undefined ? task : this.logins.toSend(view, task, sent !== undefined);
       if (copy === undefined) return;
-      draft.items.push(updateTask(copy));
+      draft.items.push(updateTask(forAgent(copy)));
     }
     this.#sentTasks.set(taskId, task);
   }

@@ -1,6 +1,15 @@
 import { createRegistry, equals } from '@bufbuild/protobuf';
 
-import { TaskSchema, TaskState, TaskStatusSchema, taskState, type Task, type TaskStatus } from '../../api/index.js';
+import {
+  create,
+  StandbySchema,
+  TaskSchema,
+  TaskState,
+  TaskStatusSchema,
+  taskState,
+  type Task,
+  type TaskStatus,
+} from '../../api/index.js';
 
 /** Fields that the agent or the store writes, so that the agent need not get them. */
 const UNSTABLE_FIELDS: ReadonlySet<string> = new Set(['status', 'meta']);
@@ -28,6 +37,12 @@ export function tasksEqualStable(left: Task, right: Task): boolean {
 export function isEcho(known: Task, task: Task): boolean {
   if (taskState(task) <= TaskState.ASSIGNED && known.status !== task.status) return false;
   return tasksEqualStable(known, task);
+}
+
+/** The task without what only the leader needs. Any change of a task makes its agent begin a pull again. */
+export function forAgent(task: Task): Task {
+  if (task.standby === undefined && task.adoptedPlacement === undefined) return task;
+  return { ...task, standby: task.standby && create(StandbySchema), adoptedPlacement: undefined };
 }
 
 /** Whether a report repeats the stored status. Which manager applied it, and when, does not matter. */

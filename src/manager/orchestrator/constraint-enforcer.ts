@@ -4,6 +4,7 @@ import {
   isStandingBy,
   type Node,
   NodeSpec_Availability,
+  PlacementSchema,
   type Service,
   type Task,
   TaskState,
@@ -14,7 +15,7 @@ import {
 } from '../../api/index.js';
 import type { Component, Pace } from '../../base/index.js';
 import { lackWords, meetsNeeds, needsOf } from '../../specs/abilities.js';
-import { DirtyCheck } from '../../specs/task-dirty.js';
+import { bindingSpec, DirtyCheck, sameConstraints } from '../../specs/task-dirty.js';
 import {
   by,
   type ObjectEvent,
@@ -22,6 +23,7 @@ import {
   type Reconciler,
   runReconciler,
   type TableName,
+  type WriteTransaction,
 } from '../../store/index.js';
 import type { OrchestratorDeps } from './deps.js';
 import { createdAtMs } from './task.js';
@@ -29,6 +31,9 @@ import { createdAtMs } from './task.js';
 /**
  * Rejects tasks whose node no longer satisfies their constraints, or no longer has what they need or reserved.
  * Their orchestrator then replaces them. Drained nodes are left to the orchestrators.
+ *
+ * A task that is kept under new constraints of its service adopts them. Any other stays bound to the ones that it has,
+ * so that a wrong constraint stops nothing before the update has a replacement.
  */
 export class ConstraintEnforcer implements Component {
   constructor(private readonly deps: OrchestratorDeps) {}
@@ -39,7 +44,7 @@ export class ConstraintEnforcer implements Component {
 }
 
 class EnforcerWork implements Reconciler {
-  readonly tables: readonly TableName[] = ['node'];
+  readonly tables: readonly TableName[] = ['node', 'service'];
   readonly #dirty = new Set<string>();
   readonly #check = new DirtyCheck();
 
@@ -51,6 +56,11 @@ class EnforcerWork implements Reconciler {
   }
 
   observe(event: ObjectEvent): void {
+    if (event.table === 'service' && event.kind === 'update') {
+      if (sameConstraints(event.oldObject.spec?.task, event.object.spec?.task)) return;
+      const tasks = this.deps.store.view((tx) => tx.find('task', by.service(event.object.id)));
+      for (const { nodeId } of tasks) if (nodeId !== '') this.#dirty.add(nodeId);
+    }
     if (event.table !== 'node') return;
     if (event.kind === 'remove') this.#dirty.delete(event.object.id);
     else this.#dirty.add(event.object.id);
@@ -62,6 +72,10 @@ class EnforcerWork implements Reconciler {
     if (dirty.length === 0) return undefined;
     await this.deps.store.batch(async (batch) => {
       for (const nodeId of dirty) {
+        const adopters = batch.update((tx) =>
+          tx.find('task', by.node(nodeId)).filter((task) => this.#adopts(tx, task)),
+        );
+        for (const task of adopters) batch.update((tx) => adopt(tx, task));
         const violators = batch.update((tx) => this.#violators(tx, nodeId));
         for (const task of violators) {
           batch.update((tx) => {
@@ -79,6 +93,13 @@ class EnforcerWork implements Reconciler {
     return undefined;
   }
 
+  #adopts(tx: ReadTransaction, task: Task): boolean {
+    const service = mayBeRejected(task) ? tx.get('service', task.serviceId) : undefined;
+    if (service === undefined || sameConstraints(service.spec?.task, bindingSpec(task))) return false;
+    const node = tx.get('node', task.nodeId);
+    return this.#check.fits(service, node) && !this.#check.isDirty(service, task, node);
+  }
+
   #violators(tx: ReadTransaction, nodeId: string): readonly Task[] {
     const node = tx.get('node', nodeId);
     if (node === undefined || node.spec?.availability !== NodeSpec_Availability.ACTIVE) return [];
@@ -86,9 +107,14 @@ class EnforcerWork implements Reconciler {
   }
 }
 
+function adopt(tx: WriteTransaction, task: Task): void {
+  const placement = tx.get('service', task.serviceId)?.spec?.task?.placement;
+  tx.update('task', { ...task, adoptedPlacement: placement ?? create(PlacementSchema) });
+}
+
 /**
- * Tasks that the node may no longer run. Checks the current constraints of the service, not those that the task was
- * created with. If the node has too few resources for all of its tasks, the older ones stay.
+ * Tasks that the node may no longer run. It has to meet the constraints that bind a task, or the current ones of its
+ * service. If the node has too few resources for all of its tasks, the older ones stay.
  */
 function findViolators(
   node: Node,
@@ -107,7 +133,8 @@ function findViolators(
     if (isStandingBy(task) && ids.has(task.standby?.taskId ?? '')) continue;
     const reserved = task.spec?.resources?.reservations;
     const fits =
-      check.placementFits(serviceOf(task.serviceId)?.spec?.task ?? task.spec, node) &&
+      (check.placementFits(serviceOf(task.serviceId)?.spec?.task ?? task.spec, node) ||
+        check.placementFits(bindingSpec(task), node)) &&
       // Its own needs: those of a newer spec are a matter for the update.
       meetsNeeds(needsOf(task.spec), node) &&
       (reserved?.memoryBytes ?? 0n) <= memoryBytes &&

@@ -89,14 +89,14 @@ describe('constraint enforcer', () => {
     expect(rejected()).toEqual(['t']);
   });
 
-  it('goes by the present constraints of the service', async () => {
+  it('leaves a task to the update if its node has never met the new constraints of the service', async () => {
     const spec = serviceSpec('web');
     await cluster.service('s', { ...spec, task: { ...create(TaskSpecSchema), ...spec.task, ...ssd.spec } });
     await cluster.node('n1', node({}));
     await task('t', { serviceId: 's' });
     cluster.start(new ConstraintEnforcer(cluster.deps));
     await cluster.clock.settle();
-    expect(rejected()).toEqual(['t']);
+    expect(rejected()).toEqual([]);
   });
 
   it.each([

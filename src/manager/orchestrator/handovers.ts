@@ -47,6 +47,8 @@ export class Handovers {
     if (event.table === 'service') for (const id of this.#standbys.get(event.object.id)) this.#due.add(id);
     if (event.table !== 'task') return;
     const [task, isGone] = [event.object, event.kind === 'remove'];
+    if (event.kind === 'update' && event.oldObject.standby?.taskId !== task.standby?.taskId)
+      this.#forget(event.oldObject);
     if (isStandingBy(task) && !isGone) this.#note(task);
     else if (task.standby !== undefined) this.#forget(task);
     const standbyId = this.#byIncumbent.get(task.id);

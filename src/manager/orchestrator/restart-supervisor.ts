@@ -1,12 +1,16 @@
 import {
+  containerOfSpec,
   effectiveRestart,
   hasEnded,
   isDown,
   isDrained,
   isJob,
   isOnNode,
+  isPaused,
   isRunnable,
   isStandingBy,
+  isUpdating,
+  Mount_Type,
   msFromDuration,
   stopGraceMs,
   TaskState,
@@ -26,7 +30,7 @@ import { isPerNode, jobIteration } from './mode.js';
 import type { StartOrder } from './order/start-order.js';
 import { RestartBackOff } from './restart-back-off.js';
 import { RestartHistory } from './restart-history.js';
-import { incumbentFor, standingBy, stuckStandbyFor } from './standby.js';
+import { incumbentFor, isUnprepared, standbyFor, standingBy, standingByAgain } from './standby.js';
 import { createdAtMs, isInvalidNode, placeOf, slotKey, startedState, TaskFactory, type TaskPlace } from './task.js';
 
 export interface RestartContext extends Instant {
@@ -38,6 +42,8 @@ export class RestartSupervisor {
   readonly history = new RestartHistory();
   readonly delays = new DelayedStarts();
   readonly #backOff = new RestartBackOff();
+  /** By service, for one pass: a lost node may restart thousands of tasks. */
+  readonly #unprepared = new WeakMap<RestartContext, Map<Service, boolean>>();
 
   constructor(
     private readonly random: Random,
@@ -75,8 +81,8 @@ export class RestartSupervisor {
     // A sidecar that has ended with its owner has made no attempt, so the policy does not apply.
     const isBlameless = hasLostOwner(task);
     if (!isBlameless && !this.history.shouldRestart(service, task)) return;
-    const stuck = stuckStandbyFor(task, tasksIn(tx, service, task), service);
-    if (stuck === undefined && this.#isCovered(tx, service, task)) return;
+    const keepsVersion = this.#keepsVersion(tx, service, task, context);
+    if (!keepsVersion && this.#isCovered(tx, service, task)) return;
     const node = tx.get('node', task.nodeId);
     const incumbent = incumbentFor(tx, task);
     const before = isStandingBy(task) ? tasksIn(tx, service, task).filter((other) => !isRunnable(other)) : [task];
@@ -85,7 +91,7 @@ export class RestartSupervisor {
       waitsFor: stoppingOf(before, (nodeId) => tx.get('node', nodeId)),
     };
     const made = this.#replacement(tx, service, task, context);
-    const replacement = stuck === undefined ? made : asCopyOf(task, made, service);
+    const replacement = keepsVersion ? asCopyOf(task, made, service) : made;
     if (!isBlameless) this.history.record(service, replacement, { nowMs: context.nowMs, delayMs: hold.delayMs });
     this.createHeld(
       tx,
@@ -93,11 +99,30 @@ export class RestartSupervisor {
       hold,
       context.monotonicMs,
     );
-    if (stuck === undefined) return;
-    // The old version comes back, because the new one cannot start. That one now stands by for the restarted task.
-    tx.update('task', { ...stuck, desiredState: TaskState.SHUTDOWN });
-    const retry = standingBy(this.#replacement(tx, service, stuck, context), replacement);
-    this.createHeld(tx, retry, { delayMs: hold.delayMs, waitsFor: [] }, context.monotonicMs);
+    const standby = keepsVersion ? standbyFor(task, tasksIn(tx, service, task)) : undefined;
+    if (standby !== undefined) tx.update('task', standingByAgain(standby, task, replacement));
+  }
+
+  /**
+   * Whether an outdated task comes back in its own version, because the new one cannot start yet. The new task of its
+   * slot tells that or, before the slot has its turn, those of the other slots.
+   */
+  #keepsVersion(tx: ReadTransaction, service: Service, task: Task, context: RestartContext): boolean {
+    const mates = tasksIn(tx, service, task).filter(isRunnable);
+    const standby = standbyFor(task, mates);
+    if (standby !== undefined) return isUnprepared(standby);
+    const isNew = (each: Task): boolean => !this.check.isDirty(service, each, tx.get('node', each.nodeId));
+    if (!isUpdating(service) && !isPaused(service)) return false;
+    if (isStandingBy(task) || isNew(task) || containerOfSpec(task.spec) === undefined) return false;
+    // With start-first, nothing holds the new task back, so the old version might open files that it has upgraded.
+    if (mates.length > 0) return !writesToMounts(task) && mates.every((mate) => isNew(mate) && isUnprepared(mate));
+    const known = this.#unprepared.get(context) ?? new Map<Service, boolean>();
+    this.#unprepared.set(context, known);
+    if (!known.has(service)) {
+      const attempts = tx.find('task', by.service(service.id)).filter((each) => isRunnable(each) && isNew(each));
+      known.set(service, attempts.length > 0 && attempts.every(isUnprepared));
+    }
+    return known.get(service) === true;
   }
 
   // A task that lost its node while it waited for its turn has made no attempt, so the policy does not apply.
@@ -176,6 +201,10 @@ export class RestartSupervisor {
     // During a move, a slot has two tasks of an older version. An update replaces the one that is left.
     return isRunnable(mate) && (!isDirty(mate) || isDirty(task));
   }
+}
+
+function writesToMounts({ spec }: Task): boolean {
+  return containerOfSpec(spec)?.mounts.some(({ type, readonly }) => !readonly && type !== Mount_Type.TMPFS) === true;
 }
 
 /** All tasks in a slot, including the history. Global services have one slot per node. */

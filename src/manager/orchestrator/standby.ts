@@ -2,13 +2,11 @@ import {
   containerOfSpec,
   create,
   hasEnded,
-  isPaused,
   isRunnable,
   isStandingBy,
   StandbySchema,
   TaskState,
   taskState,
-  type Service,
   type Task,
 } from '../../api/index.js';
 import type { ReadTransaction } from '../../store/index.js';
@@ -21,7 +19,9 @@ import { isUp } from './task.js';
 export function incumbentIn(slot: readonly Task[], isDirty: (task: Task) => boolean): Task | undefined {
   const started = slot.filter((task) => isUp(task) || (isRunnable(task) && taskState(task) === TaskState.STARTING));
   if (!started.every((task) => isDirty(task) && containerOfSpec(task.spec) !== undefined)) return undefined;
-  return started.find(isUp) ?? started[0];
+  const isRestarting = (task: Task): boolean =>
+    isRunnable(task) && isDirty(task) && standbyFor(task, slot) !== undefined;
+  return started.find(isUp) ?? started[0] ?? slot.find(isRestarting);
 }
 
 /** The new task, held until it can take over from the incumbent. */
@@ -35,9 +35,17 @@ export function incumbentFor(tx: ReadTransaction, task: Task): Task | undefined 
   return incumbent !== undefined && isRunnable(incumbent) ? incumbent : undefined;
 }
 
-/** The task that stands by for this one, if the new version has failed to be prepared and so is no replacement. */
-export function stuckStandbyFor(task: Task, slot: readonly Task[], service: Service): Task | undefined {
-  const standby = slot.find((mate) => isStandingBy(mate) && mate.standby?.taskId === task.id);
-  if (standby === undefined || taskState(standby) === TaskState.READY) return undefined;
-  return hasEnded(standby) || isPaused(service) ? standby : undefined;
+export function standbyFor(task: Task, slot: readonly Task[]): Task | undefined {
+  return slot.find((mate) => isStandingBy(mate) && mate.standby?.taskId === task.id);
+}
+
+/** The task that stood by for one that has ended, and now does so for its restart. Its pull goes on. */
+export function standingByAgain(task: Task, ended: Task, restarted: Task): Task {
+  return { ...task, standby: task.standby && { ...task.standby, taskId: restarted.id, lastNodeId: ended.nodeId } };
+}
+
+/** Whether the task cannot start yet, for lack of a node or its image, or has failed to be prepared. */
+export function isUnprepared(task: Task): boolean {
+  const state = taskState(task);
+  return state < TaskState.READY || state === TaskState.REJECTED || (isStandingBy(task) && hasEnded(task));
 }

@@ -21,7 +21,7 @@ export type SlotOutcome =
   /** Nothing is left to wait for. */
   | { readonly kind: 'done' }
   /** A new task was created. The slot is done when it runs or has ended, and the old one has stopped. */
-  | { readonly kind: 'replaced'; readonly taskId: string; readonly startsFirst: boolean }
+  | { readonly kind: 'replaced'; readonly taskId: string; readonly startsFirst: boolean; readonly wasVacant?: boolean }
   /** A matching task exists but does not run yet. The slot is done when it runs or has ended. */
   | { readonly kind: 'kept'; readonly taskId: string }
   /** The same, but the restart policy has made the task. The slot is also done when no node has room for it. */
@@ -35,6 +35,8 @@ interface SlotWork {
   readonly kind: 'replaced' | 'kept' | 'restarted';
   /** Whether old tasks run until this one does. */
   readonly startsFirst?: boolean;
+  /** Whether the slot had no node when its turn came. */
+  readonly wasVacant?: boolean;
 }
 
 /** What was done before an update run began. Each task belongs to a different slot, and no such slot is dirty. */
@@ -64,6 +66,12 @@ export class UpdateRun {
   readonly #suspects = new Set<string>();
   /** Slots that wait for a task, by the id of that task. */
   readonly #works = new Map<string, SlotWork>();
+  /** The ids of the same tasks, by slot. */
+  readonly #awaited = new Map<string, string>();
+  /** Those of these slots that no node has room for. They are down anyway, so they hold up no other slot. */
+  readonly #vacant = new Set<string>();
+  /** Slots that have changed since {@link findVacant}. */
+  readonly #changed = new Set<string>();
   /** Slots whose awaited task was given up in progress. They wait for its replacement instead. */
   readonly #bereft = new Set<string>();
   /** When the pauses after finished slots end, earliest first. All pauses are equally long. */
@@ -109,7 +117,31 @@ export class UpdateRun {
   }
 
   #awaitTask(task: Task, kind: SlotWork['kind']): void {
-    this.#works.set(task.id, { key: slotKey(this.service, task), kind });
+    this.#addWork(task.id, { key: slotKey(this.service, task), kind });
+  }
+
+  #addWork(taskId: string, work: SlotWork): void {
+    this.#works.set(taskId, work);
+    this.#awaited.set(work.key, taskId);
+    this.#changed.add(work.key);
+  }
+
+  /** Judges the slots in progress that have changed. Call it before {@link takeTurns}. */
+  findVacant(isVacant: (key: string, wasVacant: boolean) => boolean): void {
+    for (const key of this.#changed) {
+      const work = this.#works.get(this.#awaited.get(key) ?? '');
+      if (work !== undefined && isVacant(key, work.wasVacant === true || this.#vacant.has(key))) this.#vacant.add(key);
+      else this.#vacant.delete(key);
+    }
+    this.#changed.clear();
+  }
+
+  get vacantSlots(): ReadonlySet<string> {
+    return this.#vacant;
+  }
+
+  get #busySlots(): number {
+    return this.#works.size - this.#vacant.size;
   }
 
   /** Whether this update has created the task. */
@@ -128,7 +160,7 @@ export class UpdateRun {
     this.#bereft.clear();
     this.#pauses = this.#pauses.filter((untilMs) => untilMs > monotonicMs);
     if (this.#stopped) return [];
-    const free = Math.max(0, this.settings.parallelism - this.#works.size - this.#pauses.length);
+    const free = Math.max(0, this.settings.parallelism - this.#busySlots - this.#pauses.length);
     const turns: string[] = [];
     for (const key of this.#suspects) {
       if (turns.length >= free) return turns;
@@ -155,7 +187,7 @@ export class UpdateRun {
       this.#unrelieved.add(key);
       return this.#pauseAfterSlot(monotonicMs);
     }
-    this.#works.set(outcome.taskId, { key, ...outcome });
+    this.#addWork(outcome.taskId, { key, ...outcome });
     if (outcome.kind === 'replaced') this.#created.set(outcome.taskId, undefined);
   }
 
@@ -176,7 +208,8 @@ export class UpdateRun {
   observe(event: ObjectEvent & { readonly table: 'task' }, monotonicMs: number): void {
     const task = event.object;
     const key = slotKey(this.service, task);
-    if (event.kind === 'create' && this.#bereft.delete(key)) this.#works.set(task.id, { key, kind: 'kept' });
+    if (event.kind === 'create' && this.#bereft.delete(key)) this.#awaitTask(task, 'kept');
+    this.#changed.add(key);
     if (this.#waiting.has(key) && (event.kind === 'remove' || !isUp(task))) this.#suspects.add(key);
     this.#observeWork(task, event.kind === 'remove', monotonicMs);
     // The old tasks can stop when another one runs. If they are gone already, nothing has to wait any more.
@@ -235,7 +268,8 @@ export class UpdateRun {
 
   /** Takes the verdict, once there is one. */
   takeVerdict(monotonicMs: number): UpdateVerdict | undefined {
-    if (!this.#stopped && this.#allSlotsDone()) {
+    if (!this.#allSlotsDone()) this.#monitorUntilMs = undefined;
+    else if (!this.#stopped) {
       this.#monitorUntilMs ??= monotonicMs + this.settings.lastMonitorMs;
       if (monotonicMs >= this.#monitorUntilMs) {
         this.#verdict = { kind: 'completed' };
@@ -275,7 +309,9 @@ export class UpdateRun {
   }
 
   #allSlotsDone(): boolean {
-    return this.#waiting.size + this.#works.size === 0 && this.#relieved.length === 0;
+    // If no slot has a node, nothing has tried the new version yet.
+    if (this.#vacant.size >= this.#slotCount) return false;
+    return this.#waiting.size + this.#busySlots === 0 && this.#relieved.length === 0;
   }
 
   #slotDone(key: string, monotonicMs: number): void {

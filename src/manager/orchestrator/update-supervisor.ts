@@ -24,12 +24,13 @@ import { isPerNode } from './mode.js';
 import { stoppingOf, tasksIn, type RestartContext, type RestartSupervisor } from './restart-supervisor.js';
 import { replacesServer } from './servers.js';
 import type { Slot } from './slot.js';
-import { incumbentIn, standingBy } from './standby.js';
+import { incumbentIn, isUnprepared, standingBy } from './standby.js';
 import { byLastChange, createdAtMs, hasNoRoom, isInvalidNode, isThrough, isUp, placeAt, TaskFactory } from './task.js';
 import { TimeHeap } from './time-heap.js';
 import { UpdateRun, type SlotOutcome } from './update-run.js';
 import { isRollingBack } from './update-settings.js';
 import { startedStatus, withVerdict, type UpdateVerdict } from './update-status.js';
+import { isVacant } from './vacancy.js';
 
 /** Number of slots compared with their service before other work may get a turn. */
 const SLOTS_PER_LOOK = 64;
@@ -202,7 +203,10 @@ export class UpdateSupervisor {
     const { monotonicMs } = context;
     const factory = new TaskFactory(run.service, context.cluster, context.nowMs, this.random);
     const takeTurns = (): readonly string[] =>
-      batch.update((tx) => run.takeTurns(monotonicMs, (key) => !tasksAt(tx, run, key).some(isUp)));
+      batch.update((tx) => {
+        run.findVacant((key, wasVacant) => isVacant(tx, tasksAt(tx, run, key), wasVacant));
+        return run.takeTurns(monotonicMs, (key) => !tasksAt(tx, run, key).some(isUp));
+      });
     for (let turns = takeTurns(); turns.length > 0; turns = takeTurns()) {
       for (const key of turns) {
         const outcome = batch.update((tx) => this.#beginSlot(tx, run, key, { factory, monotonicMs }));
@@ -211,6 +215,15 @@ export class UpdateSupervisor {
       }
     }
     const verdict = run.takeVerdict(monotonicMs);
+    // The old version must not start when a node returns long after the update.
+    for (const key of verdict?.kind === 'completed' ? run.vacantSlots : []) {
+      batch.update((tx) =>
+        this.#stop(
+          tx,
+          tasksAt(tx, run, key).filter((task) => this.#isTaskDirty(tx, run.service, task)),
+        ),
+      );
+    }
     if (verdict !== undefined) this.#conclude(batch, run.service.id, verdict, context.nowMs);
     return verdict;
   }
@@ -280,7 +293,7 @@ export class UpdateSupervisor {
     if (replacesServer(run.service, tasks, created.id)) run.mustRun(created.id);
     const waitsFor = isStartFirst ? [] : this.#stop(tx, tasks);
     this.restarts.createHeld(tx, created, { delayMs: 0, waitsFor }, making.monotonicMs);
-    return { kind: 'replaced', taskId: created.id, startsFirst: isStartFirst };
+    return { kind: 'replaced', taskId: created.id, startsFirst: isStartFirst, wasVacant: runnable.every(hasNoRoom) };
   }
 
   // Nothing is replaced on a node that was paused, drained or lost since the update began. It is checked later.
@@ -367,8 +380,9 @@ function byCreation(left: Task, right: Task): number {
   return (createdAtMs(left) ?? 0) - (createdAtMs(right) ?? 0);
 }
 
-// Whether the new task exists but does not run yet, so that the old one must keep running.
+// Whether the new task exists but does not run yet, so that the old one must keep running, or come back.
 function isRelievedBy(kept: Task, runnable: readonly Task[]): boolean {
+  if (isUnprepared(kept) && runnable.length > 1) return true;
   return taskState(kept) !== TaskState.RUNNING && runnable.some((task) => taskState(task) === TaskState.RUNNING);
 }
 

@@ -108,10 +108,16 @@ export class ClusterState {
     return incumbent !== undefined && taskState(incumbent) >= TaskState.ASSIGNED ? incumbent : undefined;
   }
 
-  /** Judges as if the tasks that these stand by for had ended. */
-  inPlaceOf<T>(standbys: readonly Task[], judge: () => T): T {
-    const incumbents = standbys.flatMap((task) => this.incumbentFor(task) ?? []);
-    for (const task of incumbents) {
+  /** The task that stands by for this one, if that has its place. It gets that first if the old task is restarted. */
+  standbyFor(task: Task): Task | undefined {
+    const standby = this.#tasks.get(this.#standbys.get(task.id) ?? '');
+    return standby !== undefined && this.#nodes.get(standby.nodeId)?.has(standby.id) === true ? standby : undefined;
+  }
+
+  /** Judges as if the tasks that these stand by for, or that stand by for these, had ended. */
+  inPlaceOf<T>(tasks: readonly Task[], judge: () => T): T {
+    const partners = tasks.flatMap((task) => this.incumbentFor(task) ?? this.standbyFor(task) ?? []);
+    for (const task of partners) {
       this.volumes.release(task);
       this.#removeFromNode(task);
     }
@@ -119,7 +125,7 @@ export class ClusterState {
       return judge();
     } finally {
       const roomGrew = this.#roomGrew;
-      for (const task of incumbents) this.#settleTask(task);
+      for (const task of partners) this.#settleTask(task);
       this.#roomGrew = roomGrew;
     }
   }
@@ -282,6 +288,7 @@ export class ClusterState {
   #noteStandby(before: Task | undefined, now: Task | undefined): void {
     const incumbentId = (now?.standby ?? before?.standby)?.taskId;
     if (incumbentId === undefined) return;
+    if (before?.standby !== undefined && before.standby.taskId !== incumbentId) this.#noteStandby(before, undefined);
     if (now !== undefined && isStandingBy(now)) this.#standbys.set(incumbentId, now.id);
     else if (this.#standbys.get(incumbentId) === before?.id) this.#standbys.delete(incumbentId);
     this.#noteYielding(incumbentId);

@@ -60,8 +60,11 @@ export function* placeTasks(state: ClusterState, context: PlacingContext): Gener
   const { tasks, refused } = state.takeQueue();
   const wanted = tasks.filter((task) => !isUnwanted(task));
   const own = wanted.filter((task) => task.nodeId !== '');
-  const others = wanted.filter((task) => task.nodeId === '');
   yield* inChunks(tasks.filter(isUnwanted), (task) => endUnwanted(state, task));
+  const restarted = state.hasStandbys ? wanted.flatMap((task) => assignAsBefore(state, task) ?? []) : [];
+  if (restarted.length > 0) yield { decisions: restarted, effort: restarted.length * EFFORT_PER_TASK };
+  const placed = new Set(restarted.map(({ task }) => task));
+  const others = wanted.filter((task) => task.nodeId === '' && !placed.has(task));
   for (const group of refused) if (group.nodeId !== '') yield* confirmAgain(state, group);
   yield* inChunks(own, (task) => confirm(state, task));
   for (const { nodeId, tasks: group, error } of refused) {
@@ -116,7 +119,8 @@ function* confirmAgain(state: ClusterState, group: RefusedGroup): Generator<Deci
   const [sample] = tasks;
   if (info === undefined || sample === undefined) return;
   const error = state.pipeline(sample).explain([info]);
-  if (error !== '' && error === group.error && !tasks.some(isStandingBy)) yield { decisions: [], effort: 1 };
+  if (error !== '' && error === group.error && !tasks.some((task) => isStandingBy(task) || state.standbyFor(task)))
+    yield { decisions: [], effort: 1 };
   else yield* inChunks(tasks, (task) => confirm(state, task));
 }
 
@@ -167,9 +171,21 @@ function* placeGroup(
   yield { decisions, effort: placement.takeLooks() + decisions.length * EFFORT_PER_TASK };
 }
 
-/** Gives a task that stands by the node of the old task, if it fits once that one has left its ports, room and volumes. */
-function assignInPlace(state: ClusterState, task: Task, pipeline: Pipeline, message: string): Assignment | undefined {
-  const info = state.node(state.incumbentFor(task)?.nodeId ?? '');
+/** Gives an old version that restarts during an update the node that has its image. */
+function assignAsBefore(state: ClusterState, task: Task): Assignment | undefined {
+  const nodeId = task.nodeId === '' ? state.standbyFor(task)?.standby?.lastNodeId : undefined;
+  return nodeId === undefined ? undefined : assignInPlace(state, task, state.pipeline(task), CHOSEN, nodeId);
+}
+
+/** An old task and the one that stands by for it never run together, so each may have the other's ports, room and volumes. */
+function assignInPlace(
+  state: ClusterState,
+  task: Task,
+  pipeline: Pipeline,
+  message: string,
+  nodeId = (state.incumbentFor(task) ?? state.standbyFor(task))?.nodeId,
+): Assignment | undefined {
+  const info = state.node(nodeId ?? '');
   if (info === undefined) return undefined;
   return state.inPlaceOf([task], () =>
     pipeline.passes(info) || pipeline.lacksOnlyDisk(info)

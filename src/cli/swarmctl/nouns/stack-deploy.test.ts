@@ -275,8 +275,8 @@ describe('a replacement that finds no node', () => {
 
   it('is refused if its task runs', async () => {
     const { code, out, err } = await plan((engine) => resize(engine, 'shop_db', 3));
-    expect(out).toContain('stop shop_db0 on alpha, then wait for a node');
-    expect([code, err]).toEqual([1, expect.stringContaining('running tasks of shop_db would stop, and no node')]);
+    expect(out).toMatch(/wait for a node: .*, then stop shop_db0 on alpha/);
+    expect([code, err]).toEqual([1, expect.stringContaining('replacements of the running tasks of shop_db')]);
   });
 
   it.each<[string, (engine: Engine) => Promise<unknown>, number]>([
@@ -289,7 +289,7 @@ describe('a replacement that finds no node', () => {
       await resize(engine, 'shop_db', 1.5);
       await later(engine);
     }, '--prune');
-    expect([code, out.includes('then wait for a node')]).toEqual([wanted, what !== 'removes']);
+    expect([code, out.includes('wait for a node')]).toEqual([wanted, what !== 'removes']);
   });
 
   it('passes if the old task runs on until the new one does', async () => {
@@ -301,7 +301,7 @@ describe('a replacement that finds no node', () => {
     await put('shop_web', TaskState.PENDING, TaskState.RUNNING);
     const more = { Mode: { Replicated: { Replicas: 2 } }, UpdateConfig: { Parallelism: 0 } };
     const { code, out } = await plan((engine) => resize(engine, 'shop_web', 1, more));
-    expect([code, out]).toEqual([0, expect.stringContaining('stop shop_web1 on alpha, then wait for a node')]);
+    expect([code, out]).toEqual([0, expect.stringContaining('stop shop_web1 on alpha, then start on alpha')]);
   });
 });
 

@@ -121,7 +121,7 @@ export function refusalOf({ steps, obstacles }: StackPlan): SwarmError | undefin
     .map(({ kind, name, detail }) => `${PlannedStep_Kind[kind].toLowerCase()} ${name}: ${detail}`);
   const stranded = steps.flatMap(({ name, action, stranded }) => (stranded > 0 && action !== NONE ? name : [])).sort();
   const remedy = 'correct what the plan says about the nodes, or stop them yourself first';
-  const loss = `running tasks of ${stranded.join(', ')} would stop, and no node can take their replacements: ${remedy}`;
+  const loss = `no node can take the replacements of the running tasks of ${stranded.join(', ')}: ${remedy}`;
   const reasons = [...refused, ...obstacles, ...(stranded.length > 0 ? [loss] : [])];
   return reasons.length === 0 ? undefined : refusal(`nothing was changed: ${reasons.join('. ')}`);
 }

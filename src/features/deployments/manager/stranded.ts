@@ -8,8 +8,8 @@ import {
 } from '../../../api/index.js';
 
 /**
- * Marks the services that would lose running tasks, because their replacements find no node. Tasks that wait already
- * are no loss, and it does not matter which slots get the room that there is.
+ * Marks the services with running tasks whose replacements find no node. Tasks that wait already
+ * do not count, and it does not matter which slots get the room that there is.
  * @param late the replacements that find a node once the whole deployment is made.
  */
 export function withStranded(

@@ -10,6 +10,8 @@ import {
   type Task,
 } from '../../../api/index.js';
 import type { Pace } from '../../../base/index.js';
+import { standingBy } from '../../../manager/orchestrator/standby.js';
+import { isUp } from '../../../manager/orchestrator/task.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { unplacedVolumes, type UnplacedVolume } from '../../data/model/index.js';
 import type { Verdict } from './explain-task.js';
@@ -114,12 +116,9 @@ export async function completePlan(draft: PlanDraft, trial: Trial, pace: Pace): 
     if (lastNodeId !== undefined) trial.keepVolume(volume, lastNodeId);
   for (const wave of wavesOf(steps)) {
     const first = startFirst && (wave[0]?.wave ?? 0) > 0;
-    if (!first) stop(trial, wave);
     const starting = wave.filter((step) => step.starts);
-    const tasks = starting.map((step, at) => draft.taskFor(step, slots.length + at));
-    const placed = await placeWithVolumes(trial, tasks, draft.unplaced, pace);
-    if (first) stop(trial, wave);
-    const starts = new Map(starting.map((step, at) => [step, placed[at]]));
+    const tasks = new Map(starting.map((step, at) => [step, draft.taskFor(step, slots.length + at)]));
+    const starts = await placeWave(trial, { wave, tasks, first, unplaced: draft.unplaced }, pace);
     for (const step of wave) {
       const start = starts.get(step);
       slots.push({ step, start: start && { nodeId: start.nodeId ?? '', error: start.error, first } });
@@ -129,6 +128,41 @@ export async function completePlan(draft: PlanDraft, trial: Trial, pace: Pace): 
     if (pace.isDue()) await pace.rest();
   }
   return { changes: draft.changes, slots, kept, order, refusals };
+}
+
+interface Wave {
+  readonly wave: readonly PlanStep[];
+  readonly tasks: ReadonlyMap<PlanStep, Task>;
+  readonly first: boolean;
+  readonly unplaced: readonly UnplacedVolume[];
+}
+
+/** As in a real update, a replacement gets its node while the old task runs, so no waiting task can take that room. */
+async function placeWave(trial: Trial, { wave, tasks, first, unplaced }: Wave, pace: Pace) {
+  const starts = new Map<PlanStep, Awaited<ReturnType<Trial['place']>>[number] | undefined>();
+  const place = async (some: readonly (readonly [PlanStep, Task])[]): Promise<void> => {
+    if (some.length === 0) return;
+    const placed = await placeWithVolumes(
+      trial,
+      some.map(([, task]) => task),
+      unplaced,
+      pace,
+    );
+    for (const [at, [step]] of some.entries()) starts.set(step, placed[at]);
+  };
+  for (const step of wave) for (const task of step.stops) if (!isUp(task)) trial.remove(task.id);
+  if (!first) {
+    await place(
+      [...tasks].flatMap(([step, task]) => {
+        const old = step.stops.find(isUp);
+        return old === undefined ? [] : [[step, standingBy(task, old)] as const];
+      }),
+    );
+    stop(trial, wave);
+  }
+  await place([...tasks].filter(([step]) => starts.get(step)?.nodeId === undefined));
+  if (first) stop(trial, wave);
+  return starts;
 }
 
 /** As in the real scheduler, the first task gives new volumes their node, and the other tasks follow them there. */

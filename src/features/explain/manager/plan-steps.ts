@@ -9,6 +9,7 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { groupTasks, type Slot } from '../../../manager/orchestrator/slot.js';
+import { isUp } from '../../../manager/orchestrator/task.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
 import { startsFirst } from '../../../specs/update-order.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
@@ -152,6 +153,8 @@ function updateSteps(
     const [task = slot[0], ...others] = slot.filter((one) => !isStandingBy(one));
     return others.length > 0 || check.isDirty(service, task, tx.get('node', task.nodeId));
   });
+  // Slots that are down have their turn first.
+  dirty.sort((left, right) => Number(left.some(isUp)) - Number(right.some(isUp)));
   const config = effectiveUpdate(service.spec?.update);
   const parallelism = config.parallelism === 0n ? Math.max(1, dirty.length) : Number(config.parallelism);
   const startFirst = dirty.every((slot) => startsFirst(tx, { ...service, updateStatus: undefined }, slot));

@@ -1,5 +1,6 @@
 import { HIDDEN, type PlannedSlot, type PlanServiceResponse } from '../../../api/index.js';
 import { printable } from '../../../base/index.js';
+import { stopsLast } from '../../../specs/update-order.js';
 import type { Change } from './changes.js';
 import type { ShownPlan } from './shown-plan.js';
 
@@ -43,7 +44,7 @@ function slotLine({ slot, wave, stops, start }: PlannedSlot): string {
   );
   const started =
     start && (start.error === '' ? `start on ${start.hostname || start.nodeId}` : `wait for a node: ${start.error}`);
-  const steps = start?.first === true ? [started, ...stopped] : [...stopped, started];
+  const steps = stopsLast({ stops, start }) ? [started, ...stopped] : [...stopped, started];
   const turn = wave === 0n ? '' : ` (wave ${wave})`;
   return `slot ${slot}${turn}: ${steps.filter((step) => step !== undefined).join(', then ')}`;
 }

@@ -1,5 +1,5 @@
 import { create, createdMs, EndpointSchema, isJob, TaskState, type Service, type Task } from '../../../api/index.js';
-import { isOfPresentVersion, sameProgram } from '../../../specs/task-dirty.js';
+import { bindingSpec, isOfPresentVersion, sameConstraints, sameProgram } from '../../../specs/task-dirty.js';
 import { automaticChange } from '../../automation/model/index.js';
 import { afterNames } from './after.js';
 import { WAITS_LABEL } from './labels.js';
@@ -36,15 +36,16 @@ export function keepingWayBack(old: Service, next: Service, tasksOf: () => reado
 /** The new task with the code of an old one. */
 export function asCopyOf(old: Task, made: Task, service: Service): Task {
   const { previousSpec, previousSpecVersion } = service;
-  // The old task may have outlived changes of constraints and registry passwords.
-  const [spec, specVersion] = sameProgram(previousSpec?.task, old.spec)
-    ? [previousSpec?.task, previousSpecVersion]
-    : [old.spec, old.specVersion];
+  const own = bindingSpec(old);
+  // The old task may have outlived changes of its placement and of registry passwords.
+  const isPrevious = sameProgram(previousSpec?.task, own) && sameConstraints(previousSpec?.task, own);
+  const [spec, specVersion] = isPrevious ? [previousSpec?.task, previousSpecVersion] : [own, old.specVersion];
   return {
     ...made,
     // The present constraints have chosen the node of a global service.
     spec: spec && service.spec?.mode.case === 'global' ? { ...spec, placement: made.spec?.placement } : spec,
     specVersion,
+    ...(old.adoptedPlacement && !isPrevious && { adoptedPlacement: old.adoptedPlacement }),
     serviceAnnotations: old.serviceAnnotations,
     logDriver: old.logDriver,
     endpoint: { ...create(EndpointSchema), spec: old.endpoint?.spec },
