@@ -89,7 +89,7 @@ export default defineConfig({
           name: 'record-release',
           include: ['test/support/releases/record-release.ts'],
           globalSetup: ['test/support/global-setup.ts'],
-          testTimeout: 600_000,
+          testTimeout: 900_000,
           hookTimeout: 180_000,
         },
       },

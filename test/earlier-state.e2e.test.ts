@@ -1,15 +1,16 @@
-import { cpSync } from 'node:fs';
+import { cpSync, writeFileSync } from 'node:fs';
 
-import { beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
 import { words, type DockerCli } from './support/docker-cli.js';
-import { useLab } from './support/lab.js';
+import { useLab, type Lab } from './support/lab.js';
 import { IN_FULL_RUN, inFullRunIf } from './support/long-tests.js';
 import { MACHINES } from './support/machines.js';
+import { importPostgres } from './support/postgres-image.js';
 import { dump, dumpInside } from './support/rafttool.js';
 import { recordedReleases, withoutCorrections } from './support/releases/releases.js';
 import { differences, storedObjects, type StoredObjects } from './support/releases/stored-objects.js';
-import { releasesWithStacks, StackHost } from './support/releases/stored-stacks.js';
+import { hasBlog, releasesWithStacks, StackHost } from './support/releases/stored-stacks.js';
 import { runningTasks, unpackState, type UnpackedState } from './support/releases/stored-state.js';
 import { installedClis, requires } from './support/requirements.js';
 import { runningTasks as tasksOf } from './support/swarm.js';
@@ -29,6 +30,9 @@ const SHOWN = /^node |^swarmctl (?!cluster)/;
  */
 const NOT_STORED = /^(.*com\.swarmkit\.stack\.(state|unproven)|data \S+\.(isUnavailable|sizeNote)):/;
 
+/** The proxy needs a moment after the start, and a certificate is renewed when its date has come. */
+const OF_THE_MOMENT = /^(proxy status\S+\.(isCurrent|problem)|certificate ls\S+\.(nextOrderAt|lastError)):/;
+
 const SLOW = { timeoutMs: 90_000 };
 
 interface Task {
@@ -44,7 +48,7 @@ interface ServiceState {
 function lost(before: StoredObjects, now: StoredObjects, isMeant: (name: string) => boolean): string {
   const names = Object.keys(before).filter(isMeant);
   const changes = names.flatMap((name) => differences(before[name], now[name], name));
-  return withoutCorrections(changes.filter((line) => !NOT_STORED.test(line))).join('\n');
+  return withoutCorrections(changes.filter((line) => !NOT_STORED.test(line) && !OF_THE_MOMENT.test(line))).join('\n');
 }
 
 async function unlock(manager: Swarmd, UnlockKey: string): Promise<void> {
@@ -61,8 +65,8 @@ requires({ cli: true })('what users stored with an earlier release', () => {
     let stored: UnpackedState;
     let docker: DockerCli;
 
-    beforeAll(() => {
-      stored = unpackState(lab, release);
+    beforeAll(async () => {
+      stored = await unpackState(lab, release);
       cpSync(`${stored.directory}/manager`, manager.stateDir, { recursive: true });
       cpSync(`${stored.directory}/worker`, worker.stateDir, { recursive: true });
       docker = lab.cli(installedClis()[0]?.path ?? '', manager);
@@ -181,7 +185,9 @@ requires({ cli: true })('what users stored with an earlier release', () => {
   });
 });
 
-requires({ ...MACHINES, newestClients: true })('the stacks of an earlier release', () => {
+const STACKS = { ...MACHINES, newestClients: true, https: true, restic: true, redis: true, postgres: true };
+
+requires(STACKS)('the stacks of an earlier release', () => {
   for (const release of releasesWithStacks()) {
     describe(release, inFullRunIf(release !== releasesWithStacks().at(-1)), () => {
       const lab = useLab();
@@ -193,6 +199,8 @@ requires({ ...MACHINES, newestClients: true })('the stacks of an earlier release
         stored = await machine.open(release);
       });
 
+      afterAll(() => machine[Symbol.dispose]());
+
       const database = async () => (await tasksOf(machine.host.docker, 'shop_db')).map(({ ID }) => ID);
 
       it('run again on their volumes', async () => {
@@ -203,7 +211,7 @@ requires({ ...MACHINES, newestClients: true })('the stacks of an earlier release
         await reads('plain_app.1 ls /notes', 'one');
       });
 
-      it('have their revisions, deployments, recorded volumes and last backup', async () => {
+      it('have their revisions, deployments, recorded volumes, last backups and routes', async () => {
         expect(stored).toMatchObject({
           'stack follow shop': { number: 3, origin: 'ROLLBACK', state: 'SUCCEEDED' },
           'stack follow broken': { state: 'FAILED' },
@@ -212,9 +220,13 @@ requires({ ...MACHINES, newestClients: true })('the stacks of an earlier release
         expect(lost(stored, await machine.objects(), () => true)).toBe('');
       });
 
+      // The swarm is still on hold, so the date decides nothing.
+      if (hasBlog(release)) testBlog(lab, () => machine);
+
       it('keep their database running through a deployment of the same project, and a rollback', async () => {
         await machine.swarmctl('cluster release');
         const before = await waitFor('the database', async () => (await database())[0], SLOW);
+        await machine.forgetImages('shop');
         expect(await machine.swarmctl('stack deploy shop --yes')).toMatch(
           /service shop_web: changes\n.*label com.docker.stack.image.content.*\n {2}1 task stays as it is/,
         );
@@ -230,3 +242,67 @@ requires({ ...MACHINES, newestClients: true })('the stacks of an earlier release
     });
   }
 });
+
+function testBlog(lab: Lab, machine: () => StackHost): void {
+  const shell = (service: string, script: string) => waitFor(service, () => machine().shell(service, script), SLOW);
+  const written = () => shell('blog_web', 'cd /site && echo $(cat options.ini posts.db upload /app.ini)');
+  const WRITTEN = 'written written written written';
+
+  it('have the files that were sent, and those that their services wrote', async () => {
+    expect(await written()).toBe(WRITTEN);
+    expect(await shell('blog_web', 'cat /conf/web.conf /themes/*')).toBe('sent\nsent');
+    expect(await shell('blog_web', 'stat -c %u /site /site/* /app.ini | uniq')).toBe('1000');
+  });
+
+  it('run a sidecar in the network of its owner, with the same folder', async () => {
+    expect(await shell('blog_sidecar', 'wget -qO- 127.0.0.1:8000; cat /site/upload')).toBe('second page\nwritten');
+  });
+
+  it.each([
+    ['an ordered certificate', 'blog.example.test', 'root.pem'],
+    ["the user's own certificate", 'own.example.test', 'own.pem'],
+  ])('serve a route with %s', async (_what, name, root) => {
+    await waitFor(name, async () => (await machine().page(name, root)) === 'second page\n', SLOW);
+  });
+
+  it('can undo their restore, and load its dump again', async () => {
+    expect(await shell('blog_redis', 'redis-cli get key')).toBe('dumped');
+    await machine().inBlog('data restore blog_keys --undo --yes');
+    expect(await shell('blog_redis', 'redis-cli get key')).toBe('replaced');
+    await machine().inBlog('data restore blog_keys --yes');
+    expect(await shell('blog_redis', 'redis-cli get key')).toBe('dumped');
+  });
+
+  it('keep their tasks when the same folders are sent again', async () => {
+    const containers = () => machine().host.docker.ok(words('ps --quiet --filter name=^blog_[a-z]+.1.'));
+    const before = await containers();
+    expect(before.split('\n')).toHaveLength(4);
+    await machine().forgetImages('blog');
+    await machine().inBlog('stack deploy blog --yes');
+    expect([await containers(), await written()]).toEqual([before, WRITTEN]);
+  });
+
+  it('take a changed setting and an earlier one, and keep what their services wrote', IN_FULL_RUN, async () => {
+    writeFileSync(`${machine().directory}/blog/site/index.html`, 'third page\n');
+    await machine().inBlog('stack deploy blog --yes');
+    expect([await shell('blog_web', 'cat /site/index.html'), await written()]).toEqual(['third page', WRITTEN]);
+    await machine().inBlog('stack rollback blog --to 1 --yes');
+    expect([await shell('blog_web', 'cat /site/index.html'), await written()]).toEqual(['first page', WRITTEN]);
+  });
+
+  it("restore a folder and the dump of the user's own command, and dump again", IN_FULL_RUN, async () => {
+    await shell('blog_web', 'rm /site/upload');
+    await shell('blog_notes', 'echo later >/notes/all');
+    await machine().inBlog('data restore blog_folder.site blog_notes --yes');
+    expect([await written(), await shell('blog_notes', 'cat /notes/all')]).toEqual([WRITTEN, 'dumped']);
+    await machine().inBlog('data backup blog_notes');
+    expect((await machine().inBlog('data snapshots blog_notes')).match(/ dump /g)).toHaveLength(2);
+  });
+
+  it('load the dump of a PostgreSQL whose volume is gone', IN_FULL_RUN, async () => {
+    await importPostgres('postgres:17', lab.makeDirectory(), [machine().host.docker]);
+    await machine().inBlog('stack deploy ledger --yes --file ledger.yaml');
+    await machine().inBlog('data restore ledger_rows --yes');
+    expect(await shell('ledger_db', 'psql -Atc "TABLE entries"')).toBe('dumped');
+  });
+}

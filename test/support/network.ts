@@ -46,6 +46,11 @@ export class TestNetwork {
     return `swkbr${this.#id}`;
   }
 
+  /** Gives this machine an address in another subnet too. */
+  addAddress(address: string): Promise<void> {
+    return ip('address', 'add', `${address}/24`, 'dev', this.#bridge);
+  }
+
   /** Adds a tap device for a virtual machine, and chooses that machine's address. */
   async tap(): Promise<{ readonly device: string; readonly address: string }> {
     const host = ++this.#lastHost;

@@ -116,7 +116,7 @@ export async function processorMs(pid: number): Promise<number> {
 }
 
 /** Writes a swarmd that knows only this name server, since the leader looks up the routed names. */
-async function swarmdAsking(nameServer: string, directory: string): Promise<string> {
+export async function swarmdAsking(nameServer: string, directory: string): Promise<string> {
   await writeFile(`${directory}/resolv.conf`, `nameserver ${nameServer}\n`);
   // Other mounts stay shared, so that the test sees the network namespaces that swarmd makes.
   const script = `#!/bin/sh

@@ -35,12 +35,12 @@ export interface ResticServer extends Disposable {
 }
 
 /** Serves restic's REST protocol. Tasks reach it at the address of their `TestNetwork`. */
-export async function startResticServer(address: string): Promise<ResticServer> {
+export async function startResticServer(address: string, port = 0): Promise<ResticServer> {
   const files = new Map<string, Buffer>();
   const server = createServer((request, response) => {
     answer(files, request, response).catch(() => response.destroy());
   });
-  await once(server.listen(0, address), 'listening');
+  await once(server.listen(port, address), 'listening');
   return {
     url: `rest:http://${address}:${(server.address() as AddressInfo).port}/`,
     files,

@@ -4,6 +4,7 @@ import { words } from '../docker-cli.js';
 import type { Lab } from '../lab.js';
 import { HEAVY } from '../time-limits.js';
 import { waitFor } from '../wait.js';
+import { makeBlog } from './make-blog.js';
 import { StackHost, STACKS_ADDRESS, STACKS_IMAGE } from './stored-stacks.js';
 
 const DATA = '/var/lib/postgresql/data';
@@ -12,11 +13,12 @@ const DATA = '/var/lib/postgresql/data';
 const RESTIC = '#!/bin/sh\necho exclude-xattr "$@"\n';
 
 /**
- * Stores the disk of a manager with three stacks. `shop` has two revisions, a database, a job, a backup job, and a
+ * Stores the disk of a manager with four stacks. `shop` has two revisions, a database, a job, a backup job, and a
  * rollback as its last deployment. The only deployment of `broken` has failed. The docker command has deployed `plain`.
+ * For `blog`, see {@link makeBlog}.
  */
 export async function makeStacks(lab: Lab, file: string): Promise<void> {
-  const machine = await StackHost.start(lab);
+  using machine = await StackHost.start(lab);
   const { docker } = machine.host;
   const folder = `${machine.directory}/shop`;
   const write = (name: string, content: object): void => writeFileSync(`${folder}/${name}`, JSON.stringify(content));
@@ -45,6 +47,7 @@ export async function makeStacks(lab: Lab, file: string): Promise<void> {
   await docker.ok(words(`stack deploy --resolve-image never --compose-file ${folder}/plain.yaml plain`));
   const hasRun = async () => /"state": "good"/.test(await machine.swarmctl('stack history plain --json'));
   await waitFor('a good revision of plain', hasRun, HEAVY);
+  await makeBlog(lab, machine);
   // Otherwise, the opened swarm would start the backup that it has missed.
   await machine.swarmctl('cluster hold');
   await machine.store(file);

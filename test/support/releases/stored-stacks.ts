@@ -1,20 +1,31 @@
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 
+import { importDatabase } from '../database-images.js';
 import { runCommand, words } from '../docker-cli.js';
 import type { Lab } from '../lab.js';
+import { ask } from '../proxy-clients.js';
+import { makeTraefik, swarmdAsking, TRAEFIK_IMAGE } from '../proxy-lab.js';
 import { NEWEST_CLI, NEWEST_PLUGINS } from '../requirements.js';
+import { importRestic, startResticServer, type ResticServer } from '../restic-image.js';
 import { SWARMCTL, swarmctlInside } from '../swarmctl.js';
-import { SWARMD } from '../swarmd.js';
+import { HEAVY } from '../time-limits.js';
 import { Host } from '../traffic/host.js';
+import { extendCertificate } from './manager-certificate.js';
 import { recordedReleases, RELEASES } from './releases.js';
 import type { StoredObjects } from './stored-objects.js';
 
 /** The manager's address is part of its log. */
 export const STACKS_ADDRESS = '10.214.0.2';
 
+/** Where the manager finds its name server, its CA and its repository. Only the repository outlasts the recording. */
+export const OUTSIDE_ADDRESS = '10.214.0.1';
+const REPOSITORY_PORT = 8000;
+
 /** Its registry is a closed port of the host, so every pull fails at once. */
 export const STACKS_IMAGE = '127.0.0.1:1/busybox';
+
+const CONTENT_LABEL = 'com.docker.stack.image.content';
 
 const COMMAND_MS = 180_000;
 
@@ -26,44 +37,106 @@ export function releasesWithStacks(): readonly string[] {
   return recordedReleases().filter((release) => existsSync(`${RELEASES}${release}/stacks.tar.gz`));
 }
 
-/** A manager with a real engine and a Compose project. Its state, its volumes and that project can be stored. */
-export class StackHost {
+/** The first release with stacks had no folders, groups, dumps or proxy. */
+export function hasBlog(release: string): boolean {
+  return release !== '0.10.0';
+}
+
+/** A manager with a real engine. Its state, its volumes, its backups and its Compose projects can be stored. */
+export class StackHost implements Disposable {
   private constructor(
+    private readonly lab: Lab,
     readonly host: Host,
-    /** Holds the project in `shop`, and is what the archive has. */
+    readonly repository: ResticServer,
+    /** Holds the projects `shop` and `blog`, and is what the archive has. */
     readonly directory: string,
     private readonly env: Readonly<Record<string, string>>,
   ) {}
 
   static async start(lab: Lab): Promise<StackHost> {
-    const namespace = await (await lab.network()).namespace();
+    const lan = await lab.network();
+    await lan.addAddress(OUTSIDE_ADDRESS);
+    const namespace = await lan.namespace();
     execFileSync('ip', ['-n', namespace.name, ...words(`address add ${STACKS_ADDRESS}/24 dev eth0`)]);
-    const host = await Host.start(lab, 'm1', namespace, SWARMD);
-    await host.docker.ok(['tag', 'busybox', STACKS_IMAGE]);
     const home = lab.makeDirectory();
+    const host = await Host.start(lab, 'm1', namespace, await swarmdAsking(OUTSIDE_ADDRESS, home));
+    await host.docker.ok(['tag', 'busybox', STACKS_IMAGE]);
     symlinkSync(NEWEST_CLI, `${home}/docker`);
     symlinkSync(NEWEST_PLUGINS, `${home}/cli-plugins`);
-    return new StackHost(host, lab.makeDirectory('stacks'), {
+    const env = {
       PATH: `${home}:${process.env['PATH']}`,
       DOCKER_CONFIG: home,
       DOCKER_HOST: `unix://${host.swarmd.socketPath}`,
       SWARM_SOCKET: host.swarmd.controlSocket,
-    });
+    };
+    execFileSync(NEWEST_CLI, words(`context create prod --docker host=${env.DOCKER_HOST}`), { env, stdio: 'pipe' });
+    const repository = await startResticServer(OUTSIDE_ADDRESS, REPOSITORY_PORT);
+    return new StackHost(lab, host, repository, lab.makeDirectory('stacks'), env);
   }
 
-  /** Runs swarmctl in the project's folder, and returns all that it has printed. */
-  async swarmctl(args: string, exitCode = 0): Promise<string> {
-    const options = { cwd: `${this.directory}/shop`, env: this.env, timeoutMs: COMMAND_MS };
+  [Symbol.dispose](): void {
+    this.repository[Symbol.dispose]();
+  }
+
+  async importBlogImages(): Promise<void> {
+    const { docker } = this.host;
+    await Promise.all([
+      importRestic(this.lab.makeDirectory(), [docker]),
+      importDatabase('redis:8', this.lab.makeDirectory(), [docker]),
+      makeTraefik(this.lab.makeDirectory()).then((tar) => docker.ok(['import', tar, TRAEFIK_IMAGE], HEAVY)),
+    ]);
+  }
+
+  /** Runs swarmctl in a project's folder, and returns all that it has printed. */
+  async swarmctl(args: string, exitCode = 0, project = 'shop'): Promise<string> {
+    const options = { cwd: `${this.directory}/${project}`, env: this.env, timeoutMs: COMMAND_MS };
     const { code, stdout, stderr } = await runCommand(SWARMCTL, words(args), options);
     if (code !== exitCode) throw new Error(`swarmctl ${args}: exit code ${code}\n${stdout}${stderr}`);
     return stdout + stderr;
   }
 
-  /** What swarmctl shows of stacks, deployments, volumes and backups. */
+  /** Runs swarmctl through a context, so that it sends the project's folders. */
+  inBlog(args: string): Promise<string> {
+    return this.swarmctl(`--context prod ${args}`, 0, 'blog');
+  }
+
+  /**
+   * The archive has no images, and those of this machine differ from the recorded ones. A deployment that noticed it
+   * would rightly replace every task.
+   */
+  async forgetImages(stack: string): Promise<void> {
+    type Listed = { readonly Spec: { readonly Name: string; readonly Labels: Readonly<Record<string, string>> } };
+    const { engine, controlSocket } = this.host.swarmd;
+    for (const { Spec } of await engine.json<readonly Listed[]>('GET', '/services')) {
+      if (!Spec.Name.startsWith(`${stack}_`) || Spec.Name.includes('-backup') || !(CONTENT_LABEL in Spec.Labels))
+        continue;
+      const update = `service update ${Spec.Name} --detach --rm-label ${CONTENT_LABEL}`;
+      const { code, stderr } = await swarmctlInside(['--socket', controlSocket, ...words(update)]);
+      if (code !== 0) throw new Error(`swarmctl ${update}: ${stderr}`);
+    }
+  }
+
+  /** Runs a script in the service's running container, and returns its output. */
+  async shell(service: string, script: string): Promise<string> {
+    const { docker } = this.host;
+    const id = await docker.ok(words(`ps --quiet --filter name=^${service}.1.`));
+    return docker.ok(['exec', id, 'sh', '-ec', script]);
+  }
+
+  /** Asks the proxy by HTTPS, and trusts only this file of the archive. */
+  async page(name: string, root: string): Promise<string> {
+    const ca = readFileSync(`${this.directory}/${root}`, 'utf8');
+    return (await ask({ address: STACKS_ADDRESS, ca }, `https://${name}/`)).body;
+  }
+
+  /** What swarmctl shows of stacks, deployments, volumes, backups and the proxy. */
   async objects(): Promise<StoredObjects> {
     const objects: Record<string, unknown> = {};
-    for (const command of ['stack follow shop', 'stack follow broken']) objects[command] = await this.#shown(command);
-    for (const command of ['stack history shop', 'stack history plain']) {
+    const ofBlog = (...commands: readonly string[]) => (existsSync(`${this.directory}/blog`) ? commands : []);
+    const more = ofBlog('stack follow blog', 'proxy status', 'certificate ls');
+    for (const command of ['stack follow shop', 'stack follow broken', ...more])
+      objects[command] = await this.#shown(command);
+    for (const command of ['stack history shop', 'stack history plain', ...ofBlog('stack history blog')]) {
       const revisions = (await this.#shown(command)) as readonly { readonly present: boolean }[];
       // The state of the present revision follows its tasks.
       objects[command] = revisions.map((revision) => (revision.present ? { ...revision, state: undefined } : revision));
@@ -81,8 +154,11 @@ export class StackHost {
   async store(file: string): Promise<void> {
     writeFileSync(`${this.directory}/expected.json`, JSON.stringify(await this.objects()));
     await this.host.cutPower();
+    const files = [...this.repository.files].filter(([path]) => !path.startsWith('/locks/'));
+    const encoded = files.map(([path, bytes]) => [path, bytes.toString('base64')]);
+    writeFileSync(`${this.directory}/repository.json`, JSON.stringify(encoded));
     renameSync(this.host.swarmd.stateDir, `${this.directory}/state`);
-    const flags = ['--warning=no-file-ignored', '--exclude=backingFsBlockDev'];
+    const flags = ['--numeric-owner', '--format=posix', '--warning=no-file-ignored', '--exclude=backingFsBlockDev'];
     const parts = ['-C', this.directory, '.', '-C', `${this.host.dockerd.directory}/data`, 'volumes'];
     execFileSync('tar', ['-czf', file, ...flags, ...parts]);
   }
@@ -91,10 +167,19 @@ export class StackHost {
   async open(release: string): Promise<StoredObjects> {
     const { swarmd, dockerd } = this.host;
     execFileSync('tar', ['-xzpf', `${RELEASES}${release}/stacks.tar.gz`, '-C', this.directory]);
+    if (hasBlog(release)) {
+      await this.importBlogImages();
+      const files = JSON.parse(readFileSync(`${this.directory}/repository.json`, 'utf8')) as readonly [
+        string,
+        string,
+      ][];
+      for (const [path, text] of files) this.repository.files.set(path, Buffer.from(text, 'base64'));
+    }
+    await extendCertificate(this.lab, `${this.directory}/state`);
     await swarmd.stop();
     await dockerd.stop();
     cpSync(`${this.directory}/state`, swarmd.stateDir, { recursive: true });
-    cpSync(`${this.directory}/volumes`, `${dockerd.directory}/data/volumes`, { recursive: true });
+    execFileSync('cp', ['--archive', `${this.directory}/volumes`, `${dockerd.directory}/data`]);
     await dockerd.start();
     await swarmd.startActive();
     return JSON.parse(readFileSync(`${this.directory}/expected.json`, 'utf8')) as StoredObjects;

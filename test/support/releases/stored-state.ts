@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 
 import type { Lab } from '../lab.js';
 import type { Swarmd } from '../swarmd.js';
+import { extendCertificate } from './manager-certificate.js';
 import { RELEASES } from './releases.js';
 import type { StoredObjects } from './stored-objects.js';
 
@@ -30,10 +31,12 @@ export interface UnpackedState extends StoredState {
 }
 
 /** Unpacks the stored state of a release. */
-export function unpackState(lab: Lab, release: string): UnpackedState {
+export async function unpackState(lab: Lab, release: string): Promise<UnpackedState> {
   const directory = lab.makeDirectory('stored');
   execFileSync('tar', ['-xzpf', `${RELEASES}${release}/state.tar.gz`, '-C', directory]);
-  return { ...(JSON.parse(readFileSync(`${directory}/expected.json`, 'utf8')) as StoredState), directory };
+  const stored = JSON.parse(readFileSync(`${directory}/expected.json`, 'utf8')) as StoredState;
+  await extendCertificate(lab, `${directory}/manager`, stored.unlockKey);
+  return { ...stored, directory };
 }
 
 /** Number of running tasks per service. */
