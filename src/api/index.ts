@@ -39,4 +39,4 @@ export * from './task-transitions.js';
 export * from './task.js';
 export * from './time.js';
 export * from './volume-state.js';
-export { causeInOldReason, waitInOldLabel, waitInOldMessage } from './old-sentences.js';
+export { causeInOldReason, isUnsupportedInOldOutcome, waitInOldLabel, waitInOldMessage } from './old-sentences.js';

@@ -10,6 +10,7 @@ export * from './network.js';
 export * from './rpc.js';
 export * from './served-call.js';
 export * from './service-table.js';
+export * from './tunnel-failure.js';
 export * from './tunnel-outbox.js';
 export * from './tunnel.js';
 export * from './wire-channel.js';

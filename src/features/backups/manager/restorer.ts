@@ -8,18 +8,9 @@ import {
   type RestoredVolume,
   type Task,
 } from '../../../api/index.js';
-import {
-  Code,
-  errorText,
-  isSwarmError,
-  listOf,
-  LinkedController,
-  refusal,
-  sleep,
-  type Component,
-} from '../../../base/index.js';
+import { errorText, listOf, LinkedController, refusal, sleep, type Component } from '../../../base/index.js';
 import { runReconciler, type ReadTransaction, type Reconciler, type WriteTransaction } from '../../../store/index.js';
-import { isNodeLost } from '../../data/manager/index.js';
+import { finalRefusal, isFinalRefusal, isNodeLost } from '../../data/manager/index.js';
 import { isScratchName, nodeTrouble } from '../../data/model/index.js';
 import { halfFilled, mayHaveWritten } from '../model/reading-jobs.js';
 import { endedTask, removeJob } from './leader-job.js';
@@ -104,7 +95,7 @@ export class Restorer implements Component {
     try {
       await this.#useFilled(restore, signal);
     } catch (error) {
-      if (signal.aborted || !isSwarmError(error, Code.FAILED_PRECONDITION)) throw error;
+      if (signal.aborted || !isFinalRefusal(error)) throw error;
       await this.#fail(restore, error.message);
     }
   }
@@ -141,7 +132,7 @@ export class Restorer implements Component {
       await replacer.check(place, signal);
       const source = replacer.on(place.nodeId, place.incoming, signal);
       if (place.incoming === '' || (await source.ask({ case: 'inspect', value: true })).exists) continue;
-      throw refusal(`volume ${place.incoming} was removed from ${source.nodeName}`);
+      throw finalRefusal(`volume ${place.incoming} was removed from ${source.nodeName}`);
     }
     await this.#change(restore.id, (_, tx) => {
       checkNodes(tx, restore);
@@ -226,9 +217,9 @@ function isKept(one: RestoredVolume, withAside: readonly string[]): boolean {
 function checkNodes(tx: ReadTransaction, { volumes }: Restore): void {
   for (const one of volumes) {
     const { volume, homeId, nodeId } = placeOf(one);
-    if (isNodeLost(tx, nodeId)) throw refusal(`node ${one.nodeName} is ${nodeTrouble(tx.get('node', nodeId))}`);
+    if (isNodeLost(tx, nodeId)) throw finalRefusal(`node ${one.nodeName} is ${nodeTrouble(tx.get('node', nodeId))}`);
     if (one.isHomeLost && !isNodeLost(tx, homeId)) {
-      throw refusal(`${one.homeName} is back with volume ${volume}, which is newer than its backup`);
+      throw finalRefusal(`${one.homeName} is back with volume ${volume}, which is newer than its backup`);
     }
   }
 }

@@ -2,7 +2,7 @@ import type { MessageInitShape } from '@bufbuild/protobuf';
 
 import type { Executor, FetchWatcher, LocalVolumes, Measurement } from '../../../agent/exec/index.js';
 import { pullFailure, type VolumeAccess, type VolumeReportSchema } from '../../../api/index.js';
-import { canceled, Code, Handoff, invalid, refusal, SwarmError } from '../../../base/index.js';
+import { canceled, Code, Handoff, invalid, SwarmError } from '../../../base/index.js';
 import { inputData, type SentPart, type TunnelPart } from '../../../rpc/index.js';
 import type { TunnelHandler } from '../../tunnels/agent/tunnels.js';
 import { isVolumeName } from '../model/index.js';
@@ -38,7 +38,8 @@ export function volumeAccess(
   return async function* (start, input, signal) {
     const { volume } = start;
     const { localVolumes: volumes, images } = executor;
-    if (volumes === undefined || sights === undefined) throw refusal('it runs processes, and has no volumes');
+    if (volumes === undefined || sights === undefined)
+      throw new SwarmError(Code.UNIMPLEMENTED, 'it runs processes, and has no volumes');
     if (!isVolumeName(volume)) throw invalid('volume: must be a name, not a path');
     yield { case: 'ready', value: {} };
     if (start.action.case === 'measure') {
@@ -96,7 +97,7 @@ async function serve({ volume, action, image }: VolumeAccess, work: Work): Promi
     case 'measure':
       return;
     case undefined:
-      throw refusal('its swarmd is too old for this: upgrade it');
+      throw new SwarmError(Code.UNIMPLEMENTED, 'its swarmd is too old for this: upgrade it');
   }
 }
 

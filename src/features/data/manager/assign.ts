@@ -1,5 +1,5 @@
 import { create, DataRecordSchema, type AssignDataRequest, type VolumeSight } from '../../../api/index.js';
-import { Code, isSwarmError } from '../../../base/index.js';
+import { isNodeFailure } from '../../../rpc/index.js';
 import { byLastUse, dataRecord, homeName, tasksOfVolume } from '../model/index.js';
 import { judged } from './checks.js';
 import type { DataDeps } from './deps.js';
@@ -49,8 +49,7 @@ async function consequenceOf(target: RemoteVolume, { store }: DataDeps): Promise
   const canLook = await target.ask({ case: 'inspect', value: true }).then(
     () => true,
     (error: unknown) => {
-      if (isSwarmError(error, Code.FAILED_PRECONDITION) && record?.unsettledNodeIds.includes(nodeId) !== true)
-        return false;
+      if (isNodeFailure(error, 'unsupported') && record?.unsettledNodeIds.includes(nodeId) !== true) return false;
       throw error;
     },
   );

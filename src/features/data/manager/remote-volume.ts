@@ -8,8 +8,8 @@ import {
   type VolumeReport,
   type VolumeSight,
 } from '../../../api/index.js';
-import { argv, Code, commandLine, isSwarmError, refusal, SwarmError, toSwarmError } from '../../../base/index.js';
-import { openTunnel, type Tunnel } from '../../../rpc/index.js';
+import { argv, commandLine, refusal, SwarmError, toSwarmError } from '../../../base/index.js';
+import { isNodeFailure, openTunnel, type Tunnel } from '../../../rpc/index.js';
 import { DATA_MOVE_LABEL } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { nodeName } from './rules.js';
@@ -69,7 +69,7 @@ export class RemoteVolume {
   /** The same, but undefined for a node that runs stock Docker or an older swarmd. */
   stampIfAble(movedTo?: string): Promise<VolumeSight | undefined> {
     return this.stamp(movedTo).catch((error: unknown) => {
-      if (isSwarmError(error, Code.FAILED_PRECONDITION)) return undefined;
+      if (isNodeFailure(error, 'unsupported')) return undefined;
       throw error;
     });
   }
@@ -126,6 +126,6 @@ export class RemoteVolume {
     const { code, message, details } = toSwarmError(cause);
     if (details['node'] !== undefined) throw cause;
     const text = message.includes(`node ${this.nodeName} `) ? message : `${this.nodeName}: ${message}`;
-    throw new SwarmError(code, text, { cause, details: { node: this.nodeId } });
+    throw new SwarmError(code, text, { cause, details: { ...details, node: this.nodeId } });
   }
 }

@@ -11,7 +11,8 @@ import {
   type VolumeReport,
   type VolumeSight,
 } from '../../../api/index.js';
-import { Code, isSwarmError, refusal, sleep } from '../../../base/index.js';
+import { Code, isSwarmError, refusal, sleep, SwarmError } from '../../../base/index.js';
+import { isNodeFailure } from '../../../rpc/index.js';
 import { removeResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import {
   byLastUse,
@@ -67,8 +68,9 @@ export class Replacer {
         return wasRemoved(isMoving(record) ? record : await checkHome(record, this.deps, signal));
       } catch (error) {
         signal.throwIfAborted();
+        const isSilent = isNodeFailure(error, 'unavailable') || SILENCE.codes.some((code) => isSwarmError(error, code));
         // Stock and older nodes cannot look.
-        if (!SILENCE.codes.some((code) => isSwarmError(error, code))) return wasRemoved(record);
+        if (!isSilent) return wasRemoved(record);
         if (clock.monotonicMs() >= endMs) throw error;
       }
     }
@@ -96,7 +98,7 @@ export class Replacer {
     this.deps.store.view((tx) => checkNoStrayTask(tx, target, state));
     if (incoming === '') return state;
     if (state.exists && !state.isPlain) {
-      throw refusal(`volume ${volume} has a driver or options on ${target.nodeName}: restore a copy with --as`);
+      throw finalRefusal(`volume ${volume} has a driver or options on ${target.nodeName}: restore a copy with --as`);
     }
     const user = state.users.find(({ isRunning, isTask }) => isRunning && !isTask);
     if (user === undefined) return state;
@@ -108,7 +110,7 @@ export class Replacer {
     for (const { volume, homeId, nodeId } of replacements) {
       const record = dataRecord(tx, volume);
       if (record !== undefined && isMoving(record)) throw beingChanged(record);
-      if ((record?.nodeId ?? '') !== homeId) throw refusal(`volume ${volume} has got another node meanwhile`);
+      if ((record?.nodeId ?? '') !== homeId) throw finalRefusal(`volume ${volume} has got another node meanwhile`);
       const present = record ?? create(DataRecordSchema, { volume, nodeId, isNew: true });
       putDataRecord(tx, this.deps.random, { ...present, restoreId, arriving: true });
     }
@@ -171,6 +173,15 @@ export class Replacer {
     const hasAside = incoming !== '' && (await target.ask({ case: 'swap', value })).exists;
     return { hasAside, sight: await target.stampIfAble('') };
   }
+}
+
+/** Ends a restore, because waiting would not help. After any other error it keeps its download, and tries again. */
+export function finalRefusal(message: string): SwarmError {
+  return new SwarmError(Code.FAILED_PRECONDITION, message, { details: { kind: 'final' } });
+}
+
+export function isFinalRefusal(error: unknown): error is SwarmError {
+  return isSwarmError(error) && error.details['kind'] === 'final';
 }
 
 export function isNodeLost(tx: ReadTransaction, nodeId: string): boolean {

@@ -8,15 +8,18 @@ import {
   Handoff,
   LinkedController,
   orAborted,
-  refusal,
-  toSwarmError,
+  SwarmError,
   type Clock,
   type Logger,
 } from '../../../base/index.js';
-import { createClient, TunnelOutbox, type RpcChannel, type SentPart, type TunnelPart } from '../../../rpc/index.js';
-
-/** Callers take these for a leader without tunnels, and for a lost one. */
-const LEADER_CODES: readonly Code[] = [Code.UNIMPLEMENTED, Code.UNAVAILABLE];
+import {
+  createClient,
+  outcomeOfError,
+  TunnelOutbox,
+  type RpcChannel,
+  type SentPart,
+  type TunnelPart,
+} from '../../../rpc/index.js';
 
 /** How long open tunnels may hold a new session back. A forgotten shell must not hide a full disk for long. */
 const PATIENCE_MS = 5 * 60_000;
@@ -116,12 +119,11 @@ export class AgentTunnels implements RequestTaker {
     try {
       const handler = kind.case && (this.#deps.handlers[kind.case] as TunnelHandler<unknown> | undefined);
       if (handler === undefined) {
-        throw refusal('the node cannot do this: its swarmd is older, or has no engine');
+        throw new SwarmError(Code.UNIMPLEMENTED, 'the node cannot do this: its swarmd is older, or has no engine');
       }
       for await (const part of handler(kind.value, input, signal)) if (!(await output.put(part))) return;
     } catch (error) {
-      const { code, message } = toSwarmError(error);
-      outcome = { code: LEADER_CODES.includes(code) ? Code.FAILED_PRECONDITION : code, error: message };
+      outcome = outcomeOfError(error);
     }
     input.close();
     await output.put({ case: 'outcome', value: outcome });

@@ -1,5 +1,6 @@
 import { isDown, taskName, type Node, type Task, type TunnelStart } from '../../../api/index.js';
 import { Code, invalid, refusal, shellWord, SwarmError } from '../../../base/index.js';
+import { nodeFailure } from '../../../rpc/index.js';
 import { isStockOrOlder } from '../../../specs/older-managers.js';
 
 /** The node at the other end of a tunnel. */
@@ -44,5 +45,5 @@ export function withoutAgent({ name, task }: Destination, node: Node | undefined
       ? 'upgrade it'
       : `use ssh -t ${shellWord(name.startsWith('-') ? 'HOST' : name)} docker exec -it ${taskName(task)} sh`;
   const text = `node ${name} runs stock Docker or an older swarmd, which managers cannot reach into: ${remedy}`;
-  return refusal(text);
+  return nodeFailure('unsupported', text);
 }

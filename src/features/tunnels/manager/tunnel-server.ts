@@ -26,6 +26,7 @@ import {
   bindService,
   callingNode,
   createClient,
+  errorOfOutcome,
   LocalChannel,
   type BoundService,
   type CallContext,
@@ -96,7 +97,7 @@ export class TunnelServer {
         const { part } = message;
         if (part.case !== 'outcome') yield message;
         else if (part.value.code === 0) return;
-        else life.abort(new SwarmError(part.value.code as Code, part.value.error));
+        else life.abort(errorOfOutcome(part.value));
       }
       throw canceled('the output');
     } catch {
