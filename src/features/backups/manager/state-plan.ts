@@ -13,6 +13,8 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { nextTime, parseSchedule, runOf, scheduleProblem, TimeZone } from '../../automation/manager/index.js';
 import { ONE_OFF_OF_LABEL } from '../../automation/model/index.js';
 import { dataRecords } from '../../data/model/index.js';
+import { ACCOUNTS, HOST_RECORDS } from '../../proxy/model/certificates.js';
+import { PROXY_STATE_NAME } from '../../proxy/model/index.js';
 import { lastAttemptMs } from './attempts.js';
 
 /** Changes within this time after a backup share the next one. */
@@ -38,16 +40,21 @@ export function scheduledMs({ schedule }: SwarmRepository, { lastSuccess, lastAt
   );
 }
 
-/** Changes with all that people have declared, and not with tasks and runs. */
+/** Changes with all that people have declared and with each issued certificate, but not with what the leader observes. */
 export function stateFingerprint(tx: ReadTransaction): string {
-  const settings = tx.find('resource', by.all()).filter(({ kind }) => SETTINGS_KINDS.test(kind));
-  const versioned = [...tx.find('cluster', by.all()), ...tx.find('secret', by.all()), ...settings];
+  const settings = tx
+    .find('resource', by.all())
+    .filter(({ kind, annotations }) => SETTINGS_KINDS.test(kind) && annotations?.name !== PROXY_STATE_NAME);
+  const secrets = tx.find('secret', by.all()).filter((one) => !HOST_RECORDS.holds(one) && !ACCOUNTS.holds(one));
+  const versioned = [...tx.find('cluster', by.all()), ...secrets, ...settings];
   const parts = [
     ...declaredServices(tx).map(({ id, specVersion }) => `${id} ${specVersion?.index}`),
     ...versioned.map(({ id, meta }) => `${id} ${meta?.version?.index}`),
     ...(['config', 'network', 'node', 'volume'] as const).flatMap((table) =>
       tx.find(table, by.all()).map(({ id }) => id),
     ),
+    ...ACCOUNTS.all(tx).map(({ thumbprint }) => thumbprint),
+    ...HOST_RECORDS.all(tx).flatMap(({ ordered }) => ordered?.certificate?.chainPem ?? []),
     ...dataRecords(tx).map(({ volume, nodeId }) => `${volume} ${nodeId}`),
   ];
   return createHash('sha256').update(parts.sort().join('\n')).digest('hex');

@@ -6,7 +6,13 @@ import { entrypointWith } from './script.js';
 export const STATE_HOST = 'swarm.state';
 
 /** A backup follows each change, so the last ones may all be of one afternoon. */
-export const STATE_KEEP = ['--keep-last=24', '--keep-daily=7', '--keep-weekly=4', '--keep-monthly=6'];
+export const STATE_KEEP = [
+  '--keep-last=24',
+  '--keep-hourly=24',
+  '--keep-daily=7',
+  '--keep-weekly=4',
+  '--keep-monthly=6',
+];
 
 const { notStored, unreachable, noRepository, notExpired } = BACKUP_FAILURES;
 

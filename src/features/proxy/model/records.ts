@@ -26,9 +26,10 @@ export const DEFAULT_SETTINGS = {
 
 export const PROXY_KIND = { name: 'com.swarmkit.proxy', description: 'the settings and the state of the proxy' };
 
-const [SETTINGS_NAME, STATE_NAME] = [`${PROXY_KIND.name}/settings`, `${PROXY_KIND.name}/state`];
+export const PROXY_STATE_NAME = `${PROXY_KIND.name}/state`;
+const SETTINGS_NAME = `${PROXY_KIND.name}/settings`;
 const SETTINGS = recordKind(PROXY_KIND.name, ProxySettingsSchema, () => ({ name: SETTINGS_NAME }));
-const STATE = recordKind(PROXY_KIND.name, ProxyStateSchema, () => ({ name: STATE_NAME }));
+const STATE = recordKind(PROXY_KIND.name, ProxyStateSchema, () => ({ name: PROXY_STATE_NAME }));
 
 /** The settings, while the proxy is enabled. */
 export function enabledProxy(tx: ReadTransaction): ProxySettings | undefined {
@@ -47,7 +48,7 @@ export function putSettings(tx: WriteTransaction, random: Random, settings: Prox
 }
 
 export function proxyState(tx: ReadTransaction): ProxyState {
-  const [resource] = tx.find('resource', by.name(STATE_NAME));
+  const [resource] = tx.find('resource', by.name(PROXY_STATE_NAME));
   return (resource && STATE.recordIn(resource)) ?? create(ProxyStateSchema);
 }
 
