@@ -3,8 +3,13 @@ import { text } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
 
 import type { ImageStore } from '../../src/agent/exec/index.js';
+import { BackupPipeSchema, create, Tunnels } from '../../src/api/index.js';
 import { NEVER, sleep } from '../../src/base/index.js';
-import type { SimMachine } from '../../src/sim/machine.js';
+import { allOf } from '../../src/classic/cluster/cluster-world.test-helper.js';
+import { pipeParts } from '../../src/features/backups/model/pipe.js';
+import { fetchImage } from '../../src/features/images/manager/fetch-image.js';
+import { createClient, type CallContext } from '../../src/rpc/index.js';
+import { CONTROL_SOCKET, type SimMachine } from '../../src/sim/machine.js';
 import { QuorumWorld } from './quorum-world.js';
 
 const IMAGE = 'swarmkit.invalid/web:1';
@@ -64,4 +69,29 @@ it('takes no image from a worker, says so, and goes on when a manager has it', a
   manager.archives.push('manager');
   await world.cluster.until(() => world.running().length === 2, 60_000, 'tasks');
   expect(late.archives).toEqual(['from a manager']);
+});
+
+it('gives the image of a database to the node that loads its dump, and to no other', async () => {
+  const world = await new QuorumWorld(3).begin(1, 1);
+  const { cluster } = world;
+  const { manager, store } = cluster;
+  equip(world, manager, ['manager']);
+  const scratch = { runtime: { case: 'container', value: { image: IMAGE } } } as const;
+  const { labels, env } = pipeParts(create(BackupPipeSchema, { server: { case: 'scratch', value: scratch } }));
+  const value = { image: 'restic', labels, env: Object.entries(env).map((pair) => pair.join('=')) };
+  const placement = { constraints: ['node.role==worker'] };
+  const spec = {
+    annotations: { name: 'load' },
+    task: { runtime: { case: 'container', value }, placement },
+    mode: { case: 'replicated', value: { replicas: 1n } },
+  } as const;
+  await cluster.wait(cluster.control().createService({ spec }, { signal: NEVER }));
+  await world.step(2_000);
+  const tunnels = createClient(Tunnels, cluster.network.host(manager.host).dialSocket(CONTROL_SOCKET));
+  const fetch = async (nodeId = '') => {
+    const parts = fetchImage(IMAGE, { peer: { nodeId }, signal: NEVER } as CallContext, { store, tunnels });
+    return Buffer.concat((await cluster.wait(allOf(parts))).map(({ data }) => data)).toString();
+  };
+  expect(await fetch(cluster.workers[0]?.nodeId)).toBe('from a manager');
+  await expect(fetch(manager.nodeId)).rejects.toThrow('must be the image of a task on this node');
 });

@@ -9,6 +9,7 @@ import {
   type TunnelOpener,
 } from '../../../rpc/index.js';
 import { by, type MemoryStore } from '../../../store/index.js';
+import { scratchIn } from '../../backups/model/pipe.js';
 import type { Offer } from './offer.js';
 
 export interface FetchDeps {
@@ -16,14 +17,16 @@ export interface FetchDeps {
   readonly tunnels: TunnelOpener;
 }
 
-/** The archive of an image, for a node that has a task with it. */
+/** The archive of an image, for a node that has a task with it, or that starts it to load a dump. */
 export async function* fetchImage(
   name: string,
   context: CallContext,
   deps: FetchDeps,
 ): AsyncGenerator<ImagePart, void, undefined> {
   const tasks = deps.store.view((tx) => tx.find('task', by.node(callingNode(context))));
-  if (!tasks.some(({ spec }) => imageOfSpec(spec) === name)) {
+  if (
+    !tasks.some(({ spec }) => [spec, scratchIn(spec)].some((one) => one !== undefined && imageOfSpec(one) === name))
+  ) {
     throw new SwarmError(Code.PERMISSION_DENIED, 'name: must be the image of a task on this node');
   }
   using tunnel = await openImage(name, deps, context.signal);
