@@ -10,7 +10,7 @@ import {
 } from '../../../api/index.js';
 import { errorText, listOf, LinkedController, refusal, sleep, type Component } from '../../../base/index.js';
 import { runReconciler, type ReadTransaction, type Reconciler, type WriteTransaction } from '../../../store/index.js';
-import { finalRefusal, isFinalRefusal, isNodeLost } from '../../data/manager/index.js';
+import { finalRefusal, isFinalRefusal, isNodeLost, type Arrival } from '../../data/manager/index.js';
 import { isScratchName, nodeTrouble } from '../../data/model/index.js';
 import { halfFilled, mayHaveWritten } from '../model/reading-jobs.js';
 import { endedTask, removeJob } from './leader-job.js';
@@ -158,7 +158,8 @@ export class Restorer implements Component {
       const volumes = restore.volumes.map((one) => ({ ...one, hasFiles: isKept(one, withAside) }));
       putRestore(tx, random, { ...restore, ...this.#ended(Restore_State.DONE), volumes });
     };
-    await replacer.replace(restore.id, places, note, signal);
+    const arrivals = restore.volumes.map((one) => ({ ...placeOf(one), origin: originOf(restore, one) }));
+    await replacer.replace(restore.id, arrivals, note, signal);
     this.deps.log.info({ volumes: places.map(({ volume }) => volume) }, 'restored volumes');
   }
 
@@ -206,6 +207,11 @@ export class Restorer implements Component {
 
 function changed({ volumes }: Restore, which: RestoredVolume, change: Partial<RestoredVolume>): RestoredVolume[] {
   return volumes.map((one) => (placeOf(one).volume === placeOf(which).volume ? { ...one, ...change } : one));
+}
+
+function originOf(restore: Restore, { snapshot }: RestoredVolume): Arrival['origin'] {
+  if (modeOf(restore) === RestoreMode.UNDO) return 'undo';
+  return snapshot === undefined || snapshot.kind === 'files' ? 'files' : 'dump';
 }
 
 function isKept(one: RestoredVolume, withAside: readonly string[]): boolean {

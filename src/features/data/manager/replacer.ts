@@ -20,10 +20,13 @@ import {
   dataRecord,
   dataResourceName,
   isMoving,
+  lastServer,
   nodeTrouble,
   putDataRecord,
   servicesOf,
   tasksOfVolume,
+  volumeUsers,
+  withUses,
 } from '../model/index.js';
 import { assign } from './assign.js';
 import { checkHome, judged, wasRemoved } from './checks.js';
@@ -35,6 +38,11 @@ import { beingChanged, checkNoStrayTask } from './rules.js';
 import { evict, liveTasksOf, tasksTiedTo, withPresentPlacement } from './users.js';
 
 const SILENCE = { codes: [Code.ABORTED, Code.DEADLINE_EXCEEDED, Code.UNAVAILABLE], lookMs: 1_000, waitMsMax: 60_000 };
+
+export interface Arrival extends Replacement {
+  /** A dump was loaded through the database's present mount. An undo brings back what the last restore has replaced. */
+  readonly origin: 'files' | 'dump' | 'undo';
+}
 
 /** What a node has after its swap. */
 interface Outcome {
@@ -131,12 +139,12 @@ export class Replacer {
    */
   async replace(
     restoreId: string,
-    replacements: readonly Replacement[],
+    replacements: readonly Arrival[],
     note: (tx: WriteTransaction, withAside: readonly string[]) => void,
     signal: AbortSignal,
   ): Promise<void> {
     using _ = this.claims.claim(replacements.map(({ volume }) => volume));
-    const outcomes = new Map<Replacement, Outcome>();
+    const outcomes = new Map<Arrival, Outcome>();
     for (const one of replacements) outcomes.set(one, await this.#swap(restoreId, one, signal));
     const withAside = [...outcomes].flatMap(([{ volume }, { hasAside }]) => (hasAside ? volume : []));
     await this.deps.store.batch((batch) => {
@@ -189,7 +197,7 @@ export function isNodeLost(tx: ReadTransaction, nodeId: string): boolean {
   return trouble === 'down' || trouble === 'removed';
 }
 
-function replaced(tx: ReadTransaction, restoreId: string, one: Replacement, { sight, hasAside }: Outcome): DataRecord {
+function replaced(tx: ReadTransaction, restoreId: string, one: Arrival, { sight, hasAside }: Outcome): DataRecord {
   const { volume, homeId, nodeId, aside } = one;
   const record = dataRecord(tx, volume) ?? create(DataRecordSchema, { volume });
   const hasLeft = homeId !== '' && homeId !== nodeId;
@@ -201,9 +209,13 @@ function replaced(tx: ReadTransaction, restoreId: string, one: Replacement, { si
     ...assigned(record, nodeId, used),
     restoreId: '',
     isNew: true,
-    replaced: hasLeft || hasAside ? create(ReplacedFilesSchema, { ...old, restoreId }) : undefined,
+    replaced:
+      hasLeft || hasAside ? create(ReplacedFilesSchema, { ...old, restoreId, server: lastServer(record) }) : undefined,
   };
-  return sight === undefined ? next : judged(next, sight);
+  const checked = sight === undefined ? next : judged(next, sight);
+  const earlier = record.replaced?.server;
+  const uses = { files: undefined, dump: [], undo: earlier && [earlier] }[one.origin];
+  return uses === undefined ? checked : withUses(tx, { ...checked, uses }, volumeUsers(tx));
 }
 
 /** Those that the engine would give the volume if a task created it. */
