@@ -2,17 +2,19 @@ import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/
 
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 
-import { words } from './support/docker-cli.js';
+import { runCommand, words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import { IN_FULL_RUN } from './support/long-tests.js';
 import { MACHINES } from './support/machines.js';
 import type { TestNetwork } from './support/network.js';
 import { eventually } from './support/probes.js';
-import { requires } from './support/requirements.js';
+import { NEWEST_CLI, requires } from './support/requirements.js';
+import { importRestic } from './support/restic-image.js';
 import { NumberWriter, RestoreProject, type Numbers } from './support/restore-project.js';
 import { startS3Server, type S3Server } from './support/s3-server.js';
 import { nodeIs } from './support/swarm.js';
 import { SWARMD } from './support/swarmd.js';
+import { HEAVY } from './support/time-limits.js';
 import { Host } from './support/traffic/host.js';
 
 const LONG = { timeout: 480_000 };
@@ -115,6 +117,65 @@ requires(NEEDED)('restores from an S3 server', () => {
       expect((await home.containers()).size).toBe(0);
       await control('data restore --stack shop --undo --yes');
       expect(await writer.missing(beforeLoss ?? {})).toEqual([]);
+    });
+  });
+
+  describe('of a database with a built image and a settings file', IN_FULL_RUN, () => {
+    const lab = useLab();
+    let [manager, home, fresh] = [] as unknown as [Host, Host, Host];
+    let project: RestoreProject;
+    const control = (line: string) => project.swarmctl(manager.swarmd, `--context prod ${line}`);
+    const inDatabase = async ({ docker }: Host, script: string) =>
+      docker.ok(['exec', await docker.ok(words('ps --quiet --filter name=shop_db.1')), 'sh', '-ec', script]);
+    const join = async (host: Host) => {
+      const token = await manager.docker.ok(words('swarm join-token --quiet worker'));
+      await host.docker.ok(words(`swarm join --token ${token} ${manager.namespace.address}:2377`));
+      await nodeIs(manager.docker, host.name, 'Ready');
+    };
+
+    beforeAll(async () => {
+      const network = await lab.network();
+      project = await RestoreProject.write(lab, (await startS3Server(lab, network.address)).resticEnv('shop'), ['pg']);
+      const start = async (name: string) => Host.start(lab, name, await network.namespace(), SWARMD);
+      [manager, home, fresh] = await Promise.all([start('m1'), start('w1'), start('w2')]);
+      await project.importImages(lab, [manager.docker]);
+      await importRestic(lab.makeDirectory(), [home.docker, fresh.docker]);
+      await manager.docker.ok(words(`swarm init --advertise-addr ${manager.namespace.address} --availability drain`));
+      await join(home);
+      const { directory } = project;
+      const db = {
+        build: { context: '.', dockerfile_inline: 'FROM postgres:17\nENV POSTGRES_PASSWORD=word' },
+        volumes: ['pg:/var/lib/postgresql/data', './extra.conf:/etc/extra.conf'],
+      };
+      const file = { services: { db }, volumes: { pg: { labels: { 'com.swarmkit.backup': '0 0 29 2 *' } } } };
+      await writeFile(`${directory}/compose.yaml`, JSON.stringify(file));
+      await writeFile(`${directory}/extra.conf`, 'setting\n');
+      const context = `context create prod --docker host=unix://${manager.swarmd.socketPath}`;
+      await runCommand(NEWEST_CLI, words(`--config ${directory} ${context}`));
+      await control('stack deploy shop --yes');
+      await eventually(async () => void (await inDatabase(home, 'psql -c "CREATE TABLE rows AS SELECT 7"')), HEAVY);
+      await control('data backup shop_pg');
+    }, LONG.timeout);
+
+    const hasAll = () =>
+      eventually(async () => {
+        expect(await inDatabase(fresh, 'psql -Atc "TABLE rows"; cat /etc/extra.conf')).toBe('7\nsetting');
+      }, HEAVY);
+
+    it('work on a node that has neither, without a flag', LONG, async () => {
+      await home.cutPower();
+      await join(fresh);
+      expect(await control('data restore --stack shop --yes')).not.toMatch(/EMPTY|NO BACKUP/);
+      await hasAll();
+    });
+
+    it('wait for a plain container that has mounted the volume during the download', LONG, async () => {
+      await inDatabase(fresh, 'psql -c "DELETE FROM rows"');
+      await control('data restore shop_pg --yes --detach');
+      await fresh.docker.ok(words('run --detach --name mine --volume shop_pg:/pg:ro busybox sleep 9999'));
+      await manager.swarmd.program.waitForOutput(/container mine uses volume shop_pg.*held up/, HEAVY);
+      await fresh.docker.ok(words('rm --force mine'));
+      await hasAll();
     });
   });
 

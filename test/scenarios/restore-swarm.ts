@@ -7,6 +7,7 @@ import {
   NAMESPACE_LABEL,
   Restores,
   ServiceSpecSchema,
+  type ContainerSpec,
   type Restore,
   type Task,
 } from '../../src/api/index.js';
@@ -19,6 +20,7 @@ import type { RpcChannel } from '../../src/rpc/index.js';
 import { SimCluster } from '../../src/sim/cluster.js';
 import type { SimScript } from '../../src/sim/executor.js';
 import { CONTROL_SOCKET, type SimMachine } from '../../src/sim/machine.js';
+import { by } from '../../src/store/index.js';
 
 /** A snapshot as the simulated repository lists it. Without a host, it is of the stack `shop` in this swarm. */
 interface Stored {
@@ -103,6 +105,17 @@ export class RestoreSwarm {
       await this.cluster.wait(this.cluster.control().createService({ spec }, { signal: NEVER }));
     }
     await this.cluster.step(3_000);
+  }
+
+  async change(name: string, edit: (container: ContainerSpec) => unknown): Promise<void> {
+    const [service] = this.cluster.view((tx) => tx.find('service', by.name(name)));
+    const spec = structuredClone(service?.spec);
+    const container = containerOfSpec(spec?.task);
+    assert(service !== undefined && container !== undefined);
+    edit(container);
+    const request = { serviceId: service.id, serviceVersion: service.meta?.version, spec };
+    await this.cluster.wait(this.cluster.control().updateService(request, { signal: NEVER }));
+    await this.cluster.step(20_000);
   }
 
   /** Starts a command at a manager. */

@@ -1,8 +1,18 @@
 import { describe, expect, it } from 'vitest';
 
-import { create, Restore_State, SwarmRepositorySchema } from '../../src/api/index.js';
+import {
+  create,
+  Mount_Type,
+  MountSchema,
+  Restore_State,
+  SecretReferenceSchema,
+  SwarmRepositorySchema,
+} from '../../src/api/index.js';
+import { NEVER } from '../../src/base/index.js';
 import { restores } from '../../src/features/backups/manager/restore-records.js';
 import { BACKUP_FAILURES, putSwarmRepository } from '../../src/features/backups/model/index.js';
+import { FOLDERS_LABEL } from '../../src/features/data/model/index.js';
+import { partTarget } from '../../src/features/data/model/sent-files.js';
 import type { SimMachine } from '../../src/sim/machine.js';
 import { SeededRandom } from '../../src/sim/random.js';
 import { by } from '../../src/store/index.js';
@@ -171,6 +181,66 @@ describe('a restore after the loss of a node', () => {
     swarm.cluster.start(swarm.home);
     expect(await command.end()).toMatchObject(failed('w2 is back with volume shop_pg'));
     expect([swarm.machineOf('shop_pg').name, swarm.extras()]).toEqual(['w2', []]);
+  });
+});
+
+describe('a restore after the mount of a database has changed', () => {
+  const mountAt = (swarm: RestoreSwarm, target: string) =>
+    swarm.change('shop_db', (container) => (container.mounts = container.mounts.map((one) => ({ ...one, target }))));
+  const isLeft = async (swarm: RestoreSwarm) => (await swarm.succeed('data ls')).out.includes('left by');
+
+  it('ends the finding with a dump, and remembers the mount that each set of files needs', async () => {
+    const swarm = await RestoreSwarm.start();
+    const seen: boolean[] = [];
+    for (const step of [
+      () => mountAt(swarm, '/var/lib/postgresql'),
+      () => swarm.succeed(RESTORE),
+      () => swarm.succeed(`${RESTORE} --undo`),
+      () => swarm.succeed(`${RESTORE} --undo`),
+      () => mountAt(swarm, '/var/lib/postgresql/data'),
+      () => swarm.succeed(`${RESTORE} --undo`),
+    ]) {
+      await step();
+      seen.push(await isLeft(swarm));
+    }
+    expect(seen).toEqual([true, false, true, false, true, false]);
+  });
+
+  it('keeps the finding with a snapshot of files', async () => {
+    const swarm = await RestoreSwarm.start();
+    await mountAt(swarm, '/var/lib/postgresql');
+    await swarm.succeed(`${RESTORE} --snapshot aa`);
+    expect(await isLeft(swarm)).toBe(true);
+  });
+});
+
+describe('a lost volume of a project without a backup', () => {
+  /** Archives of the file app.ini, as release 0.11.0 has sent them. */
+  const SETTING =
+    'Ck9KIq/4uHHT6AOP+s6qCRgtc7qxSC4MTPRR3QTEtm2PHIBbeyJwYXRoIjoiYXBwLmluaSIsImtpbmQiOiJmaWxlIiwibW9kZSI6NDIwLCJzaXplIjozfV0KYT0xAw==';
+  const PLACEHOLDER =
+    'WPcclK1pZhXfnxCSSw2JTMmmIR+Gh/3XBJv0xVNKnMAPG4BbeyJwYXRoIjoiYXBwLmluaSIsImtpbmQiOiJmaWxlIiwibW9kZSI6NDIwLCJzaXplIjowfV0KAw==';
+
+  it.each([
+    ['file.app.ini', 'always', 0, 'gets the deployed file again', SETTING],
+    ['file.app.ini', 'always', 1, 'has NO BACKUP, and starts EMPTY', PLACEHOLDER],
+    ['file.app.ini', 'once', 1, 'has NO BACKUP, and starts with ONLY the deployed files', SETTING],
+    ['folder.data', 'always', 1, 'has NO BACKUP, and starts with ONLY the deployed files', SETTING],
+  ] as const)('%s, sent %s, gives the exit code %i: it %s', async (key, sending, code, words, archive) => {
+    const swarm = await RestoreSwarm.start(1, { db: { volumes: ['pg'] }, web: { volumes: ['uploads'] } });
+    const source = `shop_${key}`;
+    const spec = { annotations: { name: 'sent' }, data: Buffer.from(archive, 'base64') };
+    const { secret } = await swarm.cluster.wait(swarm.cluster.control().createSecret({ spec }, { signal: NEVER }));
+    await swarm.change('shop_web', ({ labels, mounts, secrets }) => {
+      const target = { case: 'file', value: { name: partTarget(source, sending, 0), uid: '0', gid: '0' } } as const;
+      labels[FOLDERS_LABEL] = source;
+      mounts.push(create(MountSchema, { type: Mount_Type.VOLUME, source, target: '/sent' }));
+      secrets.push(create(SecretReferenceSchema, { secretId: secret?.id ?? '', secretName: 'sent', target }));
+    });
+    await swarm.lose(swarm.home);
+    const result = await swarm.run('data restore --stack shop --yes');
+    expect(result).toMatchObject({ code, err: expect.stringContaining(`${source} ${words}`) });
+    expect([result.out.includes('EMPTY'), swarm.machineOf(source) === swarm.home]).toEqual([false, code === 1]);
   });
 });
 

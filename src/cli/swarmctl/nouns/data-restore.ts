@@ -25,7 +25,7 @@ import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { jobNotes, repositoryOptions, repositoryTaskIn, type RepositoryFlags } from './data-backups.js';
-import { keptLines, planLines, resultLine, snapshotLines, stepText } from './restore-texts.js';
+import { keptLines, losesData, planLines, resultLine, snapshotLines, stepText } from './restore-texts.js';
 
 /** The flags that choose what the command does, and those that make no sense beside each. */
 const EXCLUDED = {
@@ -143,7 +143,7 @@ async function agree(session: Session, plan: PlanRestoreResponse, { volumes }: R
   if (plan.services.length > 0)
     await session.note(`for the switch, these get new tasks: ${listOf(plan.services, Infinity)}`);
   if (flags.yes !== true) return confirm(session, mode === RestoreMode.UNDO ? 'Go back?' : 'Restore, and switch over?');
-  const lacking = volumes.flatMap(({ lack, place }) => (lack === '' ? [] : (place?.volume ?? [])));
+  const lacking = volumes.filter(losesData).flatMap(({ place }) => place?.volume ?? []);
   if (lacking.length === 0 || flags.allowEmpty === true) return;
   throw refusal(`nothing was changed: to go on without the files of ${listOf(lacking, Infinity)}, add --allow-empty`);
 }

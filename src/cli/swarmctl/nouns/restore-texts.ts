@@ -1,5 +1,6 @@
 import {
   Restore_State,
+  RestoredVolume_Refill,
   RestoreMode,
   type BackupSnapshot,
   type Restore,
@@ -42,14 +43,26 @@ export function planLines(one: RestoredVolume, mode: RestoreMode): readonly stri
   const [what, ...cautions] = snapshot === undefined ? [] : snapshotLines({ ...one, snapshot });
   if (mode === RestoreMode.COPY) return [`restoring ${what}`, ...cautions];
   if (mode === RestoreMode.TEST) return [`testing on ${nodeName}: ${what}`, ...cautions];
-  const unrestored = one.hasFiles
-    ? `goes on with the files that ${nodeName} has under that name`
-    : `starts EMPTY on ${nodeName}`;
   const first =
     one.lack === ''
       ? `${place?.volume} on ${nodeName} gets ${what ?? 'back the files that its last restore has replaced'}`
-      : `${place?.volume} has NO BACKUP, and ${unrestored} (${one.lack})`;
+      : `${place?.volume} ${withoutSnapshot(one)}`;
   return [first, ...[...cautions, ...keptLines(one)].map((line) => `  ${line}`)];
+}
+
+/** Whether the user has to agree to go on without the volume's files. */
+export function losesData({ lack, refill }: RestoredVolume): boolean {
+  return lack !== '' && refill !== RestoredVolume_Refill.SETTING;
+}
+
+function withoutSnapshot(one: RestoredVolume): string {
+  const { nodeName, hasFiles, lack, refill } = one;
+  const kept = `goes on with the files that ${nodeName} has under that name`;
+  if (!losesData(one)) {
+    return `${hasFiles ? kept : `gets the deployed file again on ${nodeName}`}; what a service has changed in it has no backup`;
+  }
+  const start = refill === RestoredVolume_Refill.SENT_FILES ? 'with ONLY the deployed files' : 'EMPTY';
+  return `has NO BACKUP, and ${hasFiles ? kept : `starts ${start} on ${nodeName}`} (${lack})`;
 }
 
 /** Where the files are that the volume no longer has. */
@@ -77,12 +90,15 @@ export function stepText({ state, volumes, obstacle }: Restore): string {
 }
 
 /** One line for each volume of a restore that has succeeded. */
-export function resultLine({ place, snapshot, nodeName, lack, hasFiles }: RestoredVolume, mode: RestoreMode): string {
+export function resultLine(one: RestoredVolume, mode: RestoreMode): string {
+  const { place, snapshot, nodeName, lack, hasFiles, refill } = one;
   const { volume, incoming } = place ?? {};
   if (mode === RestoreMode.COPY) return `${incoming} is on ${nodeName}`;
   if (mode === RestoreMode.UNDO) return `${volume} has its earlier files again on ${nodeName}`;
-  if (snapshot === undefined)
-    return `${volume} is on ${nodeName}, ${hasFiles ? 'with what that node had' : 'and EMPTY'}: ${lack}`;
+  if (snapshot === undefined) {
+    const fresh = refill === RestoredVolume_Refill.NOTHING ? 'and EMPTY' : 'as it was deployed';
+    return `${volume} is on ${nodeName}, ${hasFiles ? 'with what that node had' : fresh}${losesData(one) ? `: ${lack}` : ''}`;
+  }
   if (mode === RestoreMode.REPLACE) return `${volume} is restored on ${nodeName}, as of ${snapshot.time}`;
   const seen = snapshot.kind === 'files' ? 'its files were written and verified' : 'the database has loaded it';
   return `snapshot ${shortId(snapshot as Snapshot)} of ${volume} can be restored: ${seen}`;

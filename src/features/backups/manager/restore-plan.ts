@@ -19,6 +19,7 @@ import { chooseSnapshot, lineageOf, seriesInStack, volumeMountsOf, type Snapshot
 import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
 import { placeApart, placeReplacements, placeReturns, volumesOfStack, type Planning } from './restore-places.js';
 import { checkAlone, placeOf } from './restore-records.js';
+import { refillOf } from './restore-refill.js';
 import { fillTask, sourceInStack, sourceOf } from './restore-sources.js';
 
 /** The jobs of all volumes are created in one transaction. */
@@ -177,7 +178,7 @@ export class RestorePlanner {
     const { mode } = this.request;
     if (mode === RestoreMode.COPY || mode === RestoreMode.TEST) return one;
     const { replacer } = this.deps;
-    const { nodeId, incoming } = placeOf(one);
+    const { volume, nodeId, incoming } = placeOf(one);
     const { exists } = await replacer.check(placeOf(one), this.signal);
     if (one.snapshot !== undefined) {
       const { freeBytes } = await replacer.on(nodeId, incoming, this.signal).ask({ case: 'measure', value: true });
@@ -185,7 +186,11 @@ export class RestorePlanner {
         throw refusal(`swarmd on ${one.nodeName} cannot reach its engine's directory: restore a copy with --as NAME`);
       }
     }
-    return { ...one, hasFiles: exists };
+    return {
+      ...one,
+      hasFiles: exists,
+      ...(one.lack !== '' && { refill: this.deps.store.view((tx) => refillOf(tx, volume)) }),
+    };
   }
 }
 

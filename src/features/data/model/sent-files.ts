@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { promisify } from 'node:util';
-import { brotliCompressSync, brotliDecompress, constants } from 'node:zlib';
+import { brotliCompressSync, brotliDecompress, brotliDecompressSync, constants } from 'node:zlib';
 
 import type { ContainerSpec, SecretReference } from '../../../api/index.js';
 import { invalid } from '../../../base/index.js';
@@ -31,6 +31,17 @@ export interface SentFile {
 
 export function folderVolumesOf(container: Pick<ContainerSpec, 'labels'> | undefined): readonly string[] {
   return container?.labels[FOLDERS_LABEL]?.split(',') ?? [];
+}
+
+/** The size of an archive's files in all. Undefined if it is damaged, or unpacks to more than `bytesMax`. */
+export function contentBytesOf(archive: Uint8Array, bytesMax: number): number | undefined {
+  try {
+    const plain = brotliDecompressSync(archive.subarray(DIGEST_BYTES), { maxOutputLength: bytesMax });
+    const index = JSON.parse(plain.toString('utf8', 0, plain.indexOf('\n'))) as readonly { size: number }[];
+    return index.reduce((sum, { size }) => sum + size, 0);
+  } catch {
+    return undefined;
+  }
 }
 
 /** An archive travels in secrets with such targets, which the node unpacks and does not mount. */

@@ -1,0 +1,27 @@
+import { containerOfSpec, RestoredVolume_Refill, stackOf } from '../../../api/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { folderOfVolume } from '../../compose/model/folder-names.js';
+import { contentBytesOf, partsOf } from '../../data/model/sent-files.js';
+
+const { NOTHING, SENT_FILES, SETTING } = RestoredVolume_Refill;
+
+/** A larger file is more likely data, and unpacking it would hold the leader up. */
+const SETTING_BYTES_MAX = 2 ** 20;
+
+/** What the first task puts into a new volume of this name, from the files that a deployment has sent. */
+export function refillOf(tx: ReadTransaction, volume: string): RestoredVolume_Refill {
+  for (const { spec } of tx.find('service', by.mountSource(volume))) {
+    const container = containerOfSpec(spec?.task);
+    if (container === undefined) continue;
+    const [data, settings] = [partsOf(container, volume, 'once'), partsOf(container, volume, 'always')];
+    if (data.length + settings.length === 0) continue;
+    const isFile = folderOfVolume(stackOf(spec) ?? '', volume)?.kind === 'file';
+    if (!isFile || settings.length !== 1) return SENT_FILES;
+    const archive = tx.get('secret', settings[0]?.secretId ?? '')?.spec?.data;
+    const bytes = archive && contentBytesOf(archive, SETTING_BYTES_MAX);
+    if (bytes === undefined) return SENT_FILES;
+    // An empty file, such as acme.json, is a placeholder for what its service writes.
+    return bytes > 0 ? SETTING : NOTHING;
+  }
+  return NOTHING;
+}
