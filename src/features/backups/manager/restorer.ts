@@ -8,18 +8,9 @@ import {
   type RestoredVolume,
   type Task,
 } from '../../../api/index.js';
-import {
-  Code,
-  errorText,
-  isSwarmError,
-  listOf,
-  LinkedController,
-  refusal,
-  sleep,
-  type Component,
-} from '../../../base/index.js';
+import { errorText, listOf, LinkedController, refusal, sleep, type Component } from '../../../base/index.js';
 import { runReconciler, type ReadTransaction, type Reconciler, type WriteTransaction } from '../../../store/index.js';
-import { isNodeLost } from '../../data/manager/index.js';
+import { finalRefusal, isFinalRefusal, isNodeLost, type Arrival } from '../../data/manager/index.js';
 import { isScratchName, nodeTrouble } from '../../data/model/index.js';
 import { halfFilled, mayHaveWritten } from '../model/reading-jobs.js';
 import { endedTask, removeJob } from './leader-job.js';
@@ -104,7 +95,7 @@ export class Restorer implements Component {
     try {
       await this.#useFilled(restore, signal);
     } catch (error) {
-      if (signal.aborted || !isSwarmError(error, Code.FAILED_PRECONDITION)) throw error;
+      if (signal.aborted || !isFinalRefusal(error)) throw error;
       await this.#fail(restore, error.message);
     }
   }
@@ -141,7 +132,7 @@ export class Restorer implements Component {
       await replacer.check(place, signal);
       const source = replacer.on(place.nodeId, place.incoming, signal);
       if (place.incoming === '' || (await source.ask({ case: 'inspect', value: true })).exists) continue;
-      throw refusal(`volume ${place.incoming} was removed from ${source.nodeName}`);
+      throw finalRefusal(`volume ${place.incoming} was removed from ${source.nodeName}`);
     }
     await this.#change(restore.id, (_, tx) => {
       checkNodes(tx, restore);
@@ -167,7 +158,8 @@ export class Restorer implements Component {
       const volumes = restore.volumes.map((one) => ({ ...one, hasFiles: isKept(one, withAside) }));
       putRestore(tx, random, { ...restore, ...this.#ended(Restore_State.DONE), volumes });
     };
-    await replacer.replace(restore.id, places, note, signal);
+    const arrivals = restore.volumes.map((one) => ({ ...placeOf(one), origin: originOf(restore, one) }));
+    await replacer.replace(restore.id, arrivals, note, signal);
     this.deps.log.info({ volumes: places.map(({ volume }) => volume) }, 'restored volumes');
   }
 
@@ -217,6 +209,11 @@ function changed({ volumes }: Restore, which: RestoredVolume, change: Partial<Re
   return volumes.map((one) => (placeOf(one).volume === placeOf(which).volume ? { ...one, ...change } : one));
 }
 
+function originOf(restore: Restore, { snapshot }: RestoredVolume): Arrival['origin'] {
+  if (modeOf(restore) === RestoreMode.UNDO) return 'undo';
+  return snapshot === undefined || snapshot.kind === 'files' ? 'files' : 'dump';
+}
+
 function isKept(one: RestoredVolume, withAside: readonly string[]): boolean {
   const { volume, incoming } = placeOf(one);
   return incoming === '' ? one.hasFiles : withAside.includes(volume);
@@ -226,9 +223,9 @@ function isKept(one: RestoredVolume, withAside: readonly string[]): boolean {
 function checkNodes(tx: ReadTransaction, { volumes }: Restore): void {
   for (const one of volumes) {
     const { volume, homeId, nodeId } = placeOf(one);
-    if (isNodeLost(tx, nodeId)) throw refusal(`node ${one.nodeName} is ${nodeTrouble(tx.get('node', nodeId))}`);
+    if (isNodeLost(tx, nodeId)) throw finalRefusal(`node ${one.nodeName} is ${nodeTrouble(tx.get('node', nodeId))}`);
     if (one.isHomeLost && !isNodeLost(tx, homeId)) {
-      throw refusal(`${one.homeName} is back with volume ${volume}, which is newer than its backup`);
+      throw finalRefusal(`${one.homeName} is back with volume ${volume}, which is newer than its backup`);
     }
   }
 }

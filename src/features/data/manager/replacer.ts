@@ -11,7 +11,8 @@ import {
   type VolumeReport,
   type VolumeSight,
 } from '../../../api/index.js';
-import { Code, isSwarmError, refusal, sleep } from '../../../base/index.js';
+import { Code, isSwarmError, refusal, sleep, SwarmError } from '../../../base/index.js';
+import { isNodeFailure } from '../../../rpc/index.js';
 import { removeResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import {
   byLastUse,
@@ -19,10 +20,13 @@ import {
   dataRecord,
   dataResourceName,
   isMoving,
+  lastServer,
   nodeTrouble,
   putDataRecord,
   servicesOf,
   tasksOfVolume,
+  volumeUsers,
+  withUses,
 } from '../model/index.js';
 import { assign } from './assign.js';
 import { checkHome, judged, wasRemoved } from './checks.js';
@@ -34,6 +38,11 @@ import { beingChanged, checkNoStrayTask } from './rules.js';
 import { evict, liveTasksOf, tasksTiedTo, withPresentPlacement } from './users.js';
 
 const SILENCE = { codes: [Code.ABORTED, Code.DEADLINE_EXCEEDED, Code.UNAVAILABLE], lookMs: 1_000, waitMsMax: 60_000 };
+
+export interface Arrival extends Replacement {
+  /** A dump was loaded through the database's present mount. An undo brings back what the last restore has replaced. */
+  readonly origin: 'files' | 'dump' | 'undo';
+}
 
 /** What a node has after its swap. */
 interface Outcome {
@@ -67,8 +76,9 @@ export class Replacer {
         return wasRemoved(isMoving(record) ? record : await checkHome(record, this.deps, signal));
       } catch (error) {
         signal.throwIfAborted();
+        const isSilent = isNodeFailure(error, 'unavailable') || SILENCE.codes.some((code) => isSwarmError(error, code));
         // Stock and older nodes cannot look.
-        if (!SILENCE.codes.some((code) => isSwarmError(error, code))) return wasRemoved(record);
+        if (!isSilent) return wasRemoved(record);
         if (clock.monotonicMs() >= endMs) throw error;
       }
     }
@@ -96,7 +106,7 @@ export class Replacer {
     this.deps.store.view((tx) => checkNoStrayTask(tx, target, state));
     if (incoming === '') return state;
     if (state.exists && !state.isPlain) {
-      throw refusal(`volume ${volume} has a driver or options on ${target.nodeName}: restore a copy with --as`);
+      throw finalRefusal(`volume ${volume} has a driver or options on ${target.nodeName}: restore a copy with --as`);
     }
     const user = state.users.find(({ isRunning, isTask }) => isRunning && !isTask);
     if (user === undefined) return state;
@@ -108,7 +118,7 @@ export class Replacer {
     for (const { volume, homeId, nodeId } of replacements) {
       const record = dataRecord(tx, volume);
       if (record !== undefined && isMoving(record)) throw beingChanged(record);
-      if ((record?.nodeId ?? '') !== homeId) throw refusal(`volume ${volume} has got another node meanwhile`);
+      if ((record?.nodeId ?? '') !== homeId) throw finalRefusal(`volume ${volume} has got another node meanwhile`);
       const present = record ?? create(DataRecordSchema, { volume, nodeId, isNew: true });
       putDataRecord(tx, this.deps.random, { ...present, restoreId, arriving: true });
     }
@@ -129,12 +139,12 @@ export class Replacer {
    */
   async replace(
     restoreId: string,
-    replacements: readonly Replacement[],
+    replacements: readonly Arrival[],
     note: (tx: WriteTransaction, withAside: readonly string[]) => void,
     signal: AbortSignal,
   ): Promise<void> {
     using _ = this.claims.claim(replacements.map(({ volume }) => volume));
-    const outcomes = new Map<Replacement, Outcome>();
+    const outcomes = new Map<Arrival, Outcome>();
     for (const one of replacements) outcomes.set(one, await this.#swap(restoreId, one, signal));
     const withAside = [...outcomes].flatMap(([{ volume }, { hasAside }]) => (hasAside ? volume : []));
     await this.deps.store.batch((batch) => {
@@ -173,12 +183,21 @@ export class Replacer {
   }
 }
 
+/** Ends a restore, because waiting would not help. After any other error it keeps its download, and tries again. */
+export function finalRefusal(message: string): SwarmError {
+  return new SwarmError(Code.FAILED_PRECONDITION, message, { details: { kind: 'final' } });
+}
+
+export function isFinalRefusal(error: unknown): error is SwarmError {
+  return isSwarmError(error) && error.details['kind'] === 'final';
+}
+
 export function isNodeLost(tx: ReadTransaction, nodeId: string): boolean {
   const trouble = nodeTrouble(tx.get('node', nodeId));
   return trouble === 'down' || trouble === 'removed';
 }
 
-function replaced(tx: ReadTransaction, restoreId: string, one: Replacement, { sight, hasAside }: Outcome): DataRecord {
+function replaced(tx: ReadTransaction, restoreId: string, one: Arrival, { sight, hasAside }: Outcome): DataRecord {
   const { volume, homeId, nodeId, aside } = one;
   const record = dataRecord(tx, volume) ?? create(DataRecordSchema, { volume });
   const hasLeft = homeId !== '' && homeId !== nodeId;
@@ -190,9 +209,13 @@ function replaced(tx: ReadTransaction, restoreId: string, one: Replacement, { si
     ...assigned(record, nodeId, used),
     restoreId: '',
     isNew: true,
-    replaced: hasLeft || hasAside ? create(ReplacedFilesSchema, { ...old, restoreId }) : undefined,
+    replaced:
+      hasLeft || hasAside ? create(ReplacedFilesSchema, { ...old, restoreId, server: lastServer(record) }) : undefined,
   };
-  return sight === undefined ? next : judged(next, sight);
+  const checked = sight === undefined ? next : judged(next, sight);
+  const earlier = record.replaced?.server;
+  const uses = { files: undefined, dump: [], undo: earlier && [earlier] }[one.origin];
+  return uses === undefined ? checked : withUses(tx, { ...checked, uses }, volumeUsers(tx));
 }
 
 /** Those that the engine would give the volume if a task created it. */

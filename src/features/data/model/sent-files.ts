@@ -1,6 +1,6 @@
 import { createHash, hash } from 'node:crypto';
 import { promisify } from 'node:util';
-import { brotliCompressSync, brotliDecompress, constants } from 'node:zlib';
+import { brotliCompressSync, brotliDecompress, brotliDecompressSync, constants } from 'node:zlib';
 
 import {
   create,
@@ -60,6 +60,17 @@ export interface Archive {
 
 export function folderVolumesOf(container: Pick<ContainerSpec, 'labels'> | undefined): readonly string[] {
   return container?.labels[FOLDERS_LABEL]?.split(',') ?? [];
+}
+
+/** The size of an archive's files in all. Undefined if it is damaged, or unpacks to more than `bytesMax`. */
+export function contentBytesOf(archive: Uint8Array, bytesMax: number): number | undefined {
+  try {
+    const plain = brotliDecompressSync(archive.subarray(DIGEST_BYTES), { maxOutputLength: bytesMax });
+    const index = JSON.parse(plain.toString('utf8', 0, plain.indexOf('\n'))) as readonly { size: number }[];
+    return index.reduce((sum, { size }) => sum + size, 0);
+  } catch {
+    return undefined;
+  }
 }
 
 /** An archive travels in secrets with such targets, which the node unpacks and does not mount. */
