@@ -13,6 +13,7 @@ const PROGRAMS = [
   { name: 'redis-server', version: '8', tests: 'the test of names in Compose projects' },
   { name: 'nginx', version: '1', tests: 'the test of names in Compose projects' },
   { name: 'docker-compose', version: '5', tests: 'the comparison with Compose' },
+  { name: 'shellcheck', version: '0.11', tests: 'the check of the backup scripts' },
 ];
 
 const FULL_RUN_PROGRAMS = [

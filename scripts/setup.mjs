@@ -28,11 +28,12 @@ async function build() {
     'scripts/bundle.mjs',
     'scripts/bundle-page.mjs',
     'scripts/generate-codecs.ts',
+    'scripts/generate-scripts.ts',
     'scripts/package/licences.ts',
     'tsconfig.json',
     'tsconfig.build.json',
     ...filesBelow('proto'),
-    ...filesBelow('src').filter((file) => !file.startsWith('src/api/gen/') && !file.endsWith('.test.ts')),
+    ...filesBelow('src').filter((file) => !file.startsWith('src/api/gen/') && !/\.(test|gen)\.ts$/.test(file)),
   ]);
   const isBuilt = existsSync(`${root}dist`) && existsSync(`${root}src/api/gen`) && readStamp('build') === sources;
   const { commit } = currentCommit();

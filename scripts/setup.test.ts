@@ -57,6 +57,7 @@ function checkout(more: Readonly<Record<string, string>> = {}, name = 'setup-'):
           'scripts/bundle.mjs',
           'scripts/bundle-page.mjs',
           'scripts/generate-codecs.ts',
+          'scripts/generate-scripts.ts',
           'scripts/package/licences.ts',
         )
         .map((name) => [name, '']),

@@ -9,7 +9,7 @@ import { BACKUP_FAILURES, parseSnapshots } from '../src/features/backups/model/i
 import { runCommand, type CommandResult } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import { IN_FULL_RUN } from './support/long-tests.js';
-import { requires, RESTIC } from './support/requirements.js';
+import { requires, RESTIC, SHELLCHECK } from './support/requirements.js';
 
 const LONG = { timeout: 240_000 };
 
@@ -19,6 +19,14 @@ echo "$*" >>"$BACKUP_ROOT/calls"
 case " $* " in *" backup "*) . "$BACKUP_ROOT/hook" ;; esac
 exec ${RESTIC} "$@"
 `;
+
+requires({ shellcheck: true })('the shell scripts of backups', () => {
+  it('pass ShellCheck', async () => {
+    const cwd = `${import.meta.dirname}/../src/features/backups/scripts`;
+    const files = (await readdir(cwd)).filter((file) => file.endsWith('.sh'));
+    expect(await runCommand(SHELLCHECK, ['--check-sourced', ...files], { cwd })).toMatchObject({ code: 0, stdout: '' });
+  });
+});
 
 requires({ dockerd: true, restic: true })('the script of backup jobs, under BusyBox', () => {
   const lab = useLab();
@@ -221,7 +229,7 @@ requires({ dockerd: true, restic: true })('the script of backup jobs, under Busy
       await put('calls', '');
       const { size, blocks } = await stat(`${await restored()}/moved`);
       expect([size, blocks * 512 < size / 4]).toEqual([2 ** 26, true]);
-      expect(await readFile(`${root}/calls`, 'utf8')).toMatch(/^--retry-lock \w+ restore /m);
+      expect(await readFile(`${root}/calls`, 'utf8')).toMatch(/^--retry-lock=\w+ restore /m);
       expect((await snapshots())[0]?.roomBytes).toBeLessThan(2 ** 20);
     });
 

@@ -1,4 +1,4 @@
-import { mkdir, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, symlink, writeFile } from 'node:fs/promises';
 
 import { beforeAll, describe, expect, it } from 'vitest';
 
@@ -32,7 +32,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
     beforeAll(async () => {
       const network = await lab.network();
       s3 = await startS3Server(lab, network.address);
-      host = await addSwarmd(lab, await startMachine(lab, network, 'm1'));
+      host = await addSwarmd(lab, await startMachine(lab, network, 'm1'), words('--listen-users :2376'));
       await importRestic(lab.makeDirectory(), [host.engine]);
       await host.docker.ok(words(`swarm init --advertise-addr ${host.address}`));
       await symlink(NEWEST_CLI, `${home}/docker`);
@@ -51,11 +51,15 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
 
     /** Deploys a project with the service `db` and the volume `data`. Each has a bucket of its own. */
     async function deploy(stack: string, db: object, more: object = {}, files: Record<string, string> = {}) {
+      await writeProject(stack, db, more, files);
+      await control(`stack deploy ${stack} --yes`, 0, `${home}/${stack}`);
+    }
+
+    async function writeProject(stack: string, db: object, more: object, files: Record<string, string> = {}) {
       const project = { services: { db }, volumes: { data: { labels: BACKED_UP } }, ...more };
       const all = { 'compose.yaml': JSON.stringify(project), 'restic.env': s3.resticEnv(stack), ...files };
       await mkdir(`${home}/${stack}`, { recursive: true });
       for (const [name, text] of Object.entries(all)) await writeFile(`${home}/${stack}/${name}`, text);
-      await control(`stack deploy ${stack} --yes`, 0, `${home}/${stack}`);
     }
 
     /** Runs a script in the database's container, until it succeeds. */
@@ -151,6 +155,25 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       expect(await snapshots(`${stack}_data`)).toMatchObject([{ kind: 'redis' }]);
     });
 
+    it("changes no file that the service's command writes", LONG, async () => {
+      await importDatabase('redis:8', lab.makeDirectory(), [host.engine]);
+      const script =
+        '[ -n "$$(ls /conf)" ] || echo "requirepass $$WORD" >/conf/redis.conf; exec redis-server /conf/redis.conf';
+      const db = {
+        image: 'redis:8',
+        command: ['sh', '-c', script],
+        environment: { WORD: 'plain' },
+        volumes: ['data:/data', 'conf:/conf'],
+      };
+      await deploy('conf', db, { volumes: { conf: {}, data: { labels: BACKED_UP } } });
+      await inDatabase('conf', 'redis-cli -e -a plain set k v');
+      await roundTrip('conf', 'redis-cli -e -a plain flushall');
+      expect(await inDatabase('conf', 'cat /conf/redis.conf; redis-cli -e -a plain get k')).toBe(
+        'requirepass plain\nv',
+      );
+      expect(await snapshots('conf_data')).toMatchObject([{ kind: 'redis' }]);
+    });
+
     it('brings back the documents of MongoDB', LONG, async () => {
       await importDatabase('mongo:8', lab.makeDirectory(), [host.engine]);
       await deploy('mongo', { image: 'mongo:8', volumes: ['data:/data/db'] });
@@ -184,6 +207,35 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
         /ended with code 3: \{\{no\}\} luck[^]*nothing was stored/,
       );
       expect(await snapshots('own_data')).toMatchObject([{ kind: 'custom', bytes: 30_000_000 }]);
+    });
+
+    it("runs no command of the role deploy in a service with an admin's bind mount", LONG, async () => {
+      await control(`user add ci --role deploy --stack shop --out ${home}/ci`);
+      const keys = ['ca', 'cert', 'key'].map((file) => `${file}=${home}/ci/${file}.pem`).join();
+      await runCommand(
+        NEWEST_CLI,
+        words(`--config ${home} context create ci --docker host=tcp://${host.address}:2376,${keys}`),
+      );
+      const asUser = (command: string, code = 0) => control(`--context ci ${command}`, code, `${home}/shop`);
+      const commands = withCommands('touch /host/by-ci; echo x', 'cat >/d/x');
+      await writeProject('shop', SLEEPER, commands);
+      await asUser('stack deploy shop --yes');
+      await asUser('data backup shop_data');
+
+      const mounted = lab.makeDirectory();
+      await host.docker.ok(words(`service update -d --mount-add type=bind,src=${mounted},dst=/host shop_db`));
+      await inDatabase('shop', 'test -d /host');
+      await writeProject('shop', {}, { ...commands, services: { reader: { ...SLEEPER, volumes: ['data:/d:ro'] } } });
+      const refusal = /user ci \(role deploy\): service shop_db.*a bind mount is only for the role admin/;
+      expect(await asUser('stack deploy shop --yes', 1)).toMatch(refusal);
+      expect(await asUser('data backup shop_data', 1)).toMatch(refusal);
+      expect(await control('data backup shop_data', 1)).toMatch(refusal);
+      expect(await control('data restore shop_data --test', 1)).toMatch(refusal);
+      expect(await readdir(mounted)).toEqual([]);
+
+      await host.docker.ok(words('service update -d --env-rm BACKUP_AUTHOR shop_data-backup'));
+      await control('data backup shop_data');
+      expect(await readdir(mounted)).toEqual(['by-ci']);
     });
 
     it('changes nothing if the load fails, or if swarmd restarts during a dump', LONG, async () => {

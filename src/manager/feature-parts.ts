@@ -24,7 +24,13 @@ import {
 } from '../features/proxy/manager/index.js';
 import { TunnelServer } from '../features/tunnels/manager/index.js';
 import { usageReadings, UsageServer } from '../features/usage/manager/index.js';
-import { ManagerUsers, permitsOf, UsersOneOffs, type ManagerUsersDeps } from '../features/users/manager/index.js';
+import {
+  judgeEntry,
+  ManagerUsers,
+  permitsOf,
+  UsersOneOffs,
+  type ManagerUsersDeps,
+} from '../features/users/manager/index.js';
 import { createClient, LocalChannel, type BoundService } from '../rpc/index.js';
 import type { MemoryStore } from '../store/index.js';
 import type { AgentRequests } from './agent-requests/index.js';
@@ -71,7 +77,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
   const { store, clock, random, log, group, security, checkTemplate, secretDrivers } = deps;
   const base = { store, clock, random, log };
   const logins = new LoginKeeper(deps);
-  const automation = new Automation({ ...base, check: checkStored }, goBackIfWanted);
+  const automation = new Automation({ ...base, check: checkStored, judgeEntry }, goBackIfWanted);
   const planning = createPlanning({ ...base, checkTemplate, automation, networkProblemsOf });
   const deployments = createDeployments({
     ...base,
@@ -92,6 +98,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
   const connect = (): LocalChannel => new LocalChannel(local(), () => security.peer, { clock });
   const restores = new RestoreServer({
     ...base,
+    judgeEntry,
     replacer: data.replacer,
     connectLogs: () => createClient(Logs, connect()),
   });

@@ -40,6 +40,7 @@ export interface Requirements {
   readonly compose5?: boolean;
   /** The server of PostgreSQL. */
   readonly postgres?: boolean;
+  readonly shellcheck?: boolean;
   /** The backup program restic. */
   readonly restic?: boolean;
   /** The S3 server MinIO, and the databases MariaDB and MongoDB. Only a full run installs them. */
@@ -90,6 +91,7 @@ export const COMPOSE = '/usr/bin/docker-compose';
 export const ETCD = '/usr/bin/etcd';
 export const ZOOKEEPER_JAR = '/usr/share/java/zookeeper.jar';
 export const TRAEFIK = '/var/cache/swarmkit-ts/traefik/bin/traefik';
+export const SHELLCHECK = '/var/cache/swarmkit-ts/shellcheck/bin/shellcheck';
 export const RESTIC = '/var/cache/swarmkit-ts/restic/bin/restic';
 export const REDIS = '/var/cache/swarmkit-ts/redis-server/bin';
 export const MINIO = '/var/cache/swarmkit-ts/minio-server/bin/minio';
@@ -198,6 +200,8 @@ export function missing(requirements: Requirements): readonly string[] {
   if (requirements.compose5 === true && !isExecutable(COMPOSE_5))
     reasons.push(`needs ${COMPOSE_5} (npm test installs it if micromamba exists)`);
   if (requirements.postgres === true && !existsSync(POSTGRES)) reasons.push('needs PostgreSQL (Debian: postgresql)');
+  if (requirements.shellcheck === true && !isExecutable(SHELLCHECK))
+    reasons.push(`needs ${SHELLCHECK} (npm test installs it if micromamba exists)`);
   if (requirements.restic === true && !isExecutable(RESTIC))
     reasons.push(`needs ${RESTIC} (npm test installs it if micromamba exists)`);
   if (requirements.dumps === true && ![MINIO, MONGODB, MARIADB].every((path) => existsSync(path)))

@@ -48,7 +48,7 @@ async function buildEarlier(lab: Lab, commit: string, cached: string): Promise<v
        ln -s "$repository/node_modules" .
        PATH=$source/node_modules/.bin:$PATH
        buf generate
-       node scripts/generate-codecs.ts
+       for generator in scripts/generate-*.ts; do node "$generator"; done
        tsc -p tsconfig.build.json --noCheck --declaration false --declarationDir null --sourceMap false
        node scripts/bundle.mjs
        ${COPY_PROGRAMS}`,

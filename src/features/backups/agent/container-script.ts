@@ -14,6 +14,8 @@ const END_OF_INPUT: TunnelPart = { case: 'endOfInput', value: true };
 export interface ContainerScript {
   readonly container: Pick<Controller, 'access'>;
   readonly script: string;
+  /** The values that it needs, each as NAME=value. */
+  readonly env?: readonly string[];
 }
 
 export interface Outcome {
@@ -68,13 +70,13 @@ export async function pipeScripts(
  * @param take gets the output, and ends the exchange with false.
  */
 async function exchange(
-  { container, script }: ContainerScript,
+  { container, script, env = [] }: ContainerScript,
   input: Handoff<TunnelPart>,
   take: (data: Uint8Array) => Promise<boolean>,
   signal: AbortSignal,
 ): Promise<Outcome> {
   const command = ['sh', '-c', 'eval "$SWARMKIT_SCRIPT"'];
-  const value = create(TaskExecSchema, { command, env: [`SWARMKIT_SCRIPT=${script}`], takesInput: true });
+  const value = create(TaskExecSchema, { command, env: [...env, `SWARMKIT_SCRIPT=${script}`], takesInput: true });
   let [code, errors]: [number | undefined, string] = [undefined, ''];
   try {
     if (container.access === undefined) throw new SwarmError(Code.UNIMPLEMENTED, 'the task cannot run commands');

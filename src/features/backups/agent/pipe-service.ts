@@ -1,6 +1,6 @@
 import type { Controller } from '../../../agent/exec/index.js';
-import type { BackupPipe } from '../../../api/index.js';
-import { Code, errorText, shellQuoted, SwarmError } from '../../../base/index.js';
+import type { BackupPipe, Task } from '../../../api/index.js';
+import { Code, errorText, SwarmError } from '../../../base/index.js';
 import { NO_SERVER, PIPE_DIRECTORY } from '../model/pipe.js';
 import { pipeScripts, runScript, type Outcome } from './container-script.js';
 import type { ScratchServer } from './scratch-server.js';
@@ -13,6 +13,16 @@ const AWAIT = `until [ -p ${PIPE_DIRECTORY}/data ]; do sleep 0.2; done; cd ${PIP
 
 const TAKE = `cd ${PIPE_DIRECTORY} && mkdir taken &&`;
 
+const TELL = `cd ${PIPE_DIRECTORY} && printf %s "$NOTES" >notes && printf %s "$VERDICT" >new && mv new verdict`;
+
+const NOT_JUDGED =
+  "the database's task has a spec for which the job's author has no permission: back up again when its update has ended";
+
+export interface LocalTask {
+  readonly task: Task;
+  readonly controller: Controller | undefined;
+}
+
 export interface PipeEnds {
   /** Of the task with restic. */
   readonly job: Controller;
@@ -20,8 +30,8 @@ export interface PipeEnds {
   readonly order: BackupPipe;
   /** For a load. */
   readonly scratch: ScratchServer | undefined;
-  /** For a dump: the controller of the service's task that runs on this node. */
-  readonly serving: (serviceId: string) => Controller | undefined;
+  /** For a dump: the service's task that runs on this node. */
+  readonly serving: (serviceId: string) => LocalTask | undefined;
 }
 
 /** Waits until the job's script is ready, passes the dump, and gives it the verdict. Repeat it if it throws. */
@@ -41,18 +51,19 @@ export async function servePipe(ends: PipeEnds, signal: AbortSignal): Promise<vo
     verdict = errorText(error);
     await scratch?.remove(signal);
   }
-  const [said, noted] = [verdict, notes].map((text) => shellQuoted(text.replaceAll('\0', '')));
-  const script = `cd ${PIPE_DIRECTORY} && printf %s ${noted} >notes && printf %s ${said} >new && mv new verdict`;
-  const told = await runScript({ container: job, script }, signal);
+  const env = [`VERDICT=${verdict}`, `NOTES=${notes}`].map((entry) => entry.replaceAll('\0', ''));
+  const told = await runScript({ container: job, script: TELL, env }, signal);
   if (told.code !== 0) throw failure('the verdict', told);
 }
 
 /** Returns what the dump's script wants the user to know. */
 async function dump({ job, taskId, order, serving }: PipeEnds, signal: AbortSignal): Promise<string> {
-  const container = order.server.case === 'serviceId' ? serving(order.server.value) : undefined;
-  if (container === undefined) {
+  const { server, specVersions } = order;
+  const { task, controller: container } = (server.case === 'serviceId' ? serving(server.value) : undefined) ?? {};
+  const isAllowed = specVersions.length === 0 || specVersions.includes(task?.specVersion?.index ?? 0n);
+  if (container === undefined || !isAllowed) {
     await runScript({ container: job, script: `${TAKE} : >data` }, signal);
-    throw new SwarmError(Code.NOT_FOUND, NO_SERVER);
+    throw new SwarmError(Code.ABORTED, container === undefined ? NO_SERVER : NOT_JUDGED);
   }
   const toRestic = { container: job, script: `${TAKE} cat >data` };
   const { source, sink, bytes } = await pipeScripts(

@@ -19,14 +19,14 @@ import {
 } from '../../../base/index.js';
 import { localVolumesOf } from '../../data/model/index.js';
 import { ORDER_VARIABLE, pipeIn, SCRATCH_FILES, SERVED_VARIABLE } from '../model/pipe.js';
-import { servePipe, type PipeEnds } from './pipe-service.js';
+import { servePipe, type LocalTask, type PipeEnds } from './pipe-service.js';
 import { ScratchServer, type ScratchDeps } from './scratch-server.js';
 
 const BACK_OFF = { baseMs: 0, factorMs: 500, maxMs: 10_000 };
 
 export interface PipeDeps extends ScratchDeps {
   /** All of this node. */
-  readonly tasks: () => readonly { readonly task: Task; readonly controller: Controller | undefined }[];
+  readonly tasks: () => readonly LocalTask[];
   readonly log: Logger;
 }
 
@@ -86,11 +86,11 @@ async function serve(ends: PipeEnds, { clock, log }: PipeDeps, signal: AbortSign
 }
 
 /** Each replica of a service may have a volume of its own. */
-function serverFor(job: Task, serviceId: string, { tasks }: PipeDeps): Controller | undefined {
+function serverFor(job: Task, serviceId: string, { tasks }: PipeDeps): LocalTask | undefined {
   const local = localVolumesOf(job);
   const running = tasks().filter(({ task }) => task.serviceId === serviceId && taskState(task) === TaskState.RUNNING);
   const hasVolume = (task: Task): boolean => localVolumesOf(task).some((volume) => local.includes(volume));
-  return running.find(({ task }) => local.length === 0 || hasVolume(task))?.controller;
+  return running.find(({ task }) => local.length === 0 || hasVolume(task));
 }
 
 /** restic's container learns that it is served, and gets nothing of the database. */

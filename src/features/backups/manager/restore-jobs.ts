@@ -3,6 +3,7 @@ import { Code, SwarmError, type Logger } from '../../../base/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
 import type { Replacer } from '../../data/manager/index.js';
 import { parseSnapshots, type Snapshot } from '../model/index.js';
+import type { JudgeEntry } from '../model/job-author.js';
 import { failureOf, logOf } from '../model/reading-jobs.js';
 import { resticTask } from '../model/restic-task.js';
 import { withLeaderJob, type LeaderJobDeps } from './leader-job.js';
@@ -10,6 +11,7 @@ import { withLeaderJob, type LeaderJobDeps } from './leader-job.js';
 export interface RestoreDeps extends LeaderJobDeps {
   readonly log: Logger;
   readonly replacer: Replacer;
+  readonly judgeEntry: JudgeEntry;
   readonly connectLogs: () => RpcClient<typeof Logs>;
 }
 

@@ -140,7 +140,7 @@ export class RestorePlanner {
         from: request.from,
       });
       const chosen = { ...one, ...rest, snapshot: create(BackupSnapshotSchema, snapshot) };
-      deps.store.view((tx) => fillTask(tx, request, chosen));
+      deps.store.view((tx) => fillTask(tx, request, chosen, deps.judgeEntry));
       return chosen;
     } catch (error) {
       if (mayLack && isSwarmError(error, Code.NOT_FOUND)) return lacking(error.message);

@@ -110,7 +110,8 @@ export class RestoreServer implements Component {
       if (one.snapshot === undefined) return one;
       const { volume, nodeId } = placeOf(one);
       const name = serviceNameFor(volume.slice(0, NAME_PART_MAX), 'restore');
-      return { ...one, jobId: createJob(tx, { name, task: fillTask(tx, request, one), nodeId }, this.#deps) };
+      const task = fillTask(tx, request, one, this.#deps.judgeEntry);
+      return { ...one, jobId: createJob(tx, { name, task, nodeId }, this.#deps) };
     });
     // What they say about these volumes is outdated from now on.
     for (const other of restores(tx)) {

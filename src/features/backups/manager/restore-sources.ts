@@ -3,18 +3,18 @@ import {
   Mount_Type,
   MountSchema,
   RestoreMode,
-  stackOf,
   type RestoredVolume,
   type RestoreRequest,
   type Service,
   type TaskSpec,
 } from '../../../api/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { serverOf } from '../model/database-server.js';
+import { entryOf, type JudgeEntry } from '../model/job-author.js';
 import {
   backedUpBy,
   jobFor,
   noRepository,
+  ownSeries,
   repositoryOfJob,
   settingsOf,
   swarmRepository,
@@ -27,17 +27,18 @@ import { placeOf } from './restore-records.js';
 /** Where the snapshots of a volume are. */
 export interface Source {
   readonly repository: TaskSpec;
-  /** Those of the volume's backup job, and its stack, if it has one. */
+  /** The volume's backup job, if it has one, and its settings. */
+  readonly job: Service | undefined;
   readonly settings: RunSettings | undefined;
-  readonly stack: string | undefined;
 }
 
 /** The given repository, or else that of the volume's job. Undefined if there is neither. */
 function ownSource(tx: ReadTransaction, volume: string, given: TaskSpec | undefined): Source | undefined {
   const job = jobFor(backupJobs(tx), volume);
-  const settings = job && settingsOf(job);
+  // In any repository but the job's own, a series that it has forged would lead to the data of another stack.
+  const settings = job && (given === undefined || ownSeries(job) !== undefined) ? settingsOf(job) : undefined;
   const repository = given ?? (job && settings && repositoryOfJob(tx, job));
-  return repository && { repository, settings, stack: stackOf(job?.spec) };
+  return repository && { repository, settings, job };
 }
 
 /** For one of a stack's volumes. A copy that takes the snapshots of another stack needs no job of its own. */
@@ -59,9 +60,14 @@ export function sourceOf(tx: ReadTransaction, volume: string, given: TaskSpec | 
 }
 
 /** The task that fills the incoming volume. It throws if the snapshot does not fit the volume's database. */
-export function fillTask(tx: ReadTransaction, request: RestoreRequest, one: RestoredVolume): TaskSpec {
+export function fillTask(
+  tx: ReadTransaction,
+  request: RestoreRequest,
+  one: RestoredVolume,
+  judge: JudgeEntry,
+): TaskSpec {
   const { volume, incoming } = placeOf(one);
-  const { repository, settings, stack } = sourceOf(tx, volume, request.repository);
+  const { repository, settings, job } = sourceOf(tx, volume, request.repository);
   // People still ask by the first name for a volume that a file has renamed.
   const served = request.mode === RestoreMode.REPLACE ? volume : (settings?.volume ?? volume);
   return resticTask(
@@ -70,7 +76,7 @@ export function fillTask(tx: ReadTransaction, request: RestoreRequest, one: Rest
       kind: 'fill',
       snapshot: one.snapshot as Snapshot,
       mount: create(MountSchema, { type: Mount_Type.VOLUME, source: incoming }),
-      server: serverOf(tx, served, stack),
+      ...entryOf(tx, served, job, judge),
       load: settings?.load,
       isForeign: one.isForeign,
     },

@@ -132,6 +132,11 @@ export const BACKUP_FAILURES = {
     why: 'the repository is damaged, or could not be read',
     remedy: 'run restic check with its restic.env, and follow its advice',
   },
+  notAllowed: {
+    exitCode: 124,
+    why: "the user who wrote the backup job may not run commands in the volume's service",
+    remedy: 'let an admin deploy the job',
+  },
 } as const satisfies Readonly<Record<string, BackupFailure>>;
 
 /** Undefined if the task did not end with one of the script's codes. */

@@ -2,7 +2,6 @@ import {
   containerOfSpec,
   create,
   PlacementSchema,
-  stackOf,
   TaskSpecSchema,
   taskState,
   TaskState,
@@ -11,8 +10,8 @@ import {
 } from '../../../api/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { localVolumeSources } from '../../data/model/index.js';
-import { volumeMountsOf } from './backup-job.js';
-import { serverOf } from './database-server.js';
+import { backedUpBy, volumeMountsOf } from './backup-job.js';
+import { entryOf, type JudgeEntry } from './job-author.js';
 import { runsBackup, settingsOf } from './job-settings.js';
 import { BACKUP_PIPE_LABEL } from './labels.js';
 import { resticTask, withContainer } from './restic-task.js';
@@ -20,32 +19,32 @@ import { lineageOf } from './series.js';
 import { hasOwnRepository, repositoryOfJob, usesSwarmKeys } from './swarm-repository.js';
 
 /** The variables that the leader adds to those of a job. */
-const ADDED_VARIABLE = /^BACKUP_(SWARM|KIND|DIRECTORY|PIPE)=/;
+const ADDED_VARIABLE = /^BACKUP_(SWARM|KIND|DIRECTORY|PIPE|REFUSAL|AUTHOR)=/;
 
 /**
  * The task for the next run of a cron job. That of a backup job gets the program of this release, whichever release has
  * written the job. Other jobs keep their own.
  */
-export function taskOfRun(tx: ReadTransaction, job: Service): TaskSpec | undefined {
+export function taskOfRun(tx: ReadTransaction, job: Service, judge?: JudgeEntry): TaskSpec | undefined {
   const declared = job.spec?.task;
-  const settings = settingsOf(job);
+  const settings = backedUpBy(job) === undefined ? undefined : settingsOf(job);
   const mount = volumeMountsOf(declared).find(
     ({ source, target }) => source === settings?.volume && target === settings.path,
   );
   const repository = mount && repositoryOfJob(tx, job);
   if (declared === undefined || settings === undefined || mount === undefined || repository === undefined)
     return declared;
-  const server = serverOf(tx, settings.volume, stackOf(job.spec));
+  const entry = entryOf(tx, settings.volume, job, judge);
   const swarm = lineageOf(tx).at(-1);
   const { restart, resources, placement = create(PlacementSchema) } = declared;
   const task = resticTask(
     { task: { ...repository, restart, resources } },
-    { kind: 'backup', settings, mount, swarm, server },
+    { kind: 'backup', settings, mount, swarm, ...entry },
   );
   // A local volume brings the run to the database's node by itself.
   const needsNode =
     containerOfSpec(task)?.labels[BACKUP_PIPE_LABEL] && !localVolumeSources(task).includes(settings.volume);
-  const serving = needsNode && server ? tx.find('task', by.service(server.service.id)) : [];
+  const serving = needsNode && entry.server ? tx.find('task', by.service(entry.server.service.id)) : [];
   const nodeId = serving.find((one) => taskState(one) === TaskState.RUNNING)?.nodeId;
   if (nodeId === undefined) return { ...task, placement: declared.placement };
   return { ...task, placement: { ...placement, constraints: [...placement.constraints, `node.id==${nodeId}`] } };

@@ -16,7 +16,6 @@ import {
   type Service,
   type TaskSpec,
 } from '../../../api/index.js';
-import { commandLine } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { CRON_LABEL } from '../../automation/model/index.js';
 import {
@@ -59,7 +58,7 @@ export interface DatabaseServer {
 
 /**
  * Of the services that write to the volume, the one that looks most like its database.
- * @param stack only its services count, because the job's owner gets to run commands in the container.
+ * @param stack only its services count. Whether a job may enter the service, `entryOf` decides.
  */
 export function serverOf(tx: ReadTransaction, volume: string, stack?: string): DatabaseServer | undefined {
   const [record] = tx.find('resource', by.name(dataResourceName(volume))).map(dataRecordIn);
@@ -80,16 +79,6 @@ export function serverOf(tx: ReadTransaction, volume: string, stack?: string): D
       }),
     );
   return writers.sort((a, b) => b.likeness - a.likeness || (nameOf(a.service) < nameOf(b.service) ? -1 : 1))[0];
-}
-
-/** What starts the server, as a shell reads it. */
-export function serverLine({ service }: DatabaseServer): string {
-  const { command = [], args = [] } = containerOfSpec(service.spec?.task) ?? {};
-  const words = [...command, ...args];
-  const script = words.find((_, at) => /^-\w*c$/.test(words[at - 1] ?? '') && words[at - 2]?.endsWith('sh'));
-  return (
-    script ?? commandLine(words.flatMap((word) => /^(--requirepass|--port)[ =](.*)/s.exec(word)?.slice(1) ?? word))
-  );
 }
 
 /** The database on a new volume, with its settings, but with no network and nothing else that it could write to. */

@@ -1,6 +1,6 @@
 import { unescape } from 'node:querystring';
 
-import { containerOfSpec, type ContainerSpec, type Service } from '../../../api/index.js';
+import { containerOfSpec, type ContainerSpec, type Service, type ServiceSpec } from '../../../api/index.js';
 import { CRON_DEADLINE_LABEL, CRON_LABEL } from '../../automation/model/index.js';
 import { BACKUP_OF_LABEL } from './labels.js';
 import type { Series } from './series.js';
@@ -12,6 +12,9 @@ export const SECRET_FILE = 'restic.env';
 
 /** The last word of the command of every release's jobs. */
 export const PROGRAM_NAME = 'swarmkit-backup';
+
+/** Managers set it in a job that the role deploy writes. Earlier ones would refuse that role a label that is new. */
+export const AUTHOR_VARIABLE = 'BACKUP_AUTHOR';
 
 /** With `last`, a backup by hand does not push out the good one of the same day. */
 export const KEEP_DEFAULT = 'last=10,daily=7,weekly=4,monthly=6';
@@ -81,6 +84,11 @@ export function settingsOf({ spec }: Pick<Service, 'spec'>): RunSettings | undef
   const [dump, load] = ['DUMP', 'LOAD'].map((name) => unescape(valueOf(name)) || undefined);
   const turn = Number.parseInt(valueOf('TURN'), 10) / TURN_SECONDS || 0;
   return { ...series, volume, keep, allowsChanges: valueOf('CHANGING') === 'allow', turn, dump, load };
+}
+
+/** The user with whose rights a job dumps and loads. Undefined for the job of an admin, or of an earlier release. */
+export function authorOf(spec: ServiceSpec | undefined): string | undefined {
+  return variableIn(containerOfSpec(spec?.task)?.env ?? [], AUTHOR_VARIABLE);
 }
 
 /** Whether it is the backup program, of this or an earlier release. */

@@ -11,12 +11,14 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
-import { scratchServer, serverLine, type DatabaseServer } from './database-server.js';
+import { BACKUP_FAILURES } from './backup-failures.js';
+import { scratchServer, type DatabaseServer } from './database-server.js';
 import { DUMP_PROGRAMS, scriptOf } from './dump-programs.js';
 import { jobEnvironment, type RunSettings } from './job-settings.js';
 import { BACKUP_LOAD_LABEL } from './labels.js';
 import { pipeParts, SCRATCH_FILES } from './pipe.js';
 import { ENTRYPOINT, RESTORE_ROOT } from './script.js';
+import { serverSettings } from './server-settings.js';
 import { shortId, type Snapshot } from './snapshots.js';
 
 export interface Repository {
@@ -24,24 +26,29 @@ export interface Repository {
   readonly task: TaskSpec;
 }
 
-export interface Backup {
+/** From `entryOf`: the service that dumps and loads a volume, and whether the job may run commands there. */
+export interface Entry {
+  readonly server?: DatabaseServer | undefined;
+  /** As in the order for the node. */
+  readonly specVersions?: readonly bigint[];
+  readonly refusal?: string;
+}
+
+export interface Backup extends Entry {
   readonly kind: 'backup';
   readonly settings: RunSettings;
   /** Has the volume's driver and options. */
   readonly mount: Mount;
-  /** Both are absent in a stored job, whose task only an earlier leader runs as it is. */
+  /** It and the server are absent in a stored job, whose task only an earlier leader runs as it is. */
   readonly swarm?: string | undefined;
-  readonly server?: DatabaseServer | undefined;
 }
 
 /** Ends with 0 only when the volume is whole, and no server runs on it. */
-export interface Fill {
+export interface Fill extends Entry {
   readonly kind: 'fill';
   readonly snapshot: Snapshot;
   /** Of the new volume. Its target does not matter. */
   readonly mount: Mount;
-  /** From `serverOf`. A dump needs it. */
-  readonly server?: DatabaseServer | undefined;
   /** The command in the volume's label, from the settings of its job. */
   readonly load?: string | undefined;
   readonly isForeign?: boolean;
@@ -102,19 +109,23 @@ function partsOf(action: ResticAction): Parts {
   }
 }
 
-function backupParts({ settings, mount, swarm, server }: Backup): Parts {
+function backupParts({ settings, mount, swarm, server, specVersions = [], refusal: refused }: Backup): Parts {
   const files = {
     args: ['backup'],
     env: { ...jobEnvironment(settings), ...(swarm && { BACKUP_SWARM: swarm }) },
     mount: { ...mount, source: settings.volume, target: settings.path, readonly: true },
   };
-  const script = settings.dump ?? (server?.program && scriptOf(server.program, 'dump', serverLine(server)));
+  const script = settings.dump ?? (server?.program && scriptOf(server.program, 'dump', settingsIn(server)));
   if (script === undefined || swarm === undefined) return files;
   const kind = settings.dump === undefined ? (server?.program?.kind ?? '') : 'custom';
+  const env = { ...files.env, BACKUP_KIND: kind, BACKUP_DIRECTORY: server?.directory ?? '' };
+  // Nodes would take double braces for a template.
+  if (refused !== undefined) return { ...files, env: { ...env, BACKUP_REFUSAL: refused.replace(/\{+/g, '{') } };
+  const target = { case: 'serviceId', value: server?.service.id ?? '' } as const;
   return {
     ...files,
-    env: { ...files.env, BACKUP_KIND: kind, BACKUP_DIRECTORY: server?.directory ?? '' },
-    order: create(BackupPipeSchema, { server: { case: 'serviceId', value: server?.service.id ?? '' }, script }),
+    env,
+    order: create(BackupPipeSchema, { server: target, script, specVersions: [...specVersions] }),
   };
 }
 
@@ -127,12 +138,13 @@ function fillParts(fill: Fill): Parts {
   };
 }
 
-function loadOrder({ snapshot, mount, server, load, isForeign }: Fill): BackupPipe {
+function loadOrder({ snapshot, mount, server, load, isForeign, refusal: refused }: Fill): BackupPipe {
   const wanted = DUMP_PROGRAMS.find(({ kind }) => kind === snapshot.kind);
   const fact = `snapshot ${shortId(snapshot)} is a dump ${wanted ? `of ${wanted.database?.name}` : "by a command of the volume's"}`;
   if (server === undefined) {
     throw refusal(`${fact}, and no service that could load it mounts the volume: deploy the stack first`);
   }
+  if (refused !== undefined) throw refusal(`${fact}, and ${BACKUP_FAILURES.notAllowed.why}: ${refused}`);
   const { program, service } = server;
   if (wanted !== undefined && wanted !== program) {
     const other = program?.database?.name ?? 'no such database';
@@ -140,16 +152,20 @@ function loadOrder({ snapshot, mount, server, load, isForeign }: Fill): BackupPi
       `${fact}, but service ${nameOf(service)} runs ${other}: choose another snapshot, or change the service`,
     );
   }
-  const line = serverLine(server);
-  const script = wanted === undefined ? load : `FOREIGN=${isForeign ? 'yes' : ''} ${scriptOf(wanted, 'load', line)}`;
+  const settings = [...settingsIn(server), ...(isForeign ? ['text', 'yes', 'is', 'foreign'] : [])];
+  const script = wanted === undefined ? load : scriptOf(wanted, 'load', settings);
   if (script === undefined) throw refusal(`${fact}: give the volume the label ${BACKUP_LOAD_LABEL}, and deploy`);
   return create(BackupPipeSchema, {
     server: { case: 'scratch', value: scratchServer(server, mount) },
     script,
-    readyScript: program === undefined ? '' : scriptOf(program, 'ready', line),
+    readyScript: program === undefined ? '' : scriptOf(program, 'ready', settings),
     restarts: wanted?.restarts === true,
     serviceName: nameOf(service),
   });
+}
+
+function settingsIn({ service }: DatabaseServer): readonly string[] {
+  return serverSettings(containerOfSpec(service.spec?.task));
 }
 
 /** A node gets only the secrets and configs that its tasks refer to. */

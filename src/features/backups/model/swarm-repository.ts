@@ -3,7 +3,6 @@ import {
   create,
   Mount_Type,
   recordKind,
-  stackOf,
   SwarmRepositorySchema,
   TaskSpecSchema,
   type Service,
@@ -13,8 +12,8 @@ import {
 } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
 import { by, putResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import { CRON_OF_LABEL, ONE_OFF_OF_LABEL } from '../../automation/model/labels.js';
-import { backedUpBy } from './backup-job.js';
+import { ONE_OFF_OF_LABEL } from '../../automation/model/labels.js';
+import { backedUpBy, ownSeries } from './backup-job.js';
 import { SECRET_FILE } from './job-settings.js';
 
 export const SWARM_REPOSITORY_KIND = { name: 'com.swarmkit.backup.repository', description: "The swarm's repository" };
@@ -60,7 +59,8 @@ export function taskWithKeys({ secretId, secretName, image }: SwarmRepository): 
  */
 export function repositoryOfJob(tx: ReadTransaction, job: Pick<Service, 'spec'>): TaskSpec | undefined {
   if (hasOwnRepository(job.spec)) return ownRepository(job);
-  return keepsToOwnSeries(job.spec) ? swarmRepository(tx) : undefined;
+  // A job with a forged series would expire the snapshots of another stack.
+  return SERIES_PATH.test(ownSeries(job)?.path ?? '') ? swarmRepository(tx) : undefined;
 }
 
 export function hasOwnRepository(spec: ServiceSpec | undefined): boolean {
@@ -76,19 +76,6 @@ export function usesSwarmKeys(task: TaskSpec | undefined): boolean {
 export function isSession(spec: ServiceSpec | undefined): boolean {
   const { name = '', labels = {} } = spec?.annotations ?? {};
   return name.startsWith(`${SESSION_NAME}-`) && labels[ONE_OFF_OF_LABEL] === '' && usesSwarmKeys(spec?.task);
-}
-
-/** In the swarm's repository, a job with a forged series would expire the snapshots of another stack. */
-function keepsToOwnSeries(spec: ServiceSpec | undefined): boolean {
-  const env = containerOfSpec(spec?.task)?.env ?? [];
-  const valuesOf = (name: string): readonly string[] =>
-    env.flatMap((entry) => (entry.startsWith(`${name}=`) ? entry.slice(name.length + 1) : []));
-  const [hosts, paths, stack] = [valuesOf('BACKUP_HOST'), valuesOf('BACKUP_PATH'), stackOf(spec)];
-  const labels = spec?.annotations?.labels ?? {};
-  // Only admins create other services outside a stack.
-  if (labels[ONE_OFF_OF_LABEL] !== undefined || labels[CRON_OF_LABEL] !== undefined) return false;
-  if (hosts.length === 0 || (stack !== undefined && hosts.some((host) => host !== stack))) return false;
-  return paths.length > 0 && paths.every((path) => SERIES_PATH.test(path));
 }
 
 export function ownRepository(job: Pick<Service, 'spec'>): TaskSpec | undefined {

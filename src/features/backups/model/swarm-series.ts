@@ -1,6 +1,7 @@
 import { readJson } from '../../../base/index.js';
 import { BACKUP_FAILURES } from './backup-failures.js';
 import { entrypointWith } from './script.js';
+import { SWARM_SH } from './scripts.gen.js';
 
 /** Of the snapshots of the swarm's state and images. No stack has a dot in its name. */
 export const STATE_HOST = 'swarm.state';
@@ -8,34 +9,11 @@ export const STATE_HOST = 'swarm.state';
 /** A backup follows each change, so the last ones may all be of one afternoon. */
 export const STATE_KEEP = ['--keep-last=24', '--keep-daily=7', '--keep-weekly=4', '--keep-monthly=6'];
 
-const { notStored, unreachable, noRepository, notExpired } = BACKUP_FAILURES;
-
-/**
- * The input of `store` is in frames: a line with a length, and that many bytes. Only a length of 0 ends it well, so a
- * stream that is cut off leaves no snapshot. `expire` waits for no lock: the next backup makes up for it.
- */
-const FUNCTIONS = `
-open() { check_mounted; create; }
-list() {
-  is_there || fail ${noRepository.exitCode} '${noRepository.why}'
-  run restic --no-lock snapshots --json --host ${STATE_HOST} || fail ${unreachable.exitCode} '${unreachable.why}'
-}
-store() {
-  frames='exec <&3; while read -r size; do [ "$size" = 0 ] && exit; dd bs="$size" count=1 iflag=fullblock 2>/dev/null; done; exit 1'
-  exec 3<&0
-  run restic --quiet --retry-lock 10m backup --host ${STATE_HOST} --tag "$2" --stdin-filename "$1" \\
-    --stdin-from-command -- sh -c "$frames" || fail ${notStored.exitCode} '${notStored.why}'
-}
-expire() {
-  run restic --quiet "$@"
-  case $? in 0) ;; 11) run restic unlock ;; *) fail ${notExpired.exitCode} '${notExpired.why}' ;; esac
-}
-fetch() { run restic --no-lock dump "$1" "$2" || fail ${unreachable.exitCode} '${unreachable.why}'; }
-`;
+const { unreachable, noRepository } = BACKUP_FAILURES;
 
 /** Its arguments are `open`, `list`, `store FILE TAG`, `expire ARGUMENTS_OF_RESTIC…` or `fetch ID PATH`. */
 export function swarmProgram(): readonly string[] {
-  return entrypointWith(FUNCTIONS);
+  return entrypointWith(SWARM_SH);
 }
 
 /** The swarm's state, or one of its built images. */

@@ -1,19 +1,23 @@
-import { containerOfSpec, type Service } from '../../../api/index.js';
+import { stackOf, type Service } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
-import { backedUpBy } from './backup-job.js';
-import { SECRET_FILE, seriesIn } from './job-settings.js';
+import { backedUpBy, ownSeries } from './backup-job.js';
+import { authorOf, SECRET_FILE } from './job-settings.js';
 import { usualName } from './series.js';
 
-/** Of several jobs the newest: a renamed stack may have left one. */
+/** Of several jobs the newest: a renamed stack may have left one. That of a user who was only granted the volume comes last. */
 export function jobOfVolume(jobs: readonly Service[], volume: string): Service | undefined {
   const version = ({ meta }: Service): bigint => meta?.version?.index ?? 0n;
-  return jobs.filter((job) => backedUpBy(job) === volume).sort((a, b) => Number(version(b) - version(a)))[0];
+  const isGuest = ({ spec }: Service): boolean =>
+    authorOf(spec) !== undefined && !volume.startsWith(`${stackOf(spec)}_`);
+  return jobs
+    .filter((job) => backedUpBy(job) === volume)
+    .sort((a, b) => Number(isGuest(a)) - Number(isGuest(b)) || Number(version(b) - version(a)))[0];
 }
 
 /** A file may have given the job's volume the name of a restored copy, and people still ask by the first. */
 export function jobFor(jobs: readonly Service[], volume: string): Service | undefined {
-  const hadName = ({ spec }: Service): boolean => {
-    const series = seriesIn(containerOfSpec(spec?.task)?.env ?? []);
+  const hadName = (job: Service): boolean => {
+    const series = ownSeries(job);
     return series !== undefined && usualName(series) === volume;
   };
   return jobOfVolume(jobs, volume) ?? jobs.find(hadName);

@@ -8,8 +8,6 @@ export interface Database {
   readonly marks: readonly (readonly string[])[];
   /** For a mark that is a single file: all else that the volume may have, or the file is only an upload or a copy. */
   readonly onlyFiles?: RegExp;
-  /** A file that is not empty while its server runs. A copy of the files is of no use then. */
-  readonly liveFile?: string;
   /** Where its images and packages keep the files. */
   readonly paths: RegExp;
   /** The same, but other programs use this path too, so it counts only for the database's own. */
@@ -26,7 +24,6 @@ export const DATABASES: readonly Database[] = [
   {
     name: 'PostgreSQL',
     marks: [['PG_VERSION', 'global', 'base']],
-    liveFile: 'postmaster.pid',
     paths: /^\/(var\/lib\/(postgresql|pgsql)(\/(data|pgdata|\d+)(\/.*)?)?|bitnami\/postgresql|home\/postgres\/pgdata)$/,
     programs: ['postgres', 'postmaster', 'patroni'],
     images: /^(postgres|postgresql|postgis|pgvector|pgvecto-rs|pgautoupgrade|timescaledb|timescaledb-ha)$/,
@@ -38,7 +35,6 @@ export const DATABASES: readonly Database[] = [
       ['ibdata1', 'mysql'],
       ['aria_log_control', 'mysql'],
     ],
-    liveFile: 'ibtmp1',
     paths: /^\/(var\/lib\/mysql|bitnami\/(mysql|mariadb))$/,
     programs: ['mysqld', 'mysqld_safe', 'mariadbd', 'mariadbd-safe'],
     images: /^(mysql|mysql-server|mariadb|percona|percona-server)$/,
@@ -47,7 +43,6 @@ export const DATABASES: readonly Database[] = [
   {
     name: 'MongoDB',
     marks: [['WiredTiger', 'mongod.lock']],
-    liveFile: 'mongod.lock',
     paths: /^\/(data\/db|var\/lib\/mongo(db)?|bitnami\/mongodb)$/,
     programs: ['mongod'],
     images: /^(mongo|mongodb|mongodb-community-server|percona-server-mongodb)$/,

@@ -17,6 +17,8 @@ export type NamedTable = 'service' | 'network' | 'secret' | 'config';
 export interface Permits {
   /** @param old undefined for a new object. */
   change<T extends NamedTable>(table: T, old: Objects[T] | undefined, spec: Objects[T]['spec']): void;
+  /** The spec as it is stored: a backup job names the user who wrote it. */
+  signed(spec: ServiceSpec, old: Service | undefined): ServiceSpec;
   removal(serviceId: string): void;
   rollback(revision: number): void;
 }

@@ -43,7 +43,7 @@ export function wishFor(
   const old = found !== undefined && stackOf(found.spec) === stack ? found : undefined;
   const spec = forced(withIds(tx, declared), old?.spec?.task?.forceUpdate ?? 0n);
   permits?.change('service', old, spec);
-  return { serviceId: old?.id ?? '', spec };
+  return { serviceId: old?.id ?? '', spec: permits?.signed(spec, old) ?? spec };
 }
 
 /** Leaves a service alone that is as declared and well. So it keeps its previous spec, and no change is reported. */

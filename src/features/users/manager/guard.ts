@@ -104,6 +104,7 @@ function withFetched(local: Facts, fetched: ReadonlyMap<string, readonly object[
   };
   return {
     proxy: () => local.proxy(),
+    enteredBy: (job) => local.enteredBy(job),
     all: (table) => listOf(table) ?? local.all(table),
     get: ((table: JudgedTable, id: string) => {
       const list = listOf(table, id);

@@ -1,9 +1,17 @@
-import type { DescMethod, DescService, MessageInitShape, MessageShape } from '@bufbuild/protobuf';
+import {
+  isMessage,
+  type DescMethod,
+  type DescService,
+  type Message,
+  type MessageInitShape,
+  type MessageShape,
+} from '@bufbuild/protobuf';
 
 import {
   CheckRemovalResponseSchema,
   Control,
   create,
+  CreateServiceRequestSchema,
   masked,
   ServiceSpecSchema,
   textMask,
@@ -21,6 +29,7 @@ import {
 import { Code, isSwarmError, relay } from '../../../base/index.js';
 import type { CallOptions, RpcClient } from '../../../rpc/index.js';
 import { usesSwarmKeys } from '../../backups/model/index.js';
+import { writtenBy } from '../../backups/model/job-author.js';
 import type { Guard } from './guard.js';
 import { hiddenCluster, hiddenNode, hiddenOnce, hiddenService, hiddenTask } from './hidden-from-users.js';
 import { withStoredLogin } from './hidden-logins.js';
@@ -58,11 +67,23 @@ export function guardedControl(guard: Guard): ControlClient {
     name,
     async (given, options) => {
       const request = create<DescMethod['input']>(Control.method[name as keyof Methods].input, given);
-      await guard.allow((asker) => judge(asker, request as never), options);
-      return (guard.swarm.control[name as keyof Methods] as Call)(markedAs(guard.user, request), options);
+      let allowed = request;
+      await guard.allow((asker) => {
+        judge(asker, request as never);
+        allowed = signed(asker, request);
+      }, options);
+      return (guard.swarm.control[name as keyof Methods] as Call)(markedAs(guard.user, allowed), options);
     },
   ]);
   return { ...refusingClient(Control, guard), ...reads(guard), ...Object.fromEntries(changes) };
+}
+
+/** Names the user in a request that writes a backup job. */
+function signed<T extends Message>({ user, facts }: Asker, request: T): T {
+  const isUpdate = isMessage(request, UpdateServiceRequestSchema);
+  const spec = isUpdate || isMessage(request, CreateServiceRequestSchema) ? request.spec : undefined;
+  const old = isUpdate ? facts.get('service', request.serviceId) : undefined;
+  return spec === undefined ? request : { ...request, spec: writtenBy(user.name, spec, old?.spec) };
 }
 
 function reads(guard: Guard): Partial<ControlClient> {
@@ -144,7 +165,8 @@ export function guardedExplain(explain: RpcClient<typeof Explain>, guard: Guard)
         (asker) => (serviceId === '' ? judgeNew(asker, 'service', spec) : judgeServiceUpdate(asker, update)),
         options,
       );
-      return explain.planService({ serviceId, spec, rollback }, options);
+      const old = guard.swarm.store.view((tx) => tx.get('service', serviceId));
+      return explain.planService({ serviceId, spec: writtenBy(guard.user.name, spec, old?.spec), rollback }, options);
     },
   };
 }

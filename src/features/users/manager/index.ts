@@ -1,5 +1,6 @@
 export { Guard } from './guard.js';
 export { guardedControl, guardedLogs, guardedTunnels, refusingClient } from './guarded-clients.js';
+export { judgeEntry } from './judge-entry.js';
 export { ManagerUsers, type ControlClient, type ManagerUsersDeps } from './manager-users.js';
 export type { Pass } from './passes.js';
 export { needsRole } from './refusal.js';

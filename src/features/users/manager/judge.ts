@@ -12,6 +12,7 @@ import {
 import { Code, SwarmError } from '../../../base/index.js';
 import type { Objects } from '../../../store/index.js';
 import { referencesOf } from '../../automation/manager/index.js';
+import { authorOf } from '../../backups/model/index.js';
 import { planRestore } from '../../deployments/manager/index.js';
 import { REVISION_KIND, sortedRevisions } from '../../deployments/model/index.js';
 import { oneOffOf, STACK_ROLLBACK_LABEL, VERSIONS_LABEL } from '../../automation/model/index.js';
@@ -133,6 +134,14 @@ function judgeSpec(asker: Asker, table: NamedTable, spec: Spec, stored: Spec, wh
   };
   const problems = fieldProblems(SCHEMAS[table], spec, scope);
   if (problems.length > 0) throw refusal(user, `${what}: ${problems.slice(0, PROBLEMS_SHOWN).join('\n')}`);
+  if (table === 'service') judgeEntered(asker, spec as ServiceSpec, spec === stored);
+}
+
+/** A stored job of the role deploy is judged at each run, so its users stay free to correct or remove it. */
+function judgeEntered(asker: Asker, job: ServiceSpec, isStored: boolean): void {
+  const server = isStored && authorOf(job) !== undefined ? undefined : asker.facts.enteredBy(job)?.spec;
+  if (server === undefined) return;
+  judgeSpec(asker, 'service', server, server, `, in which backup job ${job.annotations?.name} runs commands`);
 }
 
 function required<T extends JudgedTable>({ facts }: Asker, table: T, id: string): Objects[T] {

@@ -1,6 +1,14 @@
-import { stackOf, type Annotations, type ProxySettings, type User } from '../../../api/index.js';
+import {
+  stackOf,
+  type Annotations,
+  type ProxySettings,
+  type Service,
+  type ServiceSpec,
+  type User,
+} from '../../../api/index.js';
 import { by, type Objects, type ReadTransaction } from '../../../store/index.js';
 import { CRON_OF_LABEL, oneOffOf } from '../../automation/model/index.js';
+import { enteredBy } from '../../backups/model/job-author.js';
 import { storedSettings } from '../../proxy/model/index.js';
 import { granted } from '../model/index.js';
 import { notGranted } from './refusal.js';
@@ -15,6 +23,8 @@ export interface Facts {
   /** Ignores the case, as the store does. */
   named<T extends NamedTable>(table: T, name: string): Objects[T] | undefined;
   proxy(): ProxySettings | undefined;
+  /** The service in whose container a backup job runs commands. */
+  enteredBy(job: ServiceSpec): Service | undefined;
 }
 
 export interface Asker {
@@ -28,6 +38,7 @@ export function factsIn(tx: ReadTransaction): Facts {
     all: (table) => tx.find(table, by.all()),
     named: (table, name) => tx.find(table, by.name(name))[0],
     proxy: () => storedSettings(tx),
+    enteredBy: (job) => enteredBy(tx, job),
   };
 }
 

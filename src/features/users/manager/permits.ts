@@ -1,6 +1,7 @@
-import { create, UpdateServiceRequestSchema, type Service } from '../../../api/index.js';
+import { create, UpdateServiceRequestSchema, type Service, type ServiceSpec } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import type { Objects, ReadTransaction } from '../../../store/index.js';
+import { writtenBy } from '../../backups/model/job-author.js';
 import { granted, hasRole } from '../model/index.js';
 import { judgeNew, judgePayloadUpdate, judgeRollbackTo, judgeServiceUpdate, judgeStored } from './judge.js';
 import { factsIn, type NamedTable } from './ownership.js';
@@ -23,6 +24,7 @@ export function permitsOf(tx: ReadTransaction, name: string, stack: string) {
       const request = create(UpdateServiceRequestSchema, { serviceId: old.id });
       judgeServiceUpdate(asker, { ...request, spec: spec as Service['spec'] });
     },
+    signed: (spec: ServiceSpec, old: Service | undefined): ServiceSpec => writtenBy(name, spec, old?.spec),
     removal: (serviceId: string): void => void judgeStored(asker, 'service', serviceId),
     rollback: (revision: number): void => judgeRollbackTo(asker, stack, String(revision)),
   };

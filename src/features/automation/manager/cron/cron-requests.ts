@@ -1,5 +1,5 @@
 import { nameOf, type Service, type ServiceSpec } from '../../../../api/index.js';
-import { Code, SwarmError, type Clock, type Random } from '../../../../base/index.js';
+import { Code, SwarmError, type Random } from '../../../../base/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
 import {
   changedByItself,
@@ -12,6 +12,7 @@ import {
   CRON_TIME_LABEL,
   CRON_ZONE_LABEL,
 } from '../../model/index.js';
+import type { AutomationDeps } from '../acts.js';
 import { wrongLabel } from '../labels.js';
 import { serviceProblem } from '../problems.js';
 import { recordOf, removeRecord, writeRecord } from './cron-record.js';
@@ -53,11 +54,11 @@ export function startWanted(
   tx: WriteTransaction,
   requested: ServiceSpec | undefined,
   { before, after: service }: { readonly before: Service | undefined; readonly after: Service },
-  { clock, random }: { readonly clock: Clock; readonly random: Random },
+  deps: AutomationDeps,
 ): void {
   if (!isRunWanted(requested, before?.spec)) return;
   const tasks = cronSettings(service.spec)?.tasks ?? 1;
-  const run = newRun(tx, random, { service, tasks, timeMs: undefined, nowMs: clock.nowMs() });
+  const run = newRun(tx, deps, { service, tasks, timeMs: undefined, nowMs: deps.clock.nowMs() });
   if (run === undefined) throw new SwarmError(Code.INTERNAL, `a run of service ${service.id} has no name`);
   tx.create('service', run);
 }

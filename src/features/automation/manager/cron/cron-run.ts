@@ -14,11 +14,12 @@ import {
   type ServiceSpec,
   type TaskSpec,
 } from '../../../../api/index.js';
-import { Code, newId, SwarmError, type Random } from '../../../../base/index.js';
+import { Code, newId, SwarmError } from '../../../../base/index.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
 import { taskOfRun } from '../../../backups/model/backup-run.js';
 import { DATA_LABEL } from '../../../data/model/index.js';
 import { madeByItself, withLabels, CRON_OF_LABEL, CRON_TIME_LABEL } from '../../model/index.js';
+import type { AutomationDeps } from '../acts.js';
 import { isOwnLabel } from '../labels.js';
 
 /** How often a run retries a failed task, unless the service specifies something else. */
@@ -49,7 +50,11 @@ export function runsOf(tx: ReadTransaction, name: string): readonly Service[] {
 }
 
 /** Creates the job for a run. Undefined if the time has already had its run. */
-export function newRun(tx: ReadTransaction, random: Random, wanted: NewRun): Service | undefined {
+export function newRun(
+  tx: ReadTransaction,
+  { random, judgeEntry }: Pick<AutomationDeps, 'random' | 'judgeEntry'>,
+  wanted: NewRun,
+): Service | undefined {
   const { service, timeMs, nowMs } = wanted;
   const name = nameOf(service);
   const isFree = (run: string): boolean => tx.find('service', by.name(run)).length === 0;
@@ -64,7 +69,7 @@ export function newRun(tx: ReadTransaction, random: Random, wanted: NewRun): Ser
   }
   const run = create(ServiceSchema, {
     id: newId(random),
-    spec: runSpec(runName, wanted, taskOfRun(tx, service)),
+    spec: runSpec(runName, wanted, taskOfRun(tx, service, judgeEntry)),
     specVersion: {},
     jobStatus: create(JobStatusSchema, {
       jobIteration: create(VersionSchema),

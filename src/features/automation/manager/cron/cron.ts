@@ -144,7 +144,7 @@ class CronWork implements Reconciler {
       done.push({ kind: 'cron-skip', service: name, fields, count });
     }
     const wanted = { service, tasks: settings.tasks, timeMs: plan.start, nowMs };
-    const run = plan.start === undefined ? undefined : newRun(tx, this.deps.random, wanted);
+    const run = plan.start === undefined ? undefined : newRun(tx, this.deps, wanted);
     if (run !== undefined) {
       tx.create('service', run);
       done.push({ kind: 'cron-run', service: run.spec?.annotations?.name ?? '' });

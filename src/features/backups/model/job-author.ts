@@ -1,0 +1,55 @@
+import { isDeepStrictEqual } from 'node:util';
+
+import { containerOfSpec, nameOf, stackOf, type Service, type ServiceSpec } from '../../../api/index.js';
+import { argv, Code, commandLine, isSwarmError } from '../../../base/index.js';
+import { sameProgram } from '../../../specs/task-dirty.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import { backedUpBy } from './backup-job.js';
+import { serverOf } from './database-server.js';
+import { AUTHOR_VARIABLE, authorOf, settingsOf } from './job-settings.js';
+import { withContainer, type Entry } from './restic-task.js';
+
+/** Returns the versions of the service's spec in whose tasks the user may run commands, or throws the refusal. */
+export type JudgeEntry = (tx: ReadTransaction, user: string, service: Service) => readonly bigint[];
+
+/** The service in whose container a backup job runs commands. Undefined if it only copies files, or is no such job. */
+export function enteredBy(tx: ReadTransaction, spec: ServiceSpec): Service | undefined {
+  const settings = backedUpBy({ spec }) === undefined ? undefined : settingsOf({ spec });
+  const server = settings && serverOf(tx, settings.volume, stackOf(spec));
+  return (settings?.dump ?? server?.program) === undefined ? undefined : server?.service;
+}
+
+/** Every dump and load gets its server here. It runs with the rights that the job's author has at this moment. */
+export function entryOf(
+  tx: ReadTransaction,
+  volume: string,
+  job: Service | undefined,
+  judge: JudgeEntry | undefined,
+): Entry {
+  const [server, author] = [serverOf(tx, volume, stackOf(job?.spec)), authorOf(job?.spec)];
+  if (server === undefined || job === undefined || author === undefined) return { server };
+  if (judge === undefined) return { server, refusal: `the rights of user ${author} are not known` };
+  try {
+    return { server, specVersions: judge(tx, author, server.service) };
+  } catch (error) {
+    if (!isSwarmError(error, Code.PERMISSION_DENIED)) throw error;
+    const adopt = commandLine(argv`docker service update --env-rm ${AUTHOR_VARIABLE} ${nameOf(job)}`);
+    return {
+      server,
+      refusal: `${error.message}\nAn admin who trusts the job's commands and repository can run: ${adopt}`,
+    };
+  }
+}
+
+/**
+ * A spec as it is stored for a user with the role deploy, whichever author the client has named. An admin's backup job
+ * stays the admin's if the user only starts it, or changes when and where it runs.
+ */
+export function writtenBy(user: string, spec: ServiceSpec, old: ServiceSpec | undefined): ServiceSpec {
+  const settings = settingsOf({ spec });
+  if (settings === undefined || spec.task === undefined || authorOf(spec) === user) return spec;
+  const isSame = isDeepStrictEqual(settings, settingsOf({ spec: old })) && sameProgram(spec.task, old?.task);
+  if (isSame && authorOf(old) === undefined) return spec;
+  const env = containerOfSpec(spec.task)?.env.filter((entry) => !entry.startsWith(`${AUTHOR_VARIABLE}=`)) ?? [];
+  return { ...spec, task: withContainer(spec.task, { env: [`${AUTHOR_VARIABLE}=${user}`, ...env] }) };
+}

@@ -1,0 +1,48 @@
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+
+import { expect, it, onTestFinished } from 'vitest';
+
+import { BACKUP_FAILURES, PARTIAL_SUFFIX } from './backup-failures.js';
+import { scriptOf } from './dump-programs.js';
+import { SECRET_FILE } from './job-settings.js';
+import { NO_SERVER, PIPE_DIRECTORY, SERVED_VARIABLE } from './pipe.js';
+import { RESTORE_ROOT } from './script.js';
+import { SWARM_SH, VOLUME_SH } from './scripts.gen.js';
+import { serverSettings } from './server-settings.js';
+import { TAGS } from './snapshots.js';
+import { STATE_HOST } from './swarm-series.js';
+
+const BEGINNING = readFileSync(new URL('../scripts/parts/database.sh', import.meta.url), 'utf8');
+
+it.each<[string | string[], string]>([
+  [['--port=7', '--requirepass', `it's "$(touch new)"\n>a.conf x`], `7|it's "$(touch new)"\n>a.conf x|`],
+  [['redis-server', '/etc/my redis.conf', '--requirepass a b'], '|a b|/etc/my redis.conf'],
+  ['echo "requirepass $WORD" >a.conf; exec redis-server a.conf', '||a.conf'],
+  ['echo trust >"$HERE/a.conf"; exec postgres', '||./a.conf'],
+  ['cp a.conf b.conf && redis-server \\\n b.conf --port 7>new', '7||b.conf'],
+  ['redis-server --port=${PORT:-7} --requirepass "${WORD:?is missing}"', '7|$(touch new) *|'],
+  [String.raw`redis-server --requirepass a\ 'b$c'"\"\d'$"$HERE`, String.raw`|a b$c"\d'$.|`],
+  ['redis-server --requirepass "x$(cat "$HERE/a.conf")y"', '|xkepty|'],
+  ['redis-server --requirepass `cat a.conf`', '|kept|'],
+  ['redis-server --requirepass $(<${HERE}/a.conf)', '|kept|'],
+  ['redis-server --requirepass "$(date | tee $HERE/a.conf)" --port $(touch new)', '|kept|'],
+])('reads the settings in the command %j, and runs none of it', (command, settings) => {
+  const cwd = mkdtempSync(`${tmpdir()}/settings-`);
+  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  writeFileSync(`${cwd}/a.conf`, 'kept\n');
+  const args = typeof command === 'string' ? ['sh', '-c', command] : command;
+  const printer = { script: `${BEGINNING}printf %s "$server_port|$server_password|$server_file"` };
+  const env = { PATH: process.env['PATH'], HERE: '.', WORD: '$(touch new) *' };
+  const script = scriptOf(printer, 'dump', serverSettings({ args }));
+  expect(execFileSync('sh', ['-c', script], { cwd, env, encoding: 'utf8' })).toBe(settings);
+  expect([readdirSync(cwd), readFileSync(`${cwd}/a.conf`, 'utf8')]).toEqual([['a.conf'], 'kept\n']);
+});
+
+it('has the same failures, paths and tags in the scripts as in the code that reads them', () => {
+  expect(new Set((VOLUME_SH + SWARM_SH).match(/(?<=\bfail )\w+/g))).toEqual(new Set(Object.keys(BACKUP_FAILURES)));
+  const shared = [PARTIAL_SUFFIX, SECRET_FILE, NO_SERVER, PIPE_DIRECTORY, SERVED_VARIABLE, RESTORE_ROOT];
+  expect([...shared, ...Object.values(TAGS)].filter((text) => !VOLUME_SH.includes(text))).toEqual([]);
+  expect(SWARM_SH).toContain(`--host ${STATE_HOST} `);
+});

@@ -1,0 +1,74 @@
+import type { ContainerSpec } from '../../../api/index.js';
+
+/**
+ * A step that spells out a value in the database's container. `text` and `variable` add a piece. `default` stands in for
+ * an empty piece, and `read` replaces a piece by the file that it names together with the operand.
+ */
+type Step = readonly ['text' | 'variable' | 'default' | 'read', string];
+
+type Word = readonly Step[];
+
+const SUBSTITUTION = /\$\([^)]*\)|`[^`]*`|\$\{[^}]*\}/.source;
+const QUOTED = String.raw`"(?:${SUBSTITUTION}|\\.|[^"\\$\`]|\$(?![({]))*"|'[^']*'`;
+const WORD = new RegExp(String.raw`(?:${QUOTED}|${SUBSTITUTION}|\\.|[^\s;&|<>()'"])+`, 'gs');
+const PIECE = new RegExp(String.raw`${QUOTED}|${SUBSTITUTION}|\$\w+|\\?.`, 'gs');
+const QUOTED_PIECE = new RegExp(String.raw`${SUBSTITUTION}|\$\w+|\\[$\`"\\]|.`, 'gs');
+
+/** The leader parses what any user has written, so the work needs a limit. A script starts its server last. */
+const SCRIPT_CHARACTERS_MAX = 8_192;
+
+/**
+ * The port, the password and the settings file in the command of a server, as arguments for its dump program. If the
+ * command is a shell script, they may come from variables and files. Nothing of that script is ever run.
+ */
+export function serverSettings({ command = [], args = [] }: Partial<ContainerSpec> = {}): readonly string[] {
+  const given = [...command, ...args];
+  const script = given.find((_, at) => /^-\w*c$/.test(given[at - 1] ?? '') && given[at - 2]?.endsWith('sh'));
+  const all = script === undefined ? given.map((text): Word => [['text', text]]) : wordsIn(script);
+  const words = all.flatMap(flagApart);
+  const after = (flag: string) => words.find((_, at) => endOf(words[at - 1]) === flag);
+  const isFile = (word: Word): boolean => endOf(word).endsWith('.conf');
+  const file = words.find((word, at) => isFile(word) && endOf(words[at - 1]).endsWith('-server')) ?? words.find(isFile);
+  return Object.entries({ port: after('--port'), password: after('--requirepass'), file }).flatMap(([name, word]) =>
+    word === undefined ? [] : [...word.flat(), 'is', name],
+  );
+}
+
+function wordsIn(script: string): readonly Word[] {
+  const words = script.slice(-SCRIPT_CHARACTERS_MAX).replaceAll('\\\n', '').match(WORD) ?? [];
+  return words.map((word) => stepsIn(word, PIECE));
+}
+
+function stepsIn(text: string, pieces: RegExp): Word {
+  const steps: Step[] = [];
+  for (const step of (text.match(pieces) ?? []).flatMap(stepsOfPiece)) {
+    const last = steps.at(-1);
+    // An empty text begins the name of a file.
+    if (last?.[0] === 'text' && step[0] === 'text' && step[1] !== '') steps.splice(-1, 1, ['text', last[1] + step[1]]);
+    else steps.push(step);
+  }
+  return steps;
+}
+
+function stepsOfPiece(piece: string): Word {
+  if (piece.length === 1 || piece.startsWith('\\')) return [['text', piece.slice(-1)]];
+  if (piece.startsWith("'")) return [['text', piece.slice(1, -1)]];
+  if (piece.startsWith('"')) return stepsIn(piece.slice(1, -1), QUOTED_PIECE);
+  const [, name, fallback] = /^\$\{?(\w+)(?::?[-=](.*)\})?/s.exec(piece) ?? [];
+  if (name !== undefined) return [['variable', name], ...(fallback ? [['default', fallback] as const] : [])];
+  // A command such as `cat FILE` or `head -n 1 "$FILE"` stands for the file that it names.
+  const [, variable, path = ''] =
+    /[\s<]["']?(?=[$/])(?:\$\{?(\w+)\}?"?)?([^\s"'|;)`]*)/.exec(piece) ?? /cat ()([\w./-]+)/.exec(piece) ?? [];
+  return [variable ? ['variable', variable] : ['text', ''], ['read', path]];
+}
+
+/** Makes two words of `--port=1` and of `--port 1`. */
+function flagApart(word: Word): readonly Word[] {
+  const [, flag, value = ''] = /^(--requirepass|--port)[ =](.*)/s.exec(word[0]?.[1] ?? '') ?? [];
+  return flag === undefined ? [word] : [[['text', flag]], [['text', value], ...word.slice(1)]];
+}
+
+function endOf(word: Word | undefined): string {
+  const [kind, text = ''] = word?.at(-1) ?? [];
+  return kind === 'read' ? '' : text;
+}

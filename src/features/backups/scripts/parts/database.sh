@@ -1,0 +1,42 @@
+# Begins the script of each database, which runs in its container and takes the credentials as its official image does.
+# The first argument is the action:
+#   dump   writes the dump to the output
+#   ready  fails while the image's entrypoint still sets the database up with a server of its own
+#   load   reads the dump from the input
+# The others are pairs that spell out settings, as server-settings.ts explains.
+
+variable() {
+  case $1 in ''|[0-9]*|*[!A-Za-z0-9_]*) ;; *) eval "printf %s \"\$$1\"" ;; esac
+}
+
+content() { [ ! -f "$1" ] || cat <"$1"; }
+
+# Prints the first of these variables that is set, or the file that its variant with _FILE names.
+setting() {
+  for name; do
+    value=$(variable "$name") file=$(variable "${name}_FILE")
+    if [ -n "$value" ]; then printf %s "$value"; return; elif [ -n "$file" ]; then cat "$file"; return; fi
+  done
+}
+
+action=$1 spelled='' piece='' server_port='' server_password='' server_file='' foreign=''
+shift
+# shellcheck disable=SC2034 # No database needs all settings.
+while [ $# -ge 2 ]; do
+  case $1 in default|read) ;; *) spelled=$spelled$piece piece='' ;; esac
+  case $1 in
+    text) piece=$2 ;;
+    variable) piece=$(variable "$2") ;;
+    default) piece=${piece:-$2} ;;
+    read) piece=$(content "$piece$2") ;;
+    is)
+      case $2 in
+        port) server_port=$spelled ;;
+        password) server_password=$spelled ;;
+        file) server_file=$spelled ;;
+        foreign) foreign=$spelled ;;
+      esac
+      spelled='' ;;
+  esac
+  shift 2
+done

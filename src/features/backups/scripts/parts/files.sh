@@ -1,0 +1,105 @@
+# Passes that files may spoil by changing.
+passes_max=3
+
+# For so long, further passes wait for files that were there at the start, and only grow.
+upload_seconds=${BACKUP_UPLOAD_SECONDS:-300}
+
+# Compares the listings before and after a pass. A file that the run's first listing lacks is an addition, which may
+# change freely. That does not hold for a renamed file, nor for a journal of SQLite, which belongs to an old file.
+# Prints `grew PATH` or `changed PATH` for the others, and writes the paths of all unchanged files to `whole`.
+compare='
+{ name = substr($0, index($0, " /") + 1) }
+name ~ /-shm$/ { print name >whole; next }
+FILENAME == ARGV[1] { old[name]; named[$1 " " $2 " " $3] = name; next }
+FILENAME == ARGV[2] { before[name] = $0; next }
+before[name] == $0 { print name >whole; delete before[name]; next }
+{
+  split(before[name], was, " "); delete before[name]
+  if (name ~ /-(wal|journal)$/ || strict || (!(name in old) && ($1 " " $2 " " $3) in named)) print "changed", name
+  else if (name in old) print (was[1] == $1 && was[2] < $2 ? "grew" : "changed"), name
+}
+
+END { for (name in before) if (name in old || strict || name ~ /-(wal|journal)$/) print "changed", name }'
+
+# Prints a pattern of restic for each file in the output of `restic ls -l` that is not known to be whole.
+not_whole='
+FILENAME == ARGV[1] { whole[$0]; next }
+/^-/ {
+  name = substr($0, index($0, " /") + 1)
+  if (name in whole) next
+  gsub(/[[*?\\]/, "\\\\&", name); gsub(/[$]/, "$$", name); sub(/[ \t\r]$/, "[&]", name)
+  print name
+}'
+
+# Backs up files. A listing has one line for each, so additions are not told apart while a name has a line break. The
+# pause after a listing lets a later write change a time that has only whole seconds.
+files() { find "$path" -name '*.swarmkit-partial' -prune -o ! -type d "$@"; }
+listing() { files -exec stat -c '%i %s %Y %z %n' {} + 2>/dev/null; }
+
+# These are not empty while PostgreSQL, MySQL or MongoDB runs. A copy of its files is of no use then.
+live_files() { find "$path" "$path$BACKUP_DIRECTORY" -maxdepth 3 -type f -size +0c \( -name postmaster.pid -o -name ibtmp1 -o -name mongod.lock \) | head -n 1; }
+
+check_volume() {
+  [ -n "$(files -type f -size +0c -print | head -n 1)" ] || fail empty
+  live=$(live_files)
+  [ -z "$live" ] || { [ -z "$kind" ] || refuse_dump; fail database "$live"; }
+}
+
+one_pass() {
+  listing >"$work/before"
+  [ "$passes" != 1 ] || cp "$work/before" "$work/first"
+  check_volume
+  run sleep "$passes"
+  pass=pass:$(cat /proc/sys/kernel/random/uuid)
+  locked backup --host "$host" --tag "unfinished,$tags,$pass" --exclude '*.swarmkit-partial' "$path"
+  case $? in
+    0) ;;
+    3) forget --tag unfinished --keep-last 3; fail unreadable ;;
+    *) fail notStored ;;
+  esac
+  listing >"$work/after"
+  strict=$(files -path "$(printf '*\n*')" -print | head -c 1)
+  : >"$work/whole"
+  awk -v whole="$work/whole" -v strict="$strict" "$compare" "$work/first" "$work/before" "$work/after" >"$work/changes" ||
+    fail unreadable
+  [ -s "$work/changes" ] || return 0
+  echo "changed meanwhile: $(head -n 1 "$work/changes" | cut -d ' ' -f 2-)"
+  sqlite=$(head -n 100 "$work/changes" | cut -d ' ' -f 2- | sed -E 's/-(wal|journal)$//' | while IFS= read -r name; do
+    [ ! -f "$name" ] || [ "$(head -c 15 "$name" | tr -d '\000')" != 'SQLite format 3' ] || { echo "$name"; break; }
+  done)
+  return 1
+}
+
+awaits_upload() {
+  [ "$changing" != allow ] && [ -z "$sqlite" ] && ! grep -q ^changed "$work/changes" && [ "$(date +%s)" -lt "$until" ]
+}
+
+leave_out_additions() {
+  [ -z "$strict" ] || return 0
+  cmp -s "$work/before" "$work/after" && [ -z "$(find "$path" -type d -newer "$work/before" | head -n 1)" ] && return
+  [ -s "$work/whole" ] || fail empty
+  run restic --no-lock ls -l --tag "$pass" latest >"$work/stored" &&
+    awk "$not_whole" "$work/whole" "$work/stored" >"$work/added" || fail notStored
+  [ -s "$work/added" ] || return 0
+  echo "files that were added during the run, and wait for the next: $(wc -l <"$work/added")"
+  locked rewrite --quiet --forget --tag "$pass" --exclude-file "$work/added" || fail notStored
+}
+
+store_files() {
+  passes=1 state=complete until=$(($(date +%s) + upload_seconds))
+  until one_pass; do
+    if [ $passes -ge $passes_max ] && ! awaits_upload; then state=$state,changing; break; fi
+    passes=$((passes + 1))
+  done
+  if [ $state = complete ]; then leave_out_additions
+  elif [ "$changing" = allow ]; then
+    check_volume
+    [ -z "$sqlite" ] || echo "warning: the SQLite database $sqlite was not copied consistently" >&2
+  else
+    forget --tag unfinished --keep-last 3
+    [ -z "$sqlite" ] || fail sqlite "$sqlite"
+    fail changing
+  fi
+  locked tag --quiet --tag "$pass" --remove unfinished --add "$state"
+  restic --no-lock snapshots --json --tag "$pass,complete" | grep -q "$pass" || fail notStored
+}

@@ -1,0 +1,57 @@
+# Seconds until a repository counts as unreachable. restic itself would try for a quarter of an hour.
+open_seconds=90
+
+# Minutes to wait for the locks of other runs. The job's deadline usually ends the wait sooner.
+lock_minutes_max=720
+
+# Answers of storage that restic repeats its request for. Sources: Amazon S3, MinIO, rest-server.
+no_bucket='bucket does not exist|NoSuchBucket'
+refused='Access ?Denied|Access ?Key ?Id|signature|40[13] (Unauthorized|Forbidden)|response \(40[13]\)'
+
+# `is_there` is false only if the storage says that there is no repository or no bucket. Two jobs that create one
+# repository at the same moment would damage it, so in `create` each waits for its turn and looks again.
+check_mounted() {
+  case $RESTIC_REPOSITORY in /*|local:*) ;; *:*) return ;; esac
+  while read -r _ point type _; do
+    [ "$type" = tmpfs ] || case ${RESTIC_REPOSITORY#local:}/ in "$point"/?*|"$point"/) [ "$point" = / ] || return 0 ;; esac
+  done <"$root/proc/mounts"
+  fail unmounted
+}
+
+is_there() {
+  : >"$work/said"
+  timeout $open_seconds restic --no-lock cat config >/dev/null 2>"$work/said" & child=$!
+  (until grep -Eqi "$no_bucket|$refused" "$work/said"; do sleep 0.5 || exit; done; kill "$child") >/dev/null 2>&1 &
+  watcher=$!
+  wait "$child"
+  code=$?
+  kill "$watcher" 2>/dev/null
+  [ $code != 0 ] || return 0
+  [ $code != 10 ] && ! grep -Eqi "$no_bucket" "$work/said" || return 1
+  head -n 3 "$work/said" >&2
+  [ $code != 12 ] || fail password "$cut"
+  ! grep -Eqi "$refused" "$work/said" || fail keys
+  fail unreachable
+}
+
+create() {
+  is_there || { run sleep "${turn:-0}"; is_there; } || run timeout $open_seconds restic init || is_there ||
+    fail unreachable
+}
+
+locked() {
+  for _ in $(seq $lock_minutes_max); do
+    run restic --retry-lock 1m "$@"
+    code=$?
+    [ $code = 11 ] || break
+    run restic unlock
+  done
+  return "$code"
+}
+
+# An older restic would fail only on the day of the restore.
+main() {
+  restic restore --help | grep -q exclude-xattr || fail image
+  read_secret "$root/run/secrets/restic.env"
+  "$@"
+}

@@ -1,0 +1,47 @@
+# Seconds that a restore waits for its lock.
+lock_seconds=60
+
+# A lock keeps the next backup from pruning what a restore reads. It does without if it gets none: the keys may only
+# read, or the node that was lost has left an exclusive one. A database starts only in an empty directory, so the volume
+# of a load gets its mark only when that fails.
+snapshots() {
+  is_there || fail noRepository
+  run restic --no-lock snapshots --json || fail unreachable
+}
+
+begin_filling() {
+  target=$root/restore$1
+  [ -z "$(ls -A "$target")" ] || fail occupied
+  free=$(df -Pk "$target" | awk 'END { print $4 }')
+  [ "$free" -ge "${2:-0}" ] || fail noRoom "it needs $(($2 / 1024)) MiB, and $((free / 1024)) MiB are free"
+  is_there || fail noRepository
+  lock=--retry-lock=12h
+  run timeout $lock_seconds restic "$lock" cat config >/dev/null || lock=--no-lock
+}
+
+restore() {
+  begin_filling "$2" "$3"
+  touch "$target/.swarmkit-restoring" &&
+    run restic "$lock" restore "$1" --target "$root/restore" --sparse --verify --exclude-xattr security.selinux &&
+    sync -f "$target" && rm "$target/.swarmkit-restoring" && sync -f "$target" || fail notRestored
+}
+
+load() {
+  [ -n "$BACKUP_SERVED" ] || fail oldNode
+  begin_filling "$2" "$3"
+  trap '[ -z "$(ls -A "$target")" ] || touch "$target/.swarmkit-restoring"' EXIT
+  mkdir -p "$pipe" && mkfifo "$pipe/data" || fail notRestored
+  sh -c 'exec restic "$@" >"$0/data"' "$pipe" "$lock" dump "$1" "$2" & child=$!
+  while kill -0 $child 2>/dev/null && [ ! -e "$pipe/verdict" ]; do sleep 0.1; done
+  [ "$(cat "$pipe/verdict" 2>/dev/null || echo ok)" = ok ] || { kill $child; fail notLoaded "$(cat "$pipe/verdict")"; }
+  wait $child || fail notRestored
+  run sh -c "$await_verdict" "$pipe" || fail notLoaded "$(cat "$pipe/verdict")"
+  [ -n "$(find "$target" -type f | head -n 1)" ] || fail notLoaded 'it has written nothing to the volume'
+  sync -f "$target" || fail notRestored
+  trap - EXIT
+}
+
+check() {
+  is_there || fail noRepository
+  locked check --read-data-subset "$1" || fail damaged
+}

@@ -1,0 +1,31 @@
+# Stores and fetches the swarm's state and images, in a container with restic and BusyBox.
+# Arguments: open | list | store FILE TAG | expire ARGUMENTS_OF_RESTIC... | fetch ID PATH
+
+. ./parts/basics.sh
+. ./parts/secret.sh
+. ./parts/repository.sh
+
+# The input of `store` is in frames: a line with a length, and that many bytes. Only a length of 0 ends it well, so a
+# stream that is cut off leaves no snapshot. `expire` waits for no lock: the next backup makes up for it.
+open() { check_mounted; create; }
+
+list() {
+  is_there || fail noRepository
+  run restic --no-lock snapshots --json --host swarm.state || fail unreachable
+}
+
+store() {
+  frames='exec <&3; while read -r size; do [ "$size" = 0 ] && exit; dd bs="$size" count=1 iflag=fullblock 2>/dev/null; done; exit 1'
+  exec 3<&0
+  run restic --quiet --retry-lock 10m backup --host swarm.state --tag "$2" --stdin-filename "$1" \
+    --stdin-from-command -- sh -c "$frames" || fail notStored
+}
+
+expire() {
+  run restic --quiet "$@"
+  case $? in 0) ;; 11) run restic unlock ;; *) fail notExpired ;; esac
+}
+
+fetch() { run restic --no-lock dump "$1" "$2" || fail unreachable; }
+
+main "$@"
