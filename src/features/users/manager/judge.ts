@@ -1,5 +1,6 @@
 import {
   ConfigSpecSchema,
+  containerOfSpec,
   create,
   NetworkSpecSchema,
   SecretSpecSchema,
@@ -12,10 +13,11 @@ import {
 import { Code, SwarmError } from '../../../base/index.js';
 import type { Objects } from '../../../store/index.js';
 import { referencesOf } from '../../automation/manager/index.js';
-import { authorOf } from '../../backups/model/index.js';
+import { authorOf, BACKUP_PIPE_LABEL } from '../../backups/model/index.js';
+import { withContainer } from '../../backups/model/restic-task.js';
 import { planRestore } from '../../deployments/manager/index.js';
 import { REVISION_KIND, sortedRevisions } from '../../deployments/model/index.js';
-import { oneOffOf, STACK_ROLLBACK_LABEL, VERSIONS_LABEL } from '../../automation/model/index.js';
+import { CRON_OF_LABEL, oneOffOf, STACK_ROLLBACK_LABEL, VERSIONS_LABEL } from '../../automation/model/index.js';
 import { fieldProblems } from './field-rules.js';
 import { isOwnName, ownerOf, whyNotOwn, type Asker, type JudgedTable, type NamedTable } from './ownership.js';
 import { refusal } from './refusal.js';
@@ -79,9 +81,17 @@ function judgeReceivers(asker: Asker, table: 'secret' | 'config', name: string):
         (each) => each.table === table && [each.name, each.name.replace(/\.v\d+$/, '')].includes(name),
       )
     ) {
-      judgeSpec(asker, 'service', service.spec, service.spec, `, which would get the data of ${table} ${name}`);
+      const spec = withoutDumpOrder(service.spec);
+      judgeSpec(asker, 'service', spec, spec, `, which would get the data of ${table} ${name}`);
     }
   }
+}
+
+/** The leader gives a run of a backup job a label that is only for admins. Whether it may dump is judged with its job. */
+function withoutDumpOrder(spec: ServiceSpec | undefined): ServiceSpec | undefined {
+  if (spec?.task === undefined || spec.annotations?.labels[CRON_OF_LABEL] === undefined) return spec;
+  const { [BACKUP_PIPE_LABEL]: _, ...labels } = containerOfSpec(spec.task)?.labels ?? {};
+  return { ...spec, task: withContainer(spec.task, { labels }) };
 }
 
 /** A task may still run an earlier spec than its service has. */
