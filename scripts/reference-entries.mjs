@@ -159,7 +159,7 @@ export const LABELS = {
     USER,
     "a shell command that writes the volume's [dump](volume-backups.md#your-own-commands) to its output",
   ],
-  'backup.load': ['volume', USER, 'a shell command that reads such a dump from its input'],
+  'backup.load': ['volume', USER, 'a shell command that reads any dump of the volume from its input'],
   'backup.pipe': ['container', MANAGERS, "`dump` or `load`: the node connects this task's restic with a database"],
   'backup.of': ['service', '`swarmctl`, or you', 'the volume that this cron job mounts and backs up'],
   'data.shared': [

@@ -76,11 +76,12 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       JSON.parse(await control(`data snapshots ${volume} --json`)) as readonly Snapshot[];
 
     /** Backs the volume up, lets the script spoil the database, and restores it. */
-    async function roundTrip(stack: string, spoil: string, volume = `${stack}_data`): Promise<void> {
+    async function roundTrip(stack: string, spoil: string, volume = `${stack}_data`): Promise<string> {
       await control(`data backup ${volume}`);
       await inDatabase(stack, spoil);
-      await control(`data restore ${volume} --yes`);
+      const said = await control(`data restore ${volume} --yes`);
       expect(await host.engine.ok(words('ps --all --format {{.Names}}'))).not.toContain('scratch');
+      return said;
     }
 
     it(
@@ -142,6 +143,86 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       },
     );
 
+    it(
+      "loads PostgreSQL's rows without an index that fails, for another user id and a new password",
+      LONG,
+      async () => {
+        await importPostgres('postgres:17', lab.makeDirectory(), [host.engine]);
+        await host.engine.ok(
+          words('run --rm --network none -v odd_data:/d busybox sh -c').concat('mkdir /d/pg; chown -R 1000:1000 /d'),
+        );
+        const db = (POSTGRES_PASSWORD: string) => ({
+          image: 'postgres:17',
+          user: '1000:1000',
+          environment: { POSTGRES_USER: 'app', POSTGRES_PASSWORD, PGDATA: '/var/lib/postgresql/data/pg' },
+          volumes: ['data:/var/lib/postgresql/data'],
+        });
+        const sql = (text: string) =>
+          inDatabase('odd', `PGPASSWORD=$POSTGRES_PASSWORD psql -h 127.0.0.1 -U app -At -c "${text}"`);
+        await deploy('odd', db('old'));
+        await sql(`CREATE FUNCTION f(int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT 1';
+        CREATE FUNCTION g(n int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT f(n)';
+        CREATE TABLE t AS SELECT generate_series(1, 100) n; CREATE INDEX near ON t (g(n))`);
+        await control('data backup odd_data');
+        await sql("DELETE FROM t; ALTER ROLE app PASSWORD 'new'");
+        await deploy('odd', db('new'));
+        expect(await control('data restore odd_data --yes')).toMatch(
+          /warning: odd_data: database app: not restored: CREATE INDEX near .*function f\(integer\) does not exist/,
+        );
+        expect(await sql('SELECT count(*) FROM t')).toBe('100');
+
+        await sql('ALTER TABLE t ADD CHECK (g(n) = 1)');
+        await control('data backup odd_data');
+        expect(await control('data restore odd_data --yes', 1)).toMatch(/does not exist.* in: COPY public.t/);
+        expect(await control('data export odd_data')).toMatch(/\n99\n100\n[^]*cluster dump complete/);
+        const load = `sed "/^SELECT pg_catalog.set_config('search_path'/d" | psql -U app -d postgres`;
+        await deploy('odd', db('new'), {
+          volumes: { data: { labels: { ...BACKED_UP, 'com.swarmkit.backup.load': load } } },
+        });
+        await sql('DELETE FROM t');
+        expect(await control('data restore odd_data --yes')).toContain('loads this postgres dump');
+        expect(await sql('SELECT count(*) FROM t')).toBe('100');
+      },
+    );
+
+    it("keeps the passwords in MariaDB's variables, and the privileges in its dump", LONG, async () => {
+      await importDatabase('mariadb:11', lab.makeDirectory(), [host.engine]);
+      const db = (word: string) => ({
+        image: 'mariadb:11',
+        environment: { MARIADB_ROOT_PASSWORD: word, MARIADB_USER: 'app', MARIADB_PASSWORD: word },
+        volumes: ['data:/var/lib/mysql'],
+      });
+      await deploy('words', db('old'));
+      await inDatabase('words', "mariadb -h 127.0.0.1 -pold -e 'GRANT PROCESS ON *.* TO app'");
+      await control('data backup words_data');
+      await deploy('words', db('new'));
+      await control('data restore words_data --yes');
+      const ask = "mariadb -pnew -e 'SELECT 1'; mariadb -h 127.0.0.1 -u app -pnew -e 'SHOW GRANTS'";
+      expect(await inDatabase('words', ask)).toContain('GRANT PROCESS');
+    });
+
+    it("loads root's view into a MariaDB with a random password for root, and with MYSQL_HOST", LONG, async () => {
+      await importDatabase('mariadb:11', lab.makeDirectory(), [host.engine]);
+      const db = {
+        image: 'mariadb:11',
+        environment: {
+          MARIADB_RANDOM_ROOT_PASSWORD: '1',
+          MARIADB_DATABASE: 'app',
+          MARIADB_USER: 'app',
+          MARIADB_PASSWORD: 'p',
+          MYSQL_HOST: 'db',
+        },
+        volumes: ['data:/var/lib/mysql', './first.sql:/docker-entrypoint-initdb.d/first.sql:ro'],
+      };
+      await deploy('random', db, {}, { 'first.sql': 'CREATE TABLE t AS SELECT 7 n; CREATE VIEW v AS SELECT n FROM t' });
+      const sql = 'mariadb -u app -pp -N app -e';
+      await inDatabase('random', `${sql} 'SELECT n FROM v'`);
+      await roundTrip('random', `${sql} 'DELETE FROM t'`);
+      expect(await inDatabase('random', `${sql} 'SELECT n FROM v'`)).toBe('7');
+      const asRoot = "for host in localhost db; do mariadb -h $host -pOnly-4-the-load -e 'SELECT 1' 2>&1 || true; done";
+      expect(await inDatabase('random', asRoot)).toMatch(/Access denied[^]*Access denied/);
+    });
+
     it.each([
       ['plain', ['--requirepass', "it's $$1", '--repl-diskless-sync-delay', '0']],
       ['logged', ['sh', '-c', 'exec redis-server --appendonly yes --requirepass "$$WORD"']],
@@ -181,6 +262,10 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       await inDatabase('mongo', `netstat -ltn | grep 0.0.0.0:27017; ${put(5000)}`);
       await roundTrip('mongo', put(1));
       expect(await inDatabase('mongo', 'mongoexport --quiet -d app -c rows >/tmp/rows; wc -l </tmp/rows')).toBe('5000');
+
+      const command = ['sh', '-c', 'exec mongod --replSet "$$SET" --bind_ip_all'];
+      await deploy('mongo', { image: 'mongo:8', command, environment: { SET: 'rs0' }, volumes: ['data:/data/db'] });
+      expect(await control('data restore mongo_data --test')).toMatch(/replica set rs0.*rs\.initiate/);
     });
 
     const SLEEPER = {
@@ -207,6 +292,11 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
         /ended with code 3: \{\{no\}\} luck[^]*nothing was stored/,
       );
       expect(await snapshots('own_data')).toMatchObject([{ kind: 'custom', bytes: 30_000_000 }]);
+      const env = { PATH: process.env['PATH'], SWARM_SOCKET: host.swarmd.controlSocket };
+      const slowly = '"$0" data export own_data | { dd bs=1000 count=29000 iflag=fullblock; sleep 4; cat; } | md5sum';
+      const { stdout, stderr } = await runCommand('sh', ['-c', slowly, SWARMCTL], { env, timeoutMs: 300_000 });
+      expect(stdout.slice(0, 32), stderr).toBe(sum.slice(0, 32));
+      expect(await control('service ls')).not.toContain('export');
     });
 
     it("runs no command of the role deploy in a service with an admin's bind mount", LONG, async () => {

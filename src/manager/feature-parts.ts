@@ -99,6 +99,8 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
   const restores = new RestoreServer({
     ...base,
     judgeEntry,
+    nodeId: security.peer.nodeId,
+    tunnels: tunnels.opener,
     replacer: data.replacer,
     connectLogs: () => createClient(Logs, connect()),
   });

@@ -91,6 +91,15 @@ describe('a restore on the node of the volume', () => {
     expect([swarm.starts.length, swarm.extras()]).toEqual([starts, []]);
   });
 
+  it('passes on what the load has left out, and exports only dumps', async () => {
+    const swarm = await RestoreSwarm.start();
+    swarm.fill = { runMs: 1_000, logs: ['other output\n', 'warning: not restored: CREATE INDEX near\n'] };
+    const { err } = await swarm.succeed(RESTORE);
+    expect(err).toContain('warning: shop_pg: not restored: CREATE INDEX near');
+    expect(err).not.toContain('other output');
+    expect(await swarm.run('data export shop_uploads')).toMatchObject(failed('holds files, and no dump'));
+  });
+
   it("takes another swarm's snapshot only by name, and says so", async () => {
     const swarm = await RestoreSwarm.start();
     swarm.snapshots = [{ id: 'cc', key: 'pg', host: 'shop@other' }];

@@ -281,6 +281,7 @@ it("lets the role deploy use the swarm's repository, and neither get its keys no
     'cluster backup',
     'cluster backup --check',
     'data snapshots shop_files',
+    'data export shop_files',
   ]) {
     expect((await asUser(command)).code, command).not.toBe(0);
   }

@@ -45,6 +45,9 @@ cp $loader lib64`,
 set -- "$@" --user=root --datadir=/var/lib/mysql --innodb-log-file-size=8M --innodb-flush-log-at-trx-commit=2
 if [ ! -d /var/lib/mysql/mysql ]; then
   [ -z "$MARIADB_ROOT_PASSWORD_FILE" ] || MARIADB_ROOT_PASSWORD=$(cat "$MARIADB_ROOT_PASSWORD_FILE")
+  : "\${MARIADB_ROOT_PASSWORD:=$MYSQL_ROOT_PASSWORD}"
+  [ -z "$MARIADB_RANDOM_ROOT_PASSWORD" ] || MARIADB_ROOT_PASSWORD=$(cat /proc/sys/kernel/random/uuid)
+  unset MYSQL_HOST
   mariadb-install-db --basedir=/usr --datadir=/var/lib/mysql --auth-root-authentication-method=normal --skip-test-db \\
     --skip-name-resolve --innodb-log-file-size=8M >/dev/null
   "$@" --skip-networking &
@@ -55,6 +58,9 @@ if [ ! -d /var/lib/mysql/mysql ]; then
     GRANT ALL ON $MARIADB_DATABASE.* TO '\${MARIADB_USER:-app}'@'%' IDENTIFIED BY '$MARIADB_PASSWORD';
     GRANT ALL ON *.* TO root@localhost IDENTIFIED BY '$MARIADB_ROOT_PASSWORD' WITH GRANT OPTION;
     GRANT ALL ON *.* TO root@'%' IDENTIFIED BY '$MARIADB_ROOT_PASSWORD'"
+  for file in /docker-entrypoint-initdb.d/*.sql; do
+    [ ! -f "$file" ] || MYSQL_PWD=$MARIADB_ROOT_PASSWORD mariadb "$MARIADB_DATABASE" <"$file"
+  done
   kill $! && wait
 fi
 exec "$@"`,

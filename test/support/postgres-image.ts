@@ -33,11 +33,12 @@ for name in postgres initdb psql pg_isready pg_ctl pg_dump pg_dumpall pg_restore
 done
 cp --parents --recursive --dereference "$home/lib/plpgsql.so" "$home/lib/dict_snowball.so" "/usr/share/postgresql/\${home##*/}" .
 cp /bin/busybox ../start ../serve bin
-for name in sh cat chmod false head mv sed sleep sync; do ln -s busybox "bin/$name"; done
-printf 'root:x:0:0::/:/bin/sh\\npostgres:x:999:999::/:/bin/sh\\n' >etc/passwd
+for name in sh awk cat chmod false head mv sed sleep sync; do ln -s busybox "bin/$name"; done
+printf 'root:x:0:0::/:/bin/sh\\npostgres:x:999:999::/:/bin/sh\\nother:x:1000:1000::/:/bin/sh\\n' >etc/passwd
 printf 'root:x:0:\\npostgres:x:999:\\n' >etc/group
 chmod -R a+rX .
 chown 999:999 tmp var/run/postgresql var/lib/postgresql/data
+chmod 1777 tmp var/run/postgresql
 tar -cf ../image.tar .`;
 
 const SETTINGS = ['USER postgres', 'ENV PGDATA=/var/lib/postgresql/data', 'STOPSIGNAL SIGINT', 'CMD ["/bin/serve"]'];

@@ -2,7 +2,8 @@
 export const READING = list(`node ls, node inspect, node top, service plan, service ls, service inspect, service ps,
   service top, service logs, stack ls, stack history, stack follow, stack ps, stack logs, task ls, task why, task inspect,
   task logs, network ls, network inspect, cluster ls, cluster inspect, cluster doctor, cluster backup, secret ls,
-  secret inspect, config ls, config inspect, volume ls, volume inspect, data ls, data snapshots, extension inspect,
+  secret inspect, config ls, config inspect, volume ls, volume inspect, data ls, data snapshots, data export,
+  extension inspect,
   resource ls, resource inspect, registry ls, certificate ls, proxy status,
   alert ls, user ls, audit, watch, version, completion`);
 

@@ -153,11 +153,8 @@ function settingsOf({ project, key, volume, turn }: Candidate, remarks: Remarks)
     remarks.refuse(place(BACKUP_LABEL), `service ${spread.name} has other files on each of its nodes: ${remedy}`);
   }
   const [dump, load] = [BACKUP_DUMP_LABEL, BACKUP_LOAD_LABEL].map((label) => labels[label]?.trim() || undefined);
-  if ((dump === undefined) !== (load === undefined)) {
-    const [missing, task] = dump
-      ? [BACKUP_LOAD_LABEL, 'reads the dump from its input']
-      : [BACKUP_DUMP_LABEL, 'writes the dump to its output'];
-    remarks.refuse(place(missing), `dump and load go together: add the command that ${task}`);
+  if (dump !== undefined && load === undefined) {
+    remarks.refuse(place(BACKUP_LOAD_LABEL), 'a dump needs a load: add the command that reads the dump from its input');
   }
   const allowsChanges = changing === 'allow';
   return { ...seriesOf(project.name, key), volume: name, schedule, keep: keep ?? '', allowsChanges, turn, dump, load };

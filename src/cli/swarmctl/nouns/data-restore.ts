@@ -107,9 +107,13 @@ async function restoreVolumes(session: Session, volumes: readonly string[], flag
   }
   if (flags.detach === true && restore.state !== Restore_State.DONE)
     return session.note('repeat the command to follow it');
-  for (const serviceId of await follow(session, restore.id)) {
-    await followService(session, serviceId, { aim: 'restart', timeoutMs });
+  const end = await awaitEnd(session, restore.id);
+  await report(session, end.restore);
+  // A task may stay unhealthy until the user has acted on one of these.
+  for (const { place, notes } of end.restore.volumes) {
+    for (const line of notes) await session.note(line.replace(': ', () => `: ${place?.volume}: `));
   }
+  for (const serviceId of end.serviceIds) await followService(session, serviceId, { aim: 'restart', timeoutMs });
 }
 
 function checkFlags(volumes: readonly string[], flags: RestoreFlags): void {
@@ -158,9 +162,8 @@ function nothingToDo(session: Session, { stack, mode, from }: RestoreRequest): P
   return session.print(`stack ${stack} has lost no volume; to restore one all the same, name it in place of --stack`);
 }
 
-/** Prints how the restore has ended. Returns the services whose tasks start now. */
-async function follow(session: Session, id: string): Promise<readonly string[]> {
-  const { restore, serviceIds } = await awaitEnd(session, id);
+/** Prints how the restore has ended. */
+async function report(session: Session, restore: Restore): Promise<void> {
   if (restore.state === Restore_State.FAILED) {
     for (const line of restore.errorLines) await session.note(`  ${line}`);
     throw new SwarmError(Code.ABORTED, restore.error);
@@ -168,7 +171,7 @@ async function follow(session: Session, id: string): Promise<readonly string[]> 
   const { mode = RestoreMode.REPLACE, copy = '' } = restore.request ?? {};
   for (const one of restore.volumes) await session.print(resultLine(one, mode));
   if (mode === RestoreMode.COPY) await session.note(copyNote(copy, restore.volumes[0]?.snapshot?.kind));
-  if (mode === RestoreMode.COPY || mode === RestoreMode.TEST) return [];
+  if (mode === RestoreMode.COPY || mode === RestoreMode.TEST) return;
   const kept = restore.volumes.filter(({ place, hasFiles, isHomeLost }) =>
     place?.homeId === place?.nodeId ? hasFiles : place?.homeId && !isHomeLost,
   );
@@ -177,7 +180,6 @@ async function follow(session: Session, id: string): Promise<readonly string[]> 
     const undo = commandLine(argv`swarmctl data restore ${kept.flatMap(({ place }) => place?.volume ?? [])} --undo`);
     await session.note(`to go back to those files: ${undo}; to free their room, run docker volume rm on their node`);
   }
-  return serviceIds;
 }
 
 async function awaitEnd(session: Session, id: string): ReturnType<typeof awaitRestore> {

@@ -25,6 +25,7 @@ import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { parseMilliseconds } from '../values/duration.js';
 import { addBackupCommand } from './data-backups.js';
+import { addExportCommand } from './data-export.js';
 import { addRestoreCommand } from './data-restore.js';
 import { addSnapshotsCommand } from './data-snapshots.js';
 
@@ -104,6 +105,7 @@ export function addDataCommands(program: Program): void {
   );
   addBackupCommand(noun);
   addSnapshotsCommand(noun);
+  addExportCommand(noun);
   addRestoreCommand(noun);
 }
 

@@ -3,8 +3,8 @@ import { create, TaskExecSchema } from '../../../api/index.js';
 import { Code, errorText, Handoff, SwarmError, UsedBuffers } from '../../../base/index.js';
 import type { TunnelPart } from '../../../rpc/index.js';
 
-/** The end of a script's error output that explains its failure. */
-const ERROR_CHARACTERS_MAX = 1_500;
+/** The end of a script's error output that holds its notes, or explains its failure. */
+const ERROR_CHARACTERS_MAX = 20_000;
 
 const CODE_DIGITS = 3;
 

@@ -1,7 +1,7 @@
 import type { Controller } from '../../../agent/exec/index.js';
 import type { BackupPipe, Task } from '../../../api/index.js';
 import { Code, errorText, SwarmError } from '../../../base/index.js';
-import { NO_SERVER, PIPE_DIRECTORY } from '../model/pipe.js';
+import { NO_SERVER, notesIn, PIPE_DIRECTORY } from '../model/pipe.js';
 import { pipeScripts, runScript, type Outcome } from './container-script.js';
 import type { ScratchServer } from './scratch-server.js';
 
@@ -10,6 +10,8 @@ const STATES = { open: 70, taken: 71, judged: 72 };
 
 const AWAIT = `until [ -p ${PIPE_DIRECTORY}/data ]; do sleep 0.2; done; cd ${PIPE_DIRECTORY}
 [ ! -e verdict ] || exit ${STATES.judged}; [ ! -e taken ] || exit ${STATES.taken}; exit ${STATES.open}`;
+
+const QUOTED_CHARACTERS_MAX = 1_500;
 
 const TAKE = `cd ${PIPE_DIRECTORY} && mkdir taken &&`;
 
@@ -44,8 +46,10 @@ export async function servePipe(ends: PipeEnds, signal: AbortSignal): Promise<vo
   try {
     if (state.code === STATES.taken)
       throw new SwarmError(Code.ABORTED, "the node's swarmd or engine has restarted meanwhile");
-    if (scratch === undefined) notes = await dump(ends, signal);
-    else await load(ends, scratch, signal);
+    const said = await (scratch === undefined ? dump(ends, signal) : load(ends, scratch, signal));
+    notes = notesIn(said)
+      .map((line) => `${line}\n`)
+      .join('');
   } catch (error) {
     signal.throwIfAborted();
     verdict = errorText(error);
@@ -56,7 +60,7 @@ export async function servePipe(ends: PipeEnds, signal: AbortSignal): Promise<vo
   if (told.code !== 0) throw failure('the verdict', told);
 }
 
-/** Returns what the dump's script wants the user to know. */
+/** Returns the error output of the database's script, as `load` does. */
 async function dump({ job, taskId, order, serving }: PipeEnds, signal: AbortSignal): Promise<string> {
   const { server, specVersions } = order;
   const { task, controller: container } = (server.case === 'serviceId' ? serving(server.value) : undefined) ?? {};
@@ -75,22 +79,25 @@ async function dump({ job, taskId, order, serving }: PipeEnds, signal: AbortSign
   if (sink.code !== 0) throw failure('the way to restic', sink);
   if (source.code !== 0) throw failure('the dump', source);
   if (bytes === 0) throw new SwarmError(Code.ABORTED, 'the command has written nothing to its output');
-  return source.errors.match(/^note: .*\n?/gm)?.join('') ?? '';
+  return source.errors;
 }
 
-async function load({ job, taskId, order }: PipeEnds, scratch: ScratchServer, signal: AbortSignal): Promise<void> {
+async function load({ job, taskId, order }: PipeEnds, scratch: ScratchServer, signal: AbortSignal): Promise<string> {
+  let said = '';
   const fromRestic = { container: job, script: `${TAKE} cat data` };
   await scratch.use(async (container, running) => {
     const { source, sink } = await pipeScripts(
       fromRestic,
-      { container, script: order.script },
+      { container, script: order.script, env: ['SWARMKIT_NOTES=yes'] },
       markOf(taskId),
       running,
     );
     if (sink.code !== 0) throw failure('the load', sink);
     if (source.code !== 0) throw failure('the way from restic', source);
+    said = sink.errors;
   }, signal);
   if (order.restarts) await scratch.use(async () => undefined, signal);
+  return said;
 }
 
 function markOf(taskId: string): string {
@@ -99,5 +106,8 @@ function markOf(taskId: string): string {
 
 function failure(what: string, { code, errors }: Outcome): SwarmError {
   const how = code === undefined ? 'was cut off' : `ended with code ${code}`;
-  return new SwarmError(Code.ABORTED, `${what} ${how}${errors === '' ? '' : `: ${errors}`}`);
+  return new SwarmError(
+    Code.ABORTED,
+    `${what} ${how}${errors === '' ? '' : `: ${errors.slice(-QUOTED_CHARACTERS_MAX)}`}`,
+  );
 }

@@ -20,7 +20,7 @@ import { withLeaderJob, type LeaderJobDeps } from './leader-job.js';
 /** After this time the task ends by itself, also under a leader that does not know it. */
 export const SESSION_MS = 3 * 3_600_000;
 
-const ERROR_CHARACTERS_MAX = 4_096;
+export const ERROR_CHARACTERS_MAX = 4_096;
 
 /** Runs `swarmProgram` with these arguments, and returns its output. */
 export type Session = (args: readonly string[], input?: AsyncIterable<Uint8Array>) => Promise<string>;
@@ -42,10 +42,9 @@ export function withSession<T>(
   if (node === undefined) {
     throw refusal('no node can run restic: one must be active, and have this release of swarmd');
   }
-  const command = ['sh', '-c', `trap exit TERM; sleep ${SESSION_MS / 1_000} & wait`];
   return withLeaderJob(
     deps,
-    { name: SESSION_NAME, task: withContainer(repository, { command }), nodeId: node.id, usesRunning: true },
+    { name: SESSION_NAME, task: idleTask(repository, SESSION_MS), nodeId: node.id, usesRunning: true },
     (started) => {
       if (taskState(started) === TaskState.RUNNING) return use(sessionIn(deps.tunnels, started.id, signal));
       throw refusal(`restic's task does not start: ${oneLine(whyNotComplete(started))}`);
@@ -54,8 +53,16 @@ export function withSession<T>(
   );
 }
 
+/** A task that only waits, so that commands can run in it. */
+export function idleTask(repository: TaskSpec, lifeMs: number): TaskSpec {
+  return withContainer(repository, {
+    command: ['sh', '-c', `trap exit TERM; sleep ${lifeMs / 1_000} & wait`],
+    args: [],
+  });
+}
+
 /** Of those that run containers, the leader's own node, or else another manager, or else a worker. */
-function sessionNode(tx: ReadTransaction, leaderId: string): Node | undefined {
+export function sessionNode(tx: ReadTransaction, leaderId: string): Node | undefined {
   const rank = (node: Node): number =>
     (hasAbility(node, CONTAINERS_ABILITY) ? 0 : 3) +
     (node.id === leaderId ? 0 : node.role === NodeRole.MANAGER ? 1 : 2);

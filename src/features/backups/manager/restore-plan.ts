@@ -15,7 +15,14 @@ import {
 import { Code, invalid, isSwarmError, newId, refusal, sleep, SwarmError } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { dataRecord, dataRecords, isVolumeName, nodeTrouble, storageIn } from '../../data/model/index.js';
-import { chooseSnapshot, lineageOf, seriesInStack, volumeMountsOf, type Snapshot } from '../model/index.js';
+import {
+  BACKUP_LOAD_LABEL,
+  chooseSnapshot,
+  lineageOf,
+  seriesInStack,
+  volumeMountsOf,
+  type Snapshot,
+} from '../model/index.js';
 import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
 import { placeApart, placeReplacements, placeReturns, volumesOfStack, type Planning } from './restore-places.js';
 import { checkAlone, placeOf } from './restore-records.js';
@@ -141,6 +148,11 @@ export class RestorePlanner {
       });
       const chosen = { ...one, ...rest, snapshot: create(BackupSnapshotSchema, snapshot) };
       deps.store.view((tx) => fillTask(tx, request, chosen, deps.judgeEntry));
+      if (source.settings?.load !== undefined && !['files', 'custom'].includes(snapshot.kind)) {
+        this.#plan.notes.push(
+          `note: the command in ${BACKUP_LOAD_LABEL} loads this ${snapshot.kind} dump of ${volume}; for the built-in load, deploy without that label`,
+        );
+      }
       return chosen;
     } catch (error) {
       if (mayLack && isSwarmError(error, Code.NOT_FOUND)) return lacking(error.message);

@@ -19,6 +19,7 @@ import type { ReadTransaction, WriteTransaction } from '../../../store/index.js'
 import { CRON_LABEL } from '../../automation/model/index.js';
 import { isNodeLost, servicesTiedTo } from '../../data/manager/index.js';
 import { lineageOf, noSnapshots, serviceNameFor, snapshotsOf } from '../model/index.js';
+import { exportDump } from './export-dump.js';
 import { createJob } from './leader-job.js';
 import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
 import { checkUnknown } from './restore-places.js';
@@ -46,6 +47,7 @@ export class RestoreServer implements Component {
     const { store, random } = this.#deps;
     return bindService(Restores, {
       listSnapshots: (request, { signal }) => this.#list(request, signal),
+      exportDump: (request, { signal }) => exportDump(request, this.#deps, signal),
       planRestore: (request, { signal }) => this.#plan(request, signal),
       startRestore: async ({ plan }) => {
         await store.update((tx) => this.#start(tx, plan));

@@ -78,7 +78,6 @@ export function fillTask(
       mount: create(MountSchema, { type: Mount_Type.VOLUME, source: incoming }),
       ...entryOf(tx, served, job, judge),
       load: settings?.load,
-      isForeign: one.isForeign,
     },
   );
 }

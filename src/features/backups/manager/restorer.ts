@@ -23,7 +23,7 @@ import { isNodeLost } from '../../data/manager/index.js';
 import { isScratchName, nodeTrouble } from '../../data/model/index.js';
 import { halfFilled, mayHaveWritten } from '../model/reading-jobs.js';
 import { endedTask, removeJob } from './leader-job.js';
-import { explain, type RestoreDeps } from './restore-jobs.js';
+import { explain, notesOf, type RestoreDeps } from './restore-jobs.js';
 import {
   isUnderWay,
   modeOf,
@@ -121,9 +121,10 @@ export class Restorer implements Component {
         const { reason, lines } = await explain(task, this.deps, signal);
         return this.#fail(restore, `cannot restore ${name}: ${reason}`, { lines, task });
       }
+      const notes = await notesOf(task, this.deps, signal);
       await this.#change(restore.id, (present, tx) => {
         removeJob(tx, one.jobId);
-        return { volumes: changed(present, one, { jobId: '' }) };
+        return { volumes: changed(present, one, { jobId: '', notes }) };
       });
     }
   }

@@ -110,7 +110,7 @@ export const BACKUP_FAILURES = {
   notLoaded: {
     exitCode: 119,
     why: 'the database did not take the dump',
-    remedy: "check the node's room, and that the service's image is of the dump's version or a later one",
+    remedy: `fix what its error names, or load it with your own command in the volume's label ${BACKUP_LOAD_LABEL}, or save it with swarmctl data export`,
   },
   noRoom: {
     exitCode: 120,

@@ -42,6 +42,9 @@ const SETTINGS = /^(\/usr\/local)?\/etc\/|\.(conf|cnf|ya?ml|acl|pem|crt|key|sh)$
 /** Through a socket in one of these, a load could reach the server that is in use. */
 const SOCKETS = /^(\/var)?\/(run|tmp)(\/(?!secrets)|$)|\.sock$/;
 
+/** With one of these, the variables of MySQL or MariaDB do not tell the password of root. */
+const UNKNOWN_ROOT = /^(MYSQL|MARIADB)_(RANDOM_ROOT_PASSWORD|ROOT_PASSWORD_HASH(_FILE)?)=./;
+
 /** For a server that writes out what it has loaded. */
 const STOP_SECONDS = 120n;
 
@@ -81,17 +84,22 @@ export function serverOf(tx: ReadTransaction, volume: string, stack?: string): D
   return writers.sort((a, b) => b.likeness - a.likeness || (nameOf(a.service) < nameOf(b.service) ? -1 : 1))[0];
 }
 
-/** The database on a new volume, with its settings, but with no network and nothing else that it could write to. */
-export function scratchServer(server: DatabaseServer, target: Mount): TaskSpec {
+/**
+ * The database on a new volume, with its settings, but with no network and nothing else that it could write to.
+ * @param loader undefined if the command in the volume's label loads the dump.
+ */
+export function scratchServer(server: DatabaseServer, target: Mount, loader: DumpProgram | undefined): TaskSpec {
   const { service, volume, program } = server;
   const { task, annotations } = service.spec ?? {};
   const container = containerOfSpec(task);
   if (container === undefined) return create(TaskSpecSchema);
   const isVolume = ({ source }: Mount): boolean =>
     slotOfVolume(volumePattern(source, service.id, annotations) ?? source, volume) !== undefined;
+  // The engine would give the empty volume to the owner of the image's directory, and only root could take it back.
+  const needsOwner = program !== undefined && /^[1-9]/.test(container.user);
   const mounts = container.mounts
     .filter((mount) => !mount.target.startsWith(INIT_DIRECTORY))
-    .map((mount) => (isVolume(mount) ? moved(mount, target) : harmless(mount)));
+    .map((mount) => (isVolume(mount) ? moved(mount, target, needsOwner) : harmless(mount)));
   const folders = folderVolumesOf(container);
   const kept = folders.filter((name) => name !== volume && mounts.some(({ source }) => source === name));
   const unsent = folders
@@ -101,7 +109,8 @@ export function scratchServer(server: DatabaseServer, target: Mount): TaskSpec {
   const labels = { [NETWORK_MODE_LABEL]: 'none', [FOLDERS_LABEL]: [...kept, target.source].join() };
   const value: ContainerSpec = {
     ...container,
-    labels: folders.length > 0 || server.directory !== '' ? labels : { [NETWORK_MODE_LABEL]: 'none' },
+    env: loader?.kind === 'mysql' ? withKnownRoot(container.env) : container.env,
+    labels: needsOwner || folders.length > 0 || server.directory !== '' ? labels : { [NETWORK_MODE_LABEL]: 'none' },
     command: alone(container.command),
     args: alone(container.args),
     mounts: [...mounts, create(MountSchema, { type: Mount_Type.TMPFS, target: INIT_DIRECTORY })],
@@ -114,9 +123,9 @@ export function scratchServer(server: DatabaseServer, target: Mount): TaskSpec {
   return { ...create(TaskSpecSchema), runtime: { case: 'container', value }, resources: task?.resources };
 }
 
-function moved(mount: Mount, { source, volumeOptions }: Mount): Mount {
+function moved(mount: Mount, { source, volumeOptions }: Mount, staysEmpty: boolean): Mount {
   const { subpath = '', nocopy = false } = mount.volumeOptions ?? {};
-  const options = { ...(volumeOptions ?? create(Mount_VolumeOptionsSchema)), subpath, nocopy };
+  const options = { ...(volumeOptions ?? create(Mount_VolumeOptionsSchema)), subpath, nocopy: nocopy || staysEmpty };
   return create(MountSchema, { type: mount.type, source, target: mount.target, volumeOptions: options });
 }
 
@@ -128,11 +137,20 @@ function harmless(mount: Mount): Mount {
   return isKept ? { ...mount, readonly: true } : create(MountSchema, { type: Mount_Type.VOLUME, target });
 }
 
-/** A member of a MongoDB replica set takes no writes without the others. */
+/** A member of a MongoDB replica set takes no writes without the others. The flags may stand in a shell script. */
 function alone(words: readonly string[]): string[] {
-  return words.filter(
-    (word, at) => !/^--(replSet|keyFile)(=|$)/.test(word) && !/^--(replSet|keyFile)$/.test(words[at - 1] ?? ''),
+  return words
+    .filter((word, at) => !/^--(replSet|keyFile)(=|$)/.test(word) && !/^--(replSet|keyFile)$/.test(words[at - 1] ?? ''))
+    .map((word) => word.replace(/(?<=\s)--(replSet|keyFile)[= ]+("[^"]*"|'[^']*'|[^\s;&|'"])+/g, ''));
+}
+
+/** Only root may load what root has defined. The script replaces this password before it loads anything. */
+function withKnownRoot(env: string[]): string[] {
+  if (!env.some((entry) => UNKNOWN_ROOT.test(entry))) return env;
+  const others = env.map((entry) =>
+    entry.replace(/^(MYSQL|MARIADB)_(RANDOM_ROOT|ROOT|ONETIME)_PASSWORD/, 'SWARMKIT_$&'),
   );
+  return [...others, 'MYSQL_ROOT_PASSWORD=Only-4-the-load', 'SWARMKIT_LOCKS_ROOT=yes'];
 }
 
 function isInitScript({ target }: SecretReference | ConfigReference): boolean {

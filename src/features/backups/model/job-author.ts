@@ -16,7 +16,7 @@ export type JudgeEntry = (tx: ReadTransaction, user: string, service: Service) =
 export function enteredBy(tx: ReadTransaction, spec: ServiceSpec): Service | undefined {
   const settings = backedUpBy({ spec }) === undefined ? undefined : settingsOf({ spec });
   const server = settings && serverOf(tx, settings.volume, stackOf(spec));
-  return (settings?.dump ?? server?.program) === undefined ? undefined : server?.service;
+  return (settings?.dump ?? settings?.load ?? server?.program) === undefined ? undefined : server?.service;
 }
 
 /** Every dump and load gets its server here. It runs with the rights that the job's author has at this moment. */

@@ -38,7 +38,7 @@ export interface RunSettings extends Series {
   readonly allowsChanges: boolean;
   /** The job's place among those that share the repository and were made together. */
   readonly turn: number;
-  /** Shell commands for the container that writes to the volume. Both are set, or neither. */
+  /** Shell commands for the container that writes to the volume. A dump needs a load. */
   readonly dump?: string | undefined;
   readonly load?: string | undefined;
 }
@@ -68,7 +68,8 @@ export function jobEnvironment(settings: RunSettings): Record<string, string> {
     BACKUP_CHANGING: settings.allowsChanges ? 'allow' : 'fail',
     BACKUP_TURN: `${settings.turn * TURN_SECONDS}`,
     // Nodes would take the braces of a command for a template.
-    ...(dump && load && { BACKUP_DUMP: encodeURIComponent(dump), BACKUP_LOAD: encodeURIComponent(load) }),
+    ...(dump && load && { BACKUP_DUMP: encodeURIComponent(dump) }),
+    ...(load && { BACKUP_LOAD: encodeURIComponent(load) }),
   };
 }
 

@@ -27,6 +27,11 @@ export const SCRATCH_FILES = '/.swarmkit-scratch/';
 /** The verdict if the database has no running task. */
 export const NO_SERVER = 'no task of the database runs on this node';
 
+/** The lines in the output of a dump or a load that are meant for the user. */
+export function notesIn(output: string): readonly string[] {
+  return output.match(/^(note|warning): .*/gm) ?? [];
+}
+
 /** What the container of a task with restic needs, so that its node serves the order. */
 export function pipeParts(order: BackupPipe): { labels: Record<string, string>; env: Record<string, string> } {
   return {

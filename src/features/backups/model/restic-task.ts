@@ -49,9 +49,8 @@ export interface Fill extends Entry {
   readonly snapshot: Snapshot;
   /** Of the new volume. Its target does not matter. */
   readonly mount: Mount;
-  /** The command in the volume's label, from the settings of its job. */
+  /** The command in the volume's label, from the settings of its job. It loads dumps of every kind. */
   readonly load?: string | undefined;
-  readonly isForeign?: boolean;
 }
 
 /** `snapshots` prints what `parseSnapshots` reads. `share`: the part of the data that is read, such as `2/7` or `10%`. */
@@ -138,7 +137,7 @@ function fillParts(fill: Fill): Parts {
   };
 }
 
-function loadOrder({ snapshot, mount, server, load, isForeign, refusal: refused }: Fill): BackupPipe {
+function loadOrder({ snapshot, mount, server, load, refusal: refused }: Fill): BackupPipe {
   const wanted = DUMP_PROGRAMS.find(({ kind }) => kind === snapshot.kind);
   const fact = `snapshot ${shortId(snapshot)} is a dump ${wanted ? `of ${wanted.database?.name}` : "by a command of the volume's"}`;
   if (server === undefined) {
@@ -146,20 +145,21 @@ function loadOrder({ snapshot, mount, server, load, isForeign, refusal: refused 
   }
   if (refused !== undefined) throw refusal(`${fact}, and ${BACKUP_FAILURES.notAllowed.why}: ${refused}`);
   const { program, service } = server;
-  if (wanted !== undefined && wanted !== program) {
+  const loader = load === undefined ? wanted : undefined;
+  if (loader !== undefined && loader !== program) {
     const other = program?.database?.name ?? 'no such database';
     throw refusal(
       `${fact}, but service ${nameOf(service)} runs ${other}: choose another snapshot, or change the service`,
     );
   }
-  const settings = [...settingsIn(server), ...(isForeign ? ['text', 'yes', 'is', 'foreign'] : [])];
-  const script = wanted === undefined ? load : scriptOf(wanted, 'load', settings);
+  const settings = settingsIn(server);
+  const script = loader === undefined ? load : scriptOf(loader, 'load', settings);
   if (script === undefined) throw refusal(`${fact}: give the volume the label ${BACKUP_LOAD_LABEL}, and deploy`);
   return create(BackupPipeSchema, {
-    server: { case: 'scratch', value: scratchServer(server, mount) },
+    server: { case: 'scratch', value: scratchServer(server, mount, loader) },
     script,
     readyScript: program === undefined ? '' : scriptOf(program, 'ready', settings),
-    restarts: wanted?.restarts === true,
+    restarts: loader?.restarts === true,
     serviceName: nameOf(service),
   });
 }

@@ -18,7 +18,7 @@ const QUOTED_PIECE = new RegExp(String.raw`${SUBSTITUTION}|\$\w+|\\[$\`"\\]|.`, 
 const SCRIPT_CHARACTERS_MAX = 8_192;
 
 /**
- * The port, the password and the settings file in the command of a server, as arguments for its dump program. If the
+ * The port, the password, the replica set and the settings file in the command of a server, as arguments for its dump program. If the
  * command is a shell script, they may come from variables and files. Nothing of that script is ever run.
  */
 export function serverSettings({ command = [], args = [] }: Partial<ContainerSpec> = {}): readonly string[] {
@@ -29,9 +29,12 @@ export function serverSettings({ command = [], args = [] }: Partial<ContainerSpe
   const after = (flag: string) => words.find((_, at) => endOf(words[at - 1]) === flag);
   const isFile = (word: Word): boolean => endOf(word).endsWith('.conf');
   const file = words.find((word, at) => isFile(word) && endOf(words[at - 1]).endsWith('-server')) ?? words.find(isFile);
-  return Object.entries({ port: after('--port'), password: after('--requirepass'), file }).flatMap(([name, word]) =>
-    word === undefined ? [] : [...word.flat(), 'is', name],
-  );
+  return Object.entries({
+    port: after('--port'),
+    password: after('--requirepass'),
+    set: after('--replSet'),
+    file,
+  }).flatMap(([name, word]) => (word === undefined ? [] : [...word.flat(), 'is', name]));
 }
 
 function wordsIn(script: string): readonly Word[] {
@@ -64,7 +67,7 @@ function stepsOfPiece(piece: string): Word {
 
 /** Makes two words of `--port=1` and of `--port 1`. */
 function flagApart(word: Word): readonly Word[] {
-  const [, flag, value = ''] = /^(--requirepass|--port)[ =](.*)/s.exec(word[0]?.[1] ?? '') ?? [];
+  const [, flag, value = ''] = /^(--requirepass|--port|--replSet)[ =](.*)/s.exec(word[0]?.[1] ?? '') ?? [];
   return flag === undefined ? [word] : [[['text', flag]], [['text', value], ...word.slice(1)]];
 }
 

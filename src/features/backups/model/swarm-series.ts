@@ -11,7 +11,7 @@ export const STATE_KEEP = ['--keep-last=24', '--keep-daily=7', '--keep-weekly=4'
 
 const { unreachable, noRepository } = BACKUP_FAILURES;
 
-/** Its arguments are `open`, `list`, `store FILE TAG`, `expire ARGUMENTS_OF_RESTIC…` or `fetch ID PATH`. */
+/** scripts/swarm.sh lists its arguments. */
 export function swarmProgram(): readonly string[] {
   return entrypointWith(SWARM_SH);
 }

@@ -6,11 +6,13 @@
 client=$(command -v mariadb || command -v mysql) dumper=$(command -v mariadb-dump || command -v mysqldump)
 [ -n "$client" ] && [ -n "$dumper" ] || { echo 'the image has neither mariadb-dump nor mysqldump' >&2; exit 1; }
 sql() { "$client" --user="$user" --batch --skip-column-names --max-allowed-packet=1G "$@"; }
+# The variables may name the service, and the server of a load has no network.
+[ "$action" = dump ] || [ "${MARIADB_HOST:-$MYSQL_HOST}" = 127.0.0.1 ] || unset MYSQL_HOST MARIADB_HOST
 own=$(setting MARIADB_USER MYSQL_USER) user=root
 MYSQL_PWD=$(setting MARIADB_ROOT_PASSWORD MYSQL_ROOT_PASSWORD)
 export MYSQL_PWD
 set -- --all-databases
-if [ -n "$MARIADB_RANDOM_ROOT_PASSWORD$MYSQL_RANDOM_ROOT_PASSWORD$MARIADB_ROOT_PASSWORD_HASH" ] && [ -n "$own" ]; then
+if [ -n "$MARIADB_RANDOM_ROOT_PASSWORD$MYSQL_RANDOM_ROOT_PASSWORD$(setting MARIADB_ROOT_PASSWORD_HASH)" ] && [ -n "$own" ]; then
   user=$own MYSQL_PWD=$(setting MARIADB_PASSWORD MYSQL_PASSWORD)
   set -- --no-tablespaces --databases "$(setting MARIADB_DATABASE MYSQL_DATABASE)"
 fi
@@ -25,17 +27,47 @@ ready() {
   [ "$(sql --execute 'SELECT @@skip_networking')" = 0 ]
 }
 
+hex() { od -An -v -tx1 | tr -d ' \n'; }
+
+has() { sql --execute "SELECT $1 FROM $2" >/dev/null 2>&1; }
+
+# Prints the statements that take back the password which database-server.ts has given root for the load.
+lock_root() {
+  hash=$(setting SWARMKIT_MARIADB_ROOT_PASSWORD_HASH | tr -cd '*0-9A-Fa-f')
+  proof="PASSWORD '$hash'"
+  if [ -z "$hash" ]; then
+    random=$(head -c 14 /dev/urandom | hex)
+    [ -n "$random" ] || return
+    proof="'Aa1-$random'"
+    echo 'note: root has a new random password, which nobody knows' >&2
+  fi
+  roots=$(sql --execute "SELECT QUOTE(Host) FROM mysql.user WHERE User = 'root'") || return
+  echo "$roots" | while read -r host; do echo "ALTER USER root@$host IDENTIFIED BY $proof;"; done
+}
+
+# The accounts that the variables name keep their passwords, and get their privileges from the dump.
 load() {
   [ "$user" = root ] || { sql --binary-mode; exit; }
-  sql --execute 'SET GLOBAL event_scheduler = OFF' 2>/dev/null
-  accounts=mysql.user kept="'healthcheck'"
-  ! sql --execute 'SELECT 1 FROM mysql.global_priv' >/dev/null 2>&1 || accounts=mysql.global_priv
-  [ -z "$foreign" ] || kept="$kept, 'root', x'$(printf %s "$own" | od -An -v -tx1 | tr -d ' \n')'"
+  sql --execute 'SET GLOBAL log_bin_trust_function_creators = ON; SET GLOBAL event_scheduler = OFF' 2>/dev/null
+  if has Priv mysql.global_priv; then
+    accounts=mysql.global_priv
+    password="a.Priv = JSON_SET(a.Priv, '\$.plugin', IFNULL(JSON_VALUE(k.Priv, '\$.plugin'), 'mysql_native_password'),
+      '\$.authentication_string', IFNULL(JSON_VALUE(k.Priv, '\$.authentication_string'), ''))"
+  else
+    accounts=mysql.user password='a.plugin = k.plugin, a.authentication_string = k.authentication_string'
+    ! has Password mysql.user || password="$password, a.Password = k.Password"
+  fi
+  locking=''
+  [ -z "$SWARMKIT_LOCKS_ROOT" ] || locking=$(lock_root) || exit
   {
-    echo "CREATE TEMPORARY TABLE mysql.kept AS SELECT * FROM $accounts WHERE User IN ($kept);"
+    echo "$locking"
+    echo "CREATE TEMPORARY TABLE mysql.kept AS SELECT * FROM $accounts
+      WHERE User IN ('healthcheck', 'root', x'$(printf %s "${own:-root}" | hex)');"
     cat
-    echo "REPLACE INTO $accounts SELECT * FROM mysql.kept;"
-  } | sql --binary-mode
+    echo "UPDATE $accounts a JOIN mysql.kept k ON BINARY a.User = BINARY k.User AND BINARY a.Host = BINARY k.Host SET $password;"
+    echo "INSERT IGNORE INTO $accounts SELECT * FROM mysql.kept;"
+  } | sql --binary-mode || exit
+  echo "note: the accounts in the service's variables have the passwords given there, and others have those of the backup" >&2
 }
 
 "$action" "$@"

@@ -1,5 +1,3 @@
-# The roles stand at the top of the dump, so the rest passes through no filter.
-
 . ./parts/database.sh
 
 PGUSER=$(setting POSTGRES_USER) PGPASSWORD=$(setting POSTGRES_PASSWORD)
@@ -17,22 +15,86 @@ ready() {
   { [ -n "$(started 6)" ] && pg_isready; } || pg_isready --host 127.0.0.1
 }
 
-load() {
-  sql() { psql --no-psqlrc --no-password --quiet --set ON_ERROR_STOP=1 --dbname postgres >/dev/null; }
-  sql <<'END' || exit
-  SELECT format('DROP DATABASE %I', datname) FROM pg_database WHERE datname NOT IN ('postgres', 'template0', 'template1') \gexec
+sql() {
+  LC_ALL=C PGOPTIONS="$PGOPTIONS -c lc_messages=C -c client_min_messages=error" \
+    psql --no-psqlrc --no-password --dbname postgres "$@"
+}
+
+strictly() { sql --quiet --set ON_ERROR_STOP=1 "$@" >/dev/null; }
+
+# The worker of an extension may be connected to the database that the image has made. No scheduled job may run on
+# half of the rows.
+prepare() {
+  strictly <<'END'
+SELECT 'ALTER ROLE ALL SET timescaledb.restoring = on' FROM pg_available_extensions WHERE name = 'timescaledb' \gexec
+SELECT 'ALTER SYSTEM SET cron.launch_active_jobs = off' FROM pg_settings WHERE name = 'cron.launch_active_jobs' \gexec
+SELECT pg_reload_conf();
+SELECT format('ALTER DATABASE %I ALLOW_CONNECTIONS false', datname),
+  format('SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = %L', datname),
+  format('DROP DATABASE %I', datname)
+FROM pg_database WHERE datname NOT IN ('postgres', 'template0', 'template1') \gexec
 END
-  {
-    while IFS= read -r line; do
-      case $line in
-        "CREATE ROLE $PGUSER;"|"CREATE ROLE \"$PGUSER\";") continue ;;
-        "ALTER ROLE $PGUSER WITH "*|"ALTER ROLE \"$PGUSER\" WITH "*) [ -z "$foreign" ] || continue ;;
-      esac
-      printf '%s\n' "$line"
-      case $line in '\connect '*) break ;; esac
-    done
-    cat
-  } | sql
+}
+
+# The service's own start takes the place of timescaledb_post_restore(), which only restarts the workers.
+finish() {
+  strictly --file - <<'END'
+SELECT 'ALTER ROLE ALL RESET timescaledb.restoring' FROM pg_available_extensions WHERE name = 'timescaledb' \gexec
+SELECT 'ALTER SYSTEM RESET cron.launch_active_jobs' FROM pg_settings WHERE name = 'cron.launch_active_jobs' \gexec
+END
+}
+
+# The roles stand at the top of the dump, so the rest passes through no filter.
+without_own_role() {
+  while IFS= read -r line; do
+    case $line in
+      "CREATE ROLE $PGUSER;"|"CREATE ROLE \"$PGUSER\";") continue ;;
+      "ALTER ROLE $PGUSER WITH "*|"ALTER ROLE \"$PGUSER\" WITH "*) [ -z "$PGPASSWORD" ] || continue ;;
+    esac
+    printf '%s\n' "$line"
+    case $line in '\connect '*) break ;; esac
+  done
+  cat
+}
+
+# Reads what psql prints. It lists the failed statements that cost no rows, and fails at any other error. An earlier node
+# would not pass the list on, so there every error counts.
+judge='
+function fail(text) { print text; failed = 1; exit 1 }
+function is_spare(statement) {
+  return statement ~ /^(CREATE|ALTER) (UNIQUE |CONSTRAINT |EVENT )?(INDEX|TRIGGER|STATISTICS) / ||
+    statement ~ /^(COMMENT ON|REFRESH MATERIALIZED VIEW) / ||
+    statement ~ /^ALTER TABLE .* (CLUSTER ON|REPLICA IDENTITY USING INDEX|(EN|DIS)ABLE( ALWAYS| REPLICA)? TRIGGER) /
+}
+{ sub(/^psql:(<stdin>:[0-9]+:)? /, "") }
+/^You are now connected/ { split($0, quoted, "\""); database = "database " quoted[2] ": " }
+/^(error: )?invalid command .(un)?restrict/ { next }
+/^(error:|FATAL:|PANIC:|invalid command)/ { fail(database error " " $0) }
+/^ERROR:/ { if (error != "") fail(database error); error = substr($0, 1, 200) }
+sub(/^STATEMENT: +/, "") {
+  sub(/ PASSWORD .*/, "")
+  if (!is_spare($0) || error ~ /No space left|out of memory/ || ENVIRON["SWARMKIT_NOTES"] == "")
+    fail(database error " in: " substr($0, 1, 100))
+  if (++count <= 20) print "warning: " database "not restored: " substr($0, 1, 400) " " error
+  error = ""
+}
+{ last = $0 }
+END {
+  if (failed) exit 1
+  if (error != "" || last != "psql ended with code 0") fail(database error " " last)
+  if (count > 20) print "warning: " count - 20 " more such statements have failed"
+}'
+
+load() {
+  prepare || exit
+  if command -v awk >/dev/null; then
+    without_own_role | { sql --echo-errors --set VERBOSITY=terse --output /dev/null --file - 2>&1; echo "psql ended with code $?"; } |
+      awk "$judge" >&2 || exit
+  else
+    without_own_role | strictly || exit
+  fi
+  finish || exit
+  [ -z "$PGPASSWORD" ] || echo "note: $PGUSER has the password in the service's variables, and other roles have those of the backup" >&2
 }
 
 "$action"

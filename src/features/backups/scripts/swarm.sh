@@ -1,5 +1,5 @@
 # Stores and fetches the swarm's state and images, in a container with restic and BusyBox.
-# Arguments: open | list | store FILE TAG | expire ARGUMENTS_OF_RESTIC... | fetch ID PATH
+# Arguments: open | list | store FILE TAG | expire ARGUMENTS_OF_RESTIC... | fetch ID PATH | offer ID PATH
 
 . ./parts/basics.sh
 . ./parts/secret.sh
@@ -27,5 +27,8 @@ expire() {
 }
 
 fetch() { run restic --no-lock dump "$1" "$2" || fail unreachable; }
+
+# Engines drop what a slow reader has not taken soon after a command's end, so this one stays until its input ends.
+offer() { fetch "$@"; read -r _; }
 
 main "$@"

@@ -4,6 +4,7 @@
 #   ready  fails while the image's entrypoint still sets the database up with a server of its own
 #   load   reads the dump from the input
 # The others are pairs that spell out settings, as server-settings.ts explains.
+# Lines of the error output that begin with `note: ` or `warning: ` reach the user.
 
 variable() {
   case $1 in ''|[0-9]*|*[!A-Za-z0-9_]*) ;; *) eval "printf %s \"\$$1\"" ;; esac
@@ -19,7 +20,7 @@ setting() {
   done
 }
 
-action=$1 spelled='' piece='' server_port='' server_password='' server_file='' foreign=''
+action=$1 spelled='' piece='' server_port='' server_password='' server_file='' server_set=''
 shift
 # shellcheck disable=SC2034 # No database needs all settings.
 while [ $# -ge 2 ]; do
@@ -34,7 +35,7 @@ while [ $# -ge 2 ]; do
         port) server_port=$spelled ;;
         password) server_password=$spelled ;;
         file) server_file=$spelled ;;
-        foreign) foreign=$spelled ;;
+        set) server_set=$spelled ;;
       esac
       spelled='' ;;
   esac

@@ -39,6 +39,7 @@ load() {
   [ -n "$(find "$target" -type f | head -n 1)" ] || fail notLoaded 'it has written nothing to the volume'
   sync -f "$target" || fail notRestored
   trap - EXIT
+  [ ! -e "$pipe/notes" ] || cat "$pipe/notes"
 }
 
 check() {
