@@ -1,7 +1,7 @@
 import type { Controller } from '../../../agent/exec/index.js';
-import type { BackupPipe } from '../../../api/index.js';
-import { Code, errorText, shellQuoted, SwarmError } from '../../../base/index.js';
-import { NO_SERVER, PIPE_DIRECTORY } from '../model/pipe.js';
+import type { BackupPipe, Task } from '../../../api/index.js';
+import { Code, errorText, SwarmError } from '../../../base/index.js';
+import { NO_SERVER, notesIn, PIPE_DIRECTORY } from '../model/pipe.js';
 import { pipeScripts, runScript, type Outcome } from './container-script.js';
 import type { ScratchServer } from './scratch-server.js';
 
@@ -11,7 +11,19 @@ const STATES = { open: 70, taken: 71, judged: 72 };
 const AWAIT = `until [ -p ${PIPE_DIRECTORY}/data ]; do sleep 0.2; done; cd ${PIPE_DIRECTORY}
 [ ! -e verdict ] || exit ${STATES.judged}; [ ! -e taken ] || exit ${STATES.taken}; exit ${STATES.open}`;
 
+const QUOTED_CHARACTERS_MAX = 1_500;
+
 const TAKE = `cd ${PIPE_DIRECTORY} && mkdir taken &&`;
+
+const TELL = `cd ${PIPE_DIRECTORY} && printf %s "$NOTES" >notes && printf %s "$VERDICT" >new && mv new verdict`;
+
+const NOT_JUDGED =
+  "the database's task has a spec for which the job's author has no permission: back up again when its update has ended";
+
+export interface LocalTask {
+  readonly task: Task;
+  readonly controller: Controller | undefined;
+}
 
 export interface PipeEnds {
   /** Of the task with restic. */
@@ -20,8 +32,8 @@ export interface PipeEnds {
   readonly order: BackupPipe;
   /** For a load. */
   readonly scratch: ScratchServer | undefined;
-  /** For a dump: the controller of the service's task that runs on this node. */
-  readonly serving: (serviceId: string) => Controller | undefined;
+  /** For a dump: the service's task that runs on this node. */
+  readonly serving: (serviceId: string) => LocalTask | undefined;
 }
 
 /** Waits until the job's script is ready, passes the dump, and gives it the verdict. Repeat it if it throws. */
@@ -34,25 +46,28 @@ export async function servePipe(ends: PipeEnds, signal: AbortSignal): Promise<vo
   try {
     if (state.code === STATES.taken)
       throw new SwarmError(Code.ABORTED, "the node's swarmd or engine has restarted meanwhile");
-    if (scratch === undefined) notes = await dump(ends, signal);
-    else await load(ends, scratch, signal);
+    const said = await (scratch === undefined ? dump(ends, signal) : load(ends, scratch, signal));
+    notes = notesIn(said)
+      .map((line) => `${line}\n`)
+      .join('');
   } catch (error) {
     signal.throwIfAborted();
     verdict = errorText(error);
     await scratch?.remove(signal);
   }
-  const [said, noted] = [verdict, notes].map((text) => shellQuoted(text.replaceAll('\0', '')));
-  const script = `cd ${PIPE_DIRECTORY} && printf %s ${noted} >notes && printf %s ${said} >new && mv new verdict`;
-  const told = await runScript({ container: job, script }, signal);
+  const env = [`VERDICT=${verdict}`, `NOTES=${notes}`].map((entry) => entry.replaceAll('\0', ''));
+  const told = await runScript({ container: job, script: TELL, env }, signal);
   if (told.code !== 0) throw failure('the verdict', told);
 }
 
-/** Returns what the dump's script wants the user to know. */
+/** Returns the error output of the database's script, as `load` does. */
 async function dump({ job, taskId, order, serving }: PipeEnds, signal: AbortSignal): Promise<string> {
-  const container = order.server.case === 'serviceId' ? serving(order.server.value) : undefined;
-  if (container === undefined) {
+  const { server, specVersions } = order;
+  const { task, controller: container } = (server.case === 'serviceId' ? serving(server.value) : undefined) ?? {};
+  const isAllowed = specVersions.length === 0 || specVersions.includes(task?.specVersion?.index ?? 0n);
+  if (container === undefined || !isAllowed) {
     await runScript({ container: job, script: `${TAKE} : >data` }, signal);
-    throw new SwarmError(Code.NOT_FOUND, NO_SERVER);
+    throw new SwarmError(Code.ABORTED, container === undefined ? NO_SERVER : NOT_JUDGED);
   }
   const toRestic = { container: job, script: `${TAKE} cat >data` };
   const { source, sink, bytes } = await pipeScripts(
@@ -64,22 +79,25 @@ async function dump({ job, taskId, order, serving }: PipeEnds, signal: AbortSign
   if (sink.code !== 0) throw failure('the way to restic', sink);
   if (source.code !== 0) throw failure('the dump', source);
   if (bytes === 0) throw new SwarmError(Code.ABORTED, 'the command has written nothing to its output');
-  return source.errors.match(/^note: .*\n?/gm)?.join('') ?? '';
+  return source.errors;
 }
 
-async function load({ job, taskId, order }: PipeEnds, scratch: ScratchServer, signal: AbortSignal): Promise<void> {
+async function load({ job, taskId, order }: PipeEnds, scratch: ScratchServer, signal: AbortSignal): Promise<string> {
+  let said = '';
   const fromRestic = { container: job, script: `${TAKE} cat data` };
   await scratch.use(async (container, running) => {
     const { source, sink } = await pipeScripts(
       fromRestic,
-      { container, script: order.script },
+      { container, script: order.script, env: ['SWARMKIT_NOTES=yes'] },
       markOf(taskId),
       running,
     );
     if (sink.code !== 0) throw failure('the load', sink);
     if (source.code !== 0) throw failure('the way from restic', source);
+    said = sink.errors;
   }, signal);
   if (order.restarts) await scratch.use(async () => undefined, signal);
+  return said;
 }
 
 function markOf(taskId: string): string {
@@ -88,5 +106,8 @@ function markOf(taskId: string): string {
 
 function failure(what: string, { code, errors }: Outcome): SwarmError {
   const how = code === undefined ? 'was cut off' : `ended with code ${code}`;
-  return new SwarmError(Code.ABORTED, `${what} ${how}${errors === '' ? '' : `: ${errors}`}`);
+  return new SwarmError(
+    Code.ABORTED,
+    `${what} ${how}${errors === '' ? '' : `: ${errors.slice(-QUOTED_CHARACTERS_MAX)}`}`,
+  );
 }

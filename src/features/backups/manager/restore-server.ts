@@ -19,6 +19,7 @@ import type { ReadTransaction, WriteTransaction } from '../../../store/index.js'
 import { CRON_LABEL } from '../../automation/model/index.js';
 import { isNodeLost, servicesTiedTo } from '../../data/manager/index.js';
 import { lineageOf, noSnapshots, serviceNameFor, snapshotsOf } from '../model/index.js';
+import { exportDump } from './export-dump.js';
 import { createJob } from './leader-job.js';
 import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
 import { checkUnknown } from './restore-places.js';
@@ -46,6 +47,7 @@ export class RestoreServer implements Component {
     const { store, random } = this.#deps;
     return bindService(Restores, {
       listSnapshots: (request, { signal }) => this.#list(request, signal),
+      exportDump: (request, { signal }) => exportDump(request, this.#deps, signal),
       planRestore: (request, { signal }) => this.#plan(request, signal),
       startRestore: async ({ plan }) => {
         await store.update((tx) => this.#start(tx, plan));
@@ -110,7 +112,8 @@ export class RestoreServer implements Component {
       if (one.snapshot === undefined) return one;
       const { volume, nodeId } = placeOf(one);
       const name = serviceNameFor(volume.slice(0, NAME_PART_MAX), 'restore');
-      return { ...one, jobId: createJob(tx, { name, task: fillTask(tx, request, one), nodeId }, this.#deps) };
+      const task = fillTask(tx, request, one, this.#deps.judgeEntry);
+      return { ...one, jobId: createJob(tx, { name, task, nodeId }, this.#deps) };
     });
     // What they say about these volumes is outdated from now on.
     for (const other of restores(tx)) {

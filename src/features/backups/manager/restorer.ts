@@ -14,7 +14,7 @@ import { finalRefusal, isFinalRefusal, isNodeLost, type Arrival } from '../../da
 import { isScratchName, nodeTrouble } from '../../data/model/index.js';
 import { halfFilled, mayHaveWritten } from '../model/reading-jobs.js';
 import { endedTask, removeJob } from './leader-job.js';
-import { explain, type RestoreDeps } from './restore-jobs.js';
+import { explain, notesOf, type RestoreDeps } from './restore-jobs.js';
 import {
   isUnderWay,
   modeOf,
@@ -112,9 +112,10 @@ export class Restorer implements Component {
         const { reason, lines } = await explain(task, this.deps, signal);
         return this.#fail(restore, `cannot restore ${name}: ${reason}`, { lines, task });
       }
+      const notes = await notesOf(task, this.deps, signal);
       await this.#change(restore.id, (present, tx) => {
         removeJob(tx, one.jobId);
-        return { volumes: changed(present, one, { jobId: '' }) };
+        return { volumes: changed(present, one, { jobId: '', notes }) };
       });
     }
   }

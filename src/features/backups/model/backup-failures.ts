@@ -110,7 +110,7 @@ export const BACKUP_FAILURES = {
   notLoaded: {
     exitCode: 119,
     why: 'the database did not take the dump',
-    remedy: "check the node's room, and that the service's image is of the dump's version or a later one",
+    remedy: `fix what its error names, or load it with your own command in the volume's label ${BACKUP_LOAD_LABEL}, or save it with swarmctl data export`,
   },
   noRoom: {
     exitCode: 120,
@@ -131,6 +131,11 @@ export const BACKUP_FAILURES = {
     exitCode: 123,
     why: 'the repository is damaged, or could not be read',
     remedy: 'run restic check with its restic.env, and follow its advice',
+  },
+  notAllowed: {
+    exitCode: 124,
+    why: "the user who wrote the backup job may not run commands in the volume's service",
+    remedy: 'let an admin deploy the job',
   },
 } as const satisfies Readonly<Record<string, BackupFailure>>;
 

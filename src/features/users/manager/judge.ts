@@ -1,5 +1,6 @@
 import {
   ConfigSpecSchema,
+  containerOfSpec,
   create,
   NetworkSpecSchema,
   SecretSpecSchema,
@@ -12,10 +13,12 @@ import {
 import { Code, SwarmError } from '../../../base/index.js';
 import type { Objects } from '../../../store/index.js';
 import { referencesOf } from '../../automation/manager/index.js';
+import { authorOf, BACKUP_PIPE_LABEL } from '../../backups/model/index.js';
+import { withContainer } from '../../backups/model/restic-task.js';
 import { planRestore } from '../../deployments/manager/index.js';
 import { REVISION_KIND, sortedRevisions } from '../../deployments/model/index.js';
-import { oneOffOf, STACK_ROLLBACK_LABEL, VERSIONS_LABEL } from '../../automation/model/index.js';
 import { granted } from '../model/index.js';
+import { CRON_OF_LABEL, oneOffOf, STACK_ROLLBACK_LABEL, VERSIONS_LABEL } from '../../automation/model/index.js';
 import { fieldProblems } from './field-rules.js';
 import { networkNameProblem } from './network-names.js';
 import { isOwn, isOwnName, ownerOf, whyNotOwn, type Asker, type JudgedTable, type NamedTable } from './ownership.js';
@@ -80,9 +83,17 @@ function judgeReceivers(asker: Asker, table: 'secret' | 'config', name: string):
         (each) => each.table === table && [each.name, each.name.replace(/\.v\d+$/, '')].includes(name),
       )
     ) {
-      judgeSpec(asker, 'service', service.spec, service.spec, `, which would get the data of ${table} ${name}`);
+      const spec = withoutDumpOrder(service.spec);
+      judgeSpec(asker, 'service', spec, spec, `, which would get the data of ${table} ${name}`);
     }
   }
+}
+
+/** The leader gives a run of a backup job a label that is only for admins. Whether it may dump is judged with its job. */
+function withoutDumpOrder(spec: ServiceSpec | undefined): ServiceSpec | undefined {
+  if (spec?.task === undefined || spec.annotations?.labels[CRON_OF_LABEL] === undefined) return spec;
+  const { [BACKUP_PIPE_LABEL]: _, ...labels } = containerOfSpec(spec.task)?.labels ?? {};
+  return { ...spec, task: withContainer(spec.task, { labels }) };
 }
 
 /** A task may still run an earlier spec than its service has. */
@@ -137,6 +148,14 @@ function judgeSpec(asker: Asker, table: NamedTable, spec: Spec, stored: Spec, wh
   };
   const problems = fieldProblems(SCHEMAS[table], spec, scope);
   if (problems.length > 0) throw refusal(user, `${what}: ${problems.slice(0, PROBLEMS_SHOWN).join('\n')}`);
+  if (table === 'service') judgeEntered(asker, spec as ServiceSpec, spec === stored);
+}
+
+/** A stored job of the role deploy is judged at each run, so its users stay free to correct or remove it. */
+function judgeEntered(asker: Asker, job: ServiceSpec, isStored: boolean): void {
+  const server = isStored && authorOf(job) !== undefined ? undefined : asker.facts.enteredBy(job)?.spec;
+  if (server === undefined) return;
+  judgeSpec(asker, 'service', server, server, `, in which backup job ${job.annotations?.name} runs commands`);
 }
 
 /** Whether it is a network of the user's stack without that stack's prefix. */

@@ -1,6 +1,14 @@
-import { stackOf, type Annotations, type ProxySettings, type User } from '../../../api/index.js';
+import {
+  stackOf,
+  type Annotations,
+  type ProxySettings,
+  type Service,
+  type ServiceSpec,
+  type User,
+} from '../../../api/index.js';
 import { by, type Objects, type ReadTransaction } from '../../../store/index.js';
 import { CRON_OF_LABEL, oneOffOf } from '../../automation/model/index.js';
+import { enteredBy } from '../../backups/model/job-author.js';
 import { storedSettings } from '../../proxy/model/index.js';
 import { granted } from '../model/index.js';
 import { usersOf } from './records.js';
@@ -17,6 +25,8 @@ export interface Facts {
   named<T extends NamedTable>(table: T, name: string): Objects[T] | undefined;
   proxy(): ProxySettings | undefined;
   users(): readonly User[];
+  /** The service in whose container a backup job runs commands. */
+  enteredBy(job: ServiceSpec): Service | undefined;
 }
 
 export interface Asker {
@@ -31,6 +41,7 @@ export function factsIn(tx: ReadTransaction): Facts {
     named: (table, name) => tx.find(table, by.name(name))[0],
     proxy: () => storedSettings(tx),
     users: () => usersOf(tx),
+    enteredBy: (job) => enteredBy(tx, job),
   };
 }
 
