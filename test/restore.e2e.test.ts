@@ -150,6 +150,7 @@ requires(NEEDED)('restores from an S3 server', () => {
       const file = { services: { db }, volumes: { pg: { labels: { 'com.swarmkit.backup': '0 0 29 2 *' } } } };
       await writeFile(`${directory}/compose.yaml`, JSON.stringify(file));
       await writeFile(`${directory}/extra.conf`, 'setting\n');
+      await runCommand('sh', ['-c', 'git init --quiet && git add extra.conf'], { cwd: directory });
       const context = `context create prod --docker host=unix://${manager.swarmd.socketPath}`;
       await runCommand(NEWEST_CLI, words(`--config ${directory} ${context}`));
       await control('stack deploy shop --yes');

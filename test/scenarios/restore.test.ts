@@ -12,7 +12,7 @@ import { NEVER } from '../../src/base/index.js';
 import { restores } from '../../src/features/backups/manager/restore-records.js';
 import { BACKUP_FAILURES, putSwarmRepository } from '../../src/features/backups/model/index.js';
 import { FOLDERS_LABEL } from '../../src/features/data/model/index.js';
-import { partTarget } from '../../src/features/data/model/sent-files.js';
+import { packed, partTarget } from '../../src/features/data/model/sent-files.js';
 import type { SimMachine } from '../../src/sim/machine.js';
 import { SeededRandom } from '../../src/sim/random.js';
 import { by } from '../../src/store/index.js';
@@ -229,8 +229,11 @@ describe('a lost volume of a project without a backup', () => {
     'Ck9KIq/4uHHT6AOP+s6qCRgtc7qxSC4MTPRR3QTEtm2PHIBbeyJwYXRoIjoiYXBwLmluaSIsImtpbmQiOiJmaWxlIiwibW9kZSI6NDIwLCJzaXplIjozfV0KYT0xAw==';
   const PLACEHOLDER =
     'WPcclK1pZhXfnxCSSw2JTMmmIR+Gh/3XBJv0xVNKnMAPG4BbeyJwYXRoIjoiYXBwLmluaSIsImtpbmQiOiJmaWxlIiwibW9kZSI6NDIwLCJzaXplIjowfV0KAw==';
+  const rows = { path: 'db.json', kind: 'file', mode: 0o644, size: 2, isTracked: false } as const;
+  const UNTRACKED = Buffer.from(packed([{ ...rows, read: () => Buffer.from('[]') }], 1_000) ?? []).toString('base64');
 
   it.each([
+    ['file.db.json', 'always', 1, 'has NO BACKUP, and starts with ONLY the deployed files', UNTRACKED],
     ['file.app.ini', 'always', 0, 'gets the deployed file again', SETTING],
     ['file.app.ini', 'always', 1, 'has NO BACKUP, and starts EMPTY', PLACEHOLDER],
     ['file.app.ini', 'once', 1, 'has NO BACKUP, and starts with ONLY the deployed files', SETTING],

@@ -1,7 +1,7 @@
 import { containerOfSpec, RestoredVolume_Refill, stackOf } from '../../../api/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { folderOfVolume } from '../../compose/model/folder-names.js';
-import { contentBytesOf, partsOf } from '../../data/model/sent-files.js';
+import { indexOfPacked, partsOf } from '../../data/model/sent-files.js';
 
 const { NOTHING, SENT_FILES, SETTING } = RestoredVolume_Refill;
 
@@ -18,10 +18,12 @@ export function refillOf(tx: ReadTransaction, volume: string): RestoredVolume_Re
     const isFile = folderOfVolume(stackOf(spec) ?? '', volume)?.kind === 'file';
     if (!isFile || settings.length !== 1) return SENT_FILES;
     const archive = tx.get('secret', settings[0]?.secretId ?? '')?.spec?.data;
-    const bytes = archive && contentBytesOf(archive, SETTING_BYTES_MAX);
-    if (bytes === undefined) return SENT_FILES;
+    const [file] = (archive && indexOfPacked(archive, SETTING_BYTES_MAX)) ?? [];
+    if (!file) return SENT_FILES;
     // An empty file, such as acme.json, is a placeholder for what its service writes.
-    return bytes > 0 ? SETTING : NOTHING;
+    if (file.size === 0) return NOTHING;
+    // So may be one that git does not track, such as db.json.
+    return file.isTracked === false && file.isForced !== true ? SENT_FILES : SETTING;
   }
   return NOTHING;
 }

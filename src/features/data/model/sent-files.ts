@@ -62,12 +62,10 @@ export function folderVolumesOf(container: Pick<ContainerSpec, 'labels'> | undef
   return container?.labels[FOLDERS_LABEL]?.split(',') ?? [];
 }
 
-/** The size of an archive's files in all. Undefined if it is damaged, or unpacks to more than `bytesMax`. */
-export function contentBytesOf(archive: Uint8Array, bytesMax: number): number | undefined {
+/** An archive's list of files. Undefined if it is damaged, or unpacks to more than `bytesMax`. */
+export function indexOfPacked(archive: Uint8Array, bytesMax: number): ReturnType<typeof indexIn> | undefined {
   try {
-    const plain = brotliDecompressSync(archive.subarray(DIGEST_BYTES), { maxOutputLength: bytesMax });
-    const index = JSON.parse(plain.toString('utf8', 0, plain.indexOf('\n'))) as readonly { size: number }[];
-    return index.reduce((sum, { size }) => sum + size, 0);
+    return [...indexIn(brotliDecompressSync(archive.subarray(DIGEST_BYTES), { maxOutputLength: bytesMax }))];
   } catch {
     return undefined;
   }
@@ -165,12 +163,15 @@ export async function unpacked(archive: Uint8Array): Promise<Archive> {
     throw invalid('the files that were sent are incomplete: deploy the project again');
   }
   let end = plain.indexOf('\n') + 1;
-  const index = JSON.parse(plain.toString('utf8', 0, end)) as (Omit<SentFile, 'content'> & { size: number })[];
-  const files = index.map(({ size, ...file }) => {
+  const files = indexIn(plain).map(({ size, ...file }) => {
     if (file.path !== '' && !isBelowRoot(file.path)) {
       throw invalid(`the sent file ${JSON.stringify(file.path)} is not below its folder`);
     }
     return { ...file, mode: file.mode & 0o777, content: plain.subarray(end, (end += size)) };
   });
   return { ...(JSON.parse(plain.toString('utf8', end) || '{}') as Omit<Archive, 'files'>), files };
+}
+
+function indexIn(plain: Buffer): readonly Omit<UnreadFile, 'read'>[] {
+  return JSON.parse(plain.toString('utf8', 0, plain.indexOf('\n'))) as Omit<UnreadFile, 'read'>[];
 }
