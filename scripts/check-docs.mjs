@@ -30,7 +30,7 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const known = { programs: await commandTrees(), scripts: JSON.parse(read('package.json')).scripts };
   const reference = referencePage(known.programs);
   if (isWriting) writeFileSync(`${root}${REFERENCE}`, reference);
-  const sources = globSync(SOURCES, { cwd: root }).filter((file) => !file.includes('.test'));
+  const sources = globSync(SOURCES, { cwd: root }).filter((file) => !/\.(test|gen)/.test(file));
   const namers = globSync(NAMERS, { cwd: root }).filter((file) => !file.includes('.test.'));
   const problems = [
     ...globSync(PAGES, { cwd: root }).flatMap((page) => problemsOf(page, read(page), known)),

@@ -292,7 +292,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
         /ended with code 3: \{\{no\}\} luck[^]*nothing was stored/,
       );
       expect(await snapshots('own_data')).toMatchObject([{ kind: 'custom', bytes: 30_000_000 }]);
-      const env = { PATH: process.env['PATH'], SWARM_SOCKET: host.swarmd.controlSocket };
+      const env = { PATH: process.env['PATH'] ?? '', SWARM_SOCKET: host.swarmd.controlSocket };
       const slowly = '"$0" data export own_data | { dd bs=1000 count=29000 iflag=fullblock; sleep 4; cat; } | md5sum';
       const { stdout, stderr } = await runCommand('sh', ['-c', slowly, SWARMCTL], { env, timeoutMs: 300_000 });
       expect(stdout.slice(0, 32), stderr).toBe(sum.slice(0, 32));
