@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 
-import type { LocalFile } from '../../features/compose/model/folder-roots.js';
+import type { LocalFile } from '../../features/compose/model/project-disk.js';
 
 /** Follows a link only if that is the root, as a bind mount does. */
 export function treeAt(root: string, isLeftOut: (path: string) => boolean): readonly LocalFile[] {

@@ -248,9 +248,8 @@ export class MemoryStage implements Stage, Disposable {
     };
     const json: typeof tools.json = async (request, signal) =>
       (answers[request.path] as never) ?? tools.json(request, signal);
-    const { carry: _, ...files } = disk;
     const docker: DockerCommand = {
-      ...files,
+      ...disk,
       run: (...call) => tools.run(...call),
       reach: () => ({ docker, engine: { ...tools, json }, [Symbol.dispose]: () => undefined }),
       trackedIn: (root) => below(root, project.tracked),
@@ -258,6 +257,7 @@ export class MemoryStage implements Stage, Disposable {
       // A shallow clone.
       deletedIn: () => new Set(),
     };
+    delete docker.carry;
     this.#world.openDocker = async () => docker;
     this.#world.terminal.readFile = (path) => readFile(path);
   }

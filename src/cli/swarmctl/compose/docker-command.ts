@@ -1,5 +1,5 @@
 import type { Router } from '../../../engine-api/index.js';
-import type { ProjectDisk } from '../../../features/compose/model/folder-roots.js';
+import type { ProjectDisk } from '../../../features/compose/model/project-disk.js';
 import type { Connection } from '../../../features/connection.js';
 import type { Environment } from '../docker-relay.js';
 import type { ImageSource } from '../../../features/images/client/image-source.js';

@@ -16,7 +16,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 import { Code, isSwarmError, OneAtATime, SwarmError } from '../../../base/index.js';
-import type { FoundFile } from '../../../features/compose/model/project-files.js';
+import type { FoundFile } from '../../../features/compose/model/project-disk.js';
 import { DockerClient } from '../../../platform/docker-client/index.js';
 import { deletedIn, ignoredIn, trackedIn } from '../../../platform/local-files/git.js';
 import { treeAt } from '../../../platform/local-files/tree.js';

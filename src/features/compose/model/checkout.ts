@@ -5,12 +5,10 @@ import { compareTexts } from '../../../base/index.js';
 import { digestOfContent } from '../../data/model/sent-files.js';
 import { pathsDownTo } from '../../folders/model/merge.js';
 import type { FileChange } from '../../folders/model/changes.js';
-import type { EarlierFiles } from './earlier-files.js';
 import { projectPath } from './folder-names.js';
-import { emptyEntry, type LocalFile, type ProjectDisk } from './folder-roots.js';
+import { emptyEntry, type LocalFile, type ProjectDisk, type FoundFile } from './project-disk.js';
 import { settingText, type Whereabouts } from './folder-settings.js';
 import { isWithin } from './mounts.js';
-import type { FoundFile } from './project-files.js';
 import type { Remarks } from './remarks.js';
 
 /** What the swarm has of a project's files. Maps and sets go by the path on this machine. */
@@ -20,6 +18,21 @@ export interface SentBefore {
   readonly earlier: readonly EarlierFiles[];
   readonly kept: ReadonlyMap<string, KeptFile>;
   readonly deleted: ReadonlySet<string>;
+}
+
+/** The settings that earlier deployments have sent for one file or folder of the project. */
+export interface EarlierFiles {
+  readonly source: string;
+  readonly isReadOnly: boolean;
+  /** Undefined if they are configs. */
+  readonly folder?: SentFolder;
+  /** By their path from `source`, which is empty for that itself. */
+  readonly files: ReadonlyMap<string, EarlierFile>;
+}
+
+export interface EarlierFile extends ListedFile {
+  /** That of a config. */
+  readonly content?: Uint8Array | undefined;
 }
 
 /** A file that another checkout has sent, and that this one lacks. */

@@ -1,28 +1,14 @@
 import { posix } from 'node:path';
 
-import type { Config, ConfigReference, ListedFile, SentFolder } from '../../../api/index.js';
+import type { Config, ConfigReference, SentFolder } from '../../../api/index.js';
 import { listedFile } from '../../data/model/sent-files.js';
 import { TRACKED_LABEL } from '../../folders/model/labels.js';
+import type { EarlierFile, EarlierFiles } from './checkout.js';
 import { folderOfVolume, keyOfFile } from './folder-names.js';
 import { containersOfStack, type Bind, type ProjectPaths } from './folder-roots.js';
 import { sourceOfPath } from './folder-settings.js';
 import { isWithin } from './mounts.js';
 import { deployedContainer } from './placement.js';
-
-/** The settings that earlier deployments have sent for one file or folder of the project. */
-export interface EarlierFiles {
-  readonly source: string;
-  readonly isReadOnly: boolean;
-  /** Undefined if they are configs. */
-  readonly folder?: SentFolder;
-  /** By their path from `source`, which is empty for that itself. */
-  readonly files: ReadonlyMap<string, EarlierFile>;
-}
-
-export interface EarlierFile extends ListedFile {
-  /** That of a config. */
-  readonly content?: Uint8Array | undefined;
-}
 
 /** Those of the volumes that the project still mounts. A writable volume takes over the paths of a copy. */
 export function earlierInVolumes(

@@ -5,7 +5,8 @@ import { isText, SENT_BYTES_MAX, type UnreadFile } from '../../data/model/sent-f
 import { pathsDownTo } from '../../folders/model/merge.js';
 import { hasContentOf } from './checkout.js';
 import { PLACEHOLDER, projectPath } from './folder-names.js';
-import type { FolderFacts, LocalFile, Root } from './folder-roots.js';
+import type { FolderFacts, Root } from './folder-roots.js';
+import type { LocalFile } from './project-disk.js';
 import { sendingOf, settingText } from './folder-settings.js';
 import type { Remarks } from './remarks.js';
 

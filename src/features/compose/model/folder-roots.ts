@@ -7,36 +7,7 @@ import type { EngineInventory } from './local-data.js';
 import { isWithin } from './mounts.js';
 import type { DeployTarget } from './placement.js';
 import { membersOf, type Mount, type NamedService, type Project } from './project.js';
-import type { FileFacts, FoundFile } from './project-files.js';
-
-/** A file, folder or link of this machine. */
-export interface LocalFile {
-  /** From the folder that was asked for; empty for that itself. */
-  readonly path: string;
-  readonly kind: 'file' | 'folder' | 'link' | 'unreadable';
-  readonly size: number;
-  readonly mode: number;
-  readonly uid: number;
-  readonly gid: number;
-  readonly changedMs: number;
-  read(): Uint8Array;
-}
-
-/** The files of this machine. Git's answers are paths from the file or folder that was asked for. */
-export interface ProjectDisk {
-  exists(path: string): boolean;
-  lend(content: Uint8Array): string;
-  /** The file itself, or those below a folder, of which it finds at most one too many. Undefined if it cannot look. */
-  filesAt(path: string, countMax: number): readonly FoundFile[] | undefined;
-  /** All but sockets and devices, each folder before its content. Empty if nothing is there. */
-  treeAt(path: string, isLeftOut: (path: string) => boolean): readonly LocalFile[];
-  /** Undefined unless it lies in a checkout of git. */
-  trackedIn(root: string): ReadonlySet<string> | undefined;
-  /** Those of the paths that git ignores, whether they exist or not. */
-  ignoredIn(root: string, paths: readonly string[]): ReadonlySet<string>;
-  /** The files that were deleted since the last commit, or by one that this clone has. */
-  deletedIn(root: string): ReadonlySet<string>;
-}
+import type { FileFacts } from './project-files.js';
 
 export interface ProjectPaths extends Whereabouts, Omit<FileFacts, 'docker'> {
   readonly settings: ReadonlyMap<string, FolderSettings>;
@@ -64,10 +35,6 @@ export interface Root extends FolderName {
   /** Whether the swarm has its volume already. */
   readonly isKnown: boolean;
   readonly binds: readonly Bind[];
-}
-
-export function emptyEntry(path: string, kind: 'file' | 'folder'): LocalFile {
-  return { path, kind, size: 0, mode: 0o755, uid: 0, gid: 0, changedMs: 0, read: () => new Uint8Array() };
 }
 
 export function bindsOf(project: Project, { site, relativePaths, home }: ProjectPaths): readonly Bind[] {

@@ -1,8 +1,9 @@
 import { posix } from 'node:path';
 
 import { pathsDownTo } from '../../folders/model/merge.js';
-import type { EarlierFile, EarlierFiles } from './earlier-files.js';
-import type { Bind, LocalFile, ProjectDisk, ProjectPaths } from './folder-roots.js';
+import type { EarlierFile, EarlierFiles } from './checkout.js';
+import type { Bind, ProjectPaths } from './folder-roots.js';
+import type { LocalFile, ProjectDisk } from './project-disk.js';
 import { sendingOf } from './folder-settings.js';
 
 /** What becomes of the sent files that a checkout lacks, by their paths as in {@link EarlierFiles}. */

@@ -18,6 +18,7 @@ import {
   type Project,
   type ProjectService,
 } from './project.js';
+import type { FoundFile } from './project-disk.js';
 import type { Remarks } from './remarks.js';
 
 /** What stock Docker takes for a config. Old and new data then still fit into one transaction. */
@@ -28,18 +29,6 @@ const FOLDER_FILES_MAX = 32;
 const FOLDER_BYTES_MAX = 2 ** 20;
 
 export const FILES_NOTE = 'the files will live in the swarm, and what services write does not reach this machine';
-
-export interface FoundFile {
-  /** From the folder that was asked for; empty if that is this file. */
-  readonly path: string;
-  /** False for links, sockets and devices. */
-  readonly isPlain: boolean;
-  readonly size: number;
-  readonly mode: number;
-  readonly uid: number;
-  readonly gid: number;
-  readonly changedMs: number;
-}
 
 export interface FileFacts {
   readonly site: DeployTarget;

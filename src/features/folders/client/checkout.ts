@@ -2,22 +2,11 @@ import { posix } from 'node:path';
 
 import { msFromTimestamp } from '../../../api/index.js';
 import { FOLDERS_ABILITY } from '../../../specs/abilities.js';
-import { Checkout, type KeptFile } from '../../compose/model/checkout.js';
+import { Checkout, type EarlierFile, type EarlierFiles, type KeptFile } from '../../compose/model/checkout.js';
 import { managersHave } from '../../compose/model/defaults.js';
-import {
-  configsOfBinds,
-  earlierInConfig,
-  earlierInVolumes,
-  type EarlierFile,
-  type EarlierFiles,
-} from '../../compose/model/earlier-files.js';
-import {
-  bindsOf,
-  containersOfStack,
-  type Bind,
-  type ProjectDisk,
-  type ProjectPaths,
-} from '../../compose/model/folder-roots.js';
+import { configsOfBinds, earlierInConfig, earlierInVolumes } from '../../compose/model/earlier-files.js';
+import { bindsOf, containersOfStack, type Bind, type ProjectPaths } from '../../compose/model/folder-roots.js';
+import type { ProjectDisk } from '../../compose/model/project-disk.js';
 import { missingFiles } from '../../compose/model/missing-files.js';
 import { isWithin } from '../../compose/model/mounts.js';
 import type { Project } from '../../compose/model/project.js';
