@@ -60,12 +60,13 @@ describe.runIf(IS_ROOT)('a deployment', () => {
       'warning: ./db.json was not updated',
     ]);
     expect(await live()).toEqual({ 'db.json': '[1, 2]', 'data/start.db': '[1, 2]' });
+    await expect(conflicts('--take', idIn(printed), '--discard', idIn(printed))).rejects.toThrow('not both');
     await expect(conflicts('--take', 'typo')).rejects.toThrow('stack shop has no conflict typo');
     await conflicts('--take', idIn(printed.split('warning: ./db.json')[1] ?? ''));
     await conflicts('--discard', idIn(await stage.deploy(later)));
     expect(await live()).toEqual({ 'db.json': '[1]', 'data/start.db': '[1, 2]' });
     expect(await stage.deploy(later)).not.toContain('warning: ./');
-    expect(await conflicts()).toMatch(/.\/db.json +the service's version/);
+    expect(await conflicts()).toMatch(/.\/db.json +the service's version +settled/);
   });
 
   it('does not take data for a setting because git begins to track it, but for send: always', async () => {
@@ -94,7 +95,7 @@ describe.runIf(IS_ROOT)('a deployment', () => {
     async (more) => {
       const tracked = { 'certs/ca': 'c', ...more };
       await stage.deploy(project('certs:ro', tracked, { 'certs/key': 'k' }));
-      expect(await stage.deploy(project('certs:ro', tracked))).toContain('{ ./certs/key: { send: never } }');
+      expect(await stage.deploy(project('certs:ro', tracked))).toContain('{ PATH: { send: never } }');
       const printed = await stage.deploy(
         project('certs:ro', tracked, {}, { settings: { './certs/key': { send: 'never' } } }),
       );
@@ -139,13 +140,18 @@ describe.runIf(IS_ROOT)('a deployment', () => {
   it('names unsent files, with advice that covers no setting and sends no database', async () => {
     await stage.deploy(project('conf pg', { 'conf/a': '1' }));
     const printed = await stage.deploy(project('conf pg', { 'conf/a': '1' }, { 'conf/debug.log': 'x' }));
-    expect(printed).toMatch(/note: .\/conf\/debug.log: not sent.*\{ .\/conf\/debug.log: \{ send: never \} \}/);
-    const settings = { './conf/debug.log': { send: 'never' } };
+    expect(printed).toMatch(/note: .\/conf\/debug.log: not sent.*\{ .\/conf\/debug.log: \{ send: once \} \}/);
+    const settings = { './conf/debug.log': { send: 'once' } };
     const ignored = { 'conf/debug.log': 'x', 'pg/PG_VERSION': '17', 'pg/base/1': '\0' };
     const later = await stage.deploy(project('conf pg', { 'conf/a': '2' }, ignored, { settings }));
     expect(later).toContain('note: ./pg/PG_VERSION, ./pg/base/1: not sent');
     expect(later).not.toContain('always');
     expect(await live()).toEqual({ 'conf/a': '2' });
+  });
+
+  it('mounts an empty file for one that is never sent', async () => {
+    await stage.deploy(project('app.db', {}, { 'app.db': '\0' }, { settings: { './app.db': { send: 'never' } } }));
+    expect(await live()).toEqual({ 'app.db': '' });
   });
 
   it('creates a folder that a later commit keeps with a placeholder', async () => {

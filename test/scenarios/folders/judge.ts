@@ -16,8 +16,11 @@ export class Judge {
   live: Files = new Map();
   /** The last writes of the application that nothing has replaced. */
   readonly #written = new Map<string, string>();
-  /** Paths that were live without git tracking them. */
+  /** Paths that were live while git did not track them, and while it did. */
   readonly #data = new Set<string>();
+  readonly #settings = new Set<string>();
+  /** Configs that were sent both tracked and untracked. After a rollback, the later of these may still count. */
+  readonly #undecided = new Set<string>();
   #committed: Files = new Map();
 
   wrote(path: string, content: string): void {
@@ -59,14 +62,19 @@ export class Judge {
       assert(warningOf(path, 'was not updated'), `${path} was left without a word`);
     }
     for (const [path, content] of this.live) {
-      const isDeleted = this.#committed.has(path) && !project.files.has(path) && project.ignored?.has(path) !== true;
+      const isGone = !project.files.has(path) && project.ignored?.has(path) !== true;
+      const isDeleted = isGone && this.#committed.has(path);
       if (isRollback && !committed.has(path) && (this.#data.has(path) || !isDeleted)) continue;
-      // A config stays untracked through a rollback that leaves its content alone.
-      if (isDeleted && path.startsWith('certs/') && this.#data.has(path)) continue;
+      if (isGone && this.#undecided.has(path)) continue;
       if (isDeleted) assert.equal(live.has(path), this.#written.has(path), `${path} was deleted, and is still there`);
       else assert(live.has(path) && (content === '' || live.get(path) !== ''), `${path} was taken away`);
     }
-    for (const path of live.keys()) if (!committed.has(path)) this.#data.add(path);
+    for (const path of live.keys()) {
+      (committed.has(path) ? this.#settings : this.#data).add(path);
+      if (!isRollback && project.files.get(path)) this.#undecided.delete(path);
+      if (isRollback && path.startsWith('certs/') && this.#settings.has(path) && this.#data.has(path))
+        this.#undecided.add(path);
+    }
     [this.#committed, this.live] = [committed, live];
   }
 }

@@ -21,7 +21,7 @@ import {
 import { deployedBy, isFinished } from '../../../features/deployments/model/index.js';
 import type { DeployWorld } from '../compose/deploy-project.js';
 import { historySummary, historyText } from '../pages/revision-changes.js';
-import type { Program } from '../program.js';
+import { listOption, type Program } from '../program.js';
 import { ago } from '../render/human.js';
 import { renderJson } from '../render/json.js';
 import { showValuesOption, WAIT_OPTIONS } from '../service/options.js';
@@ -59,8 +59,8 @@ export function addStackCommands(program: Program, world: DeployWorld): void {
       usage: 'conflicts <stack>',
       description: 'List the files that both a service and the project have changed, and choose between their versions',
       options: [
-        new Option('--take <ids...>', 'use the version that was kept aside, and keep the current one aside instead'),
-        new Option('--discard <ids...>', 'delete the version that was kept aside'),
+        listOption('--take <ids>', 'use the version that was kept aside, and keep the current one aside instead'),
+        listOption('--discard <ids>', 'delete the version that was kept aside'),
       ],
     },
     (session, [name = ''], flags) => conflictsCommand(session, name, flags),

@@ -5,6 +5,7 @@ import { listConflicts, resolveConflict, type Conflict } from '../../../features
 import { ago } from '../render/human.js';
 import { renderJson } from '../render/json.js';
 import type { Session } from '../session.js';
+import { UsageError } from '../usage-error.js';
 
 export interface ConflictFlags {
   readonly take?: readonly string[];
@@ -15,17 +16,20 @@ export interface ConflictFlags {
 const WORDS = {
   service: {
     name: "the service's version",
-    happened: "was replaced by the project's version, although a service had changed it",
+    happened: "was replaced by the project's version",
+    cause: 'although its content came from a service',
     take: "to bring the service's version back",
   },
   project: {
     name: "the project's version",
-    happened: 'was not updated, because a service has changed it',
+    happened: 'was not updated',
+    cause: 'because its content comes from a service',
     take: "to take the project's version",
   },
   deletion: {
     name: "the project's deletion",
-    happened: 'was not removed, because a service has changed it',
+    happened: 'was not removed',
+    cause: 'because its content comes from a service',
     take: 'to remove it',
   },
 } as const;
@@ -34,6 +38,7 @@ const COLUMNS = [
   { title: 'ID', weight: 9, widthMin: 10 },
   { title: 'File', weight: 8 },
   { title: 'Kept Aside', weight: 7 },
+  { title: 'State', weight: 4 },
   { title: 'Since', weight: 3 },
   { title: 'Node', weight: 2 },
 ];
@@ -41,6 +46,8 @@ const COLUMNS = [
 /** Lists the conflicts of a stack, or resolves some. */
 export async function conflictsCommand(session: Session, stack: string, flags: ConflictFlags): Promise<void> {
   const { take = [], discard = [] } = flags;
+  if (take.some((id) => discard.includes(id)))
+    throw new UsageError('stack conflicts: give an ID to --take or to --discard, not both');
   const { conflicts, problems } = await listConflicts(session, stack).catch(explainOlderLeader('list conflicts'));
   // A mistyped name must not look like a stack without conflicts.
   if (conflicts.length === 0) await readStack(session, stack);
@@ -73,12 +80,14 @@ export async function conflictNotes(session: Session, stack: string): Promise<re
     const lines = open.map((conflict) => {
       const { id, path, kept, folder } = conflict;
       const what = `${path}${hasNodes ? ` on ${folder.hostname}` : ''} ${WORDS[kept].happened}`;
-      return `warning: ${what} (${since(session, conflict)}): ${WORDS[kept].take}, run ${command(stack, '--take', id)}`;
+      return `warning: ${what} ${since(session, conflict)}, ${WORDS[kept].cause}: ${WORDS[kept].take}, run ${command(stack, '--take', id)}`;
     });
     return [
       ...problems.map((problem) => `warning: ${problem}: see ${command(stack)}`),
       ...lines,
-      ...(open.length > 0 ? ['note: to leave a file as it is and end its warning, write --discard for --take'] : []),
+      ...(open.length > 0
+        ? ['note: to leave a file as it is and end its warning, use --discard in place of --take']
+        : []),
     ];
   } catch (error) {
     if (!isSwarmError(error) || session.signal.aborted) throw error;
@@ -102,6 +111,7 @@ function list(session: Session, conflicts: readonly Conflict[]): Promise<void> {
     one.id,
     oneLine(one.path),
     WORDS[one.kept].name,
+    one.isSettled ? 'settled' : 'open',
     since(session, one),
     one.folder.hostname,
   ]);

@@ -144,7 +144,7 @@ export class Checkout {
     const kept = [...this.before.kept].filter(([source, { size }]) => size > 0 && this.#sent.has(source));
     const paths = kept.map(([source]) => projectPath(source, this.where));
     const text = 'missing or empty in this checkout, so the services keep what was sent before';
-    const remedy = `to stop sending one, name it as in ${settingText(paths.toSorted().slice(0, 1), 'send', 'never')}`;
+    const remedy = `only to delete a read-only one from the services too, add ${settingText('PATH', 'send', 'never')}`;
     for (const path of paths) remarks.note('kept-files', path, text, { remedy });
   }
 

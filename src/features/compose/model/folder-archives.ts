@@ -15,7 +15,7 @@ import {
 } from '../../data/model/sent-files.js';
 import { pathsDownTo } from '../../folders/model/merge.js';
 import { isSameFile } from './checkout.js';
-import { FolderContents, type SentRoot } from './folder-contents.js';
+import { FolderContents, type SentRoot, type Unsent } from './folder-contents.js';
 import { writtenPath } from './folder-names.js';
 import { containersOfStack, type FolderFacts } from './folder-roots.js';
 import { emptyEntry, type LocalFile } from './project-disk.js';
@@ -35,6 +35,7 @@ const BY_GIT = 'git';
 /** Packs the files of one folder after the other into secrets. */
 export class FolderArchives {
   readonly secrets: Record<string, Payload> = {};
+  readonly unsent: Unsent[] = [];
   #bytes = 0;
 
   constructor(
@@ -57,6 +58,12 @@ export class FolderArchives {
   sent(root: SentRoot, isOnNode: boolean): readonly PayloadUse[] {
     const contents = new FolderContents(root, this.facts);
     const isMissing = !this.facts.docker.exists(root.source) && root.inner.length === 0;
+    if (isMissing && root.kind === 'copy') {
+      const text = 'neither this checkout nor the stack has it, so the services may get an empty folder';
+      const remedy = 'if they need it, deploy once from a checkout that has it';
+      if (contents.last !== undefined || !root.isKnown)
+        this.remarks.note('missing-files', writtenPath(root.path), text, { remedy });
+    }
     if (isMissing && !contents.last?.archiveId) return this.kept(root);
     return [...(root.kind === 'copy' ? [] : this.#seed(contents, isOnNode)), ...this.#settings(contents)];
   }
@@ -71,7 +78,7 @@ export class FolderArchives {
     const hasOthers = !isSame && files.some(({ size }) => size > 0);
     const isDue = record === undefined ? !this.#isMounted(root) : record.isNew && hasOthers;
     if (!isDue || isOnNode) {
-      if (hasOthers) contents.noteUnsent(this.remarks);
+      if (hasOthers) this.unsent.push(contents.unsent());
       return this.kept(root, ['once']);
     }
     const archive = data.length > 0 && this.#canSend(root, data) ? this.#pack(root, files) : undefined;

@@ -1,12 +1,13 @@
 import { posix } from 'node:path';
 
 import type { SentFolder } from '../../../api/index.js';
+import { listOf } from '../../../base/index.js';
 import { isText, SENT_BYTES_MAX, type UnreadFile } from '../../data/model/sent-files.js';
 import { pathsDownTo } from '../../folders/model/merge.js';
 import { hasContentOf } from './checkout.js';
 import { PLACEHOLDER, projectPath } from './folder-names.js';
 import type { FolderFacts, Root } from './folder-roots.js';
-import type { LocalFile } from './project-disk.js';
+import { emptyEntry, type LocalFile } from './project-disk.js';
 import { sendingOf, settingText } from './folder-settings.js';
 import type { Remarks } from './remarks.js';
 
@@ -20,6 +21,15 @@ export interface SentRoot extends Root {
   readonly volume: string;
   /** The paths of other volumes below it. */
   readonly inner: readonly string[];
+}
+
+/** All by their paths in the project. */
+export interface Unsent {
+  readonly paths: readonly string[];
+  /** They hold these files, and no setting. */
+  readonly covering: readonly string[];
+  /** Those that may be settings. */
+  readonly texts: readonly string[];
 }
 
 /** Tells the settings of a folder from its data. A node makes a wrong guess harmless. */
@@ -44,7 +54,9 @@ export class FolderContents {
     const tree = facts.docker.treeAt(root.source, (path) => this.#isLeftOut(path));
     this.#settingPaths = new Set(tree.filter((file) => this.#isSetting(file)).flatMap(({ path }) => pathsDownTo(path)));
     this.settings = tree.filter(({ path, kind }) => this.#settingPaths.has(path) && (path !== '' || kind !== 'folder'));
-    this.data = tree.filter(({ path, kind }) => kind === 'folder' || !this.#settingPaths.has(path));
+    const data = tree.filter(({ path, kind }) => kind === 'folder' || !this.#settingPaths.has(path));
+    // The mount of a file that is not sent would be a directory.
+    this.data = root.kind === 'file' && tree.length === 0 ? [{ ...emptyEntry('', 'file'), mode: 0o644 }] : data;
   }
 
   asData(file: LocalFile): UnreadFile {
@@ -73,19 +85,19 @@ export class FolderContents {
     return this.#outermost([...this.#leftOut, ...this.data.map(({ path }) => path)]);
   }
 
-  /** Names the data that differ from those with which the volume was filled. The advice covers no setting. */
-  noteUnsent(remarks: Remarks): void {
-    const unsent = this.data.filter(
-      (file) => file.size > 0 && !hasContentOf(file, this.#seeded.get(this.#pathInVolume(file))),
-    );
+  /** The data that differ from those with which the volume was filled, unless the project says that they are data. */
+  unsent(): Unsent {
+    const unsent = this.data
+      .filter(({ size, path }) => size > 0 && this.#sendingOf(path) === undefined)
+      .filter((file) => !hasContentOf(file, this.#seeded.get(this.#pathInVolume(file))));
     const written = (path: string): string => projectPath(this.#sourceOf(path), this.facts);
     const paths = unsent.map(({ path }) => path);
     const areFew = paths.length <= ADVISED_MAX;
-    const silenced = (areFew ? paths : this.#outermost(paths).slice(0, ADVISED_MAX)).map(written);
-    const remedies = [`to hear no more of them, write ${settingText(silenced, 'send', 'never')}`];
-    if (areFew && unsent.every(isTextFile)) remedies.push('for one that is a setting, write "send: always" instead');
-    const text = 'not sent, because the swarm has its own data there';
-    for (const path of paths) remarks.note('unsent-files', written(path), text, { remedy: remedies.join(', and ') });
+    return {
+      paths: paths.map(written),
+      covering: (areFew ? paths : this.#outermost(paths).slice(0, ADVISED_MAX)).map(written),
+      texts: areFew && unsent.every(isTextFile) ? paths.map(written) : [],
+    };
   }
 
   #isLeftOut(path: string): boolean {
@@ -136,6 +148,21 @@ export class FolderContents {
   #sendingOf(path: string): ReturnType<typeof sendingOf> {
     return sendingOf(this.#sourceOf(path), this.facts.settings);
   }
+}
+
+export function noteUnsent(all: readonly Unsent[], remarks: Remarks): void {
+  const texts = all.flatMap((one) => one.texts);
+  const silencing = settingText(
+    all.flatMap(({ covering }) => covering),
+    'send',
+    'once',
+  );
+  const sending = `; if ${listOf(texts)} should be sent as settings, write "send: always" for them instead`;
+  const remedy = `to hear no more of them, add ${silencing}${texts.length > 0 ? sending : ''}`;
+  for (const path of all.flatMap(({ paths }) => paths))
+    remarks.note('unsent-files', path, 'not sent, because they count as data, which only fill a new volume', {
+      remedy,
+    });
 }
 
 /** That of a single file in its volume. */

@@ -140,7 +140,11 @@ describe('through a context', () => {
       db: ['folder.data db /db'],
       app: ['folder.data /data', 'folder.data www /www', 'file.a.ini a.ini /a', 'copy.no /no'],
     });
-    expect(notes).toMatch(/^[^\n]*will live in the swarm[^\n]*swarmctl task cp shop_db.1:\/db FOLDER[^\n]*$/);
+    const [missing, ...others] = notes.split('\n');
+    expect(others.join('\n')).toMatch(
+      /^[^\n]*will live in the swarm[^\n]*swarmctl task cp shop_db.1:\/db FOLDER[^\n]*$/,
+    );
+    expect(missing).toContain('./no: neither this checkout nor the stack has it');
     expect(obstacles).toBe('');
   });
 
@@ -178,7 +182,7 @@ describe('through a context', () => {
     );
     const later = tried({ ...source, files: { ...files, 'local/b': '2' }, site: after(first) });
     expect(seeds(later)).toEqual(seeds(first).map(([key, { name }]) => [key, { name, external: true }]));
-    expect(later.notes).toContain('./local/b: not sent, because the swarm has its own data there');
+    expect(later.notes).toContain('./local/b: not sent, because they count as data');
   });
 
   it('does not take a checkout without git for one without settings', () => {

@@ -5,7 +5,7 @@ import { COMPOSE_ABILITY } from '../../../specs/abilities.js';
 import { COPY_LABEL, FOLDERS_LABEL } from '../../data/model/index.js';
 import { managersHave } from './defaults.js';
 import { FolderArchives } from './folder-archives.js';
-import { nameOf, type SentRoot } from './folder-contents.js';
+import { nameOf, noteUnsent, type SentRoot } from './folder-contents.js';
 import { keyOfFolder, projectPath, writtenPath } from './folder-names.js';
 import { placeOf, takesVolume, type Place } from './folder-places.js';
 import { bindsOf, knownFolders, rootsOf, type Bind, type FolderFacts, type Root } from './folder-roots.js';
@@ -52,6 +52,7 @@ export function withFolders(project: Project, facts: FolderFacts, remarks: Remar
   };
   const roots = written.map(settle);
   const all = [...roots, ...copiesOf(project, binds, roots, facts).map(settle)];
+  noteUnsent(archives.unsent, remarks);
   checkSettings(all, facts, remarks);
   const held = all.filter(({ hasVolume }) => hasVolume);
   noteNewVolumes(project.name, held, remarks);
@@ -118,7 +119,9 @@ function settled(
 }
 
 function noteNewVolumes(stack: string, held: readonly Settled[], remarks: Remarks): void {
-  const fresh = held.filter(({ isKnown, isHere }) => !isKnown && !isHere);
+  const fresh = held.filter(
+    ({ isKnown, isHere, kind, parts }) => !isKnown && !isHere && (kind !== 'copy' || parts.length > 0),
+  );
   const example = fresh.find(({ kind, binds }) => kind !== 'copy' && binds.length > 0);
   const [bind] = example?.binds ?? [];
   const fetch = argv`swarmctl task cp ${`${stack}_${bind?.member.name}.1:${bind?.mount.target}`} FOLDER`;

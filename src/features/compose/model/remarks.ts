@@ -24,6 +24,7 @@ export type NoteKind =
   | 'lost-by-docker'
   | 'memory-reservation'
   | 'misread-file'
+  | 'missing-files'
   | 'network-setting'
   | 'older-node'
   | 'one-address'
