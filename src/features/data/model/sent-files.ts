@@ -101,7 +101,7 @@ export function packed(
   bytesMax: number,
   more?: Omit<Archive, 'files'>,
 ): Uint8Array | undefined {
-  const index = `${JSON.stringify(files.map(({ read: _, size, ...facts }) => ({ ...facts, size })))}\n`;
+  const index = `${JSON.stringify(files.map(({ size, ...facts }) => ({ ...facts, size })))}\n`;
   const rest = more === undefined ? '' : JSON.stringify(more);
   const plain = Buffer.alloc(files.reduce((sum, { size }) => sum + size, Buffer.byteLength(index + rest)));
   let end = plain.write(index);

@@ -1,4 +1,4 @@
-import { isDeepStrictEqual } from 'node:util';
+import { equals } from '@bufbuild/protobuf';
 
 import {
   containerOfSpec,
@@ -80,7 +80,7 @@ export function archiveAt({ stackRevisions }: FolderRecord, revision: number | u
 /** A new record removes those of the volumes that no service mounts any more. */
 export function putFolderRecord(tx: WriteTransaction, random: Random, record: FolderRecord): void {
   const stored = storedRecord(tx, record.volume);
-  if (record.archiveIds.length === 0 || isDeepStrictEqual(stored, record)) return;
+  if (record.archiveIds.length === 0 || (stored && equals(FolderRecordSchema, stored, record))) return;
   if (stored === undefined) {
     const mounted = byFolder(tx.find('service', by.all()));
     const all = tx.find('resource', by.resourceKind(KIND.name));
