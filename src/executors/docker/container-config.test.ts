@@ -377,8 +377,9 @@ describe('data from the engine', () => {
 
 it.each([
   [{ createmountpoint: true }, undefined],
+  [{ nonrecursive: true }, 'rprivate'],
   [{ propagation: Mount_BindOptions_Propagation.RSLAVE }, 'rslave'],
-])('leaves the default propagation of a bind mount to the engine: %j', (bindOptions, Propagation) => {
+])('leaves the propagation to the engine only where it creates the source: %j', (bindOptions, Propagation) => {
   const mount = create(MountSchema, { source: '/', target: '/host', bindOptions });
   expect(engineMount(mount).BindOptions).toMatchObject({ Propagation });
 });

@@ -98,7 +98,7 @@ export function engineMount(mount: Mount): EngineMount {
       ? {}
       : {
           BindOptions: {
-            Propagation: propagationName(bindOptions.propagation),
+            Propagation: propagationName(bindOptions),
             NonRecursive: bindOptions.nonrecursive,
             CreateMountpoint: bindOptions.createmountpoint,
             ReadOnlyNonRecursive: bindOptions.readonlynonrecursive,
@@ -141,11 +141,11 @@ export function volumeRequests(mounts: readonly Mount[]): readonly object[] {
 }
 
 /**
- * A spec cannot tell `rprivate` from no choice, so the engine chooses. It takes `rprivate` too, except for a source in or
- * above its own directory, where it refuses that.
+ * A spec cannot tell `rprivate` from no choice, and a mount of a Compose project has options only to create its source.
+ * The engine chooses for such a mount, because it refuses `rprivate` in or above its own directory.
  */
-function propagationName(propagation: Mount_BindOptions_Propagation): string | undefined {
-  if (propagation === Mount_BindOptions_Propagation.RPRIVATE) return undefined;
+function propagationName({ propagation, createmountpoint }: NonNullable<Mount['bindOptions']>): string | undefined {
+  if (createmountpoint && propagation === Mount_BindOptions_Propagation.RPRIVATE) return undefined;
   return Mount_BindOptions_Propagation[propagation]?.toLowerCase();
 }
 
