@@ -382,7 +382,7 @@ function byCreation(left: Task, right: Task): number {
 
 // Whether the new task exists but does not run yet, so that the old one must keep running, or come back.
 function isRelievedBy(kept: Task, runnable: readonly Task[]): boolean {
-  if (isUnprepared(kept) && runnable.length > 1) return true;
+  if (isUnprepared(kept) && runnable.some((task) => task !== kept && !hasNoRoom(task))) return true;
   return taskState(kept) !== TaskState.RUNNING && runnable.some((task) => taskState(task) === TaskState.RUNNING);
 }
 
