@@ -14,6 +14,7 @@ const directory = `${cwd}dist/programs`;
 const PROGRAMS = {
   swarmd: 'swarmd',
   'swarmd-network': 'swarmd-network',
+  'swarmd-copy': 'swarmd-copy',
   swarmctl: 'swarmctl',
   swarm: 'swarm',
   'swarm-rafttool': 'rafttool',

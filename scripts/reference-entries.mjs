@@ -154,6 +154,7 @@ export const LABELS = {
     USER,
     'which snapshots of its backups to keep; default `last=10,daily=7,weekly=4,monthly=6`',
   ],
+  'backup.pause': ['volume', USER, 'the longest pause of its containers for a backup (default `3s`), or `off`'],
   'backup.changing': [
     'volume',
     USER,

@@ -351,6 +351,7 @@ export class Worker {
         }),
       fetchImage: (one, signal) => swarmImages?.stepFor(one)?.(signal),
       tasks: () => [...this.tasks()],
+      changes: executor.volumeChanges,
     });
   }
 

@@ -22,3 +22,5 @@ export const API_VERSION = '1.55';
 
 /** Oldest Docker Engine API version served. */
 export const MIN_API_VERSION = '1.24';
+
+export const COPY_PROGRAM = fileURLToPath(new URL('../../dist/programs/swarmd-copy.cjs', import.meta.url));

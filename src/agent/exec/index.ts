@@ -13,4 +13,5 @@ export * from './usage.js';
 export * from './volume-paths.js';
 export type * from './probes.js';
 export * from './storage.js';
+export type * from './volume-changes.js';
 export type * from './volume-stamps.js';

@@ -5,7 +5,7 @@ import type { Allowed } from '../../executors/docker/grants.js';
 import type { GivenAddresses } from '../../overlay/index.js';
 import type { EngineTls } from '../../platform/index.js';
 import type { NetworkProcess } from '../../platform/network-process/client.js';
-import { NETWORK_PROGRAM } from '../product.js';
+import { COPY_PROGRAM, NETWORK_PROGRAM } from '../product.js';
 
 export interface ExecutorChoice {
   readonly kind: 'process' | 'docker';
@@ -45,7 +45,7 @@ export async function createExecutor(
   const { genericResources, ...described } = common;
   const offered = genericResources.length === 0 ? {} : { genericResources };
   const engine = { engineAddr, ...(engineTls === undefined ? {} : { engineTls }) };
-  const own = { ...engine, allowed, networkObstacle, stateDir: `${stateDir}/docker` };
+  const own = { ...engine, allowed, networkObstacle, copyProgram: COPY_PROGRAM, stateDir: `${stateDir}/docker` };
   const { DockerExecutor } = await import('../../executors/docker/index.js');
   const networks = spansNodes ? { networkProcess: await networkProcessOf(stateDir, deps) } : {};
   const executor = new DockerExecutor({ ...described, ...offered, ...own }, { ...deps, ...networks });

@@ -65,7 +65,7 @@ import { endpointIn } from './overlay-copy.js';
 import { PostStart } from './post-start.js';
 import { makeProxyFolder, writeRoutes } from './proxy-folder.js';
 import { SharedNetwork } from './shared-network.js';
-import { containerStatusOf, failureOf, portStatusOf } from './status.js';
+import { containerStatusOf, failureOf, healthOf, portStatusOf } from './status.js';
 import { TaskNetworks } from './task-networks.js';
 
 export const TASK_ID_LABEL = 'com.docker.swarm.task.id';
@@ -77,6 +77,8 @@ const LOG_RETRY_MS = 500;
 const EXIT_LAG_MS = 1_000;
 
 const REMOVED = 'its container was removed before it started, and is created again';
+
+const HEALTH_POLL_MS = 2_000;
 
 type State = ContainerInspect['State']['Status'];
 
@@ -562,7 +564,7 @@ export class DockerController implements Controller {
         return 'ended';
       }
       await this.#checkOwner(container, signal);
-      const health = state.Health?.Status ?? 'none';
+      const health = healthOf(container);
       if (
         health !== 'healthy' &&
         ((await firstStart?.hasFailed(container, wakeUp, signal)) ?? health === 'unhealthy')
@@ -578,7 +580,9 @@ export class DockerController implements Controller {
       }
       this.#networks.report(container, until === 'end');
       if (until === 'health' && health === 'healthy') return 'healthy';
-      await wakeUp.wait(signal);
+      const timer =
+        health === 'unknown' ? this.#engine.clock.setTimer(HEALTH_POLL_MS, () => wakeUp.notify()) : undefined;
+      await wakeUp.wait(signal).finally(() => timer?.cancel());
     }
   }
 

@@ -26,7 +26,7 @@ export const TASK_EVENTS: EventKind = {
   filters: {
     type: ['container'],
     label: ['com.docker.swarm.task'],
-    event: ['start', 'kill', 'die', 'destroy', 'health_status'],
+    event: ['start', 'kill', 'die', 'destroy', 'health_status', 'unpause'],
   },
   keysOf: ({ Actor }) => [Actor.Attributes['name'] ?? '', serviceKey(Actor.Attributes[SERVICE_NAME_LABEL] ?? '')],
 };

@@ -17,6 +17,7 @@ import {
   type NodeDescription,
   type Task,
 } from '../../api/index.js';
+import { errorText, NEVER } from '../../base/index.js';
 import { DockerClient, type EnginePlugin } from '../../platform/docker-client/index.js';
 import { forAll } from '../for-all.js';
 import { memoryDirectory } from '../memory-directory.js';
@@ -25,6 +26,7 @@ import { measureDisk } from '../../platform/machine-usage.js';
 import { MARK } from '../../platform/network/rules.js';
 import { AttachmentClaims } from './attachment-claims.js';
 import { AttachmentController } from './attachment-controller.js';
+import { ContainerPauses } from './container-pauses.js';
 import { DockerController, TASK_ID_LABEL } from './controller.js';
 import { describeEngine } from './describe.js';
 import { Engine, containerPath } from './engine.js';
@@ -39,6 +41,7 @@ import { PluginController } from './plugin-controller.js';
 import { removeBoundFiles } from './bound-files.js';
 import { DockerStorage } from './storage.js';
 import { measureEngine } from './usage.js';
+import { EngineVolumeChanges } from './volume-changes.js';
 
 /** Directory for secrets on machines without an in-memory file system, where secrets are refused. */
 const RUNTIME_DIR = '/run/swarmkit-ts/docker';
@@ -61,9 +64,11 @@ export class DockerExecutor implements Executor {
   readonly #attachments = new AttachmentClaims();
   readonly #grants: Grants;
   readonly #imageDisk: ImageDisk;
+  readonly #pauses: ContainerPauses;
   #firewall: string | undefined;
   readonly images: EngineImages;
   readonly localVolumes: EngineVolumes;
+  readonly volumeChanges: EngineVolumeChanges | undefined;
   readonly storage: DockerStorage;
   readonly space: Executor['space'];
   readonly imageSpace = (): Promise<DiskSpace | undefined> => this.#imageDisk.measure();
@@ -79,6 +84,11 @@ export class DockerExecutor implements Executor {
     this.#grants = new Grants(options.allowed, deps);
     this.images = new EngineImages(this.#engine);
     this.localVolumes = new EngineVolumes(this.#engine, options.stateDir);
+    this.#pauses = new ContainerPauses(this.#engine, options.stateDir);
+    this.volumeChanges =
+      options.copyProgram === undefined
+        ? undefined
+        : new EngineVolumeChanges(this.#engine, this.localVolumes.files, this.#pauses, options.copyProgram);
     this.storage = new DockerStorage(this.#engine);
     this.space = this.#engine.sharedFiles ? () => measureDisk(this.#engine.dataDir) : undefined;
     this.#imageDisk = new ImageDisk(this.#engine);
@@ -90,6 +100,9 @@ export class DockerExecutor implements Executor {
 
   async describe(signal: AbortSignal): Promise<NodeDescription> {
     const info = await this.#engine.info(signal);
+    void this.#pauses.resumeLeftovers(NEVER).catch((error: unknown) => {
+      this.#engine.log.warn({ error: errorText(error) }, 'cannot resume a container after a backup, will retry');
+    });
     await this.#imageDisk.follow(info, signal);
     this.#noteFirewall(info.FirewallBackend?.Driver);
     return describeEngine(info, await this.#plugins(signal), this.#options, await this.#grants.look(signal));

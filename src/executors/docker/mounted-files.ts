@@ -12,6 +12,10 @@ const NAMES_MAX = 20_000;
 const DIRECTORIES_MAX = 100;
 
 interface ListedContainer {
+  readonly Id: string;
+  readonly State: string;
+  /** For people, such as `Up 2 seconds (health: starting)`. */
+  readonly Status: string;
   readonly Names: readonly string[];
   readonly Command: string;
   readonly Labels: Readonly<Record<string, string>>;
@@ -45,13 +49,17 @@ export class EngineFiles implements MountedFiles {
     return [found?.Path ?? '', ...args].join(' ');
   }
 
-  async writersOf(source: string, signal: AbortSignal): Promise<readonly WritingContainer[]> {
+  async containersWriting(source: string, signal: AbortSignal): Promise<readonly ListedContainer[]> {
     const running = await this.engine.call<ListedContainer[]>({ method: 'GET', path: '/containers/json' }, signal);
     const directories = await this.#directories(signal);
     const placeOf = (name: string): string => directories.get(name) ?? name;
-    const writing = running.filter(({ Mounts }) =>
+    return running.filter(({ Mounts }) =>
       Mounts?.some((one) => one.RW && placeOf(one.Name || one.Source) === placeOf(source)),
     );
+  }
+
+  async writersOf(source: string, signal: AbortSignal): Promise<readonly WritingContainer[]> {
+    const writing = await this.containersWriting(source, signal);
     return Promise.all(
       writing.map(async ({ Names, Command, Labels }) => {
         const name = Names[0]?.slice(1) ?? '';

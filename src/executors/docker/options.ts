@@ -13,6 +13,8 @@ export interface DockerExecutorOptions {
   readonly engineTls?: EngineTls;
   /** The executor's own directory, absolute. Holds the records about service plugins. */
   readonly stateDir: string;
+  /** The program of the process that copies changing files. Without it, backups pause no containers. */
+  readonly copyProgram?: string;
   /** Default: the engine's host name. */
   readonly hostname?: string;
   /** Labels for placement constraints, in addition to the engine's. */

@@ -1,4 +1,4 @@
-import { ExitError, outOfMemoryExit, unexplainedExit, unhealthyExit } from '../../agent/exec/index.js';
+import { ExitError, HEALTH_DEFAULTS, outOfMemoryExit, unexplainedExit, unhealthyExit } from '../../agent/exec/index.js';
 import {
   create,
   ContainerStatusSchema,
@@ -69,4 +69,17 @@ function boundPorts(ports: PortMap, requested: PortMap): PortConfig[] {
   return [...bound.values()].sort(
     (a, b) => a.targetPort - b.targetPort || a.protocol - b.protocol || a.publishedPort - b.publishedPort,
   );
+}
+
+/**
+ * The engine calls a container unhealthy from a pause until a probe succeeds, and has no event if the probes fail
+ * instead. Its health is `unknown` in that time.
+ */
+export function healthOf({
+  State: { Health },
+  Config,
+}: ContainerInspect): 'none' | 'starting' | 'healthy' | 'unhealthy' | 'unknown' {
+  const { Status = 'none', FailingStreak = Infinity } = Health ?? {};
+  const retries = Config.Healthcheck?.Retries || HEALTH_DEFAULTS.retries;
+  return Status === 'unhealthy' && FailingStreak < retries ? 'unknown' : Status;
 }

@@ -8,6 +8,7 @@ import {
   BACKUP_LABEL,
   BACKUP_LOAD_LABEL,
   BACKUP_OF_LABEL,
+  BACKUP_PAUSE_LABEL,
   BACKUP_PIPE_LABEL,
 } from './model/index.js';
 
@@ -16,6 +17,7 @@ export const backups: Feature = {
     [BACKUP_LABEL]: { deploy: 'free' },
     [BACKUP_CHANGING_LABEL]: { deploy: 'free' },
     [BACKUP_KEEP_LABEL]: { deploy: 'free' },
+    [BACKUP_PAUSE_LABEL]: { deploy: 'free' },
     [BACKUP_DUMP_LABEL]: { deploy: 'free' },
     [BACKUP_LOAD_LABEL]: { deploy: 'free' },
     [BACKUP_PIPE_LABEL]: { deploy: 'admin', place: 'container', ability: COMPOSE_ABILITY },

@@ -68,6 +68,7 @@ export interface ContainerInspect {
     readonly OOMKilled?: boolean;
     readonly Health?: {
       readonly Status: 'none' | 'starting' | 'healthy' | 'unhealthy';
+      readonly FailingStreak?: number;
       /** The last probes, oldest first. The code is -1 for one that could not start, or took too long. */
       readonly Log?: readonly { readonly ExitCode: number; readonly Output: string }[] | null;
     };

@@ -1,7 +1,7 @@
 import { closeSync, openSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { getSystemErrorName } from 'node:util';
 
+import { loadKoffi, type Koffi, type NativeArgument, type NativeCall } from '../koffi.js';
 import type { Namespace } from './tools.js';
 
 /** Source: Linux, where they are the same on amd64 and arm64. */
@@ -10,15 +10,7 @@ const [AF_INET, SOCK_CLOEXEC, SOL_SOCKET] = [2, 0x8_0000, 1];
 const TYPES = { tcp: 1, udp: 2 } as const;
 const SHARING = { SO_REUSEADDR: 2, SO_REUSEPORT: 15 } as const;
 
-type Argument = number | Uint8Array | Int32Array;
-type Call = (...args: Argument[]) => number;
 type Name = 'setns' | 'socket' | 'setsockopt' | 'bind';
-
-/** The part of the library Koffi that is used here. */
-interface Koffi {
-  load(path: string): { func(declaration: string): Call };
-  errno(): number;
-}
 
 /**
  * Opens sockets in other network namespaces, which Node.js alone cannot. A socket stays where it was opened, so this
@@ -26,7 +18,7 @@ interface Koffi {
  */
 export class NativeSockets {
   readonly #own = openSync('/proc/self/ns/net', 'r');
-  readonly #calls: Readonly<Record<Name, Call>>;
+  readonly #calls: Readonly<Record<Name, NativeCall>>;
 
   private constructor(private readonly koffi: Koffi) {
     const libc = koffi.load('libc.so.6');
@@ -40,11 +32,9 @@ export class NativeSockets {
 
   /** Undefined if the library is not installed beside this program, or is not made for this machine. */
   static load(program = process.argv[1] ?? ''): NativeSockets | undefined {
-    const { arch } = process;
     try {
-      return new NativeSockets(
-        createRequire(program)(`@koromix/koffi-linux-${arch}/linux_${arch}/koffi.node`) as Koffi,
-      );
+      const koffi = loadKoffi(program);
+      return koffi && new NativeSockets(koffi);
     } catch {
       return undefined;
     }
@@ -84,7 +74,7 @@ export class NativeSockets {
     }
   }
 
-  #call(name: Name, ...args: Argument[]): number {
+  #call(name: Name, ...args: NativeArgument[]): number {
     const result = this.#calls[name](...args);
     if (result < 0) throw new Error(`${name} ${getSystemErrorName(-this.koffi.errno())}`);
     return result;

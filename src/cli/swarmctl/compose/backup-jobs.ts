@@ -10,11 +10,14 @@ import {
   BACKUP_KEEP_LABEL,
   BACKUP_LABEL,
   BACKUP_LOAD_LABEL,
+  BACKUP_PAUSE_LABEL,
   jobEnvironment,
   jobLabels,
   KEEP_DEFAULT,
   KEEP_RULE,
   keepFlags,
+  PAUSE_RULE,
+  pauseMsIn,
   RESTIC_IMAGE,
   RETRY,
   SECRET_FILE,
@@ -47,6 +50,7 @@ import type { Remarks } from '../../../features/compose/model/remarks.js';
 const LABELS: readonly string[] = [
   BACKUP_LABEL,
   BACKUP_KEEP_LABEL,
+  BACKUP_PAUSE_LABEL,
   BACKUP_CHANGING_LABEL,
   BACKUP_DUMP_LABEL,
   BACKUP_LOAD_LABEL,
@@ -144,6 +148,8 @@ function settingsOf({ project, key, volume, turn }: Candidate, remarks: Remarks)
   const keep = keepFlags(rules ?? KEEP_DEFAULT);
   if (keep === undefined) remarks.refuse(place(BACKUP_KEEP_LABEL), KEEP_RULE);
   if (changing !== 'fail' && changing !== 'allow') remarks.refuse(place(BACKUP_CHANGING_LABEL), 'write fail or allow');
+  const pauseMs = pauseMsIn(labels[BACKUP_PAUSE_LABEL] ?? '');
+  if (labels[BACKUP_PAUSE_LABEL] && pauseMs === undefined) remarks.refuse(place(BACKUP_PAUSE_LABEL), PAUSE_RULE);
   const spread = users.find((user) => localVolumesOf(user).some((own) => own.key === key) && isSpread(user));
   if (!isVolumeName(name)) {
     const remedy = 'remove the label, and give each its job with swarmctl data backup VOLUME --schedule';
@@ -157,7 +163,17 @@ function settingsOf({ project, key, volume, turn }: Candidate, remarks: Remarks)
     remarks.refuse(place(BACKUP_LOAD_LABEL), 'a dump needs a load: add the command that reads the dump from its input');
   }
   const allowsChanges = changing === 'allow';
-  return { ...seriesOf(project.name, key), volume: name, schedule, keep: keep ?? '', allowsChanges, turn, dump, load };
+  return {
+    ...seriesOf(project.name, key),
+    volume: name,
+    schedule,
+    keep: keep ?? '',
+    allowsChanges,
+    pauseMs,
+    turn,
+    dump,
+    load,
+  };
 }
 
 function checkJob({ name, service, project }: NamedService, isTaken: boolean, remarks: Remarks): void {

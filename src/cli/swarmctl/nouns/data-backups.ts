@@ -3,10 +3,10 @@ import { Option } from 'commander';
 import { nameOf, type Service, type TaskSpec } from '../../../api/index.js';
 import { argv, Code, commandLine, ignoreMissing, isSwarmError, SwarmError } from '../../../base/index.js';
 import { startRun } from '../../../features/automation/client/cron.js';
-import { backupJobOf, whyRunFailed, type ScriptEvent } from '../../../features/backups/client/backup.js';
+import { backupJobOf, notesOfRun, whyRunFailed, type ScriptEvent } from '../../../features/backups/client/backup.js';
 import { taskFrom, type RepositorySettings } from '../../../features/backups/client/repository.js';
 import { scheduleBackups } from '../../../features/backups/client/schedule.js';
-import { KEEP_DEFAULT, RESTIC_IMAGE, SECRET_FILE } from '../../../features/backups/model/index.js';
+import { KEEP_DEFAULT, PAUSE_DEFAULT_MS, RESTIC_IMAGE, SECRET_FILE } from '../../../features/backups/model/index.js';
 import type { Report } from '../../../features/connection.js';
 import { repeatedOption, type Noun } from '../program.js';
 import { eventText, type EventTexts } from '../render/events.js';
@@ -34,6 +34,7 @@ export interface RepositoryFlags {
 interface BackupFlags extends RepositoryFlags, WaitFlags {
   readonly schedule?: string;
   readonly keep?: string;
+  readonly pause?: string;
   readonly allowChanges?: boolean;
 }
 
@@ -48,6 +49,10 @@ export function addBackupCommand(noun: Noun): void {
           "create or replace the job of a volume that is in no Compose project: '0 3 * * *'",
         ),
         new Option('--keep <counts>', `the snapshots that stay (default ${KEEP_DEFAULT})`),
+        new Option(
+          '--pause <duration>',
+          `the longest pause of the volume's containers, or off (default ${PAUSE_DEFAULT_MS / 1_000}s)`,
+        ),
         new Option('--allow-changes', 'accept snapshots during which files kept changing'),
         ...repositoryOptions(),
         ...WAIT_OPTIONS(),
@@ -77,13 +82,14 @@ async function backUp(session: Session, [volume = '']: readonly string[], flags:
     const reason = await whyRunFailed(session, run, jobNotes(session));
     throw reason === undefined ? error : new SwarmError(Code.ABORTED, `the backup of ${volume} failed: ${reason}`);
   }
+  for (const line of await notesOfRun(session, run)) await session.note(line.replace(': ', () => `: ${volume}: `));
   await session.print(`${volume} is backed up`);
 }
 
 async function jobFor(session: Session, volume: string, flags: BackupFlags): Promise<Service> {
-  const { schedule, secret, image, network, bind, keep, allowChanges } = flags;
+  const { schedule, secret, image, network, bind, keep, pause, allowChanges } = flags;
   if (schedule === undefined) {
-    const isPlain = [secret, image, network, bind, keep, allowChanges].every((flag) => flag === undefined);
+    const isPlain = [secret, image, network, bind, keep, pause, allowChanges].every((flag) => flag === undefined);
     if (isPlain) return backupJobOf(session, volume);
     throw new UsageError(
       "--schedule: the other flags describe a job, so add its times, such as --schedule '0 3 * * *'",
@@ -91,7 +97,7 @@ async function jobFor(session: Session, volume: string, flags: BackupFlags): Pro
   }
   const repository = secret === undefined ? undefined : await repositoryIn(session, flags);
   const allowsChanges = allowChanges === true;
-  const job = await scheduleBackups(session, { volume, schedule, keep, allowsChanges, repository });
+  const job = await scheduleBackups(session, { volume, schedule, keep, pause, allowsChanges, repository });
   const name = nameOf(job);
   await session.note(`job ${name} backs up ${volume} at ${schedule} (UTC); swarmctl service rm ${name} ends that`);
   return job;

@@ -5,6 +5,7 @@ import {
   msFromTimestamp,
   nodeName,
   Restore_State,
+  RestoreMethod,
   RestoreMode,
   RestoreRequestSchema,
   type Node,
@@ -25,16 +26,26 @@ import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { jobNotes, repositoryOptions, repositoryTaskIn, type RepositoryFlags } from './data-backups.js';
-import { keptLines, losesData, planLines, resultLine, snapshotLines, stepText } from './restore-texts.js';
+import {
+  alternativeLines,
+  keptLines,
+  losesData,
+  planLines,
+  resultLine,
+  snapshotLines,
+  stepText,
+} from './restore-texts.js';
 
 /** The flags that choose what the command does, and those that make no sense beside each. */
 const EXCLUDED = {
-  cancel: ['undo', 'test', 'as', 'node', 'snapshot', 'from', 'secret'],
-  undo: ['test', 'as', 'node', 'snapshot', 'from', 'secret'],
+  cancel: ['undo', 'test', 'as', 'node', 'snapshot', 'from', 'secret', 'method'],
+  undo: ['test', 'as', 'node', 'snapshot', 'from', 'secret', 'method'],
   test: ['as'],
   snapshot: ['from', 'stack'],
   as: ['stack'],
 } as const;
+
+const METHODS = { files: RestoreMethod.FILES, dump: RestoreMethod.DUMP };
 
 const OLDER_LEADER =
   'the leader runs stock Docker or an older swarmd, which can only restore a copy: upgrade the managers, or add --as NAME and --node NODE';
@@ -45,6 +56,7 @@ interface RestoreFlags extends RepositoryFlags, WaitFlags {
   readonly node?: string;
   readonly snapshot?: string;
   readonly from?: string;
+  readonly method?: keyof typeof METHODS;
   readonly test?: boolean;
   readonly undo?: boolean;
   readonly cancel?: boolean;
@@ -62,6 +74,10 @@ export function addRestoreCommand(noun: Noun): void {
         new Option('--stack <stack>', 'all lost volumes of a stack; with --from or --test, all that have backups'),
         new Option('--node <node>', "the node of the new volume (default: the volume's own, unless that is lost)"),
         new Option('--snapshot <id>', 'the snapshot (default: the newest that is finished)'),
+        new Option(
+          '--method <method>',
+          'for a backup that has both (default: the files, if they fit the service)',
+        ).choices(Object.keys(METHODS)),
         new Option('--from <stack>', 'take the snapshots of another stack, or of STACK@SWARM in another swarm'),
         new Option('--as <name>', 'only fill a new volume of this name'),
         new Option('--test', 'only fill a scratch volume, report, and remove it'),
@@ -91,6 +107,7 @@ async function restoreVolumes(session: Session, volumes: readonly string[], flag
     nodeId: node?.id ?? '',
     snapshot: flags.snapshot,
     from: flags.from,
+    ...(flags.method && { method: METHODS[flags.method] }),
     repository: await repositoryTaskIn(session, flags),
   });
   const plan = await planRestore(session, request).catch(unlessUnknown);
@@ -113,7 +130,12 @@ async function restoreVolumes(session: Session, volumes: readonly string[], flag
   for (const { place, notes } of end.restore.volumes) {
     for (const line of notes) await session.note(line.replace(': ', () => `: ${place?.volume}: `));
   }
-  for (const serviceId of end.serviceIds) await followService(session, serviceId, { aim: 'restart', timeoutMs });
+  try {
+    for (const serviceId of end.serviceIds) await followService(session, serviceId, { aim: 'restart', timeoutMs });
+  } catch (error) {
+    for (const line of alternativeLines(end.restore)) await session.note(line);
+    throw error;
+  }
 }
 
 function checkFlags(volumes: readonly string[], flags: RestoreFlags): void {
@@ -166,6 +188,7 @@ function nothingToDo(session: Session, { stack, mode, from }: RestoreRequest): P
 async function report(session: Session, restore: Restore): Promise<void> {
   if (restore.state === Restore_State.FAILED) {
     for (const line of restore.errorLines) await session.note(`  ${line}`);
+    for (const line of alternativeLines(restore)) await session.note(line);
     throw new SwarmError(Code.ABORTED, restore.error);
   }
   const { mode = RestoreMode.REPLACE, copy = '' } = restore.request ?? {};

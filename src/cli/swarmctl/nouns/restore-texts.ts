@@ -103,3 +103,12 @@ export function resultLine(one: RestoredVolume, mode: RestoreMode): string {
   const seen = snapshot.kind === 'files' ? 'its files were written and verified' : 'the database has loaded it';
   return `snapshot ${shortId(snapshot as Snapshot)} of ${volume} can be restored: ${seen}`;
 }
+
+/** After a failure: the other way back, for each volume whose backup has one. */
+export function alternativeLines({ volumes, isCancelled }: Restore): readonly string[] {
+  return volumes.flatMap(({ place, alternative }) => {
+    if (alternative === undefined || isCancelled) return [];
+    const [what, method] = alternative.kind === 'files' ? ['its files', 'files'] : ['a dump', 'dump'];
+    return `note: the backup of ${place?.volume} also has ${what}: to try that, restore this volume with --method ${method}`;
+  });
+}

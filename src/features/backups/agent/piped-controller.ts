@@ -1,8 +1,13 @@
-import type { Controller } from '../../../agent/exec/index.js';
+import type { Controller, VolumeChanges, WatchRequest } from '../../../agent/exec/index.js';
 import {
   containerOfSpec,
+  create,
+  Mount_Type,
+  MountSchema,
+  taskName,
   taskState,
   TaskState,
+  type BackupPause,
   type ConfigReference,
   type SecretReference,
   type Task,
@@ -18,8 +23,17 @@ import {
   type Logger,
 } from '../../../base/index.js';
 import { localVolumesOf } from '../../data/model/index.js';
-import { ORDER_VARIABLE, pipeIn, SCRATCH_FILES, SERVED_VARIABLE } from '../model/pipe.js';
-import { servePipe, type LocalTask, type PipeEnds } from './pipe-service.js';
+import { PARTIAL_SUFFIX } from '../model/backup-failures.js';
+import {
+  CAN_PAUSE_VARIABLE,
+  CHANGES_ROOT,
+  ORDER_VARIABLE,
+  pipeIn,
+  SCRATCH_FILES,
+  SERVED_VARIABLE,
+} from '../model/pipe.js';
+import { servePause } from './pause-service.js';
+import { servePipe, type LocalTask } from './pipe-service.js';
 import { ScratchServer, type ScratchDeps } from './scratch-server.js';
 
 const BACK_OFF = { baseMs: 0, factorMs: 500, maxMs: 10_000 };
@@ -27,14 +41,17 @@ const BACK_OFF = { baseMs: 0, factorMs: 500, maxMs: 10_000 };
 export interface PipeDeps extends ScratchDeps {
   /** All of this node. */
   readonly tasks: () => readonly LocalTask[];
+  readonly changes: VolumeChanges | undefined;
   readonly log: Logger;
 }
 
-/** The controller of a task. If the task asks for it, it connects restic with a database while the task runs. */
+/** The controller of a task. If the task asks for it, it serves restic with a pause and a database while the task runs. */
 export function withBackupPipe(task: Task, deps: PipeDeps): Controller {
   const order = pipeIn(task.spec);
   if (order === undefined) return deps.controllerOf(task);
-  const job = deps.controllerOf(served(task));
+  const { changes, clock, log } = deps;
+  const request = changes && order.pause && watchRequest(task, order.pause);
+  const job = deps.controllerOf(served(task, request));
   const scratch = order.server.case === 'scratch' ? new ScratchServer(task, order, deps) : undefined;
   // The task manager interrupts `wait` whenever the task changes, and a dump must outlast that.
   const life = new AbortController();
@@ -44,26 +61,37 @@ export function withBackupPipe(task: Task, deps: PipeDeps): Controller {
     await orAborted(Promise.resolve(serving), signal);
     await scratch?.remove(signal);
   };
+  const serve = async (signal: AbortSignal): Promise<void> => {
+    if (changes !== undefined && request !== undefined) await servePause({ job, changes, request, clock }, signal);
+    if (order.server.case === undefined) return;
+    await servePipe({ job, taskId: task.id, order, scratch, serving: (id) => serverFor(task, id, deps) }, signal);
+  };
+  // The container of a run outlasts it, and a script that was killed has not removed the copies.
+  const clear = async (signal: AbortSignal): Promise<void> => {
+    await (request && changes?.clear(request.scratch, signal))?.catch((error: unknown) => {
+      log.warn({ 'task.id': task.id, error: errorText(error) }, "cannot free a backup's scratch space");
+    });
+  };
   return {
     ...optionalParts(job),
     update: (changed, signal) => job.update(changed, signal),
     prepare: (signal) => job.prepare(signal),
     start: (signal, report) => job.start(signal, report),
     wait: async (signal) => {
-      serving ??= serve(
-        { job, taskId: task.id, order, scratch, serving: (id) => serverFor(task, id, deps) },
-        deps,
-        life.signal,
-      );
+      serving ??= repeat(serve, task.id, deps, life.signal);
       try {
         await job.wait(signal);
       } catch (error) {
-        if (!signal.aborted && !isSwarmError(error, Code.UNAVAILABLE)) await stop(signal);
+        if (!signal.aborted && !isSwarmError(error, Code.UNAVAILABLE)) await stop(signal).then(() => clear(signal));
         throw error;
       }
       await stop(signal);
+      await clear(signal);
     },
-    shutdown: (signal) => stop(signal).then(() => job.shutdown(signal)),
+    shutdown: (signal) =>
+      stop(signal)
+        .then(() => job.shutdown(signal))
+        .then(() => clear(signal)),
     terminate: (signal) => stop(signal).then(() => job.terminate(signal)),
     remove: (signal) => stop(signal).then(() => job.remove(signal)),
     close: async () => {
@@ -74,12 +102,22 @@ export function withBackupPipe(task: Task, deps: PipeDeps): Controller {
   };
 }
 
-async function serve(ends: PipeEnds, { clock, log }: PipeDeps, signal: AbortSignal): Promise<void> {
+function watchRequest(task: Task, { volume, path, limitMs }: BackupPause): WatchRequest {
+  const scratch = { taskName: taskName(task), target: CHANGES_ROOT + path };
+  return { volume, scratch, limitMs, skippedSuffix: PARTIAL_SUFFIX };
+}
+
+async function repeat(
+  serve: (signal: AbortSignal) => Promise<void>,
+  taskId: string,
+  { clock, log }: PipeDeps,
+  signal: AbortSignal,
+): Promise<void> {
   for (let failures = 1; !signal.aborted; failures++) {
     try {
-      return await servePipe(ends, signal);
+      return await serve(signal);
     } catch (error) {
-      log.debug({ 'task.id': ends.taskId, error: errorText(error) }, 'cannot serve a backup job, will retry');
+      log.debug({ 'task.id': taskId, error: errorText(error) }, 'cannot serve a backup job, will retry');
       await sleep(clock, backOffMs(failures, BACK_OFF), signal).catch(() => undefined);
     }
   }
@@ -94,14 +132,22 @@ function serverFor(job: Task, serviceId: string, { tasks }: PipeDeps): LocalTask
 }
 
 /** restic's container learns that it is served, and gets nothing of the database. */
-function served(task: Task): Task {
+function served(task: Task, request: WatchRequest | undefined): Task {
   const container = containerOfSpec(task.spec);
   if (task.spec === undefined || container === undefined) return task;
   const isOwn = ({ target }: SecretReference | ConfigReference): boolean =>
     target.case !== 'file' || !target.value.name.startsWith(SCRATCH_FILES);
+  const scratch =
+    request &&
+    create(MountSchema, { type: Mount_Type.VOLUME, target: request.scratch.target, volumeOptions: { nocopy: true } });
   const value = {
     ...container,
-    env: [...container.env.filter((entry) => !entry.startsWith(`${ORDER_VARIABLE}=`)), `${SERVED_VARIABLE}=yes`],
+    env: [
+      ...container.env.filter((entry) => !entry.startsWith(`${ORDER_VARIABLE}=`)),
+      `${SERVED_VARIABLE}=yes`,
+      ...(request ? [`${CAN_PAUSE_VARIABLE}=yes`] : []),
+    ],
+    mounts: scratch ? [...container.mounts, scratch] : container.mounts,
     secrets: container.secrets.filter(isOwn),
     configs: container.configs.filter(isOwn),
   };

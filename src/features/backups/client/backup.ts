@@ -1,8 +1,10 @@
-import { hasFailed, statusMs, type Service, type Task } from '../../../api/index.js';
+import { hasFailed, isComplete, LogStream, statusMs, type Service, type Task } from '../../../api/index.js';
+import { oneLine } from '../../../base/index.js';
 import type { JobEvent } from '../../automation/client/job.js';
 import type { Connection, Report } from '../../connection.js';
 import { jobOfVolume, noJob } from '../model/index.js';
-import { failureOf } from '../model/reading-jobs.js';
+import { notesIn } from '../model/pipe.js';
+import { failureOf, logOf } from '../model/reading-jobs.js';
 import { backupJobs } from './repository.js';
 
 /** `errors`: the last lines that a failed task has printed. */
@@ -25,6 +27,17 @@ export async function whyRunFailed(
   const { tasks } = await connection.control.listTasks({ filters: { serviceIds: [run.id] } }, connection.call);
   const [last] = tasks.filter(hasFailed).sort((a, b) => statusMs(b) - statusMs(a));
   return last && explainFailure(connection, last, report);
+}
+
+/** What a run that has succeeded wants its user to know, such as the length of its pause. */
+export async function notesOfRun(
+  { control, call, logs, signal }: Connection,
+  run: Service,
+): Promise<readonly string[]> {
+  const { tasks } = await control.listTasks({ filters: { serviceIds: [run.id] } }, call);
+  const task = tasks.find(isComplete);
+  const log = task === undefined ? '' : await logOf(logs, task.id, LogStream.STDOUT, signal).catch(() => '');
+  return notesIn(log).map((line) => oneLine(line));
 }
 
 /** Reports the last errors of a task that did not complete, and returns its reason with the remedy. */

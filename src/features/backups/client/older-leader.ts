@@ -86,7 +86,8 @@ export async function restoreCopy(
   const { copy, node } = request;
   await checkCopy(connection, request);
   const { all, task: repository, ...own } = await readRepository(connection, { ...request, nodeId: node.id }, report);
-  const chosen = chooseSnapshot(all, { ...request, ...own });
+  const newest = chooseSnapshot(all, { ...request, ...own });
+  const chosen = newest.alternative?.kind === 'files' ? { ...newest, snapshot: newest.alternative } : newest;
   if (chosen.snapshot.kind !== 'files')
     throw refusal('the leader cannot load the dump of a database: upgrade the managers');
   await report({ kind: 'restoring', ...chosen });

@@ -22,6 +22,8 @@ import {
   KEEP_DEFAULT,
   KEEP_RULE,
   keepFlags,
+  PAUSE_RULE,
+  pauseMsIn,
   RESTIC_IMAGE,
   RETRY,
   seriesInStack,
@@ -43,6 +45,8 @@ export interface BackupSchedule {
   /** Such as `daily=7,weekly=4`. */
   readonly keep: string | undefined;
   readonly allowsChanges: boolean;
+  /** The longest pause, such as `10s`, or `off`. */
+  readonly pause?: string | undefined;
   readonly repository: RepositorySettings | undefined;
 }
 
@@ -80,6 +84,8 @@ async function specOf(connection: Connection, name: string, request: BackupSched
   if (problem !== undefined) throw new ArgumentError(`--schedule: ${problem}: write a schedule such as '0 3 * * *'`);
   const keep = keepFlags(request.keep ?? KEEP_DEFAULT);
   if (keep === undefined) throw new ArgumentError(`--keep: ${KEEP_RULE}`);
+  const pauseMs = pauseMsIn(request.pause ?? '');
+  if (request.pause !== undefined && pauseMs === undefined) throw new ArgumentError(`--pause: ${PAUSE_RULE}`);
   if (request.repository === undefined && !(await hasSwarmRepository(connection))) {
     throw new ArgumentError('--secret: name the secret with RESTIC_REPOSITORY and RESTIC_PASSWORD');
   }
@@ -87,7 +93,7 @@ async function specOf(connection: Connection, name: string, request: BackupSched
     ? taskFrom(request.repository)
     : create(TaskSpecSchema, { runtime: { case: 'container', value: { image: RESTIC_IMAGE } } });
   const { mount, series } = await findVolume(connection, volume);
-  const settings = { ...series, volume, schedule, keep, allowsChanges, turn: 0 };
+  const settings = { ...series, volume, schedule, keep, allowsChanges, pauseMs, turn: 0 };
   const task = resticTask({ task: base }, { kind: 'backup', settings, mount });
   const restart = create(RestartPolicySchema, {
     condition: RestartPolicy_RestartCondition.ON_FAILURE,

@@ -1,8 +1,8 @@
 import { taskState, TaskState, type ExportDumpRequest, type Task } from '../../../api/index.js';
-import { argv, commandLine, Handoff, oneLine, refusal } from '../../../base/index.js';
+import { Handoff, oneLine, refusal } from '../../../base/index.js';
 import { openTask, type TunnelOpener } from '../../../rpc/index.js';
 import { whyNotComplete } from '../../automation/model/single-run.js';
-import { chooseSnapshot, lineageOf, SECRET_FILE, shortId, type Snapshot } from '../model/index.js';
+import { chooseSnapshot, lineageOf, SECRET_FILE, type Snapshot } from '../model/index.js';
 import { swarmFailure, swarmProgram } from '../model/swarm-series.js';
 import { withLeaderJob } from './leader-job.js';
 import { ERROR_CHARACTERS_MAX, idleTask, sessionNode } from './repository-session.js';
@@ -21,11 +21,14 @@ export async function* exportDump(
   const { store, tunnels } = deps;
   const { repository, settings: series } = store.view((tx) => sourceOf(tx, volume, given));
   const all = await listSnapshots(repository, nodeId, deps, signal);
-  const { snapshot } = chooseSnapshot(all, { volume, series, lineage: store.view(lineageOf), id, from });
-  if (snapshot.kind === 'files') {
-    const remedy = commandLine(argv`swarmctl data restore ${volume} --as NAME`);
-    throw refusal(`snapshot ${shortId(snapshot)} holds files, and no dump: copy them into a volume with ${remedy}`);
-  }
+  const { snapshot } = chooseSnapshot(all, {
+    volume,
+    series,
+    lineage: store.view(lineageOf),
+    id,
+    from,
+    method: 'dump',
+  });
   yield { snapshot };
   const usual = repository.placement === undefined ? store.view((tx) => sessionNode(tx, deps.nodeId)) : undefined;
   const task = idleTask(repository, EXPORT_MS);

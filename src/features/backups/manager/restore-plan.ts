@@ -15,19 +15,13 @@ import {
 import { Code, invalid, isSwarmError, newId, refusal, sleep, SwarmError } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { dataRecord, dataRecords, isVolumeName, nodeTrouble, storageIn } from '../../data/model/index.js';
-import {
-  BACKUP_LOAD_LABEL,
-  chooseSnapshot,
-  lineageOf,
-  seriesInStack,
-  volumeMountsOf,
-  type Snapshot,
-} from '../model/index.js';
+import { BACKUP_LOAD_LABEL, lineageOf, seriesInStack, volumeMountsOf, type Snapshot } from '../model/index.js';
+import { chooseForRestore, METHOD_NAMES } from '../model/restore-method.js';
 import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
 import { placeApart, placeReplacements, placeReturns, volumesOfStack, type Planning } from './restore-places.js';
 import { checkAlone, placeOf } from './restore-records.js';
 import { refillOf } from './restore-refill.js';
-import { fillTask, sourceInStack, sourceOf } from './restore-sources.js';
+import { fillTask, sourceInStack, sourceOf, targetOf } from './restore-sources.js';
 
 /** The jobs of all volumes are created in one transaction. */
 const VOLUMES_MAX = 32;
@@ -140,14 +134,16 @@ export class RestorePlanner {
     const lineage = deps.store.view(lineageOf);
     const id = isNamed ? request.snapshot : undefined;
     try {
-      const { snapshot, ...rest } = chooseSnapshot(all, {
-        volume,
-        series: source.settings ?? seriesInStack(request.stack, volume),
-        lineage,
-        id,
-        from: request.from,
-      });
-      const chosen = { ...one, ...rest, snapshot: create(BackupSnapshotSchema, snapshot) };
+      const series = source.settings ?? seriesInStack(request.stack, volume);
+      const target = deps.store.view((tx) => targetOf(tx, used, source.job, nodeId));
+      const selector = { volume, series, lineage, id, from: request.from, method: METHOD_NAMES[request.method] };
+      const { snapshot, alternative, ...rest } = chooseForRestore(all, selector, target, isNamed);
+      const chosen = {
+        ...one,
+        ...rest,
+        snapshot: create(BackupSnapshotSchema, snapshot),
+        alternative: alternative && create(BackupSnapshotSchema, alternative),
+      };
       deps.store.view((tx) => fillTask(tx, request, chosen, deps.judgeEntry));
       if (source.settings?.load !== undefined && !['files', 'custom'].includes(snapshot.kind)) {
         this.#plan.notes.push(

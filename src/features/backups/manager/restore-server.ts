@@ -4,6 +4,7 @@ import {
   isPaused,
   nameOf,
   Restore_State,
+  RestoreMethod,
   RestoreMode,
   RestoreRequestSchema,
   Restores,
@@ -130,7 +131,9 @@ function isSameWish(request: RestoreRequest, restore: Restore): boolean {
   const { volumes, mode, nodeId, snapshot, from } = request;
   const isPlain = mode !== RestoreMode.COPY && nodeId === '' && snapshot === undefined && from === undefined;
   const isPart = volumes.length > 0 && volumes.every((volume) => volumesOf(restore).includes(volume));
-  return isPlain && isPart && mode === modeOf(restore) && isUnderWay(restore);
+  return (
+    isPlain && isPart && request.method === RestoreMethod.UNSPECIFIED && mode === modeOf(restore) && isUnderWay(restore)
+  );
 }
 
 function concerns({ volumes, stack }: Pick<CancelRestoreRequest, 'volumes' | 'stack'>, restore: Restore): boolean {

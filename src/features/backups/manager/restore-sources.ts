@@ -3,12 +3,14 @@ import {
   Mount_Type,
   MountSchema,
   RestoreMode,
+  stackOf,
   type RestoredVolume,
   type RestoreRequest,
   type Service,
   type TaskSpec,
 } from '../../../api/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
+import { serverOf } from '../model/database-server.js';
 import { entryOf, type JudgeEntry } from '../model/job-author.js';
 import {
   backedUpBy,
@@ -22,6 +24,7 @@ import {
   type Snapshot,
 } from '../model/index.js';
 import { resticTask } from '../model/restic-task.js';
+import { fingerprintOf, fits, type RestoreTarget } from '../model/restore-method.js';
 import { placeOf } from './restore-records.js';
 
 /** Where the snapshots of a volume are. */
@@ -78,8 +81,18 @@ export function fillTask(
       mount: create(MountSchema, { type: Mount_Type.VOLUME, source: incoming }),
       ...entryOf(tx, served, job, judge),
       load: settings?.load,
+      startsServer:
+        request.mode === RestoreMode.TEST &&
+        fits(one.snapshot as Snapshot, targetOf(tx, served, job, placeOf(one).nodeId).fingerprint),
     },
   );
+}
+
+/** The service that would get the volume's files on this node. */
+export function targetOf(tx: ReadTransaction, volume: string, job: Service | undefined, nodeId: string): RestoreTarget {
+  const server = serverOf(tx, volume, stackOf(job?.spec));
+  const fingerprint = server && fingerprintOf(server, server.service.spec?.task, tx.get('node', nodeId));
+  return { hasServer: server !== undefined, isDatabase: server?.program !== undefined, fingerprint: fingerprint ?? '' };
 }
 
 function backupJobs(tx: ReadTransaction): readonly Service[] {

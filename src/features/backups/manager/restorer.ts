@@ -115,7 +115,7 @@ export class Restorer implements Component {
       const notes = await notesOf(task, this.deps, signal);
       await this.#change(restore.id, (present, tx) => {
         removeJob(tx, one.jobId);
-        return { volumes: changed(present, one, { jobId: '', notes }) };
+        return { volumes: changed(present, one, { jobId: '', notes: [...notes, ...one.notes] }) };
       });
     }
   }

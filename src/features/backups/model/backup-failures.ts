@@ -1,10 +1,12 @@
 import type { Task } from '../../../api/index.js';
-import { BACKUP_CHANGING_LABEL, BACKUP_DUMP_LABEL, BACKUP_LOAD_LABEL } from './labels.js';
+import { BACKUP_CHANGING_LABEL, BACKUP_DUMP_LABEL, BACKUP_LOAD_LABEL, BACKUP_PAUSE_LABEL } from './labels.js';
 
 /** The end of the name of a file that is still being written. No backup holds it. */
 export const PARTIAL_SUFFIX = '.swarmkit-partial';
 
 const COMMANDS = `the volume's labels ${BACKUP_DUMP_LABEL} and ${BACKUP_LOAD_LABEL}`;
+
+const ALLOW_PAUSE = `fix what has prevented a pause, which the job's log names (the volume's label ${BACKUP_PAUSE_LABEL} sets the limit)`;
 
 const IN_SETTINGS = 'in restic.env, and deploy again (if you made a secret of that file, make it anew)';
 
@@ -50,7 +52,7 @@ export const BACKUP_FAILURES = {
   database: {
     exitCode: 107,
     why: 'the volume holds the files of a running database, and a copy of them may not start',
-    remedy: `for a dump, upgrade all managers, and run the database as a service of the volume's stack; if its image is not the usual one, name its programs in ${COMMANDS}`,
+    remedy: `${ALLOW_PAUSE}; or, for a dump, upgrade all managers, and run the database as a service of the volume's stack; if its image is not the usual one, name its programs in ${COMMANDS}`,
   },
   halfRestored: {
     exitCode: 108,
@@ -65,7 +67,7 @@ export const BACKUP_FAILURES = {
   changing: {
     exitCode: 110,
     why: 'files changed during each of three passes, so the snapshot is unfinished',
-    remedy: `write them as NAME${PARTIAL_SUFFIX} and rename them, or accept it with the volume's label ${BACKUP_CHANGING_LABEL}=allow`,
+    remedy: `${ALLOW_PAUSE}, or write them as NAME${PARTIAL_SUFFIX} and rename them, or accept it with the volume's label ${BACKUP_CHANGING_LABEL}=allow`,
   },
   notStored: {
     exitCode: 111,
@@ -104,7 +106,7 @@ export const BACKUP_FAILURES = {
   },
   notDumped: {
     exitCode: 118,
-    why: 'the dump failed, so nothing was stored',
+    why: 'the dump failed',
     remedy: `check that the database runs, and that its variables have its password; or name other commands in ${COMMANDS}`,
   },
   notLoaded: {
@@ -120,12 +122,12 @@ export const BACKUP_FAILURES = {
   sqlite: {
     exitCode: 121,
     why: 'a SQLite database was written to during each of three passes, so no copy of it is consistent',
-    remedy: `choose a quieter time, or let sqlite3 dump it with ${COMMANDS}`,
+    remedy: `${ALLOW_PAUSE}, or choose a quieter time`,
   },
   mixed: {
     exitCode: 122,
     why: 'the volume holds other files beside the database, and a dump would leave them out',
-    remedy: `give the database a volume of its own, or name commands that cover both in ${COMMANDS}`,
+    remedy: `${ALLOW_PAUSE}, or give the database a volume of its own, or name commands that cover both in ${COMMANDS}`,
   },
   damaged: {
     exitCode: 123,
@@ -136,6 +138,11 @@ export const BACKUP_FAILURES = {
     exitCode: 124,
     why: "the user who wrote the backup job may not run commands in the volume's service",
     remedy: 'let an admin deploy the job',
+  },
+  notStarted: {
+    exitCode: 100,
+    why: 'the database does not start on the restored files',
+    remedy: 'fix what its error names, and back up again',
   },
 } as const satisfies Readonly<Record<string, BackupFailure>>;
 

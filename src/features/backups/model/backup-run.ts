@@ -9,17 +9,18 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { localVolumeSources } from '../../data/model/index.js';
+import { localVolumesOf, localVolumeSources } from '../../data/model/index.js';
 import { backedUpBy, volumeMountsOf } from './backup-job.js';
 import { entryOf, type JudgeEntry } from './job-author.js';
 import { runsBackup, settingsOf } from './job-settings.js';
 import { BACKUP_PIPE_LABEL } from './labels.js';
 import { resticTask, withContainer } from './restic-task.js';
+import { fingerprintOf } from './restore-method.js';
 import { lineageOf } from './series.js';
 import { hasOwnRepository, repositoryOfJob, usesSwarmKeys } from './swarm-repository.js';
 
 /** The variables that the leader adds to those of a job. */
-const ADDED_VARIABLE = /^BACKUP_(SWARM|KIND|DIRECTORY|PIPE|REFUSAL|AUTHOR)=/;
+const ADDED_VARIABLE = /^BACKUP_(SWARM|KIND|DIRECTORY|PIPE|REFUSAL|AUTHOR|NO_PAUSE|FINGERPRINT)=/;
 
 /**
  * The task for the next run of a cron job. That of a backup job gets the program of this release, whichever release has
@@ -37,15 +38,20 @@ export function taskOfRun(tx: ReadTransaction, job: Service, judge?: JudgeEntry)
   const entry = entryOf(tx, settings.volume, job, judge);
   const swarm = lineageOf(tx).at(-1);
   const { restart, resources, placement = create(PlacementSchema) } = declared;
+  const isLocal = localVolumeSources(declared).includes(settings.volume);
+  const { server } = entry;
+  const tasks = server === undefined ? [] : tx.find('task', by.service(server.service.id));
+  const serving = tasks.find(
+    (one) => taskState(one) === TaskState.RUNNING && (!isLocal || localVolumesOf(one).includes(settings.volume)),
+  );
+  // The service may have a newer spec than the task that has written the files.
+  const fingerprint = server && serving && fingerprintOf(server, serving.spec, tx.get('node', serving.nodeId));
   const task = resticTask(
     { task: { ...repository, restart, resources } },
-    { kind: 'backup', settings, mount, swarm, ...entry },
+    { kind: 'backup', settings, mount, swarm, isLocal, fingerprint, ...entry },
   );
   // A local volume brings the run to the database's node by itself.
-  const needsNode =
-    containerOfSpec(task)?.labels[BACKUP_PIPE_LABEL] && !localVolumeSources(task).includes(settings.volume);
-  const serving = needsNode && entry.server ? tx.find('task', by.service(entry.server.service.id)) : [];
-  const nodeId = serving.find((one) => taskState(one) === TaskState.RUNNING)?.nodeId;
+  const nodeId = containerOfSpec(task)?.labels[BACKUP_PIPE_LABEL] && !isLocal ? serving?.nodeId : undefined;
   if (nodeId === undefined) return { ...task, placement: declared.placement };
   return { ...task, placement: { ...placement, constraints: [...placement.constraints, `node.id==${nodeId}`] } };
 }

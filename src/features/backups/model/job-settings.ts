@@ -1,6 +1,7 @@
 import { unescape } from 'node:querystring';
 
 import { containerOfSpec, type ContainerSpec, type Service, type ServiceSpec } from '../../../api/index.js';
+import { readDurationMs } from '../../../base/index.js';
 import { CRON_DEADLINE_LABEL, CRON_LABEL } from '../../automation/model/index.js';
 import { BACKUP_OF_LABEL } from './labels.js';
 import type { Series } from './series.js';
@@ -21,6 +22,12 @@ export const KEEP_DEFAULT = 'last=10,daily=7,weekly=4,monthly=6';
 
 export const KEEP_RULE = `write counts for last, hourly, daily, weekly, monthly or yearly, such as ${KEEP_DEFAULT}`;
 
+export const PAUSE_DEFAULT_MS = 3_000;
+
+const PAUSE_MS = { min: 1, max: 5 * 60_000 };
+
+export const PAUSE_RULE = 'write the longest pause, such as 500ms or 10s and at most 5m, or off';
+
 /** A run that hangs must not block those of the next days. */
 const DEADLINE = '12h';
 
@@ -36,6 +43,8 @@ export interface RunSettings extends Series {
   /** From {@link keepFlags}. */
   readonly keep: string;
   readonly allowsChanges: boolean;
+  /** From {@link pauseMsIn}. Undefined for the default. */
+  readonly pauseMs?: number | undefined;
   /** The job's place among those that share the repository and were made together. */
   readonly turn: number;
   /** Shell commands for the container that writes to the volume. A dump needs a load. */
@@ -54,6 +63,12 @@ export function keepFlags(text: string): string | undefined {
   return isRight ? rules.map((rule) => `--keep-${rule}`).join(' ') : undefined;
 }
 
+/** 0 for no pause; undefined if the text is wrong. YAML may have turned `off` into `false`. */
+export function pauseMsIn(text: string): number | undefined {
+  const ms = /^(off|false|no|none|never|0)$/i.test(text.trim()) ? 0 : readDurationMs(text.trim());
+  return ms === 0 || (ms !== undefined && ms >= PAUSE_MS.min && ms <= PAUSE_MS.max) ? Math.round(ms) : undefined;
+}
+
 export function jobLabels({ volume, schedule }: JobSettings): Record<string, string> {
   return { [CRON_LABEL]: schedule, [CRON_DEADLINE_LABEL]: DEADLINE, [BACKUP_OF_LABEL]: volume };
 }
@@ -67,6 +82,7 @@ export function jobEnvironment(settings: RunSettings): Record<string, string> {
     BACKUP_KEEP: settings.keep,
     BACKUP_CHANGING: settings.allowsChanges ? 'allow' : 'fail',
     BACKUP_TURN: `${settings.turn * TURN_SECONDS}`,
+    ...(settings.pauseMs !== undefined && { BACKUP_PAUSE: `${settings.pauseMs}ms` }),
     // Nodes would take the braces of a command for a template.
     ...(dump && load && { BACKUP_DUMP: encodeURIComponent(dump) }),
     ...(load && { BACKUP_LOAD: encodeURIComponent(load) }),
@@ -84,7 +100,8 @@ export function settingsOf({ spec }: Pick<Service, 'spec'>): RunSettings | undef
   if (series === undefined || keep === undefined) return undefined;
   const [dump, load] = ['DUMP', 'LOAD'].map((name) => unescape(valueOf(name)) || undefined);
   const turn = Number.parseInt(valueOf('TURN'), 10) / TURN_SECONDS || 0;
-  return { ...series, volume, keep, allowsChanges: valueOf('CHANGING') === 'allow', turn, dump, load };
+  const pauseMs = pauseMsIn(valueOf('PAUSE'));
+  return { ...series, volume, keep, allowsChanges: valueOf('CHANGING') === 'allow', pauseMs, turn, dump, load };
 }
 
 /** The user with whose rights a job dumps and loads. Undefined for the job of an admin, or of an earlier release. */

@@ -15,6 +15,12 @@ export const ORDER_VARIABLE = 'BACKUP_PIPE';
 /** The node sets it for the script, if it will serve the order. */
 export const SERVED_VARIABLE = 'BACKUP_SERVED';
 
+/** The node sets it, if it will pause the volume's containers when the script asks. */
+export const CAN_PAUSE_VARIABLE = 'BACKUP_CAN_PAUSE';
+
+/** The node mounts scratch space for the changing files below this directory, at the path of the volume. */
+export const CHANGES_ROOT = '/.swarmkit-changes';
+
 /**
  * Where the script and the commands of its node meet. The script makes the named pipe `data` when it is ready. The node
  * passes the dump through that, and then writes `verdict`: `ok`, or what has failed.

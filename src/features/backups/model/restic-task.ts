@@ -14,8 +14,8 @@ import { refusal } from '../../../base/index.js';
 import { BACKUP_FAILURES } from './backup-failures.js';
 import { scratchServer, type DatabaseServer } from './database-server.js';
 import { DUMP_PROGRAMS, scriptOf } from './dump-programs.js';
-import { jobEnvironment, type RunSettings } from './job-settings.js';
-import { BACKUP_LOAD_LABEL } from './labels.js';
+import { jobEnvironment, PAUSE_DEFAULT_MS, type RunSettings } from './job-settings.js';
+import { BACKUP_LOAD_LABEL, BACKUP_PAUSE_LABEL } from './labels.js';
 import { pipeParts, SCRATCH_FILES } from './pipe.js';
 import { ENTRYPOINT, RESTORE_ROOT } from './script.js';
 import { serverSettings } from './server-settings.js';
@@ -41,6 +41,10 @@ export interface Backup extends Entry {
   readonly mount: Mount;
   /** It and the server are absent in a stored job, whose task only an earlier leader runs as it is. */
   readonly swarm?: string | undefined;
+  /** Whether only containers of one node can write to the volume. */
+  readonly isLocal?: boolean;
+  /** From `fingerprintOf`. */
+  readonly fingerprint?: string | undefined;
 }
 
 /** Ends with 0 only when the volume is whole, and no server runs on it. */
@@ -51,6 +55,8 @@ export interface Fill extends Entry {
   readonly mount: Mount;
   /** The command in the volume's label, from the settings of its job. It loads dumps of every kind. */
   readonly load?: string | undefined;
+  /** For a test of a database's files: its server has to start on them. */
+  readonly startsServer?: boolean;
 }
 
 /** `snapshots` prints what `parseSnapshots` reads. `share`: the part of the data that is read, such as `2/7` or `10%`. */
@@ -108,33 +114,61 @@ function partsOf(action: ResticAction): Parts {
   }
 }
 
-function backupParts({ settings, mount, swarm, server, specVersions = [], refusal: refused }: Backup): Parts {
-  const files = {
+function backupParts(backup: Backup): Parts {
+  const { settings, mount, swarm, server, specVersions = [], refusal: refused, fingerprint } = backup;
+  const { volume, path, pauseMs: limitMs = PAUSE_DEFAULT_MS } = settings;
+  const stored = {
     args: ['backup'],
-    env: { ...jobEnvironment(settings), ...(swarm && { BACKUP_SWARM: swarm }) },
-    mount: { ...mount, source: settings.volume, target: settings.path, readonly: true },
+    env: jobEnvironment(settings),
+    mount: { ...mount, source: volume, target: path, readonly: true },
   };
+  if (swarm === undefined) return stored;
   const script = settings.dump ?? (server?.program && scriptOf(server.program, 'dump', settingsIn(server)));
-  if (script === undefined || swarm === undefined) return files;
-  const kind = settings.dump === undefined ? (server?.program?.kind ?? '') : 'custom';
-  const env = { ...files.env, BACKUP_KIND: kind, BACKUP_DIRECTORY: server?.directory ?? '' };
-  // Nodes would take double braces for a template.
-  if (refused !== undefined) return { ...files, env: { ...env, BACKUP_REFUSAL: refused.replace(/\{+/g, '{') } };
-  const target = { case: 'serviceId', value: server?.service.id ?? '' } as const;
-  return {
-    ...files,
-    env,
-    order: create(BackupPipeSchema, { server: target, script, specVersions: [...specVersions] }),
+  const kind = settings.dump === undefined ? server?.program?.kind : 'custom';
+  const obstacle = pauseObstacle(backup);
+  const env = {
+    ...stored.env,
+    BACKUP_SWARM: swarm,
+    ...(kind && { BACKUP_KIND: kind, BACKUP_DIRECTORY: server?.directory ?? '' }),
+    ...(fingerprint && { BACKUP_FINGERPRINT: fingerprint }),
+    ...(obstacle && { BACKUP_NO_PAUSE: obstacle }),
+    // Nodes would take double braces for a template.
+    ...(kind && refused && { BACKUP_REFUSAL: refused.replace(/\{+/g, '{') }),
   };
+  if (refused !== undefined || (script === undefined && obstacle !== undefined)) return { ...stored, env };
+  const target = { case: 'serviceId', value: server?.service.id ?? '' } as const;
+  const order = create(BackupPipeSchema, {
+    ...(script !== undefined && { server: target, script, specVersions: [...specVersions] }),
+    ...(obstacle === undefined && { pause: { volume, path, limitMs } }),
+  });
+  return { ...stored, env, order };
+}
+
+function pauseObstacle({ settings, isLocal, refusal: refused }: Backup): string | undefined {
+  if (settings.pauseMs === 0) return `the volume's label ${BACKUP_PAUSE_LABEL} allows no pause`;
+  if (isLocal !== true) return 'the volume is not local, so a pause would not stop writers on other machines';
+  if (!/^(\/\w[\w.-]*)+$/.test(settings.path)) return 'the job mounts the volume at an unusual path';
+  return refused && "the user who wrote the backup job may not pause the volume's service";
 }
 
 function fillParts(fill: Fill): Parts {
-  const { id, path, kind, roomBytes } = fill.snapshot;
+  const { id, path, kind, roomBytes, changesId } = fill.snapshot;
+  const args = [kind === 'files' ? 'restore' : 'load', id, path, `${Math.ceil(roomBytes / 1024)}`];
   return {
-    args: [kind === 'files' ? 'restore' : 'load', id, path, `${Math.ceil(roomBytes / 1024)}`],
+    args: changesId ? [...args, changesId] : args,
     mount: { ...fill.mount, target: RESTORE_ROOT + path, readonly: false },
-    order: kind === 'files' ? undefined : loadOrder(fill),
+    order: kind === 'files' ? startOrder(fill) : loadOrder(fill),
   };
+}
+
+function startOrder({ startsServer, mount, server, refusal: refused }: Fill): BackupPipe | undefined {
+  if (startsServer !== true || server?.program === undefined || refused !== undefined) return undefined;
+  return create(BackupPipeSchema, {
+    server: { case: 'scratch', value: scratchServer(server, mount, undefined) },
+    script: 'cat',
+    readyScript: scriptOf(server.program, 'ready', settingsIn(server)),
+    serviceName: nameOf(server.service),
+  });
 }
 
 function loadOrder({ snapshot, mount, server, load, refusal: refused }: Fill): BackupPipe {

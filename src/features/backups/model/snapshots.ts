@@ -1,11 +1,22 @@
-import { argv, Code, commandLine, SwarmError } from '../../../base/index.js';
+import { argv, Code, commandLine, refusal, SwarmError } from '../../../base/index.js';
 import { usualName, type Lineage, type Series } from './series.js';
 
-/** Tags of snapshots. One is unfinished until the job has seen that it is whole. */
+/**
+ * Tags of snapshots. One is unfinished until the job has seen that it is whole. Releases up to 0.11.0 restore the last
+ * `complete` one, so no snapshot has that tag if it needs another, or might not fit its database.
+ */
 export const TAGS = {
   unfinished: 'unfinished',
   complete: 'complete',
   changing: 'changing',
+  /** In place of `complete`: split files without a dump, and any files with one. */
+  instant: 'instant',
+  besideDump: 'beside-dump',
+  /** The files that changed during the backup are in the run's snapshot with the tag `changes`. */
+  split: 'split',
+  changes: 'changes',
+  run: 'run:',
+  fingerprint: 'fingerprint:',
   volume: 'volume:',
   dump: 'dump:',
   /** What the volume took on its disk, in KiB. */
@@ -30,6 +41,12 @@ export interface Snapshot extends Series {
   readonly bytes: number;
   /** What a restore needs at least. Sparse files and dumps take less than their size. */
   readonly roomBytes: number;
+  /** The same for the files and the dump of one backup. Empty if an earlier release took it. */
+  readonly run: string;
+  /** restic's snapshot with the rest of the files, or empty. */
+  readonly changesId: string;
+  /** Of the database that has written the files, from `fingerprintOf`. */
+  readonly fingerprint: string;
 }
 
 export interface SnapshotWish {
@@ -41,6 +58,8 @@ export interface SnapshotWish {
   readonly id?: string | undefined;
   /** `STACK`, or `STACK@SWARM` with the beginning of a swarm's id. */
   readonly from?: string | undefined;
+  /** With an id, it chooses between the two snapshots of that backup. */
+  readonly method?: 'files' | 'dump' | undefined;
 }
 
 export interface ChosenSnapshot {
@@ -48,6 +67,8 @@ export interface ChosenSnapshot {
   /** It is of another stack or swarm, which the user must be told. */
   readonly isForeign: boolean;
   readonly skipsUnfinished: boolean;
+  /** The other snapshot of the same backup. */
+  readonly alternative?: Snapshot | undefined;
 }
 
 /** What `restic snapshots --json` prints of one. */
@@ -81,7 +102,12 @@ export function parseSnapshots(log: string): readonly Snapshot[] {
   } catch (cause) {
     throw new SwarmError(Code.DATA_LOSS, 'the list of snapshots did not arrive whole: try again', { cause });
   }
-  return printed.flatMap((one) => snapshotIn(one) ?? []).sort((a, b) => Date.parse(a.time) - Date.parse(b.time));
+  const changes = new Map(
+    printed.filter(({ tags }) => tags?.includes(TAGS.changes)).map((one) => [tagValue(one, TAGS.run), one]),
+  );
+  return printed
+    .flatMap((one) => snapshotIn(one, changes.get(tagValue(one, TAGS.run))) ?? [])
+    .sort((a, b) => Date.parse(a.time) - Date.parse(b.time));
 }
 
 /** Those of a volume in any swarm, also from before it was restored under another name, or its stack was renamed. */
@@ -98,6 +124,26 @@ export function isOfSwarm({ swarm }: Snapshot, lineage: Lineage): boolean {
 
 /** Takes a snapshot of another stack or swarm only if the wish names it. */
 export function chooseSnapshot(all: readonly Snapshot[], wish: SnapshotWish): ChosenSnapshot {
+  const chosen = chooseBackup(all, wish);
+  const { snapshot } = chosen;
+  const other = all.find(
+    ({ run, kind, state }) => run !== '' && run === snapshot.run && kind !== snapshot.kind && state === 'complete',
+  );
+  if (hasMethod(snapshot, wish)) return { ...chosen, alternative: other };
+  if (other !== undefined) return { ...chosen, snapshot: other, alternative: snapshot };
+  const copy = `copy them into a volume with ${commandLine(argv`swarmctl data restore ${wish.volume} --as NAME`)}`;
+  const fact =
+    snapshot.kind === 'files'
+      ? `files, and no dump: restore them without --method, or ${copy}`
+      : 'a dump, and no files: leave out --method';
+  throw refusal(`snapshot ${shortId(snapshot)} holds ${fact}`);
+}
+
+function hasMethod({ kind }: Snapshot, { method }: SnapshotWish): boolean {
+  return method === undefined || (method === 'files') === (kind === 'files');
+}
+
+function chooseBackup(all: readonly Snapshot[], wish: SnapshotWish): ChosenSnapshot {
   const { volume, series, lineage, from } = wish;
   const id = wish.id === 'latest' ? undefined : wish.id;
   const related = snapshotsOf(all, volume, series);
@@ -119,11 +165,12 @@ export function chooseSnapshot(all: readonly Snapshot[], wish: SnapshotWish): Ch
   // The swarm from which this one was restored may still run, so its later snapshots must not win.
   const rank = ({ swarm }: Snapshot): number => (from === undefined ? lineage.indexOf(swarm) : 0);
   const ranked = candidates.toSorted((a, b) => rank(a) - rank(b));
-  const snapshot = ranked.findLast(({ state }) => state !== 'unfinished');
+  const finished = ranked.filter(({ state }) => state !== 'unfinished');
+  const snapshot = finished.findLast((one) => hasMethod(one, wish)) ?? finished.at(-1);
   if (snapshot === undefined) {
     throw notFound(`volume ${volume} has only unfinished snapshots: ${see}, and name one with --snapshot`);
   }
-  return { snapshot, isForeign: !own.includes(snapshot), skipsUnfinished: snapshot !== ranked.at(-1) };
+  return { snapshot, isForeign: !own.includes(snapshot), skipsUnfinished: finished.at(-1) !== ranked.at(-1) };
 }
 
 /** @param foreign those of the same volume in other swarms. */
@@ -136,16 +183,37 @@ export function noSnapshots(volume: string, all: readonly Snapshot[], foreign: r
   return `the repository has no snapshot of volume ${volume}${hint}`;
 }
 
-function snapshotIn({ id, time, hostname, paths: [path = ''], tags, summary }: ResticSnapshot): Snapshot | undefined {
-  const valueOf = (start: string) => tags?.find((tag) => tag.startsWith(start))?.slice(start.length);
-  const volume = valueOf(TAGS.volume);
+function tagValue({ tags }: ResticSnapshot, start: string): string | undefined {
+  return tags?.find((tag) => tag.startsWith(start))?.slice(start.length);
+}
+
+function snapshotIn(printed: ResticSnapshot, changesOfRun: ResticSnapshot | undefined): Snapshot | undefined {
+  const volume = tagValue(printed, TAGS.volume);
   if (volume === undefined) return undefined;
-  const [host = '', swarm = ''] = hostname.split('@');
-  const kind = (valueOf(TAGS.dump) ?? 'files') as Snapshot['kind'];
-  const state = ([TAGS.changing, TAGS.complete] as const).find((tag) => tags?.includes(tag)) ?? TAGS.unfinished;
-  const { total_files_processed: files = 0, total_bytes_processed: bytes = 0 } = summary ?? {};
-  const roomBytes = Math.min(bytes, Number(valueOf(TAGS.used)) * 1024 || bytes);
-  return { id, time: new Date(time).toISOString(), volume, host, swarm, path, kind, state, files, bytes, roomBytes };
+  const has = (tag: string): boolean => printed.tags?.includes(tag) === true;
+  const [host = '', swarm = ''] = printed.hostname.split('@');
+  const changes = has(TAGS.split) ? changesOfRun : undefined;
+  const isWhole =
+    [TAGS.complete, TAGS.instant, TAGS.besideDump].some(has) && (!has(TAGS.split) || changes !== undefined);
+  const total = (key: keyof NonNullable<ResticSnapshot['summary']>): number =>
+    (printed.summary?.[key] ?? 0) + (changes?.summary?.[key] ?? 0);
+  const bytes = total('total_bytes_processed');
+  return {
+    id: printed.id,
+    time: new Date(printed.time).toISOString(),
+    volume,
+    host,
+    swarm,
+    path: printed.paths[0] ?? '',
+    kind: (tagValue(printed, TAGS.dump) ?? 'files') as Snapshot['kind'],
+    state: has(TAGS.changing) ? 'changing' : isWhole ? 'complete' : 'unfinished',
+    files: total('total_files_processed'),
+    bytes,
+    roomBytes: Math.min(bytes, Number(tagValue(printed, TAGS.used)) * 1024 || bytes),
+    run: tagValue(printed, TAGS.run) ?? '',
+    changesId: changes?.id ?? '',
+    fingerprint: tagValue(printed, TAGS.fingerprint) ?? '',
+  };
 }
 
 /** Whether the snapshot is of the wished volume, or of its counterpart in another stack. */

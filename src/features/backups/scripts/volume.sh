@@ -1,5 +1,5 @@
 # Backs up and restores a volume, in a container with restic and BusyBox.
-# Arguments: backup | snapshots | restore ID PATH KIB | load ID PATH KIB | check SHARE
+# Arguments: backup | snapshots | restore ID PATH KIB [CHANGES] | load ID PATH KIB | check SHARE
 
 host=$BACKUP_HOST${BACKUP_SWARM:+@$BACKUP_SWARM} path=$BACKUP_PATH volume=$BACKUP_VOLUME
 keep=$BACKUP_KEEP changing=$BACKUP_CHANGING turn=$BACKUP_TURN kind=$BACKUP_KIND
@@ -8,27 +8,44 @@ keep=$BACKUP_KEEP changing=$BACKUP_CHANGING turn=$BACKUP_TURN kind=$BACKUP_KIND
 . ./parts/basics.sh
 . ./parts/secret.sh
 . ./parts/repository.sh
+. ./parts/changes.sh
 . ./parts/files.sh
 . ./parts/dump.sh
+. ./parts/expiry.sh
 . ./parts/restore.sh
 
-forget() { locked forget --quiet --host "$host" --path "$path" --group-by '' "$@"; }
+# Fails only if it has stored neither. The dump comes last, so that it is the `latest` of restic and of earlier releases.
+store_files_and_dump() {
+  try_files
+  if store_dump; then
+    [ -z "$state" ] || { finish_files beside-dump; return; }
+    [ "$kind" != custom ] && level=note || level=warning
+    echo "$level: this backup has only a dump, and not the volume's files: $no_pause"
+  elif [ -n "$state" ]; then
+    finish_files
+    [ -z "$dump_failed" ] || { echo 'the files of the volume are backed up' >&2; refuse_dump; }
+    echo "note: this backup has the files, and no dump${beside:+, because that would leave out $beside}"
+  else
+    [ -z "$dump_failed" ] || refuse_dump
+    return 1
+  fi
+}
 
 backup() {
   check_mounted
   [ ! -e "$path/.swarmkit-restoring" ] || fail halfRestored
   [ -z "$cut" ] || echo "note: $cut"
-  tags=volume:$volume,used:$(du -sk "$path" 2>/dev/null | cut -f 1)
-  if [ -z "$kind" ] || ! store_dump; then
-    [ "$kind" != custom ] || refuse_dump
+  run_tag=run:$(cat /proc/sys/kernel/random/uuid)
+  tags=volume:$volume,used:$(du -sk "$path" 2>/dev/null | cut -f 1),$run_tag
+  if [ -z "$kind" ] || ! store_files_and_dump; then
     check_volume
     [ -z "$kind" ] || echo 'note: no dump can be made, so the files are copied'
     create
     store_files
-    forget --tag unfinished --unsafe-allow-remove-all || fail notExpired
+    finish_files
   fi
-  # shellcheck disable=SC2086 # These are several flags.
-  forget --tag complete $keep && locked prune --quiet || fail notExpired
+  expire || fail notExpired
+  locked prune --quiet || fail notExpired
 }
 
 main "$@"

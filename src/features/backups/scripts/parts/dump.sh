@@ -2,21 +2,19 @@
 verdict_seconds=300
 
 # restic stores nothing if the command that gives it the dump fails, and that waits for the node's verdict. `store_dump`
-# is false if the files are to be copied instead, which is refused if a server has them open. Those of
-# Redis can be copied while it runs.
-pipe=$root/dev/shm/swarmkit-backup
+# is false if it has stored no dump. It sets `dump_failed` unless the files alone will do.
 await_verdict='until [ -e "$0/verdict" ]; do sleep 0.1; done; [ "$(cat "$0/verdict")" = ok ]'
 
 refuse_dump() {
   [ -z "$BACKUP_REFUSAL" ] || fail notAllowed "$BACKUP_REFUSAL"
-  [ -z "$beside" ] || fail mixed "$beside"
+  [ -z "$beside" ] || fail mixed "$beside; $no_pause"
   [ -n "$BACKUP_SERVED" ] || fail oldNode
   fail notDumped "$(cat "$pipe/verdict")"
 }
 
 store_dump() {
   case $kind in
-    custom) ;;
+    custom) dump_failed=yes ;;
     redis) beside=$(files -print | grep -Ev '\.(rdb|aof|manifest|log|pid)$|/\.[^/]*$' | head -n 1) ;;
     *) [ -n "$(live_files)" ] || return 1
       beside=$(find "$path" \( -path "$path$BACKUP_DIRECTORY" -o -path "$path/.*" \) -prune -o -type f -print | head -n 1) ;;
@@ -30,6 +28,6 @@ store_dump() {
   case $(cat "$pipe/verdict" 2>/dev/null) in
     ''|ok) fail notStored ;;
     'no task of the database runs on this node') return 1 ;;
-    *) [ "$kind" = redis ] || refuse_dump; echo "warning: $(cat "$pipe/verdict")" >&2; return 1 ;;
+    *) if [ "$kind" = redis ]; then echo "warning: $(cat "$pipe/verdict")" >&2; else dump_failed=yes; fi; return 1 ;;
   esac
 }

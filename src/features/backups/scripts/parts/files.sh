@@ -32,29 +32,34 @@ FILENAME == ARGV[1] { whole[$0]; next }
 }'
 
 # Backs up files. A listing has one line for each, so additions are not told apart while a name has a line break. The
-# pause after a listing lets a later write change a time that has only whole seconds.
+# wait after a listing lets a later write change a time that has only whole seconds. A write through mmap changes that
+# time only if its page was flushed since the last one.
 files() { find "$path" -name '*.swarmkit-partial' -prune -o ! -type d "$@"; }
 listing() { files -exec stat -c '%i %s %Y %z %n' {} + 2>/dev/null; }
 
-# These are not empty while PostgreSQL, MySQL or MongoDB runs. A copy of its files is of no use then.
+# These are not empty while PostgreSQL, MySQL or MongoDB runs. Its files are copied only with a pause then.
 live_files() { find "$path" "$path$BACKUP_DIRECTORY" -maxdepth 3 -type f -size +0c \( -name postmaster.pid -o -name ibtmp1 -o -name mongod.lock \) | head -n 1; }
 
+has_data() { [ -n "$(files -type f -size +0c -print | head -n 1)" ]; }
+
 check_volume() {
-  [ -n "$(files -type f -size +0c -print | head -n 1)" ] || fail empty
+  has_data || fail empty
+  [ -n "$no_pause" ] || return 0
   live=$(live_files)
-  [ -z "$live" ] || { [ -z "$kind" ] || refuse_dump; fail database "$live"; }
+  [ -z "$live" ] || { [ -z "$kind" ] || refuse_dump; fail database "$live; $no_pause"; }
 }
 
+# False if files have changed, or could not be read. The arguments are flags of restic.
 one_pass() {
   listing >"$work/before"
   [ "$passes" != 1 ] || cp "$work/before" "$work/first"
-  check_volume
+  run sync -f "$path"
   run sleep "$passes"
-  pass=pass:$(cat /proc/sys/kernel/random/uuid)
-  locked backup --host "$host" --tag "unfinished,$tags,$pass" --exclude '*.swarmkit-partial' "$path"
+  pass=pass:$(cat /proc/sys/kernel/random/uuid) unread=''
+  locked backup --host "$host" --tag "unfinished,$tags,$pass" --exclude '*.swarmkit-partial' "$@" "$path"
   case $? in
     0) ;;
-    3) forget --tag unfinished --keep-last 3; fail unreadable ;;
+    3) unread=yes; return 1 ;;
     *) fail notStored ;;
   esac
   listing >"$work/after"
@@ -85,21 +90,68 @@ leave_out_additions() {
   locked rewrite --quiet --forget --tag "$pass" --exclude-file "$work/added" || fail notStored
 }
 
-store_files() {
-  passes=1 state=complete until=$(($(date +%s) + upload_seconds))
-  until one_pass; do
-    if [ $passes -ge $passes_max ] && ! awaits_upload; then state=$state,changing; break; fi
-    passes=$((passes + 1))
-  done
-  if [ $state = complete ]; then leave_out_additions
-  elif [ "$changing" = allow ]; then
-    check_volume
-    [ -z "$sqlite" ] || echo "warning: the SQLite database $sqlite was not copied consistently" >&2
-  else
-    forget --tag unfinished --keep-last 3
-    [ -z "$sqlite" ] || fail sqlite "$sqlite"
-    fail changing
+# Sets `state` if it has stored the volume as it was at one instant.
+first_pass() {
+  passes=1
+  if one_pass "$@"; then leave_out_additions; state=complete
+  elif store_changes; then state=instant
   fi
-  locked tag --quiet --tag "$pass" --remove unfinished --add "$state"
-  restic --no-lock snapshots --json --tag "$pass,complete" | grep -q "$pass" || fail notStored
+  end_watch
+}
+
+# PostgreSQL may have its log or some tables elsewhere.
+is_scattered() {
+  [ -n "$(find "$path" \( -name pg_wal \( -type l -o -empty \) -o -path '*/pg_tblspc/*' -type l \) | head -n 1)" ]
+}
+
+# Stores the files of a volume that gets a dump too, if one pass is enough.
+try_files() {
+  if ! has_data; then no_pause='it holds no data'; end_watch; return; fi
+  [ "$kind" != postgres ] || ! is_scattered || no_pause='the database has further files outside this volume'
+  watch_files
+  if [ -n "$no_pause" ] && { [ "$kind" != custom ] || [ -n "$(live_files)" ]; }; then end_watch; return; fi
+  create
+  # restic would compare the files with the last dump, and read them all again.
+  run restic --no-lock snapshots --json --host "$host" --path "$path" --tag beside-dump --latest 1 >"$work/parent"
+  parent=$(sed -n 's/.*"id":"\([0-9a-f]*\)".*/\1/p' "$work/parent")
+  first_pass ${parent:+--parent "$parent"}
+}
+
+store_files() {
+  until=$(($(date +%s) + upload_seconds))
+  watch_files
+  check_volume
+  first_pass
+  while [ -z "$state" ]; do
+    forget --tag unfinished --keep-last 3
+    [ -z "$unread" ] || fail unreadable
+    check_volume
+    if [ $passes -ge $passes_max ] && ! awaits_upload; then accept_changing; break; fi
+    passes=$((passes + 1))
+    if one_pass; then leave_out_additions; state=complete; fi
+  done
+}
+
+accept_changing() {
+  if [ "$changing" != allow ]; then
+    [ -z "$sqlite" ] || fail sqlite "$sqlite; $no_pause"
+    fail changing "$no_pause"
+  fi
+  [ -z "$sqlite" ] || echo "warning: the SQLite database $sqlite was not copied consistently" >&2
+  state=complete,changing
+}
+
+# Unlogged tables and those of MyISAM do not survive a crash. Without a fingerprint, a restore prefers their dump.
+fingerprint_tag() {
+  [ -z "$BACKUP_FINGERPRINT" ] ||
+    [ -n "$(files \( -name '[0-9]*_init' -o -name '*.MYD' ! -path "$path$BACKUP_DIRECTORY/mysql/*" \) -print | head -n 1)" ] ||
+    echo ",fingerprint:$BACKUP_FINGERPRINT"
+}
+
+# model/snapshots.ts explains the tags.
+finish_files() {
+  added=${1:-$state}$(fingerprint_tag)
+  [ "$state" != instant ] || added=$added,split
+  locked tag --quiet --tag "$pass" --remove unfinished --add "$added"
+  restic --no-lock snapshots --json --tag "$pass,$added" | grep -q "$pass" || fail notStored
 }

@@ -35,6 +35,8 @@ is_there() {
 }
 
 create() {
+  [ -z "$is_created" ] || return 0
+  is_created=yes
   is_there || { run sleep "${turn:-0}"; is_there; } || run timeout $open_seconds restic init || is_there ||
     fail unreachable
 }

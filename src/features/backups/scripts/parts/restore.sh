@@ -21,9 +21,21 @@ begin_filling() {
 
 restore() {
   begin_filling "$2" "$3"
-  touch "$target/.swarmkit-restoring" &&
-    run restic "$lock" restore "$1" --target "$root/restore" --sparse --verify --exclude-xattr security.selinux &&
-    sync -f "$target" && rm "$target/.swarmkit-restoring" && sync -f "$target" || fail notRestored
+  touch "$target/.swarmkit-restoring" || fail notRestored
+  for id in "$1" ${4:+"$4"}; do
+    run restic "$lock" restore "$id" --target "$root/restore" --sparse --verify --exclude-xattr security.selinux ||
+      fail notRestored
+  done
+  sync -f "$target" && rm "$target/.swarmkit-restoring" && sync -f "$target" || fail notRestored
+  [ -z "$BACKUP_SERVED" ] || try_server
+}
+
+# For a test, the node starts the database on the files, as it would for an empty dump.
+try_server() {
+  mkdir -p "$pipe" && mkfifo "$pipe/data" || fail notRestored
+  : >"$pipe/data" &
+  run sh -c "$await_verdict" "$pipe" || fail notStarted "$(cat "$pipe/verdict")"
+  echo 'note: the database has started on these files, and answers'
 }
 
 load() {

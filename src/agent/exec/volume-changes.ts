@@ -1,0 +1,39 @@
+/** An anonymous volume of a task's container. */
+export interface ScratchMount {
+  readonly taskName: string;
+  readonly target: string;
+}
+
+export interface WatchRequest {
+  readonly volume: string;
+  readonly scratch: ScratchMount;
+  /** Entries whose names end with it are left out. */
+  readonly skippedSuffix: string;
+  /** The longest pause. */
+  readonly limitMs: number;
+}
+
+/** Copies the files that change in a volume to scratch space. */
+export interface VolumeChanges {
+  /** Notes the current version of each file. */
+  watch(request: WatchRequest, signal: AbortSignal): Promise<WatchedVolume>;
+  /** Removes the copies, if the container has ended. */
+  clear(scratch: ScratchMount, signal: AbortSignal): Promise<void>;
+}
+
+export interface CopiedChanges {
+  readonly files: number;
+  readonly bytes: number;
+  readonly durationMs: number;
+}
+
+export interface WatchedVolume extends Disposable {
+  /** Lets a container check that it has mounted the same directory. */
+  readonly rootInode: string;
+  /** Brings the copies up to date while the containers run. */
+  copy(signal: AbortSignal): Promise<CopiedChanges>;
+  /** The same while the containers that may write are paused, whose pause is the duration. They always resume. */
+  copyPaused(signal: AbortSignal): Promise<CopiedChanges>;
+  /** Writes the paths of all other entries into a file of this name in the scratch space. */
+  listUnchanged(name: string, signal: AbortSignal): Promise<void>;
+}

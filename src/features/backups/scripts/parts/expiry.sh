@@ -1,0 +1,19 @@
+# Reads the snapshots of this host, one in each line. Prints the ids of those of this series that are unfinished, or
+# belong to a backup that has expired.
+leftovers='
+function value(start) { return match($0, start "[^\"]*") ? substr($0, RSTART + length(start), RLENGTH - length(start)) : "" }
+!index($0, "\"paths\":[\"" ENVIRON["BACKUP_PATH"] "\"]") && !index($0, "/.swarmkit-changes" ENVIRON["BACKUP_PATH"] "\"]") { next }
+/"tags":[^]]*"(complete|instant)"/ { kept[value("\"run:")]; next }
+/"tags":[^]]*"(beside-dump|changes)"/ { parts[value("\"id\":\"")] = value("\"run:"); next }
+/"tags":[^]]*"unfinished"/ { print value("\"id\":\"") }
+END { for (id in parts) if (!(parts[id] in kept)) print id }'
+
+forget() { locked forget --quiet --host "$host" --path "$path" --group-by '' "$@"; }
+
+# One snapshot of each backup has the tag `complete` or `instant`, and counts for the rules.
+# shellcheck disable=SC2086 # These are several flags, and several ids.
+expire() {
+  forget --tag complete --tag instant $keep && run restic --no-lock snapshots --json --host "$host" >"$work/all" || return
+  ids=$(sed 's/},{"time"/\n/g' "$work/all" | awk "$leftovers")
+  [ -z "$ids" ] || locked forget --quiet $ids
+}

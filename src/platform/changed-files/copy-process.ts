@@ -1,0 +1,41 @@
+import { spawn, type ChildProcess } from 'node:child_process';
+
+import { Code, orAborted, refusal, SwarmError } from '../../base/index.js';
+import { OWN_NODE } from '../network/tools.js';
+import { withUsualPriority } from '../priority.js';
+import type { CopyCalls, CopyResponse } from './protocol.js';
+
+/** The process that copies the changing files of one volume. It ends when it is disposed, or swarmd ends. */
+export class CopyProcess implements Disposable {
+  readonly #child: ChildProcess;
+  readonly #waiting = new Map<number, (response: CopyResponse) => void>();
+  readonly #ended: Promise<undefined>;
+
+  constructor(program: string) {
+    this.#child = withUsualPriority(() =>
+      spawn(OWN_NODE, [program], { cwd: '/', env: {}, stdio: ['ignore', 'ignore', 'ignore', 'ipc'], detached: true }),
+    );
+    this.#child.on('message', (response: CopyResponse) => this.#waiting.get(response.id)?.(response));
+    this.#ended = new Promise((resolve) => {
+      for (const event of ['error', 'exit']) this.#child.on(event, () => resolve(undefined));
+    });
+  }
+
+  async call<Method extends keyof CopyCalls>(
+    method: Method,
+    argument: Parameters<CopyCalls[Method]>[0],
+    signal: AbortSignal,
+  ): Promise<ReturnType<CopyCalls[Method]>> {
+    const id = this.#waiting.size;
+    const answered = new Promise<CopyResponse>((resolve) => this.#waiting.set(id, resolve));
+    if (this.#child.connected) this.#child.send({ id, method, argument });
+    const response = await orAborted(Promise.race([answered, this.#ended]), signal);
+    if (response === undefined) throw new SwarmError(Code.ABORTED, 'the process that copies the files has ended');
+    if (response.error !== undefined) throw refusal(response.error);
+    return response.result as ReturnType<CopyCalls[Method]>;
+  }
+
+  [Symbol.dispose](): void {
+    this.#child.kill('SIGKILL');
+  }
+}

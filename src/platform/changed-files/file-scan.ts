@@ -1,0 +1,44 @@
+import { fstatSync, lstatSync, readdirSync, type Stats } from 'node:fs';
+
+import { hasVanished, RAW, type Descriptor } from './descriptors.js';
+
+/** What differs after a change. A write through `mmap` shows only if the file was flushed after this was taken. */
+export interface FileVersion {
+  readonly ino: number;
+  readonly mode: number;
+  readonly size: number;
+  readonly ctimeMs: number;
+}
+
+export function versionOf({ ino, mode, size, ctimeMs }: Stats): FileVersion {
+  return { ino, mode, size, ctimeMs };
+}
+
+export function isSameVersion(a: FileVersion | undefined, b: FileVersion): boolean {
+  return a?.ctimeMs === b.ctimeMs && a.ino === b.ino && a.size === b.size && a.mode === b.mode;
+}
+
+/**
+ * Visits everything but sockets. A directory comes after its entries, so its time shows whether they changed meanwhile.
+ * @param visit gets paths such as `/base/5`, and last the empty one.
+ */
+export function scanFiles(
+  directory: Descriptor,
+  skippedSuffix: string,
+  visit: (path: string, stats: Stats) => void,
+  path = '',
+): void {
+  for (const name of readdirSync(directory.path, RAW)) {
+    if (name.endsWith(skippedSuffix)) continue;
+    try {
+      const stats = lstatSync(directory.entry(name));
+      if (stats.isDirectory()) {
+        using inner = directory.enter(name);
+        scanFiles(inner, skippedSuffix, visit, `${path}/${name}`);
+      } else if (!stats.isSocket()) visit(`${path}/${name}`, stats);
+    } catch (error) {
+      if (!hasVanished(error)) throw error;
+    }
+  }
+  visit(path, fstatSync(directory.fd));
+}

@@ -1,0 +1,38 @@
+import { statfsSync } from 'node:fs';
+
+import { humanSize, refusal } from '../../base/index.js';
+
+/** What stays free: the smaller of the two. It is twice that at which a node counts as full. */
+const RESERVE = { share: 0.1, bytes: 4 * 2 ** 30, inodes: 2_000 };
+
+/** Other programs write too, so the disk is measured again after so many bytes. */
+const MEASURED_BYTES = 8 * 2 ** 20;
+
+/** Keeps copies from filling a disk. */
+export class ScratchSpace {
+  #writtenBytes = 0;
+
+  constructor(private readonly directory: string) {}
+
+  check(bytes: number, inodes: number): void {
+    const { blocks, bavail, bsize, files, ffree } = statfsSync(this.directory);
+    const reserve = Math.ceil(Math.min(RESERVE.share * blocks * bsize, RESERVE.bytes));
+    if (bytes + reserve > bavail * bsize) {
+      const [needed, free, kept] = [bytes, bavail * bsize, reserve].map((size) => humanSize(BigInt(size)));
+      throw refusal(
+        `the changing files need ${needed} of scratch space, but the node has ${free} free and keeps ${kept} in reserve`,
+      );
+    }
+    // File systems without a fixed number of inodes report none.
+    if (files > 0 && inodes + Math.min(RESERVE.share * files, RESERVE.inodes) > ffree) {
+      throw refusal(`the changing files need ${inodes} inodes of scratch space, but the node has only ${ffree} free`);
+    }
+  }
+
+  use(bytes: number): void {
+    this.#writtenBytes += bytes;
+    if (this.#writtenBytes < MEASURED_BYTES) return;
+    this.#writtenBytes = 0;
+    this.check(0, 0);
+  }
+}
