@@ -21,6 +21,7 @@ import * as hosts from './hosts.bench.js';
 import * as log from './log.bench.js';
 import * as managers from './managers.bench.js';
 import * as memory from './memory.bench.js';
+import * as pauses from './pauses.bench.js';
 import * as projects from './projects.bench.js';
 import { IS_QUICK } from './quick.js';
 import * as proxy from './proxy.bench.js';
@@ -71,6 +72,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   hosts,
   tunnels,
   dumps,
+  pauses,
 };
 
 const NAMES = [...Object.keys(CASES), ...Object.keys(BENCHMARKS)];

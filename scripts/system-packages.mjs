@@ -34,6 +34,7 @@ const END_TO_END_PACKAGES = [
   ['golang-cfssl', '/usr/bin/cfssl'],
   ['docker-registry', '/usr/bin/docker-registry'],
   ['docker-compose', '/usr/bin/docker-compose'],
+  ['sqlite3', '/usr/bin/sqlite3'],
   ['python3-docker', '/usr/lib/python3/dist-packages/docker/__init__.py'],
   ['etcd-server', '/usr/bin/etcd'],
   ['zookeeper', '/usr/share/java/zookeeper.jar'],

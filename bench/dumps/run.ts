@@ -53,7 +53,15 @@ try {
   await symlink(NEWEST_PLUGINS, `${home}/cli-plugins`);
   await symlink(SWARMCTL, `${home}/swarmctl`);
   const db = { image: 'postgres:17', environment: { POSTGRES_PASSWORD: 'p' }, volumes: [`pg:${DATA}`] };
-  const volumes = { pg: { labels: { 'com.swarmkit.backup': '@yearly' } } };
+  const volumes = {
+    pg: {
+      labels: {
+        'com.swarmkit.backup': '@yearly',
+        'com.swarmkit.backup.pause': 'off',
+        'com.swarmkit.backup.test': 'off',
+      },
+    },
+  };
   await writeFile(`${cwd}/compose.yaml`, JSON.stringify({ services: { db }, volumes }));
   await writeFile(`${cwd}/restic.env`, s3.resticEnv('ours'));
   await writeFile(`${cwd}/hand.env`, s3.resticEnv('hand'));

@@ -30,6 +30,7 @@ export interface Requirements {
   readonly registry?: boolean;
   /** The Docker SDK for Python. */
   readonly pythonSdk?: boolean;
+  readonly sqlite?: boolean;
   /** libfaketime, which changes the wall clock of a program. */
   readonly faketime?: boolean;
   /** Docker Compose 1, a client of the SDK for Python. */
@@ -192,6 +193,8 @@ export function missing(requirements: Requirements): readonly string[] {
   if (requirements.cfssl === true && !isExecutable(CFSSL)) reasons.push(`needs ${CFSSL} (Debian: golang-cfssl)`);
   if (requirements.registry === true && !isExecutable(REGISTRY))
     reasons.push(`needs ${REGISTRY} (Debian: docker-registry)`);
+  if (requirements.sqlite === true && !existsSync('/usr/bin/sqlite3'))
+    reasons.push('needs /usr/bin/sqlite3 (Debian: sqlite3)');
   if (requirements.pythonSdk === true && !existsSync(PYTHON_SDK))
     reasons.push(`needs ${PYTHON_SDK} (Debian: python3-docker)`);
   if (requirements.compose === true && !isExecutable(COMPOSE))
