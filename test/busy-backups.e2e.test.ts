@@ -62,7 +62,7 @@ requires(BUSY_DATABASES)('backups of databases that are being written to', () =>
       expect(await host.run(`swarmctl data backup ${stack}_data`)).toContain('were paused for');
       const output = await restic(
         stack,
-        `rm -rf ${stack}/out; for tag in split changes; do restic -q restore latest --tag $tag --target ${stack}/out; done
+        `rm -rf ${stack}/out; for tag in split changes; do restic -q restore latest --tag $tag --target ${stack}/out >/dev/null; done
         docker run --rm -i --network none -v $PWD/${stack}/out/data/data:${target} sh -e <<'END'\n${check}\nEND`,
       );
       expect(transactionsIn(output)).toBeGreaterThanOrEqual(before);
