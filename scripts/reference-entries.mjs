@@ -135,6 +135,11 @@ export const LABELS = {
     'a feature that the node supports or allows. Tasks that need the feature run only on such nodes',
   ],
   disk: ['engine', 'nodes', '`full`: the node [gets no new tasks](disks.md#full-disks)'],
+  failures: [
+    'engine',
+    'nodes',
+    'the features that have [failed](findings.md#nodes-and-managers) on the node, and since when',
+  ],
   'disk.free': ['engine', 'nodes', 'roughly how much space is left, while the disk counts as full'],
   'keep-images': [
     'cluster',

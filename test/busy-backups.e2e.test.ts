@@ -155,7 +155,7 @@ requires(BUSY_DATABASES)('backups of databases that are being written to', () =>
       await host.swarmd.start();
       await eventually(async () => expect(await status()).toBe('running'));
       await host.run(`docker exec ${container} touch /data/stop`);
-      await eventually(() => host.docker.ok(['node', 'ls']));
+      await eventually(async () => expect(await host.docker.ok(['node', 'ls'])).toContain('Leader'));
       await host.run(
         `export DOCKER_HOST=unix://${host.swarmd.socketPath}; docker service rm $(docker service ls -q --filter label=com.swarmkit.cron.of)`,
       );

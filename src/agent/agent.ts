@@ -26,11 +26,14 @@ import {
   type Component,
   type Logger,
   type Random,
+  supervised,
+  type Supervisor,
 } from '../base/index.js';
 import { volumeAccess } from '../features/data/agent/volume-access.js';
 import { VolumeGate } from '../features/data/agent/volume-gate.js';
 import { VolumeSights } from '../features/data/agent/volume-sights.js';
 import { Cleaner, DiskWatch, PruneQuestions, type CleanerDeps } from '../features/disks/agent/index.js';
+import { FailureLabel } from '../features/findings/agent/failure-label.js';
 import { HOOKS_ABILITY } from '../features/hooks/model/index.js';
 import { imageTaker } from '../features/images/agent/image-offers.js';
 import { SwarmImages } from '../features/images/agent/swarm-images.js';
@@ -39,7 +42,7 @@ import { RouteKeeper } from '../features/proxy/agent/route-keeper.js';
 import { taskAccess } from '../features/tunnels/agent/task-access.js';
 import { AgentTunnels } from '../features/tunnels/agent/tunnels.js';
 import { UsageReports } from '../features/usage/agent/usage-reports.js';
-import type { CsiPlugins } from '../rpc/index.js';
+import type { CsiPlugins, RpcChannel } from '../rpc/index.js';
 import {
   abilityLabels,
   COMPOSE_ABILITY,
@@ -100,6 +103,8 @@ export interface AgentDeps extends Pick<CopyMarkDeps, 'copyFile' | 'onCopy'> {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
+  /** Absent: an unexpected error in a feature ends the node. */
+  readonly supervisor?: Supervisor | undefined;
   /** Receives each session message in order: managers, node, network keys and root CA. */
   readonly onSessionMessage: (message: SessionMessage) => void;
   /** CSI plugins of this machine, for cluster volumes. Absent: none. */
@@ -167,6 +172,7 @@ export class Agent implements Component {
   readonly #leftovers: Leftovers;
   readonly #cleaner: Cleaner | undefined;
   readonly #disk: DiskWatch;
+  readonly #failureLabel: FailureLabel;
   readonly #swarmImages: SwarmImages;
   readonly #routes: RouteKeeper;
 
@@ -218,7 +224,12 @@ export class Agent implements Component {
     this.#leftovers = new Leftovers({ executor, worker: this.#worker, clock, log });
     const [storage, file] = [executor.storage, deps.imageFile];
     this.#cleaner = storage && file && new Cleaner({ executor, storage, file, worker: this.#worker, clock, log });
-    this.#disk = new DiskWatch(deps, () => (this.#cleaner?.isPruning ? Infinity : (this.#open?.patienceMs ?? 0)));
+    this.#disk = new DiskWatch(deps, () => this.#labelDelayMs());
+    this.#failureLabel = new FailureLabel(deps);
+  }
+
+  #labelDelayMs(): number {
+    return this.#cleaner?.isPruning ? Infinity : (this.#open?.patienceMs ?? 0);
   }
 
   figures(): AgentFigures {
@@ -251,7 +262,7 @@ export class Agent implements Component {
         (inner) => this.#watchDescription(inner),
         (inner) => this.#takeNews(inner),
         (inner) => this.#leftovers.run(inner),
-        (inner) => this.#disk.run(() => this.checkDescription(), inner),
+        supervised(this.#deps.supervisor, 'disks', (inner) => this.#disk.run(() => this.checkDescription(), inner)),
       ]);
     } catch (error) {
       this.#rejectReady(error);
@@ -323,6 +334,11 @@ export class Agent implements Component {
     );
     const { channel } = connection;
     const takers = this.#takers(connection);
+    const { supervisor } = this.#deps;
+    const feature =
+      (name: string, part: { run(channel: RpcChannel, signal: AbortSignal): Promise<void> }) =>
+      (_sessionId: string, inner: AbortSignal) =>
+        supervised(supervisor, name, (attempt) => part.run(channel, attempt))(inner);
     const handlers: SessionHandlers = {
       onRegistered: (sessionId) => this.#onRegistered(sessionId, connection),
       onMessage: (message) => this.#onMessage(message),
@@ -331,11 +347,11 @@ export class Agent implements Component {
         (sessionId, inner) => this.#reporter.run({ channel, sessionId }, inner),
         (_sessionId, inner) => this.#logs.run(channel, inner),
         (_sessionId, inner) => this.attachments.run(channel, inner),
-        (_sessionId, inner) => this.prunes.run(channel, inner),
-        (_sessionId, inner) => this.#swarmImages.run(channel, inner),
-        (_sessionId, inner) => this.#volumeGate.run(channel, inner),
-        (_sessionId, inner) => this.#routes.run(channel, inner),
-        (_sessionId, inner) => answerRequests(channel, takers, inner),
+        feature('disks', this.prunes),
+        feature('images', this.#swarmImages),
+        feature('data', this.#volumeGate),
+        feature('proxy', this.#routes),
+        (_sessionId, inner) => answerRequests(channel, takers, inner, supervisor),
         (sessionId, inner) => this.#problems.run(channel, sessionId, inner),
       ],
     };
@@ -466,6 +482,7 @@ export class Agent implements Component {
       const own = {
         ...abilityLabels([LABELS_ABILITY, RUN_ONCE_ABILITY, COMPOSE_ABILITY, FOLDERS_ABILITY, HOOKS_ABILITY]),
         ...(await this.#disk.labels(signal)),
+        ...this.#failureLabel.labels(this.#labelDelayMs()),
       };
       return {
         ...described,

@@ -1,7 +1,9 @@
 import { AgentRequests } from '../api/index.js';
-import { aborted, Code, isSwarmError, runTogether, untilAborted } from '../base/index.js';
+import { aborted, Code, isSwarmError, runTogether, untilAborted, supervised, type Supervisor } from '../base/index.js';
 import { createClient, type RpcChannel } from '../rpc/index.js';
 import type { RequestTaker, Take } from './request-taker.js';
+
+const FEATURE = 'node-requests';
 
 /**
  * Does what the leader asks for beyond SwarmKit's protocol. Runs until the signal aborts or the stream of requests
@@ -11,11 +13,14 @@ export async function answerRequests(
   channel: RpcChannel,
   takers: readonly RequestTaker[],
   signal: AbortSignal,
+  supervisor?: Supervisor,
 ): Promise<void> {
   try {
     await runTogether(signal, [
-      ...takers.map((taker) => (inner: AbortSignal) => taker.run?.(channel, inner) ?? aborted(inner)),
-      (inner) => listen(channel, takers, inner),
+      ...takers.map((taker) =>
+        supervised(supervisor, FEATURE, (inner) => taker.run?.(channel, inner) ?? aborted(inner)),
+      ),
+      (inner) => listen(channel, takers, inner, supervisor),
     ]);
   } catch (error) {
     if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
@@ -23,7 +28,12 @@ export async function answerRequests(
   }
 }
 
-async function listen(channel: RpcChannel, takers: readonly RequestTaker[], signal: AbortSignal): Promise<void> {
+async function listen(
+  channel: RpcChannel,
+  takers: readonly RequestTaker[],
+  signal: AbortSignal,
+  supervisor?: Supervisor,
+): Promise<void> {
   const running = new Set<Promise<void>>();
   try {
     const able = Object.fromEntries(takers.flatMap(({ abilities }) => abilities.map((name) => [name, true])));
@@ -31,9 +41,12 @@ async function listen(channel: RpcChannel, takers: readonly RequestTaker[], sign
     for await (const { request } of untilAborted(requests, signal)) {
       if (request.case === undefined) continue;
       const take = takers.map(({ takes }) => takes[request.case]).find(Boolean) as Take<unknown> | undefined;
-      const tracked: Promise<void> = Promise.resolve(take?.(request.value, signal)).finally(() =>
-        running.delete(tracked),
-      );
+      const tracked: Promise<void> = (async () => take?.(request.value, signal))()
+        .catch((error: unknown) => {
+          if (supervisor === undefined) throw error;
+          supervisor.report(FEATURE, error);
+        })
+        .finally(() => running.delete(tracked));
       running.add(tracked);
     }
   } finally {

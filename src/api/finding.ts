@@ -19,6 +19,7 @@ export type FindingCode =
   | 'data-second-server' | 'data-two-writers' | 'data-unsettled' | 'backup-failed' | 'backup-overdue' | 'backup-missing'
   | 'swarm-backup-failed' | 'swarm-backup-overdue' | 'repository-check-failed' | 'database-without-backup'
   | 'nodes-not-ready' | 'node-copied' | 'node-disk-full' | 'network-problem' | 'more-network-problems'
+  | 'crashed' | 'feature-failed' | 'check-failed'
   | 'no-leader' | 'quorum-lost' | 'manager-unreachable' | 'no-margin' | 'even-number' | 'too-many-managers'
   | 'one-sided' | 'hears-no-leader' | 'different-leaders' | 'behind' | 'disk-full' | 'slow-disk' | 'held-up'
   | 'single-manager' | 'stock-managers' | 'older-managers' | 'different-versions' | 'clock-difference'

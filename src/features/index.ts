@@ -10,6 +10,7 @@ import { disks } from './disks/feature.js';
 import { encryption } from './encryption/feature.js';
 import { explain } from './explain/feature.js';
 import type { Feature, Label, LeaderService } from './feature.js';
+import { findings } from './findings/feature.js';
 import { folders } from './folders/feature.js';
 import { groups } from './groups/feature.js';
 import { hooks } from './hooks/feature.js';
@@ -42,6 +43,7 @@ export const FEATURES: readonly Feature[] = [
   encryption,
   deployments,
   compose,
+  findings,
   folders,
   groups,
   hooks,

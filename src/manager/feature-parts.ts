@@ -1,7 +1,7 @@
 import { Logs, Operator, type SecretDrivers, type TaskSpec } from '../api/index.js';
-import type { Clock, Component, Logger, Random } from '../base/index.js';
+import { supervised, type Clock, type Component, type Logger, type Random, type Supervisor } from '../base/index.js';
 import type { SecurityConfig, WebCrypto } from '../ca/index.js';
-import type { RaftGroup } from '../consensus/group/index.js';
+import { isLostLeadership, type RaftGroup } from '../consensus/group/index.js';
 import { alertReadings, managerAlerts } from '../features/alerts/manager/index.js';
 import { Automation } from '../features/automation/manager/index.js';
 import { RestoreServer, SwarmBackupServer } from '../features/backups/manager/index.js';
@@ -55,6 +55,7 @@ export type FeatureDeps = Parameters<typeof managerAlerts>[0] &
     readonly secretDrivers?: SecretDrivers;
     readonly crypto: WebCrypto;
     readonly outsideWeb?: OutsideWeb;
+    readonly supervisor?: Supervisor | undefined;
     readonly backupCrypto?: BackupCrypto;
   };
 
@@ -66,6 +67,7 @@ interface Core extends Pick<ExplainDeps, 'networkProblemsOf'> {
 
 /** What a feature adds to a manager. */
 interface FeaturePart {
+  readonly name: string;
   readonly services: readonly BoundService[];
   readonly onLeader?: readonly Component[];
   readonly onEveryManager?: Component;
@@ -114,37 +116,57 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     tunnels: tunnels.opener,
     pieces: (signal) => createClient(Operator, connect()).backup({}, { signal }),
   });
+  const [scheduler, rebalancer] = planning.components;
   const parts: readonly FeaturePart[] = [
-    { services: [planning.explain.service()], onLeader: [...planning.components, ...automation.components] },
-    { services: [deployments.service()], onLeader: [deployments.history, deployments] },
-    { services: [data.service(), data.checks()], onLeader: [data] },
-    { services: folderServices(folders), onLeader: [new FolderKeeper(folders)] },
-    { services: [restores.service()], onLeader: [restores] },
-    { services: [swarmBackups.service()], onLeader: [swarmBackups] },
-    { services: registryServices(deps), onLeader: [logins] },
-    { services: [tunnels.service(), images.service()] },
-    { services: [usage.service()], onEveryManager: usage, readings: () => usageReadings(usage.look(), store) },
+    { name: 'rebalance', services: [planning.explain.service()], onLeader: [rebalancer] },
+    { name: 'automation', services: [], onLeader: automation.components },
+    { name: 'deployments', services: [deployments.service()], onLeader: [deployments.history, deployments] },
+    { name: 'data', services: [data.service(), data.checks()], onLeader: [data] },
+    { name: 'folders', services: folderServices(folders), onLeader: [new FolderKeeper(folders)] },
+    { name: 'restores', services: [restores.service()], onLeader: [restores] },
+    { name: 'backups', services: [swarmBackups.service()], onLeader: [swarmBackups] },
+    { name: 'logins', services: registryServices(deps), onLeader: [logins] },
+    { name: 'tunnels', services: [tunnels.service(), images.service()] },
     {
+      name: 'usage',
+      services: [usage.service()],
+      onEveryManager: usage,
+      readings: () => usageReadings(usage.look(), store),
+    },
+    {
+      name: 'alerts',
       services: alerts.services(),
       onEveryManager: alerts,
       findings: { reads: 'memory', find: () => alerts.findings() },
       readings: () => alertReadings(alerts),
     },
     {
+      name: 'users',
       services: users.services(),
       onLeader: [new UsersOneOffs(base)],
       onEveryManager: users,
       findings: { reads: 'memory', find: () => users.findings() },
     },
-    { services: [paths.service()], onLeader: [paths], findings: { reads: 'memory', find: () => paths.findings } },
-    { services: cleanup.services(), onLeader: [cleanup] },
     {
+      name: 'paths',
+      services: [paths.service()],
+      onLeader: [paths],
+      findings: { reads: 'memory', find: () => paths.findings },
+    },
+    { name: 'disks', services: cleanup.services(), onLeader: [cleanup] },
+    {
+      name: 'certificates',
       services: [certificateService(deps)],
       onLeader: [new CertificateKeeper({ ...deps, web: deps.outsideWeb ?? NO_WEB })],
     },
-    { services: [proxy.service()], onLeader: [proxy] },
+    { name: 'proxy', services: [proxy.service()], onLeader: [proxy] },
   ];
-  return { parts, logins, automation, planning, usage, paths, users };
+  const ofFeatures = parts.flatMap(({ name, onLeader = [] }) =>
+    onLeader.map((part) => ({
+      run: supervised(deps.supervisor, name, (signal) => part.run(signal), isLostLeadership),
+    })),
+  );
+  return { parts, onLeader: [scheduler, ...ofFeatures], logins, automation, planning, usage, paths, users };
 }
 
 export type Features = ReturnType<typeof createFeatures>;

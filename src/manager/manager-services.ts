@@ -121,14 +121,7 @@ export function createServices(deps: ServicesDeps): ManagerServices {
     local,
     socket: local.map((bound) => auditedService(bound, features.users.audit, store)),
     features,
-    components: [
-      allocator,
-      ca,
-      dispatcher,
-      logBroker,
-      ...features.parts.flatMap(({ onLeader = [] }) => onLeader),
-      metrics.collector({ store, log }),
-    ],
+    components: [allocator, ca, dispatcher, logBroker, ...features.onLeader, metrics.collector({ store, log })],
     networkProblems: () => dispatcher.networkProblems(),
     nodeCopies: () => dispatcher.copies(),
     figures: () => ({

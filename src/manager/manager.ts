@@ -15,6 +15,8 @@ import {
   type Disk,
   type Logger,
   type Random,
+  supervised,
+  type Supervisor,
 } from '../base/index.js';
 import type { HttpsClient, KeyFiles, SecurityConfig, WebCrypto } from '../ca/index.js';
 import type { RaftGroup } from '../consensus/group/index.js';
@@ -100,6 +102,8 @@ export interface ManagerDeps {
   readonly poster?: HttpPoster;
   /** Reaches the CA and the host names of the proxy. If undefined, no certificate can be ordered. */
   readonly outsideWeb?: OutsideWeb;
+  /** Absent: an unexpected error in a feature ends the node. */
+  readonly supervisor?: Supervisor | undefined;
   /** Addresses of other managers, best first; needed to join their Raft group. */
   readonly managers: () => readonly string[];
   /** Returns what is wrong with the templates of a task, or undefined. */
@@ -281,7 +285,7 @@ export class Manager implements Component {
   async #work(parts: Parts, signal: AbortSignal): Promise<void> {
     const { raft, dataKey, store, services, duplicates } = parts;
     const rekeyed = (): void => dataKey.rekeyed();
-    const { clock, log, random, security, keyFiles, csiPlugins } = this.#deps;
+    const { clock, log, random, security, keyFiles, csiPlugins, supervisor } = this.#deps;
     const { availability, newCluster } = this.#options;
     const readiness = new Readiness({ group: raft, store, clusterId: security.peer.clusterId });
     const lead = (inner: AbortSignal): Promise<void> =>
@@ -308,9 +312,9 @@ export class Manager implements Component {
         new KekWatcher({ clusterId: security.peer.clusterId }, { store, keyFiles, clock, log, rekeyed }).run(inner),
       (inner) => this.#ownAddress(raft, duplicates).run(inner),
       (inner) => new RemovalCheck({ ...this.#deps, identity: security, group: raft }).run(inner),
-      (inner) => parts.findings.run(inner),
-      ...services.features.parts.flatMap(({ onEveryManager: part }) =>
-        part ? (inner: AbortSignal) => part.run(inner) : [],
+      supervised(supervisor, 'findings', (inner) => parts.findings.run(inner)),
+      ...services.features.parts.flatMap(({ name, onEveryManager: part }) =>
+        part ? supervised(supervisor, name, (inner) => part.run(inner)) : [],
       ),
       (inner) => dataKey.follow((dek, stopped) => raft.rotateKey(dek, stopped), inner),
       async (inner) => {

@@ -25,7 +25,7 @@ export interface PlanningDeps extends Pick<ChangeContext, 'successorOf'> {
 
 /** Components of the leader that decide where tasks run, and the service that explains it. */
 export interface Planning {
-  readonly components: readonly Component[];
+  readonly components: readonly [scheduler: Component, rebalancer: Component];
   readonly explain: ExplainServer;
   readonly obstacleOn: Scheduler['obstacleOn'];
 }

@@ -33,6 +33,7 @@ import {
   type DiskLock,
   type Logger,
   type Random,
+  type Supervisor,
 } from '../base/index.js';
 import {
   CertificateClient,
@@ -97,6 +98,8 @@ export interface NodeDeps {
   readonly poster?: HttpPoster;
   /** Reaches the CA and the host names of the proxy. If undefined, no certificate can be ordered. */
   readonly outsideWeb?: OutsideWeb;
+  /** Absent: an unexpected error in a feature ends the node. */
+  readonly supervisor?: Supervisor | undefined;
   /**
    * The address at which others reach this host. Managers without an advertise address use it. For a new cluster, it
    * throws if there are several.
@@ -331,6 +334,7 @@ export class Node implements SwarmNode {
         ...(csiPlugins === undefined ? {} : { csiPlugins }),
         database,
         copyFile: { disk: this.#deps.disk, path: `${this.#options.stateDir}/worker/copy-of-a-node` },
+        supervisor: this.#deps.supervisor,
         onCopy: (text) => this.#refuse(life, text),
         imageFile: { disk: this.#deps.disk, path: `${this.#options.stateDir}/worker/images.json` },
         clock,

@@ -16,6 +16,7 @@ import { warnOfEarlierUnit } from '../../features/machines/client/setup/installe
 import type { NodeOptions } from '../../node/index.js';
 import { NodeDisk, raisePriority } from '../../platform/index.js';
 import { thisHost } from '../../platform/machines/this-host.js';
+import { recordCrash } from './crash-record.js';
 import { createNode } from './create-node.js';
 import type { ServedDashboard } from './dashboard.js';
 import { checkEarlierState } from './earlier-state.js';
@@ -50,6 +51,8 @@ export async function runDaemon(given: DaemonFlags): Promise<number> {
   const flags = await withSecretFiles(completed(given), outside.disk);
   const world = await createWorld(flags, isTcp(flags.engineAddr) ? await engineTls(flags, outside) : undefined);
   const signal = stopSignal(world.deps.log);
+  const onCrash = (error: unknown): void => recordCrash(flags.stateDir, error, world.deps.log);
+  process.on('uncaughtExceptionMonitor', onCrash);
   warnOfEarlierUnit(thisHost(), world.deps.log);
   try {
     await checkEarlierState(flags, world.deps.disk);
@@ -71,6 +74,8 @@ export async function runDaemon(given: DaemonFlags): Promise<number> {
     return 0;
   } catch (error) {
     if (signal.aborted) return 0;
+    // Errors of the system, and of the user's input, have a code.
+    if (!(error instanceof Error && 'code' in error)) onCrash(error);
     throw withDirectoryRemedy(error, flags.stateDir);
   } finally {
     await world.deps.executor.close();

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 
 import { parseGenericResources } from '../../api/index.js';
-import { cutAt, NEVER, shellWord, splitHostPort } from '../../base/index.js';
+import { cutAt, NEVER, shellWord, splitHostPort, Supervisor } from '../../base/index.js';
 import { joinCsiPlugins, parseCsiPlugins, SocketCsiPlugins } from '../../executors/csi-plugins.js';
 import type { NodeDeps } from '../../node/index.js';
 import {
@@ -24,6 +24,7 @@ import {
   type EngineTls,
 } from '../../platform/index.js';
 import { PRODUCT_VERSION, SWARMD_PATH } from '../product.js';
+import { lastCrashMs } from './crash-record.js';
 import { flagRefusal, overlayRefusal } from './create-node.js';
 import { createExecutor } from './executor.js';
 import type { DaemonFlags } from './flags.js';
@@ -107,6 +108,7 @@ export async function createWorld(flags: DaemonFlags, engineTls?: EngineTls): Pr
       https: new NodeHttpsClient(),
       credentialHelpers: new NodeCredentialHelpers(),
       poster: new NodeHttpPoster(),
+      supervisor: new Supervisor({ clock, log }, lastCrashMs(flags.stateDir)),
       outsideWeb: new NodeOutsideWeb(),
       aead: new AesGcm(),
       backupCrypto: new BackupCipher(),

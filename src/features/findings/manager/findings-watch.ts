@@ -1,5 +1,5 @@
 import type { Finding } from '../../../api/index.js';
-import { errorText, Pace, runTogether, sleep, type Component } from '../../../base/index.js';
+import { errorText, Pace, runTogether, sleep, type Component, isSwarmError } from '../../../base/index.js';
 import { by, type ReadTransaction, type ReconcilerDeps } from '../../../store/index.js';
 import { payloadFindings } from '../../automation/manager/index.js';
 import { stackFindings } from '../../deployments/manager/index.js';
@@ -16,6 +16,7 @@ import { certificateFindings } from '../../proxy/manager/certificate-findings.js
 import { routeFindings } from '../../proxy/manager/route-findings.js';
 import { holdFindings, nodeFindings, olderManagerFindings } from './cluster-rules.js';
 import { isDismissed } from './dismissals.js';
+import { failedCheck, failureFindings } from './failure-rules.js';
 import { identified, listed, superseded } from './listing.js';
 import { ServiceFindings } from './service-findings.js';
 
@@ -71,7 +72,7 @@ function storeRules(store: FindingsDeps['store'], services: ServiceFindings): re
   const ofNodes = async ({ nowMs, pace }: Look): Promise<readonly Finding[]> => {
     const findings: Finding[] = [];
     for (const node of store.view((tx) => tx.find('node', by.all()))) {
-      findings.push(...store.view((tx) => nodeFindings(tx, node, nowMs)));
+      findings.push(...store.view((tx) => nodeFindings(tx, node, nowMs)), ...failureFindings(node));
       if (pace.isDue()) await pace.rest();
     }
     return findings;
@@ -101,6 +102,8 @@ export class FindingsWatch implements Component {
   readonly #storeRules: readonly FindingRule[];
   #examined = { atMs: -Infinity, standing: '', findings: [] as readonly Finding[] };
   #stored = { untilMs: -Infinity, findings: [] as readonly Finding[] };
+  /** By the rule's index. A rule that fails keeps its findings, or alerts would call them resolved. */
+  readonly #results = new Map<number, { readonly findings: readonly Finding[]; readonly hasFailed: boolean }>();
   #latest: readonly Finding[] | undefined;
 
   constructor(deps: FindingsDeps) {
@@ -155,6 +158,7 @@ export class FindingsWatch implements Component {
     }
     const kept = await this.#apply('memory', signal);
     const found = [...this.#examined.findings, ...this.#stored.findings, ...kept];
+    if ([...this.#results.values()].some(({ hasFailed }) => hasFailed)) found.push(failedCheck(clock.nowMs()));
     const open = store.view((tx) => found.filter((finding) => !isDismissed(tx, finding)));
     this.#latest = listed(open, this.#latest ?? []);
     return this.#latest;
@@ -164,8 +168,18 @@ export class FindingsWatch implements Component {
     const { clock } = this.#deps;
     const look = { nowMs: clock.nowMs(), pace: new Pace(clock, signal), signal };
     let found: readonly Finding[] = [];
-    for (const rule of [...this.#storeRules, ...(this.#deps.rules?.() ?? [])]) {
-      if (rule.reads === reads) found = superseded(found, await rule.find({ ...look, found }));
+    for (const [index, rule] of [...this.#storeRules, ...(this.#deps.rules?.() ?? [])].entries()) {
+      if (rule.reads !== reads) continue;
+      try {
+        this.#results.set(index, { findings: await rule.find({ ...look, found }), hasFailed: false });
+      } catch (error) {
+        if (signal.aborted || (reads === 'managers' && isSwarmError(error))) throw error;
+        const { findings = [], hasFailed = false } = this.#results.get(index) ?? {};
+        if (!hasFailed)
+          this.#deps.log.error({ error: errorText(error), stack: (error as Error).stack }, 'a check has failed');
+        this.#results.set(index, { findings, hasFailed: true });
+      }
+      found = superseded(found, this.#results.get(index)?.findings ?? []);
     }
     return found;
   }
