@@ -65,7 +65,7 @@ export class DockerStorage implements EngineStorage {
 
   /** What images share with the cache stays. */
   async buildCacheBytes(signal: AbortSignal): Promise<number> {
-    const request = { method: 'GET', path: '/system/df', query: { type: 'build-cache' }, version: '1.42' } as const;
+    const request = { method: 'GET', path: '/system/df', query: { type: 'build-cache' } } as const;
     const { BuildCache } = await this.engine.call<{ readonly BuildCache?: readonly CacheRecord[] | null }>(
       request,
       signal,
