@@ -29,9 +29,9 @@ const LABELS = {
 
 /** Both print `ok 0` and the number of transactions, if the database is consistent. */
 const CHECK_SQLITE = `sqlite3 -bail -separator ' ' /data/app.db "SELECT (SELECT * FROM pragma_integrity_check), sum(amount) +
-  (SELECT count(*) FROM log WHERE CAST(readfile('/data/files/' || n) AS INTEGER) IS NOT n), (SELECT count(*) FROM log) FROM accounts"`;
+  (SELECT count(*) FROM log WHERE n % 10 = 1 AND CAST(readfile('/data/files/' || n) AS INTEGER) IS NOT n), (SELECT count(*) FROM log) FROM accounts"`;
 
-const CHECK_POSTGRES = `pg_ctl -s -l /tmp/log -o '-c fsync=off -c jit=off' start; psql -qAt -F ' ' -v ON_ERROR_STOP=1 -c 'CREATE EXTENSION amcheck' \\
+const CHECK_POSTGRES = `pg_ctl -s -l /tmp/log -o '-c fsync=off -c jit=off' start 2>/dev/null; psql -qAt -F ' ' -v ON_ERROR_STOP=1 -c 'CREATE EXTENSION amcheck' \\
   -c "SELECT bt_index_parent_check(indexrelid, true) FROM pg_index WHERE indexrelid > 16384" \\
   -c "SELECT * FROM verify_heapam('accounts')" -c "SELECT 'ok', sum(amount), (SELECT count(*) FROM log) FROM accounts"`;
 

@@ -80,7 +80,7 @@ export function databaseOf(stack: string): string {
 
 /**
  * Keeps a SQLite database in WAL mode busy, and ends at its first error. Each transaction moves an amount between two
- * accounts, and logs an attachment that was written before. Other files come and go.
+ * accounts, and each tenth has an attachment that was written before. Other files come and go.
  */
 export function busySqlite(megabytes: number, quietFiles: number): object {
   const rows = megabytes * 1_000;
@@ -93,7 +93,8 @@ export function busySqlite(megabytes: number, quietFiles: number): object {
     fi
     n=$(sqlite3 app.db 'SELECT count(*) FROM log'); touch /tmp/ready
     { echo 'PRAGMA wal_autocheckpoint=50;'; while sleep 0.05; do
-      n=$((n + 1)); echo $n >files/$n; echo x >"session [$n] "; rm -f "session [$((n - 20))] "
+      n=$((n + 1)); [ $((n % 10)) != 1 ] || echo $n >files/$n
+      echo x >"session [$n] "; rm -f "session [$((n - 20))] "
       echo "BEGIN; UPDATE accounts SET amount = amount + $n WHERE rowid = $((n * 7919 % ${rows} + 1));
         UPDATE accounts SET amount = amount - $n WHERE rowid = $((n * 104729 % ${rows} + 1));
         INSERT INTO log VALUES ($n); COMMIT;"

@@ -63,6 +63,8 @@ export class Program {
     const keep = (chunk: Buffer): void => {
       noteStalls(chunk.toString());
       this.#output = (this.#output + chunk.toString()).slice(-OUTPUT_CHARS_MAX);
+      // swarmd survives these bugs, but the test run must not.
+      if (/a (feature|check) has failed/.test(chunk.toString())) throw new Error(`${this.name}: ${chunk.toString()}`);
     };
     child.stdout.on('data', keep);
     child.stderr.on('data', keep);
