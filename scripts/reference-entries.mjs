@@ -154,6 +154,11 @@ export const LABELS = {
   move: ['service', USER, '`start-first`, `stop-first` or `never`: overrides the update order when tasks are moved'],
   data: ['service', USER, '`stay`: its tasks [stay with their local volumes](volumes.md)'],
   backup: ['volume', USER, 'in a Compose project: the schedule of its [backups](volume-backups.md), as for a cron job'],
+  'backup.test': [
+    'volume',
+    USER,
+    'the schedule of its [restore tests](restores.md#automatic-tests), or `off`; default weekly',
+  ],
   'backup.keep': [
     'volume',
     USER,

@@ -6,6 +6,7 @@ import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 
 import { ENTRYPOINT } from '../src/features/backups/model/script.js';
 import { BACKUP_FAILURES, parseSnapshots } from '../src/features/backups/model/index.js';
+import { STATE_KEEP } from '../src/features/backups/model/swarm-series.js';
 import { runCommand, type CommandResult } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
 import { IN_FULL_RUN } from './support/long-tests.js';
@@ -189,11 +190,11 @@ requires({ dockerd: true, restic: true })('the script of backup jobs, under Busy
   describe('in a repository of its own', IN_FULL_RUN, () => {
     beforeEach(() => rm(`${root}/mounted/repository`, { recursive: true, force: true }));
 
-    async function restored(): Promise<string> {
+    async function restored(more = {}): Promise<string> {
       const target = `${root}/restore${path}`;
       await rm(target, { recursive: true, force: true });
       await mkdir(target, { recursive: true });
-      expect(await script(['restore', (await snapshots()).at(-1)?.id ?? '', path])).toMatchObject({ code: 0 });
+      expect(await script(['restore', (await snapshots()).at(-1)?.id ?? '', path], more)).toMatchObject({ code: 0 });
       return target;
     }
 
@@ -240,6 +241,40 @@ requires({ dockerd: true, restic: true })('the script of backup jobs, under Busy
       const stderr = expect.stringContaining(`the SQLite database ${path}/app was not copied consistently`);
       expect(await script(['backup'], { BACKUP_CHANGING: 'allow' })).toMatchObject({ code: 0, stderr });
     });
+
+    it(
+      "leaves pruning to the leader only if it is told to, and takes no lock for the leader's test",
+      LONG,
+      async () => {
+        const packs = async () =>
+          (await script(['restic', '--no-lock', 'list', 'packs'])).stdout.trim().split('\n').length;
+        const backUp = async (content: string, more = {}) => {
+          await put('data/file', content);
+          expect(await script(['backup'], { BACKUP_KEEP: '--keep-last=1', ...more })).toMatchObject({ code: 0 });
+          return packs();
+        };
+        const needed = await backUp('first');
+        expect(await backUp('second')).toBe(needed);
+        expect(await backUp('third', { BACKUP_NO_PRUNE: 'yes' })).toBeGreaterThan(needed);
+        expect([(await script(['prune'])).code, await packs()]).toEqual([0, needed]);
+        await put('calls', '');
+        expect(await readFile(`${await restored({ BACKUP_AUTOMATIC: 'yes' })}/file`, 'utf8')).toBe('third');
+        expect(await readFile(`${root}/calls`, 'utf8')).not.toContain('--retry-lock');
+      },
+    );
+
+    it(
+      "keeps one of the swarm's own backups for each hour, although later ones push it out of the last",
+      LONG,
+      async () => {
+        await script(['create']);
+        for (const time of ['08:10', '09:10', '09:20', '10:01', '10:02', '10:03']) {
+          await script(['restic', 'backup', '--tag', `volume:${time}`, '--time', `2026-01-01 ${time}:00`, path]);
+        }
+        await script(['restic', 'forget', ...STATE_KEEP, '--keep-last=2']);
+        expect((await snapshots()).map(({ volume }) => volume)).toEqual(['08:10', '09:20', '10:02', '10:03']);
+      },
+    );
 
     it('expires only the snapshots of its own swarm', LONG, async () => {
       for (const swarm of ['prod', '', 'stage', 'stage', '']) {

@@ -32,6 +32,7 @@ export * as raftpb from './gen/raftpb/raft_pb.js';
 export * from './gen/swarmkit/v1/data_pb.js';
 export * from './gen/swarmkit/v1/deployments_pb.js';
 export * from './gen/swarmkit/v1/backup_jobs_pb.js';
+export * from './gen/swarmkit/v1/backup_tests_pb.js';
 export * from './gen/swarmkit/v1/cleanup_pb.js';
 export * from './gen/swarmkit/v1/prunes_pb.js';
 export * from './gen/swarmkit/v1/engine_connections_pb.js';

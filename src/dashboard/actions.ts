@@ -12,6 +12,7 @@ import { specChanges } from '../features/explain/manager/index.js';
 import { unlessUnknown } from '../features/leader-abilities.js';
 import { activatedNode, drainedNode, safelyDrainedNode } from '../features/rebalance/model/index.js';
 import { checkVersion, serviceOf, versionOf, type ActionContext } from './action-context.js';
+import { planTest, startTest } from './backups.js';
 import { planRun, startRun } from './cron-jobs.js';
 import { callOf, isLeaderOurs, type Manager } from './manager.js';
 import type { Action, Plan } from './model/details.js';
@@ -26,7 +27,7 @@ const NUMBER_MAX = 1_000_000;
 /** Maximum number of tasks that the plan of a drain names. */
 const TASKS_NAMED = 5;
 
-type SimpleAction = Exclude<Action, { readonly kind: 'run' | 'rollback-stack' }>;
+type SimpleAction = Exclude<Action, { readonly kind: 'run' | 'rollback-stack' | 'test-backup' }>;
 type ServiceAction = Extract<SimpleAction, { readonly service: string }>;
 type NodeAction = Extract<Action, { readonly node: string }>;
 
@@ -37,6 +38,7 @@ export const ACTION_TARGETS: Readonly<Record<Action['kind'], string | undefined>
   rollback: 'service',
   run: 'service',
   'rollback-stack': 'stack',
+  'test-backup': 'volume',
   drain: 'node',
   activate: 'node',
   rebalance: undefined,
@@ -65,6 +67,7 @@ function wholeNumber(name: string, value: unknown): number {
 /** Describes what an action would do, without changing anything. */
 export async function planAction(action: Action, context: ActionContext): Promise<Plan> {
   if (action.kind === 'rebalance') return planRebalance(context);
+  if (action.kind === 'test-backup') return planTest(action, context);
   if (action.kind === 'run') return planRun(action, context);
   if (action.kind === 'rollback-stack') return planStackRollback(action, context);
   return 'service' in action ? planService(action, context) : planNode(action, context);
@@ -76,6 +79,7 @@ export async function perform(action: Action, version: string, context: ActionCo
 }
 
 async function change(action: Action, version: string, context: ActionContext<Manager>): Promise<void> {
+  if (action.kind === 'test-backup') return startTest(action, context);
   if (action.kind === 'run') return startRun(action, version, context);
   if (action.kind === 'rollback-stack') return rollStackBack(action, version, context);
   const { control } = context.manager;

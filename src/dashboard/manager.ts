@@ -1,4 +1,16 @@
-import { Control, Data, Deployments, Explain, Logs, Operator, Paths, Tunnels, Usage, Watch } from '../api/index.js';
+import {
+  Control,
+  Data,
+  Deployments,
+  Explain,
+  Logs,
+  Operator,
+  Paths,
+  Restores,
+  Tunnels,
+  Usage,
+  Watch,
+} from '../api/index.js';
 import { isLeaderStock } from '../features/leader-abilities.js';
 import { createClient, type CallOptions, type RpcChannel, type RpcClient, type TunnelOpener } from '../rpc/index.js';
 import type { Objects, Store } from '../store/index.js';
@@ -22,6 +34,7 @@ export interface Manager {
   readonly control: RpcClient<typeof Control>;
   readonly data: Pick<RpcClient<typeof Data>, 'listData'>;
   readonly deployments: Pick<RpcClient<typeof Deployments>, 'planRollback' | 'rollbackStack'>;
+  readonly restores: Pick<RpcClient<typeof Restores>, 'listSnapshots' | 'testBackup'>;
   readonly watch: RpcClient<typeof Watch>;
   readonly explain: RpcClient<typeof Explain>;
   readonly operator: RpcClient<typeof Operator>;
@@ -35,10 +48,12 @@ export interface Manager {
 
 export function managerAt(channel: RpcChannel, store?: Pick<Store, 'view' | 'watch'>): Manager {
   const { planRollback, rollbackStack } = createClient(Deployments, channel);
+  const { listSnapshots, testBackup } = createClient(Restores, channel);
   return {
     control: createClient(Control, channel),
     data: { listData: createClient(Data, channel).listData },
     deployments: { planRollback, rollbackStack },
+    restores: { listSnapshots, testBackup },
     watch: createClient(Watch, channel),
     explain: createClient(Explain, channel),
     operator: createClient(Operator, channel),

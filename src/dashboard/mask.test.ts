@@ -1,6 +1,12 @@
 import { describe, expect, test } from 'vitest';
 
-import { create, SubscribeLogsMessageSchema, type Service } from '../api/index.js';
+import {
+  create,
+  ListSnapshotsResponseSchema,
+  SubscribeLogsMessageSchema,
+  TestBackupResponseSchema,
+  type Service,
+} from '../api/index.js';
 import { Code, NEVER, SwarmError } from '../base/index.js';
 import { ACTION_TARGETS } from './actions.js';
 import { failedTask, MARKER, plantDeployment, plantMarkers, QUOTING_ERROR } from './marked-swarm.test-helper.js';
@@ -41,6 +47,7 @@ const VISITS: Readonly<Record<string, readonly Visit[]>> = {
   'GET /secrets': [{ shows: 'db.v1' }],
   'GET /configs': [{ shows: 'site' }],
   'GET /volumes': [{ shows: '"disk"' }],
+  'GET /snapshots': [{ query: 'id=data', shows: '"test":"failed"' }],
   'GET /usage': [{ shows: '"nodes"' }, { query: 'service=web', shows: '"tasks"' }],
   'GET /usage/history': [
     { query: 'service=web', shows: '"minutes"' },
@@ -61,6 +68,7 @@ const ACTIONS: readonly (readonly [Action, string])[] = [
   [{ kind: 'scale', service: 'web', replicas: 2 }, 'web.2'],
   [{ kind: 'restart', service: 'web' }, '--force'],
   [{ kind: 'run', service: 'backup' }, 'starts now'],
+  [{ kind: 'test-backup', volume: 'data' }, 'data restore data --test'],
   [{ kind: 'drain', node: 'node1' }, 'node drain node-1'],
   [{ kind: 'activate', node: 'node1' }, 'new tasks again'],
   [{ kind: 'rebalance' }, 'spread evenly'],
@@ -158,6 +166,14 @@ async function markedWorld(hasStore: boolean): Promise<ServedSwarm> {
   const line = { data: Buffer.from('printed password=as-it-is'), attrs: [{ key: 'MODE', value: MARKER }] };
   world.manager = {
     ...(hasStore ? world.manager : remote),
+    restores: {
+      listSnapshots: async () =>
+        create(ListSnapshotsResponseSchema, {
+          snapshots: [{ id: 'aa' }],
+          tests: [{ results: [{ snapshotId: 'aa', error: 'it failed', errorLines: [`${MARKER}-row`] }] }],
+        }),
+      testBackup: async () => create(TestBackupResponseSchema),
+    },
     logs: {
       async *subscribeLogs() {
         yield create(SubscribeLogsMessageSchema, { messages: [line] });

@@ -72,11 +72,13 @@ export function maskedManagers(find: () => Manager | undefined): () => MaskedMan
 }
 
 function maskedManager(manager: Manager): MaskedManager {
-  const { control, data, deployments, watch, explain, operator, paths, logs, tunnels, usage, store } = manager;
+  const { control, data, deployments, restores, watch, explain, operator, paths, logs, tunnels, usage, store } =
+    manager;
   return {
     control: wrapped(control, (call, name) => (/^(get|list)/.test(name) ? maskedCall(call) : refusedCall(name))),
     data: wrapped(data, maskedCall),
     deployments: wrapped(deployments, (_call, name) => refusedCall(name)),
+    restores: wrapped(restores, (call, name) => (name === 'listSnapshots' ? maskedCall(call) : refusedCall(name))),
     watch: wrapped(watch, maskedCall),
     explain: wrapped({ ...explain, explainTask: (...given) => explained(manager, ...given) }, maskedCall),
     operator: wrapped(operator, maskedCall),
@@ -94,7 +96,19 @@ function maskedManager(manager: Manager): MaskedManager {
         read.push(answer);
         return answer;
       });
-      const real = { control: noting, data, deployments, watch, explain, operator, paths, logs, tunnels, usage };
+      const real = {
+        control: noting,
+        data,
+        deployments,
+        restores,
+        watch,
+        explain,
+        operator,
+        paths,
+        logs,
+        tunnels,
+        usage,
+      };
       return maskedAnswer(work(real), read);
     },
   };

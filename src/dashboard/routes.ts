@@ -4,6 +4,7 @@ import { dismiss, readFindings } from '../features/findings/manager/index.js';
 import { checkPaths } from '../features/paths/manager/index.js';
 import type { ActionContext } from './action-context.js';
 import { ACTION_TARGETS, parseAction, perform, planAction } from './actions.js';
+import { snapshotRows } from './backups.js';
 import { cronJobRows } from './cron-jobs.js';
 import { stackDetail } from './deployments.js';
 import type { Feed } from './feed.js';
@@ -56,6 +57,7 @@ export const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
   ['GET /secrets', { role: 'view', answer: aboutAll(secretRows) }],
   ['GET /configs', { role: 'view', answer: aboutAll(configRows) }],
   ['GET /volumes', { role: 'view', answer: volumes }],
+  ['GET /snapshots', { role: 'operate', answer: aboutOne(snapshotRows) }],
   ['GET /usage', { role: 'view', answer: uses }],
   ['GET /usage/history', { role: 'view', answer: lastHour }],
   ['GET /logs', { role: 'view', answer: logs }],

@@ -5,6 +5,7 @@ import {
   nameOf,
   VolumeSpec_VolumeAvailability,
   volumeState,
+  type BackupTestStatus,
   type DataVolume,
   type Mount,
   type Service,
@@ -88,10 +89,15 @@ function recordedRow(volume: DataVolume): VolumeRow {
       sizeNote,
       ...(sizeBytes !== undefined && { size }),
       ...(job !== undefined && { backup }),
+      ...(volume.backupTest && { test: testDetail(volume.backupTest) }),
     },
     services: volume.services,
     nodes: [nodeId],
   };
+}
+
+function testDetail({ restoredAt, hasFailed, isOff, isRequested, postponed }: BackupTestStatus) {
+  return { restoredMs: msFromTimestamp(restoredAt), hasFailed, isOff, isRequested, postponed };
 }
 
 function namedRow(name: string, uses: readonly Use[], swarm: Swarm): VolumeRow {

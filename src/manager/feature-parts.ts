@@ -91,7 +91,13 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
   });
   const tunnels = createTunnels(deps, agents);
   const loginFor = logins.authFor.bind(logins);
-  const data = new DataServer({ ...base, tunnels: tunnels.opener, obstacleOn: planning.obstacleOn, loginFor });
+  const data: DataServer = new DataServer({
+    ...base,
+    tunnels: tunnels.opener,
+    obstacleOn: planning.obstacleOn,
+    loginFor,
+    beforeMove: (signal) => restores.tester.giveWay('a move', signal),
+  });
   const folders = { ...base, tunnels: tunnels.opener };
   const images = new ImageServer({ ...base, agents, tunnels: tunnels.opener });
   const usage = new UsageServer({ ...base, agents, leader: deps.leader });
@@ -106,6 +112,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     nodeId: security.peer.nodeId,
     tunnels: tunnels.opener,
     replacer: data.replacer,
+    usageOf: (nodeId) => usage.look().get(nodeId)?.usage,
     connectLogs: () => createClient(Logs, connect()),
   });
   const users = new ManagerUsers({ ...deps, connect, offered: local });

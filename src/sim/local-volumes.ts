@@ -7,6 +7,7 @@ import type {
   Stamp,
   VolumeStamps,
 } from '../agent/exec/index.js';
+import { VolumeContent } from '../api/index.js';
 import { Code, OneAtATime, sleep, SwarmError, type Clock } from '../base/index.js';
 
 /** Time of a call to the engine, and to read one file. */
@@ -108,6 +109,12 @@ export class SimVolumes implements LocalVolumes {
     const inodes = this.volumes.get(name)?.files.length ?? 0;
     const bytes = inodes * FILE_BYTES;
     return { volume, freeBytes, remapsUsers, sizes: { sizeBytes: bytes, usedBytes: bytes, copyBytes: bytes, inodes } };
+  }
+
+  async classify(name: string): Promise<VolumeContent> {
+    const files = this.volumes.get(name)?.files ?? [];
+    if (files.some((file) => file.endsWith('.sqlite'))) return VolumeContent.SQLITE;
+    return files.some((file) => file.startsWith('uploads/')) ? VolumeContent.UPLOADS : VolumeContent.OTHER;
   }
 
   async create(name: string, labels: LocalVolume['labels'], signal: AbortSignal): Promise<void> {

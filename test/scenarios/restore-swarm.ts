@@ -54,6 +54,8 @@ export class RestoreSwarm {
   ];
   fill: SimScript = { runMs: 3_000 };
   backupMs = 500;
+  /** The tasks of the backup program that nodes have been given. */
+  readonly jobs: Task[] = [];
   /** Whether the commands find a leader without the Restores service. */
   isLeaderOlder = false;
   /** What each volume of a service held when its task started. */
@@ -89,13 +91,17 @@ export class RestoreSwarm {
     return this.cluster.view(restores).find(({ isReported }) => !isReported);
   }
 
-  async deploy(services: Readonly<Record<string, Declared>>): Promise<void> {
+  async deploy(services: Readonly<Record<string, Declared>>, stack = 'shop'): Promise<void> {
     for (const [name, { volumes, labels }] of Object.entries(services)) {
       const targetOf = (key: string): string => (key === 'pg' ? '/var/lib/postgresql/data' : `/${key}`);
-      const mounts = volumes.map((key) => ({ type: Mount_Type.VOLUME, source: `shop_${key}`, target: targetOf(key) }));
+      const mounts = volumes.map((key) => ({
+        type: Mount_Type.VOLUME,
+        source: `${stack}_${key}`,
+        target: targetOf(key),
+      }));
       const stays = volumes.length > 0 && { [DATA_LABEL]: 'stay' };
       const spec = create(ServiceSpecSchema, {
-        annotations: { name: `shop_${name}`, labels: { [NAMESPACE_LABEL]: 'shop', ...stays, ...labels } },
+        annotations: { name: `${stack}_${name}`, labels: { [NAMESPACE_LABEL]: stack, ...stays, ...labels } },
         mode: { case: 'replicated', value: { replicas: 1n } },
         task: {
           runtime: { case: 'container', value: { image: name === 'db' ? 'postgres' : name, mounts } },
@@ -181,6 +187,7 @@ export class RestoreSwarm {
   #script(task: Task): SimScript {
     const [action, id = ''] = containerOfSpec(task.spec)?.args ?? [];
     const machine = () => this.cluster.machineOf(task.nodeId) as SimMachine;
+    if (action !== undefined && !this.jobs.some((job) => job.id === task.id)) this.jobs.push(task);
     if (action === 'backup') return { runMs: this.backupMs };
     if (action === 'snapshots') return { runMs: 500, logs: [this.#listing()] };
     if (action === undefined) {

@@ -51,12 +51,14 @@ class Storage {
   isDamaged = false;
   readonly states: Buffer[] = [];
   readonly shares: string[] = [];
+  readonly expiries: string[] = [];
   readonly tasks: Task[] = [];
 
   readonly script: SimScripts = (task, dependencies) => {
     const { args = [], secrets = [] } = containerOfSpec(task.spec) ?? {};
     this.tasks.push(task);
     if (args[0] === 'backup') return { runMs: 60_000, logs: ['own line'] };
+    if (args[0] === 'prune') return { runMs: 5_000, onStart: () => this.expiries.push('prune') };
     if (args[0] === 'check') {
       const onStart = () => this.shares.push(args[1] ?? '');
       return {
@@ -67,10 +69,11 @@ class Storage {
       };
     }
     return {
-      exec: ([, , , , action], input) => {
+      exec: ([, , , , action, ...rest], input) => {
         const keys = Buffer.from(dependencies.secret(secrets[0]?.secretId ?? '')?.spec?.data ?? []).toString();
         if (!keys.includes(`=${this.password}\n`)) return { exitCode: BACKUP_FAILURES.password.exitCode };
         if (action === 'store') this.states.push(unframed(input));
+        if (action === 'expire') this.expiries.push(rest.join(' '));
         return { output: '[]' };
       },
     };
@@ -175,7 +178,7 @@ describe('the swarm backs itself up', () => {
     );
   });
 
-  it('reads another share of the repository at each check, and reports damage', async () => {
+  it('reads another share of the repository at each check, reports damage, and prunes it', async () => {
     const { cluster, storage, run, codes } = await swarm();
     await run([...SET.split(' '), '--schedule', '@yearly']);
     expect(await run('cluster backup --check')).toMatchObject({ code: 0, out: expect.stringContaining('part 1/13') });
@@ -187,6 +190,7 @@ describe('the swarm backs itself up', () => {
     await run('cluster backup --check');
     expect(await codes()).not.toContain('repository-check-failed');
     expect(storage.shares).toEqual(['1/13', '2/13', '2/13']);
+    expect(storage.expiries).toEqual([expect.stringMatching(/^forget .*--keep-hourly=24/), 'prune']);
   });
 });
 

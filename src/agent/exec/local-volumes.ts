@@ -1,4 +1,4 @@
-import type { ConflictChoice, FileConflict } from '../../api/index.js';
+import type { ConflictChoice, FileConflict, VolumeContent } from '../../api/index.js';
 import type { OneAtATime } from '../../base/index.js';
 import type { MountedFiles } from './mounted-files.js';
 import type { VolumeStamps, VolumeUser } from './volume-stamps.js';
@@ -16,6 +16,8 @@ export interface LocalVolumes {
   inspect(name: string, signal: AbortSignal): Promise<LocalVolume | undefined>;
   /** Changes nothing, so anybody may call it at any time. It looks at every file. */
   measure(name: string, signal: AbortSignal): Promise<Measurement>;
+  /** Changes nothing either, and looks at a limited number of files. */
+  classify(name: string, signal: AbortSignal): Promise<VolumeContent>;
   /** Leaves an existing volume as it is. */
   create(name: string, labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void>;
   /** Fails while any container mounts it, also a stopped one. */

@@ -128,7 +128,7 @@ export async function add(first: Session, world: World, host: string, flags: Add
   }
   if (init) await session.note('Add the next machine with: swarmctl node add HOST --manager');
   if (restore === undefined) return;
-  await session.note('Services wait for their volumes. Bring those back with: swarmctl data restore --stack NAME');
+  await session.note('Services wait for their volumes. Bring those back with: swarmctl data restore --all');
 }
 
 async function restoreSourceOf({ files }: World, flags: AddFlags): Promise<RestoreSource | undefined> {

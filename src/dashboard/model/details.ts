@@ -44,6 +44,7 @@ export type Action =
   /** Starts a run of a cron job. */
   | { readonly kind: 'run'; readonly service: string }
   | { readonly kind: 'rollback-stack'; readonly stack: string; readonly revision: number; readonly prune?: boolean }
+  | { readonly kind: 'test-backup'; readonly volume: string }
   | { readonly kind: 'drain'; readonly node: string }
   | { readonly kind: 'activate'; readonly node: string }
   /** Spreads the tasks of all services evenly over the nodes. */

@@ -125,6 +125,25 @@ export interface DataDetail {
   readonly sizeNote: string;
   /** Absent if the leader cannot tell. `job` is empty without one, and `succeededMs` is 0 until a run has succeeded. */
   readonly backup?: { readonly job: string; readonly succeededMs: number; readonly hasFailed: boolean };
+  /** Absent without a backup that the swarm can restore. `restoredMs` is 0 until one has been restored. */
+  readonly test?: {
+    readonly restoredMs: number;
+    readonly hasFailed: boolean;
+    readonly isOff: boolean;
+    readonly isRequested: boolean;
+    /** Why the last automatic test was postponed, if it was. */
+    readonly postponed: string;
+  };
+}
+
+export interface SnapshotRow {
+  readonly id: string;
+  readonly atMs: number;
+  readonly kind: string;
+  readonly state: string;
+  readonly bytes: number;
+  readonly takenBy: string;
+  readonly test: 'passed' | 'failed' | '';
 }
 
 export interface VolumeRow {

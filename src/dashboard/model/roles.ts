@@ -18,6 +18,7 @@ export const ACTION_RIGHTS: Readonly<Record<Action['kind'], Right>> = {
   rollback: 'deploy',
   run: 'deploy',
   'rollback-stack': 'deploy',
+  'test-backup': 'operate',
   drain: 'operate',
   activate: 'operate',
   rebalance: 'operate',

@@ -40,6 +40,10 @@ export function stackHref(name: string): string {
   return `#/stacks/${encodeURIComponent(name)}`;
 }
 
+export function volumeHref(name: string): string {
+  return `#/volumes/${encodeURIComponent(name)}`;
+}
+
 export function logsHref(service: string): string {
   return `#/logs?service=${encodeURIComponent(service)}`;
 }

@@ -25,6 +25,7 @@ import { Service } from './service.js';
 import { Services } from './services.js';
 import { Stack, Stacks } from './stacks.js';
 import { Task } from './task.js';
+import { Volume } from './volume.js';
 import { Volumes } from './volumes.js';
 
 export function App({ refusal }: { readonly refusal: string | undefined }): JSX.Element {
@@ -97,7 +98,7 @@ function Content({
     case 'cron':
       return <CronJobs {...props} filter={filter} />;
     case 'volumes':
-      return <Volumes {...props} filter={filter} />;
+      return item === '' ? <Volumes {...props} filter={filter} /> : <Volume {...props} name={item} act={act} />;
     case 'secrets':
       return <Payloads {...props} title="Secret" filter={filter} />;
     case 'configs':

@@ -10,10 +10,11 @@ const PERIOD_MS = 10_000;
 export function Asked(props: {
   readonly path: string;
   readonly stamp?: string;
+  readonly periodMs?: number;
   readonly children: (answer: never) => JSX.Element;
 }): JSX.Element {
-  const { path, stamp = '', children } = props;
-  const answer = usePolled<object | string>(path, { periodMs: PERIOD_MS, stamp }, (reason) => reason);
+  const { path, stamp = '', periodMs = PERIOD_MS, children } = props;
+  const answer = usePolled<object | string>(path, { periodMs, stamp }, (reason) => reason);
   if (answer === undefined) return <p class="quiet">Loading</p>;
   if (typeof answer !== 'string') return children(answer as never);
   return (

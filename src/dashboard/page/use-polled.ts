@@ -2,6 +2,9 @@ import { useEffect, useState } from 'preact/hooks';
 
 import { ask, errorText } from './api.js';
 
+/** How soon a query that is due notices that its tab has become visible. */
+const HIDDEN_MS = 2_000;
+
 /**
  * The answer to a query that is repeated while a view shows it and the tab is visible. Undefined before the first one.
  *
@@ -25,12 +28,13 @@ export function usePolled<T>(
     const stop = new AbortController();
     let timer: number | undefined;
     const look = async (waitMs: number): Promise<void> => {
-      if (!document.hidden) {
+      const isHidden = document.hidden;
+      if (!isHidden) {
         const found = await ask<T>(path, stop.signal).catch((error: unknown) => failed(errorText(error)));
         if (stop.signal.aborted) return;
         setAnswer(() => found);
       }
-      timer = setTimeout(() => void look(periodMs), waitMs);
+      timer = setTimeout(() => void look(periodMs), isHidden ? Math.min(waitMs, HIDDEN_MS) : waitMs);
     };
     void look(firstMs);
     return () => {

@@ -2,6 +2,7 @@ import type { JSX } from 'preact';
 
 import { fits, parseFilter } from '../model/filter.js';
 import type { DataDetail, VolumeRow } from '../model/inventory.js';
+import { volumeHref } from '../model/route.js';
 import { ago, bytes, inOrder } from '../model/text.js';
 import { nodeHref } from '../model/verdict.js';
 import { Asked } from './asked.js';
@@ -27,6 +28,7 @@ export function Volumes({ swarm, nowMs, filter }: ViewProps & { readonly filter:
     { title: 'Nodes', class: 'text', cell: (volume) => <Links links={nodesOf(volume)} none="none" /> },
     { title: 'Size', cell: (volume) => <Size volume={volume} nowMs={nowMs} /> },
     { title: 'Last backup', cell: ({ data }) => data && <Backup data={data} nowMs={nowMs} /> },
+    { title: 'Last restore', cell: ({ data }) => data && <LastRestore data={data} nowMs={nowMs} /> },
   ];
   const list = (volumes: readonly VolumeRow[]): JSX.Element => {
     const found = volumes.filter((volume) =>
@@ -67,7 +69,11 @@ function Name({ volume }: { readonly volume: VolumeRow }): JSX.Element {
   return (
     <>
       {volume.data?.isUnavailable === true && <Mark tone="warning" />}
-      <span>{breakable(volume.name)}</span>
+      {volume.data === undefined ? (
+        <span>{breakable(volume.name)}</span>
+      ) : (
+        <a href={volumeHref(volume.name)}>{breakable(volume.name)}</a>
+      )}
       <Aside text={stateText(volume)} />
     </>
   );
@@ -85,12 +91,36 @@ function Size({ volume, nowMs }: { readonly volume: VolumeRow; readonly nowMs: n
   );
 }
 
-function Backup({ data: { backup }, nowMs }: { readonly data: DataDetail; readonly nowMs: number }): JSX.Element {
+export function Backup({
+  data: { backup },
+  nowMs,
+}: {
+  readonly data: DataDetail;
+  readonly nowMs: number;
+}): JSX.Element {
   if (backup === undefined || backup.job === '') return <span class="quiet">{backup ? 'no job' : 'unknown'}</span>;
   return (
     <>
       <span title={`by ${backup.job}`}>{ago(backup.succeededMs, nowMs) || 'no run yet'}</span>
       {backup.hasFailed && <div class="problem">last run failed</div>}
+    </>
+  );
+}
+
+export function LastRestore({
+  data: { test },
+  nowMs,
+}: {
+  readonly data: DataDetail;
+  readonly nowMs: number;
+}): JSX.Element {
+  if (test === undefined) return <></>;
+  const postponed = test.postponed === '' ? '' : 'test postponed';
+  return (
+    <>
+      <span>{ago(test.restoredMs, nowMs) || 'never'}</span>
+      {test.hasFailed && <div class="problem">last test failed</div>}
+      <Aside text={test.isRequested ? 'test requested' : test.isOff ? 'tests off' : postponed} />
     </>
   );
 }

@@ -89,8 +89,16 @@ describe('every route of the Engine API', () => {
 
 describe('the dashboard', () => {
   const REFUSED = {
-    view: ['POST /plan', 'POST /do', 'POST /dismiss', 'POST /paths', 'POST /terminal', 'POST /terminal/input'],
-    deploy: ['POST /dismiss', 'POST /paths'],
+    view: [
+      'GET /snapshots',
+      'POST /plan',
+      'POST /do',
+      'POST /dismiss',
+      'POST /paths',
+      'POST /terminal',
+      'POST /terminal/input',
+    ],
+    deploy: ['GET /snapshots', 'POST /dismiss', 'POST /paths'],
     admin: [],
   };
 
@@ -109,7 +117,7 @@ describe('the dashboard', () => {
     await using world = await marked();
     const cookie = await world.logIn('deploy');
     for (const kind of Object.keys(ACTION_TARGETS)) {
-      const action = { kind, service: 'web', stack: 'blog', node: 'node1', replicas: 1, revision: 1 };
+      const action = { kind, service: 'web', stack: 'blog', node: 'node1', volume: 'data', replicas: 1, revision: 1 };
       for (const route of ['POST /plan', 'POST /do']) {
         expect(await world.visit(route, cookie, { ...action, action, version: '1' }), kind).toMatchObject({
           status: 403,

@@ -5,7 +5,7 @@ import { basename, dirname } from 'node:path';
 import { promisify } from 'node:util';
 
 import type { LocalVolume, LocalVolumes, Measurement, OpenVolume } from '../../agent/exec/index.js';
-import type { ConflictChoice, FileConflict } from '../../api/index.js';
+import { VolumeContent, type ConflictChoice, type FileConflict } from '../../api/index.js';
 import {
   canceled,
   Code,
@@ -26,6 +26,7 @@ import { containerPath, type Engine } from './engine.js';
 import { conflictsIn } from './kept-versions.js';
 import { EngineFiles } from './mounted-files.js';
 import { clearFiles, transferFiles } from './transfer-files.js';
+import { classifyFiles } from './volume-content.js';
 import { measureFiles } from './volume-files.js';
 import { EngineStamps } from './volume-stamps.js';
 
@@ -90,6 +91,12 @@ export class EngineVolumes implements LocalVolumes {
     const root = found && (await directoryOf(this.engine, found));
     const files = root === undefined ? {} : await measureFiles(root, signal);
     return { volume, ...files, ...(await this.#room()), remapsUsers: await this.#remapsUsers(signal) };
+  }
+
+  async classify(name: string, signal: AbortSignal): Promise<VolumeContent> {
+    const volume = await this.engine.find<EngineVolume>(volumePath(name), signal);
+    const root = volume && (await directoryOf(this.engine, volume));
+    return root === undefined ? VolumeContent.OTHER : classifyFiles({ name, root }, dirname(this.stateDir), signal);
   }
 
   // These two run to their end: the engine would finish an aborted request behind the back of the clean-up.

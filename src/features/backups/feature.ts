@@ -10,6 +10,7 @@ import {
   BACKUP_OF_LABEL,
   BACKUP_PAUSE_LABEL,
   BACKUP_PIPE_LABEL,
+  BACKUP_TEST_LABEL,
 } from './model/index.js';
 
 export const backups: Feature = {
@@ -18,6 +19,7 @@ export const backups: Feature = {
     [BACKUP_CHANGING_LABEL]: { deploy: 'free' },
     [BACKUP_KEEP_LABEL]: { deploy: 'free' },
     [BACKUP_PAUSE_LABEL]: { deploy: 'free' },
+    [BACKUP_TEST_LABEL]: { deploy: 'free' },
     [BACKUP_DUMP_LABEL]: { deploy: 'free' },
     [BACKUP_LOAD_LABEL]: { deploy: 'free' },
     [BACKUP_PIPE_LABEL]: { deploy: 'admin', place: 'container', ability: COMPOSE_ABILITY },
@@ -27,7 +29,12 @@ export const backups: Feature = {
     {
       service: Restores,
       reads: [Restores.method.listSnapshots, Restores.method.planRestore, Restores.method.getRestore],
-      repeatable: [Restores.method.startRestore, Restores.method.cancelRestore, Restores.method.closeRestore],
+      repeatable: [
+        Restores.method.startRestore,
+        Restores.method.cancelRestore,
+        Restores.method.closeRestore,
+        Restores.method.testBackup,
+      ],
     },
     { service: SwarmBackups, reads: [SwarmBackups.method.hasRepository] },
   ],

@@ -101,7 +101,7 @@ export interface Automation {
   fulfil(tx: WriteTransaction, requested: ServiceSpec | undefined, change: ServiceReview): void;
   /** Removes what belongs to a service that is about to be removed. */
   beforeRemoval(tx: WriteTransaction, service: Service): void;
-  /** Whether the service is only a record of something that has ended, so that others may remove what it used. */
+  /** Whether others may remove what the service uses: it has ended, or is a job of the leader that can be repeated. */
   isHistory(tx: ReadTransaction, service: Service): boolean;
 }
 

@@ -48,6 +48,17 @@ it('takes image, secret, mounts and labels from a service with the name of the j
   expect(services['files-backup']).toMatchObject({ ...own, volumes: [nas, { source: 'files' }], deploy: { labels } });
 });
 
+it('gives the job the schedule of its tests, and refuses a wrong one', () => {
+  const testing = (value: string) => translated({ labels: { ...DAILY, 'com.swarmkit.backup.test': value } });
+  expect(testing('off')).toMatchObject({
+    obstacles: [],
+    notes: [],
+    services: { 'files-backup': { environment: { BACKUP_TEST: 'off' } } },
+  });
+  expect(testing('')).toEqual(translated({}));
+  expect(JSON.stringify(testing('false').obstacles)).toMatch(/backup\.test.*off.*or a schedule/);
+});
+
 it('makes no job for a volume that only an inactive profile mounts', () => {
   const { services, obstacles } = translated({ services: { web: {} }, hasSecret: false });
   expect([Object.keys(services), obstacles]).toEqual([['web'], []]);

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { LABEL_PREFIX } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
 import { NAME_LENGTH_MAX, scheduleProblem } from '../../../features/automation/manager/index.js';
+import { testScheduleProblem } from '../../../features/backups/client/schedule.js';
 import { hasSwarmRepository } from '../../../features/backups/client/swarm-backups.js';
 import {
   BACKUP_CHANGING_LABEL,
@@ -11,6 +12,7 @@ import {
   BACKUP_LABEL,
   BACKUP_LOAD_LABEL,
   BACKUP_PAUSE_LABEL,
+  BACKUP_TEST_LABEL,
   jobEnvironment,
   jobLabels,
   KEEP_DEFAULT,
@@ -54,6 +56,7 @@ const LABELS: readonly string[] = [
   BACKUP_CHANGING_LABEL,
   BACKUP_DUMP_LABEL,
   BACKUP_LOAD_LABEL,
+  BACKUP_TEST_LABEL,
 ];
 
 /** The key under which the stack file declares the secret. */
@@ -150,6 +153,9 @@ function settingsOf({ project, key, volume, turn }: Candidate, remarks: Remarks)
   if (changing !== 'fail' && changing !== 'allow') remarks.refuse(place(BACKUP_CHANGING_LABEL), 'write fail or allow');
   const pauseMs = pauseMsIn(labels[BACKUP_PAUSE_LABEL] ?? '');
   if (labels[BACKUP_PAUSE_LABEL] && pauseMs === undefined) remarks.refuse(place(BACKUP_PAUSE_LABEL), PAUSE_RULE);
+  const test = labels[BACKUP_TEST_LABEL]?.trim() || undefined;
+  const testProblem = testScheduleProblem(test);
+  if (testProblem !== undefined) remarks.refuse(place(BACKUP_TEST_LABEL), testProblem);
   const spread = users.find((user) => localVolumesOf(user).some((own) => own.key === key) && isSpread(user));
   if (!isVolumeName(name)) {
     const remedy = 'remove the label, and give each its job with swarmctl data backup VOLUME --schedule';
@@ -171,6 +177,7 @@ function settingsOf({ project, key, volume, turn }: Candidate, remarks: Remarks)
     allowsChanges,
     pauseMs,
     turn,
+    test,
     dump,
     load,
   };

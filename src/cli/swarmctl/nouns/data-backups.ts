@@ -1,13 +1,15 @@
 import { Option } from 'commander';
 
 import { nameOf, type Service, type TaskSpec } from '../../../api/index.js';
-import { argv, Code, commandLine, ignoreMissing, isSwarmError, SwarmError } from '../../../base/index.js';
+import { argv, Code, commandLine, ignoreMissing, isSwarmError, listOf, SwarmError } from '../../../base/index.js';
 import { startRun } from '../../../features/automation/client/cron.js';
 import { backupJobOf, notesOfRun, whyRunFailed, type ScriptEvent } from '../../../features/backups/client/backup.js';
 import { taskFrom, type RepositorySettings } from '../../../features/backups/client/repository.js';
 import { scheduleBackups } from '../../../features/backups/client/schedule.js';
+import { backupsOfStack } from '../../../features/backups/client/stack-volumes.js';
 import { KEEP_DEFAULT, PAUSE_DEFAULT_MS, RESTIC_IMAGE, SECRET_FILE } from '../../../features/backups/model/index.js';
 import type { Report } from '../../../features/connection.js';
+import { forEach } from '../each.js';
 import { repeatedOption, type Noun } from '../program.js';
 import { eventText, type EventTexts } from '../render/events.js';
 import { resolve } from '../../../features/resolve.js';
@@ -32,6 +34,8 @@ export interface RepositoryFlags {
 }
 
 interface BackupFlags extends RepositoryFlags, WaitFlags {
+  readonly stack?: string;
+  readonly testSchedule?: string;
   readonly schedule?: string;
   readonly keep?: string;
   readonly pause?: string;
@@ -41,9 +45,11 @@ interface BackupFlags extends RepositoryFlags, WaitFlags {
 export function addBackupCommand(noun: Noun): void {
   noun.command(
     {
-      usage: 'backup <volume>',
+      usage: 'backup [volume]',
+      synopsis: '[options] <volume>\n       swarmctl data backup [options] --stack STACK',
       description: 'Back up a volume now; with --schedule, first give it a backup job',
       options: [
+        new Option('--stack <stack>', 'back up all volumes of a stack that have a backup job, one after the other'),
         new Option(
           '--schedule <cron>',
           "create or replace the job of a volume that is in no Compose project: '0 3 * * *'",
@@ -53,6 +59,7 @@ export function addBackupCommand(noun: Noun): void {
           '--pause <duration>',
           `the longest pause of the volume's containers, or off (default ${PAUSE_DEFAULT_MS / 1_000}s)`,
         ),
+        new Option('--test-schedule <cron>', 'when the swarm tests the backup, or off (default: weekly)'),
         new Option('--allow-changes', 'accept snapshots during which files kept changing'),
         ...repositoryOptions(),
         ...WAIT_OPTIONS(),
@@ -72,6 +79,23 @@ export function repositoryOptions(): readonly Option[] {
 }
 
 async function backUp(session: Session, [volume = '']: readonly string[], flags: BackupFlags): Promise<void> {
+  const { stack = '' } = flags;
+  if ((stack === '') === (volume === ''))
+    throw new UsageError('name a volume, such as shop_pg, or else a stack with --stack');
+  if (stack === '') return backUpVolume(session, volume, flags);
+  if (flags.schedule !== undefined || describesJob(flags)) {
+    throw new UsageError('--stack: runs the jobs as they are; to create or change a job, name its volume');
+  }
+  const { covered, uncovered } = await backupsOfStack(session, stack);
+  if (uncovered.length > 0) await session.note(`note: no job backs up ${listOf(uncovered, Infinity)}`);
+  await forEach(session, covered, (one) => backUpVolume(session, one, flags));
+}
+
+function describesJob({ secret, image, network, bind, keep, pause, allowChanges, testSchedule }: BackupFlags): boolean {
+  return [secret, image, network, bind, keep, pause, allowChanges, testSchedule].some((flag) => flag !== undefined);
+}
+
+async function backUpVolume(session: Session, volume: string, flags: BackupFlags): Promise<void> {
   const timeoutMs = timeoutOf(flags);
   const run = await startRun(session, await jobFor(session, volume, flags));
   if (flags.detach === true) return session.print(run.spec?.annotations?.name ?? run.id);
@@ -87,17 +111,16 @@ async function backUp(session: Session, [volume = '']: readonly string[], flags:
 }
 
 async function jobFor(session: Session, volume: string, flags: BackupFlags): Promise<Service> {
-  const { schedule, secret, image, network, bind, keep, pause, allowChanges } = flags;
+  const { schedule, secret, keep, pause, allowChanges, testSchedule: test } = flags;
   if (schedule === undefined) {
-    const isPlain = [secret, image, network, bind, keep, pause, allowChanges].every((flag) => flag === undefined);
-    if (isPlain) return backupJobOf(session, volume);
+    if (!describesJob(flags)) return backupJobOf(session, volume);
     throw new UsageError(
       "--schedule: the other flags describe a job, so add its times, such as --schedule '0 3 * * *'",
     );
   }
   const repository = secret === undefined ? undefined : await repositoryIn(session, flags);
   const allowsChanges = allowChanges === true;
-  const job = await scheduleBackups(session, { volume, schedule, keep, pause, allowsChanges, repository });
+  const job = await scheduleBackups(session, { volume, schedule, keep, pause, allowsChanges, test, repository });
   const name = nameOf(job);
   await session.note(`job ${name} backs up ${volume} at ${schedule} (UTC); swarmctl service rm ${name} ends that`);
   return job;

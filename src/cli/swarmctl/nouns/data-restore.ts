@@ -13,13 +13,15 @@ import {
   type Restore,
   type RestoreRequest,
 } from '../../../api/index.js';
-import { argv, Code, commandLine, listOf, oneLine, refusal, SwarmError } from '../../../base/index.js';
+import { argv, Code, commandLine, isSwarmError, listOf, oneLine, refusal, SwarmError } from '../../../base/index.js';
 import { restoreCopy } from '../../../features/backups/client/older-leader.js';
 import { awaitRestore, planRestore, startRestore } from '../../../features/backups/client/restore.js';
+import { stacksWithVolumes } from '../../../features/backups/client/stack-volumes.js';
 import { isVolumeName } from '../../../features/data/model/index.js';
 import { unlessUnknown } from '../../../features/leader-abilities.js';
 import { resolveReadyNode } from '../../../features/resolve.js';
 import { confirm } from '../confirm.js';
+import { forEach } from '../each.js';
 import type { Noun } from '../program.js';
 import { followService } from '../service/follow.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
@@ -43,6 +45,7 @@ const EXCLUDED = {
   test: ['as'],
   snapshot: ['from', 'stack'],
   as: ['stack'],
+  all: ['stack', 'as', 'snapshot', 'from', 'undo', 'cancel', 'detach'],
 } as const;
 
 const METHODS = { files: RestoreMethod.FILES, dump: RestoreMethod.DUMP };
@@ -50,7 +53,10 @@ const METHODS = { files: RestoreMethod.FILES, dump: RestoreMethod.DUMP };
 const OLDER_LEADER =
   'the leader runs stock Docker or an older swarmd, which can only restore a copy: upgrade the managers, or add --as NAME and --node NODE';
 
+type RestoreEnd = Awaited<ReturnType<typeof awaitRestore>>;
+
 interface RestoreFlags extends RepositoryFlags, WaitFlags {
+  readonly all?: boolean;
   readonly stack?: string;
   readonly as?: string;
   readonly node?: string;
@@ -68,10 +74,11 @@ export function addRestoreCommand(noun: Noun): void {
   noun.command<RestoreFlags>(
     {
       usage: 'restore [volumes...]',
-      synopsis: '[options] <volume>...\n       swarmctl data restore [options] --stack STACK',
+      synopsis: '[options] <volume>...\n       swarmctl data restore [options] --stack STACK | --all',
       description: 'Give volumes the files of their backups, and switch their services over; the old files stay',
       options: [
         new Option('--stack <stack>', 'all lost volumes of a stack; with --from or --test, all that have backups'),
+        new Option('--all', 'like --stack, for one stack after the other'),
         new Option('--node <node>', "the node of the new volume (default: the volume's own, unless that is lost)"),
         new Option('--snapshot <id>', 'the snapshot (default: the newest that is finished)'),
         new Option(
@@ -110,26 +117,74 @@ async function restoreVolumes(session: Session, volumes: readonly string[], flag
     ...(flags.method && { method: METHODS[flags.method] }),
     repository: await repositoryTaskIn(session, flags),
   });
+  if (flags.all === true) return restoreStacks(session, request, flags);
   const plan = await planRestore(session, request).catch(unlessUnknown);
   if (plan?.restore === undefined) return underOlderLeader(session, request, node);
   const { restore } = plan;
+  if (restore.state === Restore_State.PLANNED) await agree(session, plan, restore, flags);
+  if (restore.volumes.length === 0) return nothingToDo(session, request);
+  await followServices(session, await carryOut(session, restore, flags), timeoutMs);
+}
+
+/** Each stack is planned when the one before it has its nodes, so that they spread. A failure does not stop the others. */
+async function restoreStacks(session: Session, request: RestoreRequest, flags: RestoreFlags): Promise<void> {
+  const { stacks, others } = await stacksWithVolumes(session);
+  const isTest = request.mode === RestoreMode.TEST;
+  for (const { name, state } of others.filter((one) => (isTest ? one.backupJob : one.isUnavailable))) {
+    const command = commandLine(argv`swarmctl data restore ${name} ${isTest ? ['--test'] : []}`);
+    await session.note(
+      oneLine(`note: volume ${name} (${state}) is in no stack, and needs its own command: ${command}`),
+    );
+  }
+  const ends = new Map<string, RestoreEnd | undefined>();
+  const restoreStack = async (stack: string): Promise<void> => {
+    await session.note(`stack ${stack}:`);
+    const plan = await planRestore(session, { ...request, stack }).catch(unlessUnknown);
+    if (plan?.restore === undefined) throw refusal(OLDER_LEADER);
+    if (plan.restore.state === Restore_State.PLANNED) await agree(session, plan, plan.restore, flags);
+    if (plan.restore.volumes.length > 0) ends.set(stack, await carryOut(session, plan.restore, flags));
+  };
+  await forEach(session, stacks, (stack) =>
+    restoreStack(stack).catch((cause: unknown) => {
+      if (!isSwarmError(cause) || session.signal.aborted) throw cause;
+      throw new SwarmError(cause.code, `stack ${stack}: ${cause.message}`, { cause });
+    }),
+  );
+  if (ends.size === 0 && isTest)
+    throw new SwarmError(Code.NOT_FOUND, 'no stack has a backup job: see swarmctl data ls');
+  if (ends.size === 0) return session.print('no stack has lost a volume');
+  // A service may need the database of a later stack.
+  await forEach(session, [...ends.keys()], (stack) => followServices(session, ends.get(stack), timeoutOf(flags)));
+}
+
+/** Starts or follows the restore, and reports its end. Undefined with `--detach`. */
+async function carryOut(session: Session, restore: Restore, flags: RestoreFlags): Promise<RestoreEnd | undefined> {
   if (restore.state === Restore_State.PLANNED) {
-    await agree(session, plan, restore, flags);
-    if (restore.volumes.length === 0) return nothingToDo(session, request);
     await startRestore(session, restore);
   } else {
     const endedAt = new Date(msFromTimestamp(restore.endedAt)).toISOString();
     const ended = `this restore has ended at ${endedAt}, while no command followed it; to restore anew, repeat the command`;
     await session.note(restore.state === Restore_State.DONE ? ended : 'following the restore that is under way');
   }
-  if (flags.detach === true && restore.state !== Restore_State.DONE)
-    return session.note('repeat the command to follow it');
+  if (flags.detach === true && restore.state !== Restore_State.DONE) {
+    await session.note('repeat the command to follow it');
+    return undefined;
+  }
   const end = await awaitEnd(session, restore.id);
   await report(session, end.restore);
   // A task may stay unhealthy until the user has acted on one of these.
   for (const { place, notes } of end.restore.volumes) {
     for (const line of notes) await session.note(line.replace(': ', () => `: ${place?.volume}: `));
   }
+  return end;
+}
+
+async function followServices(
+  session: Session,
+  end: RestoreEnd | undefined,
+  timeoutMs: number | undefined,
+): Promise<void> {
+  if (end === undefined) return;
   try {
     for (const serviceId of end.serviceIds) await followService(session, serviceId, { aim: 'restart', timeoutMs });
   } catch (error) {
@@ -139,8 +194,10 @@ async function restoreVolumes(session: Session, volumes: readonly string[], flag
 }
 
 function checkFlags(volumes: readonly string[], flags: RestoreFlags): void {
-  if ((flags.stack ?? '') === '' ? volumes.length === 0 : volumes.length > 0) {
-    throw new UsageError('name the volumes, such as shop_pg, or else their stack with --stack');
+  if ((flags.stack ?? '') === '' && flags.all !== true ? volumes.length === 0 : volumes.length > 0) {
+    throw new UsageError(
+      'name the volumes, such as shop_pg, or else their stack with --stack, or all stacks with --all',
+    );
   }
   for (const [flag, others] of Object.entries(EXCLUDED)) {
     const other = others.find((name) => flags[name] !== undefined);

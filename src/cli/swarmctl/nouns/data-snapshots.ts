@@ -1,6 +1,7 @@
 import { Option } from 'commander';
 
-import { humanSize } from '../../../base/index.js';
+import { minuteText, msFromTimestamp, type BackupTests } from '../../../api/index.js';
+import { humanSize, oneLine } from '../../../base/index.js';
 import { readRepository } from '../../../features/backups/client/older-leader.js';
 import {
   isOfSwarm,
@@ -8,6 +9,7 @@ import {
   originOf,
   shortId,
   snapshotsOf,
+  verdictOn,
   type Lineage,
   type Snapshot,
 } from '../../../features/backups/model/index.js';
@@ -30,6 +32,7 @@ const COLUMNS: readonly Column[] = [
   { title: 'Size', weight: 2 },
   { title: 'Kind', weight: 5 },
   { title: 'Taken By', weight: 6 },
+  { title: 'Test', weight: 3 },
 ];
 
 interface SnapshotFlags extends RepositoryFlags {
@@ -40,6 +43,7 @@ interface Listing {
   readonly snapshots: readonly Snapshot[];
   readonly lineage: Lineage;
   readonly note: string;
+  readonly tests?: readonly BackupTests[];
 }
 
 export function addSnapshotsCommand(noun: Noun): void {
@@ -50,7 +54,7 @@ export function addSnapshotsCommand(noun: Noun): void {
       options: [new Option('--node <node>', 'the node that reads the repository'), ...repositoryOptions()],
     },
     async (session, [volume = ''], flags) => {
-      const { snapshots, lineage, note } = await list(session, volume, flags);
+      const { snapshots, lineage, note, tests = [] } = await list(session, volume, flags);
       const rows = snapshots.map((one) => [
         shortId(one),
         one.time.slice(0, 19).replace('T', ' '),
@@ -60,14 +64,38 @@ export function addSnapshotsCommand(noun: Noun): void {
         humanSize(BigInt(one.bytes)),
         kindText(one.kind),
         isOfSwarm(one, lineage) ? one.host : originOf(one),
+        verdictOn(one.id, tests),
       ]);
-      const objects = snapshots.map((one) => ({ ...one, isOfThisSwarm: isOfSwarm(one, lineage) }));
+      const objects = snapshots.map((one) => ({
+        ...one,
+        isOfThisSwarm: isOfSwarm(one, lineage),
+        test: verdictOn(one.id, tests),
+      }));
       await session.print(session.flags.json ? renderJson(objects) : session.table(COLUMNS, rows));
       if (note !== '') await session.note(note);
+      for (const line of session.flags.json ? [] : tests.flatMap(testLines)) await session.note(line);
       if (session.flags.json || objects.every(({ isOfThisSwarm }) => isOfThisSwarm)) return;
       await session.note('STACK@SWARM is of another swarm: a restore takes that only with --from or --snapshot');
     },
   );
+}
+
+export function postponedLine(volume: string, reason: string): string {
+  return oneLine(`the restore test of ${volume} was postponed: ${reason}`);
+}
+
+function testLines({ volume, restoredAt, results, postponed }: BackupTests): readonly string[] {
+  const failures = results.filter(({ error }) => error !== '');
+  return [
+    ...(restoredAt
+      ? [`a backup of ${volume} was last restored successfully at ${minuteText(msFromTimestamp(restoredAt))}`]
+      : []),
+    ...failures.flatMap(({ endedAt, error, errorLines }) => [
+      `a restore test of ${volume} failed at ${minuteText(msFromTimestamp(endedAt))}: ${error}`,
+      ...errorLines.map((line) => `  ${line}`),
+    ]),
+    ...(postponed === '' ? [] : [postponedLine(volume, postponed)]),
+  ];
 }
 
 async function list(session: Session, volume: string, flags: SnapshotFlags): Promise<Listing> {

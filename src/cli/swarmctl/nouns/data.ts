@@ -27,7 +27,7 @@ import { parseMilliseconds } from '../values/duration.js';
 import { addBackupCommand } from './data-backups.js';
 import { addExportCommand } from './data-export.js';
 import { addRestoreCommand } from './data-restore.js';
-import { addSnapshotsCommand } from './data-snapshots.js';
+import { addSnapshotsCommand, postponedLine } from './data-snapshots.js';
 
 /** Time between two lines about the same step, where they cannot be redrawn. */
 const LINE_PERIOD_MS = 5_000;
@@ -43,6 +43,7 @@ const COLUMNS: readonly Column[] = [
   { title: 'Earlier On', weight: 1 },
   { title: 'Size', weight: 4, widthMin: 9 },
   { title: 'Last Backup', weight: 3 },
+  { title: 'Last Restore', weight: 2 },
 ];
 
 interface MoveFlags extends WaitFlags {
@@ -122,12 +123,16 @@ async function list(session: Session, _args: readonly string[], flags: { readonl
       one.earlierHostnames.join(', '),
       sizeText(one, nowMs),
       backupText(one, nowMs),
+      restoreText(one, nowMs),
     ]);
   await session.printList({ schema: DataVolumeSchema, objects, columns: COLUMNS, rows }, flags.quiet === true);
   if (session.flags.json) return;
   for (const { name, sizeBytes, sizeNote, isUnavailable } of volumes) {
     if (sizeBytes === undefined && sizeNote !== '' && !isUnavailable)
       await session.note(oneLine(`the size of ${name} is unknown: ${sizeNote}`));
+  }
+  for (const { name, backupTest } of volumes) {
+    if (backupTest?.postponed && !backupTest.isOff) await session.note(postponedLine(name, backupTest.postponed));
   }
   for (const { name } of volumes.filter((one) => backupStateOf(one) === 'no run yet')) {
     await session.note(
@@ -148,6 +153,14 @@ function backupText(volume: DataVolume, nowMs: number): string {
   const [state, good] = [backupStateOf(volume), ago(volume.backedUpAt, nowMs)];
   if (state === 'good') return good;
   return state === 'failed' && good !== '' ? `failed; last good ${good}` : state;
+}
+
+function restoreText({ backupTest, backedUpAt }: DataVolume, nowMs: number): string {
+  if (backupTest === undefined) return '';
+  const good = ago(backupTest.restoredAt, nowMs);
+  if (backupTest.hasFailed) return good === '' ? 'test failed' : `test failed; last good ${good}`;
+  if (good !== '' || backedUpAt === undefined) return good;
+  return backupTest.isOff ? 'tests off' : 'not tested yet';
 }
 
 async function move(session: Session, volumes: readonly string[], flags: MoveFlags): Promise<void> {

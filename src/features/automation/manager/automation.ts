@@ -1,6 +1,7 @@
 import type { Service, ServiceSpec } from '../../../api/index.js';
 import type { Component } from '../../../base/index.js';
 import type { ReadTransaction, WriteTransaction } from '../../../store/index.js';
+import { isBackgroundJob, removeBackgroundJobs } from '../../backups/model/background-jobs.js';
 import { STACK_ROLLBACK_LABEL, withLabels } from '../model/index.js';
 import { Acts, type AutomationDeps } from './acts.js';
 import { beginRecord, isEndedRun, preparedCron, removeRuns, startWanted } from './cron/cron-requests.js';
@@ -114,9 +115,10 @@ export class Automation {
   beforeRemoval(tx: WriteTransaction, service: Service): void {
     removeRuns(tx, service);
     removeOneOffs(tx, service);
+    removeBackgroundJobs(tx, service);
   }
 
   isHistory(tx: ReadTransaction, service: Service): boolean {
-    return isEndedRun(tx, service);
+    return isEndedRun(tx, service) || isBackgroundJob(service);
   }
 }

@@ -29,6 +29,7 @@ import {
   seriesInStack,
   seriesOf,
   serviceNameFor,
+  TESTS_OFF,
   type Series,
 } from '../model/index.js';
 import { resticTask } from '../model/restic-task.js';
@@ -47,6 +48,8 @@ export interface BackupSchedule {
   readonly allowsChanges: boolean;
   /** The longest pause, such as `10s`, or `off`. */
   readonly pause?: string | undefined;
+  /** The schedule of restore tests, or `off`. */
+  readonly test: string | undefined;
   readonly repository: RepositorySettings | undefined;
 }
 
@@ -78,6 +81,11 @@ export async function scheduleBackups(connection: Connection, request: BackupSch
   return service;
 }
 
+export function testScheduleProblem(text: string | undefined): string | undefined {
+  const problem = text === undefined || text === TESTS_OFF ? undefined : scheduleProblem(text);
+  return problem && `${problem}: write "${TESTS_OFF}", or a schedule such as "0 5 1 * *"`;
+}
+
 async function specOf(connection: Connection, name: string, request: BackupSchedule): Promise<ServiceSpec> {
   const { volume, schedule, allowsChanges } = request;
   const problem = scheduleProblem(schedule);
@@ -86,6 +94,8 @@ async function specOf(connection: Connection, name: string, request: BackupSched
   if (keep === undefined) throw new ArgumentError(`--keep: ${KEEP_RULE}`);
   const pauseMs = pauseMsIn(request.pause ?? '');
   if (request.pause !== undefined && pauseMs === undefined) throw new ArgumentError(`--pause: ${PAUSE_RULE}`);
+  const testProblem = testScheduleProblem(request.test);
+  if (testProblem !== undefined) throw new ArgumentError(`--test-schedule: ${testProblem}`);
   if (request.repository === undefined && !(await hasSwarmRepository(connection))) {
     throw new ArgumentError('--secret: name the secret with RESTIC_REPOSITORY and RESTIC_PASSWORD');
   }
@@ -93,7 +103,7 @@ async function specOf(connection: Connection, name: string, request: BackupSched
     ? taskFrom(request.repository)
     : create(TaskSpecSchema, { runtime: { case: 'container', value: { image: RESTIC_IMAGE } } });
   const { mount, series } = await findVolume(connection, volume);
-  const settings = { ...series, volume, schedule, keep, allowsChanges, pauseMs, turn: 0 };
+  const settings = { ...series, volume, schedule, keep, allowsChanges, pauseMs, turn: 0, test: request.test };
   const task = resticTask({ task: base }, { kind: 'backup', settings, mount });
   const restart = create(RestartPolicySchema, {
     condition: RestartPolicy_RestartCondition.ON_FAILURE,

@@ -8,14 +8,18 @@ import {
   stackOf,
   type BackupAttempts,
   type RepositoryCheck,
+  type Service,
+  type Task,
   type TaskSpec,
 } from '../../../api/index.js';
 import { errorText, OneAtATime, oneLine, within, type Component, type Logger } from '../../../base/index.js';
 import { by, runReconciler, type ReadTransaction, type Reconciler } from '../../../store/index.js';
 import { isHeld } from '../../automation/model/index.js';
 import { whyNotComplete } from '../../automation/model/single-run.js';
+import { dataRecord, nodeTrouble } from '../../data/model/index.js';
 import {
   backedUpBy,
+  BACKUP_FAILURES,
   backupFailureOf,
   backupsBy,
   hasOwnRepository,
@@ -24,7 +28,8 @@ import {
   SWARM_REPOSITORY_KIND,
   swarmRepository,
 } from '../model/index.js';
-import { resticTask } from '../model/restic-task.js';
+import { isPrunedByLeader } from '../model/pruning.js';
+import { resticTask, type ResticAction } from '../model/restic-task.js';
 import { attemptsOf, lastAttemptMs, putAttempts, removeAttempts, STATE_SUBJECT, withAttempt } from './attempts.js';
 import { withLeaderJob, type LeaderJobDeps } from './leader-job.js';
 
@@ -35,7 +40,10 @@ const DAY_MS = 24 * HOUR_MS;
 const PERIOD_MS = 7 * DAY_MS;
 const SHARES = 13;
 
-const CHECK_MS_MAX = 12 * HOUR_MS;
+/** The leader looks once an hour, so this gives one prune a day. */
+const PRUNE_PERIOD_MS = DAY_MS - HOUR_MS / 2;
+
+const JOB_MS_MAX = 12 * HOUR_MS;
 
 export interface CheckedRepository {
   /** Of its attempts. */
@@ -44,26 +52,47 @@ export interface CheckedRepository {
   readonly name: string;
   readonly task: TaskSpec;
   readonly sinceMs: number;
+  /** A node that has backed up into it, and so reaches it. Empty: any. */
+  readonly nodeId: string;
 }
 
 /** The swarm's repository, and one for each set of secrets with which a job has stored a backup. */
-export function checkedRepositories(tx: ReadTransaction): readonly CheckedRepository[] {
+export function checkedRepositories(
+  tx: ReadTransaction,
+  counts: (job: Service) => boolean = () => true,
+): readonly CheckedRepository[] {
   const found = new Map<string, CheckedRepository>();
   const [own, [settings]] = [swarmRepository(tx), tx.find('resource', by.name(SWARM_REPOSITORY_KIND.name))];
   if (own !== undefined && settings !== undefined) {
-    found.set('', { subject: 'swarm', name: "the swarm's repository", task: own, sinceMs: createdMs(settings) });
+    found.set('', {
+      subject: 'swarm',
+      name: "the swarm's repository",
+      task: own,
+      sinceMs: createdMs(settings),
+      nodeId: '',
+    });
   }
   const jobs = tx
     .find('service', by.all())
-    .filter((job) => settingsOf(job) !== undefined && hasOwnRepository(job.spec));
+    .filter((job) => settingsOf(job) !== undefined && hasOwnRepository(job.spec) && counts(job));
   for (const job of jobs.toSorted((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1))) {
     const [task, stack] = [repositoryOfJob(tx, job), stackOf(job.spec)];
     const secrets = String(containerOfSpec(task)?.secrets.map(({ secretId }) => secretId));
     if (task === undefined || found.has(secrets) || backupsBy(tx, job).succeeded === undefined) continue;
     const name = `the repository of ${stack === undefined ? '' : `stack ${stack}'s `}job ${nameOf(job)}`;
-    found.set(secrets, { subject: `job/${nameOf(job)}`, name, task, sinceMs: createdMs(job) });
+    const homeId = dataRecord(tx, backedUpBy(job) ?? '')?.nodeId ?? '';
+    const nodeId = nodeTrouble(tx.get('node', homeId)) === undefined ? homeId : '';
+    found.set(secrets, { subject: `job/${nameOf(job)}`, name, task, sinceMs: createdMs(job), nodeId });
   }
   return [...found.values()];
+}
+
+export function prunedRepositories(tx: ReadTransaction): readonly CheckedRepository[] {
+  return checkedRepositories(tx, isPrunedByLeader).map((one) => ({ ...one, subject: `prune/${one.subject}` }));
+}
+
+function pruneDueMs({ sinceMs }: CheckedRepository, attempts: BackupAttempts): number {
+  return (lastAttemptMs(attempts) || sinceMs) + PRUNE_PERIOD_MS;
 }
 
 /** The first check comes after a day. A failed one is repeated daily, with the same share. */
@@ -72,7 +101,7 @@ export function checkDueMs({ sinceMs }: CheckedRepository, attempts: BackupAttem
   return lastAttemptMs(attempts) + (attempts.failures > 0 ? DAY_MS : PERIOD_MS);
 }
 
-/** Checks the repositories on the leader, one at a time. */
+/** Checks and prunes the repositories on the leader, one at a time. */
 export class RepositoryChecks implements Component {
   readonly #turns = new OneAtATime();
 
@@ -93,7 +122,7 @@ export class RepositoryChecks implements Component {
       act: async () => {
         if (!this.deps.store.view(hasBackups)) return undefined;
         if (clock.monotonicMs() < lookMs) return lookMs;
-        await this.#turns.run(() => this.#checkDue(signal));
+        await this.#turns.run(() => this.#runDue(signal));
         return (lookMs = clock.monotonicMs() + HOUR_MS);
       },
     };
@@ -108,39 +137,50 @@ export class RepositoryChecks implements Component {
     }, signal);
   }
 
-  async #checkDue(signal: AbortSignal): Promise<void> {
+  async #runDue(signal: AbortSignal): Promise<void> {
     const { store, clock } = this.deps;
-    const all = store.view(checkedRepositories);
-    const subjects = new Set([STATE_SUBJECT, ...all.map(({ subject }) => subject)]);
+    const [checked, pruned] = [store.view(checkedRepositories), store.view(prunedRepositories)];
+    const subjects = new Set([STATE_SUBJECT, ...[...checked, ...pruned].map(({ subject }) => subject)]);
     await store.update((tx) => removeAttempts(tx, (subject) => !subjects.has(subject)));
-    for (const one of all) {
-      const isDue = (tx: ReadTransaction): boolean =>
-        !isHeld(tx.find('cluster', by.all())[0]) && clock.nowMs() >= checkDueMs(one, attemptsOf(tx, one.subject));
-      if (store.view(isDue)) await this.#check(one, signal);
-    }
+    const isDue = (one: CheckedRepository, dueMs: typeof checkDueMs): boolean =>
+      store.view(
+        (tx) => !isHeld(tx.find('cluster', by.all())[0]) && clock.nowMs() >= dueMs(one, attemptsOf(tx, one.subject)),
+      );
+    for (const one of checked) if (isDue(one, checkDueMs)) await this.#check(one, signal);
+    for (const one of pruned) if (isDue(one, pruneDueMs)) await this.#attempt(one, { kind: 'prune' }, signal);
   }
 
-  async #check({ subject, name, task }: CheckedRepository, signal: AbortSignal): Promise<RepositoryCheck> {
+  async #check(one: CheckedRepository, signal: AbortSignal): Promise<RepositoryCheck> {
+    const { successes } = this.deps.store.view((tx) => attemptsOf(tx, one.subject));
+    const share = `${(successes % SHARES) + 1}/${SHARES}`;
+    const error = await this.#attempt(one, { kind: 'check', share }, signal);
+    return create(RepositoryCheckSchema, { repository: one.name, share, error });
+  }
+
+  /** Records and returns the error, which is empty for a success. */
+  async #attempt(
+    { subject, name, task, nodeId }: CheckedRepository,
+    action: ResticAction,
+    signal: AbortSignal,
+  ): Promise<string> {
     const { store, clock, random, log } = this.deps;
-    const before = store.view((tx) => attemptsOf(tx, subject));
-    const share = `${(before.successes % SHARES) + 1}/${SHARES}`;
-    const job = { name: 'swarmkit-check', nodeId: '', task: resticTask({ task }, { kind: 'check', share }) };
-    const error = await within(clock, CHECK_MS_MAX, signal, (limited) =>
-      withLeaderJob(
-        this.deps,
-        job,
-        async (ended) => {
-          if (isComplete(ended)) return '';
-          return backupFailureOf(ended)?.why ?? oneLine(whyNotComplete(ended));
-        },
-        limited,
-      ),
+    const job = { name: `swarmkit-${action.kind}`, nodeId, task: resticTask({ task }, action) };
+    const error = await within(clock, JOB_MS_MAX, signal, (limited) =>
+      withLeaderJob(this.deps, job, async (ended) => errorOf(ended), limited),
     ).catch(errorText);
     signal.throwIfAborted();
-    await store.update((tx) => putAttempts(tx, random, withAttempt(before, clock.nowMs(), error)));
-    if (error !== '') log.warn({ repository: name, error }, 'the check of a repository has failed');
-    return create(RepositoryCheckSchema, { repository: name, share, error });
+    await store.update((tx) => putAttempts(tx, random, withAttempt(attemptsOf(tx, subject), clock.nowMs(), error)));
+    if (error !== '')
+      log.warn({ repository: name, action: action.kind, error }, 'the maintenance of a repository has failed');
+    return error;
   }
+}
+
+function errorOf(task: Task): string {
+  if (isComplete(task)) return '';
+  const failure = backupFailureOf(task);
+  if (failure === BACKUP_FAILURES.notExpired) return 'restic could not remove the data of expired snapshots';
+  return failure?.why ?? oneLine(whyNotComplete(task));
 }
 
 function hasBackups(tx: ReadTransaction): boolean {

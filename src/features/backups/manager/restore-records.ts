@@ -12,6 +12,7 @@ import {
 import type { Random } from '../../../base/index.js';
 import { by, putResource, removeResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { beingRestored } from '../../data/manager/index.js';
+import { recordResults } from './test-results.js';
 
 export const RESTORE_KIND = { name: 'com.swarmkit.restore', description: 'Restores of volumes that are under way' };
 
@@ -26,7 +27,10 @@ export function restores(tx: ReadTransaction): readonly Restore[] {
   return tx.find('resource', by.resourceKind(RESTORE_KIND.name)).flatMap((resource) => recordIn(resource) ?? []);
 }
 
+/** The transaction that ends a restore also records its result, so no change of leader can lose that. */
 export function putRestore(tx: WriteTransaction, random: Random, restore: Restore): void {
+  const before = restoreOf(tx, restore.id);
+  if (before !== undefined && isUnderWay(before) && !isUnderWay(restore)) recordResults(tx, random, restore);
   putResource(tx, random, RESTORE_KIND, resourceOf(restore));
 }
 

@@ -14,15 +14,17 @@ import {
   type RestoreRequest,
   type Service,
 } from '../../../api/index.js';
-import { Code, invalid, SwarmError, type Component } from '../../../base/index.js';
+import { Code, invalid, runTogether, SwarmError, type Component } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import type { ReadTransaction, WriteTransaction } from '../../../store/index.js';
 import { CRON_LABEL } from '../../automation/model/index.js';
 import { isNodeLost, servicesTiedTo } from '../../data/manager/index.js';
-import { lineageOf, noSnapshots, serviceNameFor, snapshotsOf } from '../model/index.js';
+import { allTests, lineageOf, noSnapshots, serviceNameFor, snapshotsOf } from '../model/index.js';
+import { BackupTester, type TesterDeps } from './backup-tester.js';
+import { ContentSearch } from './content-search.js';
 import { exportDump } from './export-dump.js';
 import { createJob } from './leader-job.js';
-import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
+import { listSnapshots } from './restore-jobs.js';
 import { checkUnknown } from './restore-places.js';
 import { RestorePlanner } from './restore-plan.js';
 import { checkAlone, isUnderWay, modeOf, placeOf, putRestore, restoreOf, restores } from './restore-records.js';
@@ -34,14 +36,20 @@ const NAME_PART_MAX = 44;
 
 /** The Restores service, and the component that carries restores through. */
 export class RestoreServer implements Component {
-  readonly #deps: RestoreDeps;
+  readonly tester: BackupTester;
+  readonly #deps: TesterDeps;
 
-  constructor(deps: RestoreDeps) {
+  constructor(deps: TesterDeps) {
     this.#deps = { ...deps, log: deps.log.child({ module: 'restores' }) };
+    this.tester = new BackupTester(this.#deps, (tx, plan) => this.#start(tx, plan));
   }
 
   run(signal: AbortSignal): Promise<void> {
-    return new Restorer(this.#deps).run(signal);
+    const parts = [new Restorer(this.#deps), this.tester, new ContentSearch(this.#deps)];
+    return runTogether(
+      signal,
+      parts.map((part) => (inner) => part.run(inner)),
+    );
   }
 
   service(): BoundService {
@@ -67,6 +75,7 @@ export class RestoreServer implements Component {
           for (const restore of found) putRestore(tx, random, { ...restore, isCancelled: true });
           return { ids: found.map(({ id }) => id) };
         }),
+      testBackup: ({ volume }) => this.tester.request(volume).then(() => ({})),
       closeRestore: async ({ id }) => {
         await store.update((tx) => {
           const restore = restoreOf(tx, id);
@@ -83,7 +92,9 @@ export class RestoreServer implements Component {
     const all = await listSnapshots(source.repository, nodeId, this.#deps, signal);
     const snapshots = volume === '' ? all : snapshotsOf(all, volume, source.settings);
     const note = volume !== '' && snapshots.length === 0 ? noSnapshots(volume, all) : '';
-    return { snapshots: [...snapshots], lineage: [...store.view(lineageOf)], note };
+    const listed = new Set([volume, ...snapshots.map((one) => one.volume)]);
+    const tests = store.view(allTests).filter((one) => listed.has(one.volume));
+    return { snapshots: [...snapshots], lineage: [...store.view(lineageOf)], note, tests };
   }
 
   async #plan(request: RestoreRequest, signal: AbortSignal) {
@@ -93,7 +104,13 @@ export class RestoreServer implements Component {
       state === Restore_State.DONE && !volumes.some((one) => store.view((tx) => isNodeLost(tx, placeOf(one).nodeId)));
     const followed = earlier.find(isUnderWay) ?? earlier.find(stillHolds);
     if (followed !== undefined) return { restore: followed };
-    const { restore, notes } = await new RestorePlanner(request, this.#deps, signal).run();
+    await this.tester.giveWay('a restore', signal);
+    const { restore, notes } = await new RestorePlanner(request, this.#deps, signal)
+      .run()
+      .catch(async (error: unknown) => {
+        if (!signal.aborted) await this.tester.noteRefusal(request, error);
+        throw error;
+      });
     const failures = earlier.flatMap(({ error }) =>
       error === '' ? [] : `note: an earlier attempt has failed: ${error}`,
     );
@@ -117,7 +134,7 @@ export class RestoreServer implements Component {
       return { ...one, jobId: createJob(tx, { name, task, nodeId }, this.#deps) };
     });
     // What they say about these volumes is outdated from now on.
-    for (const other of restores(tx)) {
+    for (const other of request.isAutomatic ? [] : restores(tx)) {
       const isOutdated = !isUnderWay(other) && concerns({ volumes: volumesOf(plan), stack: '' }, other);
       if (isOutdated) putRestore(tx, this.#deps.random, { ...other, isReported: true });
     }

@@ -77,6 +77,7 @@ export function fillTask(
     { task: repository },
     {
       kind: 'fill',
+      isAutomatic: request.isAutomatic,
       snapshot: one.snapshot as Snapshot,
       mount: create(MountSchema, { type: Mount_Type.VOLUME, source: incoming }),
       ...entryOf(tx, served, job, judge),

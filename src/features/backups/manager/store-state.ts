@@ -25,14 +25,12 @@ export interface StateRun {
   readonly session: Session;
   readonly backupKey: string;
   readonly crypto: BackupCrypto;
-  /** Whether to free the room of expired snapshots, which reads the index of the whole repository. */
-  readonly prunes: boolean;
 }
 
 /** Stores the state first, because the images can take long and be built again. Then it expires what is old. */
 export async function storeState(
   deps: StoreStateDeps,
-  { session, backupKey, crypto, prunes }: StateRun,
+  { session, backupKey, crypto }: StateRun,
   signal: AbortSignal,
 ): Promise<BackUpSwarmResponse> {
   const { store, random, clusterId } = deps;
@@ -56,7 +54,6 @@ export async function storeState(
   const kept = new Set([...wanted, ...builtImages(store.view(rememberedServices))]);
   const unused = stored.filter(({ image }) => image !== undefined && !kept.has(image)).map(({ id }) => id);
   if (unused.length > 0) await session(['expire', 'forget', ...unused]);
-  if (prunes) await session(['expire', 'prune']);
   return result;
 }
 

@@ -67,9 +67,6 @@ const BACKUP_KEY_NAME = 'com.swarmkit.backup/key';
 /** Time between two looks for changes. A new leader waits as long, so that the agents have reached it. */
 const LOOK_MS = 20_000;
 
-/** With the default schedule, about once a day. */
-const BACKUPS_PER_PRUNE = 24;
-
 export interface SwarmBackupDeps extends SessionDeps, StoreStateDeps {
   readonly log: Logger;
   readonly backupCrypto?: BackupCrypto | undefined;
@@ -147,12 +144,11 @@ export class SwarmBackupServer implements Component {
     const [before, fingerprint] = store.view((tx) => [attemptsOf(tx, STATE_SUBJECT), stateFingerprint(tx)] as const);
     const note = (error: string): Promise<void> =>
       store.update((tx) => putAttempts(tx, random, { ...withAttempt(before, clock.nowMs(), error), fingerprint }));
-    const run = { backupKey, crypto, prunes: (before.successes + 1) % BACKUPS_PER_PRUNE === 0 };
     const result = await within(clock, SESSION_MS, signal, async (limited) =>
       withSession(
         this.#deps,
         taskWithKeys(settings),
-        (session) => storeState(this.#deps, { ...run, session }, limited),
+        (session) => storeState(this.#deps, { backupKey, crypto, session }, limited),
         limited,
       ),
     ).catch(async (error: unknown) => {

@@ -1,18 +1,32 @@
-import { minuteText, msFromTimestamp, type BackupAttempts, type Finding } from '../../../api/index.js';
+import {
+  BackupTestResult_Kind,
+  minuteText,
+  msFromTimestamp,
+  VolumeContent,
+  type BackupAttempts,
+  type DataRecord,
+  type Finding,
+} from '../../../api/index.js';
 import { argv, remedy } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { dataRecords, volumeUsers } from '../../data/model/index.js';
-import { backedUpBy, BACKUP_LABEL, swarmRepositorySettings } from '../model/index.js';
+import { allTests, backedUpBy, BACKUP_LABEL, lastFailure, swarmRepositorySettings } from '../model/index.js';
 import { attemptsOf, lastAttemptMs, STATE_SUBJECT } from './attempts.js';
-import { checkedRepositories } from './repository-checks.js';
+import { checkedRepositories, prunedRepositories } from './repository-checks.js';
 import { scheduledMs } from './state-plan.js';
 
 /** Covers an election, the wait for a lock, and the images of a large deployment. */
 const LATE_MS = 30 * 60_000;
 
-/** Whether the swarm could be restored: its own backup, the checks of repositories, and databases that have no backup. */
+/** Whether the swarm could be restored: its own backup, its repositories, restore tests, and data without a backup. */
 export function trustFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
-  return [...stateFindings(tx, nowMs), ...checkFindings(tx), ...databaseFindings(tx, nowMs)];
+  return [
+    ...stateFindings(tx, nowMs),
+    ...checkFindings(tx),
+    ...pruneFindings(tx),
+    ...testFindings(tx),
+    ...unprotectedFindings(tx, nowMs),
+  ];
 }
 
 function stateFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
@@ -53,27 +67,82 @@ function checkFindings(tx: ReadTransaction): readonly Finding[] {
   });
 }
 
+function pruneFindings(tx: ReadTransaction): readonly Finding[] {
+  return prunedRepositories(tx).flatMap(({ subject, name }): Finding | [] => {
+    const attempts = attemptsOf(tx, subject);
+    if (attempts.failures === 0) return [];
+    return {
+      id: `repository:${subject}`,
+      severity: 'warning',
+      code: 'repository-prune-failed',
+      subject: '',
+      what: `${name} could not be pruned, so it keeps growing`,
+      why: `${attempts.error}; ${lastGood(attempts)}`,
+      ...remedy('run restic prune with its restic.env to see the error; the swarm tries again every day'),
+      sinceMs: lastAttemptMs(attempts),
+      event: `${lastAttemptMs(attempts)}`,
+    };
+  });
+}
+
+function testFindings(tx: ReadTransaction): readonly Finding[] {
+  return allTests(tx).flatMap((tests): Finding | [] => {
+    const [{ volume, restoredAt, results }, failure] = [tests, lastFailure(tests)];
+    if (failure === undefined) return [];
+    const method = failure.kind === BackupTestResult_Kind.NONE ? '' : BackupTestResult_Kind[failure.kind].toLowerCase();
+    const flags = method === '' || results.length === 1 ? [] : ['--method', method];
+    const last = restoredAt && `a backup of it was last restored at ${minuteText(msFromTimestamp(restoredAt))}`;
+    const sinceMs = msFromTimestamp(failure.endedAt);
+    return {
+      id: `backup-test:${volume}`,
+      severity: 'warning',
+      code: 'backup-test-failed',
+      subject: volume,
+      what: `a test could not restore the ${method || 'backup'} of volume ${volume}`,
+      why: `${failure.error}; ${last ?? 'no backup of it has been restored yet'}`,
+      ...remedy(
+        'see the error:',
+        argv`swarmctl data snapshots ${volume}`,
+        'after a fix, test again:',
+        argv`swarmctl data restore ${volume} --test ${flags}`,
+      ),
+      sinceMs,
+      event: `${sinceMs}`,
+    };
+  });
+}
+
 /** Only a note: the user may back it up in another way, and scripts rely on the doctor's exit code. */
-function databaseFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
-  const databases = dataRecords(tx).filter(({ database, isLeft }) => database !== '' && !isLeft);
-  if (databases.length === 0) return [];
+function unprotectedFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
+  const valuable = dataRecords(tx).filter(
+    ({ database, content, isLeft }) => (database !== '' || content !== VolumeContent.OTHER) && !isLeft,
+  );
+  if (valuable.length === 0) return [];
   const [covered, users] = [new Set(tx.find('service', by.all()).map(backedUpBy)), volumeUsers(tx)];
   const repository =
     swarmRepositorySettings(tx) === undefined &&
     remedy('give the swarm a repository:', argv`swarmctl cluster backup --to restic.env --recovery-file FILE`);
-  return databases
+  return valuable
     .filter(({ volume }) => !covered.has(volume) && users.declaring(volume).length > 0)
-    .map(({ volume, database }) => ({
-      id: `no-backup:${volume}`,
+    .map((record) => ({
+      id: `no-backup:${record.volume}`,
       severity: 'note',
-      code: 'database-without-backup',
-      subject: volume,
-      what: `the ${database} database in volume ${volume} has no backup`,
+      subject: record.volume,
+      ...unprotected(record),
       why: 'no job backs up that volume, so its data would be lost with its node',
       ...remedy(repository, `give the volume the label ${BACKUP_LABEL}: "0 3 * * *" in the Compose file, and deploy`),
       sinceMs: nowMs,
       event: 'ever',
     }));
+}
+
+function unprotected({ volume, database, content }: DataRecord): Pick<Finding, 'code' | 'what'> {
+  return database === '' && content === VolumeContent.UPLOADS
+    ? { code: 'uploads-without-backup', what: `the uploads in volume ${volume} have no backup` }
+    : {
+        code: 'database-without-backup',
+        what: `the ${database || 'SQLite'} database in volume ${volume} has no backup`,
+      };
 }
 
 function lastGood({ lastSuccess }: BackupAttempts): string {

@@ -6,12 +6,14 @@ import {
   statusMs,
   TaskState,
   updatedMs,
+  type BackupTestStatus,
   type Service,
 } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
 import { by, putResource, removeResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { CRON_OF_LABEL, CRON_STOPPED_LABEL } from '../../automation/model/index.js';
 import { backedUpBy, volumeMountsOf } from './backup-job.js';
+import { testStatusOf } from './backup-tests.js';
 
 const KIND = { name: 'com.swarmkit.backup.record', description: 'The last successful run of each backup job' };
 
@@ -28,6 +30,7 @@ export interface LastBackup {
   readonly succeededMs: number | undefined;
   /** Whether the last run that has ended has failed, or was stopped. */
   readonly hasFailed: boolean;
+  readonly test: BackupTestStatus | undefined;
 }
 
 /**
@@ -45,6 +48,7 @@ export function lastBackups(tx: ReadTransaction): (volume: string) => LastBackup
           job: job.spec?.annotations?.name ?? '',
           succeededMs: succeeded?.endedMs,
           hasFailed: failed !== undefined,
+          test: testStatusOf(tx, job),
         };
       })
       .sort((a, b) => (b.succeededMs ?? 0) - (a.succeededMs ?? 0) || (a.job < b.job ? -1 : 1))[0];

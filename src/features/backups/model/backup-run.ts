@@ -20,13 +20,13 @@ import { lineageOf } from './series.js';
 import { hasOwnRepository, repositoryOfJob, usesSwarmKeys } from './swarm-repository.js';
 
 /** The variables that the leader adds to those of a job. */
-const ADDED_VARIABLE = /^BACKUP_(SWARM|KIND|DIRECTORY|PIPE|REFUSAL|AUTHOR|NO_PAUSE|FINGERPRINT)=/;
+const ADDED_VARIABLE = /^BACKUP_(SWARM|KIND|DIRECTORY|PIPE|REFUSAL|AUTHOR|NO_PAUSE|NO_PRUNE|FINGERPRINT)=/;
 
 /**
  * The task for the next run of a cron job. That of a backup job gets the program of this release, whichever release has
  * written the job. Other jobs keep their own.
  */
-export function taskOfRun(tx: ReadTransaction, job: Service, judge?: JudgeEntry): TaskSpec | undefined {
+export function taskOfRun(tx: ReadTransaction, job: Service, judge?: JudgeEntry, prunes = true): TaskSpec | undefined {
   const declared = job.spec?.task;
   const settings = backedUpBy(job) === undefined ? undefined : settingsOf(job);
   const mount = volumeMountsOf(declared).find(
@@ -48,7 +48,7 @@ export function taskOfRun(tx: ReadTransaction, job: Service, judge?: JudgeEntry)
   const fingerprint = server && serving && fingerprintOf(server, serving.spec, tx.get('node', serving.nodeId));
   const task = resticTask(
     { task: { ...repository, restart, resources } },
-    { kind: 'backup', settings, mount, swarm, isLocal, fingerprint, ...entry },
+    { kind: 'backup', settings, mount, swarm, isLocal, fingerprint, prunes, ...entry },
   );
   // A local volume brings the run to the database's node by itself.
   const nodeId = containerOfSpec(task)?.labels[BACKUP_PIPE_LABEL] && !isLocal ? serving?.nodeId : undefined;

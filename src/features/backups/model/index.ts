@@ -1,6 +1,7 @@
 export * from './backup-failures.js';
 export * from './backup-job.js';
 export * from './backup-records.js';
+export * from './backup-tests.js';
 export * from './job-settings.js';
 export * from './labels.js';
 export * from './recovery-file.js';

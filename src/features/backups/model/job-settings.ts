@@ -47,6 +47,8 @@ export interface RunSettings extends Series {
   readonly pauseMs?: number | undefined;
   /** The job's place among those that share the repository and were made together. */
   readonly turn: number;
+  /** The schedule of restore tests, or `off`. Undefined: weekly. */
+  readonly test?: string | undefined;
   /** Shell commands for the container that writes to the volume. A dump needs a load. */
   readonly dump?: string | undefined;
   readonly load?: string | undefined;
@@ -83,6 +85,7 @@ export function jobEnvironment(settings: RunSettings): Record<string, string> {
     BACKUP_CHANGING: settings.allowsChanges ? 'allow' : 'fail',
     BACKUP_TURN: `${settings.turn * TURN_SECONDS}`,
     ...(settings.pauseMs !== undefined && { BACKUP_PAUSE: `${settings.pauseMs}ms` }),
+    ...(settings.test && { BACKUP_TEST: settings.test }),
     // Nodes would take the braces of a command for a template.
     ...(dump && load && { BACKUP_DUMP: encodeURIComponent(dump) }),
     ...(load && { BACKUP_LOAD: encodeURIComponent(load) }),
@@ -101,7 +104,8 @@ export function settingsOf({ spec }: Pick<Service, 'spec'>): RunSettings | undef
   const [dump, load] = ['DUMP', 'LOAD'].map((name) => unescape(valueOf(name)) || undefined);
   const turn = Number.parseInt(valueOf('TURN'), 10) / TURN_SECONDS || 0;
   const pauseMs = pauseMsIn(valueOf('PAUSE'));
-  return { ...series, volume, keep, allowsChanges: valueOf('CHANGING') === 'allow', pauseMs, turn, dump, load };
+  const test = valueOf('TEST') || undefined;
+  return { ...series, volume, keep, allowsChanges: valueOf('CHANGING') === 'allow', pauseMs, turn, test, dump, load };
 }
 
 /** The user with whose rights a job dumps and loads. Undefined for the job of an admin, or of an earlier release. */

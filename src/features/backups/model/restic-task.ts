@@ -11,12 +11,14 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
+import { AUTOMATIC_VARIABLE } from './background-jobs.js';
 import { BACKUP_FAILURES } from './backup-failures.js';
 import { scratchServer, type DatabaseServer } from './database-server.js';
 import { DUMP_PROGRAMS, scriptOf } from './dump-programs.js';
 import { jobEnvironment, PAUSE_DEFAULT_MS, type RunSettings } from './job-settings.js';
 import { BACKUP_LOAD_LABEL, BACKUP_PAUSE_LABEL } from './labels.js';
 import { pipeParts, SCRATCH_FILES } from './pipe.js';
+import { NO_PRUNE_VARIABLE } from './pruning.js';
 import { ENTRYPOINT, RESTORE_ROOT } from './script.js';
 import { serverSettings } from './server-settings.js';
 import { shortId, type Snapshot } from './snapshots.js';
@@ -37,6 +39,8 @@ export interface Entry {
 export interface Backup extends Entry {
   readonly kind: 'backup';
   readonly settings: RunSettings;
+  /** Default: true. */
+  readonly prunes?: boolean;
   /** Has the volume's driver and options. */
   readonly mount: Mount;
   /** It and the server are absent in a stored job, whose task only an earlier leader runs as it is. */
@@ -50,6 +54,7 @@ export interface Backup extends Entry {
 /** Ends with 0 only when the volume is whole, and no server runs on it. */
 export interface Fill extends Entry {
   readonly kind: 'fill';
+  readonly isAutomatic?: boolean;
   readonly snapshot: Snapshot;
   /** Of the new volume. Its target does not matter. */
   readonly mount: Mount;
@@ -63,7 +68,7 @@ export interface Fill extends Entry {
 export type ResticAction =
   | Backup
   | Fill
-  | { readonly kind: 'snapshots' }
+  | { readonly kind: 'snapshots' | 'prune' }
   | { readonly kind: 'check'; readonly share: string };
 
 interface Parts {
@@ -82,7 +87,7 @@ export function resticTask({ task }: Repository, action: ResticAction): TaskSpec
   const { env: own = [], mounts = [], labels = {}, secrets = [], configs = [] } = containerOfSpec(task) ?? {};
   const pipe = order && pipeParts(order);
   const scratch = order?.server.case === 'scratch' ? containerOfSpec(order.server.value) : undefined;
-  const ours = Object.entries({ ...env, ...pipe?.env }).map((entry) => entry.join('='));
+  const ours = Object.entries({ ...env, ...switchesOf(action), ...pipe?.env }).map((entry) => entry.join('='));
   return withContainer(task, {
     command: ENTRYPOINT,
     args: [...args],
@@ -101,6 +106,11 @@ export function withContainer(task: TaskSpec, change: Partial<ContainerSpec>): T
     : { ...task, runtime: { case: 'container', value: { ...container, ...change } } };
 }
 
+function switchesOf(action: ResticAction): Parts['env'] {
+  if (action.kind === 'backup' && action.prunes === false) return { [NO_PRUNE_VARIABLE]: 'yes' };
+  return action.kind === 'fill' && action.isAutomatic === true ? { [AUTOMATIC_VARIABLE]: 'yes' } : {};
+}
+
 function partsOf(action: ResticAction): Parts {
   switch (action.kind) {
     case 'backup':
@@ -108,7 +118,8 @@ function partsOf(action: ResticAction): Parts {
     case 'fill':
       return fillParts(action);
     case 'snapshots':
-      return { args: ['snapshots'] };
+    case 'prune':
+      return { args: [action.kind] };
     case 'check':
       return { args: ['check', action.share] };
   }

@@ -1,5 +1,5 @@
 # Backs up and restores a volume, in a container with restic and BusyBox.
-# Arguments: backup | snapshots | restore ID PATH KIB [CHANGES] | load ID PATH KIB | check SHARE
+# Arguments: backup | snapshots | restore ID PATH KIB [CHANGES] | load ID PATH KIB | check SHARE | prune
 
 host=$BACKUP_HOST${BACKUP_SWARM:+@$BACKUP_SWARM} path=$BACKUP_PATH volume=$BACKUP_VOLUME
 keep=$BACKUP_KEEP changing=$BACKUP_CHANGING turn=$BACKUP_TURN kind=$BACKUP_KIND
@@ -45,6 +45,11 @@ backup() {
     finish_files
   fi
   expire || fail notExpired
+  [ -n "$BACKUP_NO_PRUNE" ] || locked prune --quiet || fail notExpired
+}
+
+prune() {
+  is_there || fail noRepository
   locked prune --quiet || fail notExpired
 }
 

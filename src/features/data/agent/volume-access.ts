@@ -46,6 +46,10 @@ export function volumeAccess(
       yield { case: 'volumeReport', value: reportOf(await volumes.measure(volume, signal)) };
       return;
     }
+    if (start.action.case === 'classify') {
+      yield { case: 'volumeReport', value: { content: await volumes.classify(volume, signal) } };
+      return;
+    }
     const output = new Handoff<SentPart>();
     const send = async (part: SentPart): Promise<void> => {
       if (!(await output.put(part))) throw canceled('the tunnel');
@@ -97,6 +101,7 @@ async function serve({ volume, action, image }: VolumeAccess, work: Work): Promi
     case 'pullImage':
       return report(work, await pullImage(image, action.value, work));
     case 'measure':
+    case 'classify':
       return;
     case undefined:
       throw new SwarmError(Code.UNIMPLEMENTED, 'its swarmd is too old for this: upgrade it');

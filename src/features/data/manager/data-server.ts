@@ -138,6 +138,7 @@ export class DataServer implements Component {
 
   /** Returns the volumes that it has copied. */
   async #move(wish: MoveDataRequest, life: LinkedController, tell: Tell): Promise<readonly string[]> {
+    await this.#deps.beforeMove?.(life.signal);
     await this.#untilConnected(wish.nodeId, life.signal);
     const records = this.#deps.store.view((tx) => planMove(tx, wish, this.#deps.obstacleOn));
     const volumes = records.map(({ volume }) => volume);

@@ -11,6 +11,8 @@ export interface DataDeps {
   readonly tunnels: TunnelOpener;
   /** Why the node would refuse the task even if it had its volumes. */
   readonly obstacleOn: (nodeId: string, task: Task) => string | undefined;
+  /** Frees the disk space that the leader's own work takes. */
+  readonly beforeMove?: (signal: AbortSignal) => Promise<void>;
   /** The `X-Registry-Auth` header from the swarm's login for an image, if it has one. */
   readonly loginFor: (image: string, signal: AbortSignal) => Promise<string | undefined>;
 }

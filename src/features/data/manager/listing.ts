@@ -73,6 +73,7 @@ function listed(
     ...(sight.size && { sizeBytes: sight.size.bytes, measuredAt: timestampFromMs(sight.size.atMs) }),
     sizeNote: sight.note,
     backupJob: backup?.job ?? '',
+    backupTest: backup?.test,
     hasBackupFailed: backup?.hasFailed === true,
     ...(backup?.succeededMs !== undefined && { backedUpAt: timestampFromMs(backup.succeededMs) }),
   });

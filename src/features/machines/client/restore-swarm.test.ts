@@ -34,7 +34,7 @@ describe('node add --restore', () => {
   it('makes an unlocked manager with the old flags and limited logs, and removes only the lost managers', async () => {
     const { code, err } = await fleet.run(RESTORE);
     expect(code, err).toBe(0);
-    expect(err).toMatch(/with 1 built image.*removing the lost manager lost.*data restore --stack NAME/s);
+    expect(err).toMatch(/with 1 built image.*removing the lost manager lost.*data restore --all/s);
     expect([fleet.changes, m1.flags]).toEqual([CHANGES, ['--listen-users', ':2376']]);
     expect(m1.engineConfig).toContain('max-size');
     expect(

@@ -17,6 +17,7 @@ import {
 import { Code, newId, SwarmError } from '../../../../base/index.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
 import { taskOfRun } from '../../../backups/model/backup-run.js';
+import { runPrunes } from '../../../backups/model/pruning.js';
 import { DATA_LABEL } from '../../../data/model/index.js';
 import { madeByItself, withLabels, CRON_OF_LABEL, CRON_TIME_LABEL } from '../../model/index.js';
 import type { AutomationDeps } from '../acts.js';
@@ -69,7 +70,7 @@ export function newRun(
   }
   const run = create(ServiceSchema, {
     id: newId(random),
-    spec: runSpec(runName, wanted, taskOfRun(tx, service, judgeEntry)),
+    spec: runSpec(runName, wanted, taskOfRun(tx, service, judgeEntry, runPrunes(tx, service, nowMs))),
     specVersion: {},
     jobStatus: create(JobStatusSchema, {
       jobIteration: create(VersionSchema),

@@ -16,7 +16,7 @@ begin_filling() {
   [ "$free" -ge "${2:-0}" ] || fail noRoom "it needs $(($2 / 1024)) MiB, and $((free / 1024)) MiB are free"
   is_there || fail noRepository
   lock=--retry-lock=12h
-  run timeout $lock_seconds restic "$lock" cat config >/dev/null || lock=--no-lock
+  [ -z "$BACKUP_AUTOMATIC" ] && run timeout $lock_seconds restic "$lock" cat config >/dev/null || lock=--no-lock
 }
 
 restore() {

@@ -1,0 +1,50 @@
+import { nameOf, stackOf, type DataVolume, type Service } from '../../../api/index.js';
+import { Code, SwarmError } from '../../../base/index.js';
+import type { Connection } from '../../connection.js';
+import { listVolumes } from '../../data/client/volumes.js';
+import { isDeclared, isVolumeName, mountsVolume } from '../../data/model/index.js';
+import { backedUpBy, BACKUP_LABEL, volumeMountsOf } from '../model/index.js';
+import { mountOf } from './repository.js';
+
+/** The volumes of a stack that have a backup job, in or outside the stack, and the writable ones that have none. */
+export async function backupsOfStack(
+  { control, call }: Connection,
+  stack: string,
+): Promise<{ readonly covered: readonly string[]; readonly uncovered: readonly string[] }> {
+  const { services } = await control.listServices({}, call);
+  const own = services.filter((service) => isDeclared(service) && stackOf(service.spec) === stack);
+  if (own.length === 0) throw new SwarmError(Code.NOT_FOUND, `there is no stack ${stack}: see swarmctl stack ls`);
+  const isMounted = (volume: string): boolean =>
+    own.some((one) => mountsVolume(one, volume) || mountOf(one, volume) !== undefined);
+  const covered = sorted(services.flatMap((job) => backedUpBy(job) ?? []).filter(isMounted));
+  if (covered.length === 0) {
+    const remedy = `give its volumes the label ${BACKUP_LABEL}: "0 3 * * *", and deploy`;
+    throw new SwarmError(Code.NOT_FOUND, `no volume of stack ${stack} has a backup job: ${remedy}`);
+  }
+  return { covered, uncovered: sorted(own.flatMap(writtenVolumes).filter((volume) => !covered.includes(volume))) };
+}
+
+/** The stacks that mount recorded volumes, and the volumes that only services outside all stacks mount. */
+export async function stacksWithVolumes(
+  connection: Connection,
+): Promise<{ readonly stacks: readonly string[]; readonly others: readonly DataVolume[] }> {
+  const volumes = await listVolumes(connection, false);
+  const { services } = await connection.control.listServices({}, connection.call);
+  const stacks = new Map(services.map((service) => [nameOf(service), stackOf(service.spec)]));
+  const stacksOf = (volume: DataVolume) => volume.services.flatMap((name) => stacks.get(name) ?? []);
+  return {
+    stacks: sorted(volumes.flatMap(stacksOf)),
+    others: volumes.filter((volume) => volume.services.length > 0 && stacksOf(volume).length === 0),
+  };
+}
+
+function writtenVolumes({ spec }: Service): readonly string[] {
+  if (backedUpBy({ spec }) !== undefined) return [];
+  return volumeMountsOf(spec?.task).flatMap(({ source, readonly }) =>
+    readonly || !isVolumeName(source) ? [] : source,
+  );
+}
+
+function sorted(names: readonly string[]): readonly string[] {
+  return [...new Set(names)].sort();
+}

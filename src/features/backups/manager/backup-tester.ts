@@ -1,0 +1,248 @@
+import {
+  BackupTestResult_Kind,
+  create,
+  RestoreMethod,
+  RestoreMode,
+  RestoreRequestSchema,
+  type BackupTests,
+  type ReportUsageRequest,
+  type Restore,
+  type RestoreRequest,
+  type VolumeReport,
+} from '../../../api/index.js';
+import { argv, commandLine, refusal, sleep, within, type Component } from '../../../base/index.js';
+import { runReconciler, type ReadTransaction, type Reconciler, type WriteTransaction } from '../../../store/index.js';
+import { isNodeLost, nodeName } from '../../data/manager/index.js';
+import { scratchName, tasksOfVolume } from '../../data/model/index.js';
+import {
+  allTests,
+  backedUpBy,
+  putTests,
+  removeTests,
+  settingsOf,
+  TESTS_KIND,
+  TESTS_OFF,
+  testsOf,
+} from '../model/index.js';
+import type { RestoreDeps } from './restore-jobs.js';
+import { RestorePlanner } from './restore-plan.js';
+import { isUnderWay, placeOf, putRestore, restores } from './restore-records.js';
+import { afterAttempt, takesOwnBackup, withRefusal } from './test-results.js';
+import {
+  candidateFor,
+  needsOf,
+  nextTest,
+  nodeObstacle,
+  otherWork,
+  RESERVE,
+  shortage,
+  testableJobs,
+  type Candidate,
+  type Resources,
+} from './test-rules.js';
+
+/** Time between two looks for a test that is due, and at one that runs. */
+const LOOK_MS = { idle: 30_000, testing: 1_000 };
+
+/** A test may take as long as a backup. `preparation` includes the pull of an image, or a look at every file. */
+const TIMEOUT_MS = { test: 12 * 3_600_000, preparation: 15 * 60_000, report: 15_000, cleanUp: 60_000 };
+
+/** No test starts for this long after a user has begun a restore or a move, which is only stored after its checks. */
+const PAUSE_MS = 10 * 60_000;
+
+const METHODS = {
+  [BackupTestResult_Kind.NONE]: RestoreMethod.UNSPECIFIED,
+  [BackupTestResult_Kind.FILES]: RestoreMethod.FILES,
+  [BackupTestResult_Kind.DUMP]: RestoreMethod.DUMP,
+};
+
+export interface TesterDeps extends RestoreDeps {
+  /** The node's last report. The first one comes some seconds after the first call. */
+  readonly usageOf: (nodeId: string) => ReportUsageRequest | undefined;
+}
+
+/** Starts the automatic restore tests, one at a time, and stops one that gets in the way. The restorer runs them. */
+export class BackupTester implements Component {
+  #pausedUntilMs = 0;
+  #watched = { id: '', sinceMs: 0 };
+
+  constructor(
+    private readonly deps: TesterDeps,
+    private readonly start: (tx: WriteTransaction, plan: Restore) => void,
+  ) {}
+
+  run(signal: AbortSignal): Promise<void> {
+    const leaderSinceMs = this.deps.clock.nowMs();
+    const reconciler: Reconciler = {
+      tables: ['resource', 'service'],
+      filter: ({ table, object }) =>
+        table === 'service'
+          ? backedUpBy(object) !== undefined
+          : table === 'resource' && object.kind === TESTS_KIND.name,
+      observe: () => undefined,
+      act: () => this.#look(leaderSinceMs, signal),
+    };
+    return runReconciler(() => reconciler, this.deps, signal);
+  }
+
+  async request(volume: string): Promise<void> {
+    if (this.deps.store.view((tx) => candidateFor(tx, volume)) === undefined) {
+      throw refusal(
+        `volume ${volume} has no backup to test: make one with ${commandLine(argv`swarmctl data backup ${volume}`)}`,
+      );
+    }
+    this.#pausedUntilMs = 0;
+    await this.#change(volume, (tests) => ({ ...tests, isRequested: true }));
+  }
+
+  /** Stops the test that runs, and waits until its disk space is free again. */
+  async giveWay(to: string, signal: AbortSignal): Promise<void> {
+    const { store, clock } = this.deps;
+    this.#pausedUntilMs = clock.monotonicMs() + PAUSE_MS;
+    const endMs = clock.monotonicMs() + TIMEOUT_MS.cleanUp;
+    while (store.view(currentTest) !== undefined && clock.monotonicMs() < endMs) {
+      await this.#cancel(`it gave way to ${to}`);
+      await sleep(clock, LOOK_MS.testing, signal);
+    }
+  }
+
+  /** A user's test that cannot be planned has failed too, unless the user's flags or the node can be the cause. */
+  async noteRefusal(request: RestoreRequest, error: unknown): Promise<void> {
+    const { store, clock } = this.deps;
+    const [volume = '', ...others] = request.volumes;
+    const isPlain = takesOwnBackup(request) && request.nodeId === '' && request.method === RestoreMethod.UNSPECIFIED;
+    if (request.mode !== RestoreMode.TEST || !isPlain || others.length > 0) return;
+    if (store.view((tx) => nodeObstacle(tx, candidateFor(tx, volume)?.nodeId ?? '')) !== undefined) return;
+    await this.#change(volume, (tests) => withRefusal(tests, BackupTestResult_Kind.NONE, error, clock.nowMs()));
+  }
+
+  async #look(leaderSinceMs: number, signal: AbortSignal): Promise<number | undefined> {
+    const { store, clock } = this.deps;
+    const [jobs, current] = [store.view(testableJobs), store.view(currentTest)];
+    for (const { volume } of store.view(allTests)) {
+      if (!jobs.has(volume)) await store.update((tx) => removeTests(tx, volume));
+    }
+    if (current === undefined) {
+      if (jobs.size === 0) return undefined;
+      const next = this.#isPaused ? undefined : store.view((tx) => nextTest(tx, clock.nowMs(), leaderSinceMs));
+      if (next === undefined) return clock.monotonicMs() + LOOK_MS.idle;
+      await this.#begin(next, signal);
+    } else if (isUnderWay(current)) {
+      const reason = await this.#reasonToStop(current, signal);
+      if (reason !== undefined) await this.#cancel(reason);
+    }
+    return clock.monotonicMs() + LOOK_MS.testing;
+  }
+
+  async #begin({ tests: { volume, remaining }, nodeId }: Candidate, signal: AbortSignal): Promise<void> {
+    const { store, clock, log } = this.deps;
+    const request = create(RestoreRequestSchema, {
+      volumes: [volume],
+      mode: RestoreMode.TEST,
+      method: METHODS[remaining],
+      nodeId,
+      isAutomatic: true,
+    });
+    const obstacle = (): string | undefined => store.view((tx) => nodeObstacle(tx, nodeId));
+    let postponed: string | undefined;
+    try {
+      postponed = obstacle() ?? (await this.#planAndStart(volume, request, signal));
+    } catch (error) {
+      signal.throwIfAborted();
+      postponed = obstacle();
+      const failed = (tests: BackupTests) =>
+        afterAttempt(withRefusal(tests, remaining, error, clock.nowMs()), clock.nowMs());
+      if (postponed === undefined) return this.#change(volume, failed);
+    }
+    if (postponed === undefined) return;
+    log.info({ volume, reason: postponed }, 'postponed a restore test');
+    await this.#change(volume, (tests) => afterAttempt(tests, clock.nowMs(), postponed));
+  }
+
+  /** Returns why the test is postponed, if it is. */
+  async #planAndStart(volume: string, request: RestoreRequest, signal: AbortSignal): Promise<string | undefined> {
+    const [{ store, clock, usageOf }, { nodeId }] = [this.deps, request];
+    const node = store.view((tx) => nodeName(tx, nodeId));
+    const { restore } = await within(clock, TIMEOUT_MS.preparation, signal, (limited) =>
+      new RestorePlanner(request, this.deps, limited).run(),
+    );
+    const live = await this.#measure(nodeId, volume, TIMEOUT_MS.preparation, signal);
+    if (live === undefined) return `node ${node} did not report its free space`;
+    for (let ms = 0; ms < TIMEOUT_MS.report && usageOf(nodeId) === undefined; ms += LOOK_MS.testing) {
+      await sleep(clock, LOOK_MS.testing, signal);
+    }
+    const [usage, users] = [usageOf(nodeId), store.view((tx) => tasksOfVolume(tx, volume))];
+    const servers = usage?.tasks.filter(({ taskId }) => users.some(({ id }) => id === taskId)) ?? [];
+    const serverBytes = Math.max(0, ...servers.map(({ memoryBytes }) => Number(memoryBytes)));
+    const lack = shortage(node, freeResources(live, usage), needsOf(restore, live, serverBytes));
+    if (lack !== undefined) return lack;
+    return store.update((tx) => {
+      const work = otherWork(tx, nodeId) ?? (this.#isPaused ? 'a restore or a move' : undefined);
+      // As it counts as reported, no user's command follows it, also under an earlier leader.
+      if (work === undefined) this.start(tx, { ...restore, isReported: true });
+      return work && `it gave way to ${work}`;
+    });
+  }
+
+  async #reasonToStop({ id, request }: Restore, signal: AbortSignal): Promise<string | undefined> {
+    const { store, clock, usageOf } = this.deps;
+    const [volume = '', nodeId = ''] = [request?.volumes[0], request?.nodeId];
+    if (this.#watched.id !== id) this.#watched = { id, sinceMs: clock.monotonicMs() };
+    if (clock.monotonicMs() > this.#watched.sinceMs + TIMEOUT_MS.test) return 'it took more than 12 hours';
+    const work = store.view((tx) => otherWork(tx, nodeId));
+    if (work !== undefined) return `it gave way to ${work}`;
+    if (!store.view((tx) => isWanted(tx, volume))) return 'tests were turned off';
+    // No volume has this name, so the node counts no files.
+    const disk = await this.#measure(nodeId, scratchName(volume, 'none'), TIMEOUT_MS.report, signal);
+    const node = store.view((tx) => nodeName(tx, nodeId));
+    return disk && shortage(node, freeResources(disk, usageOf(nodeId)), RESERVE);
+  }
+
+  /** Undefined if the node does not answer. */
+  #measure(nodeId: string, volume: string, timeoutMs: number, signal: AbortSignal): Promise<VolumeReport | undefined> {
+    const { clock, replacer } = this.deps;
+    const ask = (limited: AbortSignal) => replacer.on(nodeId, volume, limited).ask({ case: 'measure', value: true });
+    return within(clock, timeoutMs, signal, ask).catch(() => {
+      signal.throwIfAborted();
+      return undefined;
+    });
+  }
+
+  #cancel(cancelReason: string): Promise<void> {
+    return this.deps.store.update((tx) => {
+      const test = currentTest(tx);
+      if (test === undefined || !isUnderWay(test) || test.isCancelled) return;
+      putRestore(tx, this.deps.random, { ...test, isCancelled: true, cancelReason });
+    });
+  }
+
+  #change(volume: string, change: (tests: BackupTests) => BackupTests): Promise<void> {
+    return this.deps.store.update((tx) => putTests(tx, this.deps.random, change(testsOf(tx, volume))));
+  }
+
+  get #isPaused(): boolean {
+    return this.deps.clock.monotonicMs() < this.#pausedUntilMs;
+  }
+}
+
+/** The automatic test that runs, or else one whose scratch volume is being removed. */
+function currentTest(tx: ReadTransaction): Restore | undefined {
+  const tests = restores(tx).filter(({ request }) => request?.isAutomatic === true);
+  const isCleaning = ({ volumes, obstacle }: Restore): boolean =>
+    obstacle === '' && volumes.some((one) => one.hasScratch && !isNodeLost(tx, placeOf(one).nodeId));
+  return tests.find(isUnderWay) ?? tests.find(isCleaning);
+}
+
+function isWanted(tx: ReadTransaction, volume: string): boolean {
+  const job = testableJobs(tx).get(volume);
+  return job !== undefined && (settingsOf(job)?.test !== TESTS_OFF || testsOf(tx, volume).isRequested);
+}
+
+function freeResources({ freeBytes, freeInodes }: VolumeReport, usage: ReportUsageRequest | undefined): Resources {
+  const { memoryBytesTotal = 0n, memoryBytes = 0n } = usage?.machine ?? {};
+  return {
+    diskBytes: Number(freeBytes ?? Infinity),
+    inodes: Number(freeInodes ?? Infinity),
+    memoryBytes: memoryBytesTotal === 0n ? Infinity : Number(memoryBytesTotal - memoryBytes),
+  };
+}

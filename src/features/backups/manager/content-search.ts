@@ -1,0 +1,72 @@
+import type { DataRecord } from '../../../api/index.js';
+import { backOffMs, within, type Component } from '../../../base/index.js';
+import { by, runReconciler, type ReadTransaction, type Reconciler } from '../../../store/index.js';
+import { isNodeLost } from '../../data/manager/index.js';
+import { DATA_KIND, dataRecord, dataRecords, isMoving, putDataRecord } from '../../data/model/index.js';
+import { backedUpBy } from '../model/index.js';
+import type { RestoreDeps } from './restore-jobs.js';
+
+/** Most applications create their database soon after their first start, so the first searches follow quickly. */
+const PERIOD = { factorMs: 5 * 60_000, maxMs: 24 * 3_600_000 };
+
+const ANSWER_MS = 60_000;
+
+/** Asks nodes whether the volumes without a backup job hold SQLite databases or uploads, and records that. */
+export class ContentSearch implements Component {
+  #planned = new Map<string, { count: number; atMs: number }>();
+  #lookMs = 0;
+
+  constructor(private readonly deps: RestoreDeps) {}
+
+  run(signal: AbortSignal): Promise<void> {
+    const reconciler: Reconciler = {
+      tables: ['resource'],
+      filter: ({ kind, table, object }) => kind === 'create' && table === 'resource' && object.kind === DATA_KIND,
+      observe: () => undefined,
+      act: () => this.#look(signal),
+    };
+    return runReconciler(() => reconciler, this.deps, signal);
+  }
+
+  async #look(signal: AbortSignal): Promise<number | undefined> {
+    const { store, clock } = this.deps;
+    if (clock.monotonicMs() < this.#lookMs) return this.#lookMs;
+    if (store.view(dataRecords).length === 0) return undefined;
+    const before = this.#planned;
+    this.#planned = new Map();
+    for (const record of store.view(unprotectedVolumes)) {
+      let plan = before.get(record.volume) ?? this.#plan(1);
+      if (clock.monotonicMs() >= plan.atMs) {
+        await this.#search(record, signal);
+        plan = this.#plan(plan.count + 1);
+      }
+      this.#planned.set(record.volume, plan);
+    }
+    return (this.#lookMs = clock.monotonicMs() + PERIOD.factorMs);
+  }
+
+  #plan(count: number) {
+    return { count, atMs: this.deps.clock.monotonicMs() + backOffMs(count, PERIOD) };
+  }
+
+  async #search({ volume, nodeId }: DataRecord, signal: AbortSignal): Promise<void> {
+    const { store, clock, random, replacer } = this.deps;
+    const ask = (limited: AbortSignal) => replacer.on(nodeId, volume, limited).ask({ case: 'classify', value: true });
+    // Stock and older nodes refuse.
+    const report = await within(clock, ANSWER_MS, signal, ask).catch(() => undefined);
+    signal.throwIfAborted();
+    if (report === undefined) return;
+    await store.update((tx) => {
+      const record = dataRecord(tx, volume);
+      if (record?.nodeId !== nodeId || isMoving(record) || record.content === report.content) return;
+      putDataRecord(tx, random, { ...record, content: report.content });
+    });
+  }
+}
+
+function unprotectedVolumes(tx: ReadTransaction): readonly DataRecord[] {
+  const covered = new Set(tx.find('service', by.all()).map(backedUpBy));
+  return dataRecords(tx).filter(
+    ({ volume, database, nodeId }) => database === '' && !covered.has(volume) && !isNodeLost(tx, nodeId),
+  );
+}

@@ -1,0 +1,101 @@
+import {
+  BackupTestResult_Kind,
+  BackupTestResultSchema,
+  create,
+  hasFailed,
+  msFromTimestamp,
+  Restore_State,
+  RestoreMethod,
+  RestoreMode,
+  taskReason,
+  textMask,
+  timestampFromMs,
+  type BackupSnapshot,
+  type BackupTestResult,
+  type BackupTests,
+  type Restore,
+  type RestoredVolume,
+  type RestoreRequest,
+} from '../../../api/index.js';
+import { errorText, oneLine, type Random } from '../../../base/index.js';
+import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { nodeTrouble } from '../../data/model/index.js';
+import { BACKUP_FAILURES, backupFailureOf, lastFailure, putTests, testsOf } from '../model/index.js';
+
+const { NONE, FILES, DUMP } = BackupTestResult_Kind;
+
+/** These are about the node, and say nothing about the backup. */
+const INCONCLUSIVE: readonly unknown[] = [BACKUP_FAILURES.noRoom, BACKUP_FAILURES.oldNode];
+
+/** Whether the request takes the backup that a restore after a loss would take. */
+export function takesOwnBackup({ snapshot, from, repository }: RestoreRequest): boolean {
+  return (snapshot ?? 'latest') === 'latest' && from === undefined && repository === undefined;
+}
+
+/** Records what a restore that has just ended has shown about the backups of its volumes. */
+export function recordResults(tx: WriteTransaction, random: Random, restore: Restore): void {
+  const { request } = restore;
+  if (request === undefined || !takesOwnBackup(request)) return;
+  for (const one of restore.volumes.filter(({ snapshot }) => snapshot !== undefined)) {
+    const before = testsOf(tx, one.place?.volume ?? '');
+    const outcome = outcomeOf(tx, restore, one);
+    let tests = typeof outcome === 'string' ? before : withResult(before, outcome, kindOf(one.alternative));
+    if (request.isAutomatic && request.volumes.includes(tests.volume)) {
+      const postponed = typeof outcome === 'string' ? outcome : '';
+      const remaining =
+        postponed === '' && request.method === RestoreMethod.UNSPECIFIED ? kindOf(one.alternative) : NONE;
+      tests =
+        remaining === NONE ? afterAttempt(tests, msFromTimestamp(restore.endedAt), postponed) : { ...tests, remaining };
+    }
+    if (tests !== before) putTests(tx, random, tests);
+  }
+}
+
+/** After a test for which no plan could be made. */
+export function withRefusal(
+  tests: BackupTests,
+  kind: BackupTestResult_Kind,
+  cause: unknown,
+  nowMs: number,
+): BackupTests {
+  const error = textMask([])(oneLine(errorText(cause)));
+  return withResult(tests, create(BackupTestResultSchema, { kind, error, endedAt: timestampFromMs(nowMs) }), NONE);
+}
+
+/** Ends an automatic test. */
+export function afterAttempt(tests: BackupTests, nowMs: number, postponed = ''): BackupTests {
+  const setbacks = postponed === '' && lastFailure(tests) === undefined ? 0 : tests.setbacks + 1;
+  return { ...tests, attemptedAt: timestampFromMs(nowMs), postponed, setbacks, remaining: NONE, isRequested: false };
+}
+
+/** A success ends every failure but that of the backup's other snapshot, if it still has one. */
+function withResult(tests: BackupTests, result: BackupTestResult, other: BackupTestResult_Kind): BackupTests {
+  if (result.error !== '')
+    return { ...tests, results: [...tests.results.filter(({ kind }) => kind !== result.kind), result] };
+  const kept = tests.results.filter(({ kind }) => kind === other && kind !== NONE);
+  return { ...tests, results: [...kept, result], restoredAt: result.endedAt };
+}
+
+/** The result for one volume, or why there is none. */
+function outcomeOf(tx: ReadTransaction, restore: Restore, one: RestoredVolume): BackupTestResult | string {
+  const { state, endedAt, errorLines, request } = restore;
+  const result = create(BackupTestResultSchema, {
+    kind: kindOf(one.snapshot),
+    snapshotId: one.snapshot?.id ?? '',
+    endedAt,
+  });
+  if (state === Restore_State.DONE) return result;
+  if (restore.isCancelled) return restore.cancelReason || 'it was cancelled';
+  const trouble = nodeTrouble(tx.get('node', one.place?.nodeId ?? ''));
+  if (trouble !== undefined) return `node ${one.nodeName} was ${trouble}`;
+  const task = one.jobId === '' ? undefined : tx.find('task', by.service(one.jobId)).find(hasFailed);
+  if (task === undefined || request?.mode !== RestoreMode.TEST) return 'its job could not start, or was stopped';
+  const known = backupFailureOf(task);
+  const error = known?.why ?? (textMask([task.spec], task.spec)(oneLine(taskReason(task))) || 'its task has failed');
+  return INCONCLUSIVE.includes(known) ? error : { ...result, error, errorLines };
+}
+
+function kindOf(snapshot: BackupSnapshot | undefined): BackupTestResult_Kind {
+  if (snapshot === undefined) return NONE;
+  return snapshot.kind === 'files' ? FILES : DUMP;
+}

@@ -1,0 +1,173 @@
+import {
+  BackupTestResult_Kind,
+  createdMs,
+  isOnNode,
+  msFromTimestamp,
+  type BackupTests,
+  type Restore,
+  type Service,
+  type VolumeReport,
+} from '../../../api/index.js';
+import { compareTexts, humanSize } from '../../../base/index.js';
+import { COMPOSE_ABILITY, hasAbility } from '../../../specs/abilities.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import {
+  cronProblem,
+  cronSettings,
+  nextTime,
+  parseSchedule,
+  runsOf,
+  scheduleProblem,
+} from '../../automation/manager/index.js';
+import { isHeld } from '../../automation/model/index.js';
+import { isNodeLost, nodeName } from '../../data/manager/index.js';
+import { byLastUse, dataRecord, dataRecords, nodeTrouble } from '../../data/model/index.js';
+import { allDeployments, isInTheWay } from '../../deployments/model/index.js';
+import { resticActionOf } from '../model/background-jobs.js';
+import { backedUpBy, backupsBy, jobOfVolume, lastFailure, settingsOf, TESTS_OFF, testsOf } from '../model/index.js';
+import { taskPrunes } from '../model/pruning.js';
+import { isUnderWay, restores } from './restore-records.js';
+
+const HOUR_MS = 3_600_000;
+const PERIOD_MS = 7 * 24 * HOUR_MS;
+
+/** The first test waits until the job and the leader are this old. Until then, people are still setting up or upgrading. */
+const SETTLING_MS = HOUR_MS / 2;
+
+/** Downloads can cost money, so the delay grows quickly. */
+const RETRY = { firstMs: HOUR_MS, factor: 4 };
+
+const [MIB, GIB] = [2 ** 20, 2 ** 30];
+
+/** What a test takes, or what a node has free. Infinity stands for an amount that the node does not report. */
+export interface Resources {
+  readonly diskBytes: number;
+  readonly inodes: number;
+  readonly memoryBytes: number;
+}
+
+/** A test stops when less is free. A disk can count as full below 2 GiB, and its node then takes no new tasks. */
+export const RESERVE: Resources = { diskBytes: 3 * GIB, inodes: 10_000, memoryBytes: 128 * MIB };
+
+/** For restic and its cache, and for the logs that a database writes while it loads. */
+const OVERHEAD = { factor: 1.25, diskBytes: GIB, memoryBytes: 128 * MIB };
+
+/** Beyond this, the memory of a database is taken to be a cache, unless it keeps all its data there. */
+const SERVER_BYTES_MAX = GIB;
+
+export interface Candidate {
+  readonly job: Service;
+  readonly tests: BackupTests;
+  /** Where its backups run. Empty if that is unknown. */
+  readonly nodeId: string;
+}
+
+/** The jobs whose backups the swarm can restore, by volume. */
+export function testableJobs(tx: ReadTransaction): ReadonlyMap<string, Service> {
+  const jobs = new Map<string, Service>();
+  for (const [volume, own] of Map.groupBy(tx.find('service', by.all()), backedUpBy)) {
+    const job = volume === undefined ? undefined : jobOfVolume(own, volume);
+    if (volume !== undefined && job !== undefined && settingsOf(job) !== undefined) jobs.set(volume, job);
+  }
+  return jobs;
+}
+
+/** Undefined until a job has backed the volume up. */
+export function candidateFor(
+  tx: ReadTransaction,
+  volume: string,
+  job = testableJobs(tx).get(volume),
+): Candidate | undefined {
+  if (job === undefined || backupsBy(tx, job).succeeded === undefined) return undefined;
+  const tasks = runsOf(tx, job.spec?.annotations?.name ?? '').flatMap(({ id }) => tx.find('task', by.service(id)));
+  return { job, tests: testsOf(tx, volume), nodeId: (dataRecord(tx, volume) ?? byLastUse(tasks)[0])?.nodeId ?? '' };
+}
+
+/** The test that has been due longest, of those that need not wait. */
+export function nextTest(tx: ReadTransaction, nowMs: number, leaderSinceMs: number): Candidate | undefined {
+  const isOnHold = isHeld(tx.find('cluster', by.all())[0]);
+  return [...testableJobs(tx)]
+    .map(([volume, job]) => ({ volume, job, atMs: dueMs(job, testsOf(tx, volume), leaderSinceMs) }))
+    .filter(({ atMs }) => atMs <= nowMs)
+    .sort((a, b) => a.atMs - b.atMs || compareTexts(a.volume, b.volume))
+    .flatMap(({ volume, job }) => candidateFor(tx, volume, job) ?? [])
+    .filter(
+      ({ tests, nodeId }) =>
+        (!isOnHold || tests.isRequested) && nodeTrouble(tx.get('node', nodeId)) !== 'not connected',
+    )
+    .find(({ nodeId }) => otherWork(tx, nodeId) === undefined);
+}
+
+function dueMs(job: Service, tests: BackupTests, leaderSinceMs: number): number {
+  const schedule = settingsOf(job)?.test;
+  if (tests.isRequested) return 0;
+  if (schedule === TESTS_OFF) return Infinity;
+  if (tests.remaining !== BackupTestResult_Kind.NONE) return 0;
+  const lastMs = msFromTimestamp(tests.attemptedAt);
+  const scheduledMs = nextScheduled(job, schedule, lastMs || createdMs(job));
+  if (lastMs === 0) return Math.min(scheduledMs ?? Infinity, Math.max(createdMs(job), leaderSinceMs) + SETTLING_MS);
+  const [regularMs, failure] = [scheduledMs ?? lastMs + PERIOD_MS, lastFailure(tests)];
+  if (failure === undefined && tests.postponed === '') return regularMs;
+  const delayMs = RETRY.firstMs * RETRY.factor ** Math.max(0, tests.setbacks - 1);
+  return Math.min(regularMs, Math.max(lastMs, msFromTimestamp(failure?.endedAt)) + delayMs);
+}
+
+/** In the time zone of the job. Undefined without a valid schedule. */
+function nextScheduled({ spec }: Service, schedule: string | undefined, afterMs: number): number | undefined {
+  if (schedule === undefined || (scheduleProblem(schedule) ?? cronProblem(spec)) !== undefined) return undefined;
+  const zone = cronSettings(spec)?.zone;
+  return zone && (nextTime(parseSchedule(schedule), zone, afterMs) ?? Infinity);
+}
+
+/** What a test on this node has to give way to, such as `a backup`. */
+export function otherWork(tx: ReadTransaction, nodeId: string): string | undefined {
+  if (restores(tx).some((one) => isUnderWay(one) && one.request?.isAutomatic !== true)) return 'a restore';
+  if (dataRecords(tx).some(({ movingTo }) => movingTo !== '')) return 'a move';
+  if (allDeployments(tx).some(isInTheWay)) return 'a deployment';
+  const tasks = tx
+    .find('service', by.all())
+    .flatMap(({ id, spec }) => (resticActionOf(spec?.task) === undefined ? [] : tx.find('task', by.service(id))))
+    .filter((task) => isOnNode(task) && !isNodeLost(tx, task.nodeId));
+  if (tasks.some((task) => task.nodeId === nodeId && resticActionOf(task.spec) === 'backup')) return 'a backup';
+  // A test holds no lock, so a prune on any node could remove what it reads.
+  return tasks.some(({ spec }) => taskPrunes(spec)) ? 'a prune' : undefined;
+}
+
+export function nodeObstacle(tx: ReadTransaction, nodeId: string): string | undefined {
+  if (nodeId === '') return 'the node of its last backup is unknown';
+  const node = tx.get('node', nodeId);
+  const trouble = nodeTrouble(node);
+  if (node === undefined || trouble !== undefined) return `node ${nodeName(tx, nodeId)} was ${trouble}`;
+  return hasAbility(node, COMPOSE_ABILITY)
+    ? undefined
+    : `node ${nodeName(tx, nodeId)} runs stock Docker or an older swarmd`;
+}
+
+/**
+ * What must be free before a test starts. A dump is much smaller than its database, so the volume in use counts too.
+ * @param serverBytes the memory of the tasks that use the volume. The test of a database starts a second such server.
+ */
+export function needsOf({ volumes }: Restore, live: VolumeReport, serverBytes: number): Resources {
+  const snapshots = volumes.flatMap(({ snapshot }) => snapshot ?? []);
+  const total = (field: 'roomBytes' | 'files'): number => snapshots.reduce((sum, one) => sum + one[field], 0);
+  const startsServer = snapshots.some(({ kind, fingerprint }) => kind !== 'files' || fingerprint !== '');
+  const limit = snapshots.some(({ kind }) => kind === 'redis') ? Infinity : SERVER_BYTES_MAX;
+  const bytes = Math.max(total('roomBytes'), Number(live.usedBytes ?? 0n));
+  const memoryBytes = startsServer ? Math.min(serverBytes, limit) : 0;
+  return {
+    diskBytes: RESERVE.diskBytes + OVERHEAD.diskBytes + OVERHEAD.factor * bytes,
+    inodes: RESERVE.inodes + Math.max(total('files'), Number(live.inodes ?? 0n)),
+    memoryBytes: RESERVE.memoryBytes + OVERHEAD.memoryBytes + memoryBytes,
+  };
+}
+
+export function shortage(node: string, free: Resources, needed: Resources): string | undefined {
+  const size = (bytes: number): string => humanSize(BigInt(Math.ceil(bytes)));
+  if (free.diskBytes === Infinity) return `swarmd on ${node} cannot measure the free space of its engine`;
+  if (free.diskBytes < needed.diskBytes) {
+    return `${node} had ${size(free.diskBytes)} of free space, and the test needs ${size(needed.diskBytes)}`;
+  }
+  if (free.inodes < needed.inodes) return `${node} had ${free.inodes} free inodes, and the test needs ${needed.inodes}`;
+  if (free.memoryBytes >= needed.memoryBytes) return undefined;
+  return `${node} had ${size(free.memoryBytes)} of free memory, and the test needs ${size(needed.memoryBytes)}`;
+}

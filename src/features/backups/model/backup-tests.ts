@@ -1,0 +1,63 @@
+import {
+  BackupTestsSchema,
+  BackupTestStatusSchema,
+  create,
+  recordKind,
+  withCaseKept,
+  type BackupTestResult,
+  type BackupTests,
+  type BackupTestStatus,
+  type Service,
+} from '../../../api/index.js';
+import type { Random } from '../../../base/index.js';
+import { by, putResource, removeResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { settingsOf } from './job-settings.js';
+
+export const TESTS_KIND = { name: 'com.swarmkit.backup.tests', description: 'The results of restore tests' };
+
+/** In place of a schedule. */
+export const TESTS_OFF = 'off';
+
+const nameFor = (volume: string): string => `${TESTS_KIND.name}/${withCaseKept(volume)}`;
+
+const { resourceOf, recordIn } = recordKind(TESTS_KIND.name, BackupTestsSchema, ({ volume }) => ({
+  name: nameFor(volume),
+}));
+
+export function testsOf(tx: ReadTransaction, volume: string): BackupTests {
+  const [resource] = tx.find('resource', by.name(nameFor(volume)));
+  return (resource && recordIn(resource)) ?? create(BackupTestsSchema, { volume });
+}
+
+export function allTests(tx: ReadTransaction): readonly BackupTests[] {
+  return tx.find('resource', by.resourceKind(TESTS_KIND.name)).flatMap((resource) => recordIn(resource) ?? []);
+}
+
+export function putTests(tx: WriteTransaction, random: Random, tests: BackupTests): void {
+  putResource(tx, random, TESTS_KIND, resourceOf(tests));
+}
+
+export function removeTests(tx: WriteTransaction, volume: string): void {
+  removeResource(tx, nameFor(volume));
+}
+
+export function lastFailure({ results }: BackupTests): BackupTestResult | undefined {
+  return results.findLast(({ error }) => error !== '');
+}
+
+/** Undefined for a job with a program of the user's own. */
+export function testStatusOf(tx: ReadTransaction, job: Service): BackupTestStatus | undefined {
+  const settings = settingsOf(job);
+  if (settings === undefined) return undefined;
+  const tests = testsOf(tx, settings.volume);
+  const { restoredAt, postponed, isRequested } = tests;
+  const [hasFailed, isOff] = [lastFailure(tests) !== undefined, settings.test === TESTS_OFF];
+  return create(BackupTestStatusSchema, { restoredAt, postponed, isRequested, hasFailed, isOff });
+}
+
+/** How the last test of this snapshot has ended; empty if that is not recorded. */
+export function verdictOn(snapshotId: string, tests: readonly BackupTests[]): 'passed' | 'failed' | '' {
+  const result = tests.flatMap(({ results }) => results).find((one) => one.snapshotId === snapshotId);
+  if (result === undefined) return '';
+  return result.error === '' ? 'passed' : 'failed';
+}
