@@ -1,9 +1,22 @@
 import { describe, expect, it } from 'vitest';
 
-import { containerOfSpec, type Task } from '../../src/api/index.js';
+import {
+  containerOfSpec,
+  create,
+  Deployments,
+  NAMESPACE_LABEL,
+  RestoreSchema,
+  ServiceSpecSchema,
+  VolumeReportSchema,
+  type Task,
+} from '../../src/api/index.js';
+import { NEVER } from '../../src/base/index.js';
 import { isUnderWay, restores } from '../../src/features/backups/manager/restore-records.js';
+import { needsOf, shortage } from '../../src/features/backups/manager/test-rules.js';
 import { BACKUP_FAILURES, testsOf } from '../../src/features/backups/model/index.js';
 import { taskPrunes } from '../../src/features/backups/model/pruning.js';
+import { createClient } from '../../src/rpc/index.js';
+import { CONTROL_SOCKET } from '../../src/sim/machine.js';
 import { operated } from './operated-swarm.js';
 import { filesOf, RestoreSwarm } from './restore-swarm.js';
 
@@ -144,6 +157,15 @@ describe('the swarm tests its backups', () => {
     expect(await listed()).not.toContain('postponed');
   });
 
+  it('only if the node has the memory for a second server', () => {
+    const free = { diskBytes: 2 ** 40, inodes: Infinity, memoryBytes: 2 ** 31 };
+    const lacks = ['files', 'postgres', 'redis'].map((kind) => {
+      const plan = create(RestoreSchema, { volumes: [{ snapshot: { kind } }] });
+      return shortage('w2', free, needsOf(plan, create(VolumeReportSchema), 2 ** 32));
+    });
+    expect(lacks).toEqual([undefined, undefined, 'w2 had 2 GiB of free memory, and the test needs 4.25 GiB']);
+  });
+
   it('and does not blame the backup for a lost node', async () => {
     const { swarm, begin, after, findings } = await tested();
     await begin();
@@ -165,6 +187,30 @@ describe('the swarm tests its backups', () => {
     expect(await listed()).toContain(`shop_pg was postponed: it gave way to ${work}`);
     expect(await findings()).toEqual([]);
     expect(swarm.extras()).not.toContain('shop_pg.swarmkit-restore');
+  });
+
+  it('and gives way to a deployment', async () => {
+    const { cluster, begin, listed } = await tested();
+    await begin();
+    const value = create(ServiceSpecSchema, {
+      annotations: { name: 'wiki_web', labels: { [NAMESPACE_LABEL]: 'wiki' } },
+      mode: { case: 'replicated', value: { replicas: 1n } },
+      task: { runtime: { case: 'container', value: { image: 'web' } } },
+    });
+    async function* requests() {
+      yield {
+        stack: 'wiki',
+        order: { id: 'first' },
+        declared: { items: [{ object: { case: 'service' as const, value } }] },
+      };
+    }
+    const deployments = createClient(
+      Deployments,
+      cluster.network.host(cluster.manager.host).dialSocket(CONTROL_SOCKET),
+    );
+    await cluster.wait(deployments.deployStack(requests(), { signal: NEVER }));
+    await cluster.step(5_000);
+    expect(await listed()).toContain('shop_pg was postponed: it gave way to a deployment');
   });
 
   it('and keeps no secret from being removed with its jobs', async () => {

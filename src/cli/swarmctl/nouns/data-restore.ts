@@ -131,7 +131,7 @@ async function restoreStacks(session: Session, request: RestoreRequest, flags: R
   const { stacks, others } = await stacksWithVolumes(session);
   const isTest = request.mode === RestoreMode.TEST;
   for (const { name, state } of others.filter((one) => (isTest ? one.backupJob : one.isUnavailable))) {
-    const command = commandLine(argv`swarmctl data restore ${name} ${isTest ? ['--test'] : []}`);
+    const command = commandLine([...argv`swarmctl data restore ${name}`, ...(isTest ? ['--test'] : [])]);
     await session.note(
       oneLine(`note: volume ${name} (${state}) is in no stack, and needs its own command: ${command}`),
     );

@@ -24,6 +24,8 @@ import { BACKUP_FAILURES, backupFailureOf, lastFailure, putTests, testsOf } from
 
 const { NONE, FILES, DUMP } = BackupTestResult_Kind;
 
+const ERROR_LENGTH_MAX = 1_000;
+
 /** These are about the node, and say nothing about the backup. */
 const INCONCLUSIVE: readonly unknown[] = [BACKUP_FAILURES.noRoom, BACKUP_FAILURES.oldNode];
 
@@ -58,7 +60,7 @@ export function withRefusal(
   cause: unknown,
   nowMs: number,
 ): BackupTests {
-  const error = textMask([])(oneLine(errorText(cause)));
+  const error = textMask([])(oneLine(errorText(cause))).slice(0, ERROR_LENGTH_MAX);
   return withResult(tests, create(BackupTestResultSchema, { kind, error, endedAt: timestampFromMs(nowMs) }), NONE);
 }
 

@@ -100,12 +100,10 @@ function testFindings(tx: ReadTransaction): readonly Finding[] {
       subject: volume,
       what: `a test could not restore the ${method || 'backup'} of volume ${volume}`,
       why: `${failure.error}; ${last ?? 'no backup of it has been restored yet'}`,
-      ...remedy(
-        'see the error:',
-        argv`swarmctl data snapshots ${volume}`,
-        'after a fix, test again:',
-        argv`swarmctl data restore ${volume} --test ${flags}`,
-      ),
+      ...remedy('see the error:', argv`swarmctl data snapshots ${volume}`, 'after a fix, test again:', [
+        ...argv`swarmctl data restore ${volume} --test`,
+        ...flags,
+      ]),
       sinceMs,
       event: `${sinceMs}`,
     };
