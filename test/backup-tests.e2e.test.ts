@@ -75,18 +75,14 @@ requires({ ...MACHINES, newestClients: true, postgres: true, redis: true, restic
         await page.goto((await dashboard.waitForOutput(/http:\S+/))[0]);
         await page.getByRole('link', { name: 'Volumes' }).click();
         await page.getByText('last test failed').waitFor();
-        await page.screenshot({ path: '/tmp/vf/1.png' });
         await page.getByRole('link', { name: 'shop_pg', exact: true }).first().click();
         const dumps = page.getByRole('row').filter({ hasText: 'postgres dump' });
         await dumps.getByText('failed').waitFor();
-        await page.screenshot({ path: '/tmp/vf/2.png' });
         await act('Back up now');
         await dumps.nth(1).waitFor();
         await act('Test the backup');
         await dumps.first().getByText('passed').waitFor();
         await page.getByText('could not restore').waitFor({ state: 'hidden' });
-        await page.setViewportSize({ width: 390, height: 800 });
-        await page.screenshot({ path: '/tmp/vf/3.png' });
         await expect.poll(() => host.docker.ok(words('volume ls --quiet')), POLLING).not.toContain('.swarmkit-restore');
       });
     });
