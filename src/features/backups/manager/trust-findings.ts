@@ -87,10 +87,10 @@ function pruneFindings(tx: ReadTransaction): readonly Finding[] {
 
 function testFindings(tx: ReadTransaction): readonly Finding[] {
   return allTests(tx).flatMap((tests): Finding | [] => {
-    const [{ volume, restoredAt, results }, failure] = [tests, lastFailure(tests)];
+    const [{ volume, restoredAt }, failure] = [tests, lastFailure(tests)];
     if (failure === undefined) return [];
     const method = failure.kind === BackupTestResult_Kind.NONE ? '' : BackupTestResult_Kind[failure.kind].toLowerCase();
-    const flags = method === '' || results.length === 1 ? [] : ['--method', method];
+    const flags = method === '' ? [] : ['--method', method];
     const last = restoredAt && `a backup of it was last restored at ${minuteText(msFromTimestamp(restoredAt))}`;
     const sinceMs = msFromTimestamp(failure.endedAt);
     return {
