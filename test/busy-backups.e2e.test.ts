@@ -72,13 +72,13 @@ requires(BUSY_DATABASES)('backups of databases that are being written to', () =>
   it('brings back SQLite with the files beside it, by the one label', LONG, async () => {
     await host.deploy('lite', busySqlite(5, 100), LABELS);
     const [container, before] = [await host.run(`echo ${databaseOf('lite')}`), await checkSqlite()];
+    const quietFiles = () => host.run(`docker exec ${databaseOf('lite')} find /data/quiet | sort`);
+    const quiet = await quietFiles();
     expect(await host.run('swarmctl data backup lite_data')).toContain('were paused for');
     await host.run(`docker exec ${container} rm -r /data/quiet /data/files/1`);
     await host.run('swarmctl data restore lite_data --yes');
     expect(await checkSqlite()).toBeGreaterThanOrEqual(before);
-    const count = (pattern: string) =>
-      host.run(`docker exec ${databaseOf('lite')} find /data -path '${pattern}' | wc -l`);
-    expect(await count('*/quiet/*')).toBe('100');
+    expect(await quietFiles()).toBe(quiet);
     expect(await host.run('find "$(docker info --format {{.DockerRootDir}})/volumes" -name "*.swarmkit-partial"')).toBe(
       '',
     );

@@ -87,6 +87,7 @@ export function busySqlite(megabytes: number, quietFiles: number): object {
   const script = `cd /data
     if [ ! -e app.db ]; then
       mkdir quiet files; for n in $(seq ${quietFiles}); do echo $n >quiet/$n; done
+      for name in 'a\\nb' '\\377' '\\033[0m' '$x *' 'ä\\t'; do mkdir "quiet/$(printf "$name")"; done
       sqlite3 app.db "PRAGMA journal_mode=WAL; CREATE TABLE log (n INTEGER PRIMARY KEY);
         CREATE TABLE accounts AS SELECT 0 amount, randomblob(960) filler FROM generate_series(1, ${rows});
         CREATE INDEX amounts ON accounts (amount)"
