@@ -27,6 +27,16 @@ export const LABELS = {
     USER,
     'the [host names](proxy.md#the-label) at which the proxy serves it, each as `NAME[:PORT][/PATH]`, such as `shop.example.org:8080`',
   ],
+  'host.check': [
+    'service',
+    USER,
+    'the path at which [its URLs are checked](sites.md#url-checks), such as `/health`, or `false` for no checks',
+  ],
+  'host.check-timeout': [
+    'service',
+    USER,
+    'how long its URLs [may answer 5xx](sites.md#after-a-deployment-a-rollback-or-a-restore) after a deployment, from `5s` to `1h`',
+  ],
   'host.https': [
     'service',
     USER,

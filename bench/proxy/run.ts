@@ -10,11 +10,13 @@ import { eventually } from '../../test/support/probes.js';
 import { processorMs, PROXY_LAB, ProxyLab, TRAEFIK_IMAGE } from '../../test/support/proxy-lab.js';
 import { missing } from '../../test/support/requirements.js';
 import { containersOf, converged } from '../../test/support/swarm.js';
+import { setting } from '../quick.js';
 import type { Row } from '../row.js';
+import { measureDeployments } from './deployments.js';
 
 const NAME = 'shop.test';
 const CONNECTIONS = 32;
-const ROUNDS = 10;
+const ROUNDS = setting('BENCH_ROUNDS', { usual: 10, quick: 1 });
 const ROUND_MS = 2_000;
 const REQUEST = `POST / HTTP/1.1\r\nHost: ${NAME}\r\nContent-Length: 7\r\n\r\norder=1`;
 
@@ -51,12 +53,17 @@ async function measure(swarm: ProxyLab): Promise<readonly Row[]> {
       side.usedMs += (await processorMs(side.pid)) - beforeMs;
     }
   }
+  await eventually(async () => {
+    const counted = /^https:\S+ +(\d+) /m.exec(await swarm.swarmctl('proxy status'))?.[1] ?? 0;
+    if (Number(counted) < sides[0].requests) throw new Error(`the proxy has counted only ${counted} requests`);
+  });
   return [
     ...sides.flatMap(({ name, requests, usedMs }) => [
       { name: `${name}: POSTs over HTTPS`, value: (requests * 1_000) / (ROUNDS * ROUND_MS), unit: '/s' },
       { name: `${name}: its processor time for each`, value: (usedMs * 1_000) / requests, unit: 'µs' },
     ]),
     { name: 'requests, as a share of those by hand', value: sides[0].requests / sides[1].requests, unit: '×' },
+    ...(await measureDeployments(swarm, lab.makeDirectory())),
   ];
 }
 

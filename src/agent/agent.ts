@@ -39,6 +39,7 @@ import { imageTaker } from '../features/images/agent/image-offers.js';
 import { SwarmImages } from '../features/images/agent/swarm-images.js';
 import { probeTaker } from '../features/paths/agent/probe-orders.js';
 import { RouteKeeper } from '../features/proxy/agent/route-keeper.js';
+import { urlTaker } from '../features/proxy/agent/url-orders.js';
 import { taskAccess } from '../features/tunnels/agent/task-access.js';
 import { AgentTunnels } from '../features/tunnels/agent/tunnels.js';
 import { UsageReports } from '../features/usage/agent/usage-reports.js';
@@ -378,6 +379,7 @@ export class Agent implements Component {
       executor.usage && new UsageReports(this.#deps),
       executor.images && imageTaker(connection.channel, { ...this.#deps, cleaner: this.#cleaner }),
       probeTaker(connection.channel, this.#deps),
+      urlTaker(connection.channel, { worker: this.#worker, clock, log }),
       this.#open,
       this.#cleaner,
     ].filter((taker) => taker !== undefined);

@@ -29,6 +29,7 @@ export type FindingCode =
   | 'clear-text' | 'encryption-ignored' | 'encryption-incompatible' | 'client-ip-lost'
   | 'host-elsewhere' | 'certificate-missing'
   | 'proxy-behind' | 'host-refused' | 'host-unrouted'
+  | 'site-down' | 'proxy-outdated'
   | 'path-closed' | 'path-mtu' | 'path-lossy' | 'way-closed' | 'firewall-bypassed' | 'ipv6-unfiltered';
 
 /** The id of the one finding that says how a service is doing. */

@@ -3,7 +3,8 @@ const UNHEALTHY = 'dockerexec: unhealthy container';
 
 const REPORT_START = `${UNHEALTHY}: `;
 const HOOK_REPORT_START = '; the hook printed: ';
-const REPORT = new RegExp(`(?:(?<=${UNHEALTHY}): |${HOOK_REPORT_START}).*`, 'g');
+const LOG_REPORT_START = '; its log ends with: ';
+const REPORT = new RegExp(`(?:(?<=${UNHEALTHY}): |${HOOK_REPORT_START}|${LOG_REPORT_START}).*`, 'g');
 
 /** Characters that a report keeps of the command's start, and of the output's end. Each failed task stores one. */
 const COMMAND_LENGTH_MAX = 120;
@@ -35,6 +36,11 @@ export function hookReport(output: string): string {
   return end === '' ? '' : HOOK_REPORT_START + end;
 }
 
+/** The last lines of a log, to end a finding's reason. They are hidden like the report of a health check. */
+export function logReport(lines: readonly string[]): string {
+  return lines.length === 0 ? '' : LOG_REPORT_START + lines.map(endOf).join(' | ');
+}
+
 /** A health check may print anything that its task can read, so this drops the rest of each line with a report. */
 export function withoutHealthReport(text: string): string {
   return hasReport(text) ? text.replace(REPORT, '') : text;
@@ -53,7 +59,7 @@ export function healthReportIn(error: string): string {
 }
 
 function hasReport(text: string): boolean {
-  return text.includes(REPORT_START) || text.includes(HOOK_REPORT_START);
+  return text.includes(REPORT_START) || text.includes(HOOK_REPORT_START) || text.includes(LOG_REPORT_START);
 }
 
 function endOf(output: string): string {

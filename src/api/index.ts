@@ -7,7 +7,14 @@ export * from './control-route.js';
 export * from './csi.js';
 export * from './find-objects.js';
 export { serviceFindingId, SEVERITY_ORDER, type Finding, type FindingCode, type Severity } from './finding.js';
-export { hookReport, joinReasons, unhealthyText, withoutHealthReport, type FailedProbe } from './health-report.js';
+export {
+  hookReport,
+  logReport,
+  joinReasons,
+  unhealthyText,
+  withoutHealthReport,
+  type FailedProbe,
+} from './health-report.js';
 export { HIDDEN, maskedSettings, maskedText, withoutValues } from './hidden-text.js';
 export * from './hidden-values.js';
 export * from './internal-secret.js';

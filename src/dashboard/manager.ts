@@ -7,6 +7,7 @@ import {
   Operator,
   Paths,
   Restores,
+  SwarmProxy,
   Tunnels,
   Usage,
   Watch,
@@ -39,6 +40,7 @@ export interface Manager {
   readonly explain: RpcClient<typeof Explain>;
   readonly operator: RpcClient<typeof Operator>;
   readonly paths: RpcClient<typeof Paths>;
+  readonly proxy: Pick<RpcClient<typeof SwarmProxy>, 'readProxy'>;
   readonly logs: RpcClient<typeof Logs>;
   readonly tunnels: TunnelOpener;
   readonly usage: RpcClient<typeof Usage>;
@@ -58,6 +60,7 @@ export function managerAt(channel: RpcChannel, store?: Pick<Store, 'view' | 'wat
     explain: createClient(Explain, channel),
     operator: createClient(Operator, channel),
     paths: createClient(Paths, channel),
+    proxy: { readProxy: createClient(SwarmProxy, channel).readProxy },
     logs: createClient(Logs, channel),
     tunnels: createClient(Tunnels, channel),
     usage: createClient(Usage, channel),

@@ -42,6 +42,7 @@ const VISITS: Readonly<Record<string, readonly Visit[]>> = {
     { query: 'id=shop', shows: 'web: variable MODE changes' },
     { query: 'id=shop', shows: 'it failed (cannot use (hidden)' },
   ],
+  'GET /requests': [{ query: 'id=shop', shows: 'routes' }],
   'GET /links': [{ query: 'id=shop', shows: '[]' }],
   'GET /cron': [{ shows: 'cannot use (hidden)' }],
   'GET /secrets': [{ shows: 'db.v1' }],

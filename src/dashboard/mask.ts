@@ -72,7 +72,7 @@ export function maskedManagers(find: () => Manager | undefined): () => MaskedMan
 }
 
 function maskedManager(manager: Manager): MaskedManager {
-  const { control, data, deployments, restores, watch, explain, operator, paths, logs, tunnels, usage, store } =
+  const { control, data, deployments, restores, watch, explain, operator, paths, proxy, logs, tunnels, usage, store } =
     manager;
   return {
     control: wrapped(control, (call, name) => (/^(get|list)/.test(name) ? maskedCall(call) : refusedCall(name))),
@@ -83,6 +83,7 @@ function maskedManager(manager: Manager): MaskedManager {
     explain: wrapped({ ...explain, explainTask: (...given) => explained(manager, ...given) }, maskedCall),
     operator: wrapped(operator, maskedCall),
     paths: wrapped(paths, maskedCall),
+    proxy: wrapped(proxy, maskedCall),
     logs: wrapped(logs, maskedCall),
     // Whoever gets a shell in a task can read all that it has.
     tunnels,
@@ -105,6 +106,7 @@ function maskedManager(manager: Manager): MaskedManager {
         explain,
         operator,
         paths,
+        proxy,
         logs,
         tunnels,
         usage,

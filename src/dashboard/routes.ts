@@ -19,6 +19,7 @@ import type { Viewer } from './model/rows.js';
 import { configRows, secretRows } from './payloads.js';
 import { allowAction, audited, auditRefusal, type Visit } from './permissions.js';
 import { networksDetail, serviceDetail, taskDetail } from './questions.js';
+import { stackRequests } from './requests.js';
 import { stackRows } from './stacks.js';
 import type { Terminals } from './terminals.js';
 import type { UsageReader } from './usage.js';
@@ -53,6 +54,7 @@ export const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
   ['GET /stacks', { role: 'view', answer: aboutAll(stackRows) }],
   ['GET /stack', { role: 'view', answer: stack }],
   ['GET /links', { role: 'view', answer: links }],
+  ['GET /requests', { role: 'view', answer: aboutOne(stackRequests) }],
   ['GET /cron', { role: 'view', answer: aboutOne(cronJobRows) }],
   ['GET /secrets', { role: 'view', answer: aboutAll(secretRows) }],
   ['GET /configs', { role: 'view', answer: aboutAll(configRows) }],

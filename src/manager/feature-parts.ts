@@ -40,6 +40,7 @@ import type { LeaderConnection } from './leader-proxy/index.js';
 import type { Reading } from './metrics/index.js';
 import { createPlanning } from './planning.js';
 import { rehearse } from './rehearsal.js';
+import { StackChanges } from './stack-changes.js';
 
 export type FeatureDeps = Parameters<typeof managerAlerts>[0] &
   Parameters<typeof registryServices>[0] &
@@ -88,6 +89,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     checkTemplate,
     automation,
     readBarrier: (signal) => group.readBarrier(signal),
+    checkUrls: (tx, id, services) => proxy.sites.waits.check(tx, id, services),
   });
   const tunnels = createTunnels(deps, agents);
   const loginFor = logins.authFor.bind(logins);
@@ -103,7 +105,14 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
   const usage = new UsageServer({ ...base, agents, leader: deps.leader });
   const paths = new PathChecks({ ...base, agents });
   const cleanup = new CleanupServer({ ...base, agents, remembered: rememberedServices });
-  const proxy = new ProxyServer({ ...base, checkTemplate, automation });
+  const proxy = new ProxyServer({
+    ...base,
+    checkTemplate,
+    automation,
+    agents,
+    changes: new StackChanges(clock),
+    connectLogs: () => createClient(Logs, connect()),
+  });
   const alerts = managerAlerts(deps, local);
   const connect = (): LocalChannel => new LocalChannel(local(), () => security.peer, { clock });
   const restores = new RestoreServer({
@@ -167,6 +176,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
       onLeader: [new CertificateKeeper({ ...deps, web: deps.outsideWeb ?? NO_WEB })],
     },
     { name: 'proxy', services: [proxy.service()], onLeader: [proxy] },
+    { name: 'sites', services: [], onLeader: [proxy.sites], readings: () => proxy.sites.readings() },
   ];
   const ofFeatures = parts.flatMap(({ name, onLeader = [] }) =>
     onLeader.map((part) => ({

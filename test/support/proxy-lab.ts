@@ -50,12 +50,20 @@ export class ProxyLab {
   }
 
   /** Names the hosts n1, n2 and so on. */
-  static async start(lab: Lab, roles: readonly ('manager' | 'worker')[]): Promise<ProxyLab> {
+  static async start(
+    lab: Lab,
+    roles: readonly ('manager' | 'worker')[],
+    flags: readonly string[] = [],
+  ): Promise<ProxyLab> {
     const [lan, directory] = [await lab.network(), lab.makeDirectory()];
     const image = await makeTraefik(directory);
     const swarmd = await swarmdAsking(lan.address, directory);
     const started = roles.map(async (_role, at) => {
-      const host = await Host.start(lab, `n${at + 1}`, await lan.namespace(), swarmd, ['--listen-users', ':2376']);
+      const host = await Host.start(lab, `n${at + 1}`, await lan.namespace(), swarmd, [
+        '--listen-users',
+        ':2376',
+        ...flags,
+      ]);
       await host.docker.ok(['import', image, TRAEFIK_IMAGE], HEAVY);
       await host.docker.ok(['tag', 'busybox', SITE_IMAGE]);
       return host;

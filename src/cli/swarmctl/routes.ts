@@ -1,12 +1,25 @@
-import type { ListedRoute } from '../../api/index.js';
+import type { ListedRoute, UrlCheck } from '../../api/index.js';
 import { awaitRoutes } from '../../features/proxy/client/routes.js';
+import { answerText, statusText, urlWarnings } from '../../features/proxy/model/url-checks.js';
 import type { Session } from './session.js';
 
 /** Waits until the proxies serve the routes, and prints the URLs of the chosen ones. */
-export async function showRoutes(session: Session, isChosen: (route: ListedRoute) => boolean): Promise<void> {
+export async function showRoutes(
+  session: Session,
+  isChosen: (route: ListedRoute) => boolean,
+  checks: readonly UrlCheck[] = [],
+): Promise<void> {
   const { routes, warnings } = await awaitRoutes(session);
   for (const { url, service, port, problem } of routes.filter(isChosen)) {
-    await session.note(`  ${url} -> ${service}:${port}${problem === '' ? '' : ` (${problem})`}`);
+    await session.note(
+      `  ${url} -> ${service}:${port}${answerAt(url, checks)}${problem === '' ? '' : ` (${problem})`}`,
+    );
   }
-  await session.notes(warnings, 'Warning: ');
+  await session.notes([...warnings, ...urlWarnings(checks)], 'Warning: ');
+}
+
+function answerAt(url: string, checks: readonly UrlCheck[]): string {
+  const check = checks.find(({ route, status }) => route === url && status !== 0);
+  if (check === undefined) return '';
+  return check.url === url ? ` ${statusText(check.status)}` : `; ${answerText(check)}`;
 }

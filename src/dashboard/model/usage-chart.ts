@@ -4,8 +4,8 @@ import { MINUTE_MS, MINUTES } from './usage-hour.js';
 const TICK_MS = 15 * MINUTE_MS;
 
 /** How a chart writes and scales its amounts. */
-export interface Measure {
-  readonly field: 'cpus' | 'memory';
+export interface Measure<Field = 'cpus' | 'memory'> {
+  readonly field: Field;
   readonly title: string;
   readonly text: (amount: number) => string;
   /** A round end of the axis above this amount; not so low that noise looks like load. */
@@ -20,13 +20,15 @@ export const MEASURES: readonly Measure[] = [
       const rounded = Number(amount.toFixed(amount < 0.1 ? 3 : amount < 10 ? 2 : 1));
       return `${rounded} ${rounded === 1 ? 'CPU' : 'CPUs'}`;
     },
-    top: (amount) => {
-      const power = 10 ** Math.floor(Math.log10(Math.max(0.1, amount)));
-      return power * ([1, 2, 4, 6].find((step) => step * power >= amount) ?? 10);
-    },
+    top: roundTop,
   },
   { field: 'memory', title: 'Memory', text: bytes, top: (amount) => 2 ** Math.max(20, Math.ceil(Math.log2(amount))) },
 ];
+
+export function roundTop(amount: number): number {
+  const power = 10 ** Math.floor(Math.log10(Math.max(0.1, amount)));
+  return power * ([1, 2, 4, 6].find((step) => step * power >= amount) ?? 10);
+}
 
 /** SVG paths in a box of 100 by 100. They break at gaps; a lone value is a short dash. */
 export function pathsOf(values: readonly (number | undefined)[], top: number): { line: string; area: string } {

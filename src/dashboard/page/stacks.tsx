@@ -26,6 +26,7 @@ import {
   type ViewProps,
 } from './parts.js';
 import { Problems } from './problems.js';
+import { Requests } from './requests.js';
 import { ServiceTable } from './services.js';
 import { Table, type Column } from './table.js';
 import { usePolled } from './use-polled.js';
@@ -135,6 +136,7 @@ function PresentStack(props: ObjectProps & Standing): JSX.Element {
       <Problems problems={shownHere(problems, stackHref(name))} {...{ swarm, nowMs, canAct }} />
       <h2>Services</h2>
       <ServiceTable {...props} services={services} />
+      <Requests stack={name} stamp={`${stamp} ${problems.length}`} />
       <h2>Deployments</h2>
       <Deployments {...props} detail={detail} />
       <StackLog {...props} />

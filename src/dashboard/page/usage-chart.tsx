@@ -22,17 +22,35 @@ interface ChartProps {
 }
 
 export function UsageChart({ hour, measure, chosen, choose }: ChartProps): JSX.Element {
+  const values = hour.minutes.map((minute) => minute?.[measure.field]);
+  const capacity = hour.capacity?.[measure.field] ?? 0;
+  const detailAt = (index: number): string => {
+    const tasks = Math.round(hour.minutes[index]?.tasks ?? 0);
+    return tasks > 0 ? count(tasks, 'task') : '';
+  };
+  return <HourChart endMs={hour.endMs} {...{ measure, values, capacity, detailAt, chosen, choose }} />;
+}
+
+interface HourProps extends Pick<ChartProps, 'chosen' | 'choose'> {
+  readonly measure: Measure<string>;
+  readonly endMs: number;
+  readonly values: readonly (number | undefined)[];
+  /** The part of each value that is drawn in red. */
+  readonly failures?: readonly (number | undefined)[];
+  readonly capacity?: number;
+  readonly detailAt?: (index: number) => string;
+}
+
+export function HourChart(props: HourProps): JSX.Element {
+  const { measure, endMs, values, failures, capacity = 0, detailAt, chosen, choose } = props;
   const { field, title, text } = measure;
-  const values = hour.minutes.map((minute) => minute?.[field]);
   const peak = Math.max(...values.map((value) => value ?? 0));
-  const capacity = hour.capacity?.[field] ?? 0;
   const top = capacity > 0 ? Math.max(capacity, peak) : measure.top(peak);
-  const index = chosen ?? values.findLastIndex((value) => value !== undefined);
+  const index = chosen ?? (values.findLastIndex((value) => value !== undefined) + MINUTES) % MINUTES;
   const value = values[index];
   const amount = value === undefined ? 'not measured' : text(value);
-  const tasks = Math.round(hour.minutes[index]?.tasks ?? 0);
-  const when = `at ${timeText(hour.endMs - (MINUTES - 1 - index) * MINUTE_MS)}${tasks > 0 ? `, ${count(tasks, 'task')}` : ''}`;
-  const { line, area } = pathsOf(values, top);
+  const detail = detailAt?.(index) ?? '';
+  const when = `at ${timeText(endMs - (MINUTES - 1 - index) * MINUTE_MS)}${detail && `, ${detail}`}`;
   const [x, yOf] = [`${xOf(index)}%`, (some: number) => `${100 - (100 * some) / top}%`];
   return (
     <figure class={`chart chart-${field}`}>
@@ -47,16 +65,29 @@ export function UsageChart({ hour, measure, chosen, choose }: ChartProps): JSX.E
         </span>
       </figcaption>
       <MinuteSlider label={`${title} by minute`} text={`${amount} ${when}`} {...{ index, choose }}>
-        <Axes endMs={hour.endMs} labels={[text(top), text(top / 2), '0']} />
+        <Axes endMs={endMs} labels={[text(top), text(top / 2), '0']} />
         {capacity > 0 && <line class="chart-capacity" x2="100%" y1={yOf(capacity)} y2={yOf(capacity)} />}
         <svg viewBox="0 0 100 100" preserveAspectRatio="none">
-          <path class="chart-area" d={area} />
-          <path class="chart-curve" d={line} />
+          <Curve {...pathsOf(values, top)} />
+          {failures !== undefined && (
+            <g class="chart-failures">
+              <Curve {...pathsOf(failures, top)} />
+            </g>
+          )}
         </svg>
         {chosen !== undefined && <line class="chart-cursor" x1={x} x2={x} y2="100%" />}
         {value !== undefined && <circle cx={x} cy={yOf(value)} r="4" />}
       </MinuteSlider>
     </figure>
+  );
+}
+
+function Curve({ line, area }: ReturnType<typeof pathsOf>): JSX.Element {
+  return (
+    <>
+      <path class="chart-area" d={area} />
+      <path class="chart-curve" d={line} />
+    </>
   );
 }
 

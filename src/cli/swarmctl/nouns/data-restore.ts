@@ -23,6 +23,7 @@ import { resolveReadyNode } from '../../../features/resolve.js';
 import { confirm } from '../confirm.js';
 import { forEach } from '../each.js';
 import type { Noun } from '../program.js';
+import { checkRestoredUrls } from '../restored-urls.js';
 import { followService } from '../service/follow.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
@@ -187,6 +188,7 @@ async function followServices(
   if (end === undefined) return;
   try {
     for (const serviceId of end.serviceIds) await followService(session, serviceId, { aim: 'restart', timeoutMs });
+    await checkRestoredUrls(session, { id: restore.id, serviceIds: end.serviceIds, timeoutMs });
   } catch (error) {
     for (const line of alternativeLines(end.restore)) await session.note(line);
     throw error;

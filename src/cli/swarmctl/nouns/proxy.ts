@@ -3,6 +3,7 @@ import { Option } from 'commander';
 import { explainOlderLeader, ReadProxyResponseSchema, type ReadProxyResponse } from '../../../api/index.js';
 import { decodeText, errorText } from '../../../base/index.js';
 import { DEFAULT_SETTINGS, HOST_LABEL } from '../../../features/proxy/model/index.js';
+import { requestLines } from '../pages/proxy-requests.js';
 import { listOption, type BackupFiles, type Program } from '../program.js';
 import type { Column } from '../render/table.js';
 import { showRoutes } from '../routes.js';
@@ -50,7 +51,7 @@ export function addProxyCommands(program: Program, files: BackupFiles): void {
     (session, _args, flags) => enable(session, files, flags),
   );
   noun.command(
-    { usage: 'status', description: 'Show the settings, nodes and routes of the proxy' },
+    { usage: 'status', description: 'Show the settings, nodes, routes and recent requests of the proxy' },
     async (session) => {
       const status = await session.proxy.readProxy({}, session.call).catch(explain);
       await session.printObject(ReadProxyResponseSchema, status, async () => statusPage(session, status));
@@ -102,7 +103,8 @@ function portOf(flag: string, text: string | undefined): number | undefined {
   throw new UsageError(`${flag}: must be a port, such as 8080`);
 }
 
-function statusPage(session: Session, { settings, nodes, routes }: ReadProxyResponse): string {
+function statusPage(session: Session, status: ReadProxyResponse): string {
+  const { settings, nodes, routes } = status;
   if (settings === undefined) return session.hinted('The proxy is disabled. To start it: swarmctl proxy enable');
   const facts = {
     Nodes: nodes.map(({ name, isCurrent }) => (isCurrent ? name : `${name} (behind)`)).join(', ') || 'none',
@@ -115,5 +117,5 @@ function statusPage(session: Session, { settings, nodes, routes }: ReadProxyResp
   };
   const lines = Object.entries(facts).flatMap(([title, value]) => (value === '' ? [] : `${title}: ${value}`));
   const rows = routes.map(({ url, service, port, problem }) => [url, service, `${port}`, problem]);
-  return [...lines, '', session.table(COLUMNS, rows)].join('\n');
+  return [...lines, '', session.table(COLUMNS, rows), ...requestLines(session, status)].join('\n');
 }

@@ -1,4 +1,5 @@
 import {
+  DeployedService_State,
   Deployment_Origin,
   Deployment_State,
   DeploymentSchema,
@@ -11,6 +12,7 @@ import { patiently } from '../../../features/connection.js';
 import { examineFailure, followDeployment, type Following } from '../../../features/deployments/client/index.js';
 import { standingOf, wayBackCommand } from '../../../features/deployments/model/index.js';
 import { hasHostLabel } from '../../../features/proxy/model/index.js';
+import { CHECK_ADVICE, failedUrls } from '../../../features/proxy/model/url-checks.js';
 import { endingWithLeftDatabases } from '../left-databases.js';
 import { messageJson, renderJson } from '../render/json.js';
 import { showRoutes } from '../routes.js';
@@ -73,21 +75,24 @@ async function conclude(session: Session, deployment: Deployment): Promise<void>
   const isBack = origin === Deployment_Origin.ROLLBACK || origin === Deployment_Origin.AUTOMATIC_ROLLBACK;
   const result = `${stack} is ${isBack ? 'rolled back' : 'deployed'}${revision === 0 ? '' : `, as revision ${revision}`}`;
   await session.note([result, ...(await portLines(session, services))].join('\n'));
-  if (services.some(({ spec }) => hasHostLabel(spec))) await showRoutes(session, (route) => route.stack === stack);
+  if (services.some(({ spec }) => hasHostLabel(spec)))
+    await showRoutes(session, (route) => route.stack === stack, deployment.urls);
 }
 
 async function tellFailure(session: Session, deployment: Deployment): Promise<void> {
-  const { stack, services } = deployment;
+  const { stack, services, urls } = deployment;
+  const isByUrl = failedUrls(urls).length > 0;
   const { failedTasks, goesBack } = await examineFailure(session, deployment);
   for (const { service, lastLines, logError } of failedTasks) {
     const lines = logError === undefined ? lastLines : [...lastLines, `(cannot read the log: ${logError})`];
     if (lines.length > 0) await session.note([`last lines of ${service}:`, ...lines.map(oneLine)].join('\n  '));
   }
   for (const member of services) {
-    const standing = standingOf(member);
+    const standing = standingOf(isByUrl ? { ...member, state: DeployedService_State.DONE } : member);
     if (standing !== undefined) await session.note(`${member.name} ${standing}`);
   }
-  for (const { task } of failedTasks) await session.note(`more: ${session.command} task why ${shellWord(task)}`);
+  if (isByUrl) await session.note(CHECK_ADVICE);
+  else for (const { task } of failedTasks) await session.note(`more: ${session.command} task why ${shellWord(task)}`);
   const back = wayBackCommand(deployment);
   if (goesBack) {
     await session.note(`the swarm is rolling it back: see ${session.command} stack follow ${shellWord(stack)}`);

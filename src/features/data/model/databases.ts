@@ -18,6 +18,8 @@ export interface Database {
   readonly images: RegExp;
   /** The variables and flags that give the server another directory. */
   readonly directorySettings: readonly string[];
+  /** The variables that its official images read only when they create the database. */
+  readonly firstStartVariables?: RegExp;
 }
 
 export const DATABASES: readonly Database[] = [
@@ -28,6 +30,7 @@ export const DATABASES: readonly Database[] = [
     programs: ['postgres', 'postmaster', 'patroni'],
     images: /^(postgres|postgresql|postgis|pgvector|pgvecto-rs|pgautoupgrade|timescaledb|timescaledb-ha)$/,
     directorySettings: ['PGDATA', '-D'],
+    firstStartVariables: /^POSTGRES_(PASSWORD|USER|DB|INITDB_ARGS|INITDB_WALDIR|HOST_AUTH_METHOD)$/,
   },
   {
     name: 'MySQL or MariaDB',
@@ -39,6 +42,7 @@ export const DATABASES: readonly Database[] = [
     programs: ['mysqld', 'mysqld_safe', 'mariadbd', 'mariadbd-safe'],
     images: /^(mysql|mysql-server|mariadb|percona|percona-server)$/,
     directorySettings: ['--datadir'],
+    firstStartVariables: /^(MYSQL|MARIADB)_((ROOT_)?PASSWORD(_HASH)?|ROOT_HOST|USER|DATABASE)$/,
   },
   {
     name: 'MongoDB',
@@ -47,6 +51,7 @@ export const DATABASES: readonly Database[] = [
     programs: ['mongod'],
     images: /^(mongo|mongodb|mongodb-community-server|percona-server-mongodb)$/,
     directorySettings: ['--dbpath'],
+    firstStartVariables: /^MONGO(DB)?_INITDB_(ROOT_USERNAME|ROOT_PASSWORD|DATABASE)$/,
   },
   {
     name: 'Redis or Valkey',

@@ -1,6 +1,15 @@
-import { DeployedService_State, Deployment_Origin, isRunnable, type Deployment } from '../../../api/index.js';
+import {
+  createdMs,
+  DeployedService_State,
+  Deployment_Origin,
+  isRunnable,
+  msFromTimestamp,
+  type Deployment,
+  type Task,
+} from '../../../api/index.js';
 import { Code, errorText, sleep, SwarmError } from '../../../base/index.js';
 import { lookBy, patiently, type Connection, type Report } from '../../connection.js';
+import { failedUrls } from '../../proxy/model/url-checks.js';
 import { isFinished, witnessOf } from '../model/index.js';
 import { lookAtRecord, readDeployments, type Look } from './records.js';
 
@@ -62,24 +71,30 @@ function timedOut({ services }: Deployment): SwarmError {
 /** `goesBack`: the swarm rolls the stack back by itself. */
 export async function examineFailure(
   connection: Connection,
-  { stack, services, number }: Deployment,
+  { stack, services, number, urls, endedAt }: Deployment,
 ): Promise<{ readonly failedTasks: readonly FailedTask[]; readonly goesBack: boolean }> {
   const next = (await readDeployments(connection, stack)).find((one) => one.number > number && number > 0);
   const goesBack = next?.origin === Deployment_Origin.AUTOMATIC_ROLLBACK;
   const failedTasks: FailedTask[] = [];
   for (const failed of services) {
-    if (failed.state !== DeployedService_State.FAILED || failed.endedTaskIds.length === 0) continue;
+    const failsRequests = failedUrls(urls, failed.name).length > 0;
+    if (failed.state !== DeployedService_State.FAILED || (failed.endedTaskIds.length === 0 && !failsRequests)) continue;
     const request = { filters: { serviceIds: [failed.serviceId] } };
     const { tasks } = await patiently(connection, () => connection.control.listTasks(request, connection.call));
-    const witness = witnessOf(failed, tasks);
+    const witness = failsRequests ? newestUntil(msFromTimestamp(endedAt), tasks) : witnessOf(failed, tasks);
     // Restarts delete the failed task, so its place lasts longer. After a rollback, the place tells nothing of it.
     const isUndone =
       goesBack || !tasks.some((task) => isRunnable(task) && task.specVersion?.index === witness?.specVersion?.index);
-    const task = witness !== undefined && isUndone ? witness.id : `${failed.name}.${failed.endedSlot}`;
+    const task =
+      witness !== undefined && (isUndone || failsRequests) ? witness.id : `${failed.name}.${failed.endedSlot}`;
     const log = witness === undefined ? { lastLines: [] } : await endOfLog(connection, witness.id);
     failedTasks.push({ service: failed.name, task, ...log });
   }
   return { failedTasks, goesBack };
+}
+
+function newestUntil(endMs: number, tasks: readonly Task[]): Task | undefined {
+  return tasks.filter((task) => createdMs(task) < endMs).sort((a, b) => createdMs(b) - createdMs(a))[0];
 }
 
 async function endOfLog({ logs, signal }: Connection, taskId: string): Promise<Omit<FailedTask, 'service' | 'task'>> {

@@ -16,6 +16,7 @@ import { Code, errorText, isSwarmError, LONG_STEP, refusal, type Pace, type Swar
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { DATA_KIND, dataRecordIn, dataRecords, dataResource, volumeSwitches } from '../../data/model/index.js';
 import type { PermitsOf, Rehearsal, Rehearse, Writer } from './deps.js';
+import { withFirstStartWarnings } from './first-start-variables.js';
 import { fullNetworks } from './full-networks.js';
 import { foreseeGroups, withGroupMoves } from './group-moves.js';
 import { itemName, itemsToWrite, successorsIn, undeclared } from './items.js';
@@ -72,7 +73,7 @@ export async function planStack(
       written: new Set(items.filter(({ object }) => object.case === 'service').map(itemName)),
       records: dataRecords(tx),
     });
-    const routed = withTraefikClashes(steps, swarm.services, tx);
+    const routed = withTraefikClashes(withFirstStartWarnings(steps, swarm, tx), swarm.services, tx);
     const judged = withStranded(withLeftDatabases(routed.steps, swarm, tx), swarm, placedLate);
     return create(StackPlanSchema, {
       steps: [...withGroupMoves(judged, rehearsal, tx), ...kept],

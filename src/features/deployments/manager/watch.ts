@@ -22,6 +22,7 @@ import {
   runningMs,
   servicesOfStack,
 } from '../model/index.js';
+import { judgeUrls, type CheckUrls } from './judge-urls.js';
 import { judgeIn } from './judge.js';
 import { spareParts, writeNextPart, type WriteDeps } from './parts.js';
 
@@ -39,12 +40,15 @@ export interface WatchDeps extends WriteDeps {
   readonly log: Logger;
   /** Ids of the orders whose parts are still being stored. */
   readonly arriving: ReadonlySet<string>;
+  readonly checkUrls?: CheckUrls;
 }
 
 interface Followed {
   readonly stack: string;
   readonly number: number;
   readonly sinceMs: number;
+  /** When the checks of its URLs began. Their answers usually come at once, so the looks become frequent again. */
+  checkedSinceMs?: number;
   dueMs: number;
 }
 
@@ -98,19 +102,21 @@ export class DeploymentWatch implements Reconciler {
     }
     const deployment = await store.update((tx) => this.#judge(tx, followed));
     if (deployment === undefined) return undefined;
-    const { stack, state, services } = deployment;
+    const { stack, state, services, urls } = deployment;
     if (isFinished(deployment)) {
       log.info({ stack, result: Deployment_State[state].toLowerCase() }, 'a deployment has ended');
       return undefined;
     }
-    const ageMs = Math.min(LOOK_MS_MAX, (clock.monotonicMs() - followed.sinceMs) * LOOK_MS_PER_MS);
+    if (urls.length > 0) followed.checkedSinceMs ??= clock.monotonicMs();
+    const sinceMs = followed.checkedSinceMs ?? followed.sinceMs;
+    const ageMs = Math.min(LOOK_MS_MAX, (clock.monotonicMs() - sinceMs) * LOOK_MS_PER_MS);
     return Math.max(LOOK_MS_MIN, ageMs, services.reduce((sum, { wanted }) => sum + wanted, 0) * LOOK_MS_PER_TASK);
   }
 
   #judge(tx: WriteTransaction, followed: Followed): Deployment | undefined {
     const stored = recordOf(tx, followed);
     if (stored?.state !== Deployment_State.RUNNING) return undefined;
-    const judged = judgeIn(tx, stored, this.deps.clock.nowMs());
+    const judged = judgeUrls(tx, judgeIn(tx, stored, this.deps.clock.nowMs()), this.deps.checkUrls);
     if (!equals(DeploymentSchema, stored, judged)) putDeployment(tx, this.deps.random, judged);
     if (judged.state === Deployment_State.SUCCEEDED && cameWhole(judged)) {
       const revision = revisionsOf(tx, judged.stack).find(({ number }) => number === judged.revision);

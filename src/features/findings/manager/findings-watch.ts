@@ -14,6 +14,7 @@ import type { Diagnosis } from '../../operator/manager/index.js';
 import { clientIpFindings } from '../../ports/model/findings.js';
 import { certificateFindings } from '../../proxy/manager/certificate-findings.js';
 import { routeFindings } from '../../proxy/manager/route-findings.js';
+import { siteFindings } from '../../proxy/manager/site-findings.js';
 import { holdFindings, nodeFindings, olderManagerFindings } from './cluster-rules.js';
 import { isDismissed } from './dismissals.js';
 import { failedCheck, failureFindings } from './failure-rules.js';
@@ -86,6 +87,7 @@ function storeRules(store: FindingsDeps['store'], services: ServiceFindings): re
       encryptionFindings,
       clientIpFindings,
       routeFindings,
+      siteFindings,
       certificateFindings,
       stackFindings,
       payloadFindings,

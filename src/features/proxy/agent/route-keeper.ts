@@ -1,10 +1,9 @@
 import { callWithin, RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
 import type { Controller } from '../../../agent/exec/index.js';
 import type { Worker } from '../../../agent/worker.js';
-import { create, hasEnded, SwarmProxy, TaskExecSchema, TaskState, taskState } from '../../../api/index.js';
+import { hasEnded, SwarmProxy, TaskState, taskState } from '../../../api/index.js';
 import {
   aborted,
-  AsyncQueue,
   backOffMs,
   Code,
   errorText,
@@ -17,9 +16,12 @@ import {
   type Clock,
   type Logger,
 } from '../../../base/index.js';
-import { createClient, type RpcChannel, type RpcClient, type TunnelPart } from '../../../rpc/index.js';
+import { createClient, type RpcChannel, type RpcClient } from '../../../rpc/index.js';
 import { isProxyTask } from '../model/labels.js';
+import { METRICS_URL } from '../model/traefik-monitoring.js';
 import { STATUS_COMMAND } from '../model/traefik.js';
+import { askProxy, runningProxy } from './proxy-task.js';
+import { TrafficMeter } from './traffic-meter.js';
 
 /** Between two questions to a proxy that serves the present routes. Each also tries the ports of the services. */
 const STATUS_PERIOD_MS = 15_000;
@@ -33,6 +35,7 @@ type Leader = RpcClient<typeof SwarmProxy>;
 export class RouteKeeper {
   #routes: { readonly text: string; readonly version: string } | undefined;
   readonly #written = new WeakMap<Controller, string>();
+  readonly #meters = new WeakMap<Controller, TrafficMeter>();
   readonly #wakeUps = { follow: new WakeUp(), write: new WakeUp(), report: new WakeUp() };
 
   constructor(private readonly deps: { readonly worker: Pick<Worker, 'tasks'>; clock: Clock; log: Logger }) {}
@@ -109,15 +112,15 @@ export class RouteKeeper {
     const { clock, log } = this.deps;
     for (let misses = 0; ; ) {
       const wanted = this.#routes?.version;
-      const proxy = this.#proxies().findLast(({ task }) => taskState(task) === TaskState.RUNNING)?.controller;
+      const proxy = runningProxy(this.deps.worker);
       if (wanted === undefined || proxy === undefined) {
         await this.#wakeUps.report.wait(signal);
         continue;
       }
       try {
-        const [version = '', ...refused] = await within(clock, RPC_TIMEOUT_MS, signal, (inner) => ask(proxy, inner));
-        await callWithin(clock, RPC_TIMEOUT_MS, signal, (call) => leader.reportRoutes({ version, refused }, call));
-        misses = version === wanted ? 0 : misses + 1;
+        const report = await within(clock, RPC_TIMEOUT_MS, signal, (inner) => this.#read(proxy, inner));
+        await callWithin(clock, RPC_TIMEOUT_MS, signal, (call) => leader.reportRoutes(report, call));
+        misses = report.version === wanted ? 0 : misses + 1;
       } catch (error) {
         signal.throwIfAborted();
         log.debug({ error: errorText(error) }, 'cannot report what the proxy serves, will retry');
@@ -127,18 +130,17 @@ export class RouteKeeper {
       await this.#wakeUps.report.waitUntil(clock, clock.monotonicMs() + waitMs, signal);
     }
   }
-}
 
-async function ask(proxy: Controller, signal: AbortSignal): Promise<readonly string[]> {
-  const input = new AsyncQueue<TunnelPart>(1);
-  const action = { case: 'exec', value: create(TaskExecSchema, { command: STATUS_COMMAND }) } as const;
-  let output = '';
-  try {
-    for await (const part of proxy.access?.(action, input.iterate(signal), signal) ?? []) {
-      if (part.case === 'data') output += new TextDecoder().decode(part.value);
-    }
-  } finally {
-    input.close();
+  /** One command prints the status and then the metrics, which begin with a comment. */
+  async #read(proxy: Controller, signal: AbortSignal) {
+    const nowMs = this.deps.clock.monotonicMs();
+    const isDue = this.#meters.get(proxy)?.isDue(nowMs) ?? true;
+    const lines = await askProxy(proxy, isDue ? [...STATUS_COMMAND, METRICS_URL] : STATUS_COMMAND, signal);
+    const end = lines.findIndex((line) => line.startsWith('#'));
+    const [version = '', ...refused] = end < 0 ? lines : lines.slice(0, end);
+    if (end < 0) return { version, refused, ...(this.#meters.has(proxy) && { traffic: {} }) };
+    const meter = this.#meters.get(proxy) ?? new TrafficMeter();
+    this.#meters.set(proxy, meter);
+    return { version, refused, traffic: { routers: meter.read(lines, nowMs) } };
   }
-  return output.split('\n').filter(Boolean);
 }

@@ -1,4 +1,5 @@
 export { CertificateKeeper } from './certificate-keeper.js';
 export { certificateService } from './certificate-services.js';
+export type { RecentChanges } from './outages.js';
 export { NO_WEB, type OutsideWeb, type WebAnswer, type WebRequest } from './outside-web.js';
 export { ProxyServer } from './proxy-server.js';

@@ -27,6 +27,8 @@ import { enabledProxy, PROXY_KIND, proxyState, putState, routeKey, urlOf, type R
 import { siteProblem } from './certificate-findings.js';
 import { sitesOf } from './certificate-rules.js';
 import { disableProxy, enableProxy } from './enable.js';
+import { countersNote, outageProblem } from './site-findings.js';
+import { SiteWatch, type SiteDeps } from './site-watch.js';
 import { runningTasks, tableOf, type Table } from './table.js';
 
 /** How long a trouble lasts before it is stored. A refusal is then in two reports of each node. */
@@ -40,6 +42,7 @@ type Trouble = keyof typeof PATIENCE_MS;
 
 /** Serves the proxy's calls. On the leader, it sends the table to the nodes and stores what they say about it. */
 export class ProxyServer implements Component {
+  readonly sites: SiteWatch;
   #table: Table | undefined;
   /** The proxy's own service and the routed ones. */
   #serviceIds = new Set<string>();
@@ -49,17 +52,30 @@ export class ProxyServer implements Component {
   readonly #reports = new Map<string, ReportRoutesRequest>();
   readonly #sinceMs = { behind: new Map<string, number>(), refusing: new Map<string, number>() };
 
-  constructor(private readonly deps: ReconcilerDeps & ChangeContext) {}
+  constructor(private readonly deps: ReconcilerDeps & ChangeContext & SiteDeps) {
+    const isCurrent = (id: string): boolean => this.#reports.get(id)?.version === this.#table?.version;
+    this.sites = new SiteWatch({ ...deps, nodeIds: () => deps.store.view(proxyNodeIds).filter(isCurrent) });
+  }
 
   service(): BoundService {
     const { deps } = this;
     return bindService(SwarmProxy, {
       enableProxy: (request) => deps.store.update((tx) => enableProxy(tx, request, deps)),
       disableProxy: ({ force }) => deps.store.update((tx) => disableProxy(tx, force, deps)).then(() => ({})),
-      readProxy: async () => deps.store.view((tx) => this.#status(tx)),
+      readProxy: async ({ historyOf }) => ({
+        ...deps.store.view((tx) => this.#status(tx)),
+        countersNote: deps.store.view((tx) => countersNote(tx, proxyNodeIds(tx), this.#reports)),
+        ...(historyOf !== '' && { history: this.sites.historyOf(historyOf) }),
+      }),
+      checkUrls: async (request) => ({ urls: this.sites.checkUrls(request) }),
+      reportUrls: async (report, context) => {
+        this.sites.checker.take(callingNode(context), report);
+        return {};
+      },
       followRoutes: (_request, context) => this.#follow(context),
       reportRoutes: async (report, context) => {
         this.#reports.set(this.#proxyNode(context), report);
+        if (report.traffic !== undefined) this.sites.count(report.traffic);
         this.#wakeUp.notify();
         return {};
       },
@@ -92,6 +108,7 @@ export class ProxyServer implements Component {
     const proxyId = store.view(enabledProxy)?.serviceId;
     this.#serviceIds = new Set([proxyId ?? '', ...(table?.routes ?? []).map(({ service }) => service.id)]);
     for (const follower of this.#followers) follower.notify();
+    this.sites.setRoutes(table?.routes ?? []);
     if (table === undefined) return undefined;
     const state = store.view((tx) => this.#stateOf(tx, table));
     if (!equals(ProxyStateSchema, state, store.view(proxyState)))
@@ -139,7 +156,8 @@ export class ProxyServer implements Component {
       service: nameOf(route.service),
       stack: stackOf(route.service.spec) ?? '',
       port: route.port,
-      problem: route.problem || ofPort(route) || (ofNames.get(route.name) ?? ''),
+      problem: route.problem || ofPort(route) || outageProblem(tx, route) || (ofNames.get(route.name) ?? ''),
+      recent: this.sites.recentRequests(route),
     }));
     const nodes = proxyNodeIds(tx)
       .flatMap((id) => tx.get('node', id) ?? [])

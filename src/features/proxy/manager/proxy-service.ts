@@ -11,6 +11,7 @@ import {
 } from '../../../api/index.js';
 import { CLIENT_IP_LABEL, IPV6_LABEL, RELAYED_SUBNET } from '../../ports/model/index.js';
 import { PROXY_LABEL, PROXY_NAME } from '../model/index.js';
+import { MONITORING_FLAGS } from '../model/traefik-monitoring.js';
 import { HEALTH_COMMAND, PLUGIN_MODULE, PLUGIN_NAME, PROXY_FOLDER, STATUS_ADDRESS } from '../model/traefik.js';
 
 /** In the container. Above 1023, because Traefik does not run as root. */
@@ -64,6 +65,7 @@ function containerOf({ image, trustedProxies }: ProxySettings) {
       `--providers.file.directory=${PROXY_FOLDER}`,
       '--providers.providersthrottleduration=100ms',
       `--experimental.localplugins.${PLUGIN_NAME}.modulename=${PLUGIN_MODULE}`,
+      ...MONITORING_FLAGS,
     ],
     dir: PROXY_FOLDER,
     user: '65534:65534',

@@ -4,6 +4,8 @@ import { isUpdating, NodeStatus_State, TaskState, taskState, type Service, type 
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { servedCertificates } from '../model/certificates.js';
 import { enabledProxy, routesOf, type Route } from '../model/index.js';
+import { routeId } from '../model/site-states.js';
+import { checkRouter } from '../model/traefik-monitoring.js';
 import { PLUGIN_NAME } from '../model/traefik.js';
 
 /** A challenge comes before every route, a name before a wildcard, and a longer path before a shorter one. */
@@ -35,7 +37,12 @@ export function tableOf(tx: ReadTransaction): Table | undefined {
     tx,
     served.filter(({ isHttps }) => isHttps).map(({ name }) => name),
   );
-  const routers = Object.fromEntries([...served.flatMap(routersOf), ...ownRouters(thumbprint)]);
+  const checks = served.map(({ backend }) => checkRouter(backend, serviceKey(backend)));
+  const routers = Object.fromEntries([
+    ...served.flatMap((route) => routersOf(route, routeId(route))),
+    ...checks,
+    ...ownRouters(thumbprint),
+  ]);
   const middlewares = {
     secure: { redirectScheme: { scheme: 'https', port: `${settings.httpsPort}`, permanent: true } },
     ...(thumbprint !== '' && { challenge: { plugin: { [PLUGIN_NAME]: { thumbprint } } } }),
@@ -52,7 +59,7 @@ export function tableOf(tx: ReadTransaction): Table | undefined {
   return { routes, version, text: json.replaceAll('{{', String.raw`\u007b\u007b`) };
 }
 
-function routersOf({ name, path, isHttps, backend }: Route, at: number): readonly [string, object][] {
+function routersOf({ name, path, isHttps, backend }: Route, id: string): readonly [string, object][] {
   const isWildcard = name.startsWith('*');
   const host = isWildcard ? `HostRegexp(\`^[^.]+${name.slice(1).replaceAll('.', '[.]')}$\`)` : `Host(\`${name}\`)`;
   const router = {
@@ -61,10 +68,10 @@ function routersOf({ name, path, isHttps, backend }: Route, at: number): readonl
     priority: (isWildcard ? PRIORITY.wildcard : PRIORITY.name) + path.length,
     service: serviceKey(backend),
   };
-  if (!isHttps) return [[`http-${at}`, { ...router, entryPoints: ['http'] }]];
+  if (!isHttps) return [[`http-${id}`, { ...router, entryPoints: ['http'] }]];
   return [
-    [`http-${at}`, { ...router, entryPoints: ['http'], middlewares: ['secure'] }],
-    [`https-${at}`, { ...router, entryPoints: ['https'], tls: {} }],
+    [`http-${id}`, { ...router, entryPoints: ['http'], middlewares: ['secure'] }],
+    [`https-${id}`, { ...router, entryPoints: ['https'], tls: {} }],
   ];
 }
 

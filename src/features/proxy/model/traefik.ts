@@ -1,4 +1,5 @@
 // What the leader, the agent and the executor must agree on about a task of the proxy.
+import { CHECK_SOURCE } from './traefik-monitoring.js';
 
 /** The task's working directory, in the node's memory. Traefik watches it, and finds its plugin there. */
 export const PROXY_FOLDER = '/swarm-proxy';
@@ -6,9 +7,13 @@ export const ROUTES_FILE = 'routes.yml';
 
 /** Only the container itself reaches this entry point. It answers 404 until Traefik has read its first routes. */
 export const STATUS_ADDRESS = '127.0.0.1:8082';
-export const HEALTH_COMMAND = ['wget', '-q', '-Y', 'off', '-O', '-', `http://${STATUS_ADDRESS}/version`];
+export const HEALTH_COMMAND = statusCommand('/version');
 /** Prints the version of the served routes, and then each backend that refuses connections, one on a line. */
-export const STATUS_COMMAND = [...HEALTH_COMMAND.slice(0, -1), `http://${STATUS_ADDRESS}/status`];
+export const STATUS_COMMAND = statusCommand('/status');
+
+export function statusCommand(path: string): string[] {
+  return ['wget', '-q', '-Y', 'off', '-O', '-', `http://${STATUS_ADDRESS}${path}`];
+}
 
 /** How long a routed task serves on before it stops, so that the proxies have closed their kept connections to it. */
 export const UNPOOL_MS = 1_000;
@@ -26,6 +31,7 @@ export const PLUGIN_FILES: Readonly<Record<string, string>> = {
     summary: "Answers ACME challenges and the agent's questions",
     testData: { version: '0' },
   }),
+  'check.go': CHECK_SOURCE,
   'answers.go': String.raw`package answers
 
 import (
@@ -51,6 +57,9 @@ func New(_ context.Context, _ http.Handler, config *Config, _ string) (http.Hand
 		w.Header().Set("Content-Type", "text/plain")
 		if config.Version == "" {
 			io.WriteString(w, path.Base(r.URL.Path)+"."+config.Thumbprint)
+			return
+		}
+		if serveCheck(w, r) {
 			return
 		}
 		io.WriteString(w, config.Version+"\n")

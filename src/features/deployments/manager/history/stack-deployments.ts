@@ -23,6 +23,7 @@ import {
 } from '../../../../api/index.js';
 import type { ReadTransaction } from '../../../../store/index.js';
 import { automaticChange } from '../../../automation/model/index.js';
+import { failedUrls } from '../../../proxy/model/url-checks.js';
 import { failedUpdateMs, QUIET_MS, recoveryMs, runningMs, specDigest, taskDigest } from '../../model/index.js';
 import { isWaiting } from './stack-order.js';
 import { asRemembered } from './stack-revision.js';
@@ -109,7 +110,7 @@ export function nextDeployment(
 /** A change may join a deployment that has already got its verdict. */
 function reopened(latest: Latest, services: readonly DeployedService[]): Latest {
   const running = { state: Deployment_State.RUNNING, reason: '', endedAt: undefined, failedAt: undefined, revision: 0 };
-  return { ...latest, ...running, services: services.toSorted((a, b) => (a.name < b.name ? -1 : 1)) };
+  return { ...latest, ...running, urls: [], services: services.toSorted((a, b) => (a.name < b.name ? -1 : 1)) };
 }
 
 /** What a deployment of single changes says about one of them. */
@@ -186,12 +187,12 @@ function failureAt(startedMs: number | undefined, isHandled: boolean): TrackedSe
   return startedMs === undefined ? undefined : create(TrackedService_FailureSchema, { startedMs, isHandled });
 }
 
-/** The start of the newest deployment, if that came whole and the service made it fail. */
+/** The start of the newest deployment, if that came whole and the service made it fail. Any change may break a URL. */
 function failedDeploymentMs({ name, changedIn }: TrackedService, latest: Deployment): number | undefined {
   if (changedIn !== latest.number || latest.origin !== DEPLOY || latest.state !== Deployment_State.FAILED)
     return undefined;
   const isCause = latest.services.some((one) => one.name === name && one.state === DeployedService_State.FAILED);
-  return isCause ? msFromTimestamp(latest.startedAt) : undefined;
+  return isCause || failedUrls(latest.urls).length > 0 ? msFromTimestamp(latest.startedAt) : undefined;
 }
 
 type Crashes = TrackedService['crashes'];

@@ -11,8 +11,11 @@ import {
 import { THRESHOLDS } from '../../../../specs/replicas.js';
 import type { ReadTransaction } from '../../../../store/index.js';
 import { publishedPorts } from '../../../ports/model/index.js';
+import { hasHostLabel } from '../../../proxy/model/labels.js';
+import { urlFailureOf } from '../../../proxy/model/site-states.js';
+import { failedUrls } from '../../../proxy/model/url-checks.js';
 import { withDataOf, withDueData } from '../../../automation/manager/index.js';
-import { recoveryMs, runningMs, servicesIn, type StackRevision } from '../../model/index.js';
+import { cameWhole, isFinished, recoveryMs, runningMs, servicesIn, type StackRevision } from '../../model/index.js';
 import { isCrashing, isOpen, type Latest } from './stack-deployments.js';
 import { planRestore } from './stack-restore.js';
 import { asRemembered, isSameService, type RestorePlan, type RevisionMark } from './stack-revision.js';
@@ -107,10 +110,15 @@ export function isOnlyData(tx: ReadTransaction, { changed, created }: RestorePla
 export function markFor(view: StackView): RevisionMark | undefined {
   const { tx, services, latest, present, nowMs } = view;
   if (services.some((service) => isBroken(view, service)) || shareAPort(services)) return 'failed';
+  const urlFailure = urlFailureOf(tx, services);
+  if (urlFailure === 'broken') return failedUrls(latest.urls).length > 0 ? 'failed' : undefined;
   // Tasks that are missing without a crash have lost their node, which is not the revision's fault.
   if (present?.state === 'good' || latest.stackStatus.services.some(isOpen)) return undefined;
   const leastMs = Math.min(...services.map((service) => runningMs(tx, service, nowMs)));
   if (leastMs < 0) return undefined;
+  if (urlFailure === 'never-worked') return 'ran';
+  const awaitsUrls = cameWhole(latest) && !isFinished(latest) && services.some(({ spec }) => hasHostLabel(spec));
+  if (awaitsUrls) return 'ran';
   return leastMs >= THRESHOLDS.revision.steadyMs && !services.some((service) => hasLostAllNodes(view, service))
     ? 'good'
     : 'ran';

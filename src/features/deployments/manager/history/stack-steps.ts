@@ -2,6 +2,7 @@ import { create, Deployment_Origin, hasFailed, nameOf, taskReason, WentBackSchem
 import { by, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
 import { deploymentsOf, revisionsOf, servicesOfStack } from '../../model/index.js';
 import type { RestoreDeps, StackSettings } from '../../../automation/manager/index.js';
+import { answerText, failedUrls } from '../../../proxy/model/url-checks.js';
 import { failedWait, STACK_ROLLBACK_REASON } from '../../../start-order/model/index.js';
 import { latestOf, storeLatest, trimDeployments } from './deployment-records.js';
 import { followed, handled, isOpen, nextDeployment } from './stack-deployments.js';
@@ -126,7 +127,9 @@ export function giveUp(tx: WriteTransaction, { stack, deps }: Look, name: string
   );
 }
 
-function whyFailed({ tx, services }: StackView, name: string): string {
+function whyFailed({ tx, services, latest }: StackView, name: string): string {
+  const [url] = failedUrls(latest.urls);
+  if (url !== undefined) return `with that deployment, ${answerText(url)}`;
   const service = services.find((each) => nameOf(each) === name);
   const [task] = tx
     .find('task', by.service(service?.id ?? ''))

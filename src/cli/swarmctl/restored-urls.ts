@@ -1,0 +1,33 @@
+import { UrlCheck_State } from '../../api/index.js';
+import { Code, SwarmError } from '../../base/index.js';
+import { awaitUrls, type UrlWait } from '../../features/proxy/client/urls.js';
+import {
+  answerText,
+  CHECK_ADVICE,
+  failedUrls,
+  pendingUrls,
+  urlWarnings,
+  waitText,
+} from '../../features/proxy/model/url-checks.js';
+import type { Session } from './session.js';
+
+/** Prints what the URLs answer after a restore. Throws if one that worked before keeps failing. */
+export async function checkRestoredUrls(session: Session, wait: UrlWait): Promise<void> {
+  if (wait.serviceIds.length === 0) return;
+  let shown: readonly string[] = [];
+  const urls = await awaitUrls(session, wait, async (all) => {
+    const lines = pendingUrls(all).flatMap((check) => (check.status === 0 ? [] : waitText(check)));
+    await session.notes(lines.filter((line) => !shown.includes(line)));
+    shown = lines;
+  });
+  await session.notes(urls.filter(({ state }) => state === UrlCheck_State.ANSWERED).map(answerText));
+  await session.notes(urlWarnings(urls), 'Warning: ');
+  const [[failed], [pending]] = [failedUrls(urls), pendingUrls(urls)];
+  if (failed !== undefined) {
+    await session.note(CHECK_ADVICE);
+    const logs = `${session.command} service logs ${failed.service}`;
+    throw new SwarmError(Code.ABORTED, `the data are restored, but ${answerText(failed)}: see ${logs}`);
+  }
+  if (pending !== undefined)
+    throw new SwarmError(Code.DEADLINE_EXCEEDED, `the data are restored; gave up waiting for ${pending.url}`);
+}

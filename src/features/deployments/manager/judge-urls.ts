@@ -1,0 +1,55 @@
+import {
+  DeployedService_State,
+  Deployment_State,
+  UrlCheck_State,
+  type DeployedService,
+  type Deployment,
+  type Service,
+  type UrlCheck,
+} from '../../../api/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import { failedUrls, failureText, pendingUrls, waitText } from '../../proxy/model/url-checks.js';
+import { servicesOfStack } from '../model/index.js';
+
+/** Keeps the record small. URLs that work are the first to be left out. */
+const RECORDED_MAX = 100;
+
+/** Returns what the services' URLs have answered since the first call with this id. */
+export type CheckUrls = (tx: ReadTransaction, id: string, services: readonly Service[]) => readonly UrlCheck[];
+
+/** A deployment whose services are done goes on until its URLs have answered, and fails if one no longer works. */
+export function judgeUrls(tx: ReadTransaction, judged: Deployment, check: CheckUrls | undefined): Deployment {
+  if (judged.state !== Deployment_State.SUCCEEDED || check === undefined) return judged;
+  const { stack, number, order, services: members } = judged;
+  // Single changes and automatic rollbacks list only the services that they change.
+  const services = servicesOfStack(tx, stack).filter(
+    ({ id }) => order === undefined || members.some(({ serviceId }) => serviceId === id),
+  );
+  // A further change or a crash starts the wait again.
+  const versions = members.map((one) => `${one.serviceId} ${one.digest} ${one.endedTaskIds.length}`);
+  const all = check(tx, [stack, number, ...versions].join(), services);
+  const works = ({ state }: UrlCheck): number => Number(state === UrlCheck_State.ANSWERED);
+  const urls = all.toSorted((a, b) => works(a) - works(b)).slice(0, RECORDED_MAX);
+  const [pending, failed] = [pendingUrls(all), failedUrls(all)];
+  const [cause] = failed;
+  if (cause !== undefined) {
+    const marked = members.map((member) => markedBy(member, failed, DeployedService_State.FAILED, failureText));
+    const reason = `${cause.service}: ${failureText(cause)}`;
+    return { ...judged, urls, services: marked, state: Deployment_State.FAILED, reason };
+  }
+  if (pending.length === 0) return { ...judged, urls };
+  const waiting = members.map((member) => markedBy(member, pending, DeployedService_State.WORKING, waitText));
+  return { ...judged, urls, services: waiting, state: Deployment_State.RUNNING, endedAt: undefined };
+}
+
+function markedBy(
+  member: DeployedService,
+  checks: readonly UrlCheck[],
+  state: DeployedService_State,
+  textOf: (check: UrlCheck) => string,
+): DeployedService {
+  const check = checks.find(({ service }) => service === member.name);
+  if (check === undefined) return member;
+  const reason = check.status === 0 ? '' : textOf(check);
+  return { ...member, state, reason, maskedReason: reason };
+}

@@ -1,0 +1,26 @@
+import type { Controller } from '../../../agent/exec/index.js';
+import type { Worker } from '../../../agent/worker.js';
+import { create, TaskExecSchema, TaskState, taskState } from '../../../api/index.js';
+import { AsyncQueue } from '../../../base/index.js';
+import type { TunnelPart } from '../../../rpc/index.js';
+import { isProxyTask } from '../model/labels.js';
+
+export function runningProxy(worker: Pick<Worker, 'tasks'>): Controller | undefined {
+  return [...worker.tasks()].findLast(({ task }) => isProxyTask(task.spec) && taskState(task) === TaskState.RUNNING)
+    ?.controller;
+}
+
+/** Runs a command in the proxy's container, and returns the lines of its output. */
+export async function askProxy(proxy: Controller, command: string[], signal: AbortSignal): Promise<readonly string[]> {
+  const input = new AsyncQueue<TunnelPart>(1);
+  const action = { case: 'exec', value: create(TaskExecSchema, { command }) } as const;
+  let output = '';
+  try {
+    for await (const part of proxy.access?.(action, input.iterate(signal), signal) ?? []) {
+      if (part.case === 'data') output += new TextDecoder().decode(part.value);
+    }
+  } finally {
+    input.close();
+  }
+  return output.split('\n').filter(Boolean);
+}

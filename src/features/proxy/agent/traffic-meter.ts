@@ -1,0 +1,64 @@
+import type { RequestCounts } from '../../../api/index.js';
+import { DURATION_BOUNDS, noRequests } from '../model/request-counts.js';
+import { isServerError } from '../model/url-checks.js';
+
+const PREFIX = 'traefik_router_request_duration_seconds_';
+
+/** The routes' status may be read many times a second, but the metrics can have megabytes. */
+const PERIOD_MS_MIN = 5_000;
+
+/** After a longer time without a leader, the requests of that time would look like a burst. */
+const GAP_MS_MAX = 120_000;
+
+/** Traefik's status for a request whose client has left. */
+const CANCELED = 499;
+
+/** Turns the growing counters of one Traefik into the counts since the last reading. */
+export class TrafficMeter {
+  #values = new Map<string, number>();
+  #readMs = -Infinity;
+
+  isDue(monotonicMs: number): boolean {
+    return monotonicMs - this.#readMs >= PERIOD_MS_MIN;
+  }
+
+  /** By router. The first reading counts nothing, because an earlier agent may have reported those requests. */
+  read(lines: readonly string[], monotonicMs: number): Record<string, RequestCounts> {
+    const before = monotonicMs - this.#readMs <= GAP_MS_MAX ? this.#values : undefined;
+    [this.#values, this.#readMs] = [new Map<string, number>(), monotonicMs];
+    const routers: Record<string, RequestCounts> = {};
+    for (const line of lines) {
+      if (!line.startsWith(PREFIX)) continue;
+      const end = line.lastIndexOf(' ');
+      const [series, value] = [line.slice(PREFIX.length, end), Number(line.slice(end))];
+      if (!Number.isFinite(value)) continue;
+      this.#values.set(series, value);
+      const earlier = before === undefined ? value : (before.get(series) ?? 0);
+      const router = value === earlier ? undefined : /\brouter="(https?-\w+)@/.exec(series)?.[1];
+      // Traefik starts again at 0 for a route that was removed and has come back.
+      if (router !== undefined)
+        add((routers[router] ??= noRequests()), series, value < earlier ? value : value - earlier);
+    }
+    return routers;
+  }
+}
+
+function add(counts: RequestCounts, series: string, amount: number): void {
+  if (series.startsWith('count')) {
+    addStatus(counts, Number(/\bcode="(\d+)"/.exec(series)?.[1]), amount);
+    return;
+  }
+  if (/\bprotocol="(websocket|sse)"/.test(series)) return;
+  const bound = /\ble="([^"]+)"/.exec(series)?.[1];
+  const at = bound === '+Inf' ? DURATION_BOUNDS.length : DURATION_BOUNDS.indexOf(Number(bound));
+  if (bound === undefined) counts.seconds += amount;
+  else if (at >= 0) counts.durations[at] = (counts.durations[at] ?? 0) + amount;
+}
+
+function addStatus(counts: RequestCounts, status: number, amount: number): void {
+  if (isServerError(status)) {
+    if (amount > counts.serverErrors) counts.errorStatus = status;
+    counts.serverErrors += amount;
+  } else counts[status >= 400 ? 'clientErrors' : status >= 300 ? 'redirects' : 'successes'] += amount;
+  if (status === CANCELED) counts.canceled += amount;
+}

@@ -1,0 +1,31 @@
+import type { UrlCheck } from '../../../api/index.js';
+import { backOffMs, sleep } from '../../../base/index.js';
+import { patiently, type Connection, type Report } from '../../connection.js';
+import { unlessUnknown } from '../../leader-abilities.js';
+import { pendingUrls } from '../model/url-checks.js';
+
+const BACK_OFF = { factorMs: 100, maxMs: 1_000 };
+
+export interface UrlWait {
+  /** Identifies the change after which the URLs are checked. */
+  readonly id: string;
+  readonly serviceIds: readonly string[];
+  readonly timeoutMs?: number | undefined;
+}
+
+/** Checks the URLs of the services' stacks. After the timeout, some are still pending. An older leader checks none. */
+export async function awaitUrls(
+  connection: Connection,
+  { id, serviceIds, timeoutMs = Infinity }: UrlWait,
+  report: Report<readonly UrlCheck[]>,
+): Promise<readonly UrlCheck[]> {
+  const { clock, signal, proxy, call } = connection;
+  const [request, endMs] = [{ id, serviceIds: [...serviceIds] }, clock.monotonicMs() + timeoutMs];
+  for (let looks = 1; ; looks++) {
+    const { urls = [] } =
+      (await patiently(connection, () => proxy.checkUrls(request, call)).catch(unlessUnknown)) ?? {};
+    if (pendingUrls(urls).length === 0 || clock.monotonicMs() >= endMs) return urls;
+    await report(urls);
+    await sleep(clock, backOffMs(looks, BACK_OFF), signal);
+  }
+}

@@ -1,0 +1,90 @@
+import {
+  msFromTimestamp,
+  nameOf,
+  nodeName,
+  stackOf,
+  type Finding,
+  type Outage,
+  type ReportRoutesRequest,
+} from '../../../api/index.js';
+import { argv, counted, listOf, remedy } from '../../../base/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import { CHECK_LABEL } from '../model/check-labels.js';
+import { enabledProxy, hostsOf, PROXY_NAME, proxyState, urlOf, type Route } from '../model/index.js';
+import { isMonitored, routeId, siteStates } from '../model/site-states.js';
+import { answerText, statusText } from '../model/url-checks.js';
+
+const BAD_GATEWAY = 502;
+
+export function siteFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
+  if (enabledProxy(tx) === undefined) return [];
+  return isMonitored(tx) ? siteStates(tx).outages.flatMap((outage) => siteDown(tx, outage) ?? []) : [outdated(nowMs)];
+}
+
+/** For the route's row in `proxy status`. Empty unless it is down. */
+export function outageProblem(tx: ReadTransaction, route: Route): string {
+  const outage = siteStates(tx).outages.find(({ serviceId }) => serviceId === route.service.id);
+  return outage?.routeIds.includes(routeId(route)) ? `it ${statusText(outage.status)}` : '';
+}
+
+/** Why requests are missing from the counts. Empty if none are. */
+export function countersNote(
+  tx: ReadTransaction,
+  nodeIds: readonly string[],
+  reports: ReadonlyMap<string, ReportRoutesRequest>,
+): string {
+  if (enabledProxy(tx) === undefined) return '';
+  if (!isMonitored(tx))
+    return 'The proxy counts no requests yet. When all nodes are upgraded, an admin can run: swarmctl proxy enable';
+  const names = nodeIds
+    .filter((id) => reports.has(id) && reports.get(id)?.traffic === undefined)
+    .flatMap((id) => tx.get('node', id) ?? [])
+    .map(nodeName);
+  if (names.length === 0) return '';
+  return `Requests on ${listOf(names)} are not counted. Upgrade swarmd there, and run: swarmctl service update ${PROXY_NAME} --force`;
+}
+
+function siteDown(tx: ReadTransaction, outage: Outage): Finding | undefined {
+  const { serviceId, routeIds, status, since, change, log, taskId } = outage;
+  const [service, settings] = [tx.get('service', serviceId), enabledProxy(tx)];
+  const host = hostsOf(service?.spec).find((one) => routeId(one) === routeIds[0]);
+  if (service === undefined || settings === undefined || host === undefined) return undefined;
+  // The finding host-refused says more.
+  const isRefused = service.endpoint?.virtualIps.some(
+    ({ addr }) => `${addr.split('/')[0]}:${host.port}` in proxyState(tx).refusing,
+  );
+  if (isRefused === true && status === BAD_GATEWAY) return undefined;
+  const [name, stack, sinceMs] = [nameOf(service), stackOf(service.spec), msFromTimestamp(since)];
+  const others = routeIds.length > 1 ? `, like ${counted(routeIds.length - 1, 'other URL')} of ${name}` : '';
+  const start = `${new Date(sinceMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+  return {
+    id: `site:${name}`,
+    severity: 'critical',
+    code: 'site-down',
+    subject: name,
+    what: answerText({ url: urlOf(host, settings), status }) + others,
+    why: `${name} runs, but its requests have failed since ${start}${change && `, after ${change}`}${log}`,
+    ...remedy(
+      'check the services that it needs, and read its log:',
+      argv`swarmctl service logs ${name}`,
+      `if only this page fails, set another path with the label ${CHECK_LABEL}`,
+    ),
+    sinceMs,
+    serviceId,
+    ...(stack && { stack }),
+    ...(tx.get('task', taskId) && { taskId }),
+  };
+}
+
+function outdated(sinceMs: number): Finding {
+  return {
+    id: 'proxy-outdated',
+    severity: 'note',
+    code: 'proxy-outdated',
+    subject: PROXY_NAME,
+    what: 'the proxy counts no requests and checks no URLs',
+    why: 'it was enabled by an older release, or its arguments were changed',
+    ...remedy('when all nodes are upgraded, replace its tasks one by one:', argv`swarmctl proxy enable`),
+    sinceMs,
+  };
+}

@@ -1,0 +1,87 @@
+import { UrlCheck_State, type RequestCounts, type ServiceSpec } from '../../../api/index.js';
+import { checkTimeoutMsOf } from '../model/check-labels.js';
+import { isServerError, NO_ANSWER } from '../model/url-checks.js';
+import { MINUTE_MS, WINDOW_MS } from './traffic.js';
+
+/** What a proxy answers while the program behind it starts, and what many programs answer themselves in that time. */
+const STARTING_STATUSES = [502, 503, 504, NO_ANSWER];
+
+/** How long a URL may answer 5xx after a deployment or a restore, unless a label says otherwise. */
+const TIMEOUT_MS = { neverWorked: 30_000, error: 60_000, starting: 180_000 };
+
+/** How long a deployment waits for a proxy that can send the request. */
+const UNCHECKED_MS = 30_000;
+
+/** Checks must have failed for this long before they count as an outage. A restart of a database is over sooner. */
+const OUTAGE_MS = 15_000;
+
+/** Fewer requests than this say nothing about a site. */
+const REQUESTS_MIN = 10;
+
+/** A site has stopped working if its successful requests have fallen to this share of the usual number. */
+const REMAINING_SHARE = 0.25;
+
+/** The result of the last check of a URL. Times are monotonic. */
+export interface Answer {
+  readonly status: number;
+  readonly askedMs: number;
+  /** When the first check of the current series of failures, or of successes, was sent. */
+  readonly sinceMs: number;
+}
+
+interface Wait {
+  readonly spec: ServiceSpec | undefined;
+  readonly hasWorked: boolean;
+  readonly startedMs: number;
+  readonly nowMs: number;
+}
+
+/** @param answer to a request that was sent after the wait had started. */
+export function checkState(answer: Answer | undefined, { spec, hasWorked, startedMs, nowMs }: Wait): UrlCheck_State {
+  const { PENDING, ANSWERED, FAILED, NEVER_WORKED, SKIPPED } = UrlCheck_State;
+  if (answer !== undefined && !isServerError(answer.status)) return ANSWERED;
+  const usualMs = STARTING_STATUSES.includes(answer?.status ?? 0) ? TIMEOUT_MS.starting : TIMEOUT_MS.error;
+  const endMs = startedMs + (checkTimeoutMsOf(spec) ?? (hasWorked ? usualMs : TIMEOUT_MS.neverWorked));
+  if (answer !== undefined && answer.askedMs >= endMs) return hasWorked ? FAILED : NEVER_WORKED;
+  return nowMs - (answer === undefined ? startedMs : endMs) < UNCHECKED_MS ? PENDING : SKIPPED;
+}
+
+export interface SiteFacts {
+  readonly spec: ServiceSpec | undefined;
+  readonly answer: Answer | undefined;
+  readonly window: RequestCounts;
+  /** The last minutes before the current one. */
+  readonly minutes: readonly RequestCounts[];
+  /** Of the service's oldest running task. */
+  readonly uptimeMs: number;
+  readonly wasDown: boolean;
+}
+
+/**
+ * The status of a site that mostly answers 5xx. The counters alone cannot tell that from many requests for one broken
+ * page. So either its check must fail too, or the successful requests that it usually has must have stopped.
+ */
+export function outageStatus(facts: SiteFacts): number | undefined {
+  const { spec, window, uptimeMs, wasDown } = facts;
+  if (window.successes >= REQUESTS_MIN && window.successes > window.serverErrors) return undefined;
+  const status = statusByCheck(facts) ?? statusByCounters(facts);
+  const isStarting =
+    STARTING_STATUSES.includes(status ?? 0) && uptimeMs < (checkTimeoutMsOf(spec) ?? TIMEOUT_MS.starting);
+  return isStarting && !wasDown ? undefined : status;
+}
+
+function statusByCheck({ answer, wasDown }: SiteFacts): number | undefined {
+  if (answer === undefined || !isServerError(answer.status)) return undefined;
+  return wasDown || answer.askedMs - answer.sinceMs >= OUTAGE_MS ? answer.status : undefined;
+}
+
+function statusByCounters({ window, minutes, wasDown }: SiteFacts): number | undefined {
+  const { successes, serverErrors, errorStatus } = window;
+  if (serverErrors <= successes) return undefined;
+  if (wasDown) return errorStatus;
+  const median = minutes.map((minute) => minute.successes).sort((a, b) => a - b)[Math.floor(minutes.length / 2)] ?? 0;
+  const usual = (median * WINDOW_MS) / MINUTE_MS;
+  return Math.min(serverErrors, usual) >= REQUESTS_MIN && successes <= usual * REMAINING_SHARE
+    ? errorStatus
+    : undefined;
+}

@@ -1,0 +1,66 @@
+import { nameOf, type RequestCounts } from '../../../api/index.js';
+import type { Reading } from '../../../manager/metrics/index.js';
+import { DURATION_BOUNDS, noRequests, sumOf } from '../model/request-counts.js';
+import type { WatchedSite } from './watched-site.js';
+
+export const MINUTE_MS = 60_000;
+export const HISTORY_MINUTES = 60;
+
+/** Holds two reports of each node. */
+export const WINDOW_MS = 35_000;
+
+/** The requests of one route on all nodes, in the leader's memory. Times are monotonic. */
+export class Traffic {
+  #total = noRequests();
+  readonly #minutes = new Map<number, RequestCounts>();
+  #window: readonly { readonly atMs: number; readonly counts: RequestCounts }[] = [];
+
+  add(counts: RequestCounts, atMs: number): void {
+    const minute = minuteOf(atMs);
+    this.#total = sumOf([this.#total, counts]);
+    this.#minutes.set(minute, sumOf([this.#minutes.get(minute) ?? noRequests(), counts]));
+    for (const old of this.#minutes.keys()) if (old <= minute - HISTORY_MINUTES) this.#minutes.delete(old);
+    this.#window = [...this.#window.filter((report) => atMs - report.atMs < WINDOW_MS), { atMs, counts }];
+  }
+
+  window(nowMs: number): RequestCounts {
+    return sumOf(this.#window.filter(({ atMs }) => nowMs - atMs < WINDOW_MS).map(({ counts }) => counts));
+  }
+
+  /** Oldest first. The last one is the current minute. */
+  minutes(length: number, nowMs: number): readonly RequestCounts[] {
+    const [first, none] = [minuteOf(nowMs) - length + 1, noRequests()];
+    return Array.from({ length }, (_, at) => this.#minutes.get(first + at) ?? none);
+  }
+
+  readings({ url, service }: WatchedSite): readonly Reading[] {
+    const { successes, redirects, clientErrors, serverErrors, durations, seconds } = this.#total;
+    const labels = { url, service: nameOf(service) };
+    const classes = { '2xx': successes, '3xx': redirects, '4xx': clientErrors, '5xx': serverErrors };
+    const requests = ([status, value]: [string, number]): Reading => ({
+      name: 'swarm_proxy_requests_total',
+      help: 'Requests that the proxy has answered on all nodes.',
+      type: 'counter',
+      labels: { ...labels, status },
+      value,
+    });
+    const duration = (suffix: string, value: number, more = {}): Reading => ({
+      name: 'swarm_proxy_request_duration_seconds',
+      help: 'How long the proxy took to answer requests.',
+      type: 'histogram',
+      suffix,
+      labels: { ...labels, ...more },
+      value,
+    });
+    return [
+      ...Object.entries(classes).map(requests),
+      ...durations.map((count, at) => duration('_bucket', count, { le: `${DURATION_BOUNDS[at] ?? '+Inf'}` })),
+      duration('_sum', seconds),
+      duration('_count', durations.at(-1) ?? 0),
+    ];
+  }
+}
+
+export function minuteOf(ms: number): number {
+  return Math.floor(ms / MINUTE_MS);
+}

@@ -1,0 +1,56 @@
+import { create, nameOf, UrlCheck_State, UrlCheckSchema, type Service, type UrlCheck } from '../../../api/index.js';
+import type { Clock } from '../../../base/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import { enabledProxy, hasHostLabel, routesOf } from '../model/index.js';
+import { isMonitored, siteStates } from '../model/site-states.js';
+import { checkState } from './site-rules.js';
+import { watchedSites } from './watched-site.js';
+import { runningTasks } from './table.js';
+import type { UrlChecker } from './url-checker.js';
+
+/** A wait that nobody has asked about for this long is forgotten. */
+const KEPT_MS = 120_000;
+
+const OUTDATED = 'the proxy was enabled by an older release: an admin can run swarmctl proxy enable';
+const UNABLE = 'no task of the proxy could send the requests: see swarmctl proxy status';
+
+/** The checks for which deployments and restores wait. A new leader starts them again. */
+export class UrlWaits {
+  readonly #waits = new Map<string, { readonly startedMs: number; readonly askedMs: number }>();
+
+  constructor(private readonly deps: { readonly clock: Clock; readonly checker: UrlChecker }) {}
+
+  /** What the services' URLs have answered since the first call with this id. Call it until none is pending. */
+  check(tx: ReadTransaction, id: string, services: readonly Service[]): UrlCheck[] {
+    const { clock, checker } = this.deps;
+    const served = services.filter((one) => hasHostLabel(one.spec) && runningTasks(tx, one.id).length > 0);
+    const settings = enabledProxy(tx);
+    if (served.length === 0 || settings === undefined) return [];
+    const nowMs = clock.monotonicMs();
+    const startedMs = this.#startOf(id, nowMs);
+    const routes = routesOf(tx).filter(({ service }) => served.some((one) => one.id === service.id));
+    const [worked, isAble] = [new Set(siteStates(tx).worked), isMonitored(tx)];
+    return watchedSites(routes, settings).flatMap((site) => {
+      const { url: route, target, service } = site;
+      if (target === undefined) return [];
+      const check = create(UrlCheckSchema, { route, url: target.url, service: nameOf(service) });
+      if (!isAble) return { ...check, state: UrlCheck_State.SKIPPED, reason: OUTDATED };
+      const last = checker.answerOf(site);
+      const answer = last !== undefined && last.askedMs >= startedMs ? last : undefined;
+      const state = checkState(answer, { spec: service.spec, hasWorked: worked.has(site.id), startedMs, nowMs });
+      if (state === UrlCheck_State.PENDING) checker.request(site, startedMs);
+      return { ...check, state, status: answer?.status ?? 0, reason: state === UrlCheck_State.SKIPPED ? UNABLE : '' };
+    });
+  }
+
+  clear(): void {
+    this.#waits.clear();
+  }
+
+  #startOf(id: string, nowMs: number): number {
+    for (const [key, { askedMs }] of this.#waits) if (nowMs - askedMs > KEPT_MS) this.#waits.delete(key);
+    const startedMs = this.#waits.get(id)?.startedMs ?? nowMs;
+    this.#waits.set(id, { startedMs, askedMs: nowMs });
+    return startedMs;
+  }
+}

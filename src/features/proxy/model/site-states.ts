@@ -1,0 +1,48 @@
+import { hash } from 'node:crypto';
+
+import {
+  containerOfSpec,
+  create,
+  recordKind,
+  SiteStatesSchema,
+  type Service,
+  type SiteStates,
+} from '../../../api/index.js';
+import type { Random } from '../../../base/index.js';
+import { by, putResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { hostsOf, routeKey, type Host } from './labels.js';
+import { enabledProxy } from './records.js';
+import { MONITORING_FLAGS } from './traefik-monitoring.js';
+
+const KIND = { name: 'com.swarmkit.sites', description: 'which sites behind the proxy work' };
+const NAME = `${KIND.name}/states`;
+const STATES = recordKind(KIND.name, SiteStatesSchema, () => ({ name: NAME }));
+
+export function siteStates(tx: ReadTransaction): SiteStates {
+  const [resource] = tx.find('resource', by.name(NAME));
+  return (resource && STATES.recordIn(resource)) ?? create(SiteStatesSchema);
+}
+
+export function putSiteStates(tx: WriteTransaction, random: Random, states: SiteStates): void {
+  putResource(tx, random, KIND, STATES.resourceOf(states));
+}
+
+/** It stays the same while other routes come and go, so Traefik's counters keep their meaning. */
+export function routeId(host: Host): string {
+  return hash('sha256', routeKey(host)).slice(0, 12);
+}
+
+/** False if the proxy is disabled, or was last enabled by a release without counters and checks. */
+export function isMonitored(tx: ReadTransaction): boolean {
+  const args = containerOfSpec(tx.get('service', enabledProxy(tx)?.serviceId ?? '')?.spec?.task)?.args ?? [];
+  return MONITORING_FLAGS.every((flag) => args.includes(flag));
+}
+
+/** The worst result among the last checks of these services' URLs. Undefined if none was answered with 5xx. */
+export function urlFailureOf(tx: ReadTransaction, services: readonly Service[]): 'broken' | 'never-worked' | undefined {
+  const { failing, worked } = siteStates(tx);
+  if (failing.length === 0 || !isMonitored(tx)) return undefined;
+  const ids = services.flatMap(({ spec }) => hostsOf(spec).map(routeId)).filter((id) => failing.includes(id));
+  if (ids.length === 0) return undefined;
+  return ids.some((id) => worked.includes(id)) ? 'broken' : 'never-worked';
+}

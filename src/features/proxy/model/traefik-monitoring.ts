@@ -1,0 +1,103 @@
+// How a task of the proxy counts requests and checks URLs. Only the container itself reaches these addresses.
+import type { UrlOrder_Target } from '../../../api/index.js';
+import { DURATION_BOUNDS } from './request-counts.js';
+import { ANSWER_TIMEOUT_MS, NO_ANSWER } from './url-checks.js';
+
+const METRICS_ADDRESS = '127.0.0.1:8083';
+export const METRICS_URL = `http://${METRICS_ADDRESS}/metrics`;
+
+export const MONITORING_FLAGS = [
+  `--entrypoints.metrics.address=${METRICS_ADDRESS}`,
+  '--metrics.prometheus.entrypoint=metrics',
+  '--metrics.prometheus.addrouterslabels=true',
+  '--metrics.prometheus.addentrypointslabels=false',
+  '--metrics.prometheus.addserviceslabels=false',
+  `--metrics.prometheus.buckets=${DURATION_BOUNDS.join()}`,
+  '--entrypoints.status.forwardedheaders.trustedips=127.0.0.1',
+];
+
+const CHECK_HEADER = 'X-Swarm-Check';
+
+/** Above the router of the plugin, whose priority is the length of its rule. */
+const CHECK_PRIORITY = 1_000;
+
+/** Checks have routers of their own. So they are not counted, pass no login, and reach the service under any path. */
+export function checkRouter(backend: string, service: string): [string, object] {
+  const rule = `Header(\`${CHECK_HEADER}\`, \`${backend}\`)`;
+  return [`check-${service}`, { rule, priority: CHECK_PRIORITY, entryPoints: ['status'], service }];
+}
+
+/** The plugin answers with a line `INDEX STATUS` for each target. That of an older task prints no such line. */
+export function checkPath(targets: readonly UrlOrder_Target[]): string {
+  return `/check?${targets.map(({ url, backend }) => new URLSearchParams({ url, backend }).toString()).join('&')}`;
+}
+
+/** wget cannot send these requests itself, because it would follow redirects to any host. */
+export const CHECK_SOURCE = String.raw`package answers
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+)
+
+func serveCheck(w http.ResponseWriter, r *http.Request) bool {
+	if r.Header.Get("${CHECK_HEADER}") != "" {
+		w.Header().Set("${CHECK_HEADER}", "unrouted")
+		return true
+	}
+	if r.URL.Path != "/check" {
+		return false
+	}
+	query := r.URL.Query()
+	urls := query["url"]
+	backends := query["backend"]
+	lines := make(chan string, len(urls))
+	for at, url := range urls {
+		go reportStatus(at, r.Host, url, backends[at], lines)
+	}
+	for range urls {
+		io.WriteString(w, <-lines)
+	}
+	return true
+}
+
+func reportStatus(at int, proxy string, url string, backend string, lines chan string) {
+	line := fmt.Sprintf("%d %d\n", at, statusOf(proxy, url, backend))
+	lines <- line
+}
+
+func statusOf(proxy string, url string, backend string) int {
+	limited, cancel := context.WithTimeout(context.Background(), ${ANSWER_TIMEOUT_MS}*time.Millisecond)
+	defer cancel()
+	request, err := http.NewRequestWithContext(limited, "GET", url, nil)
+	if err != nil {
+		return 0
+	}
+	request.Header.Set("${CHECK_HEADER}", backend)
+	request.Header.Set("X-Forwarded-Proto", request.URL.Scheme)
+	request.Header.Set("User-Agent", "swarmkit-check")
+	request.Header.Set("Accept", "*/*")
+	request.URL.Scheme = "http"
+	request.URL.Host = proxy
+	transport := &http.Transport{DisableKeepAlives: true}
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		if limited.Err() != nil {
+			return ${NO_ANSWER}
+		}
+		return 0
+	}
+	defer response.Body.Close()
+	// Some applications log an error if the client leaves in the middle of a page.
+	timer := time.AfterFunc(200*time.Millisecond, func() { cancel() })
+	io.CopyN(io.Discard, response.Body, 1<<20)
+	timer.Stop()
+	if response.Header.Get("${CHECK_HEADER}") == "unrouted" {
+		return 0
+	}
+	return response.StatusCode
+}
+`;
