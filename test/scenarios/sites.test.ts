@@ -60,10 +60,11 @@ interface Shop {
   readonly image?: string;
   readonly env?: string;
   readonly volume?: string;
+  readonly secret?: string;
   readonly labels?: Readonly<Record<string, string>>;
 }
 
-function itemsOf({ image = 'web:1', env = 'POSTGRES_PASSWORD=right', volume = 'shop_pg', labels }: Shop) {
+function itemsOf({ image = 'web:1', env = 'POSTGRES_PASSWORD=right', volume = 'shop_pg', secret, labels }: Shop) {
   const item = (name: string, value: object, own = {}) => {
     const annotations = { name, labels: { [NAMESPACE_LABEL]: 'shop', ...own } };
     const mode = { case: 'replicated', value: { replicas: 1n } } as const;
@@ -71,8 +72,14 @@ function itemsOf({ image = 'web:1', env = 'POSTGRES_PASSWORD=right', volume = 's
     return { object: { case: 'service', value: spec } } as const;
   };
   const mounts = volume === '' ? [] : [{ type: Mount_Type.VOLUME, source: volume, target: '/var/lib/postgresql/data' }];
+  const annotations = { name: 'shop_password', labels: { [NAMESPACE_LABEL]: 'shop' } };
+  const file = { case: 'file', value: { name: 'password', uid: '0', gid: '0' } };
+  const secrets = secret === undefined ? [] : [{ secretName: annotations.name, target: file }];
   return [
-    item('shop_db', { image: 'postgres', env: [env], mounts }),
+    ...secrets.map(
+      () => ({ object: { case: 'secret', value: { annotations, data: Buffer.from(secret ?? '') } } }) as const,
+    ),
+    item('shop_db', { image: 'postgres', env: [env], mounts, secrets }),
     item('shop_web', { image, env: ['TOKEN=very-secret-token'] }, { [HOST]: 'shop.test', ...labels }),
   ];
 }
@@ -89,8 +96,8 @@ async function begin(managers = 1) {
   const stored = (name: string) => cluster.view((tx) => tx.find('service', by.name(name))[0]);
   site.status = () => (containerOfSpec(stored('shop_db')?.spec?.task)?.env[0]?.endsWith('wrong') ? 500 : 200);
   const socket = () => cluster.network.host(cluster.manager.host).dialSocket(CONTROL_SOCKET);
-  const run = (command: string) =>
-    cluster.wait(Object.assign(new TestWorld(), { clock: cluster.clock, channel: socket() }).run(command), 900_000);
+  const shell = Object.assign(new TestWorld(), { clock: cluster.clock });
+  const run = (command: string) => cluster.wait(Object.assign(shell, { channel: socket() }).run(command), 900_000);
   const requestOf = (shop: Shop) => {
     const order = { id: `order${cluster.store.version}`, account: 'ann' };
     return ReadableStream.from([{ stack: 'shop', order, declared: { items: itemsOf(shop) } }]);
@@ -211,6 +218,10 @@ describe('a deployment', () => {
     expect(await warnings(WRONG)).toEqual([expect.stringContaining('reads POSTGRES_PASSWORD only')]);
     for (const shop of [{}, { env: 'TZ=UTC' }, { ...WRONG, volume: 'shop_pg2' }, { ...WRONG, volume: '' }])
       expect(await warnings(shop)).toEqual([]);
+    const env = 'POSTGRES_PASSWORD_FILE=/run/secrets/password';
+    await deploy({ env, secret: 'first' });
+    expect(await warnings({ env, secret: 'first' })).toEqual([]);
+    expect(await warnings({ env, secret: 'second' })).toEqual([expect.stringContaining('POSTGRES_PASSWORD_FILE')]);
   });
 });
 

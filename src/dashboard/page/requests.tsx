@@ -41,6 +41,10 @@ function Counts({ routes, recentMinutes, minutes, endMs }: StackRequests): JSX.E
   const [chosen, choose] = useState<number>();
   const shared = { endMs, chosen, choose };
   const errors = minutes.map((minute) => minute?.errors || undefined);
+  const detailAt = (index: number): string =>
+    [index === minutes.length - 1 && 'so far', errors[index] && `${number(errors[index])} with 5xx`]
+      .filter(Boolean)
+      .join(', ');
   const columns: readonly Column<RouteRow>[] = [
     { title: 'URL', class: 'name', cell: ({ url }) => breakable(url) },
     { title: `Last ${recentMinutes} min`, class: 'number', cell: ({ requests }) => number(requests) },
@@ -57,7 +61,7 @@ function Counts({ routes, recentMinutes, minutes, endMs }: StackRequests): JSX.E
           measure={REQUESTS}
           values={minutes.map((minute) => minute?.requests)}
           failures={errors}
-          detailAt={(index) => (errors[index] === undefined ? '' : `${number(errors[index])} with 5xx`)}
+          detailAt={detailAt}
         />
         <HourChart {...shared} measure={DURATION} values={minutes.map((minute) => minute?.meanMs)} />
       </div>

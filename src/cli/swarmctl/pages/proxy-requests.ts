@@ -26,5 +26,5 @@ export function requestLines(session: Session, { routes, countersNote }: ReadPro
     ? `No requests were counted in the last ${RECENT_MINUTES} minutes.`
     : '';
   const parts = [rows.length > 0 ? session.table(COLUMNS, rows) : none, session.hinted(countersNote)];
-  return parts.flatMap((part) => (part === '' ? [] : ['', part]));
+  return parts.filter((part) => part !== '');
 }
