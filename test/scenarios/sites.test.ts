@@ -72,7 +72,7 @@ function itemsOf({ image = 'web:1', env = 'POSTGRES_PASSWORD=right', volume = 's
     return { object: { case: 'service', value: spec } } as const;
   };
   const mounts = volume === '' ? [] : [{ type: Mount_Type.VOLUME, source: volume, target: '/var/lib/postgresql/data' }];
-  const annotations = { name: 'shop_password', labels: { [NAMESPACE_LABEL]: 'shop' } };
+  const annotations = { name: 'shop_password', labels: { [NAMESPACE_LABEL]: 'shop', 'com.swarmkit.versions': '5' } };
   const file = { case: 'file', value: { name: 'password', uid: '0', gid: '0' } };
   const secrets = secret === undefined ? [] : [{ secretName: annotations.name, target: file }];
   return [

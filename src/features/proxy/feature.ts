@@ -1,8 +1,15 @@
 import { parseSwitch, SiteCertificates, SwarmProxy } from '../../api/index.js';
 import { COMPOSE_ABILITY } from '../../specs/abilities.js';
 import type { Feature } from '../feature.js';
-import { CHECK_LABEL, CHECK_TIMEOUT_LABEL, parseCheck, parseCheckTimeoutMs } from './model/check-labels.js';
-import { checkedHosts, HOST_LABEL, HTTPS_LABEL, PROXY_LABEL } from './model/labels.js';
+import { parseCheck, parseCheckTimeoutMs } from './model/check-labels.js';
+import {
+  CHECK_LABEL,
+  CHECK_TIMEOUT_LABEL,
+  checkedHosts,
+  HOST_LABEL,
+  HTTPS_LABEL,
+  PROXY_LABEL,
+} from './model/labels.js';
 
 export const proxy: Feature = {
   labels: {

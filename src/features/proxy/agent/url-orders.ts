@@ -16,7 +16,9 @@ interface UrlOrderDeps {
 }
 
 export function urlTaker(channel: RpcChannel, deps: UrlOrderDeps): RequestTaker {
-  const note = (error: unknown): undefined => void deps.log.debug({ error: errorText(error) }, 'cannot check URLs');
+  const note = (error: unknown): undefined => {
+    deps.log.debug({ error: errorText(error) }, 'cannot check URLs');
+  };
   const urlOrder = async (order: UrlOrder, signal: AbortSignal): Promise<void> => {
     const statuses = (await statusesOf(order, deps, signal).catch(note)) ?? [];
     await callWithin(deps.clock, RPC_TIMEOUT_MS, signal, (call) =>

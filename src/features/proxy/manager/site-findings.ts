@@ -9,8 +9,7 @@ import {
 } from '../../../api/index.js';
 import { argv, counted, listOf, remedy } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { CHECK_LABEL } from '../model/check-labels.js';
-import { enabledProxy, hostsOf, PROXY_NAME, proxyState, urlOf, type Route } from '../model/index.js';
+import { CHECK_LABEL, enabledProxy, hostsOf, PROXY_NAME, proxyState, urlOf, type Route } from '../model/index.js';
 import { isMonitored, routeId, siteStates } from '../model/site-states.js';
 import { answerText, statusText } from '../model/url-checks.js';
 

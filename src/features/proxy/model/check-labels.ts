@@ -1,8 +1,6 @@
 import { unlessWrong, wrongLabel, type ServiceSpec } from '../../../api/index.js';
 import { readDurationMs } from '../../../base/index.js';
-
-export const CHECK_LABEL = 'com.swarmkit.host.check';
-export const CHECK_TIMEOUT_LABEL = 'com.swarmkit.host.check-timeout';
+import { CHECK_LABEL, CHECK_TIMEOUT_LABEL } from './labels.js';
 
 const PATH_LENGTH_MAX = 200;
 const TIMEOUT_MS = { min: 5_000, max: 3_600_000 };

@@ -14,6 +14,8 @@ export const HOST_LABEL = 'com.swarmkit.host';
 export const HTTPS_LABEL = 'com.swarmkit.host.https';
 /** Marks the proxy's own containers. */
 export const PROXY_LABEL = 'com.swarmkit.proxy';
+export const CHECK_LABEL = 'com.swarmkit.host.check';
+export const CHECK_TIMEOUT_LABEL = 'com.swarmkit.host.check-timeout';
 
 const EXAMPLE = 'shop.example.org:8080';
 const ENTRIES_MAX = 100;

@@ -1,5 +1,5 @@
 import { UrlCheck_State, type UrlCheck } from '../../../api/index.js';
-import { CHECK_LABEL, CHECK_TIMEOUT_LABEL } from './check-labels.js';
+import { CHECK_LABEL, CHECK_TIMEOUT_LABEL } from './labels.js';
 
 export const ANSWER_TIMEOUT_MS = 10_000;
 
