@@ -79,10 +79,8 @@ requires({ ...PROXY_LAB, postgres: true, browser: true })('a site without a heal
     await page.getByText(text).first().waitFor();
     for (const width of [1280, 375]) {
       await page.setViewportSize({ width, height: 800 });
-      await page.screenshot({ path: `/tmp/sites-shots/${Date.now()}-${width}.png`, fullPage: true }); // TMP
       expect(await layoutFaults(page)).toEqual([]);
     }
-    console.log(await swarm.swarmctl('proxy status'), await findings()); // TMP
   }
 
   beforeAll(async () => {
@@ -153,6 +151,6 @@ requires({ ...PROXY_LAB, postgres: true, browser: true })('a site without a heal
     await eventually(async () => void (await runIn('shop_db', `busybox rm ${HOLD}`)), HEAVY);
     await eventually(async () => expect(await findings()).toEqual([]), HEAVY);
     expect(await statusOf()).toBe(200);
-    await expectPage(/Requests a minute/); // TMP
+    await page.getByText(/its requests have failed/).waitFor({ state: 'hidden' });
   });
 });
