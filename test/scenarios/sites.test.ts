@@ -179,6 +179,18 @@ describe('a deployment', () => {
     }
   });
 
+  it('of a site that works takes less than a simulated second longer for its check', async () => {
+    const { cluster, deploy } = await begin();
+    const deployMs = async (check: string) => {
+      const startMs = cluster.clock.monotonicMs();
+      await deploy({ image: `web:${check}`, labels: { [`${HOST}.check`]: check } });
+      return cluster.clock.monotonicMs() - startMs;
+    };
+    await deploy();
+    const uncheckedMs = await deployMs('false');
+    expect(await deployMs('true')).toBeLessThan(uncheckedMs + 1_000);
+  });
+
   it('requests the path of the label, or nothing', async () => {
     const { site, deploy, revisions } = await begin();
     const checking = (value: string) => ({ labels: { [`${HOST}.check`]: value } });
