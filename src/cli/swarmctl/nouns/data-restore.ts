@@ -188,7 +188,7 @@ async function followServices(
   if (end === undefined) return;
   try {
     for (const serviceId of end.serviceIds) await followService(session, serviceId, { aim: 'restart', timeoutMs });
-    await checkRestoredUrls(session, { id: restore.id, serviceIds: end.serviceIds, timeoutMs });
+    await checkRestoredUrls(session, { id: end.restore.id, serviceIds: end.serviceIds, timeoutMs });
   } catch (error) {
     for (const line of alternativeLines(end.restore)) await session.note(line);
     throw error;
