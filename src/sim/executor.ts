@@ -10,6 +10,7 @@ import {
 } from '../agent/exec/index.js';
 import {
   ContainerStatusSchema,
+  containerOfSpec,
   create,
   HealthWait,
   LogStream,
@@ -22,6 +23,7 @@ import {
   type Node,
   type NodeDescription,
   type Task,
+  type Mount,
 } from '../api/index.js';
 import { Code, orAborted, sleep, SwarmError, type Clock } from '../base/index.js';
 import { localVolumeSources } from '../features/data/model/index.js';
@@ -228,11 +230,16 @@ export class SimExecutor implements Executor {
   }
 
   /** Only for controllers. */
-  createContainer(taskId: string, volumes: readonly string[] = []): void {
+  createContainer(taskId: string, volumes: readonly string[] = [], mounts: readonly Mount[] = []): void {
     if (this.#engine.containers.has(taskId)) return;
     const container: SimContainer = { state: 'created', exitCode: 0, waiters: new Set() };
     this.#engine.containers.set(taskId, container);
-    this.localVolumes.addUser(taskId, { volumes, isTask: true, isRunning: () => container.state === 'running' });
+    const labelsOf = (volume: string) => mounts.find(({ source }) => source === volume)?.volumeOptions?.labels;
+    this.localVolumes.addUser(
+      taskId,
+      { volumes, isTask: true, isRunning: () => container.state === 'running' },
+      labelsOf,
+    );
   }
 
   /** Only for controllers. */
@@ -285,7 +292,11 @@ export class SimController implements Controller {
     }
     fail(this.#script.prepareError);
     if (this.#task.volumes.length > 0) await volumeMounts(this.#task, this.dependencies, signal);
-    this.#executor.createContainer(this.#task.id, localVolumeSources(this.#task.spec));
+    this.#executor.createContainer(
+      this.#task.id,
+      localVolumeSources(this.#task.spec),
+      containerOfSpec(this.#task.spec)?.mounts,
+    );
   }
 
   async start(signal: AbortSignal, report?: ReportHealthWait): Promise<'ended' | void> {

@@ -81,9 +81,9 @@ export class SimVolumes implements LocalVolumes {
   constructor(private readonly clock: Clock) {}
 
   /** Creates the volumes that are missing, as engines do. */
-  addUser(name: string, user: SimUser): void {
+  addUser(name: string, user: SimUser, labelsOf?: (volume: string) => LocalVolume['labels'] | undefined): void {
     if (user.volumes.length > 0) this.users.set(name, user);
-    for (const volume of user.volumes) this.#ensure(volume);
+    for (const volume of user.volumes) this.#ensure(volume, labelsOf?.(volume));
   }
 
   startUser(name: string): void {
@@ -92,6 +92,11 @@ export class SimVolumes implements LocalVolumes {
       files.push(name);
       mounts.push(name);
     }
+  }
+
+  async list(signal: AbortSignal): ReturnType<LocalVolumes['list']> {
+    await sleep(this.clock, CALL_MS, signal);
+    return [...this.volumes].map(([name, { labels }]) => ({ name, labels, hasDriver: false }));
   }
 
   async inspect(name: string, signal: AbortSignal): Promise<LocalVolume | undefined> {

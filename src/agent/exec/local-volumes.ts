@@ -1,4 +1,4 @@
-import type { ConflictChoice, FileConflict, VolumeContent } from '../../api/index.js';
+import type { ConflictChoice, FileConflict, NodeVolume, VolumeContent } from '../../api/index.js';
 import type { OneAtATime } from '../../base/index.js';
 import type { MountedFiles } from './mounted-files.js';
 import type { VolumeStamps, VolumeUser } from './volume-stamps.js';
@@ -12,6 +12,8 @@ export interface LocalVolumes {
    * remove a volume that came after it had chosen what to spare, or hold one that has to go.
    */
   readonly turns: OneAtATime;
+  /** Without anonymous volumes. */
+  list(signal: AbortSignal): Promise<Pick<NodeVolume, 'name' | 'labels' | 'hasDriver'>[]>;
   /** Only while the volume is not open. Undefined if it does not exist. */
   inspect(name: string, signal: AbortSignal): Promise<LocalVolume | undefined>;
   /** Changes nothing, so anybody may call it at any time. It looks at every file. */

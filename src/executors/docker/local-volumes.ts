@@ -77,6 +77,18 @@ export class EngineVolumes implements LocalVolumes {
     });
   }
 
+  async list(signal: AbortSignal): ReturnType<LocalVolumes['list']> {
+    type Listed = { readonly Volumes: readonly (EngineVolume & { readonly Name: string })[] | null };
+    const { Volumes } = await this.engine.call<Listed>({ method: 'GET', path: '/volumes' }, signal);
+    return (Volumes ?? [])
+      .filter(({ Name }) => !/^[\da-f]{64}$/.test(Name))
+      .map(({ Name, Labels, Driver, Options }) => ({
+        name: Name,
+        labels: { ...Labels },
+        hasDriver: Driver !== 'local' || Object.keys(Options ?? {}).length > 0,
+      }));
+  }
+
   async inspect(name: string, signal: AbortSignal): Promise<LocalVolume | undefined> {
     const volume = await this.engine.find<EngineVolume>(volumePath(name), signal);
     if (volume === undefined) return undefined;

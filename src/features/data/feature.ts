@@ -29,7 +29,11 @@ export const data: Feature = {
     [DATA_MOVE_LABEL]: { deploy: 'admin' },
   },
   services: () => [
-    { service: Data, reads: [Data.method.listData] },
+    {
+      service: Data,
+      reads: [Data.method.listData, Data.method.listStackData],
+      freshChanges: [Data.method.removeStackData],
+    },
     { service: VolumeChecks, reads: VolumeChecks.methods },
   ],
 };

@@ -1,4 +1,6 @@
-import { composeFile, firstProject, IMAGE, MISTYPED_IMAGE, type Edits, type Project } from './project.js';
+import assert from 'node:assert';
+
+import { composeFile, firstProject, IMAGE, MISTYPED_IMAGE, volumesOf, type Edits, type Project } from './project.js';
 import { disturb, withoutHarm } from './steps.js';
 import { keysIn } from './tables.js';
 import type { CarelessUser, Move, Way } from './user.js';
@@ -75,6 +77,7 @@ export const FILE_MOVES: readonly Move[] = [
       await disturb(user, user.start(await user.deployment(newVersion(user))), [/service \w+: /]);
     },
   },
+  { name: 'removes a second copy with its volumes', covers: ['stack remove'], turn: 'alone', make: removedCopy },
   ...WAYS.flatMap((way): readonly Move[] => [
     {
       name: `deploys a mistyped image with ${way}`,
@@ -130,4 +133,21 @@ async function secondCopy(user: CarelessUser, way: Way): Promise<void> {
   await user.followFindings();
   await user.run(`service restart ${user.service}`);
   if (user.pick([true, false])) await user.deploy({ ...copy, volumeSuffix: `-${copy.stack}` }, way);
+}
+
+/** Beside its own volumes, the copy mounts that of production, which may be stopped. */
+async function removedCopy(user: CarelessUser): Promise<void> {
+  const number = user.newNumber();
+  const stack = `staging${number}`;
+  const copy = { ...user.project, stack, port: STAGING_PORT + number, volumeSuffix: `-${stack}`, hasNeighbours: false };
+  user.redeployLater();
+  await user.deploy(copy, user.pick(WAYS), '', 0);
+  await user.linger();
+  const flags = `--label com.docker.stack.namespace=${stack} --replicas 0 --volume ${user.volume}:/production`;
+  await user.succeed(`service create --name ${stack}_reader --image ${IMAGE} ${flags}`);
+  if (user.pick([true, false])) await user.run(`service scale --detach ${user.service}=0`);
+  const [own] = volumesOf(copy);
+  const { text } = await user.run(`stack remove --volumes --timeout 4m ${stack}`);
+  user.stage.deleted?.(own);
+  assert(text.includes(`removed volume ${own} `) && text.includes(`keep volume ${user.volume} `), text);
 }

@@ -63,6 +63,8 @@ export interface Stage {
   wipe(node: string, volume: string, isMadeAnew: boolean): Promise<void>;
   /** The user has told the swarm to forget this volume, or to go on with what a node has of it. */
   givesUp(volume: string, node?: string): void;
+  /** The user has deleted a volume of the second copy. For a stage whose judge keeps track of those. */
+  deleted?(volume: string): void;
 
   /** Starts to watch the server. The result throws if it has been replaced since, or has lost a request. */
   watchServer(): Promise<() => Promise<void>>;

@@ -62,6 +62,11 @@ export class DataRules {
     this.#allowed.set(`${node} ${volume}`, new Set([this.#filesOf(node, volume)]));
   }
 
+  /** No node may have the volume any more. */
+  deleted(volume: string): void {
+    for (const node of NODES) this.#allowed.set(`${node} ${volume}`, new Set([undefined]));
+  }
+
   asksForMove(volumes: readonly string[], node: string, replaces: readonly string[]): void {
     for (const volume of volumes) {
       const allowed = this.#allowedOn(node, volume);

@@ -154,6 +154,10 @@ export class SimStage implements Stage {
     else this.rules.assigned(volume, node);
   }
 
+  deleted(volume: string): void {
+    this.rules.deleted(volume);
+  }
+
   async watchServer(): Promise<() => Promise<void>> {
     const before = this.rules.servers();
     return async () => assert.deepEqual(this.rules.servers(), before, 'a wrong image has stopped the server');

@@ -16,6 +16,7 @@ import { confirm } from '../confirm.js';
 import { forEach } from '../each.js';
 import type { Program } from '../program.js';
 import { ago } from '../render/human.js';
+import { backupText } from '../render/last-backup.js';
 import { redraw } from '../render/redraw.js';
 import type { Column } from '../render/table.js';
 import { resolveReadyNode } from '../../../features/resolve.js';
@@ -147,12 +148,6 @@ function sizeText({ sizeBytes, measuredAt }: DataVolume, nowMs: number): string 
   if (sizeBytes === undefined) return 'unknown';
   const isFresh = nowMs - msFromTimestamp(measuredAt) < FRESH_MS;
   return isFresh ? humanSize(sizeBytes) : `${humanSize(sizeBytes)} (${ago(measuredAt, nowMs)})`;
-}
-
-function backupText(volume: DataVolume, nowMs: number): string {
-  const [state, good] = [backupStateOf(volume), ago(volume.backedUpAt, nowMs)];
-  if (state === 'good') return good;
-  return state === 'failed' && good !== '' ? `failed; last good ${good}` : state;
 }
 
 function restoreText({ backupTest, backedUpAt }: DataVolume, nowMs: number): string {

@@ -15,6 +15,7 @@ import { repeatedOption, type Noun } from '../program.js';
 import { eventText, type EventTexts } from '../render/events.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
+import { removeWithVolumes } from '../stack/remove-volumes.js';
 import { removeAndTell } from '../stack/remove.js';
 import { UsageError } from '../usage-error.js';
 import { addLogsCommand } from './logs.js';
@@ -61,17 +62,25 @@ export function addDailyCommands(noun: Noun, world: DeployWorld): void {
     },
   });
   addRunCommand(noun, world);
-  noun.command<WaitFlags>(
+  noun.command<WaitFlags & { readonly volumes?: boolean; readonly yes?: boolean }>(
     {
       usage: 'remove <stacks...>',
       aliases: ['rm'],
-      description: 'Remove the services, networks, secrets and configs of stacks, and keep their volumes',
-      options: [new Option('--timeout <duration>', 'give up if the tasks have not ended by then (default: no limit)')],
+      description: 'Remove the services, networks, secrets and configs of stacks, and by default keep their volumes',
+      options: [
+        new Option('--volumes', "also delete the stacks' own volumes on all nodes; lists them, and asks"),
+        new Option('-y, --yes', 'with --volumes: do not ask'),
+        new Option('--timeout <duration>', 'give up if the tasks have not ended by then (default: no limit)'),
+      ],
     },
     (session, stacks, flags) => {
       const timeoutMs = timeoutOf(flags);
       stacks.forEach(checkName);
-      return forEach(session, stacks, (stack) => removeAndTell(session, stack, timeoutMs));
+      return forEach(session, stacks, (stack) =>
+        flags.volumes === true
+          ? removeWithVolumes(session, stack, timeoutMs, flags.yes === true)
+          : removeAndTell(session, stack, timeoutMs),
+      );
     },
   );
 }

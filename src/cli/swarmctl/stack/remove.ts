@@ -10,19 +10,30 @@ import { nodeNames, type Names } from '../names.js';
 import { errorLine, ReportedFailure } from '../program.js';
 import type { Session } from '../session.js';
 
-/** Ends with a line for each volume that the stack leaves behind: where it is, and how to delete it. */
-export async function removeAndTell(session: Session, stack: string, timeoutMs: number | undefined): Promise<void> {
+/**
+ * Ends with a line for each volume that the stack leaves behind: where it is, and how to delete it.
+ * @param listed the volumes that `--volumes` has listed already.
+ */
+export async function removeAndTell(
+  session: Session,
+  stack: string,
+  timeoutMs: number | undefined,
+  listed?: readonly string[],
+): Promise<void> {
   const begun: { keptLines?: readonly string[] } = {};
   const tell = async (event: RemovalEvent): Promise<void> => {
     switch (event.kind) {
       case 'nothing-to-remove':
-        return session.note(`stack ${stack} has nothing to remove`);
+        return listed?.length ? undefined : session.note(`stack ${stack} has nothing to remove`);
       case 'begun': {
         const names = await nodeNames(
           session,
           event.keptVolumes.flatMap((one) => (one.kind === 'local' ? one.nodeIds : [])),
         );
-        begun.keptLines = [...new Set(event.keptVolumes.map((volume) => keptLine(session, volume, names)))].sort();
+        const kept = event.keptVolumes.filter(
+          ({ kind, name }) => !listed || (kind !== 'local' && !listed.includes(name)),
+        );
+        begun.keptLines = [...new Set(kept.map((volume) => keptLine(session, volume, names)))].sort();
         return;
       }
       case 'removed':
@@ -41,7 +52,7 @@ export async function removeAndTell(session: Session, stack: string, timeoutMs: 
     await removeStack(session, stack, timeoutMs, tell);
   } catch (error) {
     if (begun.keptLines === undefined) throw error;
-    const again = `${session.command} stack rm ${shellWord(stack)}`;
+    const again = `${session.command} stack rm ${listed ? '--volumes ' : ''}${shellWord(stack)}`;
     await session.note(`swarmctl: stack ${stack} is not removed yet: to go on, correct any refusal, and run ${again}`);
     throw error instanceof RemovalsRefused ? new ReportedFailure() : error;
   } finally {

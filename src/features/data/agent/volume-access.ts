@@ -8,7 +8,7 @@ import type { TunnelHandler } from '../../tunnels/agent/tunnels.js';
 import { isVolumeName } from '../model/index.js';
 import { checkAlone, IncomingVolume, readVolume, type Progress } from './volume-copy.js';
 import type { VolumeSights } from './volume-sights.js';
-import { discardScratch, swapFiles } from './volume-swap.js';
+import { discardScratch, removeUnused, swapFiles } from './volume-swap.js';
 
 /** Progress between two reports. The leader takes a long silence for a stall, and this can be 2,048 small files. */
 const REPORT_BYTES = 2 ** 20;
@@ -50,6 +50,10 @@ export function volumeAccess(
       yield { case: 'volumeReport', value: { content: await volumes.classify(volume, signal) } };
       return;
     }
+    if (start.action.case === 'list') {
+      yield { case: 'volumeReport', value: { volumes: await volumes.list(signal) } };
+      return;
+    }
     const output = new Handoff<SentPart>();
     const send = async (part: SentPart): Promise<void> => {
       if (!(await output.put(part))) throw canceled('the tunnel');
@@ -89,6 +93,8 @@ async function serve({ volume, action, image }: VolumeAccess, work: Work): Promi
       return report(work, { exists: await swapFiles(volume, action.value, volumes, signal) });
     case 'discard':
       return discardScratch(volume, volumes, signal);
+    case 'remove':
+      return removeUnused(volume, volumes, signal);
     case 'conflicts':
       return report(work, { conflicts: (await volumes.conflicts?.(volume, action.value, signal)) ?? [] });
     case 'findImage':
@@ -102,6 +108,7 @@ async function serve({ volume, action, image }: VolumeAccess, work: Work): Promi
       return report(work, await pullImage(image, action.value, work));
     case 'measure':
     case 'classify':
+    case 'list':
       return;
     case undefined:
       throw new SwarmError(Code.UNIMPLEMENTED, 'its swarmd is too old for this: upgrade it');

@@ -54,6 +54,12 @@ export async function discardScratch(name: string, volumes: LocalVolumes, signal
   await removeWithTasks(name, volumes, signal);
 }
 
+export async function removeUnused(name: string, volumes: LocalVolumes, signal: AbortSignal): Promise<void> {
+  const user = (await volumes.inspect(name, signal))?.users.find(({ isTask, isRunning }) => isRunning || !isTask);
+  if (user !== undefined) throw refusal(`container ${user.name} mounts volume ${name}: remove that container`);
+  await removeWithTasks(name, volumes, signal);
+}
+
 async function checkUnused(names: readonly string[], volumes: LocalVolumes, signal: AbortSignal): Promise<void> {
   for (const name of names) {
     const user = (await volumes.inspect(name, signal))?.users.find(({ isRunning }) => isRunning);

@@ -29,6 +29,7 @@ import { Move } from './move.js';
 import type { Tell } from './remote-volume.js';
 import { Replacer } from './replacer.js';
 import { afterForgetting, planMove } from './rules.js';
+import { listStackVolumes, removeStackVolume } from './stack-volumes.js';
 import { Stamper } from './stamper.js';
 import { servicesTiedTo } from './users.js';
 
@@ -80,6 +81,12 @@ export class DataServer implements Component {
       assignData: async (wish, { signal }) => {
         using _ = this.#claims.claim(wish.volumes);
         return { consequences: await assign(wish, this.#deps, signal) };
+      },
+      listStackData: ({ stack }, { signal }) => listStackVolumes(stack, this.#deps, signal),
+      removeStackData: async (request, { signal }) => {
+        using _ = this.#claims.claim([request.volume]);
+        await removeStackVolume(request, this.#deps, signal);
+        return {};
       },
       forgetData: async ({ volume }) => {
         using _ = this.#claims.claim([volume]);

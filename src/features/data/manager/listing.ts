@@ -72,11 +72,17 @@ function listed(
     earlierHostnames: earlierNodeIds.flatMap((id) => tx.get('node', id)?.description?.hostname ?? []),
     ...(sight.size && { sizeBytes: sight.size.bytes, measuredAt: timestampFromMs(sight.size.atMs) }),
     sizeNote: sight.note,
+    ...backupFields(backup),
+  });
+}
+
+export function backupFields(backup: LastBackup | undefined) {
+  return {
     backupJob: backup?.job ?? '',
     backupTest: backup?.test,
     hasBackupFailed: backup?.hasFailed === true,
     ...(backup?.succeededMs !== undefined && { backedUpAt: timestampFromMs(backup.succeededMs) }),
-  });
+  };
 }
 
 /** Why no task can start on the volume, in a few words each. */

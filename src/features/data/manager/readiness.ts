@@ -69,7 +69,7 @@ function doubtsAbout({ from, to, source, target }: Way): readonly string[] {
   const ofSource = `${blind(from)} the size is not checked, and the copy is compared only with what that engine sends`;
   return [
     source.copyBytes === undefined ? (source.canCheck ? ofSource : earlier(from)) : [],
-    target.freeBytes === undefined ? (target.canCheck ? `${blind(to)} the room is not checked` : earlier(to)) : [],
+    target.freeBytes === undefined ? (target.canCheck ? `${blind(to)} free space is not checked` : earlier(to)) : [],
   ].flat();
 }
 

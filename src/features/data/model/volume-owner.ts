@@ -97,6 +97,15 @@ export function ownerOf(volume: string, record: DataRecord | undefined, users: V
   return first?.stack;
 }
 
+/** A stack that no longer mounts the volume stays as the record has it. */
+export function externalStacks({ volume, externalIn }: DataRecord, services: readonly Service[]): string[] {
+  const gone = externalIn.filter((stack) => !services.some(({ spec }) => stackOf(spec) === stack));
+  const current = services.flatMap((service) =>
+    mountsOf(service, volume).some(isExternal) ? (stackOf(service.spec) ?? []) : [],
+  );
+  return [...new Set([...gone, ...current])];
+}
+
 export function usesOf(service: Declared, volume: string): readonly VolumeUse[] {
   return mountsOf(service, volume).map(({ target }) =>
     create(VolumeUseSchema, { ...userOf(service), target: cleanPath(target) }),
@@ -164,7 +173,7 @@ function claimedPaths(service: Declared, volume: string): readonly string[] {
  * `docker stack` gives every named volume options, and all but the external ones the label of the stack. A mount from
  * the flags of `service update` has no options.
  */
-function isExternal({ volumeOptions }: Mount): boolean {
+export function isExternal({ volumeOptions }: Mount): boolean {
   return volumeOptions !== undefined && volumeOptions.labels[NAMESPACE_LABEL] === undefined;
 }
 

@@ -18,7 +18,7 @@ import { databaseOf } from './databases.js';
 import { localVolumesOf, storageIn } from './local-volumes.js';
 import { isSameProgram } from './programs.js';
 import { serviceAsWriter } from './servers.js';
-import { ownerOf, userOf, usesOf } from './volume-owner.js';
+import { externalStacks, ownerOf, userOf, usesOf } from './volume-owner.js';
 import type { VolumeUsers } from './volume-users.js';
 
 /** Keeps a record small, however many services mount its volume. */
@@ -32,9 +32,13 @@ export function withUses(tx: ReadTransaction, record: DataRecord, users: VolumeU
   const { volume } = record;
   const stack = ownerOf(volume, record, users) ?? record.stack;
   const services = users.declaring(volume);
+  const externalIn = externalStacks(record, services)
+    .sort((a, b) => Number(b === stack) - Number(a === stack) || compareTexts(a, b))
+    .slice(0, USES_MAX);
   const last = lastServer(record);
   const heirs = last === undefined ? [] : services.filter((service) => goesOnServing(service, last, record, users));
-  if (last !== undefined && heirs.length === 0 && hasFiles(tx, record)) return { ...record, stack, isLeft: true };
+  if (last !== undefined && heirs.length === 0 && hasFiles(tx, record))
+    return { ...record, stack, externalIn, isLeft: true };
   const servers = serversAmong(services, heirs, { ...record, stack });
   const others = services.flatMap((service) =>
     usesOf(service, volume).filter(
@@ -49,7 +53,7 @@ export function withUses(tx: ReadTransaction, record: DataRecord, users: VolumeU
       compareTexts(a.service, b.service) ||
       compareTexts(a.target, b.target),
   );
-  return { ...record, stack, uses: [...servers, ...rest].slice(0, USES_MAX), isLeft: false };
+  return { ...record, stack, externalIn, uses: [...servers, ...rest].slice(0, USES_MAX), isLeft: false };
 }
 
 /** The mount by which the volume's database is served, or last was. */

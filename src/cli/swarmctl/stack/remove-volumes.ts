@@ -1,0 +1,78 @@
+import { explainOlderLeader, type StackVolume } from '../../../api/index.js';
+import { argv, Code, commandLine, isSwarmError, oneLine, SwarmError } from '../../../base/index.js';
+import { confirm } from '../confirm.js';
+import { nodeNames } from '../names.js';
+import { errorLine, ReportedFailure } from '../program.js';
+import { backupText } from '../render/last-backup.js';
+import type { Session } from '../session.js';
+import { removeAndTell } from './remove.js';
+
+/** Lists the stack's volumes, asks, removes the stack, and then deletes only the volumes that it has listed. */
+export async function removeWithVolumes(
+  session: Session,
+  stack: string,
+  timeoutMs: number | undefined,
+  isConfirmed: boolean,
+): Promise<void> {
+  const { data, stream } = session;
+  const { volumes, warnings } = await data.listStackData({ stack }, stream).catch(explain);
+  const names = await nodeNames(
+    session,
+    volumes.flatMap(({ nodeIds }) => nodeIds),
+  );
+  const titleOf = (one: StackVolume): string =>
+    oneLine(
+      `volume ${nameOf(one)} on ${
+        one.nodeIds
+          .map((id) => names.get(id) ?? id)
+          .sort()
+          .join(', ') || 'no node'
+      }`,
+    );
+  for (const one of volumes) {
+    const backup = `last backup: ${one.volume && backupText(one.volume, session.clock.nowMs())}`;
+    const leftovers = one.leftovers.map((name) => `, with ${name}`).join('');
+    await session.note(
+      oneLine(
+        one.keepReason === ''
+          ? `delete ${titleOf(one)}${leftovers} (${backup})`
+          : `keep ${titleOf(one)}: ${one.keepReason}`,
+      ),
+    );
+  }
+  await session.notes(warnings.map(oneLine), 'Warning: ');
+  const chosen = volumes.filter(({ keepReason }) => keepReason === '');
+  const count = chosen.length === 1 ? '1 volume' : `${chosen.length} volumes`;
+  if (!isConfirmed) await confirm(session, `Remove stack ${stack}, and permanently delete ${count}?`);
+  await removeAndTell(session, stack, timeoutMs, volumes.map(nameOf));
+  let hasFailed = false;
+  for (const one of chosen) {
+    try {
+      await data.removeStackData({ stack, volume: nameOf(one), nodeIds: one.nodeIds }, stream);
+      await session.print(`removed ${titleOf(one)}`);
+    } catch (error) {
+      if (!isSwarmError(error) || session.signal.aborted) throw error;
+      hasFailed = true;
+      await session.terminal.writeError(
+        errorLine(new SwarmError(error.code, `cannot remove ${titleOf(one)}: ${error.message}`)),
+      );
+    }
+  }
+  if (!hasFailed) return;
+  await session.note(
+    `swarmctl: to remove the rest, fix the cause, and run ${commandLine(argv`swarmctl stack rm --volumes ${stack}`)}`,
+  );
+  throw new ReportedFailure();
+}
+
+function nameOf({ volume }: StackVolume): string {
+  return volume?.name ?? '';
+}
+
+function explain(error: unknown): never {
+  if (!isSwarmError(error, Code.PERMISSION_DENIED)) return explainOlderLeader('remove the volumes of a stack')(error);
+  throw new SwarmError(
+    error.code,
+    'nothing was removed: --volumes needs the role admin; leave it out, or ask an admin',
+  );
+}

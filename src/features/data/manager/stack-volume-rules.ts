@@ -1,0 +1,105 @@
+import {
+  containerOfSpec,
+  Mount_Type,
+  nameOf,
+  NAMESPACE_LABEL,
+  stackOf,
+  type Mount,
+  type NodeVolume,
+  type Service,
+} from '../../../api/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import {
+  COPY_LABEL,
+  dataRecord,
+  DIRECTORY_LABEL,
+  isDeclared,
+  isExternal,
+  slotOfVolume,
+  volumePattern,
+  volumeStorage,
+  withServiceValues,
+} from '../model/index.js';
+
+/** The endings of the volumes that restores and moves create beside a volume. */
+const LEFTOVER = /\.swarmkit-(old-[\d-]+|restore-\w+|incomplete|replaced)$/;
+
+/** A volume on one node. */
+export type VolumeInstance = NodeVolume & { readonly nodeId: string };
+
+/** A volume, and what the nodes have of it and of its leftovers. */
+export interface FoundVolume {
+  readonly name: string;
+  readonly instances: readonly VolumeInstance[];
+}
+
+export function baseName({ name }: NodeVolume): string {
+  return name.replace(LEFTOVER, '');
+}
+
+/** Why a volume outlasts the stack. Empty if it need not, and undefined if it has nothing to do with the stack. */
+export function keepReason(
+  tx: ReadTransaction,
+  stack: string,
+  services: readonly Service[],
+  found: FoundVolume,
+): string | undefined {
+  const { name, instances } = found;
+  const isCreator = creatorsOf(found).includes(stack);
+  const mounts = services.flatMap((service) => mountsOf(service, name, isCreator));
+  const isKnown = mounts.length > 0 || dataRecord(tx, name)?.stack === stack;
+  if (!isKnown && !isCreator) return undefined;
+  if (mounts.some(isExternal)) return 'it is external';
+  const obstacle = obstacleTo(tx, stack, found);
+  if (obstacle !== undefined) return obstacle;
+  const drivers = mounts.map(({ volumeOptions }) => volumeOptions?.driverConfig);
+  if (drivers.some((driver) => volumeStorage(driver?.name, driver?.options) !== 'plain'))
+    return 'it has a driver or driver options';
+  if (isKnown || instances.every(({ labels }) => COPY_LABEL in labels)) return '';
+  return 'no service of the stack mounts it, so it may have been external; to delete it, run docker volume rm there';
+}
+
+/** The reasons to keep a volume that can be checked again when the stack's services are gone. */
+export function obstacleTo(tx: ReadTransaction, stack: string, found: FoundVolume): string | undefined {
+  const { name, instances } = found;
+  const record = dataRecord(tx, name);
+  const names = [...new Set([name, ...instances.map((one) => one.name)])];
+  const others = tx
+    .find('service', by.all())
+    .filter((service) => isDeclared(service) && stackOf(service.spec) !== stack);
+  const userBy = (key: 'spec' | 'previousSpec') =>
+    others.find((service) =>
+      names.some((one) => mountsOf({ id: service.id, spec: service[key] }, one, true).length > 0),
+    );
+  const [user, formerUser] = [userBy('spec'), userBy('previousSpec')];
+  if (user !== undefined) return `service ${nameOf(user)} uses it`;
+  if (formerUser !== undefined) return `service ${nameOf(formerUser)} needs it for a rollback`;
+  if (record?.externalIn.includes(stack) === true) return 'it is external';
+  const owner = [record?.stack, ...creatorsOf(found)].find((other) => other && other !== stack);
+  if (owner !== undefined) return `it belongs to stack ${owner}`;
+  const [borrower] = record?.externalIn ?? [];
+  if (borrower !== undefined) return `stack ${borrower} has used it as an external volume`;
+  const special = instances.find(({ hasDriver }) => hasDriver);
+  if (special !== undefined)
+    return DIRECTORY_LABEL in special.labels ? 'it is a folder of the host' : 'it has a driver or driver options';
+  const isAdopted = creatorsOf(found).includes(undefined) && !name.startsWith(`${stack}_`);
+  return isAdopted ? 'the stack did not create it' : undefined;
+}
+
+/** An engine gives a volume the labels of its first mount. */
+function creatorsOf({ name, instances }: FoundVolume): readonly (string | undefined)[] {
+  return instances.filter((one) => one.name === name).map(({ labels }) => labels[NAMESPACE_LABEL]);
+}
+
+/** @param isLoose whether a template such as `{{.Node.ID}}` stands for any text. */
+function mountsOf({ id, spec }: Pick<Service, 'id' | 'spec'>, volume: string, isLoose: boolean): readonly Mount[] {
+  return (containerOfSpec(spec?.task)?.mounts ?? []).filter(({ type, source }) => {
+    if (type !== Mount_Type.VOLUME) return false;
+    if (!source.includes('{{')) return source === volume;
+    // The slot of a global task expands to its node's id.
+    const pattern = spec?.mode.case?.startsWith('global') ? undefined : volumePattern(source, id, spec?.annotations);
+    if (pattern !== undefined) return slotOfVolume(pattern, volume) !== undefined;
+    const [start = '', end] = withServiceValues(source, id, spec?.annotations).split(/\{\{.*\}\}/s);
+    return end === undefined ? start === volume : isLoose && volume.startsWith(start) && volume.endsWith(end);
+  });
+}
