@@ -24,6 +24,7 @@ import * as memory from './memory.bench.js';
 import * as pauses from './pauses.bench.js';
 import * as projects from './projects.bench.js';
 import { IS_QUICK } from './quick.js';
+import * as hostNames from './host-names.bench.js';
 import * as proxy from './proxy.bench.js';
 import * as raft from './raft.bench.js';
 import * as reads from './reads.bench.js';
@@ -69,6 +70,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   classic,
   traffic,
   proxy,
+  'host-names': hostNames,
   hosts,
   tunnels,
   dumps,

@@ -27,6 +27,21 @@ export const LABELS = {
     USER,
     'the [host names](proxy.md#the-label) at which the proxy serves it, each as `NAME[:PORT][/PATH]`, such as `shop.example.org:8080`',
   ],
+  'host.auth': [
+    'service',
+    USER,
+    'one of its secrets, with a line `USER:PASSWORD` for each user: its host names need [basic auth](proxy.md#basic-auth)',
+  ],
+  'host.http2': [
+    'service',
+    USER,
+    '`true`, or ports: the proxy connects with [HTTP/2](proxy.md#grpc-and-http2), as gRPC needs',
+  ],
+  'host.redirect': [
+    'service',
+    USER,
+    'names that [redirect](proxy.md#redirects) to its first host name, such as `www.example.org`',
+  ],
   'host.https': [
     'service',
     USER,

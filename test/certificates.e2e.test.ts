@@ -174,7 +174,7 @@ requires(PROXY_LAB)('certificates', () => {
       const why = `the leader gets no answer from this swarm's proxy at ${address}, port 80, and a CA may issue no certificate`;
       await eventually(async () => expect(await findings()).toMatchObject([{ code: 'host-elsewhere', why }]), HEAVY);
       expect(pebble.orders()).toBe(0);
-      expect(await swarm.swarmctl('proxy status')).toContain('DNS does not always lead to this swarm');
+      expect(await swarm.swarmctl('proxy status')).toContain('DNS does not always point to this swarm');
       await point(SHOP);
       await served(SHOP);
       expect([await findings(), pebble.orders()]).toEqual([[], 1]);

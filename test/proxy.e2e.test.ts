@@ -101,7 +101,7 @@ requires(PROXY_LAB)('the proxy on three nodes', () => {
     const headers = { 'x-forwarded-for': '192.0.2.7' };
     for (const one of doors()) {
       expect(await seenBy(one, SHOP, { headers })).toMatchObject({ client: swarm.lan.address, scheme: 'https' });
-      expect((await ask(one, 'http://any.test/.well-known/acme-challenge/token')).body).toMatch(/^token\.[\w-]{43}$/);
+      expect((await ask(one, 'http://shop.test/.well-known/acme-challenge/token')).body).toMatch(/^token\.[\w-]{43}$/);
     }
     const target = `--cacert ${pebble.issuingRoot} --connect-to ::${door().address}:`;
     expect(await curl(`--location ${target} http://shop.test`)).toContain('"site":"shop"');

@@ -27,7 +27,7 @@ export type FindingCode =
   | 'certificate-expires' | 'certificate-expired' | 'certificates-not-signed' | 'locked' | 'lock-differs'
   | 'root-expires' | 'root-expired' | 'root-rotation' | 'root-rotation-waits'
   | 'clear-text' | 'encryption-ignored' | 'encryption-incompatible' | 'client-ip-lost'
-  | 'host-elsewhere' | 'certificate-missing'
+  | 'host-elsewhere' | 'host-locked' | 'certificate-missing'
   | 'proxy-behind' | 'host-refused' | 'host-unrouted'
   | 'path-closed' | 'path-mtu' | 'path-lossy' | 'way-closed' | 'firewall-bypassed' | 'ipv6-unfiltered';
 

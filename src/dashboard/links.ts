@@ -66,7 +66,8 @@ function domainUrls({ spec }: Service, all: readonly Service[]): readonly string
   const labels = masked(spec?.annotations)?.labels ?? {};
   const [http, https] = all.find((one) => isProxyTask(one.spec?.task))?.spec?.endpoint?.ports ?? [];
   const ports = http && https && { httpPort: http.publishedPort, httpsPort: https.publishedPort };
-  const routed = ports === undefined ? [] : hostsOf(spec).map((host) => urlOf(host, ports));
+  const routed =
+    ports === undefined ? [] : hostsOf(spec).flatMap((host) => (host.redirectTo ? [] : urlOf(host, ports)));
   return [...routed, ...traefikUrls(labels), ...caddyUrls(labels)].filter((url) => PLAIN_URL.test(url));
 }
 

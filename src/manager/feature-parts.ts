@@ -164,7 +164,13 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     {
       name: 'certificates',
       services: [certificateService(deps)],
-      onLeader: [new CertificateKeeper({ ...deps, web: deps.outsideWeb ?? NO_WEB })],
+      onLeader: [
+        new CertificateKeeper({
+          ...deps,
+          web: deps.outsideWeb ?? NO_WEB,
+          answersChallenges: (name) => proxy.answersChallenges(name),
+        }),
+      ],
     },
     { name: 'proxy', services: [proxy.service()], onLeader: [proxy] },
   ];

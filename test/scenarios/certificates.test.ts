@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 
-import { servedCertificates } from '../../src/features/proxy/model/certificates.js';
+import { ACCOUNTS, HOST_RECORDS } from '../../src/features/proxy/model/certificates.js';
 import { SimAcmeCa } from '../../src/sim/acme-ca.test-helper.js';
 import { SimCluster } from '../../src/sim/cluster.js';
 import { abilityLabels, CONTAINERS_ABILITY } from '../../src/specs/abilities.js';
@@ -21,8 +21,8 @@ it('issues each certificate once while leaders crash at every step of an order',
   const { code, err } = await run(`proxy enable --acme-directory ${ca.directory} --detach`);
   expect(code, err).toBe(0);
   await cluster.step(5_000);
-  const served = () => cluster.store.view((tx) => servedCertificates(tx, [SHOP]));
-  const { thumbprint } = served();
+  const served = () => cluster.store.view((tx) => HOST_RECORDS.get(tx, SHOP))?.ordered?.certificate?.names;
+  const thumbprint = cluster.store.view((tx) => ACCOUNTS.get(tx, ''))?.thumbprint;
   internet.dns = new Map([[SHOP, ['192.0.2.1']]]);
   internet.servers.set('192.0.2.1', ({ url }) => ({
     status: 200,
@@ -38,8 +38,9 @@ it('issues each certificate once while leaders crash at every step of an order',
     cluster.clock.setTimer(3_000, () => cluster.start(leader));
   };
   await run(`service create --name web --image a --label com.swarmkit.host=${SHOP} --detach`);
-  await cluster.step(120_000);
-  expect([fatal, served().certificates.length, ca.issued.length, ca.accounts.size]).toEqual([[], 1, 1, 1]);
+  // These proxies never confirm their routes, so each leader waits for them first.
+  await cluster.step(240_000);
+  expect([fatal, served(), ca.issued.length, ca.accounts.size]).toEqual([[], [SHOP], 1, 1]);
   await service('update web --add-label com.swarmkit.host=www.example.org');
   await cluster.step(60_000);
   for (const machine of cluster.serving) {

@@ -10,6 +10,7 @@ import { SimController, SimExecutor } from '../../src/sim/executor.js';
 import { CONTROL_SOCKET } from '../../src/sim/machine.js';
 import { abilityLabels, CONTAINERS_ABILITY } from '../../src/specs/abilities.js';
 import { by } from '../../src/store/index.js';
+import { earlierProgram } from './earlier-program.js';
 import { operated } from './operated-swarm.js';
 
 const ENABLE = 'proxy enable --acme-directory none';
@@ -17,7 +18,7 @@ const HOST = 'com.swarmkit.host';
 
 interface TraefikFile {
   readonly http: {
-    readonly routers: Record<string, { rule: string; service: string; entryPoints: string[] }>;
+    readonly routers: Record<string, { rule: string; service: string; entryPoints: string[]; middlewares?: string[] }>;
     readonly services?: Record<string, { loadBalancer: { servers: { url: string }[]; serversTransport: string } }>;
     readonly middlewares: { status: { plugin: { answers: { version: string; backends: string } } } };
   };
@@ -47,8 +48,9 @@ async function begin(managers = 1) {
     Object.assign(machine.executor.description.engine ?? {}, { labels: abilityLabels([CONTAINERS_ABILITY]) });
     await cluster.wait(machine.life?.node.ready ?? Promise.resolve());
   }
-  const run = (command: string) => {
+  const run = (command: string, input = '') => {
     const shell = Object.assign(new TestWorld(), { clock: cluster.clock });
+    shell.terminal.input = input;
     shell.channel = cluster.network.host(cluster.manager.host).dialSocket(CONTROL_SOCKET);
     return cluster.wait(shell.run(command), 120_000);
   };
@@ -89,6 +91,9 @@ it('runs nothing before it is enabled, and names what is wrong with its settings
     ['--http-port x', 'must be a port'],
     ['--email ops', 'such as ops@example.org'],
     ['--trusted-proxies cloudflare', 'such as 192.0.2.0/24'],
+    ['--proxy-protocol 2001:db8::1', 'IPv4 address or subnet'],
+    ['--subnet 10.200.0.0/28', 'from 16 to 24'],
+    ['--subnet 10.0.0.0/16', 'overlap network ingress'],
     ['--acme-directory http://ca.test', 'https://'],
     ['--acme-root nothing.pem', 'cannot read nothing.pem'],
   ]) {
@@ -122,6 +127,12 @@ it('refuses a wrong label with the remedy', async () => {
     ['shop.test', 'a job has no virtual address', '--mode replicated-job'],
     ['shop.test', 'in the network host', '--network host'],
     ['shop.test', 'true or false', `--label ${HOST}.https=never`],
+    ['shop.test', 'names to redirect from', `--label ${HOST}.redirect=https://www.shop.test`],
+    ['shop.test', 'is also in', `--label ${HOST}.redirect=shop.test`],
+    ['*.shop.test', 'cannot be the target', `--label ${HOST}.redirect=shop.test`],
+    ['shop.test', `ports from ${HOST} (80)`, `--label ${HOST}.http2=81`],
+    ['shop.test', 'no secret of that name', `--label ${HOST}.auth=users`],
+    ['shop.test', 'wrong place', `--container-label ${HOST}.auth=users`],
     ['shop.test', 'wrong place', `--container-label ${HOST}=other.test`],
   ] as const) {
     expect((await create('shop_web', host, more)).err).toContain(text);
@@ -145,6 +156,7 @@ describe('a name', () => {
     expect((await create('staging_web', 'SHOP.test./longer')).err).toContain(taken);
     expect((await create('staging_web', '*.test', `--label ${HOST}.https=false`)).err).toContain(taken);
     expect((await run(`service update old_web --add-label ${HOST}=shop.test`)).err).toContain(taken);
+    expect((await create('staging_web', 'staging.test', `--label ${HOST}.redirect=shop.test`)).err).toContain(taken);
     expect((await run('service rollback old_web')).err).toContain(taken);
     expect((await run('stack rollback old --yes')).err).toContain(taken);
     expect((await create('shop_api', 'shop.test:81')).err).toContain('already leads to service shop_web');
@@ -163,7 +175,8 @@ describe('a name', () => {
     await storeLabel('broken_web', 'broken.test/{{`');
     await storeLabel('plain', 'plain.test:8080');
     expect(await codes(5)).toEqual(['host-unrouted', 'host-unrouted']);
-    const rules = () => new Set(Object.values(file()?.routers ?? {}).flatMap(({ rule }) => rule.match(/Host.*/) ?? []));
+    const rules = () =>
+      new Set(Object.values(file()?.routers ?? {}).flatMap(({ rule }) => rule.match(/^Host.*/) ?? []));
     expect(rules()).toEqual(new Set(['Host(`shop.test`)']));
     expect((await routes()).join()).toContain('belongs to stack shop');
     await run('proxy enable');
@@ -196,6 +209,75 @@ it('keeps a service in its network while it has the label, and follows the encry
   expect((await run('network rm swarm-proxy')).code).toBe(0);
   await run('service rollback shop_web');
   expect(networks()).toEqual([['swarm-proxy-2', 'encrypted']]);
+});
+
+it('moves to a larger subnet once', async () => {
+  const { run, create, file, codes } = await begin();
+  await run(ENABLE);
+  await create('shop_web', 'shop.test:8080');
+  expect((await run('proxy enable --subnet 10.200.0.0/20')).err).toContain('move to a new network');
+  expect(await codes(30)).toEqual([]);
+  expect(file()?.middlewares.status.plugin.answers.backends).toMatch(/^10\.200\./);
+  expect(await run('proxy enable --detach')).toMatchObject({ code: 0, err: '' });
+});
+
+describe('basic auth', () => {
+  const AUTH = `--secret shop_users --label ${HOST}.auth=users`;
+
+  async function withSecret(managers = 1) {
+    const swarm = await begin(managers);
+    await swarm.run(ENABLE);
+    await swarm.run('secret create shop_users --label com.swarmkit.versions=3', 'ann:tea');
+    const install = async (machine: SimCluster['manager'], program: typeof machine.program) => {
+      await swarm.cluster.stop(machine);
+      machine.program = program;
+      swarm.cluster.start(machine);
+      await swarm.cluster.step(30_000);
+    };
+    return { ...swarm, install };
+  }
+
+  it('locks the site while its secret is malformed, and never quotes the secret', async () => {
+    const { run, create, codes, findings, routes } = await withSecret();
+    expect((await create('shop_open', 'open.test:8080', `${AUTH} --ports 81:8080`)).err).toContain(
+      'port 81 needs no password',
+    );
+    await run('service rm shop_open');
+    await create('shop_web', 'shop.test:8080', AUTH);
+    await run('secret update shop_users --file -', 'ann:$6$MARKER');
+    expect(await codes(60)).toEqual(['host-locked']);
+    const shown = JSON.stringify([await routes(), await findings(), await create('shop_api', 'api.test', AUTH)]);
+    expect([shown.match(/unsupported hash/g)?.length, shown.includes('MARKER')]).toEqual([3, false]);
+    expect((await run('service scale shop_web=2')).code).toBe(0);
+    await run('secret update shop_users --file -', 'ann:milk');
+    expect(await codes(60)).toEqual([]);
+  });
+
+  it('is refused while a manager would ignore it', async () => {
+    const { cluster, create, install } = await withSecret(3);
+    await install(cluster.serving.find((one) => one !== cluster.manager) ?? cluster.manager, earlierProgram('0.11.0'));
+    expect((await create('shop_web', 'shop.test:8080', AUTH)).err).toContain('without a password: upgrade or demote');
+  });
+
+  it('stays in force after the leader is downgraded', async () => {
+    const { cluster, run, create, file, install, routes } = await withSecret();
+    const { manager } = cluster;
+    const current = manager.program;
+    await create('shop_web', 'shop.test:8080', AUTH);
+    await install(manager, earlierProgram('0.11.0'));
+    expect(
+      Object.values(file()?.routers ?? {})
+        .find(({ entryPoints }) => entryPoints.includes('https'))
+        ?.middlewares?.join(),
+    ).toMatch(/^auth-/);
+    expect(await routes()).toEqual([]);
+    await install(manager, current);
+    expect((await routes()).join()).toContain('shop_web with basic auth');
+    await run(`service update shop_web --add-label ${HOST}.auth=`);
+    await install(manager, earlierProgram('0.11.0'));
+    expect(await routes()).toHaveLength(1);
+    expect((await create('shop_api', 'api.test', AUTH)).err).toContain('would serve the site without a password');
+  });
 });
 
 it('keeps connections to a service, except while its tasks change', async () => {

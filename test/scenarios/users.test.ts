@@ -223,3 +223,28 @@ it("removes nothing of a stack that has a service with an admin's rights, and al
   expect(await cluster.wait(removal)).toMatchObject({ code: 0, out: 'removed service shop_web\n' });
   expect(names()).toEqual([]);
 });
+
+it("gives the role deploy no foreign secret or name through the proxy's labels, and no --volumes", async () => {
+  const { cluster, run, names } = await withStack('--role deploy --stack shop --host shop.test');
+  const as = (channel: TestWorld['channel'], command: string) => {
+    const shell = Object.assign(new TestWorld(), { channel });
+    shell.terminal.input = 'ann:tea';
+    return cluster.wait(shell.run(command));
+  };
+  const ci = async (command: string) => (await as(channelOf(cluster.manager), command)).err;
+  await run('proxy enable --acme-directory none --detach');
+  for (const stack of ['shop', 'blog']) {
+    await as(
+      cluster.network.host(cluster.manager.host).dialSocket(CONTROL_SOCKET),
+      `secret create ${stack}_users --label com.docker.stack.namespace=${stack}`,
+    );
+  }
+  const create =
+    'service create -d --name shop_site --image a --label com.docker.stack.namespace=shop --label com.swarmkit.host=shop.test --label com.swarmkit.host';
+  expect(await ci(`${create}.auth=blog_users`)).toContain('no secret of that name');
+  expect(await ci(`${create}.auth=blog_users --secret blog_users`)).toContain('is not granted');
+  expect(await ci(`${create}.redirect=bank.test`)).toContain('--host-add bank.test');
+  expect(await ci(`${create}.auth=users --secret shop_users`)).toBe('');
+  expect(await ci('stack rm --volumes --yes shop')).toContain('nothing was removed');
+  expect(names()).toEqual(expect.arrayContaining(['shop_site', 'shop_web']));
+});

@@ -17,6 +17,7 @@ import { databasesLeftBy } from '../../features/data/manager/index.js';
 import { mountsLocalVolumes, ownerWarnings } from '../../features/data/model/index.js';
 import { loginLosses } from '../../features/logins/model/index.js';
 import { orderWarnings } from '../../features/start-order/model/index.js';
+import { checkLeaderKnowsAuth } from '../../features/proxy/client/auth-leader.js';
 import { askOlderManagerWarnings } from '../../specs/label-losses.js';
 import { sameEndpointSpec, sameTaskSpec } from '../../specs/task-dirty.js';
 import { carryOver, serviceSpecFromJson, serviceToJson } from '../convert/index.js';
@@ -112,6 +113,7 @@ async function createService(context: RouteContext, request: HttpRequest): Promi
   const call = managerCall(context, request);
   const given = serviceSpecFromJson(body, request.version, () => randomName(context.random));
   const spec = withPullOptions(await resolveNetworks(given, context, request), registryAuth(request));
+  await checkLeaderKnowsAuth({ control: call.control, call: call.options }, spec);
   const created = call.control.createService({ spec }, call.options);
   // The warnings are made while the disk writes the service.
   const [{ service }, warnings] = await Promise.all([created, warningsOfNew(context, request, spec)]);
@@ -193,6 +195,7 @@ async function updateService(context: RouteContext, request: HttpRequest): Promi
   const spec = carryOver(request.version, resolved, current.spec);
   const pullOptions = registryAuth(request) ?? keptPullOptions(current, request.query.get('registryAuthFrom') ?? '');
   const rollback = rollbackOption(request.query.get('rollback') ?? '');
+  await checkLeaderKnowsAuth({ control, call: options }, spec);
   const ofRollback = await rollbackWarnings({ control, call: options }, spec, current);
   const { service: stored } = await control.updateService(
     {

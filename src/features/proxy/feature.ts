@@ -1,7 +1,16 @@
 import { parseSwitch, SiteCertificates, SwarmProxy } from '../../api/index.js';
-import { COMPOSE_ABILITY } from '../../specs/abilities.js';
-import type { Feature } from '../feature.js';
-import { checkedHosts, HOST_LABEL, HTTPS_LABEL, PROXY_LABEL } from './model/labels.js';
+import { COMPOSE_ABILITY, FOLDERS_ABILITY } from '../../specs/abilities.js';
+import type { Feature, Label } from '../feature.js';
+import {
+  AUTH_LABEL,
+  checkAddition,
+  checkedHosts,
+  HOST_LABEL,
+  HTTP2_LABEL,
+  HTTPS_LABEL,
+  PROXY_LABEL,
+  REDIRECT_LABEL,
+} from './model/labels.js';
 
 export const proxy: Feature = {
   labels: {
@@ -13,6 +22,9 @@ export const proxy: Feature = {
       ability: COMPOSE_ABILITY,
     },
     [HTTPS_LABEL]: { deploy: 'free', place: 'service', check: (value) => !parseSwitch(HTTPS_LABEL, value) },
+    ...addition(REDIRECT_LABEL, 'checked', 'its redirects may answer 404'),
+    ...addition(AUTH_LABEL, 'free', 'a new label may leave the site without a password'),
+    ...addition(HTTP2_LABEL, 'free', 'the proxy may connect to it with HTTP/1.1'),
     [PROXY_LABEL]: { deploy: 'admin', place: 'container' },
   },
   services: () => [
@@ -24,3 +36,8 @@ export const proxy: Feature = {
     { service: SiteCertificates, reads: [SiteCertificates.method.listCertificates] },
   ],
 };
+
+function addition(label: string, deploy: Label['deploy'], loss: string): Record<string, Label> {
+  const check: Label['check'] = (value, spec) => checkAddition(label, value, spec);
+  return { [label]: { deploy, place: 'service', check, loss, ability: FOLDERS_ABILITY } };
+}

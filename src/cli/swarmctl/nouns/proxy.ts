@@ -5,7 +5,7 @@ import { decodeText, errorText } from '../../../base/index.js';
 import { DEFAULT_SETTINGS, HOST_LABEL } from '../../../features/proxy/model/index.js';
 import { listOption, type BackupFiles, type Program } from '../program.js';
 import type { Column } from '../render/table.js';
-import { showRoutes } from '../routes.js';
+import { showRoutes, targetOf } from '../routes.js';
 import { followService } from '../service/follow.js';
 import { WAIT_OPTIONS } from '../service/options.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
@@ -24,6 +24,8 @@ interface EnableFlags extends WaitFlags {
   readonly acmeDirectory?: string;
   readonly acmeRoot?: string;
   readonly trustedProxies?: string[];
+  readonly proxyProtocol?: string[];
+  readonly subnet?: string;
   readonly constraint?: string[];
   readonly image?: string;
   readonly httpPort?: string;
@@ -36,13 +38,24 @@ export function addProxyCommands(program: Program, files: BackupFiles): void {
   const noun = program.noun('proxy', `Serve the host names of the label ${HOST_LABEL}, with HTTPS, on every node`);
   const options = [
     new Option('--email <address>', 'for the account at the CA; none removes it'),
-    new Option('--acme-directory <url>', "the CA, at first Let's Encrypt, whose terms you accept; none orders nothing"),
+    new Option('--acme-directory <url>', "the CA; none disables ACME (default: Let's Encrypt, whose terms you accept)"),
     new Option('--acme-root <file>', "root certificate of a private CA's directory; none removes it"),
-    listOption('--trusted-proxies <list>', 'subnets whose X-Forwarded headers are kept; none removes them'),
+    listOption(
+      '--trusted-proxies <list>',
+      'subnets of HTTP proxies whose X-Forwarded headers are kept; none removes them',
+    ),
+    listOption(
+      '--proxy-protocol <list>',
+      'subnets of TCP load balancers that send the PROXY protocol; none removes them',
+    ),
+    new Option(
+      '--subnet <cidr>',
+      "subnet of the proxy's network; a change interrupts the sites (default: from the address pool)",
+    ),
     listOption('--constraint <list>', 'limit the nodes that run it and hold the keys; none removes them'),
-    new Option('--image <image>', `an image of Traefik 3 with wget, at first ${DEFAULT_SETTINGS.image}`),
-    new Option('--http-port <port>', 'published port for HTTP, at first 80'),
-    new Option('--https-port <port>', 'published port for HTTPS, at first 443'),
+    new Option('--image <image>', `an image of Traefik 3 with wget (default: ${DEFAULT_SETTINGS.image})`),
+    new Option('--http-port <port>', 'published port for HTTP (default: 80)'),
+    new Option('--https-port <port>', 'published port for HTTPS (default: 443)'),
     ...WAIT_OPTIONS(),
   ];
   noun.command<EnableFlags>(
@@ -76,6 +89,8 @@ async function enable(session: Session, files: BackupFiles, flags: EnableFlags):
     acmeDirectory: text(flags.acmeDirectory),
     acmeRoot: root && (await readRoot(files, root)),
     trustedProxies: list(flags.trustedProxies),
+    proxyProtocol: list(flags.proxyProtocol),
+    subnet: text(flags.subnet),
     constraints: list(flags.constraint),
     image: flags.image,
     httpPort: portOf('--http-port', flags.httpPort),
@@ -111,9 +126,16 @@ function statusPage(session: Session, { settings, nodes, routes }: ReadProxyResp
     CA: settings.acmeDirectory,
     'E-mail': settings.email,
     'Trusted proxies': settings.trustedProxies.join(', '),
+    'PROXY protocol': settings.proxyProtocol.join(', '),
+    Subnet: settings.subnet,
     Constraints: settings.constraints.join(', '),
   };
   const lines = Object.entries(facts).flatMap(([title, value]) => (value === '' ? [] : `${title}: ${value}`));
-  const rows = routes.map(({ url, service, port, problem }) => [url, service, `${port}`, problem]);
+  const rows = routes.map((route) => [
+    route.url,
+    targetOf(route, route.service),
+    route.redirectTo ? '' : `${route.port}`,
+    route.problem,
+  ]);
   return [...lines, '', session.table(COLUMNS, rows)].join('\n');
 }

@@ -19,6 +19,7 @@ import { checkOneServer } from '../../../features/data/client/second-server.js';
 import { mountsLocalVolumes } from '../../../features/data/model/index.js';
 import { portWarnings, serviceWarnings } from '../../../features/deployments/client/service-warnings.js';
 import { rollbackWarnings } from '../../../features/deployments/manager/index.js';
+import { checkLeaderKnowsAuth } from '../../../features/proxy/client/auth-leader.js';
 import { hasHostLabel } from '../../../features/proxy/model/index.js';
 import { updateWait } from '../../../features/start-order/model/index.js';
 import type { Aim } from '../../../specs/service-progress.js';
@@ -161,6 +162,7 @@ async function createService(session: Session, given: ServiceFlags & WaitFlags):
   newServiceSpec(flags);
   const spec = newServiceSpec(flags, await lookUpReferences(session, flags));
   await checkOneServer(session, spec);
+  await checkLeaderKnowsAuth(session, spec);
   const { service } = await session.control.createService({ spec }, session.call);
   if (flags.ports !== undefined) await warnOfPorts(session, service);
   await finish(session, service, 'forward', given, timeoutMs);
@@ -243,6 +245,7 @@ async function rollback(session: Session, given: string, flags: WaitFlags): Prom
 
 async function send(session: Session, service: Service, spec: ServiceSpec): Promise<Service | undefined> {
   await checkOneServer(session, spec, service);
+  await checkLeaderKnowsAuth(session, spec);
   const request = { serviceId: service.id, serviceVersion: service.meta?.version, spec };
   const warnings = await rollbackWarnings(session, spec, service);
   const reply = await session.control.updateService(request, session.call);

@@ -13,6 +13,7 @@ import {
 } from '../../../api/index.js';
 import { Code, isSwarmError, type Random } from '../../../base/index.js';
 import { type Connection, patiently } from '../../connection.js';
+import { checkLeaderKnowsAuth } from '../../proxy/client/auth-leader.js';
 import { basisOf } from '../manager/index.js';
 import type { CallOptions } from '../../../rpc/index.js';
 import { lookAtRecord, type Look } from './records.js';
@@ -48,6 +49,8 @@ export async function planDeployment(
   wanted: StackToPlan,
   random: Random,
 ): Promise<PlannedDeployment> {
+  const specs = wanted.declared.items.flatMap(({ object }) => (object.case === 'service' ? object.value : []));
+  await patiently(connection, () => checkLeaderKnowsAuth(connection, ...specs));
   try {
     const plan = await askForPlan(connection, wanted);
     const { stack, declared } = wanted;

@@ -13,6 +13,7 @@ import { parseSubnet } from '../../../base/index.js';
 import { clusterPools } from '../../../manager/allocator/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { keepsAddress } from '../../ports/model/index.js';
+import { storedSettings } from '../../proxy/model/index.js';
 
 /**
  * The networks that the deployment would overfill, whose last tasks would wait for ever. It counts only the addresses
@@ -30,11 +31,15 @@ export function fullNetworks(tx: ReadTransaction, before: readonly Service[]): r
     const [needed, room] = [later.get(network.id) ?? 0, roomOf(network, subnetSize)];
     // At least one node needs an address too.
     if (needed < room || needed <= (earlier.get(network.id) ?? 0)) return [];
-    const remedy = isIngressNetwork(network)
-      ? 'publish fewer services, or create it again with a larger subnet'
-      : 'write a larger subnet under its ipam.config, such as 10.20.0.0/16, and give it a new name if it exists';
-    return `network ${networkName(network)} has ${room} addresses, but its services need ${needed}, and each node one: ${remedy}`;
+    return `network ${networkName(network)} has ${room} addresses, but its services need ${needed}, and each node one: ${remedyFor(tx, network)}`;
   });
+}
+
+function remedyFor(tx: ReadTransaction, network: Network): string {
+  if (isIngressNetwork(network)) return 'publish fewer services, or create it again with a larger subnet';
+  return network.id === storedSettings(tx)?.networkId
+    ? 'an admin can move the proxy to a larger subnet, such as with: swarmctl proxy enable --subnet 10.200.0.0/16'
+    : 'write a larger subnet under its ipam.config, such as 10.20.0.0/16, and give it a new name if it exists';
 }
 
 /** By network id. */

@@ -9,6 +9,8 @@ const NONCE_TRIES_MAX = 10;
 const POLLS_MAX = 60;
 const POLL_MS = 1_000;
 const POLL_MS_MAX = 10_000;
+/** Let's Encrypt reads from replicas, which may not know yet what it has just created. */
+const NOT_FOUND_WAITS_MS = [1_000, 2_000, 4_000, 8_000, 15_000];
 const QUOTE_LENGTH_MAX = 400;
 const ERROR_PREFIX = 'urn:ietf:params:acme:error:';
 
@@ -22,6 +24,8 @@ export class AcmeError extends Error {
     readonly kind: 'unusable' | 'limited' | 'refused',
     /** From the CA's Retry-After. */
     readonly waitMs = 0,
+    /** The HTTP status, if the CA has answered. */
+    readonly status = 0,
   ) {
     super(oneLine(message).slice(0, QUOTE_LENGTH_MAX));
   }
@@ -74,19 +78,19 @@ export class AcmeClient {
     const { clock, crypto } = this.#deps;
     const answered = new Set<string>();
     for (let polls = 0; polls < POLLS_MAX; polls++) {
-      const answer = await this.#post(url, undefined, signal);
+      const answer = await this.#postToOrder(url, undefined, signal);
       const { status, certificate, finalize, authorizations, error } = answer.json;
-      if (status === 'valid') return (await this.#post(urlIn(certificate), undefined, signal)).body;
+      if (status === 'valid') return this.#download(urlIn(certificate), signal);
       if (status === 'ready') {
         const csr = base64url(await createCsrFor(crypto, key, name));
-        if ((await this.#post(urlIn(finalize), { csr }, signal)).json['status'] === 'valid') continue;
+        if ((await this.#postToOrder(urlIn(finalize), { csr }, signal)).json['status'] === 'valid') continue;
       } else if (status !== 'processing') {
         for (const each of listIn(authorizations)) await this.#authorize(urlIn(each), answered, signal);
         if (status !== 'pending') throw new AcmeError(detailOf(error) ?? 'the order has expired', 'refused');
       }
       await sleep(clock, Math.min(Math.max(this.#waitMs(answer), POLL_MS), POLL_MS_MAX), signal);
     }
-    throw new AcmeError('the CA takes long over the order', 'limited');
+    throw new AcmeError('timed out waiting for the CA', 'limited');
   }
 
   /** When the CA wants a certificate renewed, if it says so. */
@@ -101,7 +105,7 @@ export class AcmeClient {
 
   /** Tells the CA that the proxies answer the challenge. Throws the CA's reason if it has failed. */
   async #authorize(url: string, answered: Set<string>, signal: AbortSignal): Promise<void> {
-    const { status, challenges } = (await this.#post(url, undefined, signal)).json;
+    const { status, challenges } = (await this.#postToOrder(url, undefined, signal)).json;
     if (status === 'valid') return;
     const challenge = listIn(challenges)
       .map(objectIn)
@@ -112,7 +116,31 @@ export class AcmeClient {
     }
     if (challenge['status'] !== 'pending' || answered.has(url)) return;
     answered.add(url);
-    await this.#post(urlIn(challenge['url']), {}, signal);
+    await this.#postToOrder(urlIn(challenge['url']), {}, signal).catch((error: unknown) => {
+      // The CA is already validating, at the request of an earlier leader.
+      if (!hasStatus(error, 409)) throw error;
+    });
+  }
+
+  /** An issued certificate counts against the CA's limits, so its order is kept if the download fails. */
+  async #download(url: string, signal: AbortSignal): Promise<string> {
+    try {
+      return (await this.#postToOrder(url, undefined, signal)).body;
+    } catch (error) {
+      throw hasStatus(error, 404) ? new AcmeError(errorText(error), 'limited') : error;
+    }
+  }
+
+  async #postToOrder(url: string, payload: Json | undefined, signal: AbortSignal): Promise<Answer> {
+    for (const waitMs of NOT_FOUND_WAITS_MS) {
+      try {
+        return await this.#post(url, payload, signal);
+      } catch (error) {
+        if (!hasStatus(error, 404)) throw error;
+      }
+      await sleep(this.#deps.clock, waitMs, signal);
+    }
+    return this.#post(url, payload, signal);
   }
 
   #open(signal: AbortSignal) {
@@ -204,7 +232,12 @@ export class AcmeClient {
     const kind = status >= 500 || isOfAccount ? 'unusable' : status === 429 ? 'limited' : 'refused';
     // Another leader has finalized the order, with the same key.
     const isOvertaken = json['type'] === `${ERROR_PREFIX}orderNotReady`;
-    return new AcmeError(detailOf(json) ?? `HTTP ${status}`, isOvertaken ? 'limited' : kind, this.#waitMs(answer));
+    return new AcmeError(
+      detailOf(json) ?? `HTTP ${status}`,
+      isOvertaken ? 'limited' : kind,
+      this.#waitMs(answer),
+      status,
+    );
   }
 
   /** Retry-After holds seconds or a date. */
@@ -224,6 +257,10 @@ export async function thumbprintOf(crypto: WebCrypto, key: PrivateKey): Promise<
 async function jwkOf(crypto: WebCrypto, key: PrivateKey): Promise<Json> {
   const { crv, kty, x, y } = await crypto.subtle.exportKey('jwk', key.publicKey);
   return { crv, kty, x, y };
+}
+
+function hasStatus(error: unknown, status: number): boolean {
+  return error instanceof AcmeError && error.status === status;
 }
 
 function base64url(data: string | Uint8Array): string {

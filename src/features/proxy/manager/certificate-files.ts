@@ -52,6 +52,9 @@ export async function ownCertificateIn(
   if (notBeforeMs > nowMs + EARLY_MS_MAX) {
     throw invalid(`${about} is not valid before ${new Date(notBeforeMs).toISOString()}; add it then`);
   }
+  if (chain[0].native.serialNumber.startsWith('-')) {
+    throw invalid(`${about} has a negative serial number, so Traefik cannot serve it; get one with a positive number`);
+  }
   const lacksIssuer = chain.length === 1 && Buffer.compare(chain[0].subject, chain[0].issuer) !== 0;
   const warning = `--cert lacks the certificate of its issuer, ${certificate.issuer}. If that is an intermediate CA, clients need it: add the full chain`;
   return { certificate, warnings: lacksIssuer ? [warning] : [] };

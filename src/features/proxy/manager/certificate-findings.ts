@@ -1,3 +1,5 @@
+import { createHash } from 'node:crypto';
+
 import {
   stackOf,
   type Finding,
@@ -9,72 +11,96 @@ import { argv, listOf, remedy } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { HOST_RECORDS } from '../model/certificates.js';
 import { enabledProxy, HTTPS_LABEL } from '../model/index.js';
-import {
-  DAY_MS,
-  failureOf,
-  isFromFormerCa,
-  lastTenthMs,
-  MINUTE_MS,
-  proxyAnswers,
-  sitesOf,
-  type Site,
-} from './certificate-rules.js';
+import { DAY_MS, failureOf, isFromFormerCa, lastTenthMs, MINUTE_MS, proxyAnswers } from './certificate-rules.js';
+import { noticeMs, OWN_NOTICE_MS, shadowedBy, sitesOf, type Site } from './served-certificates.js';
 
 /** These cover a restart of a node or of the CA. */
 const ELSEWHERE_MS = 30_000;
 const FAILING_MS = MINUTE_MS;
 const MISSING_MS = 5 * MINUTE_MS;
-const OWN_NOTICE_MS = 30 * DAY_MS;
 
 const ADD = argv`swarmctl certificate add --cert FILE --key FILE`;
 
-/** The finding about one name. Names whose problems have the same id share one finding. */
-type Problem = Omit<Finding, 'subject' | 'what'> & { readonly site: Site; readonly what: (names: string) => string };
+/** The finding about one name. Names whose problems have the same cause, or else the same id, share one finding. */
+type Problem = Omit<Finding, 'subject' | 'what'> & {
+  readonly site: Site;
+  /** The id of a finding that several names share. */
+  readonly cause?: string;
+  readonly what: (names: string) => string;
+};
 
 export function certificateFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   const settings = enabledProxy(tx);
   // A proxy that does not run has the finding of its service.
   if (settings === undefined || !proxyAnswers(tx, settings)) return [];
-  const problems = sitesOf(tx).flatMap((site) => {
+  const sites = sitesOf(tx, nowMs);
+  const problems = sites.flatMap((site) => {
     const record = HOST_RECORDS.get(tx, site.name);
     const dns = record && site.isProbed ? elsewhereProblem(site, record, nowMs) : undefined;
-    const found = site.isOrdered
-      ? record && orderProblem(site, record, settings, nowMs)
-      : ownProblem(site, record, nowMs);
+    const found =
+      site.isOrdered && site.own === undefined
+        ? record && orderProblem(site, record, settings, nowMs)
+        : ownProblem(site, record, settings, nowMs);
     return [dns, found].filter((problem) => problem !== undefined);
   });
-  return [...Map.groupBy(problems, ({ id }) => id).values()].flatMap(merged);
+  const groups = Map.groupBy([...problems, ...ofShadowed(problems, sites, nowMs)], ({ id, cause }) => cause ?? id);
+  return [...groups.values()].flatMap(merged);
+}
+
+/** A certificate that is about to expire also concerns the other names for which Traefik may choose it. */
+function ofShadowed(problems: readonly Problem[], sites: readonly Site[], nowMs: number): readonly Problem[] {
+  const expiring = problems.filter(({ code }) => code === 'certificate-expires');
+  return [...new Map(expiring.map((problem) => [problem.site.certificate, problem]))].flatMap(
+    ([certificate, problem]) =>
+      certificate && certificate.notAfterMs > nowMs
+        ? shadowedBy(certificate, sites).map((site) => ({ ...problem, site }))
+        : [],
+  );
 }
 
 /** What keeps a browser from the name right now. Empty if nothing is known to. */
-export function siteProblem(tx: ReadTransaction, { name, isHttps, isOrdered, isProbed, own }: Site): string {
-  const { elsewhere, ordered } = HOST_RECORDS.get(tx, name) ?? {};
+export function siteProblem(
+  tx: ReadTransaction,
+  { name, isHttps, isOrdered, isProbed, certificate }: Site,
+  nowMs: number,
+): string {
+  if (certificate && certificate.notAfterMs <= nowMs) return `its certificate ${expiryOf(certificate, nowMs)}`;
+  const { elsewhere } = HOST_RECORDS.get(tx, name) ?? {};
   if (isProbed && elsewhere?.disproved === false) {
-    return `DNS does not ${elsewhere.partly ? 'always ' : ''}lead to this swarm`;
+    return `DNS does not ${elsewhere.partly ? 'always ' : ''}point to this swarm`;
   }
-  if (!isHttps || (own ?? ordered?.certificate) !== undefined) return '';
+  if (!isHttps || certificate !== undefined) return '';
   return isOrdered ? 'it has no certificate yet' : 'it has no certificate';
 }
 
 function merged(problems: readonly Problem[]): readonly Finding[] {
   const weight = ({ severity, code }: Problem): number =>
     (severity === 'critical' ? 2 : 0) + (code === 'certificate-missing' ? 1 : 0);
-  const [worst] = problems.toSorted((a, b) => weight(b) - weight(a));
+  const endMs = ({ site }: Problem): number => site.certificate?.notAfterMs ?? 0;
+  const [worst] = problems.toSorted((a, b) => weight(b) - weight(a) || endMs(a) - endMs(b));
   if (worst === undefined) return [];
-  const { site, what, event, ...finding } = worst;
+  const { site, what, event, cause, ...finding } = worst;
   const names = problems.filter(({ code }) => code === worst.code).map((each) => each.site.name);
   const isDismissible = event !== undefined && problems.every((each) => each.event !== undefined);
   const stack = stackOf(site.service.spec);
   const isOfStack = stack && problems.every((each) => stackOf(each.site.service.spec) === stack);
   const about = { subject: site.name, ...(isOfStack && { stack }), ...(isDismissible && { event }) };
-  return [{ ...finding, ...about, what: what(listOf(names)) }];
+  return [
+    {
+      ...finding,
+      ...about,
+      ...(cause && problems.length > 1 && { id: cause }),
+      what: what(listOf([...new Set(names)])),
+    },
+  ];
 }
 
 function elsewhereProblem(site: Site, { elsewhere, ordered }: HostRecord, nowMs: number): Problem | undefined {
   if (elsewhere === undefined || elsewhere.disproved || nowMs - elsewhere.sinceMs < ELSEWHERE_MS) return undefined;
   const { addresses, partly, sinceMs } = elsewhere;
-  const certificate = site.isOrdered ? ordered?.certificate : undefined;
-  const isAtStake = site.isOrdered && nowMs >= (ordered?.renewAtMs ?? 0);
+  const needsCa = site.isOrdered && site.own === undefined;
+  const certificate = needsCa ? ordered?.certificate : undefined;
+  const isAtStake = needsCa && nowMs >= (ordered?.renewAtMs ?? 0);
   const seen =
     addresses.length === 0
       ? 'the leader finds no A or AAAA record'
@@ -86,7 +112,7 @@ function elsewhereProblem(site: Site, { elsewhere, ordered }: HostRecord, nowMs:
     id: `host-elsewhere:${addresses.length === 0 ? 'no-address' : addresses.join()}`,
     severity: certificate && nowMs >= lastTenthMs(certificate) ? 'critical' : 'warning',
     code: 'host-elsewhere',
-    what: (names) => `DNS does not ${partly ? 'always ' : ''}lead from ${names} to this swarm`,
+    what: (names) => `DNS for ${names} does not ${partly ? 'always ' : ''}point to this swarm`,
     why: isAtStake ? `${seen}, and ${loss}` : seen,
     ...remedy(
       'point every A and AAAA record at a node that is up, and let ports 80 and 443 through to it; the swarm notices that by itself',
@@ -95,7 +121,7 @@ function elsewhereProblem(site: Site, { elsewhere, ordered }: HostRecord, nowMs:
     ),
     sinceMs,
     // Without an order, nothing can show that only the leader's view is wrong.
-    ...(!isAtStake && { event: site.isOrdered ? `${sinceMs}` : 'unordered' }),
+    ...(!isAtStake && { event: needsCa ? `${sinceMs}` : 'unordered' }),
   };
 }
 
@@ -114,6 +140,9 @@ function orderProblem(site: Site, record: HostRecord, settings: ProxySettings, n
   return {
     site,
     id: isOfCa ? 'certificate-authority' : `certificate:${site.name}`,
+    ...(!isOfCa && {
+      cause: `certificates:${certificate ? 'renewal' : 'order'}-${causeOf(failure?.error, site.name)}`,
+    }),
     severity: isLate ? 'critical' : 'warning',
     code: certificate === undefined ? 'certificate-missing' : 'certificate-expires',
     what: (names) =>
@@ -139,15 +168,30 @@ function orderProblem(site: Site, record: HostRecord, settings: ProxySettings, n
   };
 }
 
-/** For a name that the swarm does not order. It may still have a certificate from a time when it did. */
-function ownProblem(site: Site, record: HostRecord | undefined, nowMs: number): Problem | undefined {
+/** A CA's reasons for two names differ in the name, the token and times. */
+function causeOf(error: string | undefined, name: string): string {
+  if (error === undefined) return 'waiting';
+  return createHash('sha256')
+    .update(error.replaceAll(name, '').replaceAll(/[\w-]{32,}|\d+/g, ''))
+    .digest('hex')
+    .slice(0, 8);
+}
+
+/** For a name that has the user's certificate, or that the swarm does not order. */
+function ownProblem(
+  site: Site,
+  record: HostRecord | undefined,
+  settings: ProxySettings,
+  nowMs: number,
+): Problem | undefined {
   if (!site.isHttps) return undefined;
-  const certificate = site.own ?? record?.ordered?.certificate;
+  const { certificate } = site;
   const isWildcard = site.name.startsWith('*');
   if (certificate === undefined) {
     return {
       site,
       id: `certificate:${site.name}`,
+      cause: `certificates:${isWildcard ? 'wildcard' : 'no-ca'}`,
       severity: 'warning',
       code: 'certificate-missing',
       what: (names) => `there is no certificate for ${names}`,
@@ -156,19 +200,29 @@ function ownProblem(site: Site, record: HostRecord | undefined, nowMs: number): 
       sinceMs: nowMs,
     };
   }
-  const { id, notBeforeMs, notAfterMs } = certificate;
+  const { id, notAfterMs } = certificate;
   const isLate = nowMs >= Math.max(lastTenthMs(certificate), notAfterMs - OWN_NOTICE_MS / 3);
-  const sinceMs = notAfterMs - Math.min(OWN_NOTICE_MS, (notAfterMs - notBeforeMs) / 3);
+  const sinceMs = noticeMs(certificate);
   if (nowMs < sinceMs) return undefined;
-  const ordering = remedy('or remove it, so that the swarm orders one:', argv`swarmctl certificate rm ${id}`);
+  const failure = site.isOrdered && record ? failureOf(record, settings) : undefined;
+  const hasSuccessor = (record?.ordered?.certificate?.notAfterMs ?? 0) > (failure ? notAfterMs : nowMs);
+  const isOrdering = nowMs < notAfterMs && nowMs - Math.max(sinceMs, record?.sinceMs ?? 0) < MISSING_MS;
+  if (site.isOrdered && (hasSuccessor || isOrdering)) return undefined;
+  const unordered = isWildcard ? 'the swarm orders no wildcard certificates' : 'the proxy is set to use no CA';
+  const why = site.isOrdered ? `the CA has issued no successor${failure ? `: ${failure.error}` : ' yet'}` : unordered;
   return {
     site,
     id: `certificate:${id}`,
+    ...(site.own === undefined && { cause: 'certificates:renewal-no-ca' }),
     severity: isLate ? 'critical' : 'warning',
     code: 'certificate-expires',
     what: (names) => `the certificate for ${names} ${expiryOf(certificate, nowMs)}`,
-    why: site.own === undefined ? 'the proxy is set to use no CA' : 'it is your own, so the swarm does not renew it',
-    ...remedy('add a new one:', ADD, site.own !== undefined && !isWildcard && ordering),
+    why: site.own === undefined ? why : `it is your own, and ${why}`,
+    ...remedy(
+      'add a new one:',
+      ADD,
+      site.isOrdered && remedy('or fix what stops the order:', argv`swarmctl certificate ls`),
+    ),
     sinceMs,
   };
 }

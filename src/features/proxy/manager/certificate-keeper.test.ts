@@ -57,6 +57,43 @@ describe('an order', () => {
     },
   );
 
+  it.each(['order', 'authorization', 'challenge', 'finalize', 'certificate'])(
+    'outlasts a passing 404 for its %s',
+    async (failing) => {
+      let count = 0;
+      const world = await withShop(
+        ({ ca }) => (ca.before = (step) => (step === failing && count++ < 2 ? problem(404, 'malformed') : undefined)),
+      );
+      expect([count > 2, world.issuers(), world.ca.orders.length]).toEqual([true, ['ca.test'], 1]);
+    },
+  );
+
+  it('keeps an issued certificate that cannot be downloaded for an hour', async () => {
+    const world = await withShop(
+      ({ ca }) => (ca.before = (step) => (step === 'certificate' ? problem(404, 'malformed') : undefined)),
+    );
+    await world.pass(HOUR_MS);
+    world.ca.before = () => undefined;
+    await world.pass(HOUR_MS);
+    expect([world.issuers(), world.ca.issued.length]).toEqual([['ca.test'], 1]);
+  });
+
+  it('goes on polling if the CA is already validating', async () => {
+    const world = await withShop(
+      ({ ca }) => (ca.before = (step) => (step === 'challenge' ? problem(409, 'conflict') : undefined)),
+    );
+    for (const order of world.ca.orders) order.status = 'ready';
+    await world.pass(10_000);
+    expect([world.issuers(), world.ca.orders.length]).toEqual([['ca.test'], 1]);
+  });
+
+  it('waits until the proxies answer its challenge, but not for ever', async () => {
+    const world = await withShop((each) => (each.answersChallenges = false));
+    expect(world.ca.orders).toMatchObject([{ status: 'pending' }]);
+    await world.pass(10_000);
+    expect(world.issuers()).toEqual(['ca.test']);
+  });
+
   it('is not repeated for a name that returns, until its certificate has expired', async () => {
     const world = await withShop();
     await world.route('');
@@ -203,6 +240,7 @@ describe("the CA's limits", () => {
     await world.pass(20 * MINUTE_MS);
     expect(world.ca.exceeded).toEqual([]);
     expect(world.ca.orders.length).toBeGreaterThan(250);
+    expect(world.findings()).toMatchObject([{ code: 'certificate-missing', what: expect.stringMatching(/8\d more$/) }]);
   });
 
   it('include Retry-After, which neither a new leader nor a command shortens', async () => {
@@ -252,7 +290,7 @@ describe('a name that leads elsewhere', () => {
     await world.route(`${SHOP} www.example.org`);
     await world.pass(10 * MINUTE_MS);
     expect(world.findings()).toMatchObject([
-      { what: `DNS does not always lead from ${SHOP}, www.example.org to this swarm` },
+      { what: `DNS for ${SHOP}, www.example.org does not always point to this swarm` },
     ]);
   });
 
@@ -299,4 +337,19 @@ it('has one finding for a stopped CA, which ends by itself', async () => {
   expect(world.findings()).toMatchObject([{ what: `there is no certificate for ${SHOP}, www.example.org`, why }]);
   world.ca.start();
   expect([await world.pass(16 * MINUTE_MS), world.issuers()]).toEqual([[], ['ca.test', 'ca.test']]);
+});
+
+it('probes 500 wrong names in turns, and has one finding for each cause', async () => {
+  const world = new CertificateWorld();
+  await world.enable({ acmeDirectory: '' });
+  const names = Array.from({ length: 500 }, (_, at) => `s${at}.example.org`);
+  for (const name of names) world.dns.set(name, [STRANGER]);
+  for (let at = 0; at < 5; at++) await world.route(names.slice(100 * at, 100 * at + 100).join(), `web${at}`);
+  await world.pass(1_000);
+  let probes = 0;
+  world.internet.servers.set(STRANGER, () => ({ status: 404, headers: {}, body: `${probes++}` }));
+  expect(await world.pass(MINUTE_MS)).toEqual(['warning host-elsewhere', 'warning certificate-missing']);
+  expect(probes).toBeLessThan(130);
+  for (const name of names) world.dns.set(name, NODES);
+  expect(await world.pass(5 * MINUTE_MS)).toEqual(['warning certificate-missing']);
 });

@@ -12,6 +12,7 @@ import {
   errorText,
   LinkedController,
   orAborted,
+  sleep,
   WakeUp,
   type Component,
   type Random,
@@ -33,10 +34,9 @@ import {
   MINUTE_MS,
   orderAtMs,
   proxyAnswers,
-  sitesOf,
-  type Site,
 } from './certificate-rules.js';
 import { probeHost } from './host-probe.js';
+import { nextChangeMs, sitesOf, type Site } from './served-certificates.js';
 
 /** Names that are probed or ordered at the same time. Let's Encrypt takes bursts of ten requests for a nonce. */
 const VISITS_MAX = 8;
@@ -46,10 +46,20 @@ const PROBE_MS = 5 * MINUTE_MS;
 /** One that does not is probed after a tenth of the time for which that has lasted, within these limits. */
 const REPROBE_MS_MIN = 5_000;
 const REPROBE_MS_MAX = MINUTE_MS;
+/** Many such names take turns, so that they cost the leader about two probes a second. */
+const REPROBE_MS_PER_NAME = 500;
+/** An order waits this long for all proxies to answer its challenge. One that is stuck must not stop the orders. */
+const ROUTES_WAIT_MS_MAX = 15_000;
+const ROUTES_POLL_MS = 250;
 /** After a visit whose result could not be stored. */
 const REST_MS = 10_000;
 
-export type KeeperDeps = ReconcilerDeps & AcmeDeps & { readonly random: Random };
+export type KeeperDeps = ReconcilerDeps &
+  AcmeDeps & {
+    readonly random: Random;
+    /** Whether all running proxies answer the CA's challenges for a name. */
+    readonly answersChallenges: (name: string) => boolean;
+  };
 
 /** What all visits of one pass share. */
 interface Setting {
@@ -65,6 +75,11 @@ export class CertificateKeeper implements Component {
   readonly #visits = new Map<string, Promise<void>>();
   /** By name, on the monotonic clock: when the next visit is due, and before which time there is none. */
   readonly #next = new Map<string, { readonly probeAtMs: number; readonly restUntilMs: number }>();
+  /** The names whose last probe has failed. */
+  readonly #failing = new Set<string>();
+  /** Caches, so that the end of one visit does not read the records of all names. */
+  #sites: { readonly all: readonly Site[]; readonly fromMs: number; readonly untilMs: number } | undefined;
+  readonly #dueMs = new Map<string, number>();
   #client: { readonly digest: string; readonly client: AcmeClient } | undefined;
 
   constructor(deps: KeeperDeps) {
@@ -76,18 +91,15 @@ export class CertificateKeeper implements Component {
     try {
       await runReconciler(
         () => {
-          let sites: readonly Site[] | undefined;
+          this.#sites = undefined;
           return {
             tables: ['service', 'task', 'secret', 'resource'],
             filter: concernsCertificates,
             observe: (event) => {
-              if (event.table !== 'secret' || OWN_CERTIFICATES.holds(event.object)) sites = undefined;
+              if (event.table !== 'secret' || OWN_CERTIFICATES.holds(event.object)) this.#sites = undefined;
+              else if (HOST_RECORDS.holds(event.object)) this.#dueMs.delete(HOST_RECORDS.recordIn(event.object).name);
             },
-            act: () =>
-              this.#act(
-                (sites ??= this.#deps.store.view(sitesOf)).filter(({ isProbed }) => isProbed),
-                visits.signal,
-              ),
+            act: () => this.#act(visits.signal),
           };
         },
         { ...this.#deps, wakeUp: this.#wakeUp },
@@ -97,47 +109,68 @@ export class CertificateKeeper implements Component {
       visits.abort(canceled('the orders of certificates'));
       await Promise.all(this.#visits.values());
       this.#next.clear();
+      this.#failing.clear();
       this.#client = undefined;
     }
   }
 
-  async #act(sites: readonly Site[], signal: AbortSignal): Promise<number | undefined> {
+  async #act(signal: AbortSignal): Promise<number | undefined> {
     const { store, clock } = this.#deps;
     const settings = store.view(enabledProxy);
     if (settings === undefined) return undefined;
     const account = store.view((tx) => ACCOUNTS.get(tx, '')) ?? (await this.#createAccount(signal));
-    await this.#forgetAllBut(new Set(sites.map(({ name }) => name)), signal);
+    const { all, untilMs } = await this.#currentSites(signal);
     if (!store.view((tx) => proxyAnswers(tx, settings))) {
       this.#next.clear();
       return undefined;
     }
     const setting = { settings, account, client: this.#clientFor(settings, account) };
-    const waiting = sites
-      .filter(({ name }) => !this.#visits.has(name))
-      .map((site) => ({ site, atMs: this.#visitAtMs(site, setting) }))
-      .sort((a, b) => a.atMs - b.atMs);
-    for (const { site, atMs } of waiting) {
-      if (atMs > clock.monotonicMs()) return atMs;
-      if (this.#visits.size >= VISITS_MAX) break;
-      this.#visits.set(site.name, this.#visit(site, setting, signal));
+    const startMs = clock.monotonicMs();
+    let wakeAtMs = startMs + untilMs - clock.nowMs();
+    const due: { readonly site: Site; readonly atMs: number }[] = [];
+    for (const site of all) {
+      if (this.#visits.has(site.name)) continue;
+      const atMs = this.#dueMs.get(site.name) ?? this.#schedule(site, setting);
+      if (atMs <= startMs) due.push({ site, atMs });
+      else wakeAtMs = Math.min(wakeAtMs, atMs);
     }
-    return clock.monotonicMs() + PROBE_MS;
+    for (const { site } of due.sort((a, b) => a.atMs - b.atMs)) {
+      if (this.#visits.size >= VISITS_MAX) break;
+      // Other names may have used up the account's orders since.
+      const atMs = this.#schedule(site, setting);
+      if (atMs > clock.monotonicMs()) wakeAtMs = Math.min(wakeAtMs, atMs);
+      else this.#visits.set(site.name, this.#visit(site, setting, signal));
+    }
+    return wakeAtMs;
   }
 
-  #visitAtMs({ name, isOrdered }: Site, { settings, account }: Setting): number {
+  async #currentSites(signal: AbortSignal) {
+    const nowMs = this.#deps.clock.nowMs();
+    if (this.#sites !== undefined && nowMs >= this.#sites.fromMs && nowMs < this.#sites.untilMs) return this.#sites;
+    const routed = this.#deps.store.view((tx) => sitesOf(tx, nowMs));
+    const all = routed.filter(({ isProbed }) => isProbed);
+    await this.#forgetAllBut(new Set(all.map(({ name }) => name)), signal);
+    this.#dueMs.clear();
+    return (this.#sites = { all, fromMs: nowMs, untilMs: Math.min(Math.ceil(nextChangeMs(routed)), nowMs + PROBE_MS) });
+  }
+
+  /** Returns the time of the name's next visit, on the monotonic clock. */
+  #schedule({ name, isOrdered }: Site, { settings, account }: Setting): number {
     const { clock } = this.#deps;
     const { probeAtMs = -Infinity, restUntilMs = -Infinity } = this.#next.get(name) ?? {};
     const nowMs = clock.nowMs();
     const waitMs = isOrdered ? orderAtMs(this.#recordOf(name), account, settings, nowMs) - nowMs : Infinity;
-    return Math.max(Math.min(probeAtMs, clock.monotonicMs() + waitMs), restUntilMs);
+    const atMs = Math.max(Math.min(probeAtMs, clock.monotonicMs() + waitMs), restUntilMs);
+    this.#dueMs.set(name, atMs);
+    return atMs;
   }
 
   async #visit({ name, isOrdered }: Site, setting: Setting, signal: AbortSignal): Promise<void> {
     const { store, clock, log } = this.#deps;
     let restMs = 0;
     try {
-      const sight = await probeHost(name, setting.account.thumbprint, this.#deps, signal);
-      await this.#change(name, (record) => afterProbe(record, sight, clock.nowMs()), signal);
+      const result = await probeHost(name, setting.account.thumbprint, this.#deps, signal);
+      await this.#change(name, (record) => afterProbe(record, result, clock.nowMs()), signal);
       if (!isOrdered) return;
       await this.#askForWindow(name, setting, signal);
       const account = store.view((tx) => ACCOUNTS.get(tx, ''));
@@ -149,16 +182,21 @@ export class CertificateKeeper implements Component {
       if (!signal.aborted)
         log.warn({ name, error: errorText(error) }, 'cannot store the state of a host name, will retry');
     } finally {
-      const { elsewhere } = this.#recordOf(name);
-      const againMs = Math.min(
-        Math.max((clock.nowMs() - (elsewhere?.sinceMs ?? 0)) / 10, REPROBE_MS_MIN),
-        REPROBE_MS_MAX,
-      );
-      const probeAtMs = clock.monotonicMs() + (elsewhere?.disproved === false ? againMs : PROBE_MS);
+      const probeAtMs = clock.monotonicMs() + this.#probePeriodMs(name);
+      this.#dueMs.delete(name);
       this.#next.set(name, { probeAtMs, restUntilMs: clock.monotonicMs() + restMs });
       this.#visits.delete(name);
       this.#wakeUp.notify();
     }
+  }
+
+  #probePeriodMs(name: string): number {
+    const { elsewhere } = this.#recordOf(name);
+    this.#failing.delete(name);
+    if (elsewhere?.disproved !== false) return PROBE_MS;
+    this.#failing.add(name);
+    const backOffMs = Math.min((this.#deps.clock.nowMs() - elsewhere.sinceMs) / 10, REPROBE_MS_MAX);
+    return Math.min(Math.max(backOffMs, REPROBE_MS_MIN, this.#failing.size * REPROBE_MS_PER_NAME), PROBE_MS);
   }
 
   async #order(name: string, setting: Setting, signal: AbortSignal): Promise<void> {
@@ -169,6 +207,9 @@ export class CertificateKeeper implements Component {
       const { order: begun } = this.#recordOf(name);
       const order = begun?.directory === directory ? begun : await this.#begin(name, setting, signal);
       const key = await parsePrivateKey(crypto, order.keyPem, "the order's key");
+      const endMs = clock.monotonicMs() + ROUTES_WAIT_MS_MAX;
+      while (!this.#deps.answersChallenges(name) && clock.monotonicMs() < endMs)
+        await sleep(clock, ROUTES_POLL_MS, signal);
       const chain = await client.finish(order.url, name, key, signal);
       const issued = { directory, ...issuedFor(name, () => issuedCertificateIn(chain, key)) };
       await this.#change(name, (record) => afterIssue(record, issued, clock.nowMs()), signal);
@@ -222,7 +263,8 @@ export class CertificateKeeper implements Component {
 
   async #forgetAllBut(names: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#deps;
-    for (const name of this.#next.keys()) if (!names.has(name)) this.#next.delete(name);
+    for (const kept of [this.#next, this.#failing])
+      for (const name of kept.keys()) if (!names.has(name)) kept.delete(name);
     for (const record of store.view(HOST_RECORDS.all)) {
       if (names.has(record.name) || this.#visits.has(record.name) || keptUntilMs(record) > clock.nowMs()) continue;
       await orAborted(

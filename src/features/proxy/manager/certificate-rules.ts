@@ -11,14 +11,11 @@ import {
   type OrderedCertificate,
   type OrderFailure,
   type ProxySettings,
-  type Service,
   type SiteCertificate,
 } from '../../../api/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { ownCertificateFor } from '../model/certificates.js';
-import { enabledProxy, routesOf } from '../model/index.js';
 import type { AcmeError } from './acme-client.js';
-import type { Sight } from './host-probe.js';
+import type { ProbeResult } from './host-probe.js';
 
 export const MINUTE_MS = 60_000;
 export const HOUR_MS = 60 * MINUTE_MS;
@@ -42,32 +39,7 @@ const RETRY_AFTER_MS_MAX = 7 * DAY_MS;
 /** Between two questions for Renewal Information, unless the CA names a time. Source: RFC 9773. */
 const ASK_MS = 6 * HOUR_MS;
 
-/** A routed name. */
-export interface Site {
-  readonly name: string;
-  readonly service: Service;
-  readonly isHttps: boolean;
-  readonly own: SiteCertificate | undefined;
-  readonly isOrdered: boolean;
-  readonly isProbed: boolean;
-}
-
-export function sitesOf(tx: ReadTransaction): readonly Site[] {
-  const settings = enabledProxy(tx);
-  const served = routesOf(tx).filter(({ problem }) => problem === '');
-  return [...Map.groupBy(served, ({ name }) => name)].flatMap(([name, routes]) => {
-    const route = routes.find(({ isHttps }) => isHttps) ?? routes[0];
-    if (route === undefined || settings === undefined) return [];
-    const { service, isHttps } = route;
-    const own = isHttps ? ownCertificateFor(tx, name) : undefined;
-    const isSingle = !name.startsWith('*');
-    const isOrdered = isSingle && isHttps && own === undefined && settings.acmeDirectory !== '';
-    // A CA asks at port 80, wherever the proxy listens.
-    return { name, service, isHttps, own, isOrdered, isProbed: isOrdered || (isSingle && settings.httpPort === 80) };
-  });
-}
-
-/** A task of the proxy runs only once it serves a table, and that has the answer to challenges. */
+/** A task of the proxy runs only once it serves a table, and that has the answer to probes. */
 export function proxyAnswers(tx: ReadTransaction, { serviceId }: ProxySettings): boolean {
   return tx
     .find('task', by.service(serviceId))
@@ -181,13 +153,13 @@ export function lastTenthMs({ notBeforeMs, notAfterMs }: SiteCertificate): numbe
 }
 
 /** Returns the same record if the probe has shown nothing new. */
-export function afterProbe(record: HostRecord, sight: Sight, nowMs: number): HostRecord {
+export function afterProbe(record: HostRecord, result: ProbeResult, nowMs: number): HostRecord {
   const { elsewhere: before, failure } = record;
-  if (sight.kind !== 'elsewhere') {
-    if (before === undefined || sight.kind === 'unknown') return record;
+  if (result.kind !== 'elsewhere') {
+    if (before === undefined || result.kind === 'unknown') return record;
     return { ...withoutBackOff(record, nowMs), elsewhere: undefined };
   }
-  const { addresses, partly } = sight;
+  const { addresses, partly } = result;
   if (before?.addresses.join() === addresses.join() && before.partly === partly) return record;
   const disproved = before?.disproved === true && !partly;
   const sinceMs = before?.disproved === disproved ? before.sinceMs : nowMs;

@@ -4,8 +4,10 @@ import { describe, expect, it } from 'vitest';
 
 import { signCertificate } from '../../../sim/acme-ca.test-helper.js';
 import { HTTPS_LABEL } from '../model/index.js';
+import { siteProblem } from './certificate-findings.js';
 import { DAY_MS, MINUTE_MS } from './certificate-rules.js';
 import { CertificateWorld, SHOP, withShop } from './certificate-world.test-helper.js';
+import { sitesOf } from './served-certificates.js';
 
 async function bought({ clock }: CertificateWorld, names = [SHOP], [fromDays, untilDays] = [0, 200]) {
   const life = { fromMs: clock.nowMs() + fromDays * DAY_MS, untilMs: clock.nowMs() + untilDays * DAY_MS };
@@ -102,6 +104,39 @@ describe('an own certificate', () => {
     expect(await world.pass(0)).toEqual(['critical certificate-expires']);
     await buy(world, ['*.example.org']);
     expect(await world.pass(0)).toEqual([]);
+  });
+
+  it('gets a successor from the CA, which takes over in its last day, with no finding', async () => {
+    const world = await withShop((each) => buy(each, [SHOP], [-100, 31]));
+    const after = async (days: number) => [await world.pass(days * DAY_MS), world.ca.issued.length, ...world.issuers()];
+    expect(await after(0.9)).toEqual([[], 0, 'Middle']);
+    expect(await after(0.2)).toEqual([[], 1, 'Middle']);
+    expect(await after(28.8)).toEqual([[], 1, 'Middle']);
+    expect(await after(0.2)).toEqual([[], 1, 'ca.test']);
+    expect(await after(32)).toEqual([[], 2, 'ca.test']);
+  });
+
+  it('is reported with the reason while the CA issues no successor', async () => {
+    const world = await withShop((each) => buy(each, [SHOP], [0, 3]));
+    world.ca.dns = new Map();
+    expect(await world.pass(2.1 * DAY_MS)).toEqual(['warning certificate-expires']);
+    expect(world.findings()[0]?.why).toContain('the CA has issued no successor: no address');
+    expect(await world.pass(DAY_MS)).toEqual(['critical certificate-expires']);
+    const nowMs = world.clock.nowMs();
+    expect(world.store.view((tx) => sitesOf(tx, nowMs).map((site) => siteProblem(tx, site, nowMs))).join()).toContain(
+      'its certificate expired',
+    );
+    world.ca.dns = undefined;
+    expect([await world.pass(DAY_MS), world.issuers()]).toEqual([[], ['ca.test']]);
+  });
+
+  it.each(['expires', 'is removed'])('gives way to a valid ordered one when it %s, also without a CA', async (end) => {
+    const world = await withShop();
+    const id = await buy(world, [SHOP], [0, 1]);
+    expect(world.issuers()).toEqual(['Middle']);
+    world.ca.stop();
+    await (end === 'expires' ? world.pass(DAY_MS) : world.run(`certificate rm ${id}`));
+    expect([world.issuers(), world.findings()]).toEqual([['ca.test'], []]);
   });
 
   it('leaves its names to the CA when it is removed', async () => {

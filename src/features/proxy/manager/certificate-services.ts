@@ -15,7 +15,8 @@ import { ACCOUNTS, HOST_RECORDS, OWN_CERTIFICATES } from '../model/certificates.
 import { enabledProxy, hostName } from '../model/index.js';
 import { ownCertificateIn } from './certificate-files.js';
 import type { KeeperDeps } from './certificate-keeper.js';
-import { failureOf, orderAtMs, sitesOf, withoutBackOff } from './certificate-rules.js';
+import { failureOf, orderAtMs, withoutBackOff } from './certificate-rules.js';
+import { servedCertificates, shadowedBy, sitesOf } from './served-certificates.js';
 
 /** Each routed name is compared with all of them. */
 const OWN_MAX = 500;
@@ -28,7 +29,8 @@ export function certificateService(deps: ServiceDeps): BoundService {
     addCertificate: async (request) => {
       const { certificate, warnings } = await ownCertificateIn(request, crypto, clock.nowMs());
       await store.update((tx) => add(tx, certificate, deps));
-      return { id: certificate.id, warnings };
+      const overlaps = store.view((tx) => overlapWarnings(tx, certificate, clock.nowMs()));
+      return { id: certificate.id, warnings: [...warnings, ...overlaps] };
     },
     removeCertificate: ({ name }) => store.update((tx) => remove(tx, hostName(name) ?? name, deps)),
     renewCertificate: ({ name }) => store.update((tx) => renew(tx, hostName(name) ?? name, deps)),
@@ -47,17 +49,35 @@ function add(tx: WriteTransaction, certificate: SiteCertificate, { random }: Ser
   OWN_CERTIFICATES.put(tx, random, certificate);
 }
 
+function overlapWarnings(tx: ReadTransaction, added: SiteCertificate, nowMs: number): readonly string[] {
+  const sites = sitesOf(tx, nowMs);
+  return servedCertificates(sites, nowMs).flatMap((older) => {
+    const shadowed = shadowedBy(older, sites).filter(({ certificate }) =>
+      [older.id, certificate?.id].includes(added.id),
+    );
+    if (shadowed.length === 0) return [];
+    const needing = listOf(sites.flatMap(({ name, certificate }) => (certificate?.id === older.id ? name : [])));
+    return (
+      `the proxy may serve certificate ${older.id} for ${listOf(shadowed.map(({ name }) => name))} until it expires, ` +
+      `because it is still needed for ${needing}: to prevent that, add a newer certificate for ${needing}`
+    );
+  });
+}
+
 function remove(tx: WriteTransaction, name: string, deps: ServiceDeps): { id: string; warnings: string[] } {
   const [own, ...others] = OWN_CERTIFICATES.all(tx).filter(({ id, names }) => id === name || names.includes(name));
-  if (own === undefined) return removeOrdered(tx, name);
+  const nowMs = deps.clock.nowMs();
+  if (own === undefined) return removeOrdered(tx, name, nowMs);
   if (others.length > 0) {
     throw refusal(
       `several certificates have the name ${name}; give one id: ${listOf([own, ...others].map(({ id }) => id))}`,
     );
   }
-  const served = new Set(sitesOf(tx).flatMap((site) => (site.own?.id === own.id ? site.name : [])));
+  const served = new Set(sitesOf(tx, nowMs).flatMap((site) => (site.own?.id === own.id ? site.name : [])));
   OWN_CERTIFICATES.remove(tx, own.id);
-  const bare = sitesOf(tx).filter((site) => served.has(site.name) && site.own === undefined);
+  const bare = sitesOf(tx, nowMs).filter(
+    (site) => served.has(site.name) && (site.certificate?.notAfterMs ?? 0) <= nowMs,
+  );
   for (const site of bare) if (site.isOrdered) handOver(tx, site.name, own, deps);
   const warnings = [...Map.groupBy(bare, ({ isOrdered }) => isOrdered)].map(([isOrdered, same]) => {
     const names = listOf(same.map((site) => site.name));
@@ -80,8 +100,8 @@ function handOver(
   HOST_RECORDS.put(tx, random, { ...withoutBackOff(record, clock.nowMs()), ordered });
 }
 
-function removeOrdered(tx: WriteTransaction, name: string): { id: string; warnings: string[] } {
-  if (sitesOf(tx).some((site) => site.name === name && site.isOrdered)) {
+function removeOrdered(tx: WriteTransaction, name: string, nowMs: number): { id: string; warnings: string[] } {
+  if (sitesOf(tx, nowMs).some((site) => site.name === name && site.isOrdered)) {
     const command = commandLine(argv`swarmctl certificate renew ${name}`);
     throw refusal(
       `a route needs the certificate for ${name}; remove the name from its label, or get a new one: ${command}`,
@@ -98,7 +118,7 @@ function removeOrdered(tx: WriteTransaction, name: string): { id: string; warnin
 }
 
 function renew(tx: WriteTransaction, name: string, { clock, random }: ServiceDeps): { id: string } {
-  if (!sitesOf(tx).some((site) => site.name === name && site.isOrdered)) {
+  if (!sitesOf(tx, clock.nowMs()).some((site) => site.name === name && site.isOrdered)) {
     const text = `the swarm orders no certificate for ${JSON.stringify(name)}: that needs a route with HTTPS, a CA, and no own certificate for the name; see swarmctl certificate ls`;
     throw refusal(text);
   }
@@ -115,7 +135,7 @@ function renew(tx: WriteTransaction, name: string, { clock, random }: ServiceDep
 
 function listed(tx: ReadTransaction, nowMs: number): ListedCertificate[] {
   const settings = enabledProxy(tx);
-  const routed = sitesOf(tx);
+  const routed = sitesOf(tx, nowMs);
   const own = OWN_CERTIFICATES.all(tx).map((certificate) => {
     const { id, names } = certificate;
     return { id, names, own: true, used: routed.some((site) => site.own?.id === id), ...factsOf(certificate) };
@@ -130,7 +150,7 @@ function listed(tx: ReadTransaction, nowMs: number): ListedCertificate[] {
     const nextOrderAt = timestampFromMs(
       Math.ceil(Math.max(nowMs, orderAtMs(record, ACCOUNTS.get(tx, ''), settings, nowMs))),
     );
-    const dns = record.elsewhere?.disproved === false ? 'the name does not lead to this swarm' : undefined;
+    const dns = record.elsewhere?.disproved === false ? 'DNS for this name does not point to this swarm' : undefined;
     return { ...known, nextOrderAt, lastError: failureOf(record, settings)?.error ?? dns ?? '' };
   });
   return [...own, ...ordered]

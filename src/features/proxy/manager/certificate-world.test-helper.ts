@@ -15,12 +15,13 @@ import { SimAcmeCa } from '../../../sim/acme-ca.test-helper.js';
 import { SIM_CRYPTO } from '../../../sim/crypto.js';
 import { SeededRandom } from '../../../sim/index.js';
 import { SimInternet } from '../../../sim/internet.js';
-import { servedCertificates } from '../model/certificates.js';
-import { HOST_LABEL, httpsNames, PROXY_LABEL, putSettings } from '../model/index.js';
+import { ACCOUNTS } from '../model/certificates.js';
+import { HOST_LABEL, PROXY_LABEL, putSettings } from '../model/index.js';
 import { certificateFindings } from './certificate-findings.js';
 import { CertificateKeeper } from './certificate-keeper.js';
 import { HOUR_MS, MINUTE_MS } from './certificate-rules.js';
 import { certificateService } from './certificate-services.js';
+import { servedCertificates, sitesOf } from './served-certificates.js';
 
 export const SHOP = 'shop.example.org';
 export const NODES = ['192.0.2.1', '2001:db8::1'];
@@ -31,6 +32,7 @@ export class CertificateWorld extends TestWorld {
   readonly internet = new SimInternet();
   readonly dns = new Map<string, readonly string[]>([[SHOP, NODES]]);
   readonly ca = new SimAcmeCa('ca.test', this.internet, this.clock);
+  answersChallenges = true;
   readonly #deps = {
     store: this.store,
     clock: this.clock,
@@ -38,6 +40,7 @@ export class CertificateWorld extends TestWorld {
     log: SILENT_LOGGER,
     crypto: SIM_CRYPTO,
     web: this.internet,
+    answersChallenges: () => this.answersChallenges,
   };
   #leader = new AbortController();
   #led: Promise<void> = Promise.resolve();
@@ -50,7 +53,7 @@ export class CertificateWorld extends TestWorld {
       this.internet.servers.set(address, ({ url }) => ({
         status: 200,
         headers: {},
-        body: `${url.split('/').at(-1)}.${this.served().thumbprint}`,
+        body: `${url.split('/').at(-1)}.${this.store.view((tx) => ACCOUNTS.get(tx, ''))?.thumbprint}`,
       }));
     }
     this.internet.servers.set(STRANGER, () => ({ status: 404, headers: {}, body: 'MARKER' }));
@@ -88,8 +91,9 @@ export class CertificateWorld extends TestWorld {
     return this.put('service', create(ServiceSchema, { id: name, spec }));
   }
 
-  served(): ReturnType<typeof servedCertificates> {
-    return this.store.view((tx) => servedCertificates(tx, httpsNames(tx)));
+  served() {
+    const nowMs = this.clock.nowMs();
+    return { certificates: this.store.view((tx) => servedCertificates(sitesOf(tx, nowMs), nowMs)) };
   }
 
   issuers(): readonly string[] {

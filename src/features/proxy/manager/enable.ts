@@ -12,6 +12,7 @@ import {
   ProxySettingsSchema,
   serviceNetworks,
   type EnableProxyRequest,
+  type Network,
   type Node,
   type ProxySettings,
   type Service,
@@ -27,6 +28,7 @@ import {
   parseIp,
   parseSubnet,
   refusal,
+  subnetContains,
 } from '../../../base/index.js';
 import {
   createNetwork,
@@ -38,6 +40,7 @@ import {
 import { sameEndpointSpec, sameTaskSpec } from '../../../specs/task-dirty.js';
 import { by, type WriteTransaction } from '../../../store/index.js';
 import { encryptsByDefault } from '../../encryption/model/index.js';
+import { managersWithOlderRoutes } from '../model/basic-auth.js';
 import { HOST_LABEL } from '../model/labels.js';
 import {
   DEFAULT_SETTINGS,
@@ -61,13 +64,22 @@ export function enableProxy(tx: WriteTransaction, request: EnableProxyRequest, c
     throw refusal(`another service has the name ${PROXY_NAME}, which the proxy needs: remove or rename it`);
   }
   const unplaced = checkNodes(tx, wanted, old);
-  const settings = withNetwork(tx, wanted, context);
+  const keepsPaths = managersWithOlderRoutes(tx.find('node', by.all())).length === 0;
+  const settings = withNetwork(tx, { ...wanted, keepsPaths }, context);
   const { id: serviceId } = writeProxy(tx, old, proxyServiceSpec(settings), context);
   putSettings(tx, context.random, { ...settings, serviceId });
   const former = settings.networkId === wanted.networkId ? undefined : tx.get('network', wanted.networkId);
   const removal = former && commandLine(argv`docker network rm ${nameOf(former)}`);
-  const moved = `the proxy and its services move to an encrypted network; when they have, run ${removal}`;
-  return { serviceId, warnings: [...unplaced, ...(removal ? [moved] : []), ...attachAll(tx, settings, context)] };
+  const moved = `the proxy and its services move to a new network; when they have, run ${removal}`;
+  return {
+    serviceId,
+    warnings: [
+      ...unplaced,
+      ...trustWarnings(settings),
+      ...(removal ? [moved] : []),
+      ...attachAll(tx, settings, context),
+    ],
+  };
 }
 
 export function disableProxy(tx: WriteTransaction, force: boolean, context: ChangeContext): void {
@@ -100,8 +112,25 @@ function problemIn(settings: ProxySettings): string | undefined {
   const odd = trustedProxies.find((text) => (parseSubnet(text) ?? parseIp(text)) === undefined);
   if (odd !== undefined)
     return `--trusted-proxies ${JSON.stringify(odd)}: must be an address or a subnet, such as 192.0.2.0/24`;
+  const balancer = settings.proxyProtocol.find(
+    (text) => text.includes(':') || (parseSubnet(text) ?? parseIp(text)) === undefined,
+  );
+  if (balancer !== undefined) {
+    return `--proxy-protocol ${JSON.stringify(balancer)}: must be the IPv4 address or subnet of a load balancer, such as 192.0.2.0/24`;
+  }
+  if (settings.subnet !== '' && !(/^[\d.]+\/(1[6-9]|2[0-4])$/.test(settings.subnet) && parseSubnet(settings.subnet))) {
+    return '--subnet: must be an IPv4 subnet with a prefix length from 16 to 24, such as 10.200.0.0/20';
+  }
   const arePorts = [httpPort, httpsPort].every((port) => port >= 1 && port <= PORT_MAX) && httpPort !== httpsPort;
   return arePorts ? undefined : `--http-port and --https-port: must be two different ports from 1 to ${PORT_MAX}`;
+}
+
+function trustWarnings({ proxyProtocol, trustedProxies }: ProxySettings): readonly string[] {
+  const both = proxyProtocol.filter((one) => trustedProxies.includes(one));
+  if (both.length === 0) return [];
+  return [
+    `remove ${listOf(both)} from --trusted-proxies: a TCP load balancer passes on any X-Forwarded headers that a client writes`,
+  ];
 }
 
 /** A global service leaves the excluded nodes at once. Constraints that the proxy has already only get a warning. */
@@ -129,15 +158,41 @@ function checkNodes(tx: WriteTransaction, { constraints }: ProxySettings, old: S
   throw refusal(problem);
 }
 
-/** Networks cannot change, so the proxy gets a new one once the swarm encrypts. */
+/** Networks cannot change, so the proxy gets a new one for another subnet, or once the swarm encrypts. */
 function withNetwork(tx: WriteTransaction, settings: ProxySettings, context: ChangeContext): ProxySettings {
   const present = tx.get('network', settings.networkId);
-  if (present && (isEncryptedNetwork(present) || !encryptsByDefault(tx.find('cluster', by.all())[0]))) return settings;
+  const { subnet } = settings;
+  const isSafe = present && (isEncryptedNetwork(present) || !encryptsByDefault(tx.find('cluster', by.all())[0]));
+  if (isSafe && (subnet === '' || subnetsOf(present).includes(subnet))) return settings;
+  const rival = tx
+    .find('network', by.all())
+    .find((network) => subnetsOf(network).some((other) => overlap(subnet, other)));
+  if (rival !== undefined) {
+    throw refusal(
+      `--subnet ${subnet}: the proxy's new network would overlap network ${nameOf(rival)}: choose another subnet`,
+    );
+  }
   let name = PROXY_NAME;
   for (let number = 2; tx.find('network', by.name(name)).length > 0; number++) name = `${PROXY_NAME}-${number}`;
-  const spec = create(NetworkSpecSchema, { annotations: { name }, driverConfig: { name: OVERLAY_DRIVER } });
+  const spec = create(NetworkSpecSchema, {
+    annotations: { name },
+    driverConfig: { name: OVERLAY_DRIVER, options: isSafe ? { ...present.spec?.driverConfig?.options } : {} },
+    ...(subnet !== '' && { ipam: { configs: [{ subnet }] } }),
+  });
   const formerNetworkIds = [...settings.formerNetworkIds, settings.networkId].filter(Boolean);
   return { ...settings, networkId: createNetwork(tx, context, spec).id, formerNetworkIds };
+}
+
+function subnetsOf({ ipam, spec }: Network): readonly string[] {
+  return [...(ipam?.configs ?? []), ...(spec?.ipam?.configs ?? [])].map(({ subnet }) => subnet);
+}
+
+function overlap(one: string, other: string): boolean {
+  const holds = (outer: string, inner: string): boolean => {
+    const [subnet, address] = [parseSubnet(outer), parseIp(inner.split('/')[0] ?? '')];
+    return subnet !== undefined && address !== undefined && subnetContains(subnet, address);
+  };
+  return holds(one, other) || holds(other, one);
 }
 
 function writeProxy(

@@ -10,6 +10,9 @@ import {
 } from '../../../base/index.js';
 import type { OutsideWeb } from './outside-web.js';
 
+/** The proxies answer tokens that begin with this for every name, and other tokens only for names that are ordered. */
+export const PROBE_PREFIX = 'swarmkit-probe-';
+
 const TIMEOUT_MS = 5_000;
 const ADDRESSES_MAX = 32;
 
@@ -20,7 +23,7 @@ const UNASKED =
     .flatMap((text) => parseSubnet(text) ?? []);
 
 /** `here`: no address that could be asked has failed. `unknown`: DNS has not answered. */
-export type Sight =
+export type ProbeResult =
   | { readonly kind: 'here' | 'unknown' }
   | { readonly kind: 'elsewhere'; readonly addresses: string[]; readonly partly: boolean };
 
@@ -39,7 +42,7 @@ export async function probeHost(
   thumbprint: string,
   deps: ProbeDeps,
   signal: AbortSignal,
-): Promise<Sight> {
+): Promise<ProbeResult> {
   const { web, clock } = deps;
   const found = await within(clock, 2 * TIMEOUT_MS, signal, (limited) => web.addressesOf(name, limited)).catch(
     () => undefined,
@@ -66,7 +69,7 @@ async function answersAt(
   { web, clock, random }: ProbeDeps,
   signal: AbortSignal,
 ): Promise<boolean | undefined> {
-  const token = Buffer.from(random.bytes(32)).toString('base64url');
+  const token = PROBE_PREFIX + Buffer.from(random.bytes(32)).toString('base64url');
   const get = (scheme: string) =>
     within(clock, TIMEOUT_MS, signal, (limited) =>
       web.request({ url: `${scheme}://${name}/.well-known/acme-challenge/${token}`, method: 'GET', address }, limited),

@@ -12,6 +12,7 @@ import {
   timestampFromMs,
   type ProxyState,
   type ReportRoutesRequest,
+  type Secret,
 } from '../../../api/index.js';
 import { Code, SwarmError, WakeUp, type Component } from '../../../base/index.js';
 import type { ChangeContext } from '../../../manager/control-api/index.js';
@@ -23,15 +24,28 @@ import {
   type ReadTransaction,
   type ReconcilerDeps,
 } from '../../../store/index.js';
-import { enabledProxy, PROXY_KIND, proxyState, putState, routeKey, urlOf, type Route } from '../model/index.js';
+import { authSecretName, basicAuthOf } from '../model/basic-auth.js';
+import { ACCOUNTS, HOST_RECORDS } from '../model/certificates.js';
+import {
+  enabledProxy,
+  PROXY_KIND,
+  proxyState,
+  putSettings,
+  putState,
+  routeKey,
+  urlOf,
+  type Route,
+} from '../model/index.js';
 import { siteProblem } from './certificate-findings.js';
-import { sitesOf } from './certificate-rules.js';
 import { disableProxy, enableProxy } from './enable.js';
+import { nextChangeMs, sitesOf } from './served-certificates.js';
 import { runningTasks, tableOf, type Table } from './table.js';
 
 /** How long a trouble lasts before it is stored. A refusal is then in two reports of each node. */
 const PATIENCE_MS = { behind: 60_000, refusing: 20_000 };
 const TROUBLE_LOOK_MS = 5_000;
+/** Certificates expire by the wall clock, which may be set. */
+const EXPIRY_WAIT_MS_MAX = 60 * 60_000;
 
 /** Well below the limit of a message. */
 const PART_LENGTH = 2 ** 20;
@@ -43,6 +57,8 @@ export class ProxyServer implements Component {
   #table: Table | undefined;
   /** The proxy's own service and the routed ones. */
   #serviceIds = new Set<string>();
+  /** The ordered names that all running proxies have confirmed. */
+  #challenged = new Set<string>();
   readonly #followers = new Set<WakeUp>();
   readonly #wakeUp = new WakeUp();
   /** By node id. */
@@ -66,10 +82,14 @@ export class ProxyServer implements Component {
     });
   }
 
+  answersChallenges(name: string): boolean {
+    return this.#challenged.has(name);
+  }
+
   async run(signal: AbortSignal): Promise<void> {
     const reconciler = {
       tables: ['resource', 'service', 'task', 'secret'] as const,
-      filter: (event: ObjectEvent) => this.#concerns(event),
+      filter: (event: ObjectEvent) => this.#concerns(event) && !isOrderProgress(event),
       observe: () => undefined,
       act: () => this.#act(),
     };
@@ -77,7 +97,7 @@ export class ProxyServer implements Component {
       await runReconciler(() => reconciler, { ...this.deps, wakeUp: this.#wakeUp }, signal);
     } finally {
       this.#table = undefined;
-      for (const kept of [this.#reports, ...Object.values(this.#sinceMs)]) kept.clear();
+      for (const kept of [this.#reports, this.#challenged, ...Object.values(this.#sinceMs)]) kept.clear();
     }
   }
 
@@ -88,7 +108,8 @@ export class ProxyServer implements Component {
 
   async #act(): Promise<number | undefined> {
     const { store, clock, random } = this.deps;
-    const table = (this.#table = store.view(tableOf));
+    await this.#protectFromOlderLeaders();
+    const table = (this.#table = store.view((tx) => tableOf(tx, clock.nowMs())));
     const proxyId = store.view(enabledProxy)?.serviceId;
     this.#serviceIds = new Set([proxyId ?? '', ...(table?.routes ?? []).map(({ service }) => service.id)]);
     for (const follower of this.#followers) follower.notify();
@@ -97,10 +118,31 @@ export class ProxyServer implements Component {
     if (!equals(ProxyStateSchema, state, store.view(proxyState)))
       await store.update((tx) => putState(tx, random, state));
     const isTroubled = Object.values(this.#sinceMs).some(({ size }) => size > 0);
-    return isTroubled ? clock.monotonicMs() + TROUBLE_LOOK_MS : undefined;
+    const waitMs = Math.min(
+      isTroubled ? TROUBLE_LOOK_MS : EXPIRY_WAIT_MS_MAX,
+      nextChangeMs(table.sites) - clock.nowMs(),
+    );
+    return clock.monotonicMs() + Math.ceil(waitMs);
   }
 
-  #stateOf(tx: ReadTransaction, { routes, version }: Table): ProxyState {
+  /** See `protected_service_id` in proxy.proto. */
+  async #protectFromOlderLeaders(): Promise<void> {
+    const { store, random } = this.deps;
+    const changed = (tx: ReadTransaction) => {
+      const settings = enabledProxy(tx);
+      if (settings === undefined) return undefined;
+      const hasAuth = tx.find('service', by.all()).some(({ spec }) => authSecretName(spec) !== '');
+      const protectedServiceId = hasAuth ? settings.serviceId : '';
+      return protectedServiceId === settings.protectedServiceId ? undefined : { ...settings, protectedServiceId };
+    };
+    if (store.view(changed) === undefined) return;
+    await store.update((tx) => {
+      const settings = changed(tx);
+      if (settings !== undefined) putSettings(tx, random, settings);
+    });
+  }
+
+  #stateOf(tx: ReadTransaction, { routes, sites, version }: Table): ProxyState {
     const stored = proxyState(tx);
     const nodeIds = proxyNodeIds(tx);
     const reports = nodeIds.flatMap((id) => this.#reports.get(id) ?? []);
@@ -110,6 +152,9 @@ export class ProxyServer implements Component {
       .filter(({ backend, service }) => isRefused(backend) && runningTasks(tx, service.id).length > 0)
       .map(({ backend }) => backend);
     const behind = nodeIds.filter((id) => this.#reports.get(id)?.version !== version);
+    const ordered = sites.flatMap(({ name, isOrdered }) => (isOrdered ? name : []));
+    const isConfirmed = nodeIds.length > 0 && behind.length === 0;
+    this.#challenged = new Set(ordered.filter((name) => isConfirmed || this.#challenged.has(name)));
     const held = routes.filter(({ problem }) => problem === '');
     return create(ProxyStateSchema, {
       holders: Object.fromEntries(held.map((route) => [routeKey(route), route.service.id])),
@@ -129,9 +174,10 @@ export class ProxyServer implements Component {
 
   /** Findings wait until a trouble has lasted. This tells it at once. */
   #status(tx: ReadTransaction) {
-    const [settings, table] = [enabledProxy(tx), tableOf(tx)];
+    const nowMs = this.deps.clock.nowMs();
+    const [settings, table] = [enabledProxy(tx), tableOf(tx, nowMs)];
     if (settings === undefined || table === undefined) return {};
-    const ofNames = new Map(sitesOf(tx).map((site) => [site.name, siteProblem(tx, site)]));
+    const ofNames = new Map(sitesOf(tx, nowMs, table.routes).map((site) => [site.name, siteProblem(tx, site, nowMs)]));
     const ofPort = ({ backend, port }: Route): string =>
       this.#sinceMs.refusing.has(backend) ? `the service refuses connections to port ${port}` : '';
     const routes = table.routes.map((route) => ({
@@ -139,7 +185,12 @@ export class ProxyServer implements Component {
       service: nameOf(route.service),
       stack: stackOf(route.service.spec) ?? '',
       port: route.port,
-      problem: route.problem || ofPort(route) || (ofNames.get(route.name) ?? ''),
+      problem:
+        route.problem ||
+        (!route.redirectTo && (authProblem(tx, route) || ofPort(route))) ||
+        (ofNames.get(route.name) ?? ''),
+      redirectTo: route.redirectTo ? urlOf({ ...route, name: route.redirectTo }, settings) : '',
+      hasAuth: !route.redirectTo && authSecretName(route.service.spec) !== '',
     }));
     const nodes = proxyNodeIds(tx)
       .flatMap((id) => tx.get('node', id) ?? [])
@@ -172,6 +223,25 @@ export class ProxyServer implements Component {
     if (tasks.some((task) => task.nodeId === nodeId && !hasEnded(task))) return nodeId;
     throw new SwarmError(Code.PERMISSION_DENIED, `node ${nodeId} has no task of the proxy`);
   }
+}
+
+function authProblem(tx: ReadTransaction, { service }: Route): string {
+  const auth = basicAuthOf(tx, service.spec);
+  if (auth === undefined) return '';
+  if (auth.problem !== '') return `nobody can log in, because ${auth.problem}`;
+  const [port] = service.endpoint?.ports ?? [];
+  return port ? `its published port ${port.publishedPort} needs no password: remove it from ports` : '';
+}
+
+/** Probes and orders write often, and only a new certificate changes the table. */
+function isOrderProgress(event: ObjectEvent): boolean {
+  if (event.table !== 'secret') return false;
+  if (ACCOUNTS.holds(event.object)) return event.kind === 'update';
+  const idIn = (secret: Secret) => HOST_RECORDS.recordIn(secret).ordered?.certificate?.id;
+  return (
+    HOST_RECORDS.holds(event.object) &&
+    idIn(event.object) === (event.kind === 'update' ? idIn(event.oldObject) : undefined)
+  );
 }
 
 function proxyNodeIds(tx: ReadTransaction): readonly string[] {

@@ -44,12 +44,15 @@ export function proxyServiceSpec(settings: ProxySettings): ServiceSpec {
   });
 }
 
-function containerOf({ image, trustedProxies }: ProxySettings) {
+function containerOf({ image, trustedProxies, proxyProtocol, keepsPaths }: ProxySettings) {
   const entryPoints = Object.entries(PORTS).flatMap(([name, port]) =>
     [
       `address=:${port}`,
       `transport.respondingtimeouts.readtimeout=${READ_TIMEOUT}`,
-      `proxyprotocol.trustedips=${RELAYED_SUBNET}`,
+      // Traefik either encodes a semicolon in a query, or turns it into an ampersand.
+      'http.encodequerysemicolons=true',
+      ...(keepsPaths ? ['http.sanitizepath=false'] : []),
+      `proxyprotocol.trustedips=${[RELAYED_SUBNET, ...proxyProtocol].join(',')}`,
       ...(trustedProxies.length === 0 ? [] : [`forwardedheaders.trustedips=${trustedProxies.join(',')}`]),
     ].map((setting) => `--entrypoints.${name}.${setting}`),
   );

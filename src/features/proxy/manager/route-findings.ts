@@ -1,7 +1,9 @@
 import { msFromTimestamp, nameOf, nodeName, stackOf, type Finding, type Service } from '../../../api/index.js';
 import { argv, remedy } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
+import { basicAuthOf } from '../model/basic-auth.js';
 import {
+  AUTH_LABEL,
   enabledProxy,
   HOST_LABEL,
   hostsOf,
@@ -29,6 +31,9 @@ export function routeFindings(tx: ReadTransaction, nowMs: number): readonly Find
       const steps = remedy(`correct its label ${HOST_LABEL}`, 'or, if that is right, attach it:', ENABLE);
       return [{ ...notRouted(service, routeKey(route), problem, nowMs), ...steps }];
     }
+    if (route.redirectTo !== undefined) return [];
+    const authProblem = basicAuthOf(tx, service.spec)?.problem;
+    if (authProblem) return [locked(service, routeKey(route), authProblem)];
     if (!(backend in refusing)) return [];
     return [
       {
@@ -53,6 +58,17 @@ function withoutProxy(service: Service, nowMs: number): readonly Finding[] {
   return hostsOf(service.spec)
     .slice(0, 1)
     .map((host) => ({ ...notRouted(service, routeKey(host), 'the proxy is disabled', nowMs), ...steps }));
+}
+
+function locked(service: Service, route: string, problem: string): Finding {
+  return {
+    ...about(service, `host-locked:${nameOf(service)}`),
+    code: 'host-locked',
+    what: `nobody can log in to ${route}, which answers 401 to every request`,
+    why: `label ${AUTH_LABEL}: ${problem}`,
+    ...remedy('correct the secret or the label, and deploy again'),
+    sinceMs: msFromTimestamp(service.meta?.updatedAt),
+  };
 }
 
 function notRouted(service: Service, route: string, why: string, sinceMs: number) {

@@ -2,9 +2,12 @@ import { createHash } from 'node:crypto';
 
 import { isUpdating, NodeStatus_State, TaskState, taskState, type Service, type Task } from '../../../api/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { servedCertificates } from '../model/certificates.js';
+import { ACCOUNTS } from '../model/certificates.js';
 import { enabledProxy, routesOf, type Route } from '../model/index.js';
 import { PLUGIN_NAME } from '../model/traefik.js';
+import { PROBE_PREFIX } from './host-probe.js';
+import { RouteHandling } from './route-handling.js';
+import { servedCertificates, sitesOf, type Site } from './served-certificates.js';
 
 /** A challenge comes before every route, a name before a wildcard, and a longer path before a shorter one. */
 const PRIORITY = { challenge: 10_000, name: 1_000, wildcard: 1 };
@@ -19,6 +22,8 @@ const UNPOOLED = { maxIdleConnsPerHost: -1 };
 /** What all proxies serve. */
 export interface Table {
   readonly routes: readonly Route[];
+  /** The names of the served routes. */
+  readonly sites: readonly Site[];
   /** Changes with the routes and the certificates, and is the same on every manager. */
   readonly version: string;
   /** Traefik's file. It also changes with the tasks of the services. */
@@ -26,54 +31,69 @@ export interface Table {
 }
 
 /** Undefined unless the proxy is enabled. */
-export function tableOf(tx: ReadTransaction): Table | undefined {
+export function tableOf(tx: ReadTransaction, nowMs: number): Table | undefined {
   const settings = enabledProxy(tx);
   if (settings === undefined) return undefined;
   const routes = routesOf(tx);
   const served = routes.filter(({ backend }) => backend !== '');
-  const { thumbprint, certificates } = servedCertificates(
-    tx,
-    served.filter(({ isHttps }) => isHttps).map(({ name }) => name),
-  );
-  const routers = Object.fromEntries([...served.flatMap(routersOf), ...ownRouters(thumbprint)]);
+  const sites = sitesOf(tx, nowMs, served);
+  const [thumbprint, certificates] = [ACCOUNTS.get(tx, '')?.thumbprint ?? '', servedCertificates(sites, nowMs)];
+  const handling = new RouteHandling(tx, served, settings);
+  const routers = Object.fromEntries([
+    ...served.flatMap((route, at) => routersOf(route, at, handling)),
+    ...ownRouters(thumbprint, sites),
+  ]);
   const middlewares = {
+    ...handling.middlewares,
     secure: { redirectScheme: { scheme: 'https', port: `${settings.httpsPort}`, permanent: true } },
     ...(thumbprint !== '' && { challenge: { plugin: { [PLUGIN_NAME]: { thumbprint } } } }),
   };
   const pairs = certificates.map(({ chainPem, keyPem }) => ({ certFile: chainPem, keyFile: keyPem }));
   const backends = [...new Set(served.map(({ backend }) => backend))].join(' ');
   const version = `v${createHash('sha256')
-    .update(JSON.stringify([routers, middlewares, pairs, backends]))
+    .update(JSON.stringify([routers, middlewares, pairs, backends, served.map(({ isHttp2 }) => isHttp2)]))
     .digest('hex')}`;
   const status = { plugin: { [PLUGIN_NAME]: { version, backends } } };
-  const http = { routers, middlewares: { ...middlewares, status }, ...(served.length > 0 && servicesOf(tx, served)) };
+  const http = {
+    routers,
+    middlewares: { ...middlewares, status },
+    ...(served.some(({ redirectTo }) => !redirectTo) && servicesOf(tx, served)),
+  };
   const json = JSON.stringify({ http, ...(pairs.length > 0 && { tls: { certificates: pairs } }) });
   // JSON is YAML. Traefik reads the file as a template, and only a string can have two opening braces.
-  return { routes, version, text: json.replaceAll('{{', String.raw`\u007b\u007b`) };
+  return { routes, sites, version, text: json.replaceAll('{{', String.raw`\u007b\u007b`) };
 }
 
-function routersOf({ name, path, isHttps, backend }: Route, at: number): readonly [string, object][] {
-  const isWildcard = name.startsWith('*');
-  const host = isWildcard ? `HostRegexp(\`^[^.]+${name.slice(1).replaceAll('.', '[.]')}$\`)` : `Host(\`${name}\`)`;
+function routersOf(route: Route, at: number, handling: RouteHandling): readonly [string, object][] {
+  const { name, path, isHttps, backend, redirectTo } = route;
+  const middlewares = handling.middlewaresOf(route);
   const router = {
-    // The prefix /api alone would also take /apiary.
-    rule: path === '' ? host : `${host} && (Path(\`${path}\`) || PathPrefix(\`${path}/\`))`,
-    priority: (isWildcard ? PRIORITY.wildcard : PRIORITY.name) + path.length,
-    service: serviceKey(backend),
+    rule: handling.ruleOf(route),
+    priority: (name.startsWith('*') ? PRIORITY.wildcard : PRIORITY.name) + path.length,
+    service: redirectTo === undefined ? serviceKey(backend) : 'noop@internal',
+    ...(middlewares.length > 0 && { middlewares }),
   };
   if (!isHttps) return [[`http-${at}`, { ...router, entryPoints: ['http'] }]];
   return [
-    [`http-${at}`, { ...router, entryPoints: ['http'], middlewares: ['secure'] }],
+    [
+      `http-${at}`,
+      { ...router, entryPoints: ['http'], middlewares: redirectTo === undefined ? ['secure'] : middlewares },
+    ],
     [`https-${at}`, { ...router, entryPoints: ['https'], tls: {} }],
   ];
 }
 
 /** A proxy in front may redirect the CA to HTTPS, so both ports answer challenges. */
-function ownRouters(thumbprint: string): readonly [string, object][] {
+function ownRouters(thumbprint: string, sites: readonly Site[]): readonly [string, object][] {
   const service = 'noop@internal';
   const status = { rule: 'PathPrefix(`/`)', entryPoints: ['status'], middlewares: ['status'], service };
   if (thumbprint === '') return [['status', status]];
-  const rule = 'PathRegexp(`^/[.]well-known/acme-challenge/[A-Za-z0-9_-]+$`)';
+  const tokens = (prefix: string): string => `PathRegexp(\`^/[.]well-known/acme-challenge/${prefix}[A-Za-z0-9_-]+$\`)`;
+  const ordered = sites.flatMap(({ name, isOrdered }) => (isOrdered ? name.replaceAll('.', '[.]') : [])).join('|');
+  const rule =
+    ordered === ''
+      ? tokens(PROBE_PREFIX)
+      : `${tokens('')} && (${tokens(PROBE_PREFIX)} || HostRegexp(\`^(${ordered})$\`))`;
   const challenge = { rule, priority: PRIORITY.challenge, middlewares: ['challenge'], service };
   return [
     ['status', status],
@@ -85,11 +105,14 @@ function ownRouters(thumbprint: string): readonly [string, object][] {
 function servicesOf(tx: ReadTransaction, routes: readonly Route[]) {
   const services: Record<string, object> = {};
   const serversTransports: Record<string, object> = {};
-  for (const { backend, service } of routes) {
+  for (const { backend, service, isHttp2, redirectTo } of routes) {
+    if (redirectTo !== undefined || serviceKey(backend) in services) continue;
     const pool = poolOf(tx, service);
     const serversTransport = pool ?? 'unpooled';
     serversTransports[serversTransport] = pool === undefined ? UNPOOLED : POOLED;
-    services[serviceKey(backend)] ??= { loadBalancer: { servers: [{ url: `http://${backend}` }], serversTransport } };
+    services[serviceKey(backend)] = {
+      loadBalancer: { servers: [{ url: `${isHttp2 ? 'h2c' : 'http'}://${backend}` }], serversTransport },
+    };
   }
   return { services, serversTransports };
 }

@@ -32,26 +32,13 @@ export const OWN_CERTIFICATES = secretKind(
   ({ id }) => id,
 );
 
-/**
- * What the proxies need for these host names. The thumbprint is empty until the leader has made the account's key. An
- * expired certificate is served until there is another.
- */
-export function servedCertificates(
-  tx: ReadTransaction,
-  names: readonly string[],
-): { readonly thumbprint: string; readonly certificates: readonly SiteCertificate[] } {
-  const own = OWN_CERTIFICATES.all(tx);
-  const chosen = names.flatMap((name) => bestFor(own, name) ?? HOST_RECORDS.get(tx, name)?.ordered?.certificate ?? []);
-  return { thumbprint: ACCOUNTS.get(tx, '')?.thumbprint ?? '', certificates: [...new Set(chosen)] };
-}
-
-/** The user's certificate that serves a name, which may be a wildcard. Such a name is not ordered. */
+/** The user's certificate for a name, which may be a wildcard. */
 export function ownCertificateFor(tx: ReadTransaction, name: string): SiteCertificate | undefined {
   return bestFor(OWN_CERTIFICATES.all(tx), name);
 }
 
 /** Of those that cover the name, the one that lasts longest. A wildcard stands for exactly one label. */
-function bestFor(certificates: readonly SiteCertificate[], name: string): SiteCertificate | undefined {
+export function bestFor(certificates: readonly SiteCertificate[], name: string): SiteCertificate | undefined {
   const wildcard = name.replace(/^[^.]+/, '*');
   return certificates
     .filter(({ names }) => names.includes(name) || names.includes(wildcard))
@@ -73,6 +60,7 @@ function secretKind<Schema extends DescMessage>(
   };
   return {
     holds: ({ spec }: Secret): boolean => spec?.annotations?.name.startsWith(prefix) === true,
+    recordIn,
     all: (tx: ReadTransaction) => tx.find('secret', by.namePrefix(prefix)).map(recordIn),
     get: (tx: ReadTransaction, id: string) => tx.find('secret', by.name(prefix + id)).map(recordIn)[0],
     put: (tx: WriteTransaction, random: Random, record: MessageShape<Schema>): void =>

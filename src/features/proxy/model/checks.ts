@@ -8,8 +8,9 @@ import {
 } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
+import { authObstacle, authSecretName, basicAuthOf } from './basic-auth.js';
 import { ownCertificateFor } from './certificates.js';
-import { hasHostLabel, HOST_LABEL, hostsOf, HTTPS_LABEL, routeKey, type Host } from './labels.js';
+import { AUTH_LABEL, hasHostLabel, HOST_LABEL, hostsOf, HTTPS_LABEL, labelOf, routeKey, type Host } from './labels.js';
 import { enabledProxy } from './records.js';
 import { Claims } from './routes.js';
 
@@ -26,8 +27,12 @@ export function checkHosts(
   const keyOf = (host: Host): string => `${routeKey(host)} ${host.isHttps}`;
   const kept = stackOf(old) === stackOf(spec) ? hostsOf(old).map(keyOf) : [];
   const added = hostsOf(spec).filter((host) => !kept.includes(keyOf(host)));
-  const problem = networkProblem(tx, spec) ?? (added.length === 0 ? undefined : problemOf(added));
-  if (problem !== undefined) throw wrongLabel(HOST_LABEL, spec?.annotations?.labels[HOST_LABEL] ?? '', problem, '');
+  const refuse = (label: string, problem: string | undefined): void => {
+    if (problem) throw wrongLabel(label, spec?.annotations?.labels[label] ?? '', problem, '');
+  };
+  refuse(HOST_LABEL, networkProblem(tx, spec));
+  for (const [label, hosts] of Map.groupBy(added, labelOf)) refuse(label, problemOf(hosts));
+  refuse(AUTH_LABEL, authProblem(tx, spec, old));
 
   function problemOf(hosts: readonly Host[]): string | undefined {
     const claims = claimsOfOthers(tx, id, successorOf);
@@ -42,6 +47,18 @@ export function checkHosts(
   }
 }
 
+/** A service whose secret has become invalid is locked, and can still be scaled or updated. */
+function authProblem(
+  tx: ReadTransaction,
+  spec: ServiceSpec | undefined,
+  old: ServiceSpec | undefined,
+): string | undefined {
+  const auth = basicAuthOf(tx, spec);
+  if (auth === undefined) return undefined;
+  if (auth.problem !== '' && auth !== basicAuthOf(tx, old)) return auth.problem;
+  return authSecretName(old) === '' ? authObstacle(tx.find('node', by.all())) : undefined;
+}
+
 function claimsOfOthers(tx: ReadTransaction, ownId: string, successorOf?: SuccessorOf): Claims {
   const claims = new Claims();
   for (const service of tx.find('service', by.all())) {
@@ -54,5 +71,8 @@ function claimsOfOthers(tx: ReadTransaction, ownId: string, successorOf?: Succes
 function networkProblem(tx: ReadTransaction, spec: ServiceSpec | undefined): string | undefined {
   const networks = serviceNetworks(spec).flatMap(({ target }) => tx.get('network', target) ?? []);
   const name = networks.find(isPredefinedNetwork)?.spec?.annotations?.name;
-  return name && `in the network ${name}, the service has no virtual address for the proxy to connect to: leave it`;
+  return (
+    name &&
+    `in the network ${name}, the service has no virtual address for the proxy to connect to: remove the service from that network`
+  );
 }

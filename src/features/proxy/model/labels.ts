@@ -12,6 +12,9 @@ import { networkModeOf } from '../../groups/model/labels.js';
 
 export const HOST_LABEL = 'com.swarmkit.host';
 export const HTTPS_LABEL = 'com.swarmkit.host.https';
+export const REDIRECT_LABEL = 'com.swarmkit.host.redirect';
+export const AUTH_LABEL = 'com.swarmkit.host.auth';
+export const HTTP2_LABEL = 'com.swarmkit.host.http2';
 /** Marks the proxy's own containers. */
 export const PROXY_LABEL = 'com.swarmkit.proxy';
 
@@ -25,7 +28,7 @@ const NAME_PART = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
 const PARSED = new WeakMap<ServiceSpec, readonly Host[]>();
 
-/** One entry of the label. */
+/** One entry of the host label, or of the redirect label. */
 export interface Host {
   /** In lower case and ASCII, without a final dot. It may begin with `*.`. */
   readonly name: string;
@@ -34,6 +37,10 @@ export interface Host {
   /** Empty, or such as `/api`. */
   readonly path: string;
   readonly isHttps: boolean;
+  /** The port speaks HTTP/2 without TLS. */
+  readonly isHttp2?: boolean;
+  /** The name to which the proxy redirects. No request then reaches the service. */
+  readonly redirectTo?: string;
 }
 
 export function isProxyTask(spec: TaskSpec | undefined): boolean {
@@ -65,7 +72,19 @@ export function checkedHosts(spec: ServiceSpec): readonly Host[] {
   if (hosts.length > ENTRIES_MAX) throw wrong(`at most ${ENTRIES_MAX} entries are allowed`);
   const twice = hosts.map(routeKey).find((key, at, keys) => keys.indexOf(key) < at);
   if (twice !== undefined) throw wrong(`${twice} is listed twice`);
-  return hosts;
+  const http2 = http2Ports(spec, hosts);
+  return [...hosts.map((host) => ({ ...host, isHttp2: http2.includes(host.port) })), ...redirectsOf(spec, hosts)];
+}
+
+/** The check of a label that adds to the host label. An empty value of either turns it off. */
+export function checkAddition(label: string, value: string, spec: ServiceSpec): boolean {
+  if (value.trim() === '') return false;
+  if (spec.annotations?.labels[HOST_LABEL] !== undefined) return hasHostLabel(spec);
+  throw wrongLabel(label, value, `it applies only to the names in the label ${HOST_LABEL}: add that label`, '');
+}
+
+export function labelOf({ redirectTo }: Host): string {
+  return redirectTo === undefined ? HOST_LABEL : REDIRECT_LABEL;
 }
 
 export function routeKey({ name, path }: Host): string {
@@ -83,13 +102,54 @@ export function hostName(text: string): string | undefined {
 
 /** A star stands for one part of a name, as in certificates. */
 export function coversName(pattern: string, name: string): boolean {
-  return pattern === name || pattern === name.replace(/^[^.]+\./, '*.');
+  return pattern === name || pattern === wildcardOf(name);
+}
+
+/** The wildcard that covers a name. */
+export function wildcardOf(name: string): string {
+  return name.replace(/^[^.]+\./, '*.');
 }
 
 /** The address of a route, given the ports that the proxy publishes. */
 export function urlOf({ name, path, isHttps }: Host, ports: { httpPort: number; httpsPort: number }): string {
   const [scheme, port, standard] = isHttps ? ['https', ports.httpsPort, 443] : ['http', ports.httpPort, 80];
   return `${scheme}://${name}${port === standard ? '' : `:${port}`}${path}`;
+}
+
+function http2Ports(spec: ServiceSpec, hosts: readonly Host[]): readonly number[] {
+  const value = spec.annotations?.labels[HTTP2_LABEL] ?? '';
+  const routed = [...new Set(hosts.map(({ port }) => port))];
+  const isForAll = unlessWrong(() => parseSwitch(HTTP2_LABEL, value));
+  if (isForAll !== undefined) return isForAll ? routed : [];
+  const ports = (value.match(/[^\s,]+/g) ?? []).map(Number);
+  if (ports.every((port) => routed.includes(port))) return ports;
+  throw wrongLabel(
+    HTTP2_LABEL,
+    value,
+    `must be true, false, or ports from ${HOST_LABEL} (${routed.join(', ')})`,
+    'true',
+  );
+}
+
+function redirectsOf(spec: ServiceSpec, hosts: readonly Host[]): readonly Host[] {
+  const value = spec.annotations?.labels[REDIRECT_LABEL] ?? '';
+  const wrong = (problem: string, example = ''): Error => wrongLabel(REDIRECT_LABEL, value, problem, example);
+  const names = [...new Set((value.match(/[^\s,]+/g) ?? []).map(hostName))];
+  if (names.length > ENTRIES_MAX) throw wrong(`at most ${ENTRIES_MAX} names are allowed`);
+  const target = hosts.find(({ name }) => !name.startsWith('*'));
+  return names.map((name) => {
+    if (name === undefined)
+      throw wrong('must list the names to redirect from, without scheme, port or path', 'www.example.org');
+    if (target === undefined) throw wrong(`a wildcard cannot be the target: add a full name to ${HOST_LABEL}`);
+    if (hosts.some((host) => host.name === name)) {
+      throw wrong(
+        `${name} is also in ${HOST_LABEL}: list the names to redirect from only here, and their target only there`,
+      );
+    }
+    if (target.path !== '' && coversName(name, target.name))
+      throw wrong(`${name} includes its own target, ${target.name}: list full names`);
+    return { ...target, name, path: '', redirectTo: target.name };
+  });
 }
 
 function parseEntry(entry: string, wrong: (problem: string) => Error): Omit<Host, 'isHttps'> {

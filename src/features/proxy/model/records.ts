@@ -18,6 +18,8 @@ export const DEFAULT_SETTINGS = {
   acmeDirectory: 'https://acme-v02.api.letsencrypt.org/directory',
   acmeRoot: '',
   trustedProxies: [],
+  proxyProtocol: [],
+  subnet: '',
   constraints: [],
   image: 'traefik:v3.7',
   httpPort: 80,
@@ -40,11 +42,17 @@ export function enabledProxy(tx: ReadTransaction): ProxySettings | undefined {
 /** They outlast the proxy, so that it comes back as it was. */
 export function storedSettings(tx: ReadTransaction): ProxySettings | undefined {
   const [resource] = tx.find('resource', by.name(SETTINGS_NAME));
-  return resource && SETTINGS.recordIn(resource);
+  const stored = resource && SETTINGS.recordIn(resource);
+  if (stored === undefined || stored.protectedServiceId === '') return stored;
+  // If both ids are stored, an older leader has enabled the proxy again.
+  return stored.serviceId === ''
+    ? { ...stored, serviceId: stored.protectedServiceId }
+    : { ...stored, protectedServiceId: '' };
 }
 
 export function putSettings(tx: WriteTransaction, random: Random, settings: ProxySettings): void {
-  putResource(tx, random, PROXY_KIND, SETTINGS.resourceOf(settings));
+  const hidden = settings.protectedServiceId !== '' && { serviceId: '', protectedServiceId: settings.serviceId };
+  putResource(tx, random, PROXY_KIND, SETTINGS.resourceOf({ ...settings, ...hidden }));
 }
 
 export function proxyState(tx: ReadTransaction): ProxyState {

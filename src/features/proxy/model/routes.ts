@@ -7,7 +7,7 @@ import {
   type ServiceSpec,
 } from '../../../api/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { coversName, hasHostLabel, hostsOf, routeKey, type Host } from './labels.js';
+import { hasHostLabel, hostsOf, routeKey, wildcardOf, type Host } from './labels.js';
 import { enabledProxy, proxyState } from './records.js';
 
 /** An entry of a service's label. */
@@ -42,33 +42,33 @@ export function routesOf(tx: ReadTransaction): readonly Route[] {
   return routes.sort((a, b) => (routeKey(a) < routeKey(b) ? -1 : 1));
 }
 
-/** The served names that need a certificate, sorted, each once. Wildcards are among them. */
-export function httpsNames(tx: ReadTransaction): readonly string[] {
-  const secured = routesOf(tx).filter(({ isHttps, problem }) => isHttps && problem === '');
-  return [...new Set(secured.map(({ name }) => name))].sort();
-}
-
 export function labelledServices(tx: ReadTransaction): readonly Service[] {
   return tx.find('service', by.all()).filter(({ spec }) => hasHostLabel(spec));
 }
 
 type Claim = Host & { readonly service: Service };
+type Granted = { readonly host: Host; readonly spec: ServiceSpec | undefined };
 
 /** A name belongs to one stack, with all its paths, and a path to one service. Services without a stack count as one. */
 export class Claims {
-  /** By the name without its first part, which a wildcard shares with the names that it covers. */
-  readonly #byParent = new Map<string, { readonly host: Host; readonly spec: ServiceSpec | undefined }[]>();
+  readonly #byName = new Map<string, Granted[]>();
+  /** By the wildcard that is or covers the name. */
+  readonly #byWildcard = new Map<string, Granted[]>();
 
   add(host: Host, spec: ServiceSpec | undefined): void {
-    const siblings = this.#byParent.get(parentOf(host)) ?? [];
-    siblings.push({ host, spec });
-    this.#byParent.set(parentOf(host), siblings);
+    append(this.#byName, host.name, { host, spec });
+    append(this.#byWildcard, wildcardOf(host.name), { host, spec });
+  }
+
+  /** The routes that take requests for the same name. */
+  overlapping({ name }: Host): readonly Granted[] {
+    if (name.startsWith('*')) return this.#byWildcard.get(name) ?? [];
+    return [name, wildcardOf(name)].flatMap((key) => this.#byName.get(key) ?? []);
   }
 
   /** Why a service with this spec cannot have the route too. */
   conflict(wanted: Host, wanting: ServiceSpec | undefined): string | undefined {
-    for (const { host, spec } of this.#byParent.get(parentOf(wanted)) ?? []) {
-      if (!coversName(host.name, wanted.name) && !coversName(wanted.name, host.name)) continue;
+    for (const { host, spec } of this.overlapping(wanted)) {
       const [stack, service] = [stackOf(spec), `service ${nameOf({ spec })}`];
       if (stack !== stackOf(wanting))
         return `${host.name} belongs to ${stack ? `stack ${stack} (${service})` : service}`;
@@ -78,6 +78,8 @@ export class Claims {
   }
 }
 
-function parentOf({ name }: Host): string {
-  return name.replace(/^[^.]+/, '');
+function append(lists: Map<string, Granted[]>, key: string, granted: Granted): void {
+  const list = lists.get(key) ?? [];
+  list.push(granted);
+  lists.set(key, list);
 }

@@ -24,7 +24,7 @@ import {
   parsePrivatePorts,
   PUBLISH_LABEL,
 } from '../../ports/model/index.js';
-import { HOST_LABEL, hostsOf, isProxyNetwork } from '../../proxy/model/index.js';
+import { hostsOf, isProxyNetwork, labelOf } from '../../proxy/model/index.js';
 import { granted } from '../model/index.js';
 import { hasHost, hasPorts } from './grant.js';
 import { labelProblem } from './label-rules.js';
@@ -136,7 +136,7 @@ export function containerLabelProblem({ labels }: ContainerSpec, scope: Scope): 
 export function hostProblem(spec: ServiceSpec, scope: Scope): Objection {
   const hosts = hostsOf(spec);
   const foreign = hosts.find(({ name }) => !hasHost(scope.user, name));
-  if (foreign !== undefined) return `${HOST_LABEL}: ${notGranted(scope.user, 'hosts', foreign.name)}`;
+  if (foreign !== undefined) return `${labelOf(foreign)}: ${notGranted(scope.user, 'hosts', foreign.name)}`;
   // The leader will put it into the proxy's network.
   return hosts.length > 0 && spec.task !== undefined ? sharedHostnameProblem(spec.task, scope) : undefined;
 }

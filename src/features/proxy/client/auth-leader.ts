@@ -1,0 +1,16 @@
+import { NodeRole, type ServiceSpec } from '../../../api/index.js';
+import { refusal } from '../../../base/index.js';
+import type { Connection } from '../../connection.js';
+import { authObstacle, authSecretName } from '../model/basic-auth.js';
+import { AUTH_LABEL } from '../model/labels.js';
+
+/** Call it before services are sent: an older leader would accept the label for basic auth, and ignore it. */
+export async function checkLeaderKnowsAuth(
+  { control, call }: Pick<Connection, 'control' | 'call'>,
+  ...specs: readonly (ServiceSpec | undefined)[]
+): Promise<void> {
+  if (specs.every((spec) => authSecretName(spec) === '')) return;
+  const { nodes } = await control.listNodes({ filters: { roles: [NodeRole.MANAGER] } }, call);
+  const obstacle = authObstacle(nodes.filter(({ managerStatus }) => managerStatus?.leader));
+  if (obstacle !== undefined) throw refusal(`label ${AUTH_LABEL}: ${obstacle}`);
+}

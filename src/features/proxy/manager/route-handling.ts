@@ -1,0 +1,66 @@
+import type { ProxySettings } from '../../../api/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import { basicAuthOf } from '../model/basic-auth.js';
+import { Claims, urlOf, type Route } from '../model/index.js';
+
+/** No password has this hash. Without any user, Traefik would drop the router, and another could take its requests. */
+const NOBODY = 'nobody:{SHA}!';
+const NO_DOT_SEGMENT = '!PathRegexp(`/[.][.]?(/|$)`)';
+
+/** Which requests a route takes, and what Traefik does with them before they reach the service. */
+export class RouteHandling {
+  /** The definitions of those that `middlewaresOf` has named. */
+  readonly middlewares: Record<string, object> = {};
+  readonly #withPaths = new Claims();
+
+  constructor(
+    private readonly tx: ReadTransaction,
+    routes: readonly Route[],
+    private readonly settings: ProxySettings,
+  ) {
+    for (const route of routes) if (route.path !== '') this.#withPaths.add(route, route.service.spec);
+  }
+
+  ruleOf(route: Route): string {
+    const { name, path } = route;
+    const host = name.startsWith('*') ? `HostRegexp(\`^[^.]+${escaped(name.slice(1))}$\`)` : `Host(\`${name}\`)`;
+    if (!this.#isRoutedByPath(route)) return host;
+    // The prefix /api alone would also take /apiary.
+    const prefix = path === '' ? [] : [`PathRegexp(\`^${escaped(path).replaceAll('/', '/+')}(/|$)\`)`];
+    return [host, ...prefix, NO_DOT_SEGMENT].join(' && ');
+  }
+
+  middlewaresOf(route: Route): readonly string[] {
+    const own = this.#definitionsOf(route);
+    Object.assign(this.middlewares, own);
+    return Object.keys(own);
+  }
+
+  #definitionsOf(route: Route): Record<string, object> {
+    const { redirectTo, service } = route;
+    if (redirectTo !== undefined) {
+      const replacement = `${urlOf({ ...route, name: redirectTo }, this.settings)}/$1`;
+      return {
+        [`redirect-${service.id}`]: {
+          redirectRegex: { regex: '^https?://[^/]*/?(.*)$', replacement, permanent: true },
+        },
+      };
+    }
+    const users = basicAuthOf(this.tx, service.spec)?.users;
+    // Applications such as WordPress and Gitea would take the header for a login of their own.
+    const basicAuth = users && { users: users.length > 0 ? users : [NOBODY], realm: 'Restricted', removeHeader: true };
+    return {
+      ...(basicAuth && { [`auth-${service.id}`]: { basicAuth } }),
+      ...(this.#isRoutedByPath(route) && { slashes: { replacePathRegex: { regex: '//+', replacement: '/' } } }),
+    };
+  }
+
+  /** Where the path chooses the service, both must read it alike, or `/api/../admin` would get past `/api`. */
+  #isRoutedByPath(route: Route): boolean {
+    return this.#withPaths.overlapping(route).length > 0;
+  }
+}
+
+function escaped(text: string): string {
+  return text.replaceAll('.', '[.]');
+}

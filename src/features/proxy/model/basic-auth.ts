@@ -1,0 +1,113 @@
+import { createHash } from 'node:crypto';
+
+import {
+  containerLabelsOf,
+  containerOfSpec,
+  nodeName,
+  stackOf,
+  unlessInternal,
+  unlessWrong,
+  type Node,
+  type Secret,
+  type SecretReference,
+  type ServiceSpec,
+} from '../../../api/index.js';
+import { cutAt, decodeText, listOf } from '../../../base/index.js';
+import { COMPOSE_ABILITY, FOLDERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
+import { managersWithout } from '../../../specs/older-managers.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import { AUTH_LABEL, hasHostLabel } from './labels.js';
+
+const USERS_MAX = 1_000;
+/** The hashes that Traefik reads. It computes one for every request, so the cost of bcrypt is limited to 12. */
+const HASH = /^(\$2[abxy]\$(0[4-9]|1[0-2])\$[\w./]{53}|\$(apr)?1\$[\w./]{1,8}\$[\w./]{22}|\{SHA\}[\w+/]{27}=)$/;
+const LIKE_A_HASH = /^(\$+\w+\$|\{\w+\})/;
+
+const PARSED = new WeakMap<Secret, BasicAuth>();
+
+/** Who may pass. A problem never quotes the secret, and comes with no users. */
+export interface BasicAuth {
+  /** Each as `NAME:HASH`. */
+  readonly users: readonly string[];
+  readonly problem: string;
+}
+
+/** Empty if the service asks for no basic auth. A label that an older leader has stored on the container counts too. */
+export function authSecretName(spec: ServiceSpec | undefined): string {
+  if (!hasHostLabel(spec)) return '';
+  return (spec?.annotations?.labels[AUTH_LABEL] || containerLabelsOf(spec?.task)[AUTH_LABEL] || '').trim();
+}
+
+/**
+ * Undefined if the service asks for none. The label can only name a secret that the service mounts, so the rules of
+ * roles, versions, rollbacks and removal apply to it as to any other.
+ */
+export function basicAuthOf(tx: ReadTransaction, spec: ServiceSpec | undefined): BasicAuth | undefined {
+  const name = authSecretName(spec);
+  if (name === '') return undefined;
+  const secret = unlessInternal(tx.get('secret', referenceTo(name, spec)?.secretId ?? ''));
+  if (secret === undefined)
+    return locked('the service has no secret of that name: list it under its secrets, or add it with --secret');
+  const auth = PARSED.get(secret) ?? usersIn(secret);
+  PARSED.set(secret, auth);
+  return auth;
+}
+
+/** The managers that would send the routes of release 0.11.0 as leaders. Still older ones send none. */
+export function managersWithOlderRoutes(nodes: readonly Node[]): readonly string[] {
+  return managersWithout(nodes, FOLDERS_ABILITY)
+    .filter((node) => hasAbility(node, COMPOSE_ABILITY))
+    .map(nodeName);
+}
+
+/** Why no service can get basic auth in this swarm. */
+export function authObstacle(nodes: readonly Node[]): string | undefined {
+  const older = managersWithOlderRoutes(nodes);
+  if (older.length === 0) return undefined;
+  return `a manager with an older swarmd would serve the site without a password: upgrade or demote ${listOf(older)}`;
+}
+
+/** After a rollback, a reference names a version, such as `shop_users.v1`. */
+function referenceTo(name: string, spec: ServiceSpec | undefined): SecretReference | undefined {
+  const references = containerOfSpec(spec?.task)?.secrets ?? [];
+  const names = [name, `${stackOf(spec) ?? ''}_${name}`];
+  return (
+    references.find(({ target }) => [name, `/run/secrets/${name}`].includes(target.value?.name ?? '')) ??
+    references.find(({ secretName }) => names.includes(secretName)) ??
+    references.find(({ secretName }) => names.includes(secretName.replace(/\.v\d+$/, '')))
+  );
+}
+
+function usersIn({ spec }: Secret): BasicAuth {
+  if (spec?.driver?.name || spec?.templating?.name)
+    return locked('the secret has a driver or a template: use a plain secret');
+  // Only a client's copy of the swarm has secrets without data.
+  if (spec === undefined || spec.data.length === 0) return locked('');
+  const text = unlessWrong(() => decodeText(spec.data, 'the secret'));
+  if (text === undefined) return locked('the secret is not text: save it as UTF-8');
+  const users: string[] = [];
+  for (const [at, line] of text.split('\n').entries()) {
+    if (/^\s*(#|$)/.test(line)) continue;
+    const [user, password = ''] = cutAt(line.trim(), ':');
+    const place = `line ${at + 1} of the secret`;
+    if (!/^[\p{L}\p{N}_.@+-]+$/u.test(user) || !/^\S/.test(password)) {
+      return locked(
+        `${place} must be USER:PASSWORD or a line from htpasswd; a user name has letters, digits and _ . @ + -`,
+      );
+    }
+    if (LIKE_A_HASH.test(password) && !HASH.test(password)) {
+      return locked(
+        `${place} has an unsupported hash: use MD5, SHA-1, or bcrypt with a cost of up to 12, as from htpasswd -nB USER`,
+      );
+    }
+    users.push(
+      `${user}:${HASH.test(password) ? password : `{SHA}${createHash('sha1').update(password).digest('base64')}`}`,
+    );
+  }
+  const isInRange = users.length > 0 && users.length <= USERS_MAX;
+  return isInRange ? { users, problem: '' } : locked(`the secret must have 1 to ${USERS_MAX} lines of USER:PASSWORD`);
+}
+
+function locked(problem: string): BasicAuth {
+  return { users: [], problem };
+}
