@@ -1,15 +1,27 @@
-import { mkdtempSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 
 import { beforeAll, expect, it } from 'vitest';
 
-import { commandLine } from '../../src/base/index.js';
+import { DEFAULT_SETTINGS } from '../../src/features/proxy/model/index.js';
+import { makeCertificate } from '../support/certificate.js';
+import { DockerCli } from '../support/docker-cli.js';
 import { ROOT } from '../support/package.js';
-import { makePostgres } from '../support/postgres-image.js';
-import { NEWEST_PLUGINS } from '../support/requirements.js';
-import { runDirectory } from '../support/scratch.js';
+import { importPostgres } from '../support/postgres-image.js';
+import { makeTraefik } from '../support/proxy-lab.js';
+import { CLIS, MINIO, NEWEST_PLUGINS, PEBBLE } from '../support/requirements.js';
+import { importRestic } from '../support/restic-image.js';
 import { onServers, useServers } from '../support/servers.js';
 
-const PAGE = readFileSync(`${ROOT}docs/start/tutorial.md`, 'utf8');
+/** The laptop runs the CA and the storage. */
+const LAPTOP = '198.51.100.9';
+const KEYS = `RESTIC_REPOSITORY=s3:http://${LAPTOP}:9000/prod
+RESTIC_PASSWORD=sesame
+AWS_ACCESS_KEY_ID=backups
+AWS_SECRET_ACCESS_KEY=the-secret-key
+`;
+const PAGE = readFileSync(`${ROOT}docs/start/tutorial.md`, 'utf8')
+  .replaceAll('shop.example.org', 'shop.test')
+  .replaceAll('proxy enable', `$& --acme-directory https://${LAPTOP}:14000/dir --acme-root /root/ca.pem`);
 const PATIENT = { timeout: 240_000, interval: 1_000 };
 
 /** A command with a here-document, or one line with its continuations. */
@@ -17,9 +29,12 @@ const COMMAND = /^.*<<'END'\n[^]*?^END$|^(?:.*\\\n)*.+/gm;
 /** It needs a registry. The checkout has had `npm ci`, and the laptop has made the packages. */
 const BUILD = 'npm ci && npm run package';
 
+/** Without the containers of backups. */
+const LASTING = 'docker ps --quiet --filter health=healthy';
+
 onServers('the tutorial', () => {
   const servers = useServers(3);
-  const { laptop, nodes } = servers;
+  const { lab, laptop, nodes } = servers;
   const unread = PAGE.split('\n## ').slice(1);
   /** The commands so far that change the user's shell. */
   let shell = `cd ${ROOT}`;
@@ -45,12 +60,36 @@ onServers('the tutorial', () => {
     await expect.poll(() => laptop.ok(`${shell}\n${script}`), { ...PATIENT, message: script }).toBe(output);
   }
 
-  async function expectApplication(version: string, up = nodes): Promise<void> {
-    await expectOutput("docker service ls --format '{{.Replicas}}'", '3/3');
-    for (const { address } of up) {
-      const requests = `for _ in 1 2 3 4 5 6; do curl http://${address}:8080 || echo failed; done`;
-      await expectOutput(`${requests} | uniq`, `hello from ${version}`);
-    }
+  async function importImages(): Promise<void> {
+    const engines = nodes.map(
+      (node) => new DockerCli(CLIS[0] ?? '', node.path('/run/docker.sock'), lab.makeDirectory('cli')),
+    );
+    await importRestic(lab.makeDirectory('restic'), engines);
+    await importPostgres('postgres:17', lab.makeDirectory('pg'), engines);
+    const traefik = readFileSync(await makeTraefik(lab.makeDirectory('traefik')));
+    for (const node of nodes)
+      await node.ok(`docker import - ${DEFAULT_SETTINGS.image}; docker tag busybox busybox:musl`, traefik);
+  }
+
+  async function startCaAndStorage(): Promise<void> {
+    const { cert, key } = await makeCertificate(lab.makeDirectory(), 'ca', LAPTOP);
+    const listeners = { listenAddress: `${LAPTOP}:14000`, managementListenAddress: `${LAPTOP}:15000` };
+    const pebble = {
+      ...listeners,
+      certificate: '/root/ca.pem',
+      privateKey: '/root/ca.key',
+      httpPort: 80,
+      tlsPort: 443,
+    };
+    await laptop.write(pebble.certificate, readFileSync(cert, 'utf8'));
+    await laptop.write(pebble.privateKey, readFileSync(key, 'utf8'));
+    await laptop.write('/root/pebble.json', JSON.stringify({ pebble }));
+    await laptop.ok(`echo ${nodes[0]!.address} shop.test >>/etc/hosts
+      systemd-run --unit ca -E PEBBLE_VA_NOSLEEP=1 ${PEBBLE} -config /root/pebble.json
+      systemd-run --unit s3 -E HOME=/root -E MINIO_ROOT_USER=backups -E MINIO_ROOT_PASSWORD=the-secret-key \\
+        -E MINIO_BROWSER=off -E MINIO_UPDATE=off ${MINIO} server --address ${LAPTOP}:9000 /var/lib/docker/s3`);
+    await laptop.until(`curl --fail --cacert /root/ca.pem --output /root/root.pem https://${LAPTOP}:15000/roots/0`);
+    await laptop.ok('echo cacert = /root/root.pem >>/root/.curlrc');
   }
 
   const expectThreeManagers = (): Promise<void> =>
@@ -61,7 +100,12 @@ onServers('the tutorial', () => {
 
   const onEach = (script: string): Promise<readonly string[]> => Promise.all(nodes.map((node) => node.ok(script)));
 
-  beforeAll(() => servers.start(), 600_000);
+  beforeAll(async () => {
+    await servers.start();
+    await laptop.ok(`mkdir -p ~/.docker && ln -s ${NEWEST_PLUGINS} ~/.docker/cli-plugins`);
+    await importImages();
+    await startCaAndStorage();
+  }, 600_000);
 
   it('makes a swarm of three managers without Node.js', async () => {
     expect(await run('ssh root@node1 "command -v node npm" || echo none')).toBe('none');
@@ -72,68 +116,61 @@ onServers('the tutorial', () => {
     await expectThreeManagers();
   });
 
-  it('deploys a stack that answers on every node, and has limited logs', async () => {
-    await follow('Deploy a stack');
-    await expectApplication('v1');
-    const limit = `docker inspect --format '{{index .HostConfig.LogConfig.Config "max-size"}}' $(docker ps --quiet)`;
-    expect(await onEach(limit)).toEqual(['10m', '10m', '10m']);
+  it('deploys a Compose project, whose containers have limited logs', async () => {
+    expect(await follow('Deploy a Compose project')).toContain('shop_pg');
+    const limit = `docker ps --quiet | xargs -r docker inspect --format '{{index .HostConfig.LogConfig.Config "max-size"}}'`;
+    expect((await onEach(limit)).join(' ').match(/\S+/g)).toEqual(['10m', '10m', '10m']);
   });
 
-  it('previews an update, and makes it', async () => {
-    expect(await follow('Update it')).toContain('service shop_web: changes');
-    await expectApplication('v2');
+  it('serves a domain with a certificate', async () => {
+    expect(await follow('Add a domain')).toContain('https://shop.test');
+  });
+
+  it('backs up the swarm and the database', async () => {
+    await laptop.write('/root/swarm-tutorial/restic.env', KEYS);
+    expect(await follow('Back up')).toContain('is backed up');
+  });
+
+  it('outlasts a failed migration, and rolls a typo back', async () => {
+    expect(await follow('Roll back a bad deployment')).toMatch(/syntax error.*is rolled back/s);
+  });
+
+  it('restores the database of a machine without power', async () => {
+    await follow('Lose a node');
+    await nodes[2]!.cutPower();
+    await expectOutput("curl -so /dev/null -w '%{http_code}' https://shop.test || true", '503');
+    await expect.poll(() => run('swarmctl cluster doctor || true'), PATIENT).toContain('data restore');
+    await follow('Restore the database');
+    await servers.boot(nodes[2]!);
+    await expectThreeManagers();
+    await expectOutput(
+      "ssh root@node3 docker ps --filter health=healthy --format '{{.Names}}' | cut -d. -f1",
+      'swarm-proxy',
+    );
+    await expectOutput('curl -s http://node3:8080 | tail -1', 'tea');
   });
 
   it('upgrades to a later build, and no request fails', async () => {
     await servers.makePackages();
-    const [containers, builds] = [await onEach('docker ps --quiet'), await onEach('cat /opt/swarmkit-ts/build.json')];
+    const [containers, builds] = [await onEach(LASTING), await onEach('cat /opt/swarmkit-ts/build.json')];
     const answers = await servers.countRequests(async () =>
       expect(await follow('Upgrade the swarm')).toContain('Upgraded 3 of 3'),
     );
     process.stderr.write(`answers during the upgrade: ${JSON.stringify(answers)}\n`);
-    expect(answers).toEqual({ 'hello from v2': expect.any(Number) });
-    expect(await onEach('docker ps --quiet')).toEqual(containers);
+    expect(answers).toEqual({ 'shop 1': expect.any(Number), tea: answers['shop 1'] });
+    expect(await onEach(LASTING)).toEqual(containers);
     expect(await onEach('cat /opt/swarmkit-ts/build.json')).not.toContain(builds[0]);
     expect(await run('swarmctl node upgrade root@node1 root@node2 root@node3')).toContain('Nothing to do');
   });
 
-  it('replaces the task of a machine without power', async () => {
-    await nodes[0]!.cutPower();
-    await follow('Lose a machine');
-    await expectApplication('v2', nodes.slice(1));
-    expect(await run('swarmctl cluster doctor || true')).toContain('losing one more');
-  });
-
-  it('gives the machine a task again when it is back', async () => {
-    await servers.boot(nodes[0]!);
-    await follow('Bring it back');
-    await expectThreeManagers();
-    await expectOutput(
-      "docker service ps --filter desired-state=running --format '{{.Node}}' shop_web | sort | xargs",
-      'node1 node2 node3',
-    );
-  });
-
-  it('restores the lost swarm from its backup', async () => {
-    await follow('Back up');
-    await follow('Lose the swarm');
-    for (const node of nodes) await node.until('test -z "$(docker ps --quiet)"');
-    await follow('Restore');
-    await expectThreeManagers();
-    await expectApplication('v2');
-  });
-
-  it('deploys a Compose project, which outlasts a failed migration', async () => {
-    const { tar, flags } = await makePostgres(mkdtempSync(`${runDirectory()}/postgres-`));
-    const command = commandLine(['docker', 'import', ...flags, '-', 'postgres:17']);
-    await laptop.ok(`mkdir -p ~/.docker && ln -s ${NEWEST_PLUGINS} ~/.docker/cli-plugins`);
-    for (const node of nodes) await node.ok(command, readFileSync(tar));
-    expect(await follow('Deploy a Compose project')).toMatch(/notes_\S*data/);
-    expect(await follow('Make a mistake')).toContain('notes_migrate');
+  it('restores the lost swarm with its rows, and with its certificate although the CA is gone', async () => {
+    await laptop.ok('systemctl stop ca');
+    await follow('Restore everything');
+    expect(await run('curl -s --data milk https://shop.test')).toBe('shop 1\ntea\nmilk');
   });
 
   it('ends with plain Docker', async () => {
-    await follow('Clean up');
+    expect(await follow('Clean up')).toContain('removed volume shop_pg on node1');
     const state =
       "docker info --format '{{.Swarm.LocalNodeState}} {{.ContainersRunning}}'; ls -A /opt | grep swarm || true";
     expect(await onEach(state)).toEqual(['inactive 0', 'inactive 0', 'inactive 0']);
