@@ -75,7 +75,7 @@ export function addRestoreCommand(noun: Noun): void {
     {
       usage: 'restore [volumes...]',
       synopsis: '[options] <volume>...\n       swarmctl data restore [options] --stack STACK | --all',
-      description: 'Give volumes the files of their backups, and switch their services over; the old files stay',
+      description: 'Restore volumes from backups, and switch their services over; the old files stay',
       options: [
         new Option('--stack <stack>', 'all lost volumes of a stack; with --from or --test, all that have backups'),
         new Option('--all', 'like --stack, for one stack after the other'),
