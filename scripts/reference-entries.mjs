@@ -37,6 +37,21 @@ export const LABELS = {
     USER,
     'how long its URLs [may answer 5xx](sites.md#after-a-deployment-a-rollback-or-a-restore) after a deployment, from `5s` to `1h`',
   ],
+  'host.auth': [
+    'service',
+    USER,
+    'one of its secrets, with a line `USER:PASSWORD` for each user: its host names need [basic auth](proxy.md#basic-auth)',
+  ],
+  'host.http2': [
+    'service',
+    USER,
+    '`true`, or ports: the proxy connects with [HTTP/2](proxy.md#grpc-and-http2), as gRPC needs',
+  ],
+  'host.redirect': [
+    'service',
+    USER,
+    'names that [redirect](proxy.md#redirects) to its first host name, such as `www.example.org`',
+  ],
   'host.https': [
     'service',
     USER,

@@ -10,9 +10,10 @@ export async function showRoutes(
   checks: readonly UrlCheck[] = [],
 ): Promise<void> {
   const { routes, warnings } = await awaitRoutes(session);
-  for (const { url, service, port, problem } of routes.filter(isChosen)) {
+  for (const route of routes.filter(isChosen)) {
+    const { url, service, port, problem } = route;
     await session.note(
-      `  ${url} -> ${service}:${port}${answerAt(url, checks)}${problem === '' ? '' : ` (${problem})`}`,
+      `  ${url} -> ${targetOf(route, `${service}:${port}`)}${answerAt(url, checks)}${problem === '' ? '' : ` (${problem})`}`,
     );
   }
   await session.notes([...warnings, ...urlWarnings(checks)], 'Warning: ');
@@ -22,4 +23,8 @@ function answerAt(url: string, checks: readonly UrlCheck[]): string {
   const check = checks.find(({ route, status }) => route === url && status !== 0);
   if (check === undefined) return '';
   return check.url === url ? ` ${statusText(check.status)}` : `; ${answerText(check)}`;
+}
+
+export function targetOf({ redirectTo, hasAuth }: ListedRoute, service: string): string {
+  return redirectTo || (hasAuth ? `${service} with basic auth` : service);
 }

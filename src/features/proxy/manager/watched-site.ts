@@ -19,7 +19,7 @@ export function watchedSites(routes: readonly Route[], settings: ProxySettings):
     const { name, service, backend, isHttps, problem } = route;
     if (problem !== '') return [];
     const [id, url, check] = [routeId(route), urlOf(route, settings), checkOf(service.spec)];
-    const isChecked = check !== false && backend !== '' && !('redirectTo' in route) && !name.startsWith('*');
+    const isChecked = check !== false && backend !== '' && route.redirectTo === undefined && !name.startsWith('*');
     const target = { url: typeof check === 'string' ? urlOf({ ...route, path: check }, settings) : url, backend };
     return { id, url, service, router: `${isHttps ? 'https' : 'http'}-${id}`, target: isChecked ? target : undefined };
   });
