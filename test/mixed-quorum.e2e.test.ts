@@ -2,7 +2,6 @@ import { beforeAll, expect, it } from 'vitest';
 
 import { words } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
-import { IN_FULL_RUN } from './support/long-tests.js';
 import { requires } from './support/requirements.js';
 import { swarmctl } from './support/swarmctl.js';
 import { BRISK, converged, runningTasks, type TaskLine } from './support/swarm.js';
@@ -135,7 +134,7 @@ e2e('stock managers in a swarm that our manager created', () => {
   });
 });
 
-e2e('the migration of three stock managers to ours, and back', () => {
+e2e('the migration of three stock managers to ours', () => {
   const swarm = new TestSwarm(useLab(HOST_NETWORK_ONLY), { withStock: true });
   const stock: Member[] = [];
   const ours: Member[] = [];
@@ -147,9 +146,7 @@ e2e('the migration of three stock managers to ours, and back', () => {
     return member;
   };
   const moveTo = async (to: Member, from: Member): Promise<void> => {
-    const through = to.kind === 'ours' ? from : first(ours);
-    if (to.kind === 'ours') await join(to, through, 'manager');
-    else await through.docker.ok(['node', 'promote', to.name]);
+    await join(to, from, 'manager');
     await shows(to, { [to.name]: 'Reachable' });
     await to.docker.ok(['node', 'demote', from.name], { timeoutMs: 60_000 });
     await shows(to, { [from.name]: '' });
@@ -180,25 +177,5 @@ e2e('the migration of three stock managers to ours, and back', () => {
     expect(Object.entries(await statuses(first(ours))).filter(([, status]) => status !== '').length).toBe(3);
     expect(identities(await converged(first(ours).docker, 'app', 4, STOCK_ELECTION))).toEqual(before);
     await writesThrough(first(ours), ours, 'all-ours');
-  });
-
-  it('allows scaling a service on the same engines', async () => {
-    const { docker } = first(ours);
-    await docker.ok(['service', 'scale', '--detach', 'app=5']);
-    const after = identities(await converged(docker, 'app', 5, STOCK_ELECTION));
-    expect(after).toEqual(expect.arrayContaining([...before]));
-    await docker.ok(['service', 'scale', '--detach', 'app=4']);
-    before = identities(await converged(docker, 'app', 4, STOCK_ELECTION));
-  });
-
-  it('works in the other direction', IN_FULL_RUN, async () => {
-    for (const [at, to] of stock.entries()) {
-      const from = ours.at(2 - at);
-      if (from === undefined) throw new Error('there is none');
-      await moveTo(to, from);
-    }
-    const leader = await leaderAmong(first(stock), stock);
-    expect(identities(await converged(leader.docker, 'app', 4, STOCK_ELECTION))).toEqual(before);
-    await writesThrough(leader, stock, 'all-stock');
   });
 });

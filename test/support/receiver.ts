@@ -12,9 +12,10 @@ interface Received {
   readonly status: number;
 }
 
-/** A web server on the loopback interface, until the end of the test. */
+/** A web server, until the end of the test. */
 export async function startReceiver(
   answer: (body: string) => number,
+  address = '127.0.0.1',
 ): Promise<{ readonly host: string; readonly received: readonly Received[] }> {
   const received: Received[] = [];
   const server = createServer((request, response) => {
@@ -26,7 +27,7 @@ export async function startReceiver(
     };
     reply().catch(() => response.destroy());
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
+  await once(server.listen(0, address), 'listening');
   onTestFinished(() => server.close().closeAllConnections());
-  return { host: `127.0.0.1:${(server.address() as AddressInfo).port}`, received };
+  return { host: `${address}:${(server.address() as AddressInfo).port}`, received };
 }
