@@ -83,7 +83,7 @@ requires({ ...MACHINES, newestClients: true, compose5: true })('a project under 
     }, LONG.timeout);
 
     it.each(Object.entries(CASES))('shows the same, or has a note: %s', async (_name, tried) => {
-      await shows(judge, tried, ({ is }) => is);
+      await shows(judge, tried, ({ is, underCompose2 = is }) => (path === COMPOSE_5 ? is : underCompose2));
       await shows(ours, tried, ({ is, differs }) => differs?.is ?? is);
       const noted = [...(tried.named ?? []), ...(tried.sights ?? []).flatMap(({ differs }) => differs?.noted ?? [])];
       const keys = printed.match(/^note: .*/gm)?.flatMap((line) => line.split(/[:,;]? /));

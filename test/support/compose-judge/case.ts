@@ -18,6 +18,8 @@ type Look =
 export type Sight = Look & {
   /** Under Compose, and in the swarm unless {@link differs} is set. */
   readonly is: string;
+  /** What Debian's Compose 2 shows instead. The swarm follows Compose 5. */
+  readonly underCompose2?: string;
   /** What the swarm shows instead, and the key about which the plan must have a note. */
   readonly differs?: { readonly is: string; readonly noted: string };
 };

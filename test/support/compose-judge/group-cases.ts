@@ -30,7 +30,13 @@ export const GROUP_CASES: Readonly<Record<string, Case>> = {
     services: { routed: { labels: { caddy: 'shop.test' }, expose: ['81', '90-91/udp'], ports: ['${P}23:80'] } },
     sights: [
       inspect(({ Config }) => Config.Labels['com.docker.compose.service'], 'routed'),
-      inspect(({ Config }) => Object.keys(Config['ExposedPorts'] as object), ['80/tcp', '81/tcp', '90/udp', '91/udp']),
+      {
+        ...inspect(
+          ({ Config }) => Object.keys(Config['ExposedPorts'] as object),
+          ['80/tcp', '81/tcp', '90/udp', '91/udp'],
+        ),
+        underCompose2: JSON.stringify(['81', '80/tcp', '90-91/udp']),
+      },
     ],
   },
 };
