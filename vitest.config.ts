@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 
 import { defineConfig } from 'vitest/config';
 
+import { PATTERNS } from './scripts/testing/files.mjs';
 import { BUILT, builtCode } from './test/support/built-code.js';
 import { FILES_MAX, ownNetwork } from './test/support/own-network.js';
 import { SlowestFirst } from './test/support/slowest-first.js';
@@ -19,7 +20,7 @@ export default defineConfig({
         test: {
           name: 'unit',
           server: { deps: { external: [BUILT] } },
-          include: ['{src,scripts,test/dialogues,test/scenarios,test/soak}/**/*.test.ts'],
+          include: [PATTERNS.unit],
           setupFiles: ['test/support/property-seed.ts', 'test/support/equal-bytes.ts'],
           // Simulations take long where other programs are busy.
           testTimeout: 180_000,
@@ -33,7 +34,7 @@ export default defineConfig({
         test: {
           name: 'e2e',
           server: { deps: { external: [BUILT] } },
-          include: ['test/*.e2e.test.ts'],
+          include: [PATTERNS.e2e],
           tags: [{ name: 'long' }],
           globalSetup: ['test/support/global-setup.ts'],
           testTimeout: 180_000,
@@ -49,7 +50,7 @@ export default defineConfig({
       {
         test: {
           name: 'kernel',
-          include: ['test/kernel/*.test.ts'],
+          include: [PATTERNS.kernel],
           globalSetup: ['test/support/global-setup.ts'],
           testTimeout: 600_000,
           hookTimeout: 1_200_000,
@@ -58,7 +59,7 @@ export default defineConfig({
       {
         test: {
           name: 'machine',
-          include: ['test/machine/*.test.ts'],
+          include: [PATTERNS.machine],
           fileParallelism: false,
           globalSetup: ['test/support/global-setup.ts'],
           testTimeout: 600_000,
@@ -68,7 +69,7 @@ export default defineConfig({
       {
         test: {
           name: 'soak',
-          include: ['test/soak/soak.ts'],
+          include: [PATTERNS.soak],
           globalSetup: ['test/support/global-setup.ts'],
           hookTimeout: 180_000,
           ...(canUnshare ? { pool: ownNetwork, setupFiles: ['test/support/clean-network.ts'] } : {}),
@@ -77,7 +78,7 @@ export default defineConfig({
       {
         test: {
           name: 'vm',
-          include: ['test/vm/*.test.ts'],
+          include: [PATTERNS.vm],
           globalSetup: ['test/support/global-setup.ts'],
           testTimeout: 900_000,
           hookTimeout: 900_000,

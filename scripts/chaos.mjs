@@ -1,10 +1,8 @@
 // Injects random faults for some minutes: `npm run chaos -- --minutes N --seed S [--managers 1|3|5] [--stock K]
 // [--fault KIND]`.
-import { spawnSync } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 
-const root = fileURLToPath(new URL('..', import.meta.url));
+import { runVitest } from './testing/vitest.mjs';
 
 const { values } = parseArgs({
   options: {
@@ -24,17 +22,13 @@ if (!Number.isInteger(stock) || stock < 0 || stock > managers) fail('--stock is 
 
 const again = `npm run chaos -- --minutes ${minutes} --seed ${seed} --managers ${managers} --stock ${stock}${fault === '' ? '' : ` --fault ${fault}`}`;
 process.stdout.write(`${again}\n`);
-const status = run(`${root}node_modules/.bin/vitest`, ['run', '--project', 'e2e', 'test/chaos.e2e.test.ts'], {
+const results = await runVitest('e2e', ['test/chaos.e2e.test.ts'], {
   SWARMKIT_CHAOS: JSON.stringify({ ...settings, ...(fault === '' ? {} : { fault }) }),
   CI: 'true',
 });
-process.stdout.write(`${status === 0 ? 'nothing was lost' : 'FAILED'}: ${again}\n`);
-process.exitCode = status;
-
-function run(command, args, extra = {}) {
-  const { status } = spawnSync(command, args, { cwd: root, stdio: 'inherit', env: { ...process.env, ...extra } });
-  return status ?? 1;
-}
+const hasPassed = results.length > 0 && results.every(({ state }) => state === 'passed');
+process.stdout.write(`${hasPassed ? 'nothing was lost' : 'FAILED'}: ${again}\n`);
+process.exitCode = hasPassed ? 0 : 1;
 
 function fail(message) {
   process.stderr.write(`chaos: ${message}\n`);

@@ -20,14 +20,18 @@ export function onInterrupt(cleanup) {
  * Runs a program until it ends. Returns its exit status, or undefined and the error if it could not start. After
  * Ctrl-C, the script waits for programs with `isFinished`, and kills those with `isKilled` at once.
  */
-export async function runChild(command, args, { isFinished = false, isKilled = false, onSpawn, ...options } = {}) {
+export async function runChild(
+  command,
+  args,
+  { isFinished = false, isKilled = false, stopTimeoutMs = STOP_TIMEOUT_MS, onSpawn, ...options } = {},
+) {
   if (stopping !== undefined) await stopping;
   const child = spawn(command, args, { ...options, detached: true });
   const ended = new Promise((resolve) => {
     child.once('error', (error) => resolve({ status: undefined, error }));
     child.once('close', (status) => resolve({ status }));
   });
-  const entry = { child, ended, isFinished, isKilled };
+  const entry = { child, ended, isFinished, isKilled, stopTimeoutMs };
   running.add(entry);
   onSpawn?.(child);
   const result = await ended;
@@ -46,7 +50,7 @@ async function stopAll(signal) {
   await stopping;
 }
 
-async function stopGroup({ child, ended, isFinished, isKilled }, signal) {
+async function stopGroup({ child, ended, isFinished, isKilled, stopTimeoutMs }, signal) {
   if (isFinished) return ended;
   const kill = (how) => {
     try {
@@ -56,7 +60,7 @@ async function stopGroup({ child, ended, isFinished, isKilled }, signal) {
     }
   };
   kill(isKilled ? 'SIGKILL' : signal);
-  const late = setTimeout(kill, STOP_TIMEOUT_MS, 'SIGKILL');
+  const late = setTimeout(kill, stopTimeoutMs, 'SIGKILL');
   await ended;
   clearTimeout(late);
   kill('SIGKILL');

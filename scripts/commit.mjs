@@ -15,7 +15,7 @@ export function currentCommit() {
 }
 
 /** The output of git; undefined if it fails. */
-function git(...args) {
+export function git(...args) {
   const { status, stdout } = spawnSync('git', args, { cwd, encoding: 'utf8' });
   return status === 0 ? stdout.trim() : undefined;
 }

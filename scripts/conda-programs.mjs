@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs';
 
 import { runChild } from './children.mjs';
+import { mayInstall } from './testing/consent.mjs';
 
 /** The first versions are those that examples/https and the backup jobs name. */
 const PROGRAMS = [
@@ -29,7 +30,7 @@ export async function installCondaPrograms(isShort = true) {
 
 async function install({ name, program = name, version, more = [], tests }) {
   const prefix = `/var/cache/swarmkit-ts/${name}`;
-  if (existsSync(`${prefix}/bin/${program}`)) return;
+  if (existsSync(`${prefix}/bin/${program}`) || !(await mayInstall(`${name} from conda-forge`))) return;
   const args = ['create', '--yes', '--quiet', '--prefix', prefix, '--override-channels', '--channel', 'conda-forge'];
   const { status, error } = await runChild('micromamba', [...args, `${name}=${version}`, ...more], {
     stdio: ['ignore', 'ignore', 'inherit'],

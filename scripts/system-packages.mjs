@@ -3,6 +3,7 @@ import { chmodSync, existsSync, rmSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 import { onInterrupt, runChild } from './children.mjs';
+import { mayInstall } from './testing/consent.mjs';
 
 /** The packages of a host with an engine, each with a file that shows whether it is installed. */
 const HOST_PACKAGES = [
@@ -120,7 +121,7 @@ export async function installSystemPackages(isShort = true) {
 export async function installEmulatorAndKernel() {
   if (process.arch !== 'x64') return;
   await installPackages([...HOST_PACKAGES, ...EMULATOR_PACKAGES]);
-  if (existsSync(KERNEL) || reasonNotToInstall() !== undefined) return;
+  if (existsSync(KERNEL) || (await reasonNotToInstall("a copy of Debian's kernel")) !== undefined) return;
   process.stdout.write(`unpacking Debian's kernel into ${KERNEL}: some 400 MB, half a minute\n`);
   const { status } = await runChild('sh', ['-ec', UNPACK_KERNEL, KERNEL], { stdio: ['ignore', 'ignore', 'inherit'] });
   if (status !== 0) process.stdout.write('linux-image-amd64 could not be unpacked: the kernel tests will be skipped\n');
@@ -132,7 +133,7 @@ export async function installVirtualMachines() {
   await installPackages(VM_PACKAGES);
   for (const architecture of ['amd64', 'arm64']) {
     const folder = `/var/cache/swarmkit-ts/debian-13-${architecture}`;
-    if (existsSync(folder) || reasonNotToInstall() !== undefined) continue;
+    if (existsSync(folder) || (await reasonNotToInstall('disk images of Debian')) !== undefined) continue;
     process.stdout.write(`making a disk image in ${folder}: some 1 GB, a minute or two\n`);
     const { status } = await runChild(MAKE_IMAGE, [architecture, folder], { stdio: ['ignore', 'ignore', 'inherit'] });
     if (status !== 0) process.stdout.write('it could not be made: the tests that need it will be skipped\n');
@@ -141,7 +142,7 @@ export async function installVirtualMachines() {
 
 async function unpack({ name, packages, finish, otherwise }) {
   const root = `/var/cache/swarmkit-ts/${name}-${ENGINE_SUITE}`;
-  if (existsSync(root) || reasonNotToInstall() !== undefined) return;
+  if (existsSync(root) || (await reasonNotToInstall(`${packages} of Debian ${ENGINE_SUITE}`)) !== undefined) return;
   process.stdout.write(`unpacking ${packages} into ${root}: some 100 MB, half a minute\n`);
   const script = `${UNPACK_PACKAGES}${finish}\nmv "$0.new" "$0"`;
   const { status } = await runChild('sh', ['-ec', script, root, ENGINE_SUITE, packages], {
@@ -153,7 +154,7 @@ async function unpack({ name, packages, finish, otherwise }) {
 async function installPackages(packages) {
   const missing = packages.filter(([, file]) => !existsSync(file)).map(([name]) => name);
   if (missing.length === 0) return;
-  const why = reasonNotToInstall();
+  const why = await reasonNotToInstall(`${missing.join(', ')} (up to 600 MB)`);
   if (why !== undefined) {
     process.stdout.write(`tests that need ${missing.join(', ')} will be skipped: ${why}\n`);
     return;
@@ -177,11 +178,10 @@ async function installPackages(packages) {
   }
 }
 
-function reasonNotToInstall() {
-  if (process.env.SKIP_SYSTEM_PACKAGES === '1') return 'SKIP_SYSTEM_PACKAGES=1 is set';
+async function reasonNotToInstall(what) {
   if (process.getuid?.() !== 0) return 'they can only be installed by root';
   if (!existsSync('/usr/bin/apt-get')) return 'this is neither Debian nor Ubuntu';
-  return undefined;
+  return (await mayInstall(what)) ? undefined : 'you have declined, or SKIP_SYSTEM_PACKAGES=1 is set';
 }
 
 function forbidServices() {

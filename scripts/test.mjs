@@ -1,123 +1,103 @@
-// Runs the tests that this machine supports: `npm test`, or `npm test -- unit|e2e [vitest options]`.
-// Without options, it leaves the slow variants of end-to-end tests to `npm run test:all`.
-// Slow groups run only when they are named: `npm run test:kernel`, `test:machine`, `test:soak` and `test:vm`.
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
+// Runs the tests that this machine supports: `npm test -- [quick|journeys|all|PROJECT] [vitest options]`.
+// Without arguments, it skips slow end-to-end tests, or chooses whole files for the time in E2E_MINUTES.
+// `npm test -- plan` only prints that choice.
+import { existsSync, readFileSync } from 'node:fs';
 
-import { onInterrupt, runChild } from './children.mjs';
-import { installCondaPrograms } from './conda-programs.mjs';
-import { installEmulatorAndKernel, installSystemPackages, installVirtualMachines } from './system-packages.mjs';
+import { git } from './commit.mjs';
+import { fail, root } from './steps.mjs';
+import { changedPaths, touchedFiles } from './testing/changes.mjs';
+import { recordDurations, storedDurations } from './testing/durations.mjs';
+import { filesOf, PATTERNS } from './testing/files.mjs';
+import { installFor } from './testing/install.mjs';
+import { shortName, summarize } from './testing/results.mjs';
+import { isJourney, selectEndToEnd, selectQuick } from './testing/selection.mjs';
+import { runVitest } from './testing/vitest.mjs';
 
-const root = fileURLToPath(new URL('..', import.meta.url));
-/** The Node.js for the programs: the one from npm if it exists for this machine. */
-const NODE = [`${root}node_modules/.bin/node`].find((path) => existsSync(path)) ?? process.execPath;
 const IS_LINUX = process.platform === 'linux';
-const DEFAULT_PROJECTS = IS_LINUX ? ['unit', 'e2e'] : ['unit'];
 /** Their unit tests use the real machine, and what only Linux has. */
 const FOR_LINUX = ['src/executors', 'src/platform', 'src/cli/swarmd'];
-/** Durations in minutes, measured on two cores. The user sees them at the start. */
-const MINUTES = { unit: 6, e2e: 29, kernel: 20, machine: 45, soak: 32, vm: 35 };
-const SHORT_MINUTES = 25;
-const SLOWEST_SHOWN = 10;
-const SKIPPED = ['pending', 'skipped', 'todo'];
-/** CI may skip these end-to-end tests, because no machine has both kernels. */
-const FOR_ONE_KERNEL = / on a kernel with(out)? ESP$/;
 
-const given = process.argv.slice(2);
-const projects = Object.hasOwn(MINUTES, given[0]) ? [given.shift()] : DEFAULT_PROJECTS;
-const isShort = process.argv.length === 2;
-if (given[0] === 'all') given.shift();
-const minutes = isShort && IS_LINUX ? SHORT_MINUTES : projects.reduce((sum, project) => sum + MINUTES[project], 0);
-process.stdout.write(`${projects.join(' and ')} tests: up to ${minutes} minutes on two cores\n`);
-if (!IS_LINUX)
-  process.stdout.write(`skipped, since they need Linux: end-to-end tests, and those in ${FOR_LINUX.join(', ')}\n`);
-if (projects.some((project) => ['e2e', 'machine', 'soak', 'vm'].includes(project)))
-  await installSystemPackages(isShort);
-if (projects.some((project) => ['e2e', 'machine', 'vm'].includes(project))) await installCondaPrograms(isShort);
-if (projects.includes('kernel')) await installEmulatorAndKernel();
-if (projects.includes('vm')) await installVirtualMachines();
-process.exitCode = await runTests();
+const plan = adaptToMachine(planOf(process.argv.slice(2)));
+for (const note of plan.notes) process.stdout.write(`${note}\n`);
+if (process.argv[2] !== 'plan') process.exitCode = (await run(plan)) ? 0 : 1;
 
-async function runTests() {
-  const directories = projects.map(() => mkdtempSync('/tmp/swk-'));
-  const cleanUp = () => Promise.all(directories.map(removeRemains));
-  onInterrupt(cleanUp);
+/** In the result, `runs` has the arguments of vitest for each project. */
+function planOf(args) {
+  const [first, ...rest] = args;
+  if (first === 'quick') return quickPlan(rest);
+  if (first === 'journeys') return { runs: { e2e: [...filesOf('e2e').filter(isJourney), ...rest] }, isShort: true };
+  if (first === 'all') return { runs: { unit: rest, e2e: rest } };
+  if (Object.hasOwn(PATTERNS, first)) return { runs: { [first]: rest } };
+  if (first !== undefined && first !== 'plan') return { runs: { unit: args, e2e: args } };
+  if (process.env.E2E_MINUTES && IS_LINUX) return budgetPlan(process.env.E2E_MINUTES);
+  const notes = ['no time budget: E2E_MINUTES sets one, and npm run test:quick is the fastest run'];
+  return { runs: { unit: [], e2e: ['--tags-filter=!long'] }, isShort: true, notes };
+}
+
+function quickPlan(args) {
+  const { chosen, omitted } = selectQuick({ files: filesOf('unit'), durations: storedDurations() });
+  const notes = [
+    `not run, and not in the totals: ${omitted.length} slow files of unit tests, and all end-to-end tests`,
+  ];
+  return { runs: { unit: [...chosen, ...args] }, seeds: '1', isStrict: false, notes };
+}
+
+function budgetPlan(text) {
+  const minutes = Number(text);
+  if (!(minutes >= 0))
+    fail(`E2E_MINUTES: "${text}" is not allowed; it is a number of minutes, or 0 for only the journeys`);
+  const files = filesOf('e2e');
+  const read = (path) => (existsSync(`${root}${path}`) ? readFileSync(`${root}${path}`, 'utf8') : '');
+  const touched = touchedFiles(files, readChanges(), read);
+  const turn = Number(git('rev-list', '--count', 'HEAD') ?? 0);
+  const selection = selectEndToEnd({ files, durations: storedDurations(), minutes, touched, turn });
+  const { journeys, changed, rotated, omitted, expectedMinutes } = selection;
+  const groups = {
+    always: journeys,
+    'touched by the change': changed,
+    'in rotation': rotated,
+    'touched, but not run and not in the totals': touched.filter((file) => omitted.includes(file)),
+    'others that are not run and not in the totals': omitted.filter((file) => !touched.includes(file)),
+  };
+  const chosen = [...journeys, ...changed, ...rotated];
+  const notes = [
+    `E2E_MINUTES=${minutes}: ${chosen.length} of ${files.length} end-to-end files, estimated at ${expectedMinutes} minutes`,
+    ...Object.entries(groups)
+      .filter(([, group]) => group.length > 0)
+      .map(([name, group]) => `  ${name} (${group.length}): ${group.map(shortName).join(', ')}`),
+  ];
+  return { runs: { unit: [], e2e: chosen }, notes };
+}
+
+function readChanges() {
   try {
-    // Run them one after the other: in parallel, they compete for processor caches and take 50% more processor time.
-    const results = [];
-    for (const [at, project] of projects.entries()) results.push(...(await vitest(project, directories[at])));
-    return summarize(results);
-  } finally {
-    await cleanUp();
+    return changedPaths(git, process.env.E2E_BASE);
+  } catch (error) {
+    return fail(error.message);
   }
 }
 
-/**
- * Runs the tests of a project and returns the results per file. If vitest fails without a failed file, the list has an
- * additional entry for that. The tests create everything in `directory`, so that it can be found and removed. Its path
- * is short, because sockets need that.
- */
-async function vitest(project, directory) {
-  const report = `${directory}.json`;
-  const options = ['--project', project, '--reporter=default', '--reporter=json', `--outputFile.json=${report}`];
-  if (isShort && project === 'e2e') options.push('--tags-filter=!long');
-  if (!IS_LINUX) options.push(...FOR_LINUX.map((folder) => `--exclude=${folder}/**`));
-  const { status } = await runChild(
-    NODE,
-    [`${root}node_modules/vitest/vitest.mjs`, 'run', '--passWithNoTests', ...options, ...given],
-    {
-      cwd: root,
-      stdio: ['ignore', 'inherit', 'inherit'],
-      env: { ...process.env, SWARMKIT_BUILT: '1', SWARMKIT_E2E_DIR: directory, TMPDIR: directory },
-    },
-  );
-  const files = existsSync(report) ? JSON.parse(readFileSync(report, 'utf8')).testResults : [];
-  const isExplained = status === 0 || files.some((file) => file.status === 'failed');
-  return isExplained
-    ? files
-    : [...files, { name: `vitest itself, ${project} (see above)`, status: 'failed', assertionResults: [] }];
+function adaptToMachine({ runs, notes = [], seeds = process.env.SIM_SEEDS, ...rest }) {
+  const adapted = { isStrict: process.env.CI === 'true', ...rest, runs, notes: [...notes], env: { SIM_SEEDS: seeds } };
+  if (runs.unit === undefined) return adapted;
+  if (seeds !== undefined) adapted.notes.push(`simulators run with SIM_SEEDS=${seeds} instead of their default seeds`);
+  if (IS_LINUX) return adapted;
+  adapted.notes.push(`not run, since they need Linux: end-to-end tests, and those in ${FOR_LINUX.join(', ')}`);
+  return { ...adapted, runs: { unit: [...runs.unit, ...FOR_LINUX.map((folder) => `--exclude=${folder}/**`)] } };
 }
 
-/** Prints the slowest files, and the totals as the last line. In CI, an end-to-end test that cannot run is a failure. */
-function summarize(files) {
-  const slowest = files.filter(({ endTime }) => endTime > 0).sort((a, b) => secondsOf(b) - secondsOf(a));
-  process.stdout.write('\nslowest files, in seconds:\n');
-  for (const file of slowest.slice(0, SLOWEST_SHOWN)) {
-    process.stdout.write(`${secondsOf(file).toFixed(1).padStart(7)}  ${file.name.replace(root, '')}\n`);
+async function run({ runs, env, ...options }) {
+  await installFor(Object.keys(runs), options.isShort);
+  const [results, notes] = [[], [...options.notes]];
+  // In parallel, projects compete for processor caches and take 50% more processor time.
+  for (const [project, args] of Object.entries(runs)) {
+    const startMs = Date.now();
+    const own = await runVitest(project, args, env);
+    recordDurations(own);
+    results.push(...own);
+    notes.push(`${project} tests took ${((Date.now() - startMs) / 60_000).toFixed(1)} minutes`);
   }
-  const broken = files.filter((file) => file.status === 'failed' && testsThat(['failed'], [file]).length === 0);
-  for (const file of broken) process.stdout.write(`failed to run: ${file.name}\n`);
-  for (const { fullName } of testsThat(['failed'], files)) process.stdout.write(`failed: ${fullName}\n`);
-  const notRun = process.env.CI === 'true' ? testsThat(SKIPPED, files.filter(isEndToEnd)) : [];
-  const long = isShort ? testsThat(SKIPPED, files).filter(({ tags }) => tags.includes('long')) : [];
-  if (long.length > 0) process.stdout.write(`skipped: ${long.length} slow variants, which npm run test:all runs too\n`);
-  const otherKernel = notRun.filter(({ title }) => FOR_ONE_KERNEL.test(title));
-  for (const { fullName } of otherKernel) process.stdout.write(`skipped on this kernel: ${fullName}\n`);
-  const skippedInCi = notRun.filter((test) => !otherKernel.includes(test) && !long.includes(test));
-  for (const { fullName } of skippedInCi) process.stdout.write(`skipped, which CI does not allow: ${fullName}\n`);
-  const passed = testsThat(['passed'], files).length;
-  const failed = testsThat(['failed'], files).length + broken.length + skippedInCi.length;
-  const skipped = testsThat(SKIPPED, files).length - skippedInCi.length;
-  process.stdout.write(`\n${passed} passed, ${failed} failed, ${skipped} skipped\n`);
-  return failed > 0 || passed === 0 ? 1 : 0;
-}
-
-function secondsOf({ startTime, endTime }) {
-  return (endTime - startTime) / 1000;
-}
-
-function testsThat(statuses, files) {
-  return files.flatMap((file) => file.assertionResults.filter(({ status }) => statuses.includes(status)));
-}
-
-function isEndToEnd(file) {
-  return file.name.startsWith(`${root}test/`);
-}
-
-/** Removes what interrupted tests leave behind: engines, mounts, namespaces and control groups. */
-async function removeRemains(directory) {
-  rmSync(`${directory}.json`, { force: true });
-  if (!existsSync(directory)) return;
-  if (process.features.typescript) (await import('../test/support/scratch.ts')).sweep(directory);
-  rmSync(directory, { recursive: true, force: true });
+  const { text, hasPassed } = summarize(results, { ...options, notes });
+  process.stdout.write(`\n${text}\n`);
+  return hasPassed;
 }

@@ -1,6 +1,6 @@
 /**
- * The options of a test or group that `npm test` leaves to `npm run test:all`. Use them for a slow test that varies one
- * which stays, and on which no later test of its file builds.
+ * The options of a slow test or group on which no later test of its file builds. A plain `npm test` skips it. It runs
+ * in `npm run test:all`, when its file is named, and when CI chooses its file.
  */
 export const IN_FULL_RUN = { tags: ['long'] };
 

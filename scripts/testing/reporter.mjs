@@ -1,0 +1,30 @@
+import { appendFileSync } from 'node:fs';
+
+/**
+ * A reporter for vitest that writes one line of JSON as soon as a file has ended, so that an interrupted run keeps its
+ * results. TEST_REPORT names the file for this run, and TEST_JOURNAL one that collects several runs.
+ */
+export default class Reporter {
+  onTestModuleEnd(module) {
+    const tests = [...module.children.allTests()].map((test) => ({
+      name: test.fullName,
+      state: test.result().state,
+      isLong: test.tags.includes('long'),
+    }));
+    const seconds = module.diagnostic().duration / 1000;
+    write({ file: module.relativeModuleId, state: module.state(), seconds, tests });
+  }
+
+  onTestRunEnd(_modules, unhandledErrors) {
+    if (unhandledErrors.length > 0) write(FAILED_RUN);
+  }
+}
+
+/** The result for an error that belongs to no file. */
+export const FAILED_RUN = { file: 'vitest itself (see above)', state: 'failed', seconds: 0, tests: [] };
+
+function write(result) {
+  for (const path of [process.env.TEST_REPORT, process.env.TEST_JOURNAL]) {
+    if (path !== undefined) appendFileSync(path, `\n${JSON.stringify(result)}`);
+  }
+}
