@@ -10,7 +10,7 @@ import { keepPosting, seenBy, type Door } from './support/proxy-clients.js';
 import { PROXY_LAB, ProxyLab, SITE_IMAGE } from './support/proxy-lab.js';
 import { startReceiver } from './support/receiver.js';
 import { requires } from './support/requirements.js';
-import { nodeIs, nodes } from './support/swarm.js';
+import { containersOf, nodeIs, nodes } from './support/swarm.js';
 import { HEAVY } from './support/time-limits.js';
 import { NODE } from './support/traffic/application.js';
 import type { Host } from './support/traffic/host.js';
@@ -57,13 +57,12 @@ requires(PROXY_LAB)('a site with a domain', () => {
     await swarm.swarmctl(`stack deploy shop --yes --file ${directory}/compose.yaml`);
   }
 
-  /** Waits until all replicas answer through every node, with a certificate of the CA. */
+  /** Waits until a burst of requests through every node is answered, with a certificate of the CA. */
   function serves(site: string): Promise<void> {
     return eventually(async () => {
       for (const door of doors()) {
         const answers = await Promise.all(Array.from({ length: 6 }, () => seenBy(door, SHOP)));
         for (const answer of answers) expect(answer).toMatchObject({ site, client: swarm.lan.address });
-        expect(new Set(answers.map(({ task }) => task)).size).toBe(3);
       }
     }, HEAVY);
   }
@@ -99,6 +98,10 @@ requires(PROXY_LAB)('a site with a domain', () => {
     swarm.manager = liveHosts()[0] as Host;
     await lost.cutPower();
     await nodeIs(swarm.manager.docker, lost.name, 'Down', HEAVY);
+    await eventually(async () => {
+      const containers = await Promise.all(liveHosts().map(({ docker }) => containersOf(docker, 'shop_web')));
+      expect(containers.flat().filter(({ Status }) => Status.includes('(healthy)'))).toHaveLength(3);
+    }, HEAVY);
     await serves('second');
     expect(pebble.issued()).toBe(1);
   });

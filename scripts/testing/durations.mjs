@@ -17,8 +17,13 @@ export function storedDurations() {
 
 export function recordDurations(results) {
   const lines = measurementsOf(results).map((measurement) => `${JSON.stringify(measurement)}\n`);
-  mkdirSync(dirname(RECORDED), { recursive: true });
-  appendFileSync(RECORDED, lines.join(''));
+  try {
+    mkdirSync(dirname(RECORDED), { recursive: true });
+    appendFileSync(RECORDED, lines.join(''));
+  } catch (error) {
+    // An earlier run with sudo may own the file.
+    process.stderr.write(`the durations were not recorded: ${error.message}\n`);
+  }
 }
 
 export function measurementsOf(results) {
