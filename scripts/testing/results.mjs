@@ -2,8 +2,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 
 const SLOWEST_SHOWN = 10;
-/** Even CI skips some of these tests, because no machine has both kernels. */
-const FOR_ONE_KERNEL = / on a kernel with(out)? ESP$/;
+/** Even CI may skip these tests: no machine has both kernels, and a clone lacks the Raft dialogues of others. */
+const OPTIONAL = / on a kernel with(out)? ESP$|are no part of this repository/;
 
 /** Reads lines of JSON, except those that a crash has cut off. */
 export function readLines(path) {
@@ -18,7 +18,7 @@ export function readLines(path) {
 }
 
 export function hasPassedCompletely({ state, tests }) {
-  return state === 'passed' && tests.every((test) => test.state === 'passed' || FOR_ONE_KERNEL.test(test.name));
+  return state === 'passed' && tests.every((test) => test.state === 'passed' || OPTIONAL.test(test.name));
 }
 
 /**
@@ -51,7 +51,7 @@ export function summarize(results, options) {
     ...perFile('long', 'as slow, but part of npm run test:all'),
     ...perFile('skipped', 'by a filter, or because this machine lacks something'),
     ...perFile('aborted', 'in a file that has failed'),
-    ...each('skipped on this kernel'),
+    ...each('skipped on this machine'),
     ...broken.map(({ file }) => `failed to run: ${file}`),
     ...failures,
     '',
@@ -73,6 +73,6 @@ function outcomeOf({ name, state, isLong }, result, { isShort, isStrict }) {
   if (state === 'passed' || state === 'failed') return state;
   if (isShort && isLong) return 'long';
   if (result.state === 'failed') return 'aborted';
-  if (FOR_ONE_KERNEL.test(name)) return 'skipped on this kernel';
+  if (OPTIONAL.test(name)) return 'skipped on this machine';
   return isStrict && result.file.startsWith('test/') ? 'skipped, which CI does not allow' : 'skipped';
 }

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 
 import { Shells } from './shells.js';
 
-const newShells = (timeoutMs = 60_000): Shells => new Shells({ env: { PATH: process.env['PATH'] }, timeoutMs });
+const newShells = (timeoutMs = 60_000): Shells => new Shells({ env: { PATH: '/usr/bin:/bin' }, timeoutMs });
 const PARENT = ['sh', '-c', 'echo $PPID'];
 
 describe('Shells', () => {
