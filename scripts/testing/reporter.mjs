@@ -5,6 +5,12 @@ import { appendFileSync } from 'node:fs';
  * results. TEST_REPORT names the file for this run, and TEST_JOURNAL one that collects several runs.
  */
 export default class Reporter {
+  #vitest;
+
+  onInit(vitest) {
+    this.#vitest = vitest;
+  }
+
   onTestModuleEnd(module) {
     const tests = [...module.children.allTests()].map((test) => ({
       name: test.fullName,
@@ -13,6 +19,8 @@ export default class Reporter {
     }));
     const seconds = module.diagnostic().duration / 1000;
     write({ file: module.relativeModuleId, state: module.state(), seconds, tests });
+    // An interruption must not hide these errors from the run that resumes.
+    if (this.#vitest.state.getUnhandledErrors().length > 0) write(FAILED_RUN, [process.env.TEST_JOURNAL]);
   }
 
   onTestRunEnd(_modules, unhandledErrors) {
@@ -23,8 +31,8 @@ export default class Reporter {
 /** The result for an error that belongs to no file. */
 export const FAILED_RUN = { file: 'vitest itself (see above)', state: 'failed', seconds: 0, tests: [] };
 
-function write(result) {
-  for (const path of [process.env.TEST_REPORT, process.env.TEST_JOURNAL]) {
+function write(result, paths = [process.env.TEST_REPORT, process.env.TEST_JOURNAL]) {
+  for (const path of paths) {
     if (path !== undefined) appendFileSync(path, `\n${JSON.stringify(result)}`);
   }
 }
