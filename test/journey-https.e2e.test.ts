@@ -85,7 +85,7 @@ requires(PROXY_LAB)('a site with a domain', () => {
 
   step('loses no request during an update', async () => {
     const stop = keepPosting(doors(), SHOP);
-    await deploy('second').finally(stop);
+    await deploy('second').finally(() => void stop());
     const posts = await stop();
     expect(posts.filter(({ error }) => error !== undefined)).toEqual([]);
     expect(new Set(posts.map(({ address }) => address)).size).toBe(3);
