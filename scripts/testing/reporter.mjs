@@ -1,0 +1,38 @@
+import { appendFileSync } from 'node:fs';
+
+/**
+ * A reporter for vitest that writes one line of JSON as soon as a file has ended, so that an interrupted run keeps its
+ * results. TEST_REPORT names the file for this run, and TEST_JOURNAL one that collects several runs.
+ */
+export default class Reporter {
+  #vitest;
+
+  onInit(vitest) {
+    this.#vitest = vitest;
+  }
+
+  onTestModuleEnd(module) {
+    const tests = [...module.children.allTests()].map((test) => ({
+      name: test.fullName,
+      state: test.result().state,
+      isLong: test.tags.includes('long'),
+    }));
+    const seconds = module.diagnostic().duration / 1000;
+    write({ file: module.relativeModuleId, state: module.state(), seconds, tests });
+    // An interruption must not hide these errors from the run that resumes.
+    if (this.#vitest.state.getUnhandledErrors().length > 0) write(FAILED_RUN, [process.env.TEST_JOURNAL]);
+  }
+
+  onTestRunEnd(_modules, unhandledErrors) {
+    if (unhandledErrors.length > 0) write(FAILED_RUN);
+  }
+}
+
+/** The result for an error that belongs to no file. */
+export const FAILED_RUN = { file: 'vitest itself (see above)', state: 'failed', seconds: 0, tests: [] };
+
+function write(result, paths = [process.env.TEST_REPORT, process.env.TEST_JOURNAL]) {
+  for (const path of paths) {
+    if (path !== undefined) appendFileSync(path, `\n${JSON.stringify(result)}`);
+  }
+}
