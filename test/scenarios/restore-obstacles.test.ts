@@ -46,6 +46,31 @@ it.each(Object.entries(OBSTACLES))('a restore keeps its download and waits: %s',
   expect([(await command.end()).code, swarm.found('shop_pg')]).toEqual([0, filesOf('ab')]);
 });
 
+it('a restore keeps its download while the node is down', async () => {
+  const { swarm, command, clear } = await hindered(stopEngine);
+  await swarm.lose(swarm.home);
+  expect(command.terminal.err).toContain('waiting: node w2 is down');
+  swarm.fill = { runMs: 100, exitCode: 1 };
+  clear();
+  swarm.cluster.start(swarm.home);
+  expect([(await command.end()).code, swarm.found('shop_pg')]).toEqual([0, filesOf('ab')]);
+});
+
+it.each(['comes back', 'is removed'])(
+  'a download that its node has interrupted waits until the node %s',
+  async (end) => {
+    const swarm = await RestoreSwarm.start();
+    const command = swarm.begin('data restore shop_pg --yes --node w3');
+    await swarm.until('the download', () => swarm.extras().length > 0);
+    await swarm.lose(swarm.spare);
+    expect(command.terminal.err).toContain('waiting: node w3 is down');
+    if (end === 'comes back') swarm.cluster.start(swarm.spare);
+    else await swarm.succeed('node rm w3 --force');
+    const { out, err } = await command.end();
+    expect(out + err).toContain(end === 'comes back' ? 'is restored on w3' : 'w3 is removed; no volume was changed');
+  },
+);
+
 it('a waiting restore drops its download when it is cancelled', async () => {
   const { swarm, command } = await hindered(OBSTACLES['container mine uses volume shop_pg']);
   await swarm.succeed('data restore shop_pg --cancel');

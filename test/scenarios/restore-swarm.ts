@@ -15,6 +15,7 @@ import { Code, NEVER, SwarmError } from '../../src/base/index.js';
 import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
 import { restores } from '../../src/features/backups/manager/restore-records.js';
 import { lineageOf } from '../../src/features/backups/model/index.js';
+import { scratchIn } from '../../src/features/backups/model/pipe.js';
 import { DATA_LABEL, dataRecord, localVolumesOf } from '../../src/features/data/model/index.js';
 import type { RpcChannel } from '../../src/rpc/index.js';
 import { SimCluster } from '../../src/sim/cluster.js';
@@ -60,6 +61,8 @@ export class RestoreSwarm {
   isLeaderOlder = false;
   /** What each volume of a service held when its task started. */
   readonly starts: { readonly volume: string; readonly node: string; readonly files: readonly string[] }[] = [];
+  /** For each load: by target, the source of each mount of its server, and then the files that it had at the start. */
+  readonly loads: Record<string, readonly string[]>[] = [];
 
   static async start(managers = 1, services = SHOP): Promise<RestoreSwarm> {
     const swarm = new RestoreSwarm();
@@ -194,6 +197,10 @@ export class RestoreSwarm {
       const seen = (volume: string) => ({ volume, node: machine().name, files: this.files(volume, machine()) });
       return { shutdownMs: 1_000, onStart: () => this.starts.push(...localVolumesOf(task).map(seen)) };
     }
+    const stored = this.cluster.leader && this.cluster.view((tx) => tx.get('task', task.id));
+    const mounts = containerOfSpec(scratchIn(stored?.spec))?.mounts;
+    const seen = mounts?.map(({ source, target }) => [target, [source, ...this.files(source, machine())]] as const);
+    if (seen !== undefined) this.loads.push(Object.fromEntries(seen));
     const files = () => machine().executor.localVolumes.volumes.get(localVolumesOf(task)[0] ?? '')?.files ?? [];
     return { ...this.fill, onExit: (code) => void (code === 0 && files().splice(0, Infinity, ...filesOf(id))) };
   }

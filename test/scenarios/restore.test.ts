@@ -347,6 +347,7 @@ describe('a restore that is disturbed', () => {
       const command = swarm.begin(`${RESTORE} --node w3`);
       await swarm.until('that state', () => swarm.restore?.state === state && swarm.extras().length > 0);
       await swarm.lose(swarm.spare);
+      if (state === Restore_State.FILLING) await swarm.succeed('data restore shop_pg --cancel');
       expect(await command.end()).toMatchObject(failed('no volume was changed'));
       swarm.cluster.start(swarm.spare);
       await swarm.cluster.step(30_000);

@@ -27,7 +27,10 @@ export async function awaitRestore(
     const { restore, serviceIds } = await patiently(connection, () => restores.getRestore({ id }, call));
     if (restore === undefined) throw new SwarmError(Code.INTERNAL, 'the manager has not returned the restore');
     const hasEnded = restore.state === Restore_State.DONE || restore.state === Restore_State.FAILED;
-    if (hasEnded && (restore.obstacle !== '' || restore.volumes.every(({ hasScratch }) => !hasScratch))) {
+    if (
+      hasEnded &&
+      (restore.obstacle !== '' || [...restore.settings, ...restore.volumes].every(({ hasScratch }) => !hasScratch))
+    ) {
       await patiently(connection, () => restores.closeRestore({ id }, call));
       return { restore, serviceIds };
     }

@@ -21,6 +21,7 @@ import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
 import { placeApart, placeReplacements, placeReturns, volumesOfStack, type Planning } from './restore-places.js';
 import { checkAlone, placeOf } from './restore-records.js';
 import { refillOf } from './restore-refill.js';
+import { planSettings } from './restore-settings.js';
 import { fillTask, sourceInStack, sourceOf, targetOf } from './restore-sources.js';
 
 /** The jobs of all volumes are created in one transaction. */
@@ -68,7 +69,9 @@ export class RestorePlanner {
       request,
       volumes: volumes.filter((one) => this.#changes(one)),
     });
-    return { restore, notes: this.#plan.notes };
+    const snapshotsIn = this.#snapshotsIn.bind(this);
+    const settings = await planSettings({ ...restore, request, snapshotsIn }, deps, this.signal);
+    return { restore: { ...restore, settings }, notes: this.#plan.notes };
   }
 
   /** Without a snapshot, only a volume that is lost gets other files. */

@@ -50,6 +50,15 @@ export function placeOf({ place }: RestoredVolume): Replacement {
   return place ?? create(ReplacementSchema);
 }
 
+/** All that the restore fills, in the order in which it does. */
+export function filledBy({ settings, volumes }: Restore): readonly RestoredVolume[] {
+  return [...settings, ...volumes];
+}
+
+export function settingsFor({ settings }: Restore, one: RestoredVolume): readonly RestoredVolume[] {
+  return one.neededBy === '' ? settings.filter(({ neededBy }) => neededBy === placeOf(one).volume) : [];
+}
+
 /** Refuses a plan that would write to a volume to which a restore under way writes. */
 export function checkAlone(tx: ReadTransaction, plan: Restore): void {
   const taken = restores(tx).filter(isUnderWay).flatMap(writtenBy);

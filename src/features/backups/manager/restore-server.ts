@@ -19,20 +19,17 @@ import { bindService, type BoundService } from '../../../rpc/index.js';
 import type { ReadTransaction, WriteTransaction } from '../../../store/index.js';
 import { CRON_LABEL } from '../../automation/model/index.js';
 import { isNodeLost, servicesTiedTo } from '../../data/manager/index.js';
-import { allTests, lineageOf, noSnapshots, serviceNameFor, snapshotsOf } from '../model/index.js';
+import { allTests, lineageOf, noSnapshots, snapshotsOf } from '../model/index.js';
 import { BackupTester, type TesterDeps } from './backup-tester.js';
 import { ContentSearch } from './content-search.js';
 import { exportDump } from './export-dump.js';
-import { createJob } from './leader-job.js';
+import { withFirstJobs } from './restore-fills.js';
 import { listSnapshots } from './restore-jobs.js';
 import { checkUnknown } from './restore-places.js';
 import { RestorePlanner } from './restore-plan.js';
 import { checkAlone, isUnderWay, modeOf, placeOf, putRestore, restoreOf, restores } from './restore-records.js';
-import { fillTask, sourceOf } from './restore-sources.js';
+import { sourceOf } from './restore-sources.js';
 import { Restorer } from './restorer.js';
-
-/** Leaves room for the rest in the 63 characters of a job's name. */
-const NAME_PART_MAX = 44;
 
 /** The Restores service, and the component that carries restores through. */
 export class RestoreServer implements Component {
@@ -126,19 +123,12 @@ export class RestoreServer implements Component {
     if (restoreOf(tx, plan.id) !== undefined) return;
     checkAlone(tx, plan);
     if (request.mode === RestoreMode.COPY) checkUnknown(tx, request.copy);
-    const volumes = plan.volumes.map((one) => {
-      if (one.snapshot === undefined) return one;
-      const { volume, nodeId } = placeOf(one);
-      const name = serviceNameFor(volume.slice(0, NAME_PART_MAX), 'restore');
-      const task = fillTask(tx, request, one, this.#deps.judgeEntry);
-      return { ...one, jobId: createJob(tx, { name, task, nodeId }, this.#deps) };
-    });
     // What they say about these volumes is outdated from now on.
     for (const other of request.isAutomatic ? [] : restores(tx)) {
       const isOutdated = !isUnderWay(other) && concerns({ volumes: volumesOf(plan), stack: '' }, other);
       if (isOutdated) putRestore(tx, this.#deps.random, { ...other, isReported: true });
     }
-    putRestore(tx, this.#deps.random, { ...plan, volumes, state: Restore_State.FILLING });
+    putRestore(tx, this.#deps.random, { ...withFirstJobs(tx, plan, this.#deps), state: Restore_State.FILLING });
   }
 }
 

@@ -9,8 +9,9 @@ import {
   type Service,
   type TaskSpec,
 } from '../../../api/index.js';
+import { isSwarmError } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { serverOf } from '../model/database-server.js';
+import { serverOf, type DatabaseServer } from '../model/database-server.js';
 import { entryOf, type JudgeEntry } from '../model/job-author.js';
 import {
   backedUpBy,
@@ -23,7 +24,8 @@ import {
   type RunSettings,
   type Snapshot,
 } from '../model/index.js';
-import { resticTask } from '../model/restic-task.js';
+import { scratchIn } from '../model/pipe.js';
+import { resticTask, type Entry } from '../model/restic-task.js';
 import { fingerprintOf, fits, type RestoreTarget } from '../model/restore-method.js';
 import { placeOf } from './restore-records.js';
 
@@ -68,11 +70,12 @@ export function fillTask(
   request: RestoreRequest,
   one: RestoredVolume,
   judge: JudgeEntry,
+  settingsCopies: readonly RestoredVolume[] = [],
 ): TaskSpec {
   const { volume, incoming } = placeOf(one);
   const { repository, settings, job } = sourceOf(tx, volume, request.repository);
-  // People still ask by the first name for a volume that a file has renamed.
-  const served = request.mode === RestoreMode.REPLACE ? volume : (settings?.volume ?? volume);
+  const { server, ...entry } = entryFor(tx, request, one, judge);
+  const copies = new Map(settingsCopies.map(placeOf).map((copy) => [copy.volume, copy.incoming]));
   return resticTask(
     { task: repository },
     {
@@ -80,11 +83,12 @@ export function fillTask(
       isAutomatic: request.isAutomatic,
       snapshot: one.snapshot as Snapshot,
       mount: create(MountSchema, { type: Mount_Type.VOLUME, source: incoming }),
-      ...entryOf(tx, served, job, judge),
+      ...entry,
+      server: server && { ...server, copies, isTest: request.mode === RestoreMode.TEST },
       load: settings?.load,
       startsServer:
         request.mode === RestoreMode.TEST &&
-        fits(one.snapshot as Snapshot, targetOf(tx, served, job, placeOf(one).nodeId).fingerprint),
+        fits(one.snapshot as Snapshot, targetOf(tx, server?.volume ?? volume, job, placeOf(one).nodeId).fingerprint),
     },
   );
 }
@@ -94,6 +98,29 @@ export function targetOf(tx: ReadTransaction, volume: string, job: Service | und
   const server = serverOf(tx, volume, stackOf(job?.spec));
   const fingerprint = server && fingerprintOf(server, server.service.spec?.task, tx.get('node', nodeId));
   return { hasServer: server !== undefined, isDatabase: server?.program !== undefined, fingerprint: fingerprint ?? '' };
+}
+
+/** The service whose program the volume's job starts. Undefined if the job only writes files, or cannot run. */
+export function startedServer(
+  tx: ReadTransaction,
+  request: RestoreRequest,
+  one: RestoredVolume,
+  judge: JudgeEntry,
+): DatabaseServer | undefined {
+  try {
+    return one.snapshot && scratchIn(fillTask(tx, request, one, judge)) && entryFor(tx, request, one, judge).server;
+  } catch (error) {
+    if (isSwarmError(error)) return undefined;
+    throw error;
+  }
+}
+
+function entryFor(tx: ReadTransaction, request: RestoreRequest, one: RestoredVolume, judge: JudgeEntry): Entry {
+  if (one.neededBy !== '') return {};
+  const { volume } = placeOf(one);
+  const { settings, job } = sourceOf(tx, volume, request.repository);
+  // People still ask by the first name for a volume that a file has renamed.
+  return entryOf(tx, request.mode === RestoreMode.REPLACE ? volume : (settings?.volume ?? volume), job, judge);
 }
 
 function backupJobs(tx: ReadTransaction): readonly Service[] {

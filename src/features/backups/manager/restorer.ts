@@ -9,13 +9,22 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { errorText, listOf, LinkedController, refusal, sleep, type Component } from '../../../base/index.js';
-import { runReconciler, type ReadTransaction, type Reconciler, type WriteTransaction } from '../../../store/index.js';
+import {
+  by,
+  runReconciler,
+  type ReadTransaction,
+  type Reconciler,
+  type WriteTransaction,
+} from '../../../store/index.js';
 import { finalRefusal, isFinalRefusal, isNodeLost, type Arrival } from '../../data/manager/index.js';
 import { isScratchName, nodeTrouble } from '../../data/model/index.js';
+import { BACKUP_FAILURES, backupFailureOf } from '../model/backup-failures.js';
 import { halfFilled, mayHaveWritten } from '../model/reading-jobs.js';
 import { endedTask, removeJob } from './leader-job.js';
+import { PENDING_JOB, startFill } from './restore-fills.js';
 import { explain, notesOf, type RestoreDeps } from './restore-jobs.js';
 import {
+  filledBy,
   isUnderWay,
   modeOf,
   placeOf,
@@ -24,7 +33,9 @@ import {
   RESTORE_KIND,
   restoreOf,
   restores,
+  settingsFor,
 } from './restore-records.js';
+import { missingSettings } from './restore-settings.js';
 
 /** Time between two looks at a restore: while it works, after an obstacle, and when it has ended. */
 const LOOK_MS = { working: 200, hindered: 2_000, ended: 5_000 };
@@ -34,6 +45,8 @@ const KEPT_MS = { unreported: 60 * 60_000, reported: 30_000 };
 
 /** Time for a node to remove the container of a job. Until then, it is no obstacle that its volume cannot be removed. */
 const JOB_GONE_MS = 30_000;
+
+const SERVER_FAILURES = [BACKUP_FAILURES.notLoaded, BACKUP_FAILURES.notStarted];
 
 /** Carries each stored restore through. Every step follows from the record, so a new leader goes on from any point. */
 export class Restorer implements Component {
@@ -76,7 +89,7 @@ export class Restorer implements Component {
         await this.#change(id, () => ({ obstacle })).catch(() => undefined);
       }
       if (obstacle === '' && store.view((tx) => restoreOf(tx, id))?.state !== restore.state) continue;
-      const hasWork = isUnderWay(restore) || restore.volumes.some(({ hasScratch }) => hasScratch);
+      const hasWork = isUnderWay(restore) || filledBy(restore).some(({ hasScratch }) => hasScratch);
       const pace = hasWork ? (obstacle === '' ? 'working' : 'hindered') : 'ended';
       await sleep(clock, LOOK_MS[pace], signal).catch(() => undefined);
     }
@@ -87,43 +100,81 @@ export class Restorer implements Component {
     if (!isUnderWay(restore)) return this.#cleanUp(restore, signal);
     if (restore.isCancelled) return this.#fail(restore, 'the restore was cancelled');
     if (restore.state === Restore_State.SWITCHING) return this.#switch(restore, signal);
-    if (restore.volumes.some(({ jobId }) => jobId !== '')) return this.#fill(restore, signal);
-    const troubles = this.deps.store.view((tx) =>
-      restore.volumes.map((one) => nodeTrouble(tx.get('node', placeOf(one).nodeId))),
-    );
-    if (troubles.includes('not connected')) return;
     try {
-      await this.#useFilled(restore, signal);
+      await this.#awaitNodes(restore);
+      const isFilled = restore.volumes.every(({ jobId }) => jobId === '');
+      await (isFilled ? this.#useFilled(restore, signal) : this.#fill(restore, signal));
     } catch (error) {
       if (signal.aborted || !isFinalRefusal(error)) throw error;
       await this.#fail(restore, error.message);
     }
   }
 
+  /** A node that is down keeps the volumes that it has filled. Its unfinished jobs start again when it is back. */
+  async #awaitNodes(restore: Restore): Promise<void> {
+    if (modeOf(restore) !== RestoreMode.REPLACE) return;
+    const down = filledBy(restore).filter((one) => this.#troubleOf(one) === 'down');
+    for (const one of down.filter(({ jobId }) => jobId !== '' && jobId !== PENDING_JOB)) {
+      if (this.deps.store.view((tx) => tx.find('task', by.service(one.jobId))).some(isComplete)) continue;
+      await this.#change(restore.id, (present, tx) => {
+        removeJob(tx, one.jobId);
+        return changed(present, one, { jobId: PENDING_JOB });
+      });
+    }
+    if (down[0] !== undefined) throw refusal(`node ${down[0].nodeName} is down`);
+  }
+
   async #fill(restore: Restore, signal: AbortSignal): Promise<void> {
     const { store, clock } = this.deps;
-    for (const one of restore.volumes.filter(({ jobId }) => jobId !== '')) {
+    for (const one of filledBy(restore).filter(({ jobId }) => jobId !== '')) {
+      if (one.jobId === PENDING_JOB) {
+        if (settingsFor(restore, one).every(({ jobId }) => jobId === '')) await this.#start(restore, one, signal);
+        continue;
+      }
       const { volume, nodeId, incoming } = placeOf(one);
-      const name = modeOf(restore) === RestoreMode.COPY ? incoming : volume;
+      const name = modeOf(restore) === RestoreMode.COPY && one.neededBy === '' ? incoming : volume;
       const task = store.view((tx) => endedTask(tx, one.jobId, nodeId, clock.nowMs()));
       if (task === undefined) continue;
       if (task === 'removed') return this.#fail(restore, `cannot restore ${name}: its job was removed`);
       if (!isComplete(task)) {
         const { reason, lines } = await explain(task, this.deps, signal);
-        return this.#fail(restore, `cannot restore ${name}: ${reason}`, { lines, task });
+        const isOfServer = SERVER_FAILURES.some((failure) => failure === backupFailureOf(task));
+        const missing = isOfServer ? store.view((tx) => missingSettings(tx, restore, one, this.deps)) : '';
+        return this.#fail(restore, `cannot restore ${name}: ${reason}${missing}`, { lines, task });
       }
       const notes = await notesOf(task, this.deps, signal);
       await this.#change(restore.id, (present, tx) => {
         removeJob(tx, one.jobId);
-        return { volumes: changed(present, one, { jobId: '', notes: [...notes, ...one.notes] }) };
+        return changed(present, one, { jobId: '', notes: [...notes, ...one.notes] });
       });
     }
+  }
+
+  async #start(restore: Restore, one: RestoredVolume, signal: AbortSignal): Promise<void> {
+    const { volume, nodeId, incoming } = placeOf(one);
+    if (this.#troubleOf(one) === 'removed') throw finalRefusal(`node ${one.nodeName} is removed`);
+    if (modeOf(restore) === RestoreMode.REPLACE) {
+      // An interrupted job may have written to it.
+      await this.deps.replacer.on(nodeId, incoming, signal).ask({ case: 'discard', value: true });
+    }
+    await this.#change(restore.id, (present, tx) => {
+      try {
+        return changed(present, one, { jobId: startFill(tx, present, one, this.deps) });
+      } catch (error) {
+        throw finalRefusal(`cannot restore ${volume}: ${errorText(error)}`);
+      }
+    });
+  }
+
+  #troubleOf(one: RestoredVolume): ReturnType<typeof nodeTrouble> {
+    return this.deps.store.view((tx) => nodeTrouble(tx.get('node', placeOf(one).nodeId)));
   }
 
   async #useFilled(restore: Restore, signal: AbortSignal): Promise<void> {
     const { store, replacer } = this.deps;
     const [mode, places] = [modeOf(restore), restore.volumes.map(placeOf)];
     if (mode === RestoreMode.TEST) return this.#change(restore.id, () => this.#ended(Restore_State.DONE));
+    if (restore.volumes.some((one) => this.#troubleOf(one) === 'not connected')) return;
     store.view((tx) => checkNodes(tx, restore));
     if (mode === RestoreMode.COPY) {
       for (const { volume, incoming, nodeId } of places) await replacer.adopt(incoming, nodeId, volume, signal);
@@ -147,7 +198,7 @@ export class Restorer implements Component {
     const places = restore.volumes.map(placeOf);
     const gone = restore.volumes.find((one) => store.view((tx) => isNodeLost(tx, placeOf(one).nodeId)));
     if (gone !== undefined) {
-      const trouble = store.view((tx) => nodeTrouble(tx.get('node', placeOf(gone).nodeId)));
+      const trouble = this.#troubleOf(gone);
       const text = `node ${gone.nodeName} is ${trouble}`;
       // Only that node can finish a swap of the files that count.
       const mustWait = trouble === 'down' && places.some(({ homeId, nodeId }) => homeId === nodeId);
@@ -166,7 +217,7 @@ export class Restorer implements Component {
 
   async #fail(restore: Restore, error: string, job?: { lines: readonly string[]; task: Task }): Promise<void> {
     await this.#change(restore.id, (present, tx) => {
-      for (const { jobId } of present.volumes) removeJob(tx, jobId);
+      for (const { jobId } of filledBy(present)) removeJob(tx, jobId);
       this.deps.replacer.release(tx, present.id, present.volumes.map(placeOf));
       const outcome = outcomeOf(present, job === undefined || mayHaveWritten(job.task));
       return { ...this.#ended(Restore_State.FAILED), error: error + outcome, errorLines: [...(job?.lines ?? [])] };
@@ -177,9 +228,9 @@ export class Restorer implements Component {
   async #cleanUp(restore: Restore, signal: AbortSignal): Promise<void> {
     const { store, clock, replacer } = this.deps;
     const ageMs = clock.nowMs() - msFromTimestamp(restore.endedAt);
-    for (const one of restore.volumes.filter(({ hasScratch }) => hasScratch)) {
+    for (const one of filledBy(restore).filter(({ hasScratch }) => hasScratch)) {
       const { nodeId, incoming } = placeOf(one);
-      const trouble = store.view((tx) => nodeTrouble(tx.get('node', nodeId)));
+      const trouble = this.#troubleOf(one);
       if (trouble === 'down') throw refusal(`node ${one.nodeName} is down`);
       try {
         if (trouble !== 'removed') await replacer.on(nodeId, incoming, signal).ask({ case: 'discard', value: true });
@@ -187,7 +238,7 @@ export class Restorer implements Component {
         if (ageMs < JOB_GONE_MS) return;
         throw error;
       }
-      await this.#change(restore.id, (present) => ({ volumes: changed(present, one, { hasScratch: false }) }));
+      await this.#change(restore.id, (present) => changed(present, one, { hasScratch: false }));
     }
     if (ageMs >= KEPT_MS[restore.isReported ? 'reported' : 'unreported']) {
       await store.update((tx) => removeRestore(tx, restore.id));
@@ -206,8 +257,10 @@ export class Restorer implements Component {
   }
 }
 
-function changed({ volumes }: Restore, which: RestoredVolume, change: Partial<RestoredVolume>): RestoredVolume[] {
-  return volumes.map((one) => (placeOf(one).volume === placeOf(which).volume ? { ...one, ...change } : one));
+function changed(restore: Restore, which: RestoredVolume, change: Partial<RestoredVolume>): Partial<Restore> {
+  const apply = (one: RestoredVolume) =>
+    placeOf(one).incoming === placeOf(which).incoming ? { ...one, ...change } : one;
+  return { volumes: restore.volumes.map(apply), settings: restore.settings.map(apply) };
 }
 
 function originOf(restore: Restore, { snapshot }: RestoredVolume): Arrival['origin'] {
@@ -224,7 +277,9 @@ function isKept(one: RestoredVolume, withAside: readonly string[]): boolean {
 function checkNodes(tx: ReadTransaction, { volumes }: Restore): void {
   for (const one of volumes) {
     const { volume, homeId, nodeId } = placeOf(one);
-    if (isNodeLost(tx, nodeId)) throw finalRefusal(`node ${one.nodeName} is ${nodeTrouble(tx.get('node', nodeId))}`);
+    const trouble = nodeTrouble(tx.get('node', nodeId));
+    if (trouble === 'down') throw refusal(`node ${one.nodeName} is down`);
+    if (trouble === 'removed') throw finalRefusal(`node ${one.nodeName} is removed`);
     if (one.isHomeLost && !isNodeLost(tx, homeId)) {
       throw finalRefusal(`${one.homeName} is back with volume ${volume}, which is newer than its backup`);
     }
@@ -236,7 +291,9 @@ function outcomeOf(restore: Restore, mayHaveFiles: boolean): string {
   const [first] = restore.volumes;
   if (modeOf(restore) === RestoreMode.TEST || first === undefined) return '';
   if (modeOf(restore) === RestoreMode.COPY) {
-    return mayHaveFiles ? `; ${halfFilled(placeOf(first).incoming, first.nodeName)}` : '';
+    return mayHaveFiles && first.jobId !== PENDING_JOB
+      ? `; ${halfFilled(placeOf(first).incoming, first.nodeName)}`
+      : '';
   }
   const swapped = restore.volumes.map(placeOf).filter((one) => one.homeId === one.nodeId && one.incoming !== '');
   if (restore.state === Restore_State.FILLING || swapped.length === 0) return '; no volume was changed';

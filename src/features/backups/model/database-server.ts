@@ -13,7 +13,6 @@ import {
   type ContainerSpec,
   type Mount,
   type SecretReference,
-  type Service,
   type TaskSpec,
 } from '../../../api/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
@@ -26,21 +25,11 @@ import {
   isDeclared,
   mountsOfVolume,
   serviceAsWriter,
-  slotOfVolume,
-  volumePattern,
 } from '../../data/model/index.js';
-import { folderVolumesOf, partsOf } from '../../data/model/sent-files.js';
+import { folderVolumesOf } from '../../data/model/sent-files.js';
 import { NETWORK_MODE_LABEL } from '../../groups/model/labels.js';
 import { DUMP_PROGRAMS, type DumpProgram } from './dump-programs.js';
-
-/** The images of databases run what lies here when their volume is empty. A dump has the results already. */
-const INIT_DIRECTORY = '/docker-entrypoint-initdb.d';
-
-/** Mounts that hold settings, although they are often not marked as read-only. */
-const SETTINGS = /^(\/usr\/local)?\/etc\/|\.(conf|cnf|ya?ml|acl|pem|crt|key|sh)$/;
-
-/** Through a socket in one of these, a load could reach the server that is in use. */
-const SOCKETS = /^(\/var)?\/(run|tmp)(\/(?!secrets)|$)|\.sock$/;
+import { INIT_DIRECTORY, scratchMounts, scratchSecrets, type ScratchOrigin } from './scratch-mounts.js';
 
 /** With one of these, the variables of MySQL or MariaDB do not tell the password of root. */
 const UNKNOWN_ROOT = /^(MYSQL|MARIADB)_(RANDOM_ROOT_PASSWORD|ROOT_PASSWORD_HASH(_FILE)?)=./;
@@ -49,10 +38,7 @@ const UNKNOWN_ROOT = /^(MYSQL|MARIADB)_(RANDOM_ROOT_PASSWORD|ROOT_PASSWORD_HASH(
 const STOP_SECONDS = 120n;
 
 /** The service in whose container a volume is dumped and loaded. */
-export interface DatabaseServer {
-  readonly service: Service;
-  /** The volume, as the service mounts it. */
-  readonly volume: string;
+export interface DatabaseServer extends ScratchOrigin {
   /** Undefined if it is no database that has one. */
   readonly program: DumpProgram | undefined;
   /** Where the database's files are within the volume, such as `/pgdata`. Empty for all of it. */
@@ -89,22 +75,15 @@ export function serverOf(tx: ReadTransaction, volume: string, stack?: string): D
  * @param loader undefined if the command in the volume's label loads the dump.
  */
 export function scratchServer(server: DatabaseServer, target: Mount, loader: DumpProgram | undefined): TaskSpec {
-  const { service, volume, program } = server;
-  const { task, annotations } = service.spec ?? {};
+  const { service, program, copies } = server;
+  const { task } = service.spec ?? {};
   const container = containerOfSpec(task);
   if (container === undefined) return create(TaskSpecSchema);
-  const isVolume = ({ source }: Mount): boolean =>
-    slotOfVolume(volumePattern(source, service.id, annotations) ?? source, volume) !== undefined;
   // The engine would give the empty volume to the owner of the image's directory, and only root could take it back.
   const needsOwner = program !== undefined && /^[1-9]/.test(container.user);
-  const mounts = container.mounts
-    .filter((mount) => !mount.target.startsWith(INIT_DIRECTORY))
-    .map((mount) => (isVolume(mount) ? moved(mount, target, needsOwner) : harmless(mount)));
-  const folders = folderVolumesOf(container);
-  const kept = folders.filter((name) => name !== volume && mounts.some(({ source }) => source === name));
-  const unsent = folders
-    .filter((name) => !kept.includes(name))
-    .flatMap((name) => [...partsOf(container, name, 'once'), ...partsOf(container, name, 'always')]);
+  const mounts = scratchMounts(server, (mount) => moved(mount, target, needsOwner));
+  const folders = folderVolumesOf(container).map((name) => copies?.get(name) ?? name);
+  const kept = folders.filter((name) => mounts.some(({ source }) => source === name));
   // As a folder, the new volume gets its subpaths, and belongs to the server's user.
   const labels = { [NETWORK_MODE_LABEL]: 'none', [FOLDERS_LABEL]: [...kept, target.source].join() };
   const value: ContainerSpec = {
@@ -114,7 +93,7 @@ export function scratchServer(server: DatabaseServer, target: Mount, loader: Dum
     command: alone(container.command),
     args: alone(container.args),
     mounts: [...mounts, create(MountSchema, { type: Mount_Type.TMPFS, target: INIT_DIRECTORY })],
-    secrets: container.secrets.filter((one) => !unsent.includes(one) && !isInitScript(one)),
+    secrets: scratchSecrets(container, server, kept).filter((one) => !isInitScript(one)),
     configs: container.configs.filter((one) => !isInitScript(one)),
     healthcheck: program === undefined ? container.healthcheck : create(HealthConfigSchema, { test: ['NONE'] }),
     stopGracePeriod: { $typeName: 'google.protobuf.Duration', seconds: STOP_SECONDS, nanos: 0 },
@@ -127,14 +106,6 @@ function moved(mount: Mount, { source, volumeOptions }: Mount, staysEmpty: boole
   const { subpath = '', nocopy = false } = mount.volumeOptions ?? {};
   const options = { ...(volumeOptions ?? create(Mount_VolumeOptionsSchema)), subpath, nocopy: nocopy || staysEmpty };
   return create(MountSchema, { type: mount.type, source, target: mount.target, volumeOptions: options });
-}
-
-/** Settings can be read. In the place of anything else, the server gets a volume that goes with its container. */
-function harmless(mount: Mount): Mount {
-  const { type, target, readonly } = mount;
-  if (type === Mount_Type.TMPFS) return mount;
-  const isKept = type !== Mount_Type.CLUSTER && (readonly || SETTINGS.test(target)) && !SOCKETS.test(target);
-  return isKept ? { ...mount, readonly: true } : create(MountSchema, { type: Mount_Type.VOLUME, target });
 }
 
 /** A member of a MongoDB replica set takes no writes without the others. The flags may stand in a shell script. */

@@ -28,7 +28,10 @@ export function serverSettings({ command = [], args = [] }: Partial<ContainerSpe
   const words = all.flatMap(flagApart);
   const after = (flag: string) => words.find((_, at) => endOf(words[at - 1]) === flag);
   const isFile = (word: Word): boolean => endOf(word).endsWith('.conf');
-  const file = words.find((word, at) => isFile(word) && endOf(words[at - 1]).endsWith('-server')) ?? words.find(isFile);
+  const file =
+    after('--config') ??
+    words.find((word, at) => isFile(word) && endOf(words[at - 1]).endsWith('-server')) ??
+    words.find(isFile);
   return Object.entries({
     port: after('--port'),
     password: after('--requirepass'),
@@ -67,7 +70,7 @@ function stepsOfPiece(piece: string): Word {
 
 /** Makes two words of `--port=1` and of `--port 1`. */
 function flagApart(word: Word): readonly Word[] {
-  const [, flag, value = ''] = /^(--requirepass|--port|--replSet)[ =](.*)/s.exec(word[0]?.[1] ?? '') ?? [];
+  const [, flag, value = ''] = /^(--requirepass|--port|--replSet|--config)[ =](.*)/s.exec(word[0]?.[1] ?? '') ?? [];
   return flag === undefined ? [word] : [[['text', flag]], [['text', value], ...word.slice(1)]];
 }
 

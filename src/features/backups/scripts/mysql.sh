@@ -2,6 +2,7 @@
 # an account whose password lies in the new volume, so that account must outlast the load.
 
 . ./parts/database.sh
+. ./parts/mysql-errors.sh
 
 client=$(command -v mariadb || command -v mysql) dumper=$(command -v mariadb-dump || command -v mysqldump)
 [ -n "$client" ] && [ -n "$dumper" ] || { echo 'the image has neither mariadb-dump nor mysqldump' >&2; exit 1; }
@@ -47,7 +48,7 @@ lock_root() {
 
 # The accounts that the variables name keep their passwords, and get their privileges from the dump.
 load() {
-  [ "$user" = root ] || { sql --binary-mode; exit; }
+  [ "$user" = root ] || { forgivingly; exit; }
   sql --execute 'SET GLOBAL log_bin_trust_function_creators = ON; SET GLOBAL event_scheduler = OFF' 2>/dev/null
   if has Priv mysql.global_priv; then
     accounts=mysql.global_priv
@@ -66,7 +67,7 @@ load() {
     cat
     echo "UPDATE $accounts a JOIN mysql.kept k ON BINARY a.User = BINARY k.User AND BINARY a.Host = BINARY k.Host SET $password;"
     echo "INSERT IGNORE INTO $accounts SELECT * FROM mysql.kept;"
-  } | sql --binary-mode || exit
+  } | forgivingly || exit
   echo "note: the accounts in the service's variables have the passwords given there, and others have those of the backup" >&2
 }
 

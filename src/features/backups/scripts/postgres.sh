@@ -1,6 +1,18 @@
 . ./parts/database.sh
 
 PGUSER=$(setting POSTGRES_USER) PGPASSWORD=$(setting POSTGRES_PASSWORD)
+is_superuser=yes own='' replicator=''
+# In Bitnami's image, only postgres is a superuser. Without its password, the image's user dumps the image's database.
+if is_bitnami; then
+  PGDATA=${POSTGRESQL_DATA_DIR:-${PGDATA:-${POSTGRESQL_VOLUME_DIR:-/bitnami/postgresql}/data}}
+  own=$(setting POSTGRESQL_USERNAME POSTGRESQL_USER POSTGRES_USER POSTGRES_USERNAME)
+  replicator=$(setting POSTGRESQL_REPLICATION_USER POSTGRES_REPLICATION_USER)
+  PGUSER=postgres PGPASSWORD=$(setting POSTGRESQL_PASSWORD POSTGRES_PASSWORD)
+  if [ "${own:-postgres}" != postgres ] && [ -n "$PGPASSWORD" ]; then
+    password=$(setting POSTGRESQL_POSTGRES_PASSWORD POSTGRES_POSTGRES_PASSWORD)
+    if [ -n "$password" ]; then PGPASSWORD=$password; else PGUSER=$own is_superuser=''; fi
+  fi
+fi
 [ -n "$PGUSER" ] || PGUSER=postgres
 export PGUSER PGPASSWORD
 unset PGHOST PGHOSTADDR PGDATABASE
@@ -8,7 +20,11 @@ started() { sed -n "$1p" "$PGDATA/postmaster.pid" 2>/dev/null; }
 [ -z "$(started 4)" ] || { PGPORT=$(started 4) PGHOST=$(started 5); export PGPORT PGHOST; }
 
 dump() {
-  pg_dumpall --no-password
+  [ -z "$is_superuser" ] || { pg_dumpall --no-password; exit; }
+  database=$(setting POSTGRESQL_DATABASE POSTGRES_DATABASE POSTGRES_DB)
+  [ "${database:-postgres}" != postgres ] || { echo 'give the service the password of postgres in POSTGRESQL_POSTGRES_PASSWORD' >&2; exit 1; }
+  echo "note: the service has no POSTGRESQL_POSTGRES_PASSWORD, so the dump has only the database $database" >&2
+  PGDATABASE=$database pg_dump --no-password --create
 }
 
 ready() {
@@ -16,7 +32,7 @@ ready() {
 }
 
 sql() {
-  LC_ALL=C PGOPTIONS="$PGOPTIONS -c lc_messages=C -c client_min_messages=error" \
+  LC_ALL=C PGOPTIONS="$PGOPTIONS ${is_superuser:+-c lc_messages=C} -c client_min_messages=error" \
     psql --no-psqlrc --no-password --dbname postgres "$@"
 }
 
@@ -25,12 +41,14 @@ strictly() { sql --quiet --set ON_ERROR_STOP=1 "$@" >/dev/null; }
 # The worker of an extension may be connected to the database that the image has made. No scheduled job may run on
 # half of the rows.
 prepare() {
-  strictly <<'END'
+  [ -z "$is_superuser" ] || strictly <<'END' || return
 SELECT 'ALTER ROLE ALL SET timescaledb.restoring = on' FROM pg_available_extensions WHERE name = 'timescaledb' \gexec
 SELECT 'ALTER SYSTEM SET cron.launch_active_jobs = off' FROM pg_settings WHERE name = 'cron.launch_active_jobs' \gexec
 SELECT pg_reload_conf();
+END
+  strictly <<'END'
 SELECT format('ALTER DATABASE %I ALLOW_CONNECTIONS false', datname),
-  format('SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = %L', datname),
+  format('SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = %L AND backend_start IS NOT NULL', datname),
   format('DROP DATABASE %I', datname)
 FROM pg_database WHERE datname NOT IN ('postgres', 'template0', 'template1') \gexec
 END
@@ -38,7 +56,7 @@ END
 
 # The service's own start takes the place of timescaledb_post_restore(), which only restarts the workers.
 finish() {
-  strictly --file - <<'END'
+  [ -z "$is_superuser" ] || strictly --file - <<'END'
 SELECT 'ALTER ROLE ALL RESET timescaledb.restoring' FROM pg_available_extensions WHERE name = 'timescaledb' \gexec
 SELECT 'ALTER SYSTEM RESET cron.launch_active_jobs' FROM pg_settings WHERE name = 'cron.launch_active_jobs' \gexec
 END
@@ -47,10 +65,15 @@ END
 # The roles stand at the top of the dump, so the rest passes through no filter.
 without_own_role() {
   while IFS= read -r line; do
-    case $line in
-      "CREATE ROLE $PGUSER;"|"CREATE ROLE \"$PGUSER\";") continue ;;
-      "ALTER ROLE $PGUSER WITH "*|"ALTER ROLE \"$PGUSER\" WITH "*) [ -z "$PGPASSWORD" ] || continue ;;
-    esac
+    for role in "$PGUSER" "$own" "$replicator"; do
+      case $line in
+        "CREATE ROLE $role;"|"CREATE ROLE \"$role\";") continue 2 ;;
+        "ALTER ROLE $role WITH "*|"ALTER ROLE \"$role\" WITH "*)
+          [ -n "$PGPASSWORD" ] || break
+          [ "$role" != "$PGUSER" ] || continue 2
+          line=$(printf %s "$line" | sed "s/ PASSWORD '[^']*'//") ;;
+      esac
+    done
     printf '%s\n' "$line"
     case $line in '\connect '*) break ;; esac
   done
@@ -94,7 +117,7 @@ load() {
     without_own_role | strictly || exit
   fi
   finish || exit
-  [ -z "$PGPASSWORD" ] || echo "note: $PGUSER has the password in the service's variables, and other roles have those of the backup" >&2
+  [ -z "$PGPASSWORD" ] || echo "note: the roles in the service's variables have the passwords given there, and others have those of the backup" >&2
 }
 
 "$action"

@@ -20,6 +20,8 @@ setting() {
   done
 }
 
+is_bitnami() { [ -n "$BITNAMI_APP_NAME" ]; }
+
 action=$1 spelled='' piece='' server_port='' server_password='' server_file='' server_set=''
 shift
 # shellcheck disable=SC2034 # No database needs all settings.
@@ -41,3 +43,9 @@ while [ $# -ge 2 ]; do
   esac
   shift 2
 done
+
+# The server with which Bitnami's images set a database up looks like the real one.
+if [ "$action" = ready ] && is_bitnami && grep -qs '/opt/bitnami/scripts/[a-z-]*/setup[.]sh' /proc/[0-9]*/cmdline; then
+  echo 'the image still sets the database up' >&2
+  exit 1
+fi

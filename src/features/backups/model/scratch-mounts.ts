@@ -1,0 +1,120 @@
+import {
+  containerOfSpec,
+  create,
+  Mount_Type,
+  MountSchema,
+  type ContainerSpec,
+  type Mount,
+  type SecretReference,
+  type Service,
+} from '../../../api/index.js';
+import {
+  COPY_LABEL,
+  slotOfVolume,
+  volumeInSlot,
+  volumePattern,
+  volumePatterns,
+  volumeStorage,
+} from '../../data/model/index.js';
+import { isPartTarget, volumeOfPart } from '../../data/model/sent-files.js';
+
+/** The images of databases run what lies here when their volume is empty. A dump has the results already. */
+export const INIT_DIRECTORY = '/docker-entrypoint-initdb.d';
+
+/** Mounts that hold settings, although they are often not marked as read-only. */
+const SETTINGS = /^(\/usr\/local)?\/etc\/|\.(conf|cnf|ya?ml|acl|pem|crt|key|sh)$/;
+
+/** These probably do too. But a server may have to write there, so it gets only copies of them. */
+const LIKELY_SETTINGS = /\/(conf|conf\.d|config|secrets|certs|ssl|tls|keys)(\/|$)|(key-?file|\.(ini|toml|json|env))$/i;
+
+/** Through a socket in one of these, a load could reach the server that is in use. */
+const SOCKETS = /^(\/var)?\/(run|tmp)(\/(?!secrets)|$)|\.sock$/;
+
+/** A service whose program is started on a restored copy of one of its volumes. */
+export interface ScratchOrigin {
+  readonly service: Service;
+  /** The volume, as the service mounts it. */
+  readonly volume: string;
+  /** The scratch volumes that take the place of settings volumes, by the names of those. */
+  readonly copies?: ReadonlyMap<string, string>;
+  /** Leaves out the bind mounts, which a new node would lack. */
+  readonly isTest?: boolean;
+}
+
+export interface SettingsVolume {
+  readonly volume: string;
+  /** Whether the server can do with the service's own volume, read-only. */
+  readonly isReadable: boolean;
+}
+
+/** The other volumes on the node that the server may need for its start. */
+export function settingsVolumes(origin: ScratchOrigin): readonly SettingsVolume[] {
+  const mounts = mountsOf(origin).filter((mount) => isSettings(mount) && isOnNode(mount));
+  return [...Map.groupBy(mounts, (mount) => volumeOf(mount, origin))].flatMap(([volume, own]) =>
+    volume === undefined || volume === origin.volume ? [] : { volume, isReadable: own.every(isReadable) },
+  );
+}
+
+/** The paths of the node that a restore gives the server, and a test does not. */
+export function boundSettings(origin: ScratchOrigin): readonly string[] {
+  return mountsOf(origin).flatMap((mount) => (mount.type === Mount_Type.BIND && isReadable(mount) ? mount.source : []));
+}
+
+/** The server can write only to the restored volume, to copies, and to volumes that go with its container. */
+export function scratchMounts(origin: ScratchOrigin, restored: (mount: Mount) => Mount): Mount[] {
+  return mountsOf(origin).flatMap((mount) => {
+    const { type, target, readonly, volumeOptions } = mount;
+    const volume = volumeOf(mount, origin);
+    if (volume === origin.volume) return restored(mount);
+    if (type === Mount_Type.TMPFS) return mount;
+    const source = origin.copies?.get(volume ?? '');
+    if (source !== undefined && isSettings(mount)) {
+      const { subpath = '', nocopy = false, labels: own = {} } = volumeOptions ?? {};
+      const labels = COPY_LABEL in own ? { [COPY_LABEL]: 'true' } : {};
+      return create(MountSchema, { type, source, target, readonly, volumeOptions: { subpath, nocopy, labels } });
+    }
+    if (!isReadable(mount)) return create(MountSchema, { type: Mount_Type.VOLUME, target });
+    return origin.isTest === true && type === Mount_Type.BIND ? [] : { ...mount, readonly: true };
+  });
+}
+
+/** The files that a deployment has sent go to the copy of their volume, and nowhere if the server lacks that volume. */
+export function scratchSecrets(
+  container: ContainerSpec,
+  { copies }: ScratchOrigin,
+  folders: readonly string[],
+): SecretReference[] {
+  return container.secrets.flatMap((secret) => {
+    const { target } = secret;
+    if (target.case !== 'file' || !isPartTarget(container, target.value.name)) return secret;
+    const volume = volumeOfPart(target.value.name) ?? '';
+    const folder = copies?.get(volume) ?? volume;
+    const name = target.value.name.replace(`/${volume}/`, `/${folder}/`);
+    return folders.includes(folder) ? { ...secret, target: { ...target, value: { ...target.value, name } } } : [];
+  });
+}
+
+function mountsOf({ service }: ScratchOrigin): readonly Mount[] {
+  return containerOfSpec(service.spec?.task)?.mounts.filter(({ target }) => !target.startsWith(INIT_DIRECTORY)) ?? [];
+}
+
+/** Its name for the replica to which the restored volume belongs. */
+function volumeOf({ source }: Mount, { service, volume }: ScratchOrigin): string | undefined {
+  const pattern = volumePattern(source, service.id, service.spec?.annotations);
+  if (slotOfVolume(pattern ?? source, volume) !== undefined) return volume;
+  const slots = volumePatterns(service).map((one) => slotOfVolume(one, volume));
+  return pattern && volumeInSlot(pattern, slots.find((slot) => typeof slot === 'bigint') ?? 1n);
+}
+
+function isOnNode({ type, volumeOptions }: Mount): boolean {
+  const { name, options } = volumeOptions?.driverConfig ?? {};
+  return type === Mount_Type.VOLUME && volumeStorage(name, options) !== 'shared';
+}
+
+function isSettings(mount: Mount): boolean {
+  return isReadable(mount) || (LIKELY_SETTINGS.test(mount.target) && !SOCKETS.test(mount.target));
+}
+
+function isReadable({ type, target, readonly }: Mount): boolean {
+  return type !== Mount_Type.CLUSTER && (readonly || SETTINGS.test(target)) && !SOCKETS.test(target);
+}
