@@ -25,6 +25,20 @@ const FULL_RUN_PROGRAMS = [
 export async function installCondaPrograms(isShort = true) {
   if (process.getuid?.() !== 0) return;
   for (const program of isShort ? PROGRAMS : [...PROGRAMS, ...FULL_RUN_PROGRAMS]) await install(program);
+  if (!isShort) await installMongosh();
+}
+
+export function installGitea() {
+  return install({ name: 'gitea', version: '1.25', tests: 'the restore of Gitea' });
+}
+
+/** Neither Debian nor conda-forge has the shell of MongoDB. Its makers publish it on npm. */
+async function installMongosh() {
+  const prefix = '/var/cache/swarmkit-ts/mongosh';
+  if (existsSync(`${prefix}/package-lock.json`) || !existsSync('/var/cache/swarmkit-ts/mongodb')) return;
+  const args = ['install', '--prefix', prefix, '--ignore-scripts', '--omit=optional', '--no-audit', '--loglevel=error'];
+  const { status } = await runChild('npm', [...args, 'mongosh@2.12.0'], { stdio: ['ignore', 'ignore', 'inherit'] });
+  if (status !== 0) process.stdout.write('cannot install mongosh: the tests of dumps cannot run\n');
 }
 
 async function install({ name, program = name, version, more = [], tests }) {

@@ -86,6 +86,13 @@ const MARIADB = {
   finish: '',
   otherwise: 'the tests of dumps of MariaDB will be skipped',
 };
+/** Only test/applications.e2e.test.ts needs them. */
+const APPLICATIONS = {
+  name: 'applications',
+  packages: 'postgresql-18-cron,postgresql-18-timescaledb,libnss-wrapper,wordpress,php-cli',
+  finish: '',
+  otherwise: 'the restores of applications will be skipped',
+};
 
 const KERNEL = '/var/cache/swarmkit-ts/kernel';
 const UNPACK_KERNEL = `
@@ -114,6 +121,10 @@ const SERVICE_POLICY = '/usr/sbin/policy-rc.d';
 export async function installSystemPackages(isShort = true) {
   await installPackages([...HOST_PACKAGES, ...END_TO_END_PACKAGES]);
   for (const folder of isShort ? UNPACKED : [...UNPACKED, MARIADB]) await unpack(folder);
+}
+
+export function installApplications() {
+  return unpack(APPLICATIONS);
 }
 
 /** The same for the kernel tests. The kernel is only unpacked, so this machine boots as before. */

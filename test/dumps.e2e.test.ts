@@ -18,7 +18,7 @@ import { SWARMCTL } from './support/swarmctl.js';
 
 const LONG = { timeout: 420_000 };
 
-const BACKED_UP = { 'com.swarmkit.backup': '@yearly' };
+const BACKED_UP = { 'com.swarmkit.backup': '@yearly', 'com.swarmkit.backup.pause': 'off' };
 
 const NEEDED = { ...MACHINES, newestClients: true, postgres: true, redis: true, restic: true, dumps: true };
 
@@ -223,6 +223,39 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       expect(await inDatabase('random', asRoot)).toMatch(/Access denied[^]*Access denied/);
     });
 
+    /** Backs up the dump of a database after `sed` has changed it, as if another server had made it. */
+    async function backUpEdited(stack: string, program: string, edit: string): Promise<void> {
+      const wrapper = `#!/bin/sh\n/$(basename $0) "$@" | sed -E '${edit}'`;
+      await inDatabase(
+        stack,
+        `path=$(command -v ${program}); [ -e /${program} ] || mv $path /; cat >$path <<'END'\n${wrapper}\nEND\nchmod +x $path`,
+      );
+      await control(`data backup ${stack}_data`);
+    }
+
+    it("loads MariaDB's rows without an index, trigger, routine or view that fails", LONG, async () => {
+      await importDatabase('mariadb:11', lab.makeDirectory(), [host.engine]);
+      const environment = { MARIADB_ROOT_PASSWORD: 'p' };
+      await deploy('spare', { image: 'mariadb:11', environment, volumes: ['data:/var/lib/mysql'] });
+      const sql = (text: string) => inDatabase('spare', `mariadb -h 127.0.0.1 -pp -N app -e '${text}'`);
+      await sql(`CREATE TABLE t (n int, words text, FULLTEXT search (words), UNIQUE one (n)) SELECT 1 n;
+        CREATE TABLE u SELECT 4711 m; CREATE VIEW v AS SELECT n + 4712 x FROM t; CREATE VIEW w AS SELECT m FROM u;
+        CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW SET NEW.n = 4712; CREATE FUNCTION f() RETURNS int RETURN 4712`);
+      await backUpEdited('spare', 'mariadb-dump', 's/ 4712/ ,/; s/KEY .search[^,]*/& WITH PARSER gone/');
+      await sql('DELETE FROM t');
+      const said = await control('data restore spare_data --method dump --yes');
+      expect(said.match(/(?<=database app: not restored: )\w+/g), said).toEqual([
+        'ALTER',
+        'TRIGGER',
+        'FUNCTION',
+        'VIEW',
+      ]);
+      expect(await sql('SELECT n, m FROM t FORCE INDEX (one), w')).toBe('1\t4711');
+
+      await backUpEdited('spare', 'mariadb-dump', 's/[(]4711[)]/(1,2)/');
+      expect(await control('data restore spare_data --method dump --yes', 1)).toContain("Column count doesn't match");
+    });
+
     it.each([
       ['plain', ['--requirepass', "it's $$1", '--repl-diskless-sync-delay', '0']],
       ['logged', ['sh', '-c', 'exec redis-server --appendonly yes --requirepass "$$WORD"']],
@@ -263,6 +296,12 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       await roundTrip('mongo', put(1));
       expect(await inDatabase('mongo', 'mongoexport --quiet -d app -c rows >/tmp/rows; wc -l </tmp/rows')).toBe('5000');
 
+      const shell = (code: string) => inDatabase('mongo', `mongosh --quiet app --eval '${code}'`);
+      await shell('db.rows.createIndex({ a: 1 }, { sparse: true }); db.rows.createIndex({ b: 1 })');
+      await backUpEdited('mongo', 'mongodump', 's/"sparse":true/"unique":true/');
+      expect(await control('data restore mongo_data --method dump --yes')).toMatch(/not restored: index .*a_1.*E11000/);
+      expect(await shell('db.rows.countDocuments({}, { hint: "b_1" })')).toBe('5000');
+
       const command = ['sh', '-c', 'exec mongod --replSet "$$SET" --bind_ip_all'];
       await deploy('mongo', { image: 'mongo:8', command, environment: { SET: 'rs0' }, volumes: ['data:/data/db'] });
       expect(await control('data restore mongo_data --test')).toMatch(/replica set rs0.*rs\.initiate/);
@@ -297,6 +336,28 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       const { stdout, stderr } = await runCommand('sh', ['-c', slowly, SWARMCTL], { env, timeoutMs: 300_000 });
       expect(stdout.slice(0, 32), stderr).toBe(sum.slice(0, 32));
       expect(await control('service ls')).not.toContain('export');
+    });
+
+    it('loads a dump with settings that were lost too, and tests it without those of the node', LONG, async () => {
+      const { data } = withCommands(
+        'cat /d/rows',
+        'cat - /etc/app/key /etc/sent.conf >/d/rows && echo load >>/etc/app/key',
+      ).volumes;
+      const db = { ...SLEEPER, volumes: ['data:/d', 'config:/etc/app', './sent.conf:/etc/sent.conf'] };
+      const volumes = () => host.engine.ok(words('volume ls --quiet --filter name=forge_'));
+      await deploy('forge', db, { volumes: { data, config: { labels: BACKED_UP } } }, { 'sent.conf': 'sent\n' });
+      await inDatabase('forge', 'echo row >/d/rows; echo key >/etc/app/key');
+      await control('data backup forge_data');
+      const before = await volumes();
+      expect(await control('data restore forge_data --method dump --test', 1)).toContain(
+        'lacked the files of volume forge_config',
+      );
+      expect(await volumes()).toBe(before);
+      await control('data backup forge_config');
+      await control('data restore forge_data --method dump --test');
+      await inDatabase('forge', 'rm /d/rows /etc/app/key');
+      await control('data restore forge_data forge_config --method dump --yes');
+      expect(await inDatabase('forge', 'cat /d/rows /etc/app/key')).toBe('row\nkey\nsent\nkey');
     });
 
     it("runs no command of the role deploy in a service with an admin's bind mount", LONG, async () => {

@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 
 import { runCommand, type DockerCli } from './docker-cli.js';
-import { MARIADB, MONGODB, REDIS } from './requirements.js';
+import { MARIADB, MONGODB, MONGOSH, REDIS } from './requirements.js';
 import { HEAVY } from './time-limits.js';
 
 /** `take PROGRAM` copies a program with its libraries. */
@@ -21,8 +21,16 @@ cp /bin/busybox ../docker-entrypoint.sh bin
 for name in $(bin/busybox --list); do [ -e "bin/$name" ] || [ -L "bin/$name" ] || ln -s busybox "bin/$name"; done
 tar -cf ../image.tar .`;
 
+export interface ImageRecipe {
+  /** A script that puts the image's files into its working directory. */
+  readonly collect: string;
+  readonly entrypoint: string;
+  /** Lines of a Dockerfile. */
+  readonly settings: readonly string[];
+}
+
 /** Each imitates the official image: its variables, its paths, and the server of its own that sets a new volume up. */
-const IMAGES = {
+export const DATABASE_IMAGES = {
   'redis:8': {
     collect: `take ${REDIS}/redis-server; take ${REDIS}/redis-cli; mkdir data`,
     entrypoint: `case $1 in -*|*.conf) set -- redis-server "$@" ;; esac
@@ -67,7 +75,10 @@ exec "$@"`,
     settings: ['CMD ["mariadbd"]'],
   },
   'mongo:8': {
-    collect: `for name in mongod mongodump mongorestore mongoimport mongoexport; do take ${MONGODB}/$name; done; mkdir -p data/db`,
+    collect: `for name in mongod mongodump mongorestore mongoimport mongoexport; do take ${MONGODB}/$name; done; mkdir -p data/db usr/bin node_modules
+take ${process.execPath}; ln -s /bin/busybox usr/bin/env; ln -s /node_modules/.bin/mongosh bin
+tar -C ${MONGOSH} -c --exclude='*.ts' --exclude='*.map' --exclude='*.md' --exclude=dist-es . | tar -C node_modules -x
+printf 'mongosh:\\n  forceDisableTelemetry: true\\n  updateURL: ""\\n  snippetIndexSourceURLs: ""\\n' >etc/mongosh.conf`,
     entrypoint: `[ "$1" = mongod ] || exec "$@"
 if [ ! -e /data/db/WiredTiger ]; then
   mongod --fork --logpath /tmp/log --pidfilepath /tmp/docker-entrypoint-temp-mongod.pid
@@ -80,15 +91,19 @@ exec "$@" --bind_ip_all`,
   },
 };
 
-export type DatabaseImage = keyof typeof IMAGES;
+export type DatabaseImage = keyof typeof DATABASE_IMAGES;
 
 /** Gives engines an image with a real database. MariaDB and MongoDB need the requirement `dumps`. */
-export async function importDatabase(
-  name: DatabaseImage,
+export function importDatabase(name: DatabaseImage, directory: string, engines: readonly DockerCli[]): Promise<void> {
+  return importRecipe(name, DATABASE_IMAGES[name], directory, engines);
+}
+
+export async function importRecipe(
+  name: string,
+  { collect, entrypoint, settings }: ImageRecipe,
   directory: string,
   engines: readonly DockerCli[],
 ): Promise<void> {
-  const { collect, entrypoint, settings } = IMAGES[name];
   await writeFile(`${directory}/docker-entrypoint.sh`, `#!/bin/sh -e\n${entrypoint}\n`, { mode: 0o755 });
   const { code, stderr } = await runCommand('sh', ['-ec', BEGIN + collect + END], { cwd: directory, ...HEAVY });
   if (code !== 0) throw new Error(`cannot make the image ${name}: ${stderr}`);

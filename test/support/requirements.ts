@@ -97,6 +97,7 @@ export const RESTIC = '/var/cache/swarmkit-ts/restic/bin/restic';
 export const REDIS = '/var/cache/swarmkit-ts/redis-server/bin';
 export const MINIO = '/var/cache/swarmkit-ts/minio-server/bin/minio';
 export const MONGODB = '/var/cache/swarmkit-ts/mongodb/bin';
+export const MONGOSH = '/var/cache/swarmkit-ts/mongosh/node_modules';
 export const MARIADB = '/var/cache/swarmkit-ts/mariadb-forky';
 export const NGINX = '/var/cache/swarmkit-ts/nginx/sbin/nginx';
 export const OPENSSH = '/var/cache/swarmkit-ts/openssh/bin';
@@ -207,7 +208,7 @@ export function missing(requirements: Requirements): readonly string[] {
     reasons.push(`needs ${SHELLCHECK} (npm test installs it if micromamba exists)`);
   if (requirements.restic === true && !isExecutable(RESTIC))
     reasons.push(`needs ${RESTIC} (npm test installs it if micromamba exists)`);
-  if (requirements.dumps === true && ![MINIO, MONGODB, MARIADB].every((path) => existsSync(path)))
+  if (requirements.dumps === true && ![MINIO, MONGODB, MONGOSH, MARIADB].every((path) => existsSync(path)))
     reasons.push('needs MinIO, MongoDB and MariaDB (npm run test:all installs them)');
   if (requirements.ssh === true && !isExecutable(`${OPENSSH}/sshd`))
     reasons.push(`needs ${OPENSSH}/sshd (npm test installs it if micromamba exists)`);
