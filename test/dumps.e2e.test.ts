@@ -72,14 +72,16 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       return output;
     }
 
-    const snapshots = async (volume: string) =>
-      JSON.parse(await control(`data snapshots ${volume} --json`)) as readonly Snapshot[];
+    const dumps = async (volume: string) =>
+      (JSON.parse(await control(`data snapshots ${volume} --json`)) as readonly Snapshot[]).filter(
+        ({ kind }) => kind !== 'files',
+      );
 
     /** Backs the volume up, lets the script spoil the database, and restores it. */
     async function roundTrip(stack: string, spoil: string, volume = `${stack}_data`): Promise<string> {
       await control(`data backup ${volume}`);
       await inDatabase(stack, spoil);
-      const said = await control(`data restore ${volume} --yes`);
+      const said = await control(`data restore ${volume} --method dump --yes`);
       expect(await host.engine.ok(words('ps --all --format {{.Names}}'))).not.toContain('scratch');
       return said;
     }
@@ -118,7 +120,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
         expect(await inDatabase('pgs', `${sql} -c 'SELECT count(*), max(n) FROM rows' -c "${owner}"`)).toBe(
           '200000|200000\nreader',
         );
-        expect(await snapshots('pgs_folder.data')).toMatchObject([{ kind: 'postgres', state: 'complete' }]);
+        expect(await dumps('pgs_folder.data')).toMatchObject([{ kind: 'postgres', state: 'complete' }]);
       },
     );
 
@@ -166,21 +168,23 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
         await control('data backup odd_data');
         await sql("DELETE FROM t; ALTER ROLE app PASSWORD 'new'");
         await deploy('odd', db('new'));
-        expect(await control('data restore odd_data --yes')).toMatch(
+        expect(await control('data restore odd_data --method dump --yes')).toMatch(
           /warning: odd_data: database app: not restored: CREATE INDEX near .*function f\(integer\) does not exist/,
         );
         expect(await sql('SELECT count(*) FROM t')).toBe('100');
 
         await sql('ALTER TABLE t ADD CHECK (g(n) = 1)');
         await control('data backup odd_data');
-        expect(await control('data restore odd_data --yes', 1)).toMatch(/does not exist.* in: COPY public.t/);
+        expect(await control('data restore odd_data --method dump --yes', 1)).toMatch(
+          /does not exist.* in: COPY public.t/,
+        );
         expect(await control('data export odd_data')).toMatch(/\n99\n100\n[^]*cluster dump complete/);
         const load = `sed "/^SELECT pg_catalog.set_config('search_path'/d" | psql -U app -d postgres`;
         await deploy('odd', db('new'), {
           volumes: { data: { labels: { ...BACKED_UP, 'com.swarmkit.backup.load': load } } },
         });
         await sql('DELETE FROM t');
-        expect(await control('data restore odd_data --yes')).toContain('loads this postgres dump');
+        expect(await control('data restore odd_data --method dump --yes')).toContain('loads this postgres dump');
         expect(await sql('SELECT count(*) FROM t')).toBe('100');
       },
     );
@@ -196,7 +200,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       await inDatabase('words', "mariadb -h 127.0.0.1 -pold -e 'GRANT PROCESS ON *.* TO app'");
       await control('data backup words_data');
       await deploy('words', db('new'));
-      await control('data restore words_data --yes');
+      await control('data restore words_data --method dump --yes');
       const ask = "mariadb -pnew -e 'SELECT 1'; mariadb -h 127.0.0.1 -u app -pnew -e 'SHOW GRANTS'";
       expect(await inDatabase('words', ask)).toContain('GRANT PROCESS');
     });
@@ -266,7 +270,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       await inDatabase(stack, `${ask} eval "for n = 1, 20000 do redis.call('set', n, n) end" 0; ${ask} -n 3 set a b`);
       await roundTrip(stack, `${ask} flushall`);
       expect(await inDatabase(stack, `${ask} dbsize; ${ask} -n 3 get a`)).toBe('20000\nb');
-      expect(await snapshots(`${stack}_data`)).toMatchObject([{ kind: 'redis' }]);
+      expect(await dumps(`${stack}_data`)).toMatchObject([{ kind: 'redis' }]);
     });
 
     it("changes no file that the service's command writes", LONG, async () => {
@@ -285,7 +289,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       expect(await inDatabase('conf', 'cat /conf/redis.conf; redis-cli -e -a plain get k')).toBe(
         'requirepass plain\nv',
       );
-      expect(await snapshots('conf_data')).toMatchObject([{ kind: 'redis' }]);
+      expect(await dumps('conf_data')).toMatchObject([{ kind: 'redis' }]);
     });
 
     it('brings back the documents of MongoDB', LONG, async () => {
@@ -304,7 +308,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
 
       const command = ['sh', '-c', 'exec mongod --replSet "$$SET" --bind_ip_all'];
       await deploy('mongo', { image: 'mongo:8', command, environment: { SET: 'rs0' }, volumes: ['data:/data/db'] });
-      expect(await control('data restore mongo_data --test')).toMatch(/replica set rs0.*rs\.initiate/);
+      expect(await control('data restore mongo_data --method dump --test')).toMatch(/replica set rs0.*rs\.initiate/);
     });
 
     const SLEEPER = {
@@ -327,10 +331,8 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       const sum = await inDatabase('own', 'head -c 30000000 /dev/urandom >/d/rows; md5sum /d/rows');
       await roundTrip('own', ': >/d/rows');
       expect(await inDatabase('own', 'md5sum /d/rows; touch /d/broken')).toBe(sum);
-      expect(await control('data backup own_data', 1)).toMatch(
-        /ended with code 3: \{\{no\}\} luck[^]*nothing was stored/,
-      );
-      expect(await snapshots('own_data')).toMatchObject([{ kind: 'custom', bytes: 30_000_000 }]);
+      expect(await control('data backup own_data', 1)).toMatch(/ended with code 3: \{\{no\}\} luck[^]*the dump failed/);
+      expect(await dumps('own_data')).toMatchObject([{ kind: 'custom', bytes: 30_000_000 }]);
       const env = { PATH: process.env['PATH'] ?? '', SWARM_SOCKET: host.swarmd.controlSocket };
       const slowly = '"$0" data export own_data | { dd bs=1000 count=29000 iflag=fullblock; sleep 4; cat; } | md5sum';
       const { stdout, stderr } = await runCommand('sh', ['-c', slowly, SWARMCTL], { env, timeoutMs: 300_000 });
@@ -355,8 +357,13 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       expect(await volumes()).toBe(before);
       await control('data backup forge_config');
       await control('data restore forge_data --method dump --test');
-      await inDatabase('forge', 'rm /d/rows /etc/app/key');
-      await control('data restore forge_data forge_config --method dump --yes');
+      await host.docker.ok(words('service scale --detach forge_db=0'));
+      await eventually(async () => {
+        await host.engine.ok(words('container prune --force'));
+        await host.engine.ok(words('volume rm --force forge_data forge_config forge_file.sent.conf'));
+      });
+      await control('data restore --stack forge --method dump --yes');
+      await host.docker.ok(words('service scale --detach forge_db=1'));
       expect(await inDatabase('forge', 'cat /d/rows /etc/app/key')).toBe('row\nkey\nsent\nkey');
     });
 
@@ -382,7 +389,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       expect(await asUser('stack deploy shop --yes', 1)).toMatch(refusal);
       expect(await asUser('data backup shop_data', 1)).toMatch(refusal);
       expect(await control('data backup shop_data', 1)).toMatch(refusal);
-      expect(await control('data restore shop_data --test', 1)).toMatch(refusal);
+      expect(await control('data restore shop_data --method dump --test', 1)).toMatch(refusal);
       expect(await readdir(mounted)).toEqual([]);
 
       await host.docker.ok(words('service update -d --env-rm BACKUP_AUTHOR shop_data-backup'));
@@ -401,8 +408,10 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       await eventually(async () =>
         expect(await control(`service logs ${run}`)).toMatch(/^(?=[^]*has restarted meanwhile)[^]*snapshot \w+ saved/),
       );
-      expect(await snapshots('cut_data')).toMatchObject([{ bytes: 9_000_004 }]);
-      expect(await control('data restore cut_data --yes', 1)).toContain('the load ended with code 4: full');
+      expect(await dumps('cut_data')).toMatchObject([{ bytes: 9_000_004 }]);
+      expect(await control('data restore cut_data --method dump --yes', 1)).toContain(
+        'the load ended with code 4: full',
+      );
       expect(await inDatabase('cut', 'wc -c </d/rows')).toBe('9000000');
     });
 
