@@ -79,7 +79,6 @@ requires(NEEDED)('real applications', () => {
       const env = { PATH, DOCKER_CONFIG: home, DOCKER_HOST: `unix://${socketPath}`, SWARM_SOCKET: controlSocket };
       const { code, stdout, stderr } = await runCommand(SWARMCTL, words(command), { cwd, env, ...COMMAND });
       expect(code, stdout + stderr).toBe(0);
-      if (process.env['DBS_LOG']) process.stderr.write(`$ ${command}\n${stderr}${stdout}`);
       return stdout + stderr;
     }
 
@@ -135,7 +134,6 @@ requires(NEEDED)('real applications', () => {
         run(`n=1; until [ -e /tmp/stop ]; do ${write}; n=$((n + 1)); sleep 0.5; done`),
         backUp().finally(() => run(': >/tmp/stop')),
       ]);
-      expect(await control(`data restore --stack ${stack} --test`)).toContain(`${stack}_data can be restored`);
     });
 
     it('a server without volumes takes the place of the node', LONG, async () => {
@@ -161,6 +159,12 @@ requires(NEEDED)('real applications', () => {
         await expectRestored(stack, application);
       },
     );
+
+    it.each(CHOSEN)('%s passes the restore test', LONG, async (stack, { loaded }) => {
+      const said = await control(`data restore --stack ${stack} --test`);
+      expect(said).toContain(`${stack}_data can be restored`);
+      if (loaded !== undefined) expect(said).toMatch(/the database has (started|loaded)/);
+    });
   });
 });
 

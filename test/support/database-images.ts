@@ -2,7 +2,9 @@ import { writeFile } from 'node:fs/promises';
 
 import { runCommand, type DockerCli } from './docker-cli.js';
 import { MARIADB, MONGODB, MONGOSH, REDIS } from './requirements.js';
-import { HEAVY } from './time-limits.js';
+
+/** The image of MongoDB has more than 500 MB. */
+const LARGE = { timeoutMs: 300_000 };
 
 /** `take PROGRAM` copies a program with its libraries. */
 const BEGIN = `
@@ -105,8 +107,8 @@ export async function importRecipe(
   engines: readonly DockerCli[],
 ): Promise<void> {
   await writeFile(`${directory}/docker-entrypoint.sh`, `#!/bin/sh -e\n${entrypoint}\n`, { mode: 0o755 });
-  const { code, stderr } = await runCommand('sh', ['-ec', BEGIN + collect + END], { cwd: directory, ...HEAVY });
+  const { code, stderr } = await runCommand('sh', ['-ec', BEGIN + collect + END], { cwd: directory, ...LARGE });
   if (code !== 0) throw new Error(`cannot make the image ${name}: ${stderr}`);
   const changes = ['ENTRYPOINT ["docker-entrypoint.sh"]', ...settings].map((setting) => `--change=${setting}`);
-  await Promise.all(engines.map((engine) => engine.ok(['import', ...changes, `${directory}/image.tar`, name], HEAVY)));
+  await Promise.all(engines.map((engine) => engine.ok(['import', ...changes, `${directory}/image.tar`, name], LARGE)));
 }
