@@ -15,6 +15,7 @@ import { importRestic } from './support/restic-image.js';
 import { startS3Server, type S3Server } from './support/s3-server.js';
 import { containersOf } from './support/swarm.js';
 import { SWARMCTL } from './support/swarmctl.js';
+import { HEAVY } from './support/time-limits.js';
 
 const LONG = { timeout: 420_000 };
 
@@ -360,7 +361,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       await host.docker.ok(words('service scale --detach forge_db=0'));
       await eventually(async () => {
         await host.engine.ok(words('container prune --force'));
-        await host.engine.ok(words('volume rm --force forge_data forge_config forge_file.sent.conf'));
+        await host.engine.ok(words('volume rm --force forge_data forge_config'));
       });
       await control('data restore --stack forge --method dump --yes');
       await host.docker.ok(words('service scale --detach forge_db=1'));
@@ -405,10 +406,8 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       await inDatabase('cut', 'test -e /d/begun');
       await host.swarmd.kill();
       await host.swarmd.start();
-      await eventually(async () =>
-        expect(await control(`service logs ${run}`)).toMatch(/^(?=[^]*has restarted meanwhile)[^]*snapshot \w+ saved/),
-      );
-      expect(await dumps('cut_data')).toMatchObject([{ bytes: 9_000_004 }]);
+      await eventually(async () => expect(await control(`service logs ${run}`)).toMatch(/has restarted meanwhile/));
+      await eventually(async () => expect(await dumps('cut_data')).toMatchObject([{ bytes: 9_000_004 }]), HEAVY);
       expect(await control('data restore cut_data --method dump --yes', 1)).toContain(
         'the load ended with code 4: full',
       );

@@ -44,19 +44,19 @@ it('a load on a new node gets the restored settings, and a failed one leaves no 
 it('a load reads the settings that stay, while a test and a copy elsewhere take their backup', async () => {
   const swarm = await withSettings();
   for (const flags of ['--test', '--as other --node w3']) {
-    await swarm.succeed(`data restore shop_pg ${flags}`);
+    const { err } = await swarm.succeed(`data restore shop_pg ${flags}`);
+    expect(err.includes('the test has used /srv/pg.key on w2')).toBe(flags === '--test');
     expect([swarm.loads.at(-1)?.['/etc/pg'], swarm.extras()]).toEqual([[COPY, ...filesOf('ca')], []]);
   }
   await swarm.succeed('data restore shop_pg --yes');
   expect(swarm.loads.at(-1)?.['/etc/pg']?.[0]).toBe('shop_conf');
-  expect(swarm.loads.map((mounts) => '/pg.key' in mounts)).toEqual([false, true, true]);
 });
 
 it('a test that fails names the settings that a new node would lack', async () => {
   const swarm = await withSettings({ isBackedUp: false });
   swarm.fill = FAILING;
   const { err } = await swarm.run('data restore shop_pg --test');
-  expect(err).toContain('lacked the files of /srv/pg.key, volume shop_conf (it has no backup job)');
+  expect(err).toContain('lacked the files of volume shop_conf (it has no backup job)');
   expect(swarm.loads.at(-1)?.['/etc/pg']).toEqual([COPY]);
 });
 

@@ -65,15 +65,27 @@ export async function planSettings(
 }
 
 /** For the error of a job: the settings that its server did not get. Empty if it had all. */
-export function missingSettings(tx: ReadTransaction, restore: Restore, one: RestoredVolume, deps: RestoreDeps): string {
-  const { request } = restore;
-  const server = request?.mode === RestoreMode.TEST ? startedServer(tx, request, one, deps.judgeEntry) : undefined;
-  const empty = settingsFor(restore, one)
+export function missingSettings(restore: Restore, one: RestoredVolume): string {
+  const missing = settingsFor(restore, one)
     .filter(({ lack, refill }) => lack !== '' && refill === RestoredVolume_Refill.NOTHING)
     .map((copy) => `volume ${placeOf(copy).volume} (${copy.lack})`);
-  const missing = [...empty, ...(server === undefined ? [] : boundSettings(server))];
   if (missing.length === 0) return '';
-  return `; as on a new node, the server lacked the files of ${listOf(missing)}: if it needs them, mount them from the project or from a volume that is backed up`;
+  return `; as on a new node, the server lacked the files of ${listOf(missing)}: if it needs them, back them up too`;
+}
+
+/** A project that is deployed on its node has bind mounts, which no backup covers. Without them, no test could pass. */
+export function bindWarnings(
+  tx: ReadTransaction,
+  { request }: Restore,
+  one: RestoredVolume,
+  deps: RestoreDeps,
+): string[] {
+  const server = request?.mode === RestoreMode.TEST ? startedServer(tx, request, one, deps.judgeEntry) : undefined;
+  const paths = server === undefined ? [] : boundSettings(server);
+  if (paths.length === 0) return [];
+  return [
+    `warning: the test has used ${listOf(paths)} on ${one.nodeName}, which no backup has: keep a copy for a new node`,
+  ];
 }
 
 /** Whether the service will go on with the files that the node has now. */

@@ -84,7 +84,7 @@ export function fillTask(
       snapshot: one.snapshot as Snapshot,
       mount: create(MountSchema, { type: Mount_Type.VOLUME, source: incoming }),
       ...entry,
-      server: server && { ...server, copies, isTest: request.mode === RestoreMode.TEST },
+      server: server && { ...server, copies },
       load: settings?.load,
       startsServer:
         request.mode === RestoreMode.TEST &&

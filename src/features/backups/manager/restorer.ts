@@ -35,7 +35,7 @@ import {
   restores,
   settingsFor,
 } from './restore-records.js';
-import { missingSettings } from './restore-settings.js';
+import { bindWarnings, missingSettings } from './restore-settings.js';
 
 /** Time between two looks at a restore: while it works, after an obstacle, and when it has ended. */
 const LOOK_MS = { working: 200, hindered: 2_000, ended: 5_000 };
@@ -139,13 +139,16 @@ export class Restorer implements Component {
       if (!isComplete(task)) {
         const { reason, lines } = await explain(task, this.deps, signal);
         const isOfServer = SERVER_FAILURES.some((failure) => failure === backupFailureOf(task));
-        const missing = isOfServer ? store.view((tx) => missingSettings(tx, restore, one, this.deps)) : '';
+        const missing = isOfServer ? missingSettings(restore, one) : '';
         return this.#fail(restore, `cannot restore ${name}: ${reason}${missing}`, { lines, task });
       }
       const notes = await notesOf(task, this.deps, signal);
       await this.#change(restore.id, (present, tx) => {
         removeJob(tx, one.jobId);
-        return changed(present, one, { jobId: '', notes: [...notes, ...one.notes] });
+        return changed(present, one, {
+          jobId: '',
+          notes: [...notes, ...one.notes, ...bindWarnings(tx, present, one, this.deps)],
+        });
       });
     }
   }

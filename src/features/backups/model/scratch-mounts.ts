@@ -30,6 +30,8 @@ const LIKELY_SETTINGS = /\/(conf|conf\.d|config|secrets|certs|ssl|tls|keys)(\/|$
 /** Through a socket in one of these, a load could reach the server that is in use. */
 const SOCKETS = /^(\/var)?\/(run|tmp)(\/(?!secrets)|$)|\.sock$/;
 
+const ON_EVERY_NODE = /^\/etc\/(localtime|timezone|passwd|group)$/;
+
 /** A service whose program is started on a restored copy of one of its volumes. */
 export interface ScratchOrigin {
   readonly service: Service;
@@ -37,8 +39,6 @@ export interface ScratchOrigin {
   readonly volume: string;
   /** The scratch volumes that take the place of settings volumes, by the names of those. */
   readonly copies?: ReadonlyMap<string, string>;
-  /** Leaves out the bind mounts, which a new node would lack. */
-  readonly isTest?: boolean;
 }
 
 export interface SettingsVolume {
@@ -55,14 +55,16 @@ export function settingsVolumes(origin: ScratchOrigin): readonly SettingsVolume[
   );
 }
 
-/** The paths of the node that a restore gives the server, and a test does not. */
+/** The paths of the node that the server reads. */
 export function boundSettings(origin: ScratchOrigin): readonly string[] {
-  return mountsOf(origin).flatMap((mount) => (mount.type === Mount_Type.BIND && isReadable(mount) ? mount.source : []));
+  return mountsOf(origin)
+    .filter((mount) => mount.type === Mount_Type.BIND && isReadable(mount) && !ON_EVERY_NODE.test(mount.source))
+    .map(({ source }) => source);
 }
 
 /** The server can write only to the restored volume, to copies, and to volumes that go with its container. */
 export function scratchMounts(origin: ScratchOrigin, restored: (mount: Mount) => Mount): Mount[] {
-  return mountsOf(origin).flatMap((mount) => {
+  return mountsOf(origin).map((mount) => {
     const { type, target, readonly, volumeOptions } = mount;
     const volume = volumeOf(mount, origin);
     if (volume === origin.volume) return restored(mount);
@@ -74,7 +76,7 @@ export function scratchMounts(origin: ScratchOrigin, restored: (mount: Mount) =>
       return create(MountSchema, { type, source, target, readonly, volumeOptions: { subpath, nocopy, labels } });
     }
     if (!isReadable(mount)) return create(MountSchema, { type: Mount_Type.VOLUME, target });
-    return origin.isTest === true && type === Mount_Type.BIND ? [] : { ...mount, readonly: true };
+    return { ...mount, readonly: true };
   });
 }
 
