@@ -88,10 +88,12 @@ requires(NEEDED)('real applications', () => {
         ([key, one]) => [key, { ...one, ...onWorker }] as const,
       );
       const volumes = volumesOf(application).map((key) => [key, { labels: LABELS }] as const);
+      const configs = Object.keys(application.files ?? {}).filter((file) => file.endsWith('.conf'));
       const files = {
         'compose.yaml': JSON.stringify({
           services: Object.fromEntries(services),
           volumes: Object.fromEntries(volumes),
+          configs: Object.fromEntries(configs.map((file) => [file, { file }])),
         }),
         'restic.env': `RESTIC_REPOSITORY=${repositories.get(stack)?.url}\nRESTIC_PASSWORD=sesame\n`,
         ...application.files,

@@ -63,6 +63,16 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       for (const [name, text] of Object.entries(all)) await writeFile(`${home}/${stack}/${name}`, text);
     }
 
+    /** With a context of that name. */
+    async function addUser(name: string, flags: string): Promise<void> {
+      await control(`user add ${name} ${flags} --out ${home}/${name}`);
+      const keys = ['ca', 'cert', 'key'].map((file) => `${file}=${home}/${name}/${file}.pem`).join();
+      await runCommand(
+        NEWEST_CLI,
+        words(`--config ${home} context create ${name} --docker host=tcp://${host.address}:2376,${keys}`),
+      );
+    }
+
     /** Runs a script in the database's container, until it succeeds. */
     async function inDatabase(stack: string, script: string): Promise<string> {
       let output = '';
@@ -348,7 +358,9 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       ).volumes;
       const db = { ...SLEEPER, volumes: ['data:/d', 'config:/etc/app', './sent.conf:/etc/sent.conf'] };
       const volumes = () => host.engine.ok(words('volume ls --quiet --filter name=forge_'));
-      await deploy('forge', db, { volumes: { data, config: { labels: BACKED_UP } } }, { 'sent.conf': 'sent\n' });
+      await writeProject('forge', db, { volumes: { data, config: { labels: BACKED_UP } } }, { 'sent.conf': 'sent\n' });
+      await addUser('ann', '--role admin');
+      await control('--context ann stack deploy forge --yes', 0, `${home}/forge`);
       await inDatabase('forge', 'echo row >/d/rows; echo key >/etc/app/key');
       await control('data backup forge_data');
       const before = await volumes();
@@ -361,7 +373,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       await host.docker.ok(words('service scale --detach forge_db=0'));
       await eventually(async () => {
         await host.engine.ok(words('container prune --force'));
-        await host.engine.ok(words('volume rm --force forge_data forge_config'));
+        await host.engine.ok(words('volume rm --force forge_data forge_config forge_file.sent.conf'));
       });
       await control('data restore --stack forge --method dump --yes');
       await host.docker.ok(words('service scale --detach forge_db=1'));
@@ -369,12 +381,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
     });
 
     it("runs no command of the role deploy in a service with an admin's bind mount", LONG, async () => {
-      await control(`user add ci --role deploy --stack shop --out ${home}/ci`);
-      const keys = ['ca', 'cert', 'key'].map((file) => `${file}=${home}/ci/${file}.pem`).join();
-      await runCommand(
-        NEWEST_CLI,
-        words(`--config ${home} context create ci --docker host=tcp://${host.address}:2376,${keys}`),
-      );
+      await addUser('ci', '--role deploy --stack shop');
       const asUser = (command: string, code = 0) => control(`--context ci ${command}`, code, `${home}/shop`);
       const commands = withCommands('touch /host/by-ci; echo x', 'cat >/d/x');
       await writeProject('shop', SLEEPER, commands);

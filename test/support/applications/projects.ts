@@ -7,6 +7,7 @@ interface ComposeService {
 /** A Compose project, with scripts that run in the container of its last service. */
 export interface Application {
   readonly services: Readonly<Record<string, ComposeService>>;
+  /** Those that end in `.conf` are configs. */
   readonly files?: Readonly<Record<string, string>>;
   /** The image on which its Dockerfile builds. */
   readonly base?: string;
@@ -127,7 +128,7 @@ export const APPLICATIONS: Readonly<Record<string, Application>> = {
   },
   mongo: mongo({ command: 'mongod --replSet rs0' }),
   'mongo-file': mongo(
-    { command: 'mongod --config /etc/mongod.conf', volumes: ['data:/data/db', './mongod.conf:/etc/mongod.conf:ro'] },
+    { command: 'mongod --config /etc/mongod.conf', configs: [{ source: 'mongod.conf', target: '/etc/mongod.conf' }] },
     { 'mongod.conf': 'replication:\n  replSetName: rs0\n' },
   ),
   redis: {
