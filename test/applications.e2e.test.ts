@@ -126,16 +126,17 @@ requires(NEEDED)('real applications', () => {
       const written = async () => (await run('cat /tmp/written')).split('\n').length;
       const write = `{ ${application.write}; } >/dev/null; echo $n >>/tmp/written`;
       const backUp = async () => {
-        await eventually(async () => expect(await written()).toBeGreaterThan(3), HEAVY);
-        const before = await written();
-        for (const key of volumesOf(application)) await control(`data backup ${stack}_${key}`);
-        expect(await written()).toBeGreaterThan(before);
-        acknowledged.set(stack, before);
+        try {
+          await eventually(async () => expect(await written()).toBeGreaterThan(3), HEAVY);
+          const before = await written();
+          for (const key of volumesOf(application)) await control(`data backup ${stack}_${key}`);
+          expect(await written()).toBeGreaterThan(before);
+          acknowledged.set(stack, before);
+        } finally {
+          await run(': >/tmp/stop');
+        }
       };
-      await Promise.all([
-        run(`n=1; until [ -e /tmp/stop ]; do ${write}; n=$((n + 1)); sleep 0.5; done`),
-        backUp().finally(() => run(': >/tmp/stop')),
-      ]);
+      await Promise.all([run(`n=1; until [ -e /tmp/stop ]; do ${write}; n=$((n + 1)); sleep 0.5; done`), backUp()]);
     });
 
     it('a server without volumes takes the place of the node', LONG, async () => {
