@@ -15,10 +15,11 @@ import { importRestic } from './support/restic-image.js';
 import { startS3Server, type S3Server } from './support/s3-server.js';
 import { containersOf } from './support/swarm.js';
 import { SWARMCTL } from './support/swarmctl.js';
+import { HEAVY } from './support/time-limits.js';
 
 const LONG = { timeout: 420_000 };
 
-const BACKED_UP = { 'com.swarmkit.backup': '@yearly' };
+const BACKED_UP = { 'com.swarmkit.backup': '@yearly', 'com.swarmkit.backup.pause': 'off' };
 
 const NEEDED = { ...MACHINES, newestClients: true, postgres: true, redis: true, restic: true, dumps: true };
 
@@ -62,6 +63,16 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       for (const [name, text] of Object.entries(all)) await writeFile(`${home}/${stack}/${name}`, text);
     }
 
+    /** With a context of that name. */
+    async function addUser(name: string, flags: string): Promise<void> {
+      await control(`user add ${name} ${flags} --out ${home}/${name}`);
+      const keys = ['ca', 'cert', 'key'].map((file) => `${file}=${home}/${name}/${file}.pem`).join();
+      await runCommand(
+        NEWEST_CLI,
+        words(`--config ${home} context create ${name} --docker host=tcp://${host.address}:2376,${keys}`),
+      );
+    }
+
     /** Runs a script in the database's container, until it succeeds. */
     async function inDatabase(stack: string, script: string): Promise<string> {
       let output = '';
@@ -72,14 +83,16 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       return output;
     }
 
-    const snapshots = async (volume: string) =>
-      JSON.parse(await control(`data snapshots ${volume} --json`)) as readonly Snapshot[];
+    const dumps = async (volume: string) =>
+      (JSON.parse(await control(`data snapshots ${volume} --json`)) as readonly Snapshot[]).filter(
+        ({ kind }) => kind !== 'files',
+      );
 
     /** Backs the volume up, lets the script spoil the database, and restores it. */
     async function roundTrip(stack: string, spoil: string, volume = `${stack}_data`): Promise<string> {
       await control(`data backup ${volume}`);
       await inDatabase(stack, spoil);
-      const said = await control(`data restore ${volume} --yes`);
+      const said = await control(`data restore ${volume} --method dump --yes`);
       expect(await host.engine.ok(words('ps --all --format {{.Names}}'))).not.toContain('scratch');
       return said;
     }
@@ -118,7 +131,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
         expect(await inDatabase('pgs', `${sql} -c 'SELECT count(*), max(n) FROM rows' -c "${owner}"`)).toBe(
           '200000|200000\nreader',
         );
-        expect(await snapshots('pgs_folder.data')).toMatchObject([{ kind: 'postgres', state: 'complete' }]);
+        expect(await dumps('pgs_folder.data')).toMatchObject([{ kind: 'postgres', state: 'complete' }]);
       },
     );
 
@@ -166,21 +179,23 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
         await control('data backup odd_data');
         await sql("DELETE FROM t; ALTER ROLE app PASSWORD 'new'");
         await deploy('odd', db('new'));
-        expect(await control('data restore odd_data --yes')).toMatch(
+        expect(await control('data restore odd_data --method dump --yes')).toMatch(
           /warning: odd_data: database app: not restored: CREATE INDEX near .*function f\(integer\) does not exist/,
         );
         expect(await sql('SELECT count(*) FROM t')).toBe('100');
 
         await sql('ALTER TABLE t ADD CHECK (g(n) = 1)');
         await control('data backup odd_data');
-        expect(await control('data restore odd_data --yes', 1)).toMatch(/does not exist.* in: COPY public.t/);
+        expect(await control('data restore odd_data --method dump --yes', 1)).toMatch(
+          /does not exist.* in: COPY public.t/,
+        );
         expect(await control('data export odd_data')).toMatch(/\n99\n100\n[^]*cluster dump complete/);
         const load = `sed "/^SELECT pg_catalog.set_config('search_path'/d" | psql -U app -d postgres`;
         await deploy('odd', db('new'), {
           volumes: { data: { labels: { ...BACKED_UP, 'com.swarmkit.backup.load': load } } },
         });
         await sql('DELETE FROM t');
-        expect(await control('data restore odd_data --yes')).toContain('loads this postgres dump');
+        expect(await control('data restore odd_data --method dump --yes')).toContain('loads this postgres dump');
         expect(await sql('SELECT count(*) FROM t')).toBe('100');
       },
     );
@@ -196,7 +211,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       await inDatabase('words', "mariadb -h 127.0.0.1 -pold -e 'GRANT PROCESS ON *.* TO app'");
       await control('data backup words_data');
       await deploy('words', db('new'));
-      await control('data restore words_data --yes');
+      await control('data restore words_data --method dump --yes');
       const ask = "mariadb -pnew -e 'SELECT 1'; mariadb -h 127.0.0.1 -u app -pnew -e 'SHOW GRANTS'";
       expect(await inDatabase('words', ask)).toContain('GRANT PROCESS');
     });
@@ -223,6 +238,39 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       expect(await inDatabase('random', asRoot)).toMatch(/Access denied[^]*Access denied/);
     });
 
+    /** Backs up the dump of a database after `sed` has changed it, as if another server had made it. */
+    async function backUpEdited(stack: string, program: string, edit: string): Promise<void> {
+      const wrapper = `#!/bin/sh\n/$(basename $0) "$@" | sed -E '${edit}'`;
+      await inDatabase(
+        stack,
+        `path=$(command -v ${program}); [ -e /${program} ] || mv $path /; cat >$path <<'END'\n${wrapper}\nEND\nchmod +x $path`,
+      );
+      await control(`data backup ${stack}_data`);
+    }
+
+    it("loads MariaDB's rows without an index, trigger, routine or view that fails", LONG, async () => {
+      await importDatabase('mariadb:11', lab.makeDirectory(), [host.engine]);
+      const environment = { MARIADB_ROOT_PASSWORD: 'p' };
+      await deploy('spare', { image: 'mariadb:11', environment, volumes: ['data:/var/lib/mysql'] });
+      const sql = (text: string) => inDatabase('spare', `mariadb -h 127.0.0.1 -pp -N app -e '${text}'`);
+      await sql(`CREATE TABLE t (n int, words text, FULLTEXT search (words), UNIQUE one (n)) SELECT 1 n;
+        CREATE TABLE u SELECT 4711 m; CREATE VIEW v AS SELECT n + 4712 x FROM t; CREATE VIEW w AS SELECT m FROM u;
+        CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW SET NEW.n = 4712; CREATE FUNCTION f() RETURNS int RETURN 4712`);
+      await backUpEdited('spare', 'mariadb-dump', 's/ 4712/ ,/; s/KEY .search[^,]*/& WITH PARSER gone/');
+      await sql('DELETE FROM t');
+      const said = await control('data restore spare_data --method dump --yes');
+      expect(said.match(/(?<=database app: not restored: )\w+/g), said).toEqual([
+        'ALTER',
+        'TRIGGER',
+        'FUNCTION',
+        'VIEW',
+      ]);
+      expect(await sql('SELECT n, m FROM t FORCE INDEX (one), w')).toBe('1\t4711');
+
+      await backUpEdited('spare', 'mariadb-dump', 's/[(]4711[)]/(1,2)/');
+      expect(await control('data restore spare_data --method dump --yes', 1)).toContain("Column count doesn't match");
+    });
+
     it.each([
       ['plain', ['--requirepass', "it's $$1", '--repl-diskless-sync-delay', '0']],
       ['logged', ['sh', '-c', 'exec redis-server --appendonly yes --requirepass "$$WORD"']],
@@ -233,7 +281,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       await inDatabase(stack, `${ask} eval "for n = 1, 20000 do redis.call('set', n, n) end" 0; ${ask} -n 3 set a b`);
       await roundTrip(stack, `${ask} flushall`);
       expect(await inDatabase(stack, `${ask} dbsize; ${ask} -n 3 get a`)).toBe('20000\nb');
-      expect(await snapshots(`${stack}_data`)).toMatchObject([{ kind: 'redis' }]);
+      expect(await dumps(`${stack}_data`)).toMatchObject([{ kind: 'redis' }]);
     });
 
     it("changes no file that the service's command writes", LONG, async () => {
@@ -252,7 +300,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       expect(await inDatabase('conf', 'cat /conf/redis.conf; redis-cli -e -a plain get k')).toBe(
         'requirepass plain\nv',
       );
-      expect(await snapshots('conf_data')).toMatchObject([{ kind: 'redis' }]);
+      expect(await dumps('conf_data')).toMatchObject([{ kind: 'redis' }]);
     });
 
     it('brings back the documents of MongoDB', LONG, async () => {
@@ -263,9 +311,15 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       await roundTrip('mongo', put(1));
       expect(await inDatabase('mongo', 'mongoexport --quiet -d app -c rows >/tmp/rows; wc -l </tmp/rows')).toBe('5000');
 
+      const shell = (code: string) => inDatabase('mongo', `mongosh --quiet app --eval '${code}'`);
+      await shell('db.rows.createIndex({ a: 1 }, { sparse: true }); db.rows.createIndex({ b: 1 })');
+      await backUpEdited('mongo', 'mongodump', 's/"sparse":true/"unique":true/');
+      expect(await control('data restore mongo_data --method dump --yes')).toMatch(/not restored: index .*a_1.*E11000/);
+      expect(await shell('db.rows.countDocuments({}, { hint: "b_1" })')).toBe('5000');
+
       const command = ['sh', '-c', 'exec mongod --replSet "$$SET" --bind_ip_all'];
       await deploy('mongo', { image: 'mongo:8', command, environment: { SET: 'rs0' }, volumes: ['data:/data/db'] });
-      expect(await control('data restore mongo_data --test')).toMatch(/replica set rs0.*rs\.initiate/);
+      expect(await control('data restore mongo_data --method dump --test')).toMatch(/replica set rs0.*rs\.initiate/);
     });
 
     const SLEEPER = {
@@ -288,10 +342,8 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       const sum = await inDatabase('own', 'head -c 30000000 /dev/urandom >/d/rows; md5sum /d/rows');
       await roundTrip('own', ': >/d/rows');
       expect(await inDatabase('own', 'md5sum /d/rows; touch /d/broken')).toBe(sum);
-      expect(await control('data backup own_data', 1)).toMatch(
-        /ended with code 3: \{\{no\}\} luck[^]*nothing was stored/,
-      );
-      expect(await snapshots('own_data')).toMatchObject([{ kind: 'custom', bytes: 30_000_000 }]);
+      expect(await control('data backup own_data', 1)).toMatch(/ended with code 3: \{\{no\}\} luck[^]*the dump failed/);
+      expect(await dumps('own_data')).toMatchObject([{ kind: 'custom', bytes: 30_000_000 }]);
       const env = { PATH: process.env['PATH'] ?? '', SWARM_SOCKET: host.swarmd.controlSocket };
       const slowly = '"$0" data export own_data | { dd bs=1000 count=29000 iflag=fullblock; sleep 4; cat; } | md5sum';
       const { stdout, stderr } = await runCommand('sh', ['-c', slowly, SWARMCTL], { env, timeoutMs: 300_000 });
@@ -299,13 +351,37 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       expect(await control('service ls')).not.toContain('export');
     });
 
-    it("runs no command of the role deploy in a service with an admin's bind mount", LONG, async () => {
-      await control(`user add ci --role deploy --stack shop --out ${home}/ci`);
-      const keys = ['ca', 'cert', 'key'].map((file) => `${file}=${home}/ci/${file}.pem`).join();
-      await runCommand(
-        NEWEST_CLI,
-        words(`--config ${home} context create ci --docker host=tcp://${host.address}:2376,${keys}`),
+    it('loads a dump with settings that were lost too, and tests it without those of the node', LONG, async () => {
+      const { data } = withCommands(
+        'cat /d/rows',
+        'cat - /etc/app/key /etc/sent.conf >/d/rows && echo load >>/etc/app/key',
+      ).volumes;
+      const db = { ...SLEEPER, volumes: ['data:/d', 'config:/etc/app', './sent.conf:/etc/sent.conf'] };
+      const volumes = () => host.engine.ok(words('volume ls --quiet --filter name=forge_'));
+      await writeProject('forge', db, { volumes: { data, config: { labels: BACKED_UP } } }, { 'sent.conf': 'sent\n' });
+      await addUser('ann', '--role admin');
+      await control('--context ann stack deploy forge --yes', 0, `${home}/forge`);
+      await inDatabase('forge', 'echo row >/d/rows; echo key >/etc/app/key');
+      await control('data backup forge_data');
+      const before = await volumes();
+      expect(await control('data restore forge_data --method dump --test', 1)).toContain(
+        'lacked the files of volume forge_config',
       );
+      expect(await volumes()).toBe(before);
+      await control('data backup forge_config');
+      await control('data restore forge_data --method dump --test');
+      await host.docker.ok(words('service scale --detach forge_db=0'));
+      await eventually(async () => {
+        await host.engine.ok(words('container prune --force'));
+        await host.engine.ok(words('volume rm --force forge_data forge_config forge_file.sent.conf'));
+      });
+      await control('data restore --stack forge --method dump --yes');
+      await host.docker.ok(words('service scale --detach forge_db=1'));
+      expect(await inDatabase('forge', 'cat /d/rows /etc/app/key')).toBe('row\nkey\nsent\nkey');
+    });
+
+    it("runs no command of the role deploy in a service with an admin's bind mount", LONG, async () => {
+      await addUser('ci', '--role deploy --stack shop');
       const asUser = (command: string, code = 0) => control(`--context ci ${command}`, code, `${home}/shop`);
       const commands = withCommands('touch /host/by-ci; echo x', 'cat >/d/x');
       await writeProject('shop', SLEEPER, commands);
@@ -321,7 +397,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       expect(await asUser('stack deploy shop --yes', 1)).toMatch(refusal);
       expect(await asUser('data backup shop_data', 1)).toMatch(refusal);
       expect(await control('data backup shop_data', 1)).toMatch(refusal);
-      expect(await control('data restore shop_data --test', 1)).toMatch(refusal);
+      expect(await control('data restore shop_data --method dump --test', 1)).toMatch(refusal);
       expect(await readdir(mounted)).toEqual([]);
 
       await host.docker.ok(words('service update -d --env-rm BACKUP_AUTHOR shop_data-backup'));
@@ -337,11 +413,11 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       await inDatabase('cut', 'test -e /d/begun');
       await host.swarmd.kill();
       await host.swarmd.start();
-      await eventually(async () =>
-        expect(await control(`service logs ${run}`)).toMatch(/^(?=[^]*has restarted meanwhile)[^]*snapshot \w+ saved/),
+      await eventually(async () => expect(await control(`service logs ${run}`)).toMatch(/has restarted meanwhile/));
+      await eventually(async () => expect(await dumps('cut_data')).toMatchObject([{ bytes: 9_000_004 }]), HEAVY);
+      expect(await control('data restore cut_data --method dump --yes', 1)).toContain(
+        'the load ended with code 4: full',
       );
-      expect(await snapshots('cut_data')).toMatchObject([{ bytes: 9_000_004 }]);
-      expect(await control('data restore cut_data --yes', 1)).toContain('the load ended with code 4: full');
       expect(await inDatabase('cut', 'wc -c </d/rows')).toBe('9000000');
     });
 
