@@ -19,7 +19,11 @@ import { HEAVY } from './support/time-limits.js';
 
 const LONG = { timeout: 420_000 };
 
-const BACKED_UP = { 'com.swarmkit.backup': '@yearly', 'com.swarmkit.backup.pause': 'off' };
+const BACKED_UP = {
+  'com.swarmkit.backup': '@yearly',
+  'com.swarmkit.backup.pause': 'off',
+  'com.swarmkit.backup.test': 'off',
+};
 
 const NEEDED = { ...MACHINES, newestClients: true, postgres: true, redis: true, restic: true, dumps: true };
 
@@ -375,7 +379,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
         await host.engine.ok(words('container prune --force'));
         await host.engine.ok(words('volume rm --force forge_data forge_config forge_file.sent.conf'));
       });
-      await control('data restore --stack forge --method dump --yes');
+      await control('data restore --stack forge --method dump --yes --allow-empty');
       await host.docker.ok(words('service scale --detach forge_db=1'));
       expect(await inDatabase('forge', 'cat /d/rows /etc/app/key')).toBe('row\nkey\nsent\nkey');
     });
