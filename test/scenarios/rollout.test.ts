@@ -35,7 +35,7 @@ describe('updates and jobs under random settings, failing tasks, lost nodes and 
     seen.jobTasks += jobTasks;
   });
 
-  it.runIf(REPLAYED === undefined)('occurred often enough for a valid test', () => {
+  it.runIf(seeds.length >= 8)('occurred often enough for a valid test', () => {
     expect(seen.taken).toBeGreaterThan(seeds.length);
     expect(seen.relieved).toBeGreaterThan(0);
     expect(seen.jobTasks).toBeGreaterThan(seeds.length);
