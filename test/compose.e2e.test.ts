@@ -395,8 +395,12 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
     await inVolume(hosts[0], 'shop_tools-kept', 'echo new >/d/file');
     await control('data backup shop_tools-kept');
     const all = JSON.parse(await control('data snapshots --secret keys --json')) as { id: string; volume: string }[];
-    expect(all.map(({ volume }) => volume)).toEqual(['shop_pg', 'shop_pg', 'shop_tools-kept', 'shop_tools-kept']);
-    await control(`data restore shop_tools-kept --as old --node m2 --secret keys --snapshot ${all[2]?.id.slice(0, 8)}`);
+    expect(all.map(({ volume }) => volume)).toEqual([
+      ...Array(4).fill('shop_pg'),
+      'shop_tools-kept',
+      'shop_tools-kept',
+    ]);
+    await control(`data restore shop_tools-kept --as old --node m2 --secret keys --snapshot ${all[4]?.id.slice(0, 8)}`);
     expect(await inVolume(hosts[1], 'old', LISTING)).toBe(files);
   });
 });

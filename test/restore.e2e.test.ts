@@ -96,7 +96,7 @@ requires(NEEDED)('restores from an S3 server', () => {
       backedUp = await writer.read();
       await control('data backup shop_pg');
       await control('data backup shop_uploads');
-      expect(await control('data restore shop_pg --test')).toContain('the database has loaded it');
+      expect(await control('data restore shop_pg --test --method dump')).toContain('the database has loaded it');
       expect(await manager.docker.ok(words('volume ls --quiet'))).not.toContain('.swarmkit-');
     });
 

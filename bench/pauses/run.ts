@@ -31,6 +31,7 @@ try {
     const output = await host.run(`swarmctl data backup ${stack}_data; docker exec ${container} sh -c :`);
     const [, seconds] = /paused for ([\d.]+) s/.exec(output) ?? [];
     if (seconds === undefined) throw new Error(`no pause: ${output}`);
+    process.stderr.write(`${stack}: paused for ${seconds} s\n`);
     return Number(seconds);
   };
   const restoreBy = async (method: string): Promise<number> => {
