@@ -259,13 +259,29 @@ describe('networks', () => {
 
   test('of a plugin are created in the engine, and an error suggests overlay', async () => {
     const body = { Name: 'new', Driver: 'weave' };
-    const [world] = await withNetworks({ 'POST /networks/create': { Id: 'aa66' } });
+    const [world] = await withNetworks({
+      'POST /networks/create': { Id: 'aa66' },
+      'GET /networks/aa66': { Scope: 'local' },
+    });
     expect(await world.post('/networks/create', body)).toMatchObject({ status: 201, body: { Id: 'aa66' } });
     const [other] = await withNetworks({ 'POST /networks/create': ApiError.ofStatus(500, 'not a swarm manager') });
     expect(await other.post('/networks/create', body)).toMatchObject({
       status: 500,
       body: { message: expect.stringMatching(/^not a swarm manager \(weave is a plugin, .* use overlay\)$/) },
     });
+  });
+
+  test('of a plugin with global scope are refused, also if the engine creates them', async () => {
+    const [world, machine] = await withNetworks({
+      'POST /networks/create': { Id: 'aa66' },
+      'GET /networks/aa66': { Scope: 'global' },
+      'DELETE /networks/aa66': {},
+    });
+    expect(await world.post('/networks/create', { Name: 'new', Driver: 'weave' })).toMatchObject({
+      status: 500,
+      body: { message: expect.stringContaining('not supported in swarm mode') },
+    });
+    expect(machine.calls.at(-1)).toContain('DELETE /networks/aa66');
   });
 
   test('are removed and pruned in the engine and in the swarm, unless they are in use', async () => {

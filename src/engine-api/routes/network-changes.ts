@@ -57,20 +57,24 @@ async function createNetwork(context: RouteContext, request: HttpRequest): Promi
 }
 
 /**
- * Creates a network with a plugin of the engine. If its networks span nodes, the engine fails and advises to start a
- * swarm, so the error gets the right remedy.
+ * Creates a network with a plugin of the engine, unless its networks span nodes. Older engines fail for such a plugin,
+ * whereas Engine 29 creates a network that only this machine knows.
  */
 async function createByPlugin(machine: MachineEngine, request: HttpRequest, driver: string): Promise<HttpAnswer> {
   const body: unknown = JSON.parse(new TextDecoder().decode(await request.body()));
   const { version, signal } = request;
-  try {
-    const made = await machine.json<object>({ method: 'POST', path: '/networks/create', body, version }, signal);
-    return jsonResponse(201, made);
-  } catch (error) {
-    if (!(error instanceof ApiError) || error.status !== 500) throw error;
-    const remedy = `${driver} is a plugin, whose networks are of one machine here: across nodes use overlay`;
-    throw new ApiError('system', `${error.message} (${remedy})`);
-  }
+  const remedy = `${driver} is a plugin, and plugins can only create local networks: across nodes, use overlay`;
+  const created = await machine
+    .json<{ readonly Id: string }>({ method: 'POST', path: '/networks/create', body, version }, signal)
+    .catch((error: unknown) => {
+      if (!(error instanceof ApiError) || error.status !== 500) throw error;
+      throw new ApiError('system', `${error.message} (${remedy})`);
+    });
+  const path = `/networks/${created.Id}`;
+  const { Scope } = await machine.json<{ readonly Scope?: string }>({ method: 'GET', path }, signal);
+  if (Scope !== 'global') return jsonResponse(201, created);
+  await machine.json({ method: 'DELETE', path }, signal);
+  throw new ApiError('system', `network plugins with global scope are not supported in swarm mode (${remedy})`);
 }
 
 async function checkNetworkName(context: RouteContext, request: HttpRequest, name: string): Promise<void> {

@@ -110,8 +110,14 @@ it('warns once about an engine with the firewall backend nftables, and names the
   }
   await own.close();
   expect(warn.mock.calls.map(([fields]) => fields)).toEqual([
-    { remedy: 'start dockerd with --bridge-accept-fwmark=0x53574b' },
+    { remedy: expect.stringContaining('"bridge-accept-fwmark": "0x53574b"') },
   ]);
+});
+
+it('measures the build cache of an engine that refuses old API versions', async () => {
+  engine.versions = { oldest: '1.44', newest: '1.52' };
+  engine.lists = { 'system/df': { BuildCache: [{ Size: 5 }, { Size: 7, Shared: true }] } };
+  expect(await executor.storage.buildCacheBytes?.(NEVER)).toBe(5);
 });
 
 it('describes the node all the same if containerd does not answer, and warns once', async () => {

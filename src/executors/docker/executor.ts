@@ -23,7 +23,7 @@ import { forAll } from '../for-all.js';
 import { memoryDirectory } from '../memory-directory.js';
 import type { GivenAddresses, OverlayNetworks } from '../../overlay/index.js';
 import { measureDisk } from '../../platform/machine-usage.js';
-import { MARK } from '../../platform/network/rules.js';
+import { ACCEPT_MARK_REMEDY } from '../../platform/network/rules.js';
 import { AttachmentClaims } from './attachment-claims.js';
 import { AttachmentController } from './attachment-controller.js';
 import { ContainerPauses } from './container-pauses.js';
@@ -187,9 +187,8 @@ export class DockerExecutor implements Executor {
   /** The engine does not tell whether it has the flag. */
   #noteFirewall(backend: string | undefined): void {
     if (this.#overlay !== undefined && backend !== this.#firewall && backend?.startsWith('nftables') === true) {
-      const remedy = `start dockerd with --bridge-accept-fwmark=${MARK}`;
       this.#engine.log.warn(
-        { remedy },
+        { remedy: ACCEPT_MARK_REMEDY },
         'an engine with the firewall backend nftables drops connections to published ports',
       );
     }

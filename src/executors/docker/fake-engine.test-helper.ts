@@ -49,7 +49,7 @@ export class FakeEngine {
     else if (kind === '_ping') response.end('OK');
     else if (kind === 'version') answer(200, { ApiVersion: newest, MinAPIVersion: oldest });
     else if (kind === 'info') answer(200, this.#info(version));
-    else if (Object.hasOwn(this.lists, pathname.slice(1))) answer(200, this.lists[kind]);
+    else if (Object.hasOwn(this.lists, pathname.slice(1))) answer(200, this.lists[pathname.slice(1)]);
     else if (kind === 'plugins') answer(200, []);
     else if (kind === 'events') {
       this.#listeners.add(response);

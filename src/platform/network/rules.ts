@@ -9,6 +9,8 @@ export const TABLE = 'ip swarmkit-ts';
 /** Marks balanced connections, so that their replies return through this machine. */
 export const MARK = '0x53574b';
 
+export const ACCEPT_MARK_REMEDY = `add "bridge-accept-fwmark": "${MARK}" to /etc/docker/daemon.json and restart Docker, or start dockerd with --bridge-accept-fwmark=${MARK}`;
+
 /** How long a connection may wait for an answer after the client has ended its side. The kernel's default is 60. */
 export const HALF_CLOSED_S = 3_600;
 

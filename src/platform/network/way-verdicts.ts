@@ -3,7 +3,7 @@ import { reportedRemedy } from '../../api/index.js';
 import { argv, remedy, type Argv, type Remedy } from '../../base/index.js';
 import type { GatewayBridge, WayEnds } from '../../overlay/index.js';
 import { addressesOf, type Link } from './links.js';
-import { MARK } from './rules.js';
+import { ACCEPT_MARK_REMEDY, MARK } from './rules.js';
 import { FAR_END, type Dropped, type Fate } from './way-trace.js';
 
 /** Where an engine with the firewall backend nftables keeps its rules. Source: Docker Engine 29. */
@@ -73,7 +73,7 @@ function dropVerdict(way: Way, fate: Dropped, bridge: string, listed: string): V
   if (table === ENGINE_TABLE && way === 'in' && chain.endsWith(`__${bridge}`)) {
     return closed(
       "the engine's firewall backend nftables drops connections to the routing mesh",
-      remedy(`start dockerd with --bridge-accept-fwmark=${MARK}`),
+      remedy(ACCEPT_MARK_REMEDY),
     );
   }
   const where = `chain ${chain} of table ${table}`;

@@ -102,7 +102,10 @@ export class UsageReports implements RequestTaker {
     if (Number(diskBytes) <= CACHE_ABOVE_SHARE * Number(diskBytesTotal)) return 0n;
     if (clock.monotonicMs() - this.#cache.atMs >= CACHE_PERIOD_MS) {
       const measure = async (limited: AbortSignal) => (await executor.storage?.buildCacheBytes?.(limited)) ?? 0;
-      const bytes = await within(clock, REST_MS, signal, measure).catch(() => this.#cache.bytes);
+      const bytes = await within(clock, REST_MS, signal, measure).catch((error: unknown) => {
+        if (!signal.aborted) this.#deps.log.warn({ error: errorText(error) }, 'cannot measure the build cache');
+        return this.#cache.bytes;
+      });
       this.#cache = { bytes, atMs: clock.monotonicMs() };
     }
     return BigInt(this.#cache.bytes);
