@@ -157,11 +157,11 @@ async function measure(load: Load, size: number): Promise<readonly Cost[]> {
   return [
     ...costs,
     { name: 'an idle minute', value: idleMs, unit: 'ms', ratioMax: IDLE_RATIO_MAX },
-    ...room(manager, state),
+    ...capacity(manager, state),
   ];
 }
 
-function room({ child }: Manager, directory: string): readonly Cost[] {
+function capacity({ child }: Manager, directory: string): readonly Cost[] {
   const diskKib = Number.parseInt(execFileSync('du', ['-sk', directory], { encoding: 'utf8' }), 10);
   return [
     { name: 'memory, idle', value: child.usage().rssMib, unit: 'MiB' },

@@ -7,7 +7,7 @@ import { PerformanceObserver } from 'node:perf_hooks';
 import { EventLoopDelay } from '../src/platform/metrics.js';
 
 /** Interval for checking the thread's processor time. A longer round of the event loop is fully visible. */
-const LOOK_MS = 1;
+const POLL_MS = 1;
 const MICROSECONDS_PER_MS = 1_000;
 
 const delay = new EventLoopDelay(10);
@@ -23,7 +23,7 @@ setInterval(() => {
   const now = cpuMs();
   heldCpuMs = Math.max(heldCpuMs, now - lastCpuMs);
   lastCpuMs = now;
-}, LOOK_MS).unref();
+}, POLL_MS).unref();
 
 process.on('message', () => {
   process.send?.({ ...delay.read(), heldCpuMs, collectionMs });

@@ -10,7 +10,7 @@ import { init, join, leaderAmong, SLOW, TestSwarm, type Member } from './support
 import { waitFor } from './support/wait.js';
 
 const ID = 'service:web';
-const PATIENT = { timeoutMs: 240_000 };
+const LONG_WAIT = { timeoutMs: 240_000 };
 
 async function targetsAt({ controlSocket }: Member): Promise<readonly { readonly firing?: readonly string[] }[]> {
   const { stdout } = await swarmctlInside(['--socket', controlSocket, ...words('alert ls --json')]);
@@ -40,16 +40,16 @@ requires({ cli: true })('alerts of three managers', () => {
       words('service create --detach --no-resolve-image --name web --env KEY=MARKER busybox:1 false'),
       SLOW,
     );
-    await waitFor('the first message', () => heard().length >= 2, PATIENT);
-    await waitFor('its record', async () => (await targetsAt(m2))[0]?.firing?.includes(ID), PATIENT);
+    await waitFor('the first message', () => heard().length >= 2, LONG_WAIT);
+    await waitFor('its record', async () => (await targetsAt(m2))[0]?.firing?.includes(ID), LONG_WAIT);
 
     const old = await leaderAmong(m1, managers);
     await old.process.kill();
     const others = managers.filter((manager) => manager !== old);
     const leader = await leaderAmong(old === m1 ? m2 : m1, others);
-    const mend = `service update --detach --no-resolve-image --constraint-add node.hostname!=${old.name} web --args`;
-    await waitFor('the update', () => leader.docker.ok([...words(mend), 'sleep 1000'], SLOW), PATIENT);
-    await waitFor('the last message', () => heard().length >= 3, PATIENT);
+    const repair = `service update --detach --no-resolve-image --constraint-add node.hostname!=${old.name} web --args`;
+    await waitFor('the update', () => leader.docker.ok([...words(repair), 'sleep 1000'], SLOW), LONG_WAIT);
+    await waitFor('the last message', () => heard().length >= 3, LONG_WAIT);
 
     expect(heard()).toEqual([`500 firing ${ID}`, `200 firing ${ID}`, `200 cleared ${ID}`]);
     const logs = managers.map(({ process }) => process.program.output);

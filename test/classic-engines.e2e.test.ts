@@ -16,7 +16,7 @@ import { waitFor } from './support/wait.js';
 
 const PORT = 2375;
 /** Time limit for engine operations that take some seconds, or longer on a busy machine. */
-const PATIENT = { timeoutMs: 90_000 };
+const LONG_WAIT = { timeoutMs: 90_000 };
 const SLEEP = { Image: 'busybox', Cmd: ['sleep', '1000'], HostConfig: { Memory: 64 * 1024 ** 2 } };
 
 requires({ root: true, dockerd: true, netns: true })('stock engines under one manager', () => {
@@ -76,7 +76,7 @@ requires({ root: true, dockerd: true, netns: true })('stock engines under one ma
     engines.watch((event) => events.push(event));
     run = engines.run(stop.signal);
     engines.setAddresses(namespaces.map(({ address }) => `${address}:${PORT}`));
-    await waitFor('both engines', () => engines.active.length === 2, PATIENT);
+    await waitFor('both engines', () => engines.active.length === 2, LONG_WAIT);
   });
   afterAll(async () => {
     stop.abort(canceled('the test'));
@@ -113,11 +113,11 @@ requires({ root: true, dockerd: true, netns: true })('stock engines under one ma
 
   it('reconnect after they were killed, with their current state', async () => {
     await first.kill();
-    await waitFor('the loss', () => viewOf('first')?.state === 'unhealthy', PATIENT);
+    await waitFor('the loss', () => viewOf('first')?.state === 'unhealthy', LONG_WAIT);
     expect(viewOf('first')?.error).toContain('ECONNREFUSED');
     expect(viewOf('second')).toMatchObject({ state: 'healthy', error: '' });
     await first.start();
-    await waitFor('the return', () => viewOf('first')?.state === 'healthy', PATIENT);
+    await waitFor('the return', () => viewOf('first')?.state === 'healthy', LONG_WAIT);
     expect(containersOn('first')).toEqual(['/early exited']);
     const own = events.filter(({ type, engine }) => type === 'swarm' && engine.view.name === 'first');
     expect(own.map(({ action }) => action)).toEqual(['engine_connect', 'engine_disconnect', 'engine_reconnect']);
@@ -135,13 +135,13 @@ requires({ root: true, dockerd: true, netns: true })('stock engines under one ma
     lab.keepKilled(other.program);
     await other.start();
     const text = /shows up with another ID/;
-    await waitFor('the refusal', () => text.test(viewOf('second')?.error ?? ''), PATIENT);
+    await waitFor('the refusal', () => text.test(viewOf('second')?.error ?? ''), LONG_WAIT);
     expect(viewOf('second')?.state).toBe('pending');
     // Set the addresses again. Otherwise, the next attempt would be half a minute later.
     const addresses = namespaces.map(({ address }) => `${address}:${PORT}`);
     engines.setAddresses(addresses.slice(0, 1));
     engines.setAddresses(addresses);
-    await waitFor('the new engine', () => viewOf('third')?.state === 'healthy', PATIENT);
+    await waitFor('the new engine', () => viewOf('third')?.state === 'healthy', LONG_WAIT);
     expect(engines.active).toHaveLength(2);
   });
 });

@@ -18,7 +18,7 @@ import { waitFor } from './support/wait.js';
 const PORT = 2375;
 const NEVER = new AbortController().signal;
 /** Time limit for engine operations that take some seconds, or longer on a busy machine. */
-const PATIENT = { timeoutMs: 90_000 };
+const LONG_WAIT = { timeoutMs: 90_000 };
 
 interface Listed {
   readonly Names: readonly string[];
@@ -83,7 +83,7 @@ requires({ root: true, dockerd: true, netns: true })('a container with a resched
     }
     running = Promise.allSettled([engines.run(stop.signal), cluster.watchdog.run(stop.signal)]);
     engines.setAddresses(addrs);
-    await waitFor('both engines', () => engines.active.length === 2, PATIENT);
+    await waitFor('both engines', () => engines.active.length === 2, LONG_WAIT);
   });
   afterAll(async () => {
     stop.abort(canceled('the test'));
@@ -104,29 +104,29 @@ requires({ root: true, dockerd: true, netns: true })('a container with a resched
       await engine.api.json({ method: 'POST', path: `/networks/${name}/connect`, body: { Container: id } }, NEVER);
     }
     await engine.api.json({ method: 'POST', path: `/containers/${id}/start` }, NEVER);
-    await waitFor('the start', () => cluster.container('web')?.it.details.State.Running, PATIENT);
+    await waitFor('the start', () => cluster.container('web')?.it.details.State.Running, LONG_WAIT);
     const swarmId = cluster.container('web')?.it.swarmId;
     const home = homeOf('web');
     const other = home === 'first' ? 'second' : 'first';
     const moved = `web running ${['backend', ...added].join()}`;
 
     await dockerds.get(home)?.kill();
-    await waitFor('the new container', async () => (await listOf(other)).includes(moved), PATIENT);
-    await waitFor('the view of it', () => homeOf('web') === other, PATIENT);
+    await waitFor('the new container', async () => (await listOf(other)).includes(moved), LONG_WAIT);
+    await waitFor('the view of it', () => homeOf('web') === other, LONG_WAIT);
     expect(cluster.container('web')?.it).toMatchObject({
       swarmId,
       details: { Config: { Env: expect.arrayContaining(['COLOUR=blue']) }, HostConfig: { Memory: 64 * 1024 ** 2 } },
     });
 
     await dockerds.get(home)?.start();
-    await waitFor('the end of the old one', async () => (await listOf(home)).length === 0, PATIENT);
+    await waitFor('the end of the old one', async () => (await listOf(home)).length === 0, LONG_WAIT);
     expect(await listOf(other)).toEqual([moved]);
   });
 
   it('moves when its engine is drained', async () => {
     const home = homeOf('web');
     const other = home === 'first' ? 'second' : 'first';
-    await waitFor('the other engine', () => engines.active.every(({ view }) => view.state === 'healthy'), PATIENT);
+    await waitFor('the other engine', () => engines.active.every(({ view }) => view.state === 'healthy'), LONG_WAIT);
     const before = await listOf(home);
     expect(await cluster.drain(home, NEVER)).toEqual({ moved: ['web'], stayed: [] });
     expect(await listOf(home)).toEqual([]);

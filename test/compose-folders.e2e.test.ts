@@ -232,8 +232,8 @@ requires(NEEDED)('the folders of a Compose project', () => {
     expect(refused).toContain(`{ ./data: { from: ${onManager}/data } }`);
     await run(onManager, 'docker compose -p blog down');
 
-    const wish = { 'x-swarmkit-folders': { './data': { from: `${onManager}/data` } } };
-    await run(await checkout({ ...file, ...wish }), 'swarmctl --context prod stack deploy blog --yes');
+    const request = { 'x-swarmkit-folders': { './data': { from: `${onManager}/data` } } };
+    await run(await checkout({ ...file, ...request }), 'swarmctl --context prod stack deploy blog --yes');
     await sql('blog', 'INSERT INTO t VALUES (0)');
     expect(existsSync(`${onManager}/data/postmaster.pid`)).toBe(true);
     expect(await run(onManager, 'swarmctl stack deploy blog --plan')).toContain('blog_db: stays as it is');

@@ -2,7 +2,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 
 import { keysMissingFrom } from '../src/features/compose/model/keys.js';
 import { ADDRESS_CASES } from './support/compose-judge/address-cases.js';
-import type { Case, Sight } from './support/compose-judge/case.js';
+import type { Case, Observation } from './support/compose-judge/case.js';
 import { FILE_CASES } from './support/compose-judge/file-cases.js';
 import { FOLDER_CASES } from './support/compose-judge/folder-cases.js';
 import { HEALTH_CASES } from './support/compose-judge/health-cases.js';
@@ -85,7 +85,10 @@ requires({ ...MACHINES, newestClients: true, compose5: true })('a project under 
     it.each(Object.entries(CASES))('shows the same, or has a note: %s', async (_name, tried) => {
       await shows(judge, tried, ({ is, underCompose2 = is }) => (path === COMPOSE_5 ? is : underCompose2));
       await shows(ours, tried, ({ is, differs }) => differs?.is ?? is);
-      const noted = [...(tried.named ?? []), ...(tried.sights ?? []).flatMap(({ differs }) => differs?.noted ?? [])];
+      const noted = [
+        ...(tried.named ?? []),
+        ...(tried.observations ?? []).flatMap(({ differs }) => differs?.noted ?? []),
+      ];
       const keys = printed.match(/^note: .*/gm)?.flatMap((line) => line.split(/[:,;]? /));
       for (const key of noted) expect(keys, printed).toContain(key);
     });
@@ -146,8 +149,10 @@ function outputOf({ code, stdout, stderr }: CommandResult, wanted: number): stri
 }
 
 /** Waits until all sights of the case are as wanted in the same attempt. */
-function shows(project: TriedProject, tried: Case, wanted: (sight: Sight) => string): Promise<void> {
+function shows(project: TriedProject, tried: Case, wanted: (observation: Observation) => string): Promise<void> {
   return eventually(async () =>
-    expect(await project.look(tried), `under ${project.setting.runner}`).toEqual((tried.sights ?? []).map(wanted)),
+    expect(await project.look(tried), `under ${project.setting.runner}`).toEqual(
+      (tried.observations ?? []).map(wanted),
+    ),
   );
 }

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 
 import { MIRROR, ON_HOSTNAME, seenBy } from './support/compose-judge/address-cases.js';
-import { inside as sight, type Case } from './support/compose-judge/case.js';
+import { inside as observation, type Case } from './support/compose-judge/case.js';
 import { homeWith, TriedProject, type Setting } from './support/compose-judge/project.js';
 import { words, type CommandResult } from './support/docker-cli.js';
 import { useLab } from './support/lab.js';
@@ -119,7 +119,9 @@ requires({ ...MACHINES, newestClients: true, compose5: true, etcd: true, redis: 
           const project = await projectOf(runner);
           const prints = (command: string, is: string): Promise<void> =>
             eventually(async () => {
-              expect(await project.look({ ...CLUSTERS, sights: [sight(command, is)] }), runner).toEqual([is]);
+              expect(await project.look({ ...CLUSTERS, observations: [observation(command, is)] }), runner).toEqual([
+                is,
+              ]);
             }, HEAVY);
           const ask = (question: string): string => `redis-cli -p 26379 sentinel ${question} db`;
           await bringUp(project, CLUSTERS);

@@ -28,7 +28,7 @@ import type { Swarmd } from './support/swarmd.js';
 
 const SWARMCTL = fileURLToPath(new URL('../bin/swarmctl', import.meta.url));
 const PAGE = new URL('../dist/programs/dashboard/', import.meta.url);
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 /** Changes the title of the page if it is treated as markup. */
 const MARKUP = '<img src=x onerror=document.title=1>';
@@ -118,7 +118,7 @@ requires({ root: true, dockerd: true, browser: true })('the dashboard', () => {
   const open = async (link: string, options: BrowserContextOptions = {}): Promise<Page> => {
     const viewport = { width: 1280, height: 800 };
     const context = await browser.newContext({ viewport, ignoreHTTPSErrors: true, ...options });
-    context.setDefaultTimeout(PATIENCE_MS);
+    context.setDefaultTimeout(TIMEOUT_MS);
     const page = await context.newPage();
     page.on('pageerror', (error) => troubles.push(String(error)));
     page.on('console', (message) => {

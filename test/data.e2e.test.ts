@@ -16,7 +16,7 @@ import type { Swarmd } from './support/swarmd.js';
 import { shell } from './support/traffic/shell.js';
 import { waitFor } from './support/wait.js';
 
-const PATIENCE = { timeoutMs: 120_000 };
+const WAIT_LIMIT = { timeoutMs: 120_000 };
 
 /** Only w1 has it, and nothing listens at its registry. */
 const IMAGE = '127.0.0.1:1/shop/db:1';
@@ -120,9 +120,9 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
   async function restsOn({ name }: Host): Promise<void> {
     const isReady = async () =>
       new RegExp(`shop_pg +${name} +ready +shop_db`).test(await swarmctl.ok(words('data ls')));
-    await waitFor(`the volume to be ready on ${name}`, isReady, PATIENCE);
-    expect(await converged(docker, 'shop_db', 1, PATIENCE)).toMatchObject([{ Node: name }]);
-    for (const worker of [w1, w2]) await nodeIs(docker, worker.name, 'Ready', PATIENCE);
+    await waitFor(`the volume to be ready on ${name}`, isReady, WAIT_LIMIT);
+    expect(await converged(docker, 'shop_db', 1, WAIT_LIMIT)).toMatchObject([{ Node: name }]);
+    for (const worker of [w1, w2]) await nodeIs(docker, worker.name, 'Ready', WAIT_LIMIT);
   }
 
   /** Returns why a move was refused, before it stopped a task. */
@@ -139,11 +139,11 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
     gate = Promise.withResolvers();
     const command = lab.keepKilled(swarmctl.background('move', words('data move shop_pg --to w2')));
     command.start();
-    await waitFor('a half copy', () => existsSync(`${rootOn(w2)}/base/table`), PATIENCE);
+    await waitFor('a half copy', () => existsSync(`${rootOn(w2)}/base/table`), WAIT_LIMIT);
     await disturb(command);
     gate.resolve();
     gate = undefined;
-    expect(await command.end(PATIENCE.timeoutMs)).not.toBe(0);
+    expect(await command.end(WAIT_LIMIT.timeoutMs)).not.toBe(0);
     await restsOn(w1);
     expect(await volumesOn(w2)).toEqual([]);
     return command.output;
@@ -165,7 +165,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
     await w1.docker.ok(words('create --name base --network none busybox true'));
     await w1.docker.ok(words(`commit base ${IMAGE}`));
     await deploy();
-    await converged(docker, 'shop_db', 1, PATIENCE);
+    await converged(docker, 'shop_db', 1, WAIT_LIMIT);
     await join(w2.docker, 'worker', 'active');
     await shell(WRITE, { root: rootOn(w1) });
     written = await filesOn(w1);
@@ -179,7 +179,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
     const token = await docker.ok(words(`swarm join-token --quiet ${role}`));
     await client.ok(
       words(`swarm join --availability ${availability} --token ${token} ${managers[0]?.address}:2377`),
-      PATIENCE,
+      WAIT_LIMIT,
     );
   }
 
@@ -206,12 +206,12 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
     await waitFor(
       'a task on the pinned node',
       async () => (await tasksOf(stock.docker, 'here')).some(({ Node }) => Node === 's1'),
-      PATIENCE,
+      WAIT_LIMIT,
     );
     await waitFor(
       'a refusal elsewhere',
       async () => (await tasksOf(stock.docker, 'there'))[0]?.Error.includes('constraints'),
-      PATIENCE,
+      WAIT_LIMIT,
     );
     expect((await tasksOf(docker, 'shop_db')).map(({ ID }) => ID)).toEqual(before.map(({ ID }) => ID));
   });
@@ -219,7 +219,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
   it('does not move to a stock worker', async () => {
     await stock.docker.ok(words('swarm leave --force'));
     await join(stock.docker, 'worker', 'active');
-    await nodeIs(docker, 's1', 'Ready', PATIENCE);
+    await nodeIs(docker, 's1', 'Ready', WAIT_LIMIT);
     expect(await swarmctl.refused(words('data move shop_pg --to s1'))).toContain('s1 runs stock Docker');
   });
 
@@ -229,13 +229,13 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
     const sessions = w1.swarmd.logged(/registered with a manager/).length;
     await w1.swarmd.kill();
     await w1.swarmd.start();
-    await waitFor('a new session', () => w1.swarmd.logged(/registered with a manager/).length > sessions, PATIENCE);
+    await waitFor('a new session', () => w1.swarmd.logged(/registered with a manager/).length > sessions, WAIT_LIMIT);
     await w1.swarmd.kill();
     await docker.ok(words('swarm update --dispatcher-heartbeat 30s'));
     const why = async () =>
       (await swarmctl.ok(words('task why shop_db.1'))).includes('its volume shop_pg is on w1, which is down');
-    await nodeIs(docker, 'w1', 'Down', PATIENCE);
-    await waitFor('the reason', why, PATIENCE);
+    await nodeIs(docker, 'w1', 'Down', WAIT_LIMIT);
+    await waitFor('the reason', why, WAIT_LIMIT);
     await w1.swarmd.start();
     await restsOn(w1);
     expect((await tasksOf(docker, 'shop_db')).filter(({ Node }) => Node !== 'w1')).toEqual([]);
@@ -245,7 +245,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
     const volumes = `${w2.dockerd.directory}/data/volumes`;
     await shell('mount -t tmpfs -o size=5M none "$volumes"', { volumes });
     expect(await refusedAtOnce('w2')).toMatch(/w2 has 5 MiB free, and the copy of shop_pg needs 53\.\d+ MiB/);
-    expect(await swarmctl.refused(words('data move shop_pg --to w2 --ignore-room'), PATIENCE)).toMatch(
+    expect(await swarmctl.refused(words('data move shop_pg --to w2 --ignore-room'), WAIT_LIMIT)).toMatch(
       /w2: .*no space left.*data stay on w1/s,
     );
     await restsOn(w1);
@@ -260,7 +260,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
   it('does not move to an engine that remaps users', async () => {
     const w3 = await startHost('w3', { remapsUsers: true });
     await join(w3.docker, 'worker', 'active');
-    await nodeIs(docker, 'w3', 'Ready', PATIENCE);
+    await nodeIs(docker, 'w3', 'Ready', WAIT_LIMIT);
     expect(await refusedAtOnce('w3')).toContain('the engine of w3 runs with userns-remap');
     await w3.docker.ok(words('swarm leave'));
   });
@@ -303,7 +303,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
   });
 
   it('moves with owners, modes, times and links, and leaves the source', async () => {
-    expect(await swarmctl.ok(words('data move shop_pg --to w2'), PATIENCE)).toBe('shop_pg is on w2');
+    expect(await swarmctl.ok(words('data move shop_pg --to w2'), WAIT_LIMIT)).toBe('shop_pg is on w2');
     await restsOn(w2);
     expect(written).toContain('. d 700 999:998');
     expect([await filesOn(w1), await filesOn(w2)]).toEqual([written, written]);
@@ -317,7 +317,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
       root: rootOn(w2),
     });
     expect(await swarmctl.refused(words('data move shop_pg --to w1'))).toContain('--replace');
-    await swarmctl.ok(words('data move shop_pg --to w1 --replace'), PATIENCE);
+    await swarmctl.ok(words('data move shop_pg --to w1 --replace'), WAIT_LIMIT);
     await restsOn(w1);
     // Engines unpack such times as 1970.
     await shell('cd "$root"; touch -d @0 early late', { root: rootOn(w2) });

@@ -19,7 +19,7 @@ import {
   type Machine,
   type OurMachine,
 } from './support/machines.js';
-import { eventually, OUTSIDE, watchPackets, type Sights, type Viewpoint } from './support/probes.js';
+import { eventually, OUTSIDE, watchPackets, type ExpectedOutputs, type Viewpoint } from './support/probes.js';
 import type { Program } from './support/program.js';
 import { requires } from './support/requirements.js';
 import { remainsOf, spacesOf } from './support/scratch.js';
@@ -60,7 +60,7 @@ requires(MACHINES)('overlay networks on a machine that an operator has set up', 
   let shop: Viewpoint;
   let client: Viewpoint;
 
-  const atBoth = (port: number, text: string): Sights =>
+  const atBoth = (port: number, text: string): ExpectedOutputs =>
     Object.fromEntries([manager, worker].map(({ address }) => [`page ${address} ${port}`, text]));
   const docker = (command: string): Promise<string> => manager.docker.ok(words(command));
   const removeLater = (...services: readonly string[]): void =>
@@ -254,7 +254,7 @@ requires(MACHINES)('overlay networks on a machine that an operator has set up', 
   describe('while nft fails', () => {
     const OWN_NAMESPACE = '$(stat -L -c %i /proc/self/ns/net)';
     const breakNft = async (machine: OurMachine, condition: string): Promise<void> => {
-      onTestFinished(() => machine.mendNft());
+      onTestFinished(() => machine.repairNft());
       await machine.breakNft(condition);
     };
     const expectReasonIn = (command: string): Promise<void> =>
@@ -277,7 +277,7 @@ requires(MACHINES)('overlay networks on a machine that an operator has set up', 
       await expectProblem();
       const closed = atBoth(8085, 'nothing');
       expect(await OUTSIDE.look(Object.keys(closed))).toEqual(closed);
-      await manager.mendNft();
+      await manager.repairNft();
       await converged(manager.docker, 'open', 1);
       await OUTSIDE.sees(atBoth(8085, 'open'));
       const address = await (await inside(manager, 'open')).output(
@@ -300,7 +300,7 @@ requires(MACHINES)('overlay networks on a machine that an operator has set up', 
       await startSite(manager, worker, 'sound', '--network blue --publish 8086:80');
       await client.sees({ 'page sound': 'sound' });
       await OUTSIDE.sees(atBoth(8086, 'sound'));
-      await worker.mendNft();
+      await worker.repairNft();
       await converged(manager.docker, 'stuck', 1);
       await (await inside(worker, 'stuck')).sees({ 'page stuck': 'stuck' });
       await expectNoProblem();
@@ -314,7 +314,7 @@ requires(MACHINES)('overlay networks on a machine that an operator has set up', 
       await breakNft(worker, '[ "$1" != --check ]');
       await worker.swarmd.startActive();
       await expectProblem();
-      await worker.mendNft();
+      await worker.repairNft();
       await OUTSIDE.sees(atBoth(8080, 'shop'));
       await client.sees({ 'page client': 'client' });
       await expectNoProblem();

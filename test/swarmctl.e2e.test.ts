@@ -15,7 +15,7 @@ import { swarmctlInside } from './support/swarmctl.js';
 const BIN = fileURLToPath(new URL('../bin/', import.meta.url));
 
 /** Time-out for each wait in these tests. */
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 const PERIOD_MS = 200;
 
 interface Outcome {
@@ -321,7 +321,7 @@ function start(...args: readonly string[]): {
 }
 
 async function until(condition: () => Promise<boolean>, what: string): Promise<void> {
-  const deadline = performance.now() + PATIENCE_MS;
+  const deadline = performance.now() + TIMEOUT_MS;
   while (!(await condition())) {
     if (performance.now() > deadline) throw new Error(`not in time: ${what}\n${daemonLog}`);
     if (daemon.exitCode !== null) throw new Error(`swarmd ended\n${daemonLog}`);

@@ -10,7 +10,7 @@ import { checkPriority, shareOneGroup } from '../priority.js';
 import { withDescendants } from '../processes.js';
 import { STOCK_NEEDS, stockVersion } from '../stock.js';
 
-export const PATIENCE = { timeoutMs: 240_000 };
+export const WAIT_LIMIT = { timeoutMs: 240_000 };
 export const POLL_MS = 50;
 
 /** A network namespace with an engine. */
@@ -72,7 +72,7 @@ export async function withClusters<T>(
 /** Creates a service whose tasks do nothing and stop at once. Its name is their mark. */
 export async function createService({ docker, image }: Cluster, name: string, flags: string): Promise<void> {
   const create = `service create --detach --no-resolve-image --stop-signal SIGKILL --env ${markVariable(name)}`;
-  await docker.ok(words(`${create} --name ${name} ${flags} ${image} sleep 1d`), PATIENCE);
+  await docker.ok(words(`${create} --name ${name} ${flags} ${image} sleep 1d`), WAIT_LIMIT);
 }
 
 /** Waits until the manager shows that many running tasks with this mark. A restart would spoil the figure. */
@@ -82,9 +82,9 @@ export async function untilRunning(
   count: number,
   pollMs = POLL_MS,
 ): Promise<TaskJson[]> {
-  const deadlineMs = performance.now() + PATIENCE.timeoutMs;
+  const deadlineMs = performance.now() + WAIT_LIMIT.timeoutMs;
   for (;;) {
-    const all = await docker.engine.json<readonly TaskJson[]>('GET', '/tasks', PATIENCE);
+    const all = await docker.engine.json<readonly TaskJson[]>('GET', '/tasks', WAIT_LIMIT);
     const tasks = all.filter(({ Spec }) => Spec.ContainerSpec.Env?.includes(markVariable(mark)));
     const failed = tasks.find(({ Status }) => ['failed', 'rejected'].includes(Status.State));
     if (failed !== undefined) throw new Error(`${kind}: a task has failed: ${failed.Status.Err}`);
@@ -102,10 +102,10 @@ async function startCluster(lab: Lab, network: TestNetwork, kind: Cluster['kind'
   const workers = (await Promise.all(starting)) as [Host, ...Host[]];
   const { docker, dockerd, address } = manager;
   if (kind !== 'bare') {
-    await docker.ok(words(`swarm init --advertise-addr ${address}`), PATIENCE);
+    await docker.ok(words(`swarm init --advertise-addr ${address}`), WAIT_LIMIT);
     const token = await docker.ok(words('swarm join-token --quiet worker'));
     for (const worker of workers)
-      await worker.docker.ok(words(`swarm join --token ${token} ${address}:2377`), PATIENCE);
+      await worker.docker.ok(words(`swarm join --token ${token} ${address}:2377`), WAIT_LIMIT);
     for (const { name } of [manager, ...workers]) await nodeIs(docker, name, 'Ready');
   }
   const { Id } = await dockerd.engine.json<{ readonly Id: string }>('GET', '/images/busybox/json');

@@ -3,7 +3,7 @@ import { waitFor } from '../../test/support/wait.js';
 import { markVariable } from '../agent-messages.js';
 import { IS_QUICK } from '../quick.js';
 import type { RoundsOf } from './cases.js';
-import { PATIENCE, POLL_MS, untilRunning, withClusters, type Cluster, type Host } from './clusters.js';
+import { WAIT_LIMIT, POLL_MS, untilRunning, withClusters, type Cluster, type Host } from './clusters.js';
 import { measureRounds, secondsFor } from './rounds.js';
 
 /** The networks of each service. Each has one task. */
@@ -51,15 +51,15 @@ export function largeDeploy(): Promise<RoundsOf<'large-deploy'>> {
 export async function deployStack(cluster: Cluster, name: string, copies: number, firstPort?: number): Promise<void> {
   const stdin = stackFile(cluster.image, name, copies, firstPort);
   const command = words(`stack deploy --resolve-image never --compose-file - ${name}`);
-  await cluster.docker.ok(command, { ...PATIENCE, stdin });
+  await cluster.docker.ok(command, { ...WAIT_LIMIT, stdin });
   await untilRunning(cluster, name, copies * Object.keys(SERVICES).length, copies * POLL_MS);
 }
 
 async function measureStack(cluster: Cluster, name: string, copies = 1): Promise<number> {
   const { docker, hosts } = cluster;
   const seconds = await secondsFor(() => deployStack(cluster, name, copies));
-  await docker.ok(['stack', 'rm', name], PATIENCE);
-  for (const host of hosts) await waitFor(`the stack to leave ${host.name}`, () => isEmpty(host), PATIENCE);
+  await docker.ok(['stack', 'rm', name], WAIT_LIMIT);
+  for (const host of hosts) await waitFor(`the stack to leave ${host.name}`, () => isEmpty(host), WAIT_LIMIT);
   return seconds;
 }
 
@@ -111,7 +111,7 @@ async function startContainer(host: Host, name: string, image: string, networks:
 }
 
 function call({ dockerd }: Host, method: string, path: string, body?: object): Promise<unknown> {
-  return dockerd.engine.json(method, path, { ...PATIENCE, body });
+  return dockerd.engine.json(method, path, { ...WAIT_LIMIT, body });
 }
 
 function byName(networks: readonly string[]): object {

@@ -7,7 +7,7 @@ import { containerPids } from '../../test/support/traffic/host.js';
 import { waitFor } from '../../test/support/wait.js';
 import { median } from '../surroundings.js';
 import type { RoundsOf } from './cases.js';
-import { createService, PATIENCE, untilRunning, withClusters, type Cluster, type Host } from './clusters.js';
+import { createService, WAIT_LIMIT, untilRunning, withClusters, type Cluster, type Host } from './clusters.js';
 import { measureRounds } from './rounds.js';
 
 const IPERF = '/usr/bin/iperf3';
@@ -47,7 +47,7 @@ async function startPair(cluster: Cluster, lab: Lab): Promise<Pair> {
   iperf.start();
   await iperf.waitForOutput(/listening/);
   const ping = `busybox ping -c 1 -W 1 ${server.address}`;
-  await waitFor(`the tasks of ${kind} to reach each other`, () => runIn(client, ping), PATIENCE);
+  await waitFor(`the tasks of ${kind} to reach each other`, () => runIn(client, ping), WAIT_LIMIT);
   return { kind, client, server };
 }
 

@@ -8,7 +8,7 @@ import { HoldMeter } from './hold.js';
 import { ScaleManager } from './manager.js';
 import type { PhaseFigures, ScaleFigures } from './figures.js';
 
-const LOOK_MS = 20;
+const POLL_MS = 20;
 const SETTLE_MS = 500;
 const PROGRESS_MS = 10_000;
 const MIB = 1024 * 1024;
@@ -56,7 +56,7 @@ async function phase(name: string, start: () => Promise<void>, isOver: () => boo
   await start();
   while (!isOver()) {
     stopped.signal.throwIfAborted();
-    await pause(LOOK_MS);
+    await pause(POLL_MS);
   }
   clearInterval(progress);
   const wallMs = performance.now() - startedMs;
@@ -108,7 +108,7 @@ async function liveHeap(): Promise<number> {
   await pause(SETTLE_MS);
   for (let round = 0; round < 3; round += 1) {
     globalThis.gc?.();
-    await pause(LOOK_MS);
+    await pause(POLL_MS);
   }
   return process.memoryUsage().heapUsed;
 }

@@ -6,7 +6,7 @@ import type { Lab } from '../../test/support/lab.js';
 import { installedClis } from '../../test/support/requirements.js';
 import { converged } from '../../test/support/swarm.js';
 import { SWARMD } from '../../test/support/swarmd.js';
-import { CREATE_NETWORK, CREATE_SERVICE, PATIENCE, startCluster } from '../../test/support/traffic/cluster.js';
+import { CREATE_NETWORK, CREATE_SERVICE, WAIT_LIMIT, startCluster } from '../../test/support/traffic/cluster.js';
 import { containerPids, type Host } from '../../test/support/traffic/host.js';
 import { waitFor } from '../../test/support/wait.js';
 import { rowOf, type Row } from '../row.js';
@@ -40,7 +40,7 @@ async function startStock(lab: Lab): Promise<Dockerd> {
   await docker.ok(['swarm', 'init', '--advertise-addr', address]);
   await docker.ok(CREATE_NETWORK);
   await docker.ok([...CREATE_SERVICE, ...words('--name web busybox sleep 1d')]);
-  await converged(docker, 'web', 1, PATIENCE);
+  await converged(docker, 'web', 1, WAIT_LIMIT);
   return dockerd;
 }
 

@@ -5,7 +5,7 @@ import type { Host } from '../../test/support/traffic/host.js';
 import { shell } from '../../test/support/traffic/shell.js';
 import type { TunnelSwarm } from './swarm.js';
 
-const PATIENCE = { timeoutMs: 600_000 };
+const WAIT_LIMIT = { timeoutMs: 600_000 };
 
 /** One way to bring the large file to another host. Only `run` is measured. */
 export interface Copy {
@@ -39,7 +39,7 @@ const DATA_MOVE: Copy = {
     await converged(leader.docker, 'db', 1);
     await shell('cp "$directory/large" "$file"; sync -f "$file"', { directory, file: volumeFile(worker) });
   },
-  run: ({ follower }) => swarmctl(follower.swarmd, words(`data move large --to ${follower.name} --detach`), PATIENCE),
+  run: ({ follower }) => swarmctl(follower.swarmd, words(`data move large --to ${follower.name} --detach`), WAIT_LIMIT),
   check: ({ follower, directory }) =>
     shell('cmp "$directory/large" "$file"', { directory, file: volumeFile(follower) }),
 };
@@ -51,16 +51,16 @@ export const COPIES: readonly Copy[] = [
   fileCopy('task cp out', ({ follower, directory }) => cp(follower, 'web.1:/files/large', `${directory}/copy`)),
   fileCopy('task cp in', ({ follower, directory }) => cp(follower, `${directory}/large`, 'web.1:/files/copy')),
   fileCopy('docker cp out', ({ follower, directory }) =>
-    follower.docker.ok(['cp', 'web.1:/files/large', `${directory}/copy`], PATIENCE),
+    follower.docker.ok(['cp', 'web.1:/files/large', `${directory}/copy`], WAIT_LIMIT),
   ),
   fileCopy('docker cp in', ({ follower, directory }) =>
-    follower.docker.ok(['cp', `${directory}/large`, 'web.1:/files/copy'], PATIENCE),
+    follower.docker.ok(['cp', `${directory}/large`, 'web.1:/files/copy'], WAIT_LIMIT),
   ),
   DATA_MOVE,
 ];
 
 function cp({ swarmd }: Host, source: string, target: string): Promise<string> {
-  return swarmctl(swarmd, ['task', 'cp', source, target], PATIENCE);
+  return swarmctl(swarmd, ['task', 'cp', source, target], WAIT_LIMIT);
 }
 
 function volumeFile({ dockerd }: Host): string {

@@ -31,7 +31,7 @@ import {
 } from '../base/index.js';
 import { volumeAccess } from '../features/data/agent/volume-access.js';
 import { VolumeGate } from '../features/data/agent/volume-gate.js';
-import { VolumeSights } from '../features/data/agent/volume-sights.js';
+import { VolumeInspector } from '../features/data/agent/volume-inspector.js';
 import { Cleaner, DiskWatch, PruneQuestions, type CleanerDeps } from '../features/disks/agent/index.js';
 import { FailureLabel } from '../features/findings/agent/failure-label.js';
 import { HOOKS_ABILITY } from '../features/hooks/model/index.js';
@@ -65,7 +65,7 @@ import { ProblemReporter } from './problem-reporter.js';
 import { OBSERVATION_WEIGHT } from './remotes.js';
 import { Reporter } from './reporter.js';
 import type { RequestTaker } from './request-taker.js';
-import { Session, type ManagerConnection, type SessionHandlers } from './session.js';
+import { DispatcherSession, type ManagerConnection, type SessionHandlers } from './session.js';
 import { sameNode } from './task-equality.js';
 import { statusOf } from './task-manager.js';
 import { Worker } from './worker.js';
@@ -198,13 +198,13 @@ export class Agent implements Component {
       onTask: (taskId) => this.#worker.stored(taskId),
     });
     this.#swarmImages = new SwarmImages({ executor, clock });
-    const sights = executor.localVolumes && new VolumeSights(executor.localVolumes.stamps, this.#deps);
+    const inspector = executor.localVolumes && new VolumeInspector(executor.localVolumes.stamps, this.#deps);
     this.#volumeAccess = volumeAccess(
       executor,
-      sights,
+      inspector,
       (name, fetch, signal) => this.#cleaner?.fetching(name, fetch, signal) ?? fetch(),
     );
-    this.#volumeGate = new VolumeGate({ sights, files: executor.localVolumes?.files, clock });
+    this.#volumeGate = new VolumeGate({ inspector, files: executor.localVolumes?.files, clock });
     this.#worker = new Worker({
       swarmImages: this.#swarmImages,
       volumeGate: this.#volumeGate,
@@ -230,7 +230,7 @@ export class Agent implements Component {
   }
 
   #labelDelayMs(): number {
-    return this.#cleaner?.isPruning ? Infinity : (this.#open?.patienceMs ?? 0);
+    return this.#cleaner?.isPruning ? Infinity : (this.#open?.graceMs ?? 0);
   }
 
   figures(): AgentFigures {
@@ -357,7 +357,7 @@ export class Agent implements Component {
       ],
     };
     try {
-      await new Session(channel, handlers, this.#deps).run(description, this.#sessionId, signal);
+      await new DispatcherSession(channel, handlers, this.#deps).run(description, this.#sessionId, signal);
     } catch (error) {
       if (!signal.aborted) connection.observe(-OBSERVATION_WEIGHT);
       throw error;
@@ -406,11 +406,11 @@ export class Agent implements Component {
     switch (message.type) {
       case AssignmentsMessage_Type.COMPLETE:
         await this.#worker.assign(message.changes, signal);
-        this.#leftovers.look(this.#news?.node?.id ?? '');
-        return this.#routes.look();
+        this.#leftovers.check(this.#news?.node?.id ?? '');
+        return this.#routes.reconcile();
       case AssignmentsMessage_Type.INCREMENTAL:
         await this.#worker.update(message.changes, signal);
-        return this.#routes.look();
+        return this.#routes.reconcile();
       default:
         this.#deps.log.warn({ type: message.type }, 'ignored assignments of a kind that this version does not know');
     }

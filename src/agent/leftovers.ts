@@ -25,7 +25,7 @@ export class Leftovers implements Component {
   constructor(private readonly deps: LeftoversDeps) {}
 
   /** Looks soon. Only to be called when the managers have named all tasks of this node. */
-  look(nodeId: string): void {
+  check(nodeId: string): void {
     this.#nodeId = nodeId;
     this.#wakeUp.notify();
   }

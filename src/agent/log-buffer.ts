@@ -10,13 +10,13 @@ const BYTES_MAX = 262_144;
 export class LogBuffer {
   #messages: LogMessage[] = [];
   #ended = false;
-  #roomWaiters: (() => void)[] = [];
+  #capacityWaiters: (() => void)[] = [];
   readonly #wakeUp = new WakeUp();
 
   /** Adds a line; waits while the buffer is full. */
   async push(message: LogMessage, signal: AbortSignal): Promise<void> {
     while (this.#messages.length >= MESSAGES_MAX) {
-      await orAborted(new Promise<void>((resolve) => this.#roomWaiters.push(resolve)), signal);
+      await orAborted(new Promise<void>((resolve) => this.#capacityWaiters.push(resolve)), signal);
     }
     signal.throwIfAborted();
     this.#messages.push(message);
@@ -36,8 +36,8 @@ export class LogBuffer {
       await this.#wakeUp.wait(signal);
     }
     const batch = this.#messages.splice(0, this.#fitting());
-    const waiters = this.#roomWaiters;
-    this.#roomWaiters = [];
+    const waiters = this.#capacityWaiters;
+    this.#capacityWaiters = [];
     for (const resolve of waiters) resolve();
     return batch;
   }

@@ -53,7 +53,7 @@ export interface SessionDeps {
 }
 
 /** One registration with one manager. It ends when the first of its streams fails. */
-export class Session {
+export class DispatcherSession {
   readonly #client: RpcClient<typeof Dispatcher>;
   readonly #channel: RpcChannel;
   readonly #handlers: SessionHandlers;

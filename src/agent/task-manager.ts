@@ -14,11 +14,11 @@ import type { Controller, ReportHealthWait } from './exec/index.js';
 import type { RetryQueue, RunQueue } from './run-queue.js';
 import { sameDefinition, sameStatus } from './task-equality.js';
 import { isToStayStopped, nextStep, outcomeOf, settle, WAIT } from './task-state-machine.js';
-import type { Operation, Outcome, Settlement, Step } from './task-state-machine.js';
+import type { Operation, StepResult, Settlement, Step } from './task-state-machine.js';
 
 type ActiveStep = Exclude<Step, { kind: 'pause' }>;
 
-const DONE: Outcome = { kind: 'done' };
+const DONE: StepResult = { kind: 'done' };
 const NO_RUNTIME_STATUS: RuntimeStatus = {};
 
 /** Shared by the task managers of one worker. */
@@ -221,7 +221,7 @@ export class TaskManager {
     if (!this.#closed) this.#report({ ...statusOf(this.#task), healthWait, err, serverWait: undefined });
   };
 
-  #outcomeOf(operation: Operation, error: unknown, { aborted }: AbortSignal): Outcome {
+  #outcomeOf(operation: Operation, error: unknown, { aborted }: AbortSignal): StepResult {
     const outcome = outcomeOf(error, aborted);
     if (outcome.kind === 'fatal') {
       this.#deps.log.debug({ 'task.id': this.#task.id, operation, error: outcome.error }, 'task failed');
@@ -239,14 +239,14 @@ export class TaskManager {
     }
   }
 
-  #needsRuntimeStatus(state: TaskState, { kind }: Outcome): boolean {
+  #needsRuntimeStatus(state: TaskState, { kind }: StepResult): boolean {
     if (kind === 'canceled' || state < TaskState.STARTING) return false;
     const { controller } = this;
     return kind !== 'done' || controller.containerStatus !== undefined || controller.portStatus !== undefined;
   }
 
   /** The controller's report about the container. A failure to get it does not fail the task. */
-  async #runtimeStatus(outcome: Outcome, signal: AbortSignal): Promise<RuntimeStatus> {
+  async #runtimeStatus(outcome: StepResult, signal: AbortSignal): Promise<RuntimeStatus> {
     const { controller } = this;
     const present = statusOf(this.#task);
     const known = present.runtimeStatus.case === 'container' ? present.runtimeStatus.value : undefined;

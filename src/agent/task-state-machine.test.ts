@@ -4,10 +4,10 @@ import { describe, expect, it } from 'vitest';
 import { mayTransition, TaskState } from '../api/index.js';
 import { Code, SwarmError } from '../base/index.js';
 import { ExitError, TemporaryError } from './exec/index.js';
-import { failureState, nextStep, outcomeOf, settle, type Outcome, type Step } from './task-state-machine.js';
+import { failureState, nextStep, outcomeOf, settle, type StepResult, type Step } from './task-state-machine.js';
 
 const STATES = Object.values(TaskState).filter((state): state is TaskState => typeof state === 'number');
-const OUTCOMES: readonly Outcome[] = [
+const OUTCOMES: readonly StepResult[] = [
   { kind: 'done' },
   { kind: 'canceled' },
   { kind: 'displaced', reason: 'owner ended' },

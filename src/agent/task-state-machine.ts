@@ -47,7 +47,7 @@ export function isToStayStopped(state: TaskState, desired: TaskState): boolean {
 }
 
 /** The result of a step. */
-export type Outcome =
+export type StepResult =
   | { readonly kind: 'done' }
   /** Aborted in favour of another step. */
   | { readonly kind: 'canceled' }
@@ -60,7 +60,7 @@ export type Outcome =
 const ERROR_TEXT_MAX = 16_384;
 
 /** The outcome for an error that was thrown. `aborted`: the caller itself aborted the operation. */
-export function outcomeOf(error: unknown, aborted: boolean): Outcome {
+export function outcomeOf(error: unknown, aborted: boolean): StepResult {
   const text = errorText(error).slice(0, ERROR_TEXT_MAX);
   if (error instanceof ExitError) return { kind: 'fatal', error: text, exitCode: error.exitCode };
   if (error instanceof DisplacedError) return { kind: 'displaced', reason: text };
@@ -85,7 +85,7 @@ export interface Settlement {
 }
 
 /** The result of a step for a task in `state`. It never goes backwards, and only follows {@link TASK_TRANSITIONS}. */
-export function settle(state: TaskState, step: Exclude<Step, { kind: 'pause' }>, outcome: Outcome): Settlement {
+export function settle(state: TaskState, step: Exclude<Step, { kind: 'pause' }>, outcome: StepResult): Settlement {
   switch (outcome.kind) {
     case 'done':
       return checked(state, { state: step.to, message: step.message, err: '', retry: false });

@@ -81,7 +81,7 @@ export function isStandingBy(task: Task): boolean {
 }
 
 /** The task with the note that the one which it stands by for has to stop at once, to make room. */
-export function needingRoom(task: Task): Task {
+export function needingCapacity(task: Task): Task {
   return task.standby === undefined ? task : { ...task, standby: { ...task.standby, needsRoom: true } };
 }
 

@@ -57,7 +57,7 @@ const PAUSE_SHARE_MAX = 0.1;
 const UNREADABLE_RETRY_MS = 5 * MINUTE_MS;
 
 /** Maximum timer length. Timers stop while the machine sleeps, so the wall clock must be checked too. */
-const LOOK_AGAIN_MS = 60 * MINUTE_MS;
+const RECHECK_MS = 60 * MINUTE_MS;
 
 /** Wait before a requested renewal, so that the CA knows the new role by then. Source: SwarmKit. */
 const FORCED_PAUSE_MS = 500;
@@ -180,7 +180,7 @@ export class TlsRenewer implements Component {
     const [dueMs, dueMonotonicMs] = [clock.nowMs() + delayMs, clock.monotonicMs() + delayMs];
     const restMs = (): number => Math.min(dueMs - clock.nowMs(), dueMonotonicMs - clock.monotonicMs());
     while (!this.#requested && restMs() > 0) {
-      await this.#wakeUp.waitUntil(clock, clock.monotonicMs() + Math.min(restMs(), LOOK_AGAIN_MS), signal);
+      await this.#wakeUp.waitUntil(clock, clock.monotonicMs() + Math.min(restMs(), RECHECK_MS), signal);
     }
     const requested = this.#requested;
     this.#requested = false;

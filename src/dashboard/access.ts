@@ -27,7 +27,7 @@ export interface Grant {
   readonly pass?: Pass;
 }
 
-export interface Session {
+export interface LoginSession {
   readonly name: string;
   readonly role: Role;
   readonly endsMs: number;
@@ -48,7 +48,7 @@ export class Access {
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #links = new Map<string, Link>();
-  readonly #sessions = new Map<string, Session>();
+  readonly #sessions = new Map<string, LoginSession>();
   /** Browsers send cookies to every port of a host, so each server needs its own cookie name. */
   readonly #cookie: string;
 
@@ -87,7 +87,7 @@ export class Access {
   }
 
   /** The session of a `Cookie` header; undefined if there is none or it has ended. */
-  session(cookies: string | undefined): Session | undefined {
+  session(cookies: string | undefined): LoginSession | undefined {
     const session = this.#sessions.get(hash(this.#secretIn(cookies)));
     return session !== undefined && this.#clock.monotonicMs() < session.endsMs ? session : undefined;
   }

@@ -42,6 +42,6 @@ export function changedMeanwhile(): SwarmError {
   return new SwarmError(Code.ABORTED, 'somebody has changed it in the meantime: look at the new plan first');
 }
 
-export async function needOurLeader(context: ActionContext, wish: string): Promise<void> {
-  if (!(await isLeaderOurs(context))) throw needsNewerLeader(wish);
+export async function needOurLeader(context: ActionContext, action: string): Promise<void> {
+  if (!(await isLeaderOurs(context))) throw needsNewerLeader(action);
 }

@@ -6,7 +6,7 @@ import { EVERY_CHANGE } from './past.js';
 import type { Described } from './rows-of.js';
 
 /** How often the store beside this server is looked at. Browsers hear of changes less often. */
-const LOOK_MS = 100;
+const POLL_MS = 100;
 
 /**
  * The changes of all objects that the pages show. The first list is empty: from then on, no change is missed. Throws
@@ -35,7 +35,7 @@ async function* stored(
   while (isPresent()) {
     const changes = subscription.take();
     if (changes.length > 0) yield changes;
-    await sleep(clock, LOOK_MS, signal);
+    await sleep(clock, POLL_MS, signal);
   }
   throw ended();
 }

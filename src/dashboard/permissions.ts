@@ -2,7 +2,7 @@ import { Code, isSwarmError, SwarmError } from '../base/index.js';
 import type { IncomingRequest } from '../engine-api/index.js';
 import { resultOf, type Deed } from '../features/audit/manager/index.js';
 import { guardedControl, needsRole, type Guard, type ManagerUsers } from '../features/users/manager/index.js';
-import type { Session } from './access.js';
+import type { LoginSession } from './access.js';
 import { callOf } from './manager.js';
 import type { MaskedManager } from './mask.js';
 import type { Action } from './model/details.js';
@@ -10,27 +10,31 @@ import { ACTION_RIGHTS, hasRight, type Right } from './model/roles.js';
 
 export type DashboardUsers = Pick<ManagerUsers, 'audit' | 'guard' | 'nameOf'>;
 
-export interface Visit {
+export interface RequestContext {
   readonly request: IncomingRequest;
-  readonly session: Session;
+  readonly session: LoginSession;
   /** Undefined in swarmctl, whose calls the control socket audits. */
   readonly users: DashboardUsers | undefined;
 }
 
 /** @throws SwarmError PermissionDenied, which is audited. */
-export function checkRoute(visit: Visit, right: Right): void {
-  const { request, session, users } = visit;
+export function checkRoute(requestContext: RequestContext, right: Right): void {
+  const { request, session, users } = requestContext;
   if (hasRight(session.role, right)) return;
   const refusal = lackOf(session, right);
-  users?.audit.refused(deedOf(visit, request.path.slice(1), ''), refusal.message);
+  users?.audit.refused(deedOf(requestContext, request.path.slice(1), ''), refusal.message);
   throw refusal;
 }
 
 /** Returns the manager through which the session may plan or perform the action. */
-export async function allowAction(visit: Visit, action: Action, manager: MaskedManager): Promise<MaskedManager> {
-  const [right, call] = [ACTION_RIGHTS[action.kind], callOf(visit.request)];
-  if (!hasRight(visit.session.role, right)) throw lackOf(visit.session, right);
-  const guard = guardOf(visit);
+export async function allowAction(
+  requestContext: RequestContext,
+  action: Action,
+  manager: MaskedManager,
+): Promise<MaskedManager> {
+  const [right, call] = [ACTION_RIGHTS[action.kind], callOf(requestContext.request)];
+  if (!hasRight(requestContext.session.role, right)) throw lackOf(requestContext.session, right);
+  const guard = guardOf(requestContext);
   if (guard === undefined) return manager;
   if ('service' in action) await guard.allowService(action.service, call);
   if ('stack' in action) guard.allowStack(action.stack);
@@ -44,16 +48,21 @@ export async function allowAction(visit: Visit, action: Action, manager: MaskedM
 }
 
 /** Opens a terminal if the task is within the session's rights. The route must ask for the right `exec`. */
-export function inTask<T>(visit: Visit, taskId: string, open: () => Promise<T>): Promise<T> {
-  return audited(visit, 'exec', taskId, async () => {
-    await guardOf(visit)?.allowTask(taskId, callOf(visit.request));
+export function inTask<T>(requestContext: RequestContext, taskId: string, open: () => Promise<T>): Promise<T> {
+  return audited(requestContext, 'exec', taskId, async () => {
+    await guardOf(requestContext)?.allowTask(taskId, callOf(requestContext.request));
     return open();
   });
 }
 
-export async function audited<T>(visit: Visit, action: string, object: string, work: () => Promise<T>): Promise<T> {
-  const [audit, deed] = [visit.users?.audit, deedOf(visit, action, object)];
-  const end = visit.session.pass === undefined ? audit?.begin(deed) : await audit?.beginOrRefuse(deed);
+export async function audited<T>(
+  requestContext: RequestContext,
+  action: string,
+  object: string,
+  work: () => Promise<T>,
+): Promise<T> {
+  const [audit, deed] = [requestContext.users?.audit, deedOf(requestContext, action, object)];
+  const end = requestContext.session.pass === undefined ? audit?.begin(deed) : await audit?.beginOrRefuse(deed);
   try {
     const result = await work();
     end?.('ok');
@@ -65,21 +74,25 @@ export async function audited<T>(visit: Visit, action: string, object: string, w
 }
 
 /** For the `catch` of a request that changes nothing. */
-export function auditRefusal(visit: Visit, action: string, object: string): (error: unknown) => never {
+export function auditRefusal(
+  requestContext: RequestContext,
+  action: string,
+  object: string,
+): (error: unknown) => never {
   return (error) => {
     if (isSwarmError(error, Code.PERMISSION_DENIED))
-      visit.users?.audit.refused(deedOf(visit, action, object), error.message);
+      requestContext.users?.audit.refused(deedOf(requestContext, action, object), error.message);
     throw error;
   };
 }
 
-function guardOf({ session: { role, pass }, users }: Visit): Guard | undefined {
+function guardOf({ session: { role, pass }, users }: RequestContext): Guard | undefined {
   if (role !== 'deploy') return undefined;
   if (pass !== undefined && users !== undefined) return users.guard(pass);
   throw new SwarmError(Code.PERMISSION_DENIED, 'the role deploy needs a user: swarmctl user add');
 }
 
-function deedOf({ request, session, users }: Visit, action: string, object: string): Deed {
+function deedOf({ request, session, users }: RequestContext, action: string, object: string): Deed {
   const user = session.pass === undefined ? `link:${session.name}` : session.name;
   return {
     user,
@@ -89,7 +102,7 @@ function deedOf({ request, session, users }: Visit, action: string, object: stri
   };
 }
 
-function lackOf({ name, pass }: Session, right: Right): SwarmError {
+function lackOf({ name, pass }: LoginSession, right: Right): SwarmError {
   if (pass !== undefined) return needsRole(pass.user, 'this', hasRight('deploy', right) ? 'deploy' : 'admin');
   const lack =
     right === 'exec'

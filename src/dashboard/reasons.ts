@@ -35,12 +35,12 @@ export class ReasonReader implements Component {
     for (;;) {
       await feed.someone(signal);
       // Stock leaders explain nothing, and without a leader there is no answer.
-      await this.#look(signal).catch(() => signal.throwIfAborted());
+      await this.#poll(signal).catch(() => signal.throwIfAborted());
       await sleep(clock, PERIOD_MS + PERIOD_MS_PER_NODE * feed.swarm.nodes.size, signal);
     }
   }
 
-  async #look(signal: AbortSignal): Promise<void> {
+  async #poll(signal: AbortSignal): Promise<void> {
     const { clock, feed, manager } = this.#deps;
     for (const { id } of slowTasks(feed.swarm, clock.nowMs())) {
       const answer = await manager()?.explain.explainTask({ taskId: id }, { signal, timeoutMs: CALL_TIMEOUT_MS });

@@ -17,7 +17,7 @@ import type { Action, PathsDetail } from './model/details.js';
 import type { Right } from './model/roles.js';
 import type { Viewer } from './model/rows.js';
 import { configRows, secretRows } from './payloads.js';
-import { allowAction, audited, auditRefusal, type Visit } from './permissions.js';
+import { allowAction, audited, auditRefusal, type RequestContext } from './permissions.js';
 import { networksDetail, serviceDetail, taskDetail } from './questions.js';
 import { stackRequests } from './requests.js';
 import { stackRows } from './stacks.js';
@@ -26,7 +26,7 @@ import type { UsageReader } from './usage.js';
 import { volumeRows } from './volumes.js';
 
 /** All that a route can reach. The signal of the request also aborts when the session ends. */
-export interface Asked extends Visit {
+export interface Asked extends RequestContext {
   /** @throws Unavailable if this node is no manager. */
   readonly manager: () => MaskedManager;
   readonly feed: Feed;

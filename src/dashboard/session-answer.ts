@@ -1,12 +1,12 @@
 import { errorText, LinkedController, onAbort, type Clock } from '../base/index.js';
 import type { HttpResponse } from '../engine-api/index.js';
-import { EXPIRED, type Session } from './access.js';
+import { EXPIRED, type LoginSession } from './access.js';
 import { refusal, refused } from './http.js';
 
 type Chunks = AsyncIterable<string | Uint8Array>;
 
 interface Request {
-  readonly session: Session;
+  readonly session: LoginSession;
   readonly signal: AbortSignal;
   readonly clock: Clock;
   readonly linkHint: string;

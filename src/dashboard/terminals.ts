@@ -11,13 +11,13 @@ import {
   type Random,
 } from '../base/index.js';
 import type { HttpResponse } from '../engine-api/index.js';
-import type { Session } from './access.js';
+import type { LoginSession } from './access.js';
 import type { Feed } from './feed.js';
 import { bodyOf, events } from './http.js';
 import type { Manager } from './manager.js';
 import type { TerminalSize } from './model/terminal.js';
 import { taskLabel } from './model/verdict.js';
-import { inTask, type Visit } from './permissions.js';
+import { inTask, type RequestContext } from './permissions.js';
 import { Shell } from './shell.js';
 
 /** Browsers open six connections to a server. The live page and a log hold two, and the keys need one. */
@@ -34,13 +34,13 @@ type Body = Readonly<Record<string, unknown>>;
 
 /** The open terminals. Each lives as long as the request that opened it, and takes keys only from the same session. */
 export class Terminals {
-  readonly #open = new Map<string, { readonly session: Session; readonly shell?: Shell }>();
+  readonly #open = new Map<string, { readonly session: LoginSession; readonly shell?: Shell }>();
   readonly #serving = new Set<Promise<void>>();
   readonly #closed = new AbortController();
 
   constructor(private readonly deps: { readonly clock: Clock; readonly random: Random }) {}
 
-  async open(asked: Visit & { readonly manager: () => Manager; readonly feed: Feed }): Promise<HttpResponse> {
+  async open(asked: RequestContext & { readonly manager: () => Manager; readonly feed: Feed }): Promise<HttpResponse> {
     const { request, session, manager, feed } = asked;
     const body = (await bodyOf(request)) as Body;
     const [taskId, size] = [textIn(body, 'task'), sizeIn(body)];
@@ -60,7 +60,7 @@ export class Terminals {
     }
   }
 
-  async type({ request, session }: Visit): Promise<HttpResponse> {
+  async type({ request, session }: RequestContext): Promise<HttpResponse> {
     const body = (await bodyOf(request)) as Body;
     const input = { id: textIn(body, 'id'), keys: textIn(body, 'keys'), seq: Number(body['seq']), ...sizeIn(body) };
     const terminal = this.#open.get(input.id);
@@ -82,7 +82,7 @@ export class Terminals {
     await shell.hangUp(this.#closed.signal);
   }
 
-  #reserve(session: Session): string {
+  #reserve(session: LoginSession): string {
     const own = [...this.#open.values()].filter((terminal) => terminal.session === session);
     if (own.length >= PER_SESSION_MAX || this.#open.size >= TERMINALS_MAX) {
       const limits = `at most ${PER_SESSION_MAX} terminals of yours, and ${TERMINALS_MAX} in all, can be open`;

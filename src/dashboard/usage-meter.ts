@@ -61,7 +61,7 @@ export class UsageMeter implements Component {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    await runTogether(signal, [(inner) => this.#readMeter(inner), (inner) => this.#lookAtDisks(inner)]);
+    await runTogether(signal, [(inner) => this.#readMeter(inner), (inner) => this.#checkDisks(inner)]);
   }
 
   /** Has the log read for the next minute. */
@@ -138,7 +138,7 @@ export class UsageMeter implements Component {
     this.#metered.set(node.id, { line, reading: readingOf(before, line, node.cpus, atMs) });
   }
 
-  async #lookAtDisks(signal: AbortSignal): Promise<void> {
+  async #checkDisks(signal: AbortSignal): Promise<void> {
     const { clock, feed } = this.#deps;
     for (;;) {
       await feed.someone(signal);

@@ -39,7 +39,7 @@ const ATTEMPTS_MAX = 20;
 const RETRY_MS = 1_000;
 
 /** A look that is under way at a deadline has this much more time, so that a slow manager can still tell how things stand. */
-const LAST_LOOK_MS = 5_000;
+const LAST_POLL_MS = 5_000;
 
 /** Takes the progress of a client's work. The work goes on when the event has been taken. */
 export type Report<Event> = (event: Event) => void | Promise<void>;
@@ -91,7 +91,7 @@ export class Connection {
   /** Options for a stream, which has no time-out. */
   readonly stream: CallOptions;
   /** The user's time-out, which also limits the retries of a call. */
-  patienceMs: number | undefined;
+  retryTimeoutMs: number | undefined;
 
   constructor(
     channel: RpcChannel,
@@ -130,11 +130,11 @@ export class Connection {
 }
 
 /** Retries while no leader answers. An election takes some seconds. */
-export async function patiently<T>(
-  { clock, signal, patienceMs = Infinity }: Pick<Connection, 'clock' | 'signal'> & Partial<Connection>,
+export async function withRetries<T>(
+  { clock, signal, retryTimeoutMs = Infinity }: Pick<Connection, 'clock' | 'signal'> & Partial<Connection>,
   read: () => Promise<T>,
 ): Promise<T> {
-  const endMs = clock.monotonicMs() + Math.max(patienceMs, ATTEMPTS_MAX * RETRY_MS);
+  const endMs = clock.monotonicMs() + Math.max(retryTimeoutMs, ATTEMPTS_MAX * RETRY_MS);
   for (let failed = 1; ; failed++) {
     try {
       return await read();
@@ -149,14 +149,14 @@ export async function patiently<T>(
  * One look of a wait that has a deadline, on the monotonic clock. The calls of the connection that `look` gets end then.
  * @throws ManagerSilent
  */
-export async function lookBy<T>(
+export async function pollBy<T>(
   connection: Connection,
   deadlineMs: number,
   look: (limited: Connection) => Promise<T>,
 ): Promise<T> {
   if (deadlineMs === Infinity) return look(connection);
   const { clock, call } = connection;
-  const timeoutMs = Math.max(0, deadlineMs - clock.monotonicMs()) + LAST_LOOK_MS;
+  const timeoutMs = Math.max(0, deadlineMs - clock.monotonicMs()) + LAST_POLL_MS;
   const limit = (signal: AbortSignal): Connection =>
     Object.assign(Object.create(connection) as Connection, { signal, call: { ...call, signal }, stream: { signal } });
   try {

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { SimClock } from '../sim/index.js';
 import { Budget } from './budget.js';
 
-function spendAll(budget: Budget, has: 'hasRoom' | 'hasReserve'): number {
+function spendAll(budget: Budget, has: 'hasCapacity' | 'hasReserve'): number {
   let count = 0;
   for (; budget[has]; count++) budget.spendDatagram();
   return count;
@@ -13,9 +13,9 @@ describe('the budget', () => {
   it('keeps a reserve, and gives a late node fewer packets', async () => {
     const clock = new SimClock();
     const budget = new Budget(clock);
-    expect([spendAll(budget, 'hasRoom'), spendAll(budget, 'hasReserve')]).toEqual([1_800, 600]);
+    expect([spendAll(budget, 'hasCapacity'), spendAll(budget, 'hasReserve')]).toEqual([1_800, 600]);
     await clock.advance(1_000);
-    expect([budget.hasRoom, spendAll(budget, 'hasReserve')]).toEqual([false, 250]);
+    expect([budget.hasCapacity, spendAll(budget, 'hasReserve')]).toEqual([false, 250]);
     budget.onTick(1_000);
     await clock.advance(1_000);
     expect(spendAll(budget, 'hasReserve')).toBe(125);

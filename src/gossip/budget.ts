@@ -53,7 +53,7 @@ export class Budget {
     return TICK_MS * this.#slowdown;
   }
 
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     return this.#fill() > RESERVE;
   }
 

@@ -202,7 +202,7 @@ export class Confirmer {
     if (request.length > PAYLOAD_BYTES_MAX) request = requestSince(askedTime === time ? tables.nextTime() : askedTime);
     for (const member of asked) {
       if (request.length > PAYLOAD_BYTES_MAX) syncer.deliver(member, request);
-      else if (budget.hasRoom) teller.sendPayload(member, request);
+      else if (budget.hasCapacity) teller.sendPayload(member, request);
     }
   }
 }

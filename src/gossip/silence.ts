@@ -190,12 +190,12 @@ export class Silence {
   #neighbours(ring: readonly GossipMember[]): ReadonlySet<string> {
     const neighbours = new Set<string>();
     let watchers = WATCHERS;
-    let room = NEIGHBOURS_MAX;
+    let remaining = NEIGHBOURS_MAX;
     for (const member of ring) {
-      if (watchers === 0 || room === 0) break;
+      if (watchers === 0 || remaining === 0) break;
       neighbours.add(member.name);
       if (!this.#watches.has(member.name)) {
-        room--;
+        remaining--;
         if (hasAdditions(member)) watchers--;
       } else if (this.deps.budget.isCalm || this.#silent.has(member.name)) watchers += WATCHERS;
       else watchers--;

@@ -145,7 +145,7 @@ export class Syncer {
       if (members.other(member.name) !== undefined) this.#stale.add(member.name);
       this.wakeUp.notify();
     };
-    if (!budget.hasRoom) return makeUp();
+    if (!budget.hasCapacity) return makeUp();
     background.start(async (signal) => (await exchanges.send(member, payload, signal)) || makeUp());
   }
 
@@ -178,7 +178,7 @@ export class Syncer {
       await exchanges.exchangeState(memberAddress(member), false, signal);
     const left = new Set(tables.attachments.networks());
     for (const id of left) {
-      if (!budget.hasRoom) await sleep(clock, budget.tickMs, signal);
+      if (!budget.hasCapacity) await sleep(clock, budget.tickMs, signal);
       const participants = answering().filter(({ name }) => tables.attachments.takesPart(id, name));
       for (const member of pick(participants, 1, random)) {
         // One connection serves all networks that the two share.
@@ -222,7 +222,7 @@ export class Syncer {
       const isUrgent = this.#stale.has(name) || (hasAdditions(member) && missing.some((id) => !this.#synced.has(id)));
       let request = this.#requests.get(name) ?? { tries: 0, askedMs: -Infinity, dueMs: nowMs + JOINER_MS };
       const isDue = nowMs >= request.dueMs || (isUrgent && request.tries === 0);
-      if (isDue && open < ASKED_AT_ONCE / slowdown && budget.hasRoom) {
+      if (isDue && open < ASKED_AT_ONCE / slowdown && budget.hasCapacity) {
         // A member that did not answer may not know this one.
         if (request.tries > 0 && this.#isPaired()) this.#stale.add(name);
         const tries = request.tries + 1;

@@ -5,7 +5,7 @@ import type { Budget } from './budget.js';
 import type { Keyring } from './keyring.js';
 import { memberAddress, pick, type GossipMember, type Members } from './members.js';
 import { compound, COMPOUND_BYTES_EACH, COMPOUND_MESSAGES_MAX, encodeMessage } from './messages.js';
-import { DATAGRAM_ROOM_BYTES } from './table-messages.js';
+import { DATAGRAM_PAYLOAD_BYTES } from './table-messages.js';
 import type { Tables } from './tables.js';
 import type { GossipTransport, PeerAddress } from './transport.js';
 
@@ -61,7 +61,9 @@ export class Teller {
   depart(): void {
     const { random, members, tables } = this.deps;
     tables.attachments.announce(wire.EventType.LEAVE);
-    const news = tables.attachments.news.take(DATAGRAM_ROOM_BYTES / 2, 0, 1, 2).map((payload) => userMessage(payload));
+    const news = tables.attachments.news
+      .take(DATAGRAM_PAYLOAD_BYTES / 2, 0, 1, 2)
+      .map((payload) => userMessage(payload));
     const farewell = compound([members.farewell(), ...news]);
     for (const member of pick(members.others(), 2 * TOLD_AT_ONCE, random)) this.#send(member, farewell);
   }
@@ -76,7 +78,7 @@ export class Teller {
       const waiting = Math.max(...queues.map((queue) => queue?.size ?? 0));
       trickles = waiting > 0 && waiting <= TRICKLE_MAX ? trickles + 1 : 0;
       if (budget.hasReserve) this.#tellAll();
-      for (const networkId of pick(networks, networks.length, random)) if (budget.hasRoom) this.#tellIn(networkId);
+      for (const networkId of pick(networks, networks.length, random)) if (budget.hasCapacity) this.#tellIn(networkId);
       const pauseMs = budget.isCalm
         ? backOffMs(Math.max(trickles, 1), PAUSE_BACK_OFF)
         : budget.slowdown * PAUSE_BACK_OFF.maxMs;
@@ -89,8 +91,8 @@ export class Teller {
   #tellAll(): void {
     const { clock, members, memberNews, tables } = this.deps;
     const { size } = members;
-    const own = memberNews.take(DATAGRAM_ROOM_BYTES, COMPOUND_BYTES_EACH, size, COMPOUND_MESSAGES_MAX);
-    const left = DATAGRAM_ROOM_BYTES - own.reduce((sum, { length }) => sum + length + COMPOUND_BYTES_EACH, 0);
+    const own = memberNews.take(DATAGRAM_PAYLOAD_BYTES, COMPOUND_BYTES_EACH, size, COMPOUND_MESSAGES_MAX);
+    const left = DATAGRAM_PAYLOAD_BYTES - own.reduce((sum, { length }) => sum + length + COMPOUND_BYTES_EACH, 0);
     const others = tables.attachments.news.take(
       left,
       COMPOUND_BYTES_EACH + 1,
@@ -110,7 +112,7 @@ export class Teller {
     if (long !== undefined) for (const member of participants) deliver(member, long);
     const entries = tables
       .tableNews(networkId)
-      ?.take(DATAGRAM_ROOM_BYTES, COMPOUND_BYTES_EACH + 1, participants.length + 1, COMPOUND_MESSAGES_MAX);
+      ?.take(DATAGRAM_PAYLOAD_BYTES, COMPOUND_BYTES_EACH + 1, participants.length + 1, COMPOUND_MESSAGES_MAX);
     if (entries === undefined || entries.length === 0) return;
     const datagram = compound(entries.map((payload) => userMessage(payload)));
     for (const member of pick(participants, TOLD_AT_ONCE, random)) this.#send(member, datagram);

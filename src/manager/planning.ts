@@ -39,7 +39,7 @@ export function createPlanning(deps: PlanningDeps): Planning {
     clock: deps.clock,
     scheduler,
     keepingOrder: inOrderOfKeeping,
-    review: (tx, wish) => reviewService(tx, deps, wish),
+    review: (tx, request) => reviewService(tx, deps, request),
     warningsOf: (spec) => [
       ...labelWarnings(spec),
       ...nameServerWarnings(spec),

@@ -3,8 +3,8 @@ import { damageIn } from '../manager/index.js';
 import type { NodeOptions } from './options.js';
 
 /** Pause between two looks for the damaged log, and the looks after which the refusal is logged again. */
-const LOOK_MS = 1_000;
-const LOOKS_PER_REMINDER = 60;
+const POLL_MS = 1_000;
+const POLLS_PER_REMINDER = 60;
 
 export const FROM_BACKUP =
   'restore a backup into an empty state directory, with swarmd --restore FILE --restore-key-file FILE';
@@ -37,9 +37,9 @@ export async function awaitRecovery(
   if (forceNewCluster === true || !deps.knowsOtherManagers()) throw new SwarmError(Code.DATA_LOSS, text);
   deps.onRefusal(text);
   try {
-    for (let look = 0; await deps.disk.exists(`${stateDir}/raft`); look++) {
-      if (look % LOOKS_PER_REMINDER === 0) deps.log.error({ error: text }, 'the manager cannot start; tasks go on');
-      await sleep(deps.clock, LOOK_MS, signal);
+    for (let attempt = 0; await deps.disk.exists(`${stateDir}/raft`); attempt++) {
+      if (attempt % POLLS_PER_REMINDER === 0) deps.log.error({ error: text }, 'the manager cannot start; tasks go on');
+      await sleep(deps.clock, POLL_MS, signal);
     }
   } finally {
     deps.onRefusal(undefined);

@@ -72,7 +72,7 @@ export class NetworkDaemon implements NetworkService {
       ...deps,
       transport: (version) => this.#probes.share(deps.transport(version)),
       isRestart: machine.networks().length > 0,
-      onChanged: () => reconciler.look(),
+      onChanged: () => reconciler.reconcile(),
       restMs: (networkId, factor) => {
         const [place] = this.#placesOf(networkId);
         return (place && reconciler.places.get(place)?.restMs(factor)) ?? 0;
@@ -240,7 +240,7 @@ export class NetworkDaemon implements NetworkService {
   #change(change: () => void): void {
     this.#life.signal.throwIfAborted();
     change();
-    this.#reconciler.look();
+    this.#reconciler.reconcile();
     this.#save();
   }
 

@@ -17,7 +17,7 @@ const KEYS = [
   key('networking:ipsec', 0x3972, '257ebfbe35762a504505858f9f8f6f28'),
 ];
 const [OWN, OTHER] = ['10.213.179.2', '10.213.179.3'];
-const WISH = { source: OWN, advertised: OWN, hosts: [OTHER], port: 4789, keys: KEYS };
+const REQUEST = { source: OWN, advertised: OWN, hosts: [OTHER], port: 4789, keys: KEYS };
 
 const association = (from: string, to: string, index: string, secret: string) => ({
   kind: 'association',
@@ -32,7 +32,7 @@ const policy = (from: string, to: string, index: string) => ({
 
 describe('encryption between nodes', () => {
   it.each([OWN, '192.168.0.2'])('from %s uses the keys and indexes of Docker Engine, and blocks the rest', (source) => {
-    expect(encryptionItems({ ...WISH, source })).toEqual([
+    expect(encryptionItems({ ...REQUEST, source })).toEqual([
       policy('0.0.0.0/0', '0.0.0.0/0', BLOCK),
       association(OTHER, source, '0x5883ed3d', '257ebfbe35762a504505858f9f8f6f28'),
       association(OTHER, source, '0x2cb25828', '924f101044381b63dd9fa05a66386b0a'),
@@ -44,7 +44,7 @@ describe('encryption between nodes', () => {
 
   it('accepts the new key before it is used, and sends with the next one after a rotation', () => {
     const keys = [...KEYS.filter(({ lamportTime }) => lamportTime !== 0x3971n), key('networking:ipsec', 0x3974, 'ab')];
-    const { put, remove } = difference(encryptionItems({ ...WISH, keys }), encryptionItems(WISH));
+    const { put, remove } = difference(encryptionItems({ ...REQUEST, keys }), encryptionItems(REQUEST));
     const index = securityIndex(OWN, OTHER, 0x3973);
     expect(put).toEqual([
       association(OTHER, OWN, securityIndex(OTHER, OWN, 0x3974), 'ab'),
@@ -55,7 +55,7 @@ describe('encryption between nodes', () => {
   });
 
   it('works between IPv6 addresses', () => {
-    const items = encryptionItems({ ...WISH, source: 'fd00::1', advertised: 'fd00::1', hosts: ['fd00::2'] });
+    const items = encryptionItems({ ...REQUEST, source: 'fd00::1', advertised: 'fd00::1', hosts: ['fd00::2'] });
     const selectors = namesOf(items, 'policy').map((name) => name.replace(/ proto.*/, ''));
     expect(selectors).toEqual(['src ::/0 dst ::/0', 'src fd00::1/128 dst fd00::2/128']);
   });

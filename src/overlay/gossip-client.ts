@@ -132,10 +132,10 @@ export class GossipClient implements Component {
       const untilReplaced = async (inner: AbortSignal): Promise<void> => {
         while (this.#gossip === gossip) await this.#replaced.wait(inner);
       };
-      const mended = clock.setTimer(RETRY_MS, () => (this.failure = undefined));
+      const repaired = clock.setTimer(RETRY_MS, () => (this.failure = undefined));
       try {
         const parts = gossip === undefined ? [] : [(inner: AbortSignal) => gossip.run(inner)];
-        await runTogether(signal, [untilReplaced, ...parts]).finally(() => mended.cancel());
+        await runTogether(signal, [untilReplaced, ...parts]).finally(() => repaired.cancel());
       } catch (error) {
         this.failure = errorText(error);
         await sleep(clock, RETRY_MS, signal);

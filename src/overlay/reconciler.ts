@@ -53,7 +53,7 @@ export class Reconciler {
     };
     const onAttempt = (place: Place, isNews: boolean): void => {
       if (!isNews) this.conditions.notify();
-      else if (isFact(place)) this.look();
+      else if (isFact(place)) this.reconcile();
       else this.#judge();
     };
     this.places = new Places({ ...deps, onRead, onAttempt }, signal);
@@ -86,7 +86,7 @@ export class Reconciler {
   }
 
   /** Has the next decision made soon. */
-  look(): void {
+  reconcile(): void {
     this.#isOutdated = true;
     this.#changed.notify();
   }
@@ -142,7 +142,7 @@ export class Reconciler {
         isPresent === (container !== undefined && this.#has(container));
       const { endpoints, expiryMs } = this.#listed;
       if (endpoints.every(isSteady) && clock.monotonicMs() < expiryMs) this.#judge();
-      else this.look();
+      else this.reconcile();
     }
   }
 
@@ -153,7 +153,7 @@ export class Reconciler {
       const source = node && (await machine.sourceAddress(node.dataHost, managers));
       const linkMtu = source === undefined ? undefined : await machine.linkMtu(source).catch(() => this.#linkMtu);
       if (node?.dataHost === this.#spec.node?.dataHost) [this.#source, this.#linkMtu] = [source, linkMtu];
-      this.look();
+      this.reconcile();
       await this.#moved.waitUntil(clock, clock.monotonicMs() + CHECK_PERIOD_MS, signal);
     }
   }

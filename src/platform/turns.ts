@@ -2,7 +2,7 @@
  * Time in each round of the event loop for new calls, and the same again for delayed ones. The rest is for the network
  * and timers.
  */
-const ROOM_MS = 2;
+const BUDGET_MS = 2;
 
 /** Maximum number of calls per round. It is enough for short calls, and only a few of them may have to wait again. */
 const CALLS_PER_ROUND = 64;
@@ -95,8 +95,8 @@ export class Turns {
   }
 
   #next(): Turn | undefined {
-    const hasRoom = this.#isUntouched || performance.now() - this.#sinceMs < ROOM_MS;
-    const turn = hasRoom ? this.#served.shift() : undefined;
+    const hasCapacity = this.#isUntouched || performance.now() - this.#sinceMs < BUDGET_MS;
+    const turn = hasCapacity ? this.#served.shift() : undefined;
     this.#isUntouched = false;
     if (turn !== undefined || this.#served === this.#putOff) return turn;
     this.#serve(this.#putOff);

@@ -142,7 +142,7 @@ export class SimCluster {
     const life = machine.start({ ...machine.joinOptions, ...options });
     this.#leader.add(machine, life);
     void life.gone.then(() => {
-      this.#leader.look();
+      this.#leader.check();
       if (life.ended !== undefined) this.trace.note(`ended ${machine.name} ${textOf(life.ended.error)}`);
     });
     return life;

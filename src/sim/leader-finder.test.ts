@@ -22,9 +22,9 @@ it('LeaderFinder does not return to an old leader that has not seen a newer term
   const next = leader(finder, 6n);
   expect(finder.current).toBe(next.machine);
   next.isLeading = false;
-  finder.look();
+  finder.check();
   expect([finder.current, finder.last]).toEqual([undefined, next.machine]);
   old.term = 7n;
-  finder.look();
+  finder.check();
   expect(finder.current).toBe(old.machine);
 });

@@ -7,14 +7,14 @@ export class LeaderFinder {
   readonly #groups = new WeakSet<RaftGroup>();
   /** Terms of leaders that had not yet noticed the election of a later one. Their state may be outdated. */
   readonly #deposed = new WeakMap<RaftGroup, bigint>();
-  readonly #onLook: () => void;
+  readonly #onCheck: () => void;
   #current: SimMachine | undefined;
   /** The last leader, whether it is still running or not. */
   last: SimMachine | undefined;
 
-  /** @param onLook called whenever the status of a group may have changed. */
-  constructor(onLook: () => void) {
-    this.#onLook = onLook;
+  /** @param onCheck called whenever the status of a group may have changed. */
+  constructor(onCheck: () => void) {
+    this.#onCheck = onCheck;
   }
 
   /**
@@ -32,14 +32,14 @@ export class LeaderFinder {
       const group = life.node.group();
       if (group !== undefined && !this.#groups.has(group)) {
         this.#groups.add(group);
-        group.subscribe(() => this.look());
+        group.subscribe(() => this.check());
       }
-      this.look();
+      this.check();
     });
   }
 
   /** Determines the leader again. */
-  look(): void {
+  check(): void {
     const leaders: { readonly machine: SimMachine; readonly group: RaftGroup; readonly term: bigint }[] = [];
     for (const [machine, life] of this.#lives) {
       if (machine.life !== life) {
@@ -55,6 +55,6 @@ export class LeaderFinder {
     for (const { group, term } of others) this.#deposed.set(group, term);
     this.#current = newest?.machine;
     this.last = newest?.machine ?? this.last;
-    this.#onLook();
+    this.#onCheck();
   }
 }

@@ -37,7 +37,7 @@ export class SimConnection {
   readonly #onGone: (connection: SimConnection) => void;
   readonly #parcels: Record<End, Parcel[]> = { client: [], server: [] };
   readonly #lost: Record<End, boolean> = { client: false, server: false };
-  readonly #patience: Partial<Record<End, Timer>> = {};
+  readonly #timeout: Partial<Record<End, Timer>> = {};
   /** Ends that died without closing the connection. */
   readonly #silent: Record<End, boolean> = { client: false, server: false };
 
@@ -52,7 +52,7 @@ export class SimConnection {
     this.#weather = weather;
     this.#clock = clock;
     this.#onGone = onGone;
-    this.look();
+    this.check();
   }
 
   isLost(end: End): boolean {
@@ -85,11 +85,11 @@ export class SimConnection {
     if (this.#lost[end]) return;
     this.#silent[end] = true;
     this.#forget(end, reason);
-    this.look();
+    this.check();
   }
 
   /** Checks for deliverable messages and time-outs after the network conditions have changed. */
-  look(): void {
+  check(): void {
     for (const end of ['client', 'server'] as const) this.#pump(end);
     const isSilent = (end: End): boolean =>
       this.#silent[other(end)] || this.#isBlocked(end) || this.#isBlocked(other(end));
@@ -99,18 +99,18 @@ export class SimConnection {
 
   #watch(end: End, isSilent: boolean, limitMs: number): void {
     if (!isSilent || this.#lost[end]) {
-      this.#patience[end]?.cancel();
-      delete this.#patience[end];
+      this.#timeout[end]?.cancel();
+      delete this.#timeout[end];
       return;
     }
-    this.#patience[end] ??= this.#clock.setTimer(limitMs, () =>
+    this.#timeout[end] ??= this.#clock.setTimer(limitMs, () =>
       this.lose(end, 'keepalive ping failed to receive ACK within timeout'),
     );
   }
 
   #forget(end: End, reason: string): void {
     this.#lost[end] = true;
-    this.#patience[end]?.cancel();
+    this.#timeout[end]?.cancel();
     this.#parcels[end] = [];
     this.onLost[end](reason === '' ? 'EOF' : reason);
     const peer = other(end);

@@ -60,14 +60,14 @@ export class SimNetwork implements Weather {
     if (known !== undefined) return known;
     const host = new SimHost(name, this);
     this.#hosts.set(name, host);
-    if (this.#off.delete(name)) this.#lookAll();
+    if (this.#off.delete(name)) this.#checkAll();
     return host;
   }
 
   /** Blocks messages from one host to another until {@link heal}. The other direction stays open. */
   block(from: string, to: string): void {
     this.#blocked.add(wayKey(from, to));
-    this.#lookAll();
+    this.#checkAll();
   }
 
   /** Blocks all messages between two groups of hosts until {@link heal}. */
@@ -78,7 +78,7 @@ export class SimNetwork implements Weather {
         this.#blocked.add(wayKey(b, a));
       }
     }
-    this.#lookAll();
+    this.#checkAll();
   }
 
   /** Delays all messages from and to a host until {@link heal}. */
@@ -90,7 +90,7 @@ export class SimNetwork implements Weather {
   heal(): void {
     this.#blocked.clear();
     this.#slow.clear();
-    this.#lookAll();
+    this.#checkAll();
   }
 
   /** Breaks all connections between two hosts. */
@@ -144,8 +144,8 @@ export class SimNetwork implements Weather {
     return this.#off.has(from) || this.#off.has(to) || this.#blocked.has(wayKey(from, to));
   }
 
-  #lookAll(): void {
-    for (const connection of this.#connections) connection.look();
+  #checkAll(): void {
+    for (const connection of this.#connections) connection.check();
   }
 }
 

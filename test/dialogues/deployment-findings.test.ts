@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 
 import { unhealthyText, withoutHealthReport, type Finding } from '../../src/api/index.js';
 import { NEVER, SILENT_LOGGER } from '../../src/base/index.js';
-import { sightOf } from '../../src/features/alerts/manager/sight.js';
+import { snapshotOf } from '../../src/features/alerts/manager/snapshot.js';
 import type { Target } from '../../src/features/alerts/manager/target.js';
 import { findingsResponse, FindingsWatch, listedWith } from '../../src/features/findings/manager/index.js';
 import { findingFrom } from '../../src/features/findings/manager/wire.js';
@@ -42,10 +42,10 @@ async function codes(): Promise<readonly string[]> {
   return (await findings()).map(({ severity, code, subject }) => `${severity} ${code} ${subject}`);
 }
 
-function alertSight(found: readonly Finding[]) {
+function alertSnapshot(found: readonly Finding[]) {
   const { store, clock } = dialogue.world;
   const at = { nowMs: clock.nowMs(), monotonicMs: clock.monotonicMs() };
-  return store.view((tx) => sightOf(tx, { name: 'ops', minSeverity: 'warning' } as Target, found, at));
+  return store.view((tx) => snapshotOf(tx, { name: 'ops', minSeverity: 'warning' } as Target, found, at));
 }
 
 it('names the migration that hangs', async () => {
@@ -109,10 +109,10 @@ it.each([
   ['a deployment', () => deploy({ web: 'web:2' }), []],
   ['a mended job', () => run('service update shop_migrate --image good', 'advance 1m'), []],
   ['a rollback', () => run('stack rollback shop --to 1'), ['note job-failed shop_migrate']],
-])('ends the finding with %s', async (_name, mend, left) => {
+])('ends the finding with %s', async (_name, repair, left) => {
   await deploy({});
   await deploy({ migrate: 'bad', web: 'web:2' });
-  await mend();
+  await repair();
   expect(await codes()).toEqual(left);
 });
 
@@ -123,7 +123,7 @@ it('says which services are down, and keeps one id through further attempts', as
     await deploy({ web, worker: 'worker:2' }, {}, '1s');
     for (let second = 0; second < 60; second += 2) {
       await run('advance 2s');
-      for (const { id } of alertSight(await findings()).wanted) ids.add(id);
+      for (const { id } of alertSnapshot(await findings()).wanted) ids.add(id);
     }
   }
   expect([...ids]).toEqual(['service:shop_web']);
@@ -137,14 +137,14 @@ it('does not end the alert of a second failed service that it stands for', async
   await deploy({ web: 'crash', worker: 'crash' });
   const found = await findings();
   expect(found).toMatchObject([{ what: expect.stringContaining('and shop_web, shop_worker are down') }]);
-  expect([...alertSight(found).present]).toEqual(['service:shop_web', 'service:shop_worker']);
+  expect([...alertSnapshot(found).present]).toEqual(['service:shop_web', 'service:shop_worker']);
 });
 
 it('loses no alert behind a cause that wants none', async () => {
   const quiet = { migrate: { 'com.swarmkit.alerts': 'off' } };
   await deploy({}, quiet);
   await deploy({ migrate: 'bad', web: 'web:2' }, quiet);
-  expect(alertSight(await findings()).wanted.map(({ id }) => id)).toEqual(['service:shop_web']);
+  expect(alertSnapshot(await findings()).wanted.map(({ id }) => id)).toEqual(['service:shop_web']);
 });
 
 it('does not blame the deployment for what happens after its service has recovered', async () => {
@@ -207,5 +207,5 @@ it('raises no lasting warning and no alert for a web service with uploads that s
   const found = await findings();
   expect(found.filter(({ severity }) => severity !== 'note')).toEqual([]);
   expect(await codes()).toContain('note data-overlap web');
-  expect(alertSight(found).wanted).toEqual([]);
+  expect(alertSnapshot(found).wanted).toEqual([]);
 });

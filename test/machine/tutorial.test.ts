@@ -22,7 +22,7 @@ AWS_SECRET_ACCESS_KEY=the-secret-key
 const PAGE = readFileSync(`${ROOT}docs/start/tutorial.md`, 'utf8')
   .replaceAll('shop.example.org', 'shop.test')
   .replaceAll('proxy enable', `$& --acme-directory https://${LAPTOP}:14000/dir --acme-root /root/ca.pem`);
-const PATIENT = { timeout: 240_000, interval: 1_000 };
+const LONG_WAIT = { timeout: 240_000, interval: 1_000 };
 
 /** A command with a here-document, or one line with its continuations. */
 const COMMAND = /^.*<<'END'\n[^]*?^END$|^(?:.*\\\n)*.+/gm;
@@ -57,7 +57,7 @@ onServers('the tutorial', () => {
   }
 
   async function expectOutput(script: string, output: string): Promise<void> {
-    await expect.poll(() => laptop.ok(`${shell}\n${script}`), { ...PATIENT, message: script }).toBe(output);
+    await expect.poll(() => laptop.ok(`${shell}\n${script}`), { ...LONG_WAIT, message: script }).toBe(output);
   }
 
   async function importImages(): Promise<void> {
@@ -139,7 +139,7 @@ onServers('the tutorial', () => {
     await follow('Lose a node');
     await nodes[2]!.cutPower();
     await expectOutput("curl -so /dev/null -w '%{http_code}' https://shop.test || true", '503');
-    await expect.poll(() => run('swarmctl cluster doctor || true'), PATIENT).toContain('data restore');
+    await expect.poll(() => run('swarmctl cluster doctor || true'), LONG_WAIT).toContain('data restore');
     await follow('Restore the database');
     await servers.boot(nodes[2]!);
     await expectThreeManagers();

@@ -15,7 +15,7 @@ import { QuorumWorld } from './quorum-world.js';
 
 const CALL = { signal: NEVER };
 const BREAK = 'service create --detach --name web --image web --constraint node.labels.zone==east';
-const MEND = 'node update m3 --label zone=east';
+const FIX = 'node update m3 --label zone=east';
 
 function swarmctl(cluster: SimCluster, command: string, at = cluster.manager) {
   const shell = new TestWorld();
@@ -66,7 +66,7 @@ describe('alerts in a cluster', () => {
     const second = cluster.manager;
     await handOver(cluster, first);
     await cluster.step(50_000);
-    await swarmctl(cluster, MEND);
+    await swarmctl(cluster, FIX);
     await cluster.step(100_000);
     expect(heard(cluster, 'service:web')).toEqual([`${second.name} firing`, `${first.name} cleared`]);
     expect(cluster.errors).toEqual([]);
@@ -87,7 +87,7 @@ describe('alerts in a cluster', () => {
     expect((await swarmctl(cluster, 'alert test ops', high)).code).toBe(0);
     cluster.crash(low, 'machine');
     await cluster.step(30_000);
-    await swarmctl(cluster, MEND);
+    await swarmctl(cluster, FIX);
     await cluster.step(100_000);
     expect(heard(cluster, 'service:web')).toEqual([`${low.name} firing`, `${high.name} cleared`]);
   });

@@ -130,8 +130,8 @@ class AutomationRun {
       ['deploys', () => this.#deploy()],
       ['updates slowly', () => this.#updateOne()],
       ['rolls a service back', () => this.#rollbackOne()],
-      ['takes the stack back', () => this.#wish('shop_web', STACK_ROLLBACK_LABEL, 'previous')],
-      ['starts a run', () => this.#wish('shop_backup', CRON_RUN_LABEL, 'now')],
+      ['takes the stack back', () => this.#request('shop_web', STACK_ROLLBACK_LABEL, 'previous')],
+      ['starts a run', () => this.#request('shop_backup', CRON_RUN_LABEL, 'now')],
       ['removes a run', () => this.#removeRun()],
       ['removes the cron job', () => this.#remove('shop_backup')],
       ['holds or releases', () => this.#hold()],
@@ -238,7 +238,7 @@ class AutomationRun {
     await this.cluster.control().updateService({ ...request, rollback: UpdateServiceRequest_Rollback.PREVIOUS }, CALL);
   }
 
-  async #wish(name: string, label: string, value: string): Promise<void> {
+  async #request(name: string, label: string, value: string): Promise<void> {
     const service = await this.#find(name);
     if (service?.spec === undefined) return;
     const spec = withLabels(asByPerson(service.spec), { [label]: value });

@@ -199,9 +199,12 @@ class Crowd {
 
   async #changeNode(control: RpcClient<typeof Control>): Promise<void> {
     const { ACTIVE, PAUSE, DRAIN } = NodeSpec_Availability;
-    const wish = this.#pick([ACTIVE, ACTIVE, PAUSE, DRAIN, 'drain safely'] as const);
-    const labels = { disk: this.#pick(['ssd', 'hdd']), ...(wish === 'drain safely' ? { [DRAIN_LABEL]: 'true' } : {}) };
-    await this.#setNode(control, this.#pick(this.#names), wish === 'drain safely' ? PAUSE : wish, labels);
+    const desired = this.#pick([ACTIVE, ACTIVE, PAUSE, DRAIN, 'drain safely'] as const);
+    const labels = {
+      disk: this.#pick(['ssd', 'hdd']),
+      ...(desired === 'drain safely' ? { [DRAIN_LABEL]: 'true' } : {}),
+    };
+    await this.#setNode(control, this.#pick(this.#names), desired === 'drain safely' ? PAUSE : desired, labels);
   }
 
   async #rebalance(): Promise<void> {

@@ -58,7 +58,7 @@ it('keeps the findings of a rule that fails, and lists those of the others', asy
   const codes = async () => (await findings()).map(({ code }) => code).sort();
   await service('create --name web --image missing');
   await after(60);
-  const look = vi.spyOn(ServiceFindings.prototype, 'look').mockRejectedValue(new TypeError('a bug'));
+  const look = vi.spyOn(ServiceFindings.prototype, 'scan').mockRejectedValue(new TypeError('a bug'));
   await run('cluster hold');
   expect(await codes()).toEqual(['check-failed', 'on-hold', 'service-down']);
   look.mockRestore();

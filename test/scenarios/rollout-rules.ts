@@ -16,7 +16,7 @@ import {
 } from '../../src/api/index.js';
 import { DATA_KIND, dataRecordIn, localVolumesOf } from '../../src/features/data/model/index.js';
 import { WAITS_LABEL } from '../../src/features/start-order/model/index.js';
-import { byLastChange, hasNoRoom } from '../../src/manager/orchestrator/task.js';
+import { byLastChange, isUnschedulable } from '../../src/manager/orchestrator/task.js';
 import type { StoreWatcher } from '../../src/sim/observer.js';
 import { by, type ReadTransaction, type StoreEvent } from '../../src/store/index.js';
 import { DATA_PATH } from './careless/project.js';
@@ -87,7 +87,7 @@ export class RolloutRules implements StoreWatcher {
    * update gets to it.
    */
   #cameBack(task: Task): void {
-    const isGivenUp = task.desiredState === TaskState.REMOVE || (hasNoRoom(task) && !isWanted(task));
+    const isGivenUp = task.desiredState === TaskState.REMOVE || (isUnschedulable(task) && !isWanted(task));
     const isThrough = taskState(task) >= TaskState.RUNNING && task.desiredState !== TaskState.READY;
     // A running task that should run counts, even if the service has just changed.
     const isUp = taskState(task) === TaskState.RUNNING && task.desiredState === TaskState.RUNNING;
@@ -127,7 +127,7 @@ export class RolloutRules implements StoreWatcher {
     const isPlace = (place: string): boolean =>
       wanted.has(place) &&
       (service.spec?.mode.case !== 'global' || this.#isGood(place)) &&
-      !this.#isWithoutRoom(service.id, place);
+      !this.#lacksCapacity(service.id, place);
     const down = new Set([...(this.#down.get(service.id) ?? [])].filter(isPlace));
     this.#down.set(service.id, down);
     down.add(slot);
@@ -139,7 +139,7 @@ export class RolloutRules implements StoreWatcher {
   }
 
   /** Whether the slot's last task failed or lost its node, and the next finds none. An update does not wait for it. */
-  #isWithoutRoom(serviceId: string, slot: string): boolean {
+  #lacksCapacity(serviceId: string, slot: string): boolean {
     const [next, last] = this.#tasks
       .ofService(serviceId)
       .filter((task) => slotOf(task) === slot)

@@ -9,7 +9,7 @@ import { useLab, type Lab } from '../support/lab.js';
 import { requires } from '../support/requirements.js';
 import { swarmctl } from '../support/swarmctl.js';
 import { SWARMD } from '../support/swarmd.js';
-import { PATIENCE, startEmptyCluster, type Cluster } from '../support/traffic/cluster.js';
+import { WAIT_LIMIT, startEmptyCluster, type Cluster } from '../support/traffic/cluster.js';
 import type { Host } from '../support/traffic/host.js';
 import { describeFailures, failed, type Request } from '../support/traffic/requests.js';
 import { DEFAULT_HEARTBEAT, REQUIREMENTS } from '../support/traffic/runner.js';
@@ -89,7 +89,7 @@ async function startManagers(lab: Lab): Promise<Cluster> {
   await swarmctl(first.swarmd, words('cluster update --keep-images 2m'));
   for (const { name, docker } of others) {
     await first.docker.ok(['node', 'promote', name]);
-    await waitFor(`${name} to be a manager`, () => docker.ok(words('node ls')), PATIENCE);
+    await waitFor(`${name} to be a manager`, () => docker.ok(words('node ls')), WAIT_LIMIT);
   }
   return cluster;
 }

@@ -6,7 +6,7 @@ import type { Dockerd } from '../support/dockerd.js';
 import { converged, runningTasks } from '../support/swarm.js';
 import { swarmctl } from '../support/swarmctl.js';
 import { NODE } from '../support/traffic/application.js';
-import { PATIENCE, PUBLISHED_PORT, type Cluster } from '../support/traffic/cluster.js';
+import { WAIT_LIMIT, PUBLISHED_PORT, type Cluster } from '../support/traffic/cluster.js';
 import type { Host } from '../support/traffic/host.js';
 import { waitFor } from '../support/wait.js';
 
@@ -40,7 +40,7 @@ export class Team {
       const tasks = await runningTasks(host.docker, 'shop_web');
       return tasks.length === hosts.length && tasks.every(({ Image }) => Image === image) && tasks.map(({ ID }) => ID);
     };
-    return waitFor(`all tasks of shop_web to run ${image}`, updated, PATIENCE);
+    return waitFor(`all tasks of shop_web to run ${image}`, updated, WAIT_LIMIT);
   }
 
   async #build(image: string): Promise<void> {
@@ -91,9 +91,9 @@ export class Team {
       deploy: { replicas },
     };
     await deploy(host, `preview${version}`, { services: { site } });
-    await converged(host.docker, `preview${version}_site`, replicas, PATIENCE);
+    await converged(host.docker, `preview${version}_site`, replicas, WAIT_LIMIT);
     const ask = words(`exec preview${version}_site.1 wget -q -O - http://site/hostname`);
-    await waitFor('the preview to answer in its network', () => host.docker.ok(ask), PATIENCE);
+    await waitFor('the preview to answer in its network', () => host.docker.ok(ask), WAIT_LIMIT);
   }
 }
 

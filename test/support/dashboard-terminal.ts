@@ -9,7 +9,7 @@ import { swarmctl } from './swarmctl.js';
 import type { Swarmd } from './swarmd.js';
 import { waitFor } from './wait.js';
 
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 /** Tests for a swarm in which `web.1` is a busybox container, and `plain.1` a process. */
 export function terminalTests(lab: Lab, manager: () => Swarmd): void {
@@ -23,7 +23,7 @@ export function terminalTests(lab: Lab, manager: () => Swarmd): void {
     program.start();
     browser = await chromium.launch({ executablePath: BROWSER, args: ['--no-sandbox'] });
     const context = await browser.newContext({ permissions: ['clipboard-read', 'clipboard-write'] });
-    context.setDefaultTimeout(PATIENCE_MS);
+    context.setDefaultTimeout(TIMEOUT_MS);
     context.on('weberror', (error) => troubles.push(error.error().message));
     context.on('console', (line) => /Content Security|Trusted/.test(line.text()) && troubles.push(line.text()));
     dashboard = await context.newPage();
@@ -83,7 +83,7 @@ export function terminalTests(lab: Lab, manager: () => Swarmd): void {
     await shows(page, 'flood-web');
     await page.close();
     const commands = () => swarmctl(manager(), ['task', 'exec', 'web.1', 'busybox', 'ps']);
-    await expect.poll(commands, { timeout: PATIENCE_MS }).not.toContain('yes flood');
+    await expect.poll(commands, { timeout: TIMEOUT_MS }).not.toContain('yes flood');
   });
 
   it('ends with a logout, and so does its command', async () => {
@@ -95,7 +95,7 @@ export function terminalTests(lab: Lab, manager: () => Swarmd): void {
     await waitFor('the command', sleeps);
     await dashboard.getByRole('button', { name: 'Log out' }).click();
     await page.getByText('you have logged out').waitFor();
-    await expect.poll(sleeps, { timeout: PATIENCE_MS }).toBe(false);
+    await expect.poll(sleeps, { timeout: TIMEOUT_MS }).toBe(false);
   });
 }
 

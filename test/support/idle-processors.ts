@@ -20,7 +20,7 @@ export class IdleProcessors {
   /** Resolves when the file may start, in the order of the calls. */
   enter(): Promise<void> {
     this.#last = this.#last.then(async () => {
-      while (!this.#hasRoom && !(await this.#areIdle()));
+      while (!this.#hasCapacity && !(await this.#areIdle()));
       this.#running++;
     });
     return this.#last;
@@ -30,7 +30,7 @@ export class IdleProcessors {
     this.#running--;
   }
 
-  get #hasRoom(): boolean {
+  get #hasCapacity(): boolean {
     return this.#running < this.always;
   }
 
@@ -38,7 +38,7 @@ export class IdleProcessors {
     const before = usage();
     for (let waitedMs = 0; waitedMs < PERIOD_MS; waitedMs += STEP_MS) {
       await delay(STEP_MS);
-      if (this.#hasRoom) return true;
+      if (this.#hasCapacity) return true;
     }
     const now = usage();
     return now.idleMs - before.idleMs >= IDLE_MIN * (now.totalMs - before.totalMs);

@@ -29,7 +29,7 @@ function template(line: string, health?: unknown): ServiceJson {
 }
 
 /** Delay and monitoring time of failing updates. Under load, an engine may take seconds to report a failure. */
-const PATIENCE = 15_000 * MS;
+const MONITOR_PERIOD = 15_000 * MS;
 
 const STAYS = 'exec sleep 1000';
 const FAILS = 'exit 1';
@@ -140,14 +140,14 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: 'an update that fails is paused',
     spec: service('pause', STAYS, {
-      UpdateConfig: update({ FailureAction: 'pause', Delay: PATIENCE, Monitor: PATIENCE }),
+      UpdateConfig: update({ FailureAction: 'pause', Delay: MONITOR_PERIOD, Monitor: MONITOR_PERIOD }),
     }),
     steps: [{ change: run(FAILS_SOON, restart({ Condition: 'none' })), settled: status('paused') }],
   },
   {
     name: 'a paused update is taken up by the next',
     spec: service('resumed', STAYS, {
-      UpdateConfig: update({ FailureAction: 'pause', Delay: PATIENCE, Monitor: PATIENCE }),
+      UpdateConfig: update({ FailureAction: 'pause', Delay: MONITOR_PERIOD, Monitor: MONITOR_PERIOD }),
     }),
     steps: [
       { change: run(FAILS_SOON, restart({ Condition: 'none' })), settled: status('paused') },
@@ -182,7 +182,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...(['stop-first', 'start-first'] as const).map((Order) => ({
     name: `an update that fails is rolled back (${Order})`,
     spec: service(`back-${Order}`, STAYS, {
-      UpdateConfig: update({ FailureAction: 'rollback', Order, Delay: PATIENCE, Monitor: PATIENCE }),
+      UpdateConfig: update({ FailureAction: 'rollback', Order, Delay: MONITOR_PERIOD, Monitor: MONITOR_PERIOD }),
       RollbackConfig: update({ Order }),
     }),
     steps: [
@@ -200,7 +200,7 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: 'a task that never gets healthy is not running, and pauses the update',
     spec: service('sick', STAYS, {
-      UpdateConfig: update({ Order: 'start-first', Delay: PATIENCE, Monitor: PATIENCE }),
+      UpdateConfig: update({ Order: 'start-first', Delay: MONITOR_PERIOD, Monitor: MONITOR_PERIOD }),
     }),
     steps: [
       {
@@ -235,7 +235,7 @@ export const SCENARIOS: readonly Scenario[] = [
       'badback',
       FAILS_SOON,
       {
-        RollbackConfig: update({ FailureAction: 'pause', Delay: PATIENCE, Monitor: PATIENCE }),
+        RollbackConfig: update({ FailureAction: 'pause', Delay: MONITOR_PERIOD, Monitor: MONITOR_PERIOD }),
       },
       restart({ Condition: 'none' }),
     ),

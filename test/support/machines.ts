@@ -35,7 +35,7 @@ export interface OurMachine extends Machine {
   readonly nodePath: string;
   /** Makes this swarmd's calls of `nft` fail while a shell condition holds. */
   breakNft(condition: string): Promise<void>;
-  mendNft(): Promise<void>;
+  repairNft(): Promise<void>;
   /** The next start of swarmd replaces the network process, as after an upgrade. */
   installAnotherBuild(): Promise<void>;
 }
@@ -109,7 +109,7 @@ export async function addSwarmd(
     docker: newestCli(lab, swarmd),
     breakNft: (condition) =>
       writeScript(nft, `if ${condition}; then echo '${NFT_ERROR}' >&2; exit 1; fi; exec /usr/sbin/nft "$@"`),
-    mendNft: () => rm(nft, { force: true }),
+    repairNft: () => rm(nft, { force: true }),
     installAnotherBuild: async () => {
       await rm(`${home}/dist`);
       await cp(join(SWARMD, '../../dist/programs'), `${home}/dist/programs`, { recursive: true });

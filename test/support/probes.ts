@@ -24,7 +24,7 @@ export function site(text: string, first = ':'): readonly string[] {
 }
 
 /** Shell commands with their output. */
-export type Sights = Readonly<Record<string, string>>;
+export type ExpectedOutputs = Readonly<Record<string, string>>;
 
 /** A container or a network namespace in which busybox runs probes. */
 export class Viewpoint {
@@ -35,7 +35,7 @@ export class Viewpoint {
   ) {}
 
   /** Runs the commands at the same time. */
-  async look(commands: readonly string[]): Promise<Sights> {
+  async look(commands: readonly string[]): Promise<ExpectedOutputs> {
     const jobs = commands.map((command, at) => `printf '${at}:%s\\0' "$({ ${command}; } 2>&1)" &`);
     const script = [PROBES, ...jobs, 'wait'].join('\n');
     const parts = (await this.#enter([...this.flags, 'busybox', 'sh', '-c', script])).split('\0');
@@ -48,7 +48,7 @@ export class Viewpoint {
   }
 
   /** Waits until all commands print these texts in the same attempt. */
-  async sees(wanted: Sights): Promise<void> {
+  async sees(wanted: ExpectedOutputs): Promise<void> {
     await eventually(async () => expect(await this.look(Object.keys(wanted))).toEqual(wanted));
   }
 

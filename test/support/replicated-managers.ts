@@ -12,7 +12,7 @@ import { Program } from './program.js';
 import { waitFor } from './wait.js';
 
 const SWARM = fileURLToPath(new URL('../../bin/swarm', import.meta.url));
-const PATIENT = { timeoutMs: 90_000 };
+const LONG_WAIT = { timeoutMs: 90_000 };
 
 /** One of several managers, in a separate process. */
 export interface ReplicatedManager {
@@ -73,7 +73,7 @@ export class ReplicatedManagers implements AsyncDisposable {
         const [first, second] = running.filter((one) => one !== leader);
         return [leader, first, second] as [ReplicatedManager, ReplicatedManager, ReplicatedManager];
       },
-      PATIENT,
+      LONG_WAIT,
     );
   }
 

@@ -19,7 +19,7 @@ const SPACES = words('--mount --uts --ipc --net --pid --cgroup --root --wdns=/')
 const ENVIRONMENT = words('env -i HOME=/root GOGC=400');
 const PATH = `PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:${process.env['PATH']}`;
 /** `npm pack` builds the package, which takes minutes on a busy machine. */
-const PATIENT = { timeoutMs: 500_000 };
+const LONG_WAIT = { timeoutMs: 500_000 };
 const REGISTRY_PORT = 4873;
 
 const ENGINE_PROGRAMS = [
@@ -61,13 +61,13 @@ export class SystemdMachine {
 
   async reboot(): Promise<void> {
     await this.run('systemctl start --no-block reboot.target');
-    await this.#program?.end(PATIENT.timeoutMs);
+    await this.#program?.end(LONG_WAIT.timeoutMs);
     await this.boot();
   }
 
   async cutPower(): Promise<void> {
     process.kill(Number(this.#systemd), 'SIGKILL');
-    await this.#program?.end(PATIENT.timeoutMs);
+    await this.#program?.end(LONG_WAIT.timeoutMs);
   }
 
   /** Its network namespace, until the next boot. */
@@ -94,7 +94,7 @@ export class SystemdMachine {
   /** Runs a shell script in the machine. */
   run(script: string, stdin: string | Buffer = ''): Promise<CommandResult> {
     const args = ['--target', this.#systemd, ...SPACES, ...ENVIRONMENT, PATH, 'sh', '-ec', script];
-    return runCommand('nsenter', args, { ...PATIENT, stdin });
+    return runCommand('nsenter', args, { ...LONG_WAIT, stdin });
   }
 
   async ok(script: string, stdin?: string | Buffer): Promise<string> {
@@ -121,7 +121,7 @@ export class SystemdMachine {
   /** The answer to a request through the socket that the container has at /docker.sock. */
   async askFrom(container: string, path: string): Promise<string> {
     const pid = await this.ok(`docker inspect --format '{{.State.Pid}}' ${container}`);
-    return (await new EngineClient(this.path(`/proc/${pid}/root/docker.sock`)).request('GET', path, PATIENT)).text;
+    return (await new EngineClient(this.path(`/proc/${pid}/root/docker.sock`)).request('GET', path, LONG_WAIT)).text;
   }
 
   /** Its process id, or nothing. */

@@ -9,7 +9,7 @@ import { makeTraefik, SITE_IMAGE, TRAEFIK_IMAGE } from '../support/proxy-lab.js'
 import { requires, TCPDUMP } from '../support/requirements.js';
 import { Server } from './server.js';
 import { inTask, prepareShop } from './shop.js';
-import { patiently, Workstation } from './workstation.js';
+import { withRetries, Workstation } from './workstation.js';
 
 const REQUESTS = 5;
 const repeated = (command: string): string => `for _ in ${'x '.repeat(REQUESTS)}; do ${command}; done`;
@@ -33,7 +33,7 @@ requires(NEEDS)('a swarm on Debian 13', () => {
   let node2: Server;
   let servers: readonly Server[] = [];
 
-  const until = (script: string): Promise<string> => patiently(script, () => workstation.ok(script));
+  const until = (script: string): Promise<string> => withRetries(script, () => workstation.ok(script));
   const sql = (text: string): string => inTask('shop_db', `psql -Atc '${text}'`);
 
   /** Returns a later report of the doctor: when the command's own looks, an emulated server has no networks yet. */
@@ -44,7 +44,7 @@ requires(NEEDS)('a swarm on Debian 13', () => {
       if (!stdout.includes('Paths between nodes: 2 of 2 checked')) throw new Error(stdout);
       return stdout;
     };
-    return patiently('the check of all paths', checked);
+    return withRetries('the check of all paths', checked);
   }
 
   /** After a first answer, none may fail. */

@@ -4,7 +4,7 @@ import type { TestNetwork } from '../support/network.js';
 import { Program } from '../support/program.js';
 import { SITE_IMAGE } from '../support/proxy-lab.js';
 import { DEBIAN_13, QEMU, QEMU_ARM } from '../support/requirements.js';
-import { patiently, SLOW, type Workstation } from './workstation.js';
+import { withRetries, SLOW, type Workstation } from './workstation.js';
 
 const EMULATORS = {
   amd64: { command: QEMU, machine: words('-cpu Westmere'), console: 'ttyS0' },
@@ -77,7 +77,7 @@ export class Server {
 
   /** Repeats the script until it succeeds. */
   async until(script: string): Promise<string> {
-    const output = await patiently(`${this.name}: ${script}`, async () => this.isRunning && (await this.ok(script)));
+    const output = await withRetries(`${this.name}: ${script}`, async () => this.isRunning && (await this.ok(script)));
     if (output === false) throw new Error(`${this.name} has ended: ${this.emulator.output}`);
     return output;
   }

@@ -12,7 +12,7 @@ export const SLOW = { timeoutMs: 600_000 };
 const PAUSE_MS = 5_000;
 
 /** Repeats an attempt until it succeeds. It pauses in between, because each takes the servers' processor time. */
-export async function patiently<T>(what: string, attempt: () => Promise<T>): Promise<T> {
+export async function withRetries<T>(what: string, attempt: () => Promise<T>): Promise<T> {
   const pauseAndThrow = async (error: unknown): Promise<never> => {
     await delay(PAUSE_MS);
     throw error;

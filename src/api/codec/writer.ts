@@ -55,7 +55,7 @@ export class Writer {
   uint64(tag: number, value: bigint): void {
     if (this.#isSmallWritten(tag, value)) return;
     if (BigInt.asUintN(64, value) !== value) throw unusual();
-    this.#room(2 * VARINT_BYTES_MAX);
+    this.#reserve(2 * VARINT_BYTES_MAX);
     if (tag !== NO_TAG) this.#number(tag);
     this.at = writeVarint(this.#buffer, this.at, value);
   }
@@ -72,14 +72,14 @@ export class Writer {
 
   float(tag: number, value: number): void {
     if (!Number.isFinite(Math.fround(value))) throw unusual();
-    this.#room(2 * VARINT_BYTES_MAX);
+    this.#reserve(2 * VARINT_BYTES_MAX);
     this.#number(tag);
     this.at = this.#buffer.writeFloatLE(value, this.at);
   }
 
   double(tag: number, value: number): void {
     if (!Number.isFinite(value)) throw unusual();
-    this.#room(3 * VARINT_BYTES_MAX);
+    this.#reserve(3 * VARINT_BYTES_MAX);
     this.#number(tag);
     this.at = this.#buffer.writeDoubleLE(value, this.at);
   }
@@ -95,7 +95,7 @@ export class Writer {
     if (value.length <= SHORT_TEXT_MAX && this.#isAsciiWritten(tag, value)) return;
     const length = Buffer.byteLength(value);
     this.#head(tag, length);
-    this.#room(length);
+    this.#reserve(length);
     this.at += this.#buffer.write(value, this.at, length);
   }
 
@@ -135,7 +135,7 @@ export class Writer {
 
   unknown(fields: NonNullable<Message['$unknown']>): void {
     for (const { no, wireType, data } of fields) {
-      this.#room(VARINT_BYTES_MAX);
+      this.#reserve(VARINT_BYTES_MAX);
       this.#number(tagOf(no, wireType));
       this.#raw(data);
     }
@@ -155,7 +155,7 @@ export class Writer {
       return;
     }
     const moved = Math.floor((31 - Math.clz32(length)) / 7);
-    this.#room(moved);
+    this.#reserve(moved);
     this.#buffer.copyWithin(start + moved, start, this.at);
     this.at = start - 1;
     this.#number(length);
@@ -174,7 +174,7 @@ export class Writer {
     const before = this.at;
     const { length } = value;
     this.#head(tag, length);
-    this.#room(length);
+    this.#reserve(length);
     const buffer = this.#buffer;
     const start = this.at;
     let all = 0;
@@ -184,7 +184,7 @@ export class Writer {
   }
 
   #head(tag: number, value: number): void {
-    this.#room(2 * VARINT_BYTES_MAX);
+    this.#reserve(2 * VARINT_BYTES_MAX);
     if (tag !== NO_TAG) this.#number(tag);
     this.#number(value);
   }
@@ -198,12 +198,12 @@ export class Writer {
   }
 
   #raw(bytes: Uint8Array): void {
-    this.#room(bytes.length);
+    this.#reserve(bytes.length);
     this.#buffer.set(bytes, this.at);
     this.at += bytes.length;
   }
 
-  #room(bytes: number): void {
+  #reserve(bytes: number): void {
     if (this.at + bytes <= this.#buffer.length) return;
     const larger = Buffer.allocUnsafeSlow(Math.max(this.at + bytes + BUFFER_BYTES, 2 * this.#buffer.length));
     this.#buffer.copy(larger, 0, 0, this.at);

@@ -4,10 +4,10 @@ import { sleep, type Clock } from '../clock.js';
 const STRETCH_MS = 2;
 
 /** Number of steps between two readings of the clock. A reading costs more than a step. */
-const STEPS_PER_LOOK = 16;
+const STEPS_PER_CHECK = 16;
 
 /** Step count for a long step, such as one that processes many kilobytes. It makes `isDue` read the clock. */
-export const LONG_STEP = STEPS_PER_LOOK;
+export const LONG_STEP = STEPS_PER_CHECK;
 
 /** Yields to the event loop now and then in a long loop: `if (pace.isDue()) await pace.rest()`. */
 export class Pace {
@@ -24,7 +24,7 @@ export class Pace {
   /** Counts a step, or several. Returns whether it is time to yield. */
   isDue(steps = 1): boolean {
     this.#steps += steps;
-    if (this.#steps < STEPS_PER_LOOK) return false;
+    if (this.#steps < STEPS_PER_CHECK) return false;
     this.#steps = 0;
     return this.clock.monotonicMs() - this.#sinceMs >= STRETCH_MS;
   }

@@ -4,7 +4,7 @@ import type { ApiContext } from './context.js';
 /** Paths whose responses depend on what is known of containers. */
 const ABOUT_CONTAINERS = /^\/(containers|commit|networks|volumes|system)\b/;
 /** Timeout for the engines to report the details of new containers. */
-const PATIENCE_MS = 5_000;
+const TIMEOUT_MS = 5_000;
 
 /**
  * Makes the engines report the details of containers that are known only from their creation, before a request that
@@ -21,6 +21,6 @@ export async function completeNew(
   const isNamed = path.startsWith('/containers/') && name !== undefined;
   if (isNamed && cluster.container(name) !== undefined) return;
   const complete = (): Promise<unknown> => Promise.allSettled(engines.map((engine) => engine.completeNew()));
-  await within(clock, PATIENCE_MS, signal, complete).catch(() => undefined);
+  await within(clock, TIMEOUT_MS, signal, complete).catch(() => undefined);
   signal.throwIfAborted();
 }

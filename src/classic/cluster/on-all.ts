@@ -2,7 +2,7 @@ import { Code, errorText, isSwarmError, orAborted, SwarmError } from '../../base
 import type { Engine, EnginePart } from '../model/index.js';
 
 /** The results of one call to several engines. */
-export interface Outcome<T> {
+export interface EngineResults<T> {
   readonly done: readonly { readonly engine: Engine; readonly value: T }[];
   readonly failed: readonly { readonly engine: Engine; readonly error: unknown }[];
 }
@@ -12,7 +12,7 @@ export async function onAll<T>(
   engines: readonly Engine[],
   signal: AbortSignal,
   call: (engine: Engine) => Promise<T>,
-): Promise<Outcome<T>> {
+): Promise<EngineResults<T>> {
   const done: { readonly engine: Engine; readonly value: T }[] = [];
   const failed: { readonly engine: Engine; readonly error: unknown }[] = [];
   await Promise.all(
@@ -31,7 +31,7 @@ export async function onAll<T>(
 /**
  * Throws the refusals, each with the name of its engine. Unreachable engines are reported only if no engine succeeded.
  */
-export function throwRefusals<T>({ done, failed }: Outcome<T>): void {
+export function throwRefusals<T>({ done, failed }: EngineResults<T>): void {
   const refused = failed.filter(({ error }) => !isUnreachable(error));
   const [first] = refused.length > 0 ? refused : done.length > 0 ? [] : failed;
   if (first === undefined) return;

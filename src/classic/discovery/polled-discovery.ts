@@ -22,7 +22,7 @@ export class PolledDiscovery implements Discovery {
   async *watch(signal: AbortSignal): AsyncGenerator<readonly string[] | Error, void, undefined> {
     let told: string | undefined;
     while (!signal.aborted) {
-      const seen = await this.#look(signal);
+      const seen = await this.#poll(signal);
       if (signal.aborted) return;
       // The same failure is reported only once.
       const text = seen instanceof Error ? `! ${seen.message}` : seen.join('\n');
@@ -36,7 +36,7 @@ export class PolledDiscovery implements Discovery {
     return this.#source.register(addr, signal);
   }
 
-  async #look(signal: AbortSignal): Promise<readonly string[] | Error> {
+  async #poll(signal: AbortSignal): Promise<readonly string[] | Error> {
     try {
       return await this.#source.read(signal);
     } catch (error) {

@@ -40,7 +40,7 @@ export class StoreDiscovery implements Discovery {
     let told: string | undefined;
     let failures = 0;
     while (!signal.aborted) {
-      const seen = await this.#look(signal);
+      const seen = await this.#poll(signal);
       if (signal.aborted) return;
       if (seen instanceof Error) {
         steady.away();
@@ -68,7 +68,7 @@ export class StoreDiscovery implements Discovery {
     });
   }
 
-  async #look(signal: AbortSignal): Promise<Seen<readonly string[]> | Error> {
+  async #poll(signal: AbortSignal): Promise<Seen<readonly string[]> | Error> {
     const { directory } = this.#options;
     try {
       const list = (limited: AbortSignal) => this.#store.list(directory, limited);

@@ -148,7 +148,7 @@ it('looks at the containers of an engine only once', () => {
 it('never breaks a hard rule, nor refuses what fits', () => {
   const zone = fc.constantFrom('a', 'b', 'c');
   const sketch = fc.record({ zone, memoryGib: fc.integer({ min: 1, max: 8 }), health: fc.constantFrom(0, 50, 100) });
-  const wish = fc.record({
+  const desired = fc.record({
     zone,
     port: fc.integer({ min: 80, max: 82 }),
     gib: fc.integer({ min: 1, max: 4 }),
@@ -156,14 +156,14 @@ it('never breaks a hard rule, nor refuses what fits', () => {
   });
   const property = fc.property(
     fc.array(sketch, { minLength: 1, maxLength: 4 }),
-    fc.array(wish, { maxLength: 12 }),
+    fc.array(desired, { maxLength: 12 }),
     fc.constantFrom<Strategy>('spread', 'binpack'),
     fc.integer(),
-    (sketches, wishes, strategy, seed) => {
+    (sketches, allDesired, strategy, seed) => {
       const engines = sketches.map(({ zone, memoryGib, health }, at) =>
         engine(`n${at}`, { labels: { zone }, memoryBytes: memoryGib * GIB, health }),
       );
-      const requests = wishes.map(({ zone, port, gib, soft }) =>
+      const requests = allDesired.map(({ zone, port, gib, soft }) =>
         ask([`constraint:zone!=${zone}`, `constraint:zone==~${soft}`], {
           Memory: gib * GIB,
           PortBindings: { '80/tcp': [{ HostPort: String(port) }] },
@@ -171,19 +171,20 @@ it('never breaks a hard rule, nor refuses what fits', () => {
       );
       const found = placeAtOnce(requests, world(engines, { strategy, random: new SeededRandom(seed) }));
       const used = sketches.map(() => ({ gib: 0, ports: new Set<number>() }));
-      wishes.forEach((wish, at) => {
+      allDesired.forEach((desired, at) => {
         const fitting = sketches.flatMap(({ zone, memoryGib, health }, n) => {
           const { gib, ports } = used[n] ?? { gib: 0, ports: new Set() };
-          const fits = health > 0 && zone !== wish.zone && !ports.has(wish.port) && gib + wish.gib <= memoryGib;
-          return fits ? [{ n, isLiked: zone === wish.soft }] : [];
+          const fits =
+            health > 0 && zone !== desired.zone && !ports.has(desired.port) && gib + desired.gib <= memoryGib;
+          return fits ? [{ n, isLiked: zone === desired.soft }] : [];
         });
         const chosen = fitting.find(({ n }) => `n${n}` === found[at]);
         expect(chosen === undefined).toBe(fitting.length === 0);
         if (chosen === undefined) return;
         expect(chosen.isLiked).toBe(fitting.some(({ isLiked }) => isLiked));
         const place = used[chosen.n];
-        if (place) place.gib += wish.gib;
-        place?.ports.add(wish.port);
+        if (place) place.gib += desired.gib;
+        place?.ports.add(desired.port);
       });
     },
   );

@@ -13,9 +13,9 @@ import type { Place, PlacementRequest, PlacementWorld } from './types.js';
 export const place: Place = (request, world) => {
   const all = candidatesOf(world);
   const { candidates, soft } = filter(request, all, world);
-  if (candidates.length === 0) throw noRoom(`No nodes available in the cluster${outOfService(world)}`);
+  if (candidates.length === 0) throw unschedulable(`No nodes available in the cluster${outOfService(world)}`);
   let ranked = rank(request, candidates, world);
-  if (ranked.length === 0) throw noRoom('no resources available to schedule container');
+  if (ranked.length === 0) throw unschedulable('no resources available to schedule container');
   for (const rule of soft) {
     const accepted = ranked.filter((candidate) => rule.accepts(candidate));
     if (accepted.length > 0) ranked = accepted;
@@ -41,7 +41,7 @@ function filter(
     if (hard.length === 0) continue;
     candidates = candidates.filter((candidate) => hard.every((rule) => rule.accepts(candidate)));
     if (candidates.length > 0) continue;
-    if (name === 'health') throw noRoom(`No healthy node available in the cluster${outOfService(world)}`);
+    if (name === 'health') throw unschedulable(`No healthy node available in the cluster${outOfService(world)}`);
     if (all.length > 0) throw refuse(conditions, Code.RESOURCE_EXHAUSTED, outOfService(world));
   }
   return { candidates, soft };
@@ -62,7 +62,7 @@ function refuse(conditions: readonly string[], code: Code, hint = ''): SwarmErro
   return new SwarmError(code, `Unable to find a node that satisfies the following conditions ${lines}${hint}`);
 }
 
-function noRoom(message: string): SwarmError {
+function unschedulable(message: string): SwarmError {
   return new SwarmError(Code.RESOURCE_EXHAUSTED, message);
 }
 

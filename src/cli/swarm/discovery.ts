@@ -7,7 +7,7 @@ import type { SwarmWorld } from './world.js';
 export const SESSION_MS = 10_000;
 
 /** A command's settings for discovery. */
-export interface DiscoveryWish {
+export interface DiscoveryOptions {
   readonly heartbeatMs: number;
   readonly ttlMs?: number;
   readonly sessionMs?: number;
@@ -34,7 +34,7 @@ export function discoveryText(
 /** Opens the discovery that the text names. @throws FatalError or SwarmError naming what is wrong. */
 export function openNamedDiscovery(
   text: string,
-  { heartbeatMs, ttlMs = 0, sessionMs = SESSION_MS, discoveryOpt = [] }: DiscoveryWish,
+  { heartbeatMs, ttlMs = 0, sessionMs = SESSION_MS, discoveryOpt = [] }: DiscoveryOptions,
   world: SwarmWorld,
   log: Logger,
 ): Promise<OpenDiscovery> {

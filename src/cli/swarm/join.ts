@@ -33,8 +33,8 @@ export async function joinCluster(
   const heartbeatMs = heartbeatOf(flags.heartbeat);
   const ttlMs = durationMs('--ttl', flags.ttl);
   if (ttlMs <= heartbeatMs) throw new FatalError('--ttl must be strictly superior to the heartbeat value');
-  const wish = { ...flags, heartbeatMs, ttlMs, sessionMs: ttlMs };
-  const { discovery } = await openNamedDiscovery(text, wish, world, log);
+  const discoveryOptions = { ...flags, heartbeatMs, ttlMs, sessionMs: ttlMs };
+  const { discovery } = await openNamedDiscovery(text, discoveryOptions, world, log);
   if (delayMs > 0) {
     const chosenMs = randomInt(random, delayMs);
     log.info({}, `Add a random delay ${durationText(chosenMs)} to avoid synchronized registration`);

@@ -18,8 +18,8 @@ export async function runManager(
   if (options.overcommit < 0)
     log.warn({}, '-1 < swarm.overcommit < 0 will make swarm take less resource than docker engine offers');
   const { discovery, heartbeatMs, discoveryOpt, replication } = options;
-  const wish = { heartbeatMs, discoveryOpt, sessionMs: replication?.ttlMs ?? SESSION_MS };
-  const open = await openNamedDiscovery(discovery, wish, world, log);
+  const discoveryOptions = { heartbeatMs, discoveryOpt, sessionMs: replication?.ttlMs ?? SESSION_MS };
+  const open = await openNamedDiscovery(discovery, discoveryOptions, world, log);
   try {
     const election = replication && electionOf(replication, open, world, log);
     const parts = createManagerParts(options, { ...switches, outOfService: open.outOfService, world, log });

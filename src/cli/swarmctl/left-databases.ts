@@ -1,5 +1,5 @@
 import { Code, errorText, isSwarmError, oneLine } from '../../base/index.js';
-import { ManagerSilent, patiently } from '../../features/connection.js';
+import { ManagerSilent, withRetries } from '../../features/connection.js';
 import { leftDatabaseNotes, type Subject } from '../../features/data/client/left-databases.js';
 import { recordedVolumes } from '../../features/data/client/node-volumes.js';
 import { errorLine, ReportedFailure } from './program.js';
@@ -9,7 +9,7 @@ import { conflictNotes } from './stack/conflicts.js';
 /** Ends a command with the notes about left databases. A change that was made does not fail because this look does. */
 export async function tellLeftDatabases(session: Session, subject: Subject): Promise<void> {
   try {
-    await session.notes(leftDatabaseNotes(await patiently(session, () => recordedVolumes(session)), subject));
+    await session.notes(leftDatabaseNotes(await withRetries(session, () => recordedVolumes(session)), subject));
   } catch (error) {
     if (!isSwarmError(error) || session.signal.aborted) throw error;
     await session.notes([`note: cannot check the volumes (${errorText(error)}): see swarmctl data ls`]);

@@ -208,7 +208,7 @@ export class Program {
     const session = new Session(flags, channel, terminal, clock, signal, environment);
     this.#session = session;
     try {
-      session.patienceMs = timeoutOf(command.opts());
+      session.retryTimeoutMs = timeoutOf(command.opts());
       await body(session, command.args, command.opts<O & object>());
       await channel.rememberManagers?.(signal).catch(() => undefined);
     } catch (error) {

@@ -35,7 +35,7 @@ import type { SocketProblem } from './terminal.js';
 import { FakeTerminal } from './terminal.test-helper.js';
 
 /** The outcome of one command. */
-export interface Outcome {
+export interface CommandResult {
   readonly code: number;
   readonly out: string;
   readonly err: string;
@@ -131,7 +131,7 @@ export class TestWorld {
   }
 
   /** Runs a command. A string is split at blanks, without quoting. */
-  async run(command: string | readonly string[]): Promise<Outcome> {
+  async run(command: string | readonly string[]): Promise<CommandResult> {
     this.terminal.out = '';
     this.terminal.err = '';
     const args = typeof command === 'string' ? command.split(' ').filter((word) => word !== '') : command;
@@ -177,8 +177,8 @@ export class TestWorld {
   }
 
   /** Runs a command and advances the time until it ends. */
-  async runInTime(command: string | readonly string[]): Promise<Outcome> {
-    let outcome: Outcome | undefined;
+  async runInTime(command: string | readonly string[]): Promise<CommandResult> {
+    let outcome: CommandResult | undefined;
     const running = this.run(command).then((result) => (outcome = result));
     await this.clock.runUntil(() => outcome !== undefined, 600_000);
     return running;

@@ -80,15 +80,15 @@ async function fetchState(recovery: RecoveryFile, request: SourceRequest, disk: 
   return { path, secret, loadImage };
 }
 
-function chosenState(all: readonly SwarmSnapshot[], { clusterId }: RecoveryFile, wish = ''): SwarmSnapshot {
+function chosenState(all: readonly SwarmSnapshot[], { clusterId }: RecoveryFile, selector = ''): SwarmSnapshot {
   const states = all.filter(({ image }) => image === undefined);
-  const chosen = states.findLast(({ id }) => id.startsWith(wish));
+  const chosen = states.findLast(({ id }) => id.startsWith(selector));
   if (chosen !== undefined) return chosen;
   const listed = states.slice(-LISTED_MAX).map(({ id, timeMs }) => `${id.slice(0, 8)} of ${minuteText(timeMs)}`);
   const text =
     states.length === 0
       ? `the repository has no backup of the swarm ${clusterId}: check RESTIC_REPOSITORY, or take a newer recovery file`
-      : `--snapshot: the swarm has no backup ${wish}; its newest are ${listed.join(', ')}`;
+      : `--snapshot: the swarm has no backup ${selector}; its newest are ${listed.join(', ')}`;
   throw new SwarmError(Code.NOT_FOUND, text);
 }
 

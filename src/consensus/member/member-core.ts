@@ -99,7 +99,7 @@ export class MemberCore {
     if (this.#isStopped) throw new SwarmError(Code.UNAVAILABLE, 'the raft member has ended');
     try {
       const result = work(this.#raw);
-      this.#look();
+      this.#check();
       return result;
     } catch (error) {
       throw this.#broken(error);
@@ -149,7 +149,7 @@ export class MemberCore {
     if (ready.readStates.length > 0) this.#owner.readsConfirmed(ready.readStates);
   }
 
-  #look(): void {
+  #check(): void {
     const before = this.#view;
     const after = viewOf(this.#raw.basicStatus());
     this.#view = after;

@@ -233,7 +233,7 @@ export class Member implements CoreOwner, TransportListener {
   propose(actions: Uint8Array, outcome: ProposalOutcome): void {
     if (!this.isLeading) throw lostLeadership();
     const data = encodeRequest(this.#nextRequestId, actions);
-    this.pending.checkRoom(data.length);
+    this.pending.checkCapacity(data.length);
     if (this.core.act((raw) => raw.propose(data)) !== undefined) throw lostLeadership();
     this.#nextRequestId = BigInt.asUintN(64, this.#nextRequestId + 1n);
     const { lastIndex: index, view } = this.core;

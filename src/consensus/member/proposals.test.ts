@@ -9,7 +9,7 @@ import { PendingProposals } from './proposals.js';
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;
 
-class Outcome implements ProposalOutcome {
+class RecordedOutcome implements ProposalOutcome {
   readonly lostWith: SwarmError[] = [];
 
   committed(): void {
@@ -21,8 +21,8 @@ class Outcome implements ProposalOutcome {
   }
 }
 
-function push(pending: PendingProposals, index: bigint): WeakRef<Outcome> {
-  const outcome = new Outcome();
+function push(pending: PendingProposals, index: bigint): WeakRef<RecordedOutcome> {
+  const outcome = new RecordedOutcome();
   pending.push({ index, term: 1n, bytes: 10, outcome });
   return new WeakRef(outcome);
 }

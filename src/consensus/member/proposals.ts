@@ -40,7 +40,7 @@ export class PendingProposals {
   }
 
   /** @throws SwarmError ResourceExhausted when too many proposals wait. */
-  checkRoom(bytes: number): void {
+  checkCapacity(bytes: number): void {
     if (this.length < PENDING_MAX && this.#bytes + bytes <= PENDING_BYTES_MAX) return;
     const text = `the log is too slow: ${this.length} transactions wait for its disks. Try again later`;
     throw new SwarmError(Code.RESOURCE_EXHAUSTED, text);

@@ -57,9 +57,9 @@ export function layoutMap(swarm: Swarm, filter: Filter, width: number, nowMs: nu
   const tasks = groups.reduce((sum, group) => sum + group.tasks.length, waiting.length);
   const size = sizeFor(groups.length, tasks);
   const { tile, cellWidth, cellHeight } = SIZES[size];
-  const room = Math.floor((width + GAP) / (tile + GAP));
+  const columnsMax = Math.floor((width + GAP) / (tile + GAP));
   // A few nodes share the whole width, so that names have room.
-  const across = Math.max(1, size === 'named' ? Math.min(room, groups.length) : room);
+  const across = Math.max(1, size === 'named' ? Math.min(columnsMax, groups.length) : columnsMax);
   const tileWidth = Math.min(Math.floor((width - GAP * (across - 1)) / across), TILE_MAX);
   const columns = Math.max(1, Math.floor((tileWidth - 2 * PAD + 2) / cellWidth));
   const heightFor = (many: number, beside: number): number =>

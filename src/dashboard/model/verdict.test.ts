@@ -6,14 +6,14 @@ import { serviceOf, swarmWith } from './swarm.test-helper.js';
 import { judge, reportedBy, type Verdict } from './verdict.js';
 
 const TOLD = { severity: 'warning', what: 'a problem', why: 'no nft', sinceMs: 5 } as const;
-const MEND = remedy('see', ['swarmctl', 'node', 'ps', 'a b']);
+const FIX = remedy('see', ['swarmctl', 'node', 'ps', 'a b']);
 const WEB = serviceOf('web', 1);
 
 function verdictOf(findings: readonly Partial<Finding>[], services = [WEB]): Verdict {
   const swarm = swarmWith({ services });
   const rows = findings.map((given, at) => ({
     ...TOLD,
-    ...MEND,
+    ...FIX,
     id: `id${at}`,
     code: 'behind' as const,
     subject: `n${at}`,
@@ -39,7 +39,7 @@ describe('the verdict', () => {
 
   test('has each command as a line for a shell, with the socket', () => {
     const swarm = swarmWith({ services: [WEB] });
-    swarm.health = { program: 'swarmd', findings: [{ ...TOLD, ...MEND, id: 'a', code: 'behind', subject: '' }] };
+    swarm.health = { program: 'swarmd', findings: [{ ...TOLD, ...FIX, id: 'a', code: 'behind', subject: '' }] };
     expect(judge(swarm, '/s').problems[0]?.steps).toEqual([{ caption: 'see:', line: "swarmctl -s /s node ps 'a b'" }]);
   });
 

@@ -101,7 +101,7 @@ function usePlan(action: Action, failure: string | undefined): Planned & { reado
   const asked = JSON.stringify(action);
   useEffect(() => {
     const stop = new AbortController();
-    const look = async (): Promise<void> => {
+    const poll = async (): Promise<void> => {
       try {
         const response = await send('/plan', action, stop.signal);
         setState({ plan: (await response.json()) as Plan, of: asked });
@@ -109,7 +109,7 @@ function usePlan(action: Action, failure: string | undefined): Planned & { reado
         if (!stop.signal.aborted) setState({ problem: errorText(error), of: asked });
       }
     };
-    const timer = setTimeout(() => void look(), isFirst.current ? 0 : TYPING_MS);
+    const timer = setTimeout(() => void poll(), isFirst.current ? 0 : TYPING_MS);
     isFirst.current = false;
     return () => {
       clearTimeout(timer);

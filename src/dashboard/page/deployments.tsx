@@ -60,10 +60,10 @@ export function Deployments(props: ObjectProps & { readonly detail: StackDetail 
 function Entry(props: DeploymentProps & { readonly isLast: boolean }): JSX.Element {
   const { deployment, isLast, nowMs, name, canIn, act } = props;
   const { state, line, changes, by, startedMs, kept, wayBack, wayBackPrunes, services } = deployment;
-  const needsLook = isLast && state !== 'succeeded';
-  const [isOpen, setOpen] = useState(needsLook);
-  useEffect(() => setOpen(needsLook), [needsLook]);
-  const isUndone = needsLook && wayBack > 0;
+  const needsAttention = isLast && state !== 'succeeded';
+  const [isOpen, setOpen] = useState(needsAttention);
+  useEffect(() => setOpen(needsAttention), [needsAttention]);
+  const isUndone = needsAttention && wayBack > 0;
   const isOffered = kept !== undefined && !kept.isPresent && (isOpen || kept.state !== 'failed');
   const revision = isUndone ? wayBack : isOffered ? kept.number : 0;
   const canAct = canIn('deploy', name);

@@ -43,12 +43,12 @@ export function Menu(props: {
           </button>
         </li>
       </ul>
-      {viewer !== undefined && <Session {...viewer} />}
+      {viewer !== undefined && <LoginSession {...viewer} />}
     </nav>
   );
 }
 
-function Session({ role, version }: Viewer): JSX.Element {
+function LoginSession({ role, version }: Viewer): JSX.Element {
   const [failure, setFailure] = useState<string>();
   // The stream of changes then closes the page.
   const logOut = (): void => void send('/logout', {}).catch((error: unknown) => setFailure(errorText(error)));

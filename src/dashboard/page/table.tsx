@@ -87,16 +87,16 @@ function useWindow(
   const many = Math.ceil(innerHeight / ROW_PX) + 3 * MARGIN;
   useEffect(() => {
     if (count <= ROWS_MAX) return setWanted(0);
-    const look = (): void => {
+    const check = (): void => {
       const above = -(body.current?.getBoundingClientRect().top ?? 0) / ROW_PX;
       setWanted(Math.floor(Math.max(0, above - MARGIN) / MARGIN) * MARGIN);
     };
-    look();
-    addEventListener('scroll', look, { passive: true });
-    addEventListener('resize', look);
+    check();
+    addEventListener('scroll', check, { passive: true });
+    addEventListener('resize', check);
     return () => {
-      removeEventListener('scroll', look);
-      removeEventListener('resize', look);
+      removeEventListener('scroll', check);
+      removeEventListener('resize', check);
     };
   }, [count]);
   return { first: Math.max(0, Math.min(wanted, count - many)), many };

@@ -27,16 +27,16 @@ export function usePolled<T>(
     if (path === undefined) return undefined;
     const stop = new AbortController();
     let timer: number | undefined;
-    const look = async (waitMs: number): Promise<void> => {
+    const poll = async (waitMs: number): Promise<void> => {
       const isHidden = document.hidden;
       if (!isHidden) {
         const found = await ask<T>(path, stop.signal).catch((error: unknown) => failed(errorText(error)));
         if (stop.signal.aborted) return;
         setAnswer(() => found);
       }
-      timer = setTimeout(() => void look(periodMs), isHidden ? Math.min(waitMs, HIDDEN_MS) : waitMs);
+      timer = setTimeout(() => void poll(periodMs), isHidden ? Math.min(waitMs, HIDDEN_MS) : waitMs);
     };
-    void look(firstMs);
+    void poll(firstMs);
     return () => {
       stop.abort();
       clearTimeout(timer);

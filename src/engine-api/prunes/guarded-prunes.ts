@@ -13,7 +13,7 @@ const RELEASE_MS = 60_000;
 const RELEASE_BACK_OFF = { factorMs: 1_000, maxMs: 60_000 };
 
 /** Looks for what to hold. Holding takes time, in which a deployment may bring more. */
-const LOOKS_MAX = 3;
+const ATTEMPTS_MAX = 3;
 
 export interface GuardedPrunesDeps extends SparedDeps {
   readonly node: Pick<LocalNode, 'listSpared' | 'status' | 'store'>;
@@ -93,7 +93,7 @@ export class GuardedPrunes {
   ): Promise<{ spared: VolumesAndImages; isHeld: boolean }> {
     const seen = new Set<string>();
     const spared = { volumes: [] as string[], images: [] as string[] };
-    for (let look = 0; look < LOOKS_MAX; look++) {
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const present = await list();
       const names = [...present.volumes, ...present.images];
       if (names.every((name) => seen.has(name))) break;

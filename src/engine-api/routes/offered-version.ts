@@ -3,7 +3,7 @@ import { ApiVersion } from '../http/index.js';
 import type { RouteContext } from './context.js';
 
 /** Deadline for the engine to report its version. Afterwards, requests about the swarm continue without it. */
-export const ENGINE_PATIENCE_MS = 2_000;
+export const ENGINE_TIMEOUT_MS = 2_000;
 
 /**
  * The newest API version that both this program and the machine's engine support. Clients use it for all requests; with
@@ -16,7 +16,7 @@ export function offeredVersion(
   return async (signal) => {
     if (machine === undefined) return own;
     try {
-      const ofEngine = await within(clock, ENGINE_PATIENCE_MS, signal, (inner) => machine.apiVersion(inner));
+      const ofEngine = await within(clock, ENGINE_TIMEOUT_MS, signal, (inner) => machine.apiVersion(inner));
       return ApiVersion.parse(ofEngine).lessThan(own) ? ofEngine : own;
     } catch {
       return own;

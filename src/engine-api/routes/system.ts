@@ -11,7 +11,7 @@ import {
   type Route,
 } from '../http/index.js';
 import { managerCall, type RouteContext } from './context.js';
-import { ENGINE_PATIENCE_MS } from './offered-version.js';
+import { ENGINE_TIMEOUT_MS } from './offered-version.js';
 import { findCluster } from './swarm.js';
 
 /** Warning in `docker info` for exactly two managers, with Docker's layout. */
@@ -49,7 +49,7 @@ async function greetingHeaders(
 ): Promise<Readonly<Record<string, string>>> {
   if (machine === undefined) return { 'Builder-Version': '1' };
   try {
-    const { builderVersion, isExperimental } = await within(clock, ENGINE_PATIENCE_MS, signal, (inner) =>
+    const { builderVersion, isExperimental } = await within(clock, ENGINE_TIMEOUT_MS, signal, (inner) =>
       machine.greet(inner),
     );
     return {

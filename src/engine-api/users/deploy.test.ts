@@ -240,8 +240,8 @@ test("an admin's bind mount cannot be kept, entered or brought back", async () =
   await update(world, 'admin', spec());
   expect(await world.ask('deploy', 'POST /containers/shop_web.1/exec', { Cmd: ['sh'] })).toEqual(refusal('bind mount'));
   expect(await update(world, 'deploy', spec(), '&rollback=previous')).toEqual(refusal('previous spec'));
-  for (const wish of ['1', 'previous']) {
-    const Labels = { ...SHOP, 'com.swarmkit.stack.rollback': wish };
+  for (const request of ['1', 'previous']) {
+    const Labels = { ...SHOP, 'com.swarmkit.stack.rollback': request };
     expect(await update(world, 'deploy', spec({}, {}, { Labels }))).toEqual(refusal('revision 1'));
     expect(await world.ask('deploy', 'POST /services/create', spec({}, {}, { Name: 'shop_b', Labels }))).toEqual(
       refusal('revision 1'),

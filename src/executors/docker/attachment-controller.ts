@@ -68,7 +68,7 @@ export class AttachmentController implements Controller {
     listeners.use(attachmentEvents.listen(this.#containerId === '' ? this.#task.id : this.#containerId, wakeUp));
     let isKnown = false;
     for (;;) {
-      const { joined, hasLeft } = await this.#look(signal);
+      const { joined, hasLeft } = await this.#poll(signal);
       if (joined === undefined && (isKnown || hasLeft || clock.monotonicMs() >= untilMs)) break;
       if (joined !== undefined && !isKnown) {
         isKnown = true;
@@ -85,7 +85,7 @@ export class AttachmentController implements Controller {
   /** Disconnects the container, because its address will be assigned to another one. */
   async shutdown(signal: AbortSignal): Promise<void> {
     this.#networks.withdraw();
-    const { joined } = await this.#look(signal);
+    const { joined } = await this.#poll(signal);
     const found = endpointIn(joined, this.#use);
     if (joined !== undefined && found !== undefined) await this.#engine.disconnect(found.copy, joined.Id, signal);
   }
@@ -123,7 +123,7 @@ export class AttachmentController implements Controller {
    * Finds the container while it has this attachment's address in the network. `hasLeft`: the container is gone, or was
    * created in the network and has left it. When both are unset, the container is still to come.
    */
-  async #look(signal: AbortSignal): Promise<{ readonly joined?: ContainerInspect; readonly hasLeft: boolean }> {
+  async #poll(signal: AbortSignal): Promise<{ readonly joined?: ContainerInspect; readonly hasLeft: boolean }> {
     const wasMadeHere = this.#containerId === '';
     const id = wasMadeHere ? await this.#labelled(signal) : this.#containerId;
     if (id === undefined) return { hasLeft: false };

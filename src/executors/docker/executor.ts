@@ -105,7 +105,7 @@ export class DockerExecutor implements Executor {
     });
     await this.#imageDisk.follow(info, signal);
     this.#noteFirewall(info.FirewallBackend?.Driver);
-    return describeEngine(info, await this.#plugins(signal), this.#options, await this.#grants.look(signal));
+    return describeEngine(info, await this.#plugins(signal), this.#options, await this.#grants.detect(signal));
   }
 
   async configure(node: Node): Promise<void> {

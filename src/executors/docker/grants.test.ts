@@ -18,9 +18,9 @@ it('refuses what the node does not allow or have, and keeps its cards while nvid
   const listCards = async (): Promise<string> => answers.pop() ?? Promise.reject(new Error('version mismatch'));
   const allowed = { devices: ['/dev/null', '/dev/unplugged'], gpus: true, privileged: false };
   const grants = new Grants(allowed, { clock, log: SILENT_LOGGER, listCards });
-  await grants.look(NEVER);
+  await grants.detect(NEVER);
   await clock.advance(600_000);
-  expect(await grants.look(NEVER)).toEqual({ abilities: ['device.null', 'gpus'], cards: ['GPU-a'] });
+  expect(await grants.detect(NEVER)).toEqual({ abilities: ['device.null', 'gpus'], cards: ['GPU-a'] });
   for (const each of [task('devices', '/dev/null'), task('gpus', 'all'), task('gpus', '1', 'GPU-a')]) {
     expect(grants.refusal(each)).toBeUndefined();
   }

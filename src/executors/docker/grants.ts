@@ -45,7 +45,7 @@ export class Grants {
     private readonly deps: GrantsDeps,
   ) {}
 
-  async look(signal: AbortSignal): Promise<Granted> {
+  async detect(signal: AbortSignal): Promise<Granted> {
     const isDue = this.#cards.length === 0 || this.deps.clock.monotonicMs() - this.#listedMs >= LIST_HOLDS_MS;
     if (this.allowed?.gpus === true && isDue) await this.#listCards(signal);
     return { abilities: this.#abilities(), cards: this.#cards };

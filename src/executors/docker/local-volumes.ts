@@ -102,7 +102,7 @@ export class EngineVolumes implements LocalVolumes {
     const volume = found && stateOf(found, await this.#containersOf(name, signal));
     const root = found && (await directoryOf(this.engine, found));
     const files = root === undefined ? {} : await measureFiles(root, signal);
-    return { volume, ...files, ...(await this.#room()), remapsUsers: await this.#remapsUsers(signal) };
+    return { volume, ...files, ...(await this.#freeSpace()), remapsUsers: await this.#remapsUsers(signal) };
   }
 
   async classify(name: string, signal: AbortSignal): Promise<VolumeContent> {
@@ -198,7 +198,7 @@ export class EngineVolumes implements LocalVolumes {
     return hasSecurityOption(await this.engine.info(signal), 'userns');
   }
 
-  async #room(): Promise<Pick<Measurement, 'freeBytes' | 'freeInodes'>> {
+  async #freeSpace(): Promise<Pick<Measurement, 'freeBytes' | 'freeInodes'>> {
     const directory = await this.engine.localPath(`${this.engine.dataDir}/volumes`);
     const disk = directory === undefined ? undefined : await measureDisk(directory).catch(() => undefined);
     if (disk === undefined) return {};

@@ -94,13 +94,13 @@ export async function namesBelow(root: string, directory: string): Promise<reado
   if (!inside || !start || !`${start}/`.startsWith(`${inside}/`)) return [];
   const lists: string[][] = [];
   const queue = [{ path: start, depth: 0 }];
-  let room = NAMES_MAX;
+  let remaining = NAMES_MAX;
   for (const { path, depth } of queue) {
     const names: string[] = [];
     lists.push(names);
     try {
       for await (const entry of await opendir(path, { bufferSize: 512 })) {
-        if (room-- === 0) return lists;
+        if (remaining-- === 0) return lists;
         names.push(entry.name);
         const goesOn = entry.isDirectory() && depth < DEPTH_MAX && queue.length < DIRECTORIES_MAX;
         if (goesOn) queue.push({ path: `${path}/${entry.name}`, depth: depth + 1 });

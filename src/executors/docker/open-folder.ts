@@ -23,7 +23,7 @@ const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_RDWR } = constants;
 
 const FRESH = '.swarmkit-partial';
 
-type Visit = (parent: OpenFolder, name: string, path: string) => Promise<void>;
+type Visitor = (parent: OpenFolder, name: string, path: string) => Promise<void>;
 
 export interface Owner {
   readonly uid: number;
@@ -73,12 +73,12 @@ export class OpenFolder implements AsyncDisposable {
   }
 
   /** Visits what a directory holds before the directory. */
-  async walk(visit: Visit, prefix = ''): Promise<void> {
+  async walk(visit: Visitor, prefix = ''): Promise<void> {
     for (const name of await this.names()) await this.walkFrom(name, visit, prefix);
   }
 
   /** The same for one entry. */
-  async walkFrom(name: string, visit: Visit, prefix = ''): Promise<void> {
+  async walkFrom(name: string, visit: Visitor, prefix = ''): Promise<void> {
     if ((await this.stat(name))?.isDirectory() === true) {
       await using inner = await this.enter(name).catch(unlessMissing);
       await inner?.walk(visit, `${prefix}${name}/`);

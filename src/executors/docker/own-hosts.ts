@@ -27,9 +27,9 @@ export function ownHostsOf(uses: readonly NetworkUse[]): Pick<OwnHosts, 'hidden'
  * would mislead them. The engine writes the file shortly before the first process runs.
  */
 export async function startWithOwnHosts(own: OwnHosts, start: () => Promise<void>): Promise<void> {
-  using _ = follow(dirname(own.file), () => mend(own));
+  using _ = follow(dirname(own.file), () => repair(own));
   await start();
-  mend(own);
+  repair(own);
 }
 
 /** The first address of the hostname in a container's hosts file. A server that listens on that name takes this one. */
@@ -55,7 +55,7 @@ function follow(directory: string, onChange: () => void): Disposable {
 }
 
 /** Lines keep their lengths, because the engine may be adding other lines. */
-function mend({ file, hostname, hidden }: OwnHosts): void {
+function repair({ file, hostname, hidden }: OwnHosts): void {
   let descriptor: number;
   try {
     descriptor = openSync(file, 'r+');

@@ -48,12 +48,15 @@ export function walkFiles(root: string, options: WalkOptions, signal: AbortSigna
     const reason = errno === undefined ? errorText(cause) : getSystemErrorMessage(errno);
     throw new SwarmError(Code.DATA_LOSS, `cannot read ${shownPath(decoded(path))}: ${reason}`, { cause });
   };
-  const look = async (path: string) => ({ path, stats: await lstat(onDisk(path)).catch((error) => fail(path, error)) });
+  const statOf = async (path: string) => ({
+    path,
+    stats: await lstat(onDisk(path)).catch((error) => fail(path, error)),
+  });
   async function* below(directory: string): AsyncGenerator<VolumeFile, void> {
     const list = () => namesIn(onDisk(directory), signal);
     try {
       for await (const names of batches(isInUse ? list() : sorted(list, namesMax))) {
-        for (const { path, stats } of await Promise.all(names.map((name) => look(`${directory}/${name}`)))) {
+        for (const { path, stats } of await Promise.all(names.map((name) => statOf(`${directory}/${name}`)))) {
           if (stats === undefined || stats.isSocket()) continue;
           yield { path: decoded(path), stats };
           if (stats.isDirectory()) yield* below(path);

@@ -1,5 +1,5 @@
 import {
-  needingRoom,
+  needingCapacity,
   hasEnded,
   isIngressNetwork,
   isRunnable,
@@ -349,7 +349,7 @@ export class AllocationWork implements Reconciler {
           task.standby && tx.get('task', task.standby.taskId),
         ];
         const needsRoom = fullId !== undefined && old?.networks.some(({ network }) => network?.id === fullId) === true;
-        tx.update('task', needsRoom ? needingRoom(told) : told);
+        tx.update('task', needsRoom ? needingCapacity(told) : told);
         return;
       }
       const ready = wave.allocated(task, service, attachments.value);

@@ -145,7 +145,7 @@ export function asksForPlan(spec: ServiceSpec | undefined): boolean {
 async function refusePlan(control: ControlContext, change: ServiceChange, signal: AbortSignal): Promise<void> {
   const annotations = change.spec?.annotations;
   if (control.plan === undefined || annotations === undefined) return;
-  const { [PLAN_LABEL]: _wish, ...labels } = annotations.labels;
+  const { [PLAN_LABEL]: _request, ...labels } = annotations.labels;
   const spec = change.spec && { ...change.spec, annotations: { ...annotations, labels } };
   const text = await control.plan({ ...change, spec }, signal);
   throw refusal(`only planned, because of the label ${PLAN_LABEL}; nothing was changed\n${text}`);

@@ -55,8 +55,8 @@ export interface Fixture {
   readonly get: <T extends TableName>(table: T, id: string) => Objects[T] | undefined;
 }
 
-/** A fresh fixture with an empty store. Each time a handler reads the clock, `msPerLook` passes. */
-export function fixture(overrides: Partial<ControlContext> = {}, msPerLook = 0): Fixture {
+/** A fresh fixture with an empty store. Each time a handler reads the clock, `msPerRead` passes. */
+export function fixture(overrides: Partial<ControlContext> = {}, msPerRead = 0): Fixture {
   const store = new MemoryStore(
     {},
     { clock: testClock(() => undefined), proposer: new FakeLog({ automatic: true, head: 0n }) },
@@ -65,7 +65,7 @@ export function fixture(overrides: Partial<ControlContext> = {}, msPerLook = 0):
   let yields = 0;
   const service = controlService({
     store: recording(store, lookups),
-    clock: testClock(() => yields++, msPerLook),
+    clock: testClock(() => yields++, msPerRead),
     random: testRandom(),
     log: SILENT_LOGGER,
     security: testSecurity(),
@@ -134,11 +134,11 @@ export function bytes(text: string): Uint8Array {
   return new TextEncoder().encode(text);
 }
 
-function testClock(onYield: () => void, msPerLook = 0): Clock {
+function testClock(onYield: () => void, msPerRead = 0): Clock {
   let monotonicMs = 0;
   return {
     nowMs: () => NOW_MS,
-    monotonicMs: () => (monotonicMs += msPerLook),
+    monotonicMs: () => (monotonicMs += msPerRead),
     setTimer: (_delayMs, callback) => {
       queueMicrotask(() => {
         onYield();

@@ -36,7 +36,7 @@ export interface CsiManagerDeps {
 }
 
 /** Computes a node's publish status after a plugin call; undefined removes the status. */
-type Outcome = (status: VolumePublishStatus) => VolumePublishStatus | undefined;
+type StatusUpdate = (status: VolumePublishStatus) => VolumePublishStatus | undefined;
 
 /**
  * Makes CSI plugins create and delete volumes, and publish them to the nodes whose tasks need them. All pending work is
@@ -172,7 +172,7 @@ export class CsiManager implements Component {
   /** Makes one call for a volume at a time. Source: the CSI specification, "Concurrency". */
   async #publish(volume: Volume, signal: AbortSignal): Promise<void> {
     const { publish, unpublish, waiting } = publishWork(volume);
-    const outcomes = new Map<string, Outcome>();
+    const outcomes = new Map<string, StatusUpdate>();
     for (const nodeId of waiting) outcomes.set(nodeId, noted('waits until another node has given the volume back'));
     const calls = [
       ...publish.map((nodeId) => ({ nodeId, what: 'publishing', call: () => this.#publishTo(volume, nodeId, signal) })),
@@ -202,7 +202,7 @@ export class CsiManager implements Component {
     if (failures.length > 0) throw failures[0];
   }
 
-  async #publishTo(volume: Volume, nodeId: string, signal: AbortSignal): Promise<Outcome> {
+  async #publishTo(volume: Volume, nodeId: string, signal: AbortSignal): Promise<StatusUpdate> {
     const csiNodeId = (): string => this.#nodeIdFor(volume, nodeId);
     const publishContext = await this.#controller(volume).publishVolume(this.#request(volume), csiNodeId, signal);
     return whileIn(State.PENDING_PUBLISH, (status) => ({
@@ -213,7 +213,7 @@ export class CsiManager implements Component {
     }));
   }
 
-  async #unpublishFrom(volume: Volume, nodeId: string, signal: AbortSignal): Promise<Outcome> {
+  async #unpublishFrom(volume: Volume, nodeId: string, signal: AbortSignal): Promise<StatusUpdate> {
     const controller = this.#controller(volume);
     const request = this.#request(volume);
     try {
@@ -225,7 +225,7 @@ export class CsiManager implements Component {
     return whileIn(State.PENDING_UNPUBLISH, () => undefined);
   }
 
-  async #apply(volumeId: string, outcomes: ReadonlyMap<string, Outcome>): Promise<void> {
+  async #apply(volumeId: string, outcomes: ReadonlyMap<string, StatusUpdate>): Promise<void> {
     if (outcomes.size === 0) return;
     await this.#store.update((tx) => {
       const volume = tx.get('volume', volumeId);
@@ -319,11 +319,11 @@ function isOfInterest(event: ObjectEvent): boolean {
 }
 
 /** Applies an outcome only if the status still has the state that it had when the plugin was called. */
-function whileIn(state: State, outcome: Outcome): Outcome {
+function whileIn(state: State, outcome: StatusUpdate): StatusUpdate {
   return (status) => (status.state === state ? outcome(status) : status);
 }
 
-function noted(message: string): Outcome {
+function noted(message: string): StatusUpdate {
   return (status) => (status.message === message ? status : { ...status, message });
 }
 

@@ -147,12 +147,12 @@ export class AssignmentSet {
     for (const taskId of this.#dirtyTasks) {
       if (isFull(draft, limits)) break;
       this.#dirtyTasks.delete(taskId);
-      this.#lookAtTask(taskId, view, draft);
+      this.#reconcileTask(taskId, view, draft);
     }
     for (const volumeId of this.#dirtyVolumes) {
       if (isFull(draft, limits)) break;
       this.#dirtyVolumes.delete(volumeId);
-      this.#lookAtVolume(volumeId, view, draft);
+      this.#reconcileVolume(volumeId, view, draft);
     }
     return this.#settleDependencies(view, draft);
   }
@@ -201,7 +201,7 @@ export class AssignmentSet {
     return given ?? findDependency(view, dependency);
   }
 
-  #lookAtTask(taskId: string, view: ReadTransaction, draft: Draft): void {
+  #reconcileTask(taskId: string, view: ReadTransaction, draft: Draft): void {
     const sent = this.#sentTasks.get(taskId);
     const task = assignedTask(view.get('task', taskId), this.nodeId);
     if (task === undefined) {
@@ -227,7 +227,7 @@ export class AssignmentSet {
     return isEcho(sent, task) && this.logins?.isOver(task) !== true;
   }
 
-  #lookAtVolume(volumeId: string, view: ReadTransaction, draft: Draft): void {
+  #reconcileVolume(volumeId: string, view: ReadTransaction, draft: Draft): void {
     const volume = view.get('volume', volumeId);
     const status = volume && publishStatus(volume, this.nodeId);
     const action = volumeAction(volume, status);

@@ -260,11 +260,11 @@ export class Dispatcher implements Component {
     const term = await this.#running(context.signal);
     const session = term.registry.session(callingNode(context), request.sessionId);
     using stream = session.open('assignments', context.signal);
-    const lookAgain = (taskId: string): void => {
+    const recheck = (taskId: string): void => {
       set.touchTask(taskId);
       stream.wakeUp.notify();
     };
-    const logins = this.#deps.logins && new PullLogins(this.#deps.logins, lookAgain);
+    const logins = this.#deps.logins && new PullLogins(this.#deps.logins, recheck);
     const set = new AssignmentSet(session.nodeId, this.#dependencyIndex, logins);
     using _route = term.router.add({ set, stream });
     const { messageChangesMax: changesMax, messageBytesMax: bytesMax } = this.#settings;

@@ -34,7 +34,7 @@ interface TrackedNode {
   /** Whether the node has registered since this leader started. */
   registered: boolean;
   /** The node does not time out before this time, whatever its last heartbeat. */
-  patientUntilMs: number;
+  graceUntilMs: number;
   /** When the node times out. */
   readonly deadline: Deadline;
 }
@@ -86,7 +86,7 @@ export class NodeRegistry {
   changeRole(nodeId: string, nowMs: number): void {
     const node = this.#nodes.get(nodeId);
     if (node === undefined) return;
-    node.patientUntilMs = nowMs + this.#longGraceMs();
+    node.graceUntilMs = nowMs + this.#longGraceMs();
     this.#extend(node, nowMs);
   }
 
@@ -207,7 +207,7 @@ export class NodeRegistry {
 
   #track(nodeId: string, registered: boolean): TrackedNode {
     const deadline = this.#heartbeats.set(nodeId, Number.POSITIVE_INFINITY);
-    const node = { session: undefined, registered, patientUntilMs: 0, deadline };
+    const node = { session: undefined, registered, graceUntilMs: 0, deadline };
     this.#nodes.set(nodeId, node);
     return node;
   }
@@ -224,9 +224,9 @@ export class NodeRegistry {
     return periodMs;
   }
 
-  #extend({ deadline, patientUntilMs }: TrackedNode, nowMs: number): number {
+  #extend({ deadline, graceUntilMs }: TrackedNode, nowMs: number): number {
     const periodMs = this.#inStep(this.#choosePeriodMs(), nowMs);
-    this.#heartbeats.move(deadline, Math.max(nowMs + periodMs * this.#settings.graceMultiplier, patientUntilMs));
+    this.#heartbeats.move(deadline, Math.max(nowMs + periodMs * this.#settings.graceMultiplier, graceUntilMs));
     return periodMs;
   }
 

@@ -56,13 +56,13 @@ describe('completeKeys', () => {
       lamportTime: ring.encryptionKeyLamportClock + 9n,
       key: new Uint8Array(16),
     });
-    const mended = completeKeys(
+    const repaired = completeKeys(
       { ...ring, networkBootstrapKeys: [...ring.networkBootstrapKeys, surplus] },
       new SeededRandom(2),
     );
-    expectSound(mended);
-    expect(mended.networkBootstrapKeys).toContain(surplus);
-    expect(mended.networkBootstrapKeys).not.toContain(first);
+    expectSound(repaired);
+    expect(repaired.networkBootstrapKeys).toContain(surplus);
+    expect(repaired.networkBootstrapKeys).not.toContain(first);
     const repeated = [...rest.slice(0, 2), rest[0]!, ...rest.slice(2)];
     expectSound(completeKeys({ ...ring, networkBootstrapKeys: repeated }, new SeededRandom(3)));
     const foreign = create(EncryptionKeySchema, { subsystem: 'other', lamportTime: 3n });

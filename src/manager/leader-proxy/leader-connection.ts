@@ -12,7 +12,7 @@ import { lostLeadership, RAFT_TEXTS, type GroupStatus, type RaftGroup } from '..
 import type { RpcChannel, RpcNetwork, TlsIdentitySource } from '../../rpc/index.js';
 
 /** How often to check for a leader if no event announces one. Source: SwarmKit. */
-const LOOK_PERIOD_MS = 1_000;
+const POLL_PERIOD_MS = 1_000;
 
 /** Maximum time that a call waits for a leader: SwarmKit's time-out for a request, 5 s plus 20 ticks. */
 const LEADER_WAIT_MS = 25_000;
@@ -55,7 +55,7 @@ export class LeaderConnection {
   constructor(deps: LeaderConnectionDeps) {
     this.#deps = deps;
     this.#leadership = new LinkedController(this.#closed.signal);
-    this.#subscription = deps.group.subscribe(() => this.#look());
+    this.#subscription = deps.group.subscribe(() => this.#check());
   }
 
   /** Aborts when this manager stops leading. */
@@ -122,7 +122,7 @@ export class LeaderConnection {
 
   #wasLeading = false;
 
-  #look(): void {
+  #check(): void {
     const status = this.#deps.group.status();
     if (this.#wasLeading && !status.isLeading) {
       this.endStreams(lostLeadership());
@@ -150,7 +150,7 @@ export class LeaderConnection {
   async #change(signal: AbortSignal): Promise<void> {
     using waiting = new LinkedController(signal);
     const wake = (): void => waiting.abort(undefined);
-    const timer = this.#deps.clock.setTimer(LOOK_PERIOD_MS, wake);
+    const timer = this.#deps.clock.setTimer(POLL_PERIOD_MS, wake);
     this.#closed.signal.addEventListener('abort', wake, { once: true });
     using _subscription = this.#deps.group.subscribe(wake);
     await aborted(waiting.signal);

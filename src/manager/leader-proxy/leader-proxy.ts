@@ -45,7 +45,7 @@ const RETRY_PERIOD_MS = 500;
 const HEALTH_TIMEOUT_MS = 2_000;
 
 /** Maximum number of checks for a new leader per call. SwarmKit continues until the caller gives up. */
-const RETRY_LOOKS_MAX = 60;
+const RETRY_POLLS_MAX = 60;
 
 export interface LeaderProxyDeps {
   /** Shared by all proxies of a manager. */
@@ -216,7 +216,7 @@ class ProxiedMethod {
   /** Waits for the next leader, until it reports that it is serving. */
   async #findServing(signal: AbortSignal): Promise<Leader> {
     const { clock, leader } = this.#deps;
-    for (let look = 0; look < RETRY_LOOKS_MAX; look++) {
+    for (let attempt = 0; attempt < RETRY_POLLS_MAX; attempt++) {
       await sleep(clock, RETRY_PERIOD_MS, signal);
       const found = await leader.find(signal);
       if (found.kind === 'self' || (await isServing(found, signal))) return found;

@@ -16,7 +16,7 @@ export class LogQueue {
   readonly #wakeUp = new WakeUp();
   #messages: LogMessage[] = [];
   #bytes = 0;
-  #room = Promise.withResolvers<void>();
+  #capacity = Promise.withResolvers<void>();
   #closed = false;
 
   constructor(limits: QueueLimits) {
@@ -37,7 +37,7 @@ export class LogQueue {
    * @returns false when the reader is gone
    */
   async put(messages: readonly LogMessage[], signal: AbortSignal): Promise<boolean> {
-    while (this.#full && !this.#closed) await orAborted(this.#room.promise, signal);
+    while (this.#full && !this.#closed) await orAborted(this.#capacity.promise, signal);
     if (this.#closed) return false;
     for (const message of messages) {
       this.#messages.push(message);
@@ -75,8 +75,8 @@ export class LogQueue {
   }
 
   #admitPublishers(): void {
-    const room = this.#room;
-    this.#room = Promise.withResolvers<void>();
-    room.resolve();
+    const capacity = this.#capacity;
+    this.#capacity = Promise.withResolvers<void>();
+    capacity.resolve();
   }
 }

@@ -65,12 +65,12 @@ export class Handovers {
   async act(batch: Batch, monotonicMs: number, pace: Pace): Promise<void> {
     for (const id of this.#due) {
       this.#due.delete(id);
-      batch.update((tx) => this.#look(tx, id, monotonicMs));
+      batch.update((tx) => this.#reconcile(tx, id, monotonicMs));
       if (pace.isDue()) await pace.rest();
     }
   }
 
-  #look(tx: WriteTransaction, taskId: string, monotonicMs: number): void {
+  #reconcile(tx: WriteTransaction, taskId: string, monotonicMs: number): void {
     const task = tx.get('task', taskId);
     const service = task && tx.get('service', task.serviceId);
     if (task === undefined || service === undefined || !isStandingBy(task) || !this.deps.concerns(service)) return;

@@ -11,7 +11,7 @@ export const HISTORY_LIMIT_DEFAULT = 5;
 export interface ReapPlan {
   readonly remove: readonly Task[];
   /** More than one task of the slot still runs: check again when one of them has stopped. */
-  readonly lookAgain: boolean;
+  readonly recheck: boolean;
 }
 
 /**
@@ -30,7 +30,7 @@ export function historyLimit(service: Service, clusterLimit: number): number | u
  * the slot would run again.
  */
 export function planReap(service: Service, tasks: readonly Task[], limit: number | undefined): ReapPlan {
-  if (limit === undefined || tasks.length <= limit) return { remove: [], lookAgain: false };
+  if (limit === undefined || tasks.length <= limit) return { remove: [], recheck: false };
   const over = tasks.length - limit;
   // A failed task that should still run has not been replaced yet. If it were deleted, its orchestrator would miss it.
   const ended = tasks.filter((task) => (hasEnded(task) && !isRunnable(task)) || willNeverRun(task));
@@ -40,7 +40,7 @@ export function planReap(service: Service, tasks: readonly Task[], limit: number
       .filter((task) => task !== result)
       .sort(byLastChange)
       .slice(0, over),
-    lookAgain: tasks.length - ended.length > (result === undefined ? 1 : 0),
+    recheck: tasks.length - ended.length > (result === undefined ? 1 : 0),
   };
 }
 
@@ -56,14 +56,14 @@ function completionOf(service: Service, [first, ...others]: readonly Task[]): Ta
  */
 export function planJobReap(service: Service, tasks: readonly Task[], limit: number | undefined): ReapPlan {
   const iteration = jobIteration(service);
-  if (limit === undefined || tasks.length <= limit) return { remove: [], lookAgain: false };
+  if (limit === undefined || tasks.length <= limit) return { remove: [], recheck: false };
   const [present, past] = partition(tasks, (task) => task.jobIteration?.index === iteration);
   const newest = present.toSorted(byLastChange).at(-1);
   const attempts = present.filter(
     (task) => task !== newest && hasEnded(task) && !isRunnable(task) && taskState(task) !== TaskState.COMPLETE,
   );
   const spare = [...past.filter(hasEnded).sort(byLastChange), ...attempts.sort(byLastChange)];
-  return { remove: spare.slice(0, tasks.length - limit), lookAgain: false };
+  return { remove: spare.slice(0, tasks.length - limit), recheck: false };
 }
 
 function partition<T>(items: readonly T[], isFirst: (item: T) => boolean): readonly [readonly T[], readonly T[]] {

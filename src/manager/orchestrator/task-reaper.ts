@@ -126,8 +126,8 @@ class ReaperWork implements Reconciler {
   // Plans with a read transaction first: few slots have something to delete, and reading is cheaper than writing.
   #reapSlot(batch: Batch, key: string, slot: DirtySlot): void {
     this.#waiting.delete(key);
-    const { remove, lookAgain } = this.deps.store.view((tx) => this.#plan(tx, slot));
-    if (lookAgain) this.#waiting.set(key, slot);
+    const { remove, recheck } = this.deps.store.view((tx) => this.#plan(tx, slot));
+    if (recheck) this.#waiting.set(key, slot);
     if (remove.length === 0) return;
     batch.update((tx) => {
       for (const task of this.#plan(tx, slot).remove) tx.remove('task', task.id);
@@ -136,7 +136,7 @@ class ReaperWork implements Reconciler {
 
   #plan(tx: ReadTransaction, slot: DirtySlot): ReapPlan {
     const service = tx.get('service', slot.serviceId);
-    if (service === undefined) return { remove: [], lookAgain: false };
+    if (service === undefined) return { remove: [], recheck: false };
     const limit = historyLimit(service, this.#clusterLimit);
     const tasks = tasksIn(tx, service, slot.place);
     return isJob(service) ? planJobReap(service, tasks, limit) : planReap(service, tasks, limit);

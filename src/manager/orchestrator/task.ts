@@ -94,7 +94,7 @@ export function isUp(task: Task): boolean {
 }
 
 /** Whether the scheduler has found no node for the task. */
-export function hasNoRoom({ status }: Task): boolean {
+export function isUnschedulable({ status }: Task): boolean {
   return status?.state === TaskState.PENDING && status.err !== '';
 }
 

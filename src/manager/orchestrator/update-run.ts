@@ -12,7 +12,7 @@ import { hasLostOwner } from '../../features/groups/model/labels.js';
 import { staysComplete } from '../../features/start-order/model/index.js';
 import type { ObjectEvent } from '../../store/index.js';
 import type { Slot } from './slot.js';
-import { hasNoRoom, isThrough, isUp, slotKey, statusTimestampMs } from './task.js';
+import { isUnschedulable, isThrough, isUp, slotKey, statusTimestampMs } from './task.js';
 import { updateSettings, type UpdateSettings } from './update-settings.js';
 import type { UpdateVerdict } from './update-status.js';
 
@@ -228,7 +228,7 @@ export class UpdateRun {
     if (work === undefined) return;
     // A task that is given up in progress has lost its node, which may never report how the task ended.
     const isGivenUp = !isRunnable(task);
-    const isHopeless = work.kind === 'restarted' && hasNoRoom(task);
+    const isHopeless = work.kind === 'restarted' && isUnschedulable(task);
     if (!(removed || isGivenUp || isHopeless || isThrough(task))) return;
     this.#works.delete(task.id);
     if (removed) {

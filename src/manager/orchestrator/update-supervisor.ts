@@ -25,7 +25,16 @@ import { stoppingOf, tasksIn, type RestartContext, type RestartSupervisor } from
 import { replacesServer } from './servers.js';
 import type { Slot } from './slot.js';
 import { incumbentIn, isUnprepared, standingBy } from './standby.js';
-import { byLastChange, createdAtMs, hasNoRoom, isInvalidNode, isThrough, isUp, placeAt, TaskFactory } from './task.js';
+import {
+  byLastChange,
+  createdAtMs,
+  isUnschedulable,
+  isInvalidNode,
+  isThrough,
+  isUp,
+  placeAt,
+  TaskFactory,
+} from './task.js';
 import { TimeHeap } from './time-heap.js';
 import { UpdateRun, type SlotOutcome } from './update-run.js';
 import { isRollingBack } from './update-settings.js';
@@ -33,7 +42,7 @@ import { startedStatus, withVerdict, type UpdateVerdict } from './update-status.
 import { isVacant } from './vacancy.js';
 
 /** Number of slots compared with their service before other work may get a turn. */
-const SLOTS_PER_LOOK = 64;
+const SLOTS_PER_PASS = 64;
 
 /** All updates in progress, at most one for each service. The owner passes on the events of its subscription. */
 export class UpdateSupervisor {
@@ -103,8 +112,8 @@ export class UpdateSupervisor {
     const dirty: Slot[] = [];
     const made: Task[] = [];
     const unfinished: Task[] = [];
-    for (let from = 0; from < slots.length; from += SLOTS_PER_LOOK) {
-      const some = slots.slice(from, from + SLOTS_PER_LOOK);
+    for (let from = 0; from < slots.length; from += SLOTS_PER_PASS) {
+      const some = slots.slice(from, from + SLOTS_PER_PASS);
       batch.update((tx) => {
         for (const slot of some) {
           const [task] = slot;
@@ -293,7 +302,12 @@ export class UpdateSupervisor {
     if (replacesServer(run.service, tasks, created.id)) run.mustRun(created.id);
     const waitsFor = isStartFirst ? [] : this.#stop(tx, tasks);
     this.restarts.createHeld(tx, created, { delayMs: 0, waitsFor }, making.monotonicMs);
-    return { kind: 'replaced', taskId: created.id, startsFirst: isStartFirst, wasVacant: runnable.every(hasNoRoom) };
+    return {
+      kind: 'replaced',
+      taskId: created.id,
+      startsFirst: isStartFirst,
+      wasVacant: runnable.every(isUnschedulable),
+    };
   }
 
   // Nothing is replaced on a node that was paused, drained or lost since the update began. It is checked later.
@@ -310,7 +324,7 @@ export class UpdateSupervisor {
     const waitsFor = this.#stop(tx, others);
     if (kept.desiredState < TaskState.RUNNING)
       this.restarts.delays.hold(kept.id, { delayMs: 0, waitsFor }, monotonicMs);
-    if (isThrough(kept) || (isRestarted && hasNoRoom(kept))) return { kind: 'done' };
+    if (isThrough(kept) || (isRestarted && isUnschedulable(kept))) return { kind: 'done' };
     return { kind: isRestarted ? 'restarted' : 'kept', taskId: kept.id };
   }
 
@@ -382,7 +396,7 @@ function byCreation(left: Task, right: Task): number {
 
 // Whether the new task exists but does not run yet, so that the old one must keep running, or come back.
 function isRelievedBy(kept: Task, runnable: readonly Task[]): boolean {
-  if (isUnprepared(kept) && runnable.some((task) => task !== kept && !hasNoRoom(task))) return true;
+  if (isUnprepared(kept) && runnable.some((task) => task !== kept && !isUnschedulable(task))) return true;
   return taskState(kept) !== TaskState.RUNNING && runnable.some((task) => taskState(task) === TaskState.RUNNING);
 }
 

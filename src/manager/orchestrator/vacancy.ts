@@ -1,7 +1,7 @@
 import { hasEnded, isRunnable, TaskState, taskState, type Task } from '../../api/index.js';
 import type { ReadTransaction } from '../../store/index.js';
 import { isLost } from './restart-supervisor.js';
-import { byLastChange, hasNoRoom } from './task.js';
+import { byLastChange, isUnschedulable } from './task.js';
 
 /**
  * Whether no node has room for the slot, and not because an update has stopped its task.
@@ -9,7 +9,7 @@ import { byLastChange, hasNoRoom } from './task.js';
  */
 export function isVacant(tx: ReadTransaction, slot: readonly Task[], wasVacant: boolean): boolean {
   const runnable = slot.filter(isRunnable);
-  if (runnable.length === 0 || !runnable.every(hasNoRoom)) return false;
+  if (runnable.length === 0 || !runnable.every(isUnschedulable)) return false;
   const last = slot
     .filter((task) => !isRunnable(task))
     .sort(byLastChange)

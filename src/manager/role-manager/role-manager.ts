@@ -71,7 +71,7 @@ export class RoleManager implements Component {
       (tx) =>
         tx
           .find('node', by.all())
-          .filter(needsLook)
+          .filter(needsCheck)
           .map(({ id }) => id),
       { tables: ['node'], commits: false, filter: concernsRole },
     );
@@ -211,7 +211,7 @@ export class RoleManager implements Component {
 }
 
 /** Whether to check a node even if it is neither a manager nor a member. */
-function needsLook(node: Node): boolean {
+function needsCheck(node: Node): boolean {
   return node.role !== (node.spec?.desiredRole ?? NodeRole.WORKER) || node.managerStatus !== undefined;
 }
 

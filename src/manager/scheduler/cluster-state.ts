@@ -64,9 +64,9 @@ export class ClusterState {
   /** Nodes that serve ports published in ingress mode. */
   readonly #mesh = new Set<string>();
   /** A refused task may fit now. */
-  #roomGrew = false;
+  #capacityGrew = false;
   /** A failed assignment has freed its resources. That starts no new round, but the next round can use them. */
-  #roomReturned = false;
+  #capacityReturned = false;
 
   /** All nodes. The list stays the same until a node is added or removed. */
   get nodes(): readonly NodeInfo[] {
@@ -124,9 +124,9 @@ export class ClusterState {
     try {
       return judge();
     } finally {
-      const roomGrew = this.#roomGrew;
+      const capacityGrew = this.#capacityGrew;
       for (const task of partners) this.#settleTask(task);
-      this.#roomGrew = roomGrew;
+      this.#capacityGrew = capacityGrew;
     }
   }
 
@@ -137,12 +137,12 @@ export class ClusterState {
 
   /** Whether {@link takeQueue} has something to try. */
   get hasWork(): boolean {
-    return this.#queue.size > 0 || (this.#roomGrew && this.#refused.size > 0);
+    return this.#queue.size > 0 || (this.#capacityGrew && this.#refused.size > 0);
   }
 
   /** Applies an event of the store. Returns a note when a task failed on a node that was chosen for it. */
   apply(event: ObjectEvent, nowMs: number): FailureNote | undefined {
-    this.#roomGrew ||= this.#roomReturned;
+    this.#capacityGrew ||= this.#capacityReturned;
     switch (event.table) {
       case 'task':
         if (event.kind !== 'remove') return this.updateTask(event.object, nowMs);
@@ -158,11 +158,12 @@ export class ClusterState {
       case 'resource':
         this.data.update(event.object, event.kind === 'remove');
         if (this.groups.updateDeployment(event.object, event.kind === 'remove') || event.object.kind === DATA_KIND)
-          this.#roomGrew = true;
+          this.#capacityGrew = true;
         return undefined;
       case 'service':
-        if (this.groups.updateService(event.object, event.kind === 'remove')) this.#roomGrew = true;
-        if (this.data.updateService(event.object, event.kind === 'remove') && !this.data.isEmpty) this.#roomGrew = true;
+        if (this.groups.updateService(event.object, event.kind === 'remove')) this.#capacityGrew = true;
+        if (this.data.updateService(event.object, event.kind === 'remove') && !this.data.isEmpty)
+          this.#capacityGrew = true;
         if (event.kind !== 'remove') return undefined;
         for (const info of this.nodes) info.forgetFailures(event.object.id);
         this.homes.forget(event.object.id);
@@ -174,9 +175,9 @@ export class ClusterState {
 
   /** Tasks worth trying: new ones and, if there may be more room, refused ones. They stay queued until decided. */
   takeQueue(): { readonly tasks: readonly Task[]; readonly refused: readonly RefusedGroup[] } {
-    const refused = this.#roomGrew || this.#roomReturned ? this.#refused.groups() : [];
-    this.#roomGrew = false;
-    this.#roomReturned = false;
+    const refused = this.#capacityGrew || this.#capacityReturned ? this.#refused.groups() : [];
+    this.#capacityGrew = false;
+    this.#capacityReturned = false;
     return { tasks: [...this.#queue.values()], refused };
   }
 
@@ -202,7 +203,7 @@ export class ClusterState {
     this.#noteStandby(task, undefined);
     this.#homeless.delete(task.nodeId, task.id);
     this.volumes.release(task);
-    if (this.#removeFromNode(task)) this.#roomGrew = true;
+    if (this.#removeFromNode(task)) this.#capacityGrew = true;
   }
 
   /** Call this when the task is written with its node. From then on, it holds its resources on that node. */
@@ -218,17 +219,17 @@ export class ClusterState {
 
   /** Undoes an assignment that failed. `now` is the current task (undefined: gone), which waits for another node. */
   takeBack(taskId: string, now: Task | undefined, nowMs: number): void {
-    const roomGrew = this.#roomGrew;
+    const capacityGrew = this.#capacityGrew;
     this.#inFlight.delete(taskId);
     this.removeTask(taskId);
-    this.#roomGrew = roomGrew;
-    this.#roomReturned = true;
+    this.#capacityGrew = capacityGrew;
+    this.#capacityReturned = true;
     if (now !== undefined) this.updateTask(now, nowMs);
   }
 
   /** Decides again about a task whose refusal or end did not reach the store. */
   reconsider(now: Task | undefined, nowMs: number): void {
-    this.#roomReturned = true;
+    this.#capacityReturned = true;
     if (now === undefined) return;
     this.#refused.delete(now.id);
     this.updateTask(now, nowMs);
@@ -280,7 +281,7 @@ export class ClusterState {
     if (info === undefined) this.#homeless.add(task.nodeId, task.id);
     else if (info.addTask(task)) {
       this.#noteYielding(task.id);
-      if (!isRunnable(task)) this.#roomGrew = true;
+      if (!isRunnable(task)) this.#capacityGrew = true;
     }
     this.#noteStandby(old, task);
   }
@@ -324,7 +325,7 @@ export class ClusterState {
   }
 
   #updateNode(node: Node): void {
-    this.#roomGrew = true;
+    this.#capacityGrew = true;
     if (isInMesh(node)) this.#mesh.add(node.id);
     else this.#mesh.delete(node.id);
     const known = this.#nodes.get(node.id);
@@ -345,7 +346,7 @@ export class ClusterState {
     if (info === undefined) return;
     this.#nodes.delete(nodeId);
     this.homes.forgetNode(nodeId);
-    if (this.#mesh.delete(nodeId) && this.#mesh.size === 0) this.#roomGrew = true;
+    if (this.#mesh.delete(nodeId) && this.#mesh.size === 0) this.#capacityGrew = true;
     this.byLoad.remove(info);
     this.#nodeList = undefined;
     for (const task of info.tasks()) this.#homeless.add(task.nodeId, task.id);
@@ -355,7 +356,7 @@ export class ClusterState {
     if (gone) this.volumes.remove(volume.id);
     else {
       this.volumes.update(volume);
-      this.#roomGrew = true;
+      this.#capacityGrew = true;
     }
   }
 }

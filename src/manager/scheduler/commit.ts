@@ -3,7 +3,7 @@ import {
   create,
   isOnNode,
   isRunnable,
-  needingRoom,
+  needingCapacity,
   taskState,
   TaskState,
   TaskStatusSchema,
@@ -68,7 +68,12 @@ export function commitDecision(tx: WriteTransaction, decision: Decision, context
       return commitAssignment(tx, task, decision, context);
     case 'refuse':
       if (statusOf(task).err === decision.error && decision.needsRoom !== true) return 'unchanged';
-      return write(tx, decision.needsRoom === true ? needingRoom(task) : task, { err: decision.error }, context.nowMs);
+      return write(
+        tx,
+        decision.needsRoom === true ? needingCapacity(task) : task,
+        { err: decision.error },
+        context.nowMs,
+      );
     case 'shut-down':
       return write(tx, task, { state: TaskState.SHUTDOWN, err: '' }, context.nowMs);
   }

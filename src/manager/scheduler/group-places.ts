@@ -117,8 +117,8 @@ function matesOf({ name, members }: Group): readonly Mate[] {
   });
   const total = (kind: 'nanoCpus' | 'memoryBytes'): number =>
     mates.reduce((sum, { required, member }) => sum + required[kind] * tasksAtOnce(member), 0);
-  const room = { ...requirementsOf(blank), nanoCpus: total('nanoCpus'), memoryBytes: total('memoryBytes') };
-  return [...mates, { who: `the whole group ${name}`, required: room }];
+  const combined = { ...requirementsOf(blank), nanoCpus: total('nanoCpus'), memoryBytes: total('memoryBytes') };
+  return [...mates, { who: `the whole group ${name}`, required: combined }];
 }
 
 /** A job leaves its room when it has completed. */

@@ -109,7 +109,7 @@ function confirm(state: ClusterState, task: Task): readonly Decision[] {
   state.refuse(task.id, error);
   return info === undefined
     ? []
-    : [{ kind: 'refuse', task, error, ...(mustMakeRoom(state, task) && { needsRoom: true }) }];
+    : [{ kind: 'refuse', task, error, ...(mustFreeCapacity(state, task) && { needsRoom: true }) }];
 }
 
 /** Checks one of these tasks first. If it would get the same error again, so would the others. */
@@ -153,7 +153,7 @@ function* placeGroup(
         const home = fullHome(state, each, pipeline);
         if (home !== undefined) return [assign(state, each, home, pipeline.required, CHOSEN)];
         // One answer holds for the group, and the room that one old task leaves may be enough.
-        const needsRoom = !hasAsked && mustMakeRoom(state, each);
+        const needsRoom = !hasAsked && mustFreeCapacity(state, each);
         hasAsked ||= isStandingBy(each);
         return error === told && !needsRoom ? [] : refuse(state, each, { error, needsRoom }, context);
       });
@@ -199,7 +199,7 @@ function assignInPlace(
  * volume on another node. Or it and replacements of other services each need what the old task of another one holds, as
  * when two services exchange their ports.
  */
-function mustMakeRoom(state: ClusterState, task: Task): boolean {
+function mustFreeCapacity(state: ClusterState, task: Task): boolean {
   if (!isStandingBy(task) || task.standby?.needsRoom === true) return false;
   const waiting = state.refusedStandbys().filter(({ serviceId }) => serviceId !== task.serviceId);
   const fits = (one: Task): boolean => {

@@ -131,13 +131,13 @@ export class VolumeSet {
     const { volume } = candidate;
     return (
       unreachableWords(volume, node) === undefined &&
-      this.#hasRoom(volume, node, taken) &&
+      this.#hasCapacity(volume, node, taken) &&
       usageAllows(candidate, mount, node, taken.has(volume.id))
     );
   }
 
   /** Whether the node's plugin accepts one more volume. Volumes still being unpublished from the node count too. */
-  #hasRoom(volume: Volume, { id: nodeId, description }: Node, taken: ReadonlySet<string>): boolean {
+  #hasCapacity(volume: Volume, { id: nodeId, description }: Node, taken: ReadonlySet<string>): boolean {
     const driver = driverOf(volume);
     const plugin = description?.csiInfo.find(({ pluginName }) => csiDriverName(pluginName) === driver);
     const volumesMax = plugin?.maxVolumesPerNode ?? 0n;
@@ -155,7 +155,7 @@ export class VolumeSet {
   #unusableWords({ volume, usages }: VolumeInfo, mount: Mount, node: Node): string {
     const unreachable = unreachableWords(volume, node);
     if (unreachable !== undefined) return unreachable;
-    if (!this.#hasRoom(volume, node, new Set())) return 'the node has as many volumes as its driver takes';
+    if (!this.#hasCapacity(volume, node, new Set())) return 'the node has as many volumes as its driver takes';
     const tasks = counted(usages.size, 'task');
     const sharing = VolumeAccessMode_Sharing[volume.spec?.accessMode?.sharing ?? 0]?.toLowerCase().replace('_', ' ');
     return `used by ${tasks}, which its access mode (sharing: ${sharing}) does not let ${mount.readonly ? 'a reader' : 'a writer'} here join`;

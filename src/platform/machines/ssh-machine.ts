@@ -107,7 +107,7 @@ class SshMachine implements Machine {
     private readonly login: Login,
   ) {}
 
-  async look(): Promise<Facts> {
+  async gatherFacts(): Promise<Facts> {
     return parseSurvey(await this.#ok('the check', LOCK + SURVEY_SCRIPT));
   }
 

@@ -17,7 +17,7 @@ const BEGIN = '=== swarmctl ===';
 const PREAMBLE = `set -eu; umask 022; export LC_ALL=C PATH="$PATH:/usr/local/bin:/usr/sbin:/sbin"; echo '${BEGIN}'\n`;
 
 /** They apply where the user's configuration has none: by default ssh waits for a silent machine for hours. */
-const PATIENCE = [
+const TIMEOUT_OPTIONS = [
   { name: 'connecttimeout', unset: 'none', seconds: 20 },
   { name: 'serveraliveinterval', unset: '0', seconds: 15 },
 ];
@@ -108,7 +108,7 @@ function settingsFor(configured: string, mayAsk: boolean): readonly string[] {
     'RemoteCommand=none',
     ...(ignoresKeys ? ['StrictHostKeyChecking=ask'] : []),
     ...(mayAsk ? [] : ['BatchMode=yes']),
-    ...PATIENCE.filter(({ name, unset }) => lines.includes(`${name} ${unset}`)).map(
+    ...TIMEOUT_OPTIONS.filter(({ name, unset }) => lines.includes(`${name} ${unset}`)).map(
       ({ name, seconds }) => `${name}=${seconds}`,
     ),
   ];

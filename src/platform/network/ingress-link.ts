@@ -4,17 +4,17 @@ import type { Logger } from '../../base/index.js';
 import { itemsOf, namesOf, type Changes, type FoundItem, type ItemOf } from '../../overlay/index.js';
 import { PassRules } from './pass-rules.js';
 import { ReservedPorts } from './reserved-ports.js';
-import { entranceRules, PATIENCE, TABLE } from './rules.js';
+import { entranceRules, CONNTRACK_TIMEOUT, TABLE } from './rules.js';
 import { Table } from './tables.js';
 import { runAll, runTool } from './tools.js';
 
 /** Forwards the published ports of this machine to the ingress network. */
 export class IngressLink {
   readonly pass = new PassRules();
-  readonly #table = new Table('entrance', TABLE, (item) => entranceRules(item, this.#hasPatience));
+  readonly #table = new Table('entrance', TABLE, (item) => entranceRules(item, this.#hasConntrackTimeout));
   readonly #ports: ReservedPorts;
   #reservation: ItemOf<'reservation'> | undefined;
-  #hasPatience = false;
+  #hasConntrackTimeout = false;
   #hasTable = false;
   /** The setting that this process has turned on. */
   #routed: string | undefined;
@@ -30,7 +30,7 @@ export class IngressLink {
 
   async apply(changes: Changes): Promise<void> {
     const { put, remove } = changes;
-    if (namesOf(put, 'entrance').length > 0) this.#hasPatience ||= await acceptsPatience();
+    if (namesOf(put, 'entrance').length > 0) this.#hasConntrackTimeout ||= await acceptsConntrackTimeout();
     await runAll([
       ...namesOf(put, 'pass').map(() => () => this.pass.put()),
       () => this.#applyTable(changes),
@@ -88,8 +88,8 @@ async function isOn(setting: string): Promise<boolean> {
   return (await readFile(setting, 'utf8').catch(() => '')) === '1\n';
 }
 
-function acceptsPatience(): Promise<boolean> {
-  return runTool(undefined, ['nft', '--check', '-f', '-'], `table ${TABLE}-check {\n${PATIENCE}\n}\n`).then(
+function acceptsConntrackTimeout(): Promise<boolean> {
+  return runTool(undefined, ['nft', '--check', '-f', '-'], `table ${TABLE}-check {\n${CONNTRACK_TIMEOUT}\n}\n`).then(
     () => true,
     () => false,
   );

@@ -15,7 +15,7 @@ export const ACCEPT_MARK_REMEDY = `add "bridge-accept-fwmark": "${MARK}" to /etc
 export const HALF_CLOSED_S = 3_600;
 
 /** Sets that for our connections alone. Not every kernel has such objects. */
-export const PATIENCE = `ct timeout patience { protocol tcp; l3proto ip; policy = { close_wait: ${HALF_CLOSED_S} }; }`;
+export const CONNTRACK_TIMEOUT = `ct timeout patience { protocol tcp; l3proto ip; policy = { close_wait: ${HALF_CLOSED_S} }; }`;
 
 /**
  * For UDP, the kernel keeps sending packets between the same two ports to the first destination, until the sender
@@ -78,7 +78,7 @@ export function sampleRules(): string {
 /** The rules for this machine, which forward published ports to the ingress network. */
 export function entranceRules(
   { bridge, address, ports, kept, hasRelays }: ItemOf<'entrance'>,
-  hasPatience: boolean,
+  hasConntrackTimeout: boolean,
 ): Rules {
   const published = ports.map((port) => `${toPort(port)} ct mark set ${MARK} dnat to ${address}`);
   // Clients may have sent packets before the port was published.
@@ -94,7 +94,7 @@ export function entranceRules(
   const moved = relayed.map(
     (rule) => `${rule} snat to ip saddr & 0.255.255.255 | ${withoutPrefixLength(RELAYED_SUBNET)}`,
   );
-  const patient = (hasPatience ? [`ct mark ${MARK}`, ...relayed] : []).map(
+  const timeoutRules = (hasConntrackTimeout ? [`ct mark ${MARK}`, ...relayed] : []).map(
     (rule) => `${rule} ct state new meta l4proto tcp ct timeout set "patience"`,
   );
   const chains = [
@@ -108,7 +108,7 @@ export function entranceRules(
     chain('marks', 'filter hook forward priority mangle', [
       `ct mark ${MARK} ct direction original meta mark set ${MARK}`,
     ]),
-    chain('timeouts', 'filter hook postrouting priority mangle', patient),
+    chain('timeouts', 'filter hook postrouting priority mangle', timeoutRules),
     chain('answers', 'nat hook postrouting priority srcnat - 10', [
       ...moved,
       ...(unchanged ?? []),
@@ -117,7 +117,7 @@ export function entranceRules(
     // Packets from this machine to itself may return over the bridge. Others with loopback addresses may not.
     chain('loopback', 'filter hook prerouting priority raw', [`iifname "${bridge}" ip daddr 127.0.0.0/8 drop`]),
   ];
-  return { objects: [ZONES_MAP, ...(hasPatience ? [PATIENCE] : [])], chains };
+  return { objects: [ZONES_MAP, ...(hasConntrackTimeout ? [CONNTRACK_TIMEOUT] : [])], chains };
 }
 
 /** Not a set, because the subnets may overlap. */

@@ -13,7 +13,7 @@ export interface ShellOptions {
   readonly timeoutMs: number;
 }
 
-export interface Outcome {
+export interface ShellResult {
   readonly output: string;
   /** The text on standard error. */
   readonly said: string;
@@ -33,7 +33,7 @@ export class Shells {
   constructor(private readonly options: ShellOptions) {}
 
   /** The input is in no list of arguments and in no file, so it may hold keys. Rejects if no shell starts. */
-  async run(command: readonly string[], input: string): Promise<Outcome> {
+  async run(command: readonly string[], input: string): Promise<ShellResult> {
     this.#idle = this.#idle.filter(({ isAlive }) => isAlive);
     const shell = this.#idle.pop() ?? new Shell(this.options);
     const words = command.map(shellQuoted).join(' ');
@@ -60,7 +60,7 @@ class Shell {
   readonly #mark = randomUUID();
   readonly #child: ChildProcessWithoutNullStreams;
   #texts = { output: '', said: '' };
-  #running: PromiseWithResolvers<Outcome> | undefined;
+  #running: PromiseWithResolvers<ShellResult> | undefined;
 
   constructor(private readonly options: ShellOptions) {
     const child = spawn('sh', [], { env: options.env, detached: true });
@@ -74,7 +74,7 @@ class Shell {
     for (const part of [child, child.stdin, child.stdout, child.stderr]) (part as Socket).unref();
   }
 
-  async run(line: string): Promise<Outcome> {
+  async run(line: string): Promise<ShellResult> {
     [this.#texts, this.#running] = [{ output: '', said: '' }, Promise.withResolvers()];
     this.#child.stdin.write(`${line}; printf %3d${this.#mark} $?; printf ${this.#mark} >&2\n`);
     using _ = setTimeout(() => this.#kill(), this.options.timeoutMs);

@@ -95,19 +95,19 @@ async function routeOutside(): Promise<Route | undefined> {
 async function follow(ends: WayEnds, ways: readonly Way[], route: Route): Promise<Map<Way, Fate | Error>> {
   const [trace, programs, ended] = [new Trace(), new Programs(), Promise.withResolvers<void>()];
   const failures = new Map<Way, Error>();
-  const look = (): void => {
+  const poll = (): void => {
     if (ways.every((way) => trace.fates.has(way) || failures.has(way))) ended.resolve();
   };
   createInterface(programs.start(['nft', 'monitor', 'trace']).stdout).on('line', (line) => {
     trace.take(line);
-    look();
+    poll();
   });
   const send = async (way: Way): Promise<unknown> =>
     way === 'in' && ends.port !== undefined
       ? sendInward(programs, route, ends.port)
       : programs.ready(inNamespace(namespacePath(ends.key), sender(FAR_END, OUTWARD)));
   await Promise.all(ways.map((way) => send(way).catch((error: Error) => failures.set(way, error))));
-  look();
+  poll();
   const timer = setTimeout(ended.resolve, WAIT_MS);
   await ended.promise;
   clearTimeout(timer);

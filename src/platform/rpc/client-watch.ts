@@ -11,15 +11,15 @@ const LOCAL_PERIOD_MS = 1_000;
 const REMOTE_PERIOD_MS = 5_000;
 
 /** Looks that find a node silent before it is pinged, and before it counts as gone: 30 and 60 seconds. */
-const SILENT_LOOKS_BEFORE_PING = 6;
-const SILENT_LOOKS_MAX = 12;
+const SILENT_POLLS_BEFORE_PING = 6;
+const SILENT_POLLS_MAX = 12;
 
 const NOTHING = new Uint8Array(0);
 
 /** How much a connection had received at the last look, and at how many looks in a row that was so. */
 interface Silence {
   readonly bytesRead: number;
-  looks: number;
+  checks: number;
 }
 
 /** The open connections of a server. */
@@ -44,14 +44,14 @@ export class ClientWatch {
 
   constructor(kind: 'local' | 'remote', clients: Clients, clock: Clock) {
     const periodMs = kind === 'local' ? LOCAL_PERIOD_MS : REMOTE_PERIOD_MS;
-    const look = (): void => {
-      this.#timer = clock.setTimer(periodMs, look);
+    const check = (): void => {
+      this.#timer = clock.setTimer(periodMs, check);
       for (const socket of clients.sockets()) {
-        if (this.#silentLooks(socket, socket.bytesRead) > 0 && isBroken(socket)) socket.destroy();
+        if (this.#silentChecks(socket, socket.bytesRead) > 0 && isBroken(socket)) socket.destroy();
       }
       if (kind === 'remote') for (const session of clients.sessions()) this.#expectAnswer(session);
     };
-    this.#timer = clock.setTimer(periodMs, look);
+    this.#timer = clock.setTimer(periodMs, check);
   }
 
   stop(): void {
@@ -60,15 +60,15 @@ export class ClientWatch {
 
   #expectAnswer(session: ServerHttp2Session): void {
     if (session.destroyed) return;
-    const looks = this.#silentLooks(session, session.socket.bytesRead);
-    if (looks === SILENT_LOOKS_BEFORE_PING) session.ping(() => undefined);
-    if (looks >= SILENT_LOOKS_MAX) session.destroy(new Error('the client did not answer a ping'));
+    const checks = this.#silentChecks(session, session.socket.bytesRead);
+    if (checks === SILENT_POLLS_BEFORE_PING) session.ping(() => undefined);
+    if (checks >= SILENT_POLLS_MAX) session.destroy(new Error('the client did not answer a ping'));
   }
 
-  #silentLooks(connection: Socket | ServerHttp2Session, bytesRead: number): number {
+  #silentChecks(connection: Socket | ServerHttp2Session, bytesRead: number): number {
     const silence = this.#silences.get(connection);
-    if (silence?.bytesRead === bytesRead) return ++silence.looks;
-    this.#silences.set(connection, { bytesRead, looks: 0 });
+    if (silence?.bytesRead === bytesRead) return ++silence.checks;
+    this.#silences.set(connection, { bytesRead, checks: 0 });
     return 0;
   }
 }

@@ -39,7 +39,7 @@ export class Keepalive {
     if (this.#timer !== undefined) return;
     this.#heardBytes = this.#socket.bytesRead;
     this.#provenBytes = -1;
-    this.#timer = this.#clock.setTimer(this.#periodMs, () => this.#look());
+    this.#timer = this.#clock.setTimer(this.#periodMs, () => this.#check());
   }
 
   callClosed(): void {
@@ -50,7 +50,7 @@ export class Keepalive {
     this.#timer?.cancel();
   }
 
-  #look(): void {
+  #check(): void {
     this.#timer = undefined;
     if (this.#session.destroyed || this.#openCalls === 0) return;
     const { bytesRead, bytesWritten } = this.#socket;
@@ -61,7 +61,7 @@ export class Keepalive {
       this.#ping();
       return;
     }
-    this.#timer = this.#clock.setTimer(this.#periodMs, () => this.#look());
+    this.#timer = this.#clock.setTimer(this.#periodMs, () => this.#check());
   }
 
   #ping(): void {
@@ -72,7 +72,7 @@ export class Keepalive {
       if (error !== null || this.#session.destroyed) return;
       this.#heardBytes = this.#socket.bytesRead;
       this.#provenBytes = this.#socket.bytesWritten;
-      this.#timer = this.#clock.setTimer(this.#periodMs, () => this.#look());
+      this.#timer = this.#clock.setTimer(this.#periodMs, () => this.#check());
     });
   }
 }

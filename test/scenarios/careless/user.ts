@@ -9,8 +9,8 @@ import type { Answer, Outcome, Running, ShownService, Stage } from './stage.js';
 import { commandIn, keysIn } from './tables.js';
 
 /** How long the user waits for a command that may never end, and for the deployment that corrects all. */
-const PATIENCE = '8s';
-const CORRECTION_PATIENCE = '4m';
+const WAIT_LIMIT = '8s';
+const CORRECTION_WAIT_LIMIT = '4m';
 
 /** Remedies that the user follows in a row, if each is refused with another. */
 const REMEDIES_MAX = 2;
@@ -147,7 +147,7 @@ export class CarelessUser {
     const [args, command] = [line.trim().split(/ +/), commandIn(line.split(' '))];
     const lacks = (flag: string): boolean => command?.flags.includes(flag) === true && !args.includes(flag);
     const waits = lacks('--timeout') && !args.includes('--detach') && (args.includes('--wait') || !lacks('--wait'));
-    args.splice(2, 0, ...(lacks('--yes') ? ['--yes'] : []), ...(waits ? ['--timeout', PATIENCE] : []));
+    args.splice(2, 0, ...(lacks('--yes') ? ['--yes'] : []), ...(waits ? ['--timeout', WAIT_LIMIT] : []));
     this.#used.add(command?.name ?? '');
     this.habits.note?.(`> swarmctl ${args.join(' ')}`);
     return this.stage.swarmctl(args);
@@ -289,7 +289,7 @@ export class CarelessUser {
     const removal = (one: ShownService): string =>
       stackOf(one) ? `stack rm ${stackOf(one)}` : `service rm ${one.Spec.Name}`;
     for (const line of new Set(strays.map(removal))) await this.run(line);
-    await this.succeed(`${await this.deployment(this.project)} --prune --take-over --timeout ${CORRECTION_PATIENCE}`);
+    await this.succeed(`${await this.deployment(this.project)} --prune --take-over --timeout ${CORRECTION_WAIT_LIMIT}`);
     this.#mustRedeploy = false;
     this.#hasRemovedProduction = false;
   }

@@ -17,7 +17,7 @@ import { Shell } from './shell.js';
 
 /** Longer than a move, the retries of its clean-up and a restart after many failures together. */
 const WAIT_MS_MAX = 150_000;
-const LOOK_MS_MIN = 200;
+const POLL_MS_MIN = 200;
 
 const STOP_MS = [0, 500, 3_000];
 
@@ -100,7 +100,7 @@ export class SimStage implements Stage {
     await this.pass(0);
     for (let waitedMs = 0; !(await holds()); ) {
       assert(waitedMs < WAIT_MS_MAX, `waited in vain for ${what}`);
-      const stepMs = Math.max(LOOK_MS_MIN, Math.floor(waitedMs / 3));
+      const stepMs = Math.max(POLL_MS_MIN, Math.floor(waitedMs / 3));
       await this.pass(stepMs);
       waitedMs += stepMs;
     }

@@ -74,7 +74,7 @@ class Scenario {
   async run(rounds: number): Promise<DeploymentsResult['judged']> {
     this.#log.note(JSON.stringify(this.#style));
     this.#worker = await this.#stage.start();
-    if (this.#dice.chance(0.85)) await this.#mend();
+    if (this.#dice.chance(0.85)) await this.#repair();
     // Only a revision that has run for a while is one that the swarm goes back to by itself.
     if (this.#style.goesBack) await this.#swarm.pass(SETTLE_MS);
     for (let round = 0; round < rounds; round++) {
@@ -84,7 +84,7 @@ class Scenario {
       }
       await this.#calmDown();
       await this.#goBack();
-      await this.#mend();
+      await this.#repair();
     }
     await this.#swarm.pass(TIDY_MS);
     judgeHistory(this.#facts);
@@ -150,10 +150,10 @@ class Scenario {
     await this.#expectSuccess('way back: it works', this.#shell.run('ann', line));
   }
 
-  async #mend(): Promise<void> {
+  async #repair(): Promise<void> {
     const { containers, log } = this.#facts;
     const hangs = containers.runningAt(MIGRATION, log.nowMs).some(({ program }) => program === 'hangs');
-    await this.#expectSuccess('calm: a sound file is deployed', this.#users.mend(hangs));
+    await this.#expectSuccess('calm: a sound file is deployed', this.#users.repair(hangs));
   }
 
   async #expectSuccess(check: Check, command: Command): Promise<void> {

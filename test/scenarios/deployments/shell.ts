@@ -67,9 +67,9 @@ export class Shell {
   }
 
   async #deploy(session: Session, world: World, { file, prune, takeOver, timeout }: Deploy): Promise<void> {
-    const wish = { stack: STACK, declared: declare(file, this.style, prune), claims: {} };
+    const request = { stack: STACK, declared: declare(file, this.style, prune), claims: {} };
     const agree = async () => {
-      const planned = await planDeployment(session, wish, world.files.random);
+      const planned = await planDeployment(session, request, world.files.random);
       await showPlan(session, planned.plan, []);
       return { planned };
     };

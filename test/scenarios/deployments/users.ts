@@ -36,7 +36,7 @@ export class Users {
   }
 
   /** Deploys a file without mistakes: a new one, or the last one again. */
-  mend(takeOver: boolean): Command {
+  repair(takeOver: boolean): Command {
     const last = this.#taken();
     const file = isSound(last) && this.dice.chance(0.6) ? last : this.#edit();
     return this.shell.deploy(this.dice.pick(['ann', 'ci']), { file, prune: true, takeOver });

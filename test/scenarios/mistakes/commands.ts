@@ -20,7 +20,7 @@ const CALL = { signal: NEVER };
 const { NONE, PREVIOUS } = UpdateServiceRequest_Rollback;
 
 /** What the user writes about a service. Its data come from the secret. */
-export type Wish = Omit<Version, 'data'>;
+export type Intent = Omit<Version, 'data'>;
 
 /** Sends what the docker CLI and swarmctl would send, and notes it in the knowledge. */
 export class Commands {
@@ -32,29 +32,29 @@ export class Commands {
   ) {}
 
   /** One service of `docker stack deploy`, or `docker service create`: the whole spec comes from the user. */
-  async deploy(app: App, wish: Wish): Promise<void> {
+  async deploy(app: App, intent: Intent): Promise<void> {
     const secrets = [...this.#secretIds].filter(([name]) => name === app.secret);
     const spec = specOf(
       app,
-      wish,
+      intent,
       secrets.map(([secretName, secretId]) => ({ secretName, secretId })),
     );
-    await this.#ask('deploys', app, wish, async () => {
+    await this.#ask('deploys', app, intent, async () => {
       if (this.known.services.has(app.name)) return changeService(this.swarm, app.name, () => spec);
       return (await this.swarm.call((control) => control.createService({ spec }, CALL))).service;
     });
   }
 
   /** `docker service update`: labels and secrets go back as they were read. */
-  async update(app: App, wish: Wish): Promise<void> {
+  async update(app: App, intent: Intent): Promise<void> {
     const change = (spec: ServiceSpec): ServiceSpec => ({
       ...spec,
-      task: specOf(app, wish, containerOf(spec.task).secrets).task,
+      task: specOf(app, intent, containerOf(spec.task).secrets).task,
     });
-    await this.#ask('updates', app, wish, () => changeService(this.swarm, app.name, change));
+    await this.#ask('updates', app, intent, () => changeService(this.swarm, app.name, change));
   }
 
-  async rollBack(app: App, expected: Wish): Promise<void> {
+  async rollBack(app: App, expected: Intent): Promise<void> {
     await this.#ask('rolls back', app, expected, () => changeService(this.swarm, app.name, (spec) => spec, PREVIOUS));
   }
 
@@ -95,13 +95,13 @@ export class Commands {
     await this.swarm.call((control) => dismiss(control, [finding], finding.id, CALL));
   }
 
-  async #ask(verb: string, app: App, wish: Wish, send: () => Promise<Service | undefined>): Promise<void> {
+  async #ask(verb: string, app: App, intent: Intent, send: () => Promise<Service | undefined>): Promise<void> {
     const { known } = this;
-    known.sending = { name: app.name, image: wish.image };
+    known.sending = { name: app.name, image: intent.image };
     const stored = versionOf((await send())?.spec?.task, (id) => known.dataById.get(id) ?? '');
     known.sending = undefined;
-    known.journal.note(`the user ${verb} ${app.name}: ${textOf({ ...wish, data: stored.data })}`);
-    known.askedFor(app, wish, stored);
+    known.journal.note(`the user ${verb} ${app.name}: ${textOf({ ...intent, data: stored.data })}`);
+    known.askedFor(app, intent, stored);
   }
 }
 

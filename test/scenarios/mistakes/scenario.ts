@@ -14,7 +14,7 @@ import { VerdictRule } from './verdict-rule.js';
 import { Witness } from './witness.js';
 
 const ACTIONS = 16;
-const LOOK_MS = 4_000;
+const POLL_MS = 4_000;
 
 /** Time after the last correction: more than the longest interval of the frequent job. */
 const SETTLE_MS = 200_000;
@@ -99,8 +99,8 @@ class Scenario {
   }
 
   async #watch(ms: number): Promise<void> {
-    for (let leftMs = ms; leftMs > 0; leftMs -= LOOK_MS) {
-      await this.#swarm.pass(Math.min(leftMs, LOOK_MS));
+    for (let leftMs = ms; leftMs > 0; leftMs -= POLL_MS) {
+      await this.#swarm.pass(Math.min(leftMs, POLL_MS));
       const findings = await this.#swarm.findings();
       checkAsked(this.#known);
       checkGoesBack(this.#known);

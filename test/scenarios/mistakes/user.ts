@@ -1,5 +1,5 @@
 import { LONE_SECRET, STACK_SECRET, type App } from './apps.js';
-import { Commands, type Wish } from './commands.js';
+import { Commands, type Intent } from './commands.js';
 import type { Dice } from './dice.js';
 import type { Knowledge } from './knowledge.js';
 import type { Swarm } from './swarm.js';
@@ -24,7 +24,7 @@ export interface UserDeps {
 export class User {
   readonly #commands: Commands;
   /** What the user has last written for each service, whatever became of it. */
-  readonly #wishes = new Map<App, Wish>();
+  readonly #intents = new Map<App, Intent>();
   #number = 0;
 
   constructor(
@@ -37,13 +37,13 @@ export class User {
   async begin(): Promise<void> {
     for (const secret of SECRETS) await this.#writeSecret(secret, 0);
     for (const app of this.apps.filter(({ name }) => name !== ADDED_LATER)) {
-      await this.#commands.deploy(app, this.#newWish(app, app.schedule === undefined ? 0.05 : 0.4));
+      await this.#commands.deploy(app, this.#newIntent(app, app.schedule === undefined ? 0.05 : 0.4));
     }
   }
 
   act(): Promise<void> {
     const { dice, known } = this.deps;
-    const existing = [...this.#wishes.keys()];
+    const existing = [...this.#intents.keys()];
     const corrections = this.#corrections();
     return dice.weighted<Action>([
       [4, () => this.#deployStack(0.25)],
@@ -91,15 +91,15 @@ export class User {
     while (left.size > 0) {
       const app = dice.pick([...left]);
       left.delete(app);
-      const old = this.#wishes.get(app);
+      const old = this.#intents.get(app);
       const isKept = old !== undefined && dice.chance(isSound({ ...old, data: '' }) ? 0.5 : 0.2);
-      await this.#commands.deploy(app, isKept ? old : this.#newWish(app, risk));
+      await this.#commands.deploy(app, isKept ? old : this.#newIntent(app, risk));
       await pause(dice.between(10, 2_000));
     }
   }
 
   #update(app: App, risk: number): Promise<void> {
-    return this.#commands.update(app, this.#newWish(app, risk));
+    return this.#commands.update(app, this.#newIntent(app, risk));
   }
 
   async #rollBack(): Promise<void> {
@@ -113,13 +113,13 @@ export class User {
   }
 
   /** @param risk the chance of a mistake. */
-  #newWish(app: App, risk: number): Wish {
+  #newIntent(app: App, risk: number): Intent {
     const { dice } = this.deps;
     const { sound, broken } = PROGRAMS[app.schedule === undefined ? 'service' : 'job'];
     const mistake = dice.chance(risk) ? dice.pick(['image', 'image', 'image', 'constraint']) : undefined;
     const program = dice.pick<string>(mistake === 'image' ? broken : sound);
-    const wish = { image: `${program}:${++this.#number}`, fits: mistake !== 'constraint' };
-    this.#wishes.set(app, wish);
-    return wish;
+    const intent = { image: `${program}:${++this.#number}`, fits: mistake !== 'constraint' };
+    this.#intents.set(app, intent);
+    return intent;
   }
 }

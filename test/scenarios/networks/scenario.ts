@@ -103,7 +103,7 @@ class Scenario {
     if (this.world.chance(0.1)) await this.#breakNetwork();
     await this.#faults.cause(this.#faults.all, FAULTS);
     await this.#settle();
-    if (this.#broken !== undefined) await this.#mendNetwork(this.#broken);
+    if (this.#broken !== undefined) await this.#repairNetwork(this.#broken);
     await this.#calmDown();
   }
 
@@ -143,7 +143,7 @@ class Scenario {
     if (this.#broken !== undefined) this.#broken.kernel.brokenNetwork = network && planOf(network).key;
   }
 
-  async #mendNetwork(host: Host): Promise<void> {
+  async #repairNetwork(host: Host): Promise<void> {
     const { world } = this;
     await world.meet('a broken network is reported', world.nowMs + CHECK_PERIOD_MS + REACHED_MS_MAX, () => {
       const readings = world.cluster.leader?.life?.node.readings() ?? [];

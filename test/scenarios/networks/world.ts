@@ -10,7 +10,7 @@ import { Host } from './host.js';
 import { TunnelSockets } from './tunnel-sockets.js';
 
 /** How often a rule is checked while the world has time to meet it. */
-const LOOK_PERIOD_MS = 1_000;
+const POLL_PERIOD_MS = 1_000;
 
 /** A cluster whose nodes have networks. */
 export class World {
@@ -86,7 +86,7 @@ export class World {
       const [fault] = await this.cluster.wait(Promise.resolve(faults()));
       if (fault === undefined) return this.cluster.trace.note(`met: ${rule}`);
       if (this.nowMs >= endMs) throw new Error(`${rule}: ${fault}`);
-      await this.step(LOOK_PERIOD_MS);
+      await this.step(POLL_PERIOD_MS);
     }
   }
 

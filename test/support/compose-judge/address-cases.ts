@@ -32,7 +32,7 @@ export const ADDRESS_CASES: Readonly<Record<string, Case>> = {
         healthcheck: check('wget -qO- http://left/ && wget -qO- http://${HOST}:${P}61/'),
       },
     },
-    sights: [
+    observations: [
       inside('[ "$(page right)" = "$(address left.)" ] && echo its name', 'its name'),
       { outside: seenBy('$HOST', '${P}61'), is: 'own' },
     ],
@@ -44,7 +44,7 @@ export const ADDRESS_CASES: Readonly<Record<string, Case>> = {
         ports: ['${P}62:80', { target: 80, published: '${P}63', mode: 'host' }, '127.0.0.1:${P}64:81'],
       },
     },
-    sights: [
+    observations: [
       { outside: 'page $HOST ${P}62; page $HOST ${P}63', is: 'ok\nok' },
       { onHost: 'page 127.0.0.1 ${P}62; page 127.0.0.1 ${P}64', is: 'ok\nok' },
     ],
@@ -73,7 +73,7 @@ export const ADDRESS_CASES: Readonly<Record<string, Case>> = {
         },
       },
     },
-    sights: [
+    observations: [
       inside('{ address fixed.; ip -o -4 address; } | grep -cw 10.$P.1.2', '2'),
       inside('address roaming. | grep -Ec "^10.$P.1.1(29|3.)$"', '1'),
     ],

@@ -5,7 +5,7 @@ export interface Inspected {
 }
 
 /** Where a command runs: in a container of the case's first service, on its host, or on another machine. */
-type Look =
+type Probe =
   | { readonly inside: string }
   | { readonly onHost: string }
   | { readonly outside: string }
@@ -15,7 +15,7 @@ type Look =
  * One observation. Commands and Compose files have the variables NAME for the project and P for the first two digits
  * of its ports. Commands also have HOST, the host's address, DIR, the project's folder, and ENGINE_DIR.
  */
-export type Sight = Look & {
+export type Observation = Probe & {
   /** Under Compose, and in the swarm unless {@link differs} is set. */
   readonly is: string;
   /** What Debian's Compose 2 shows instead. The swarm follows Compose 5. */
@@ -32,7 +32,7 @@ export interface Case {
   readonly top?: Readonly<Record<string, object | string>>;
   /** By path in the project's folder. A file that begins with `#!` is executable. */
   readonly files?: Readonly<Record<string, string>>;
-  readonly sights?: readonly Sight[];
+  readonly observations?: readonly Observation[];
   /** Further keys about which the plan must have a note, or else for which it must be refused. */
   readonly named?: readonly string[];
 }
@@ -40,17 +40,17 @@ export interface Case {
 /** Serves the page `ok` at port 80. */
 export const IDLE = ['sh', '-c', 'echo ok >/www/index.html; exec httpd -f -h /www'];
 
-export const inside = (command: string, is: string, differs?: Sight['differs']): Sight => ({
+export const inside = (command: string, is: string, differs?: Observation['differs']): Observation => ({
   inside: command,
   is,
   ...(differs && { differs }),
 });
 
 /** A variable of the container's first process, with its name. */
-export const variable = (name: string, is: string): Sight =>
+export const variable = (name: string, is: string): Observation =>
   inside(`tr '\\0' '\\n' </proc/1/environ | grep ^${name}=`, is);
 
-export const inspect = (read: (container: Inspected) => unknown, is: unknown): Sight => ({
+export const inspect = (read: (container: Inspected) => unknown, is: unknown): Observation => ({
   inspect: read,
   is: JSON.stringify(is),
 });

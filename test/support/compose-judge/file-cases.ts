@@ -29,7 +29,7 @@ export const FILE_CASES: Readonly<Record<string, Case>> = {
       },
     },
     files: { 'kept/file': 'kept' },
-    sights: [
+    observations: [
       inside('touch /made/a /asked/b /anonymous/c /scratch/d && echo written', 'written'),
       { onHost: 'cd "$DIR"; ls made/* asked/* | xargs', is: 'asked/b made/a' },
       inside('cat /kept/file /labelled/file; touch /kept/file', `keptkepttouch: /kept/file: ${READ_ONLY}`),
@@ -60,7 +60,7 @@ export const FILE_CASES: Readonly<Record<string, Case>> = {
       configs: { inline: { content: '$$1 ${DOT} {{x}}\n' }, script: { file: 'script.sh' } },
     },
     files: { 'plain.txt': 'plain ü\r\n', 'script.sh': '#!/bin/sh\necho ran\n' },
-    sights: [
+    observations: [
       inside(
         'cd /run/secrets; ls | xargs; cat plain renamed dashed',
         'dashed plain renamed\nplain ü\r\nplain ü\r\nse$ame',

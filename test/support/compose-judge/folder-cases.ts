@@ -18,7 +18,7 @@ export const FOLDER_CASES: Readonly<Record<string, Case>> = {
       },
     },
     files: { 'filled/deep/run': '#!/bin/sh\necho ran\n' },
-    sights: [
+    observations: [
       inside('cat /common/inner/file; touch /common/a', 'written\ntouch: /common/a: Read-only file system'),
       inside('/filled/deep/run >/filled/deep/out; cat /filled/deep/out', 'ran'),
     ],
@@ -26,7 +26,7 @@ export const FOLDER_CASES: Readonly<Record<string, Case>> = {
   'a small folder in the place of one that the image has': {
     services: { covered: { build: { context: 'covered', network: 'none' }, volumes: ['./small:/usr:ro'] } },
     files: { 'small/own': 'own', 'covered/Dockerfile': 'FROM busybox\nCOPY Dockerfile /usr/default\n' },
-    sights: [inside('ls /usr; touch /usr/a', 'own\ntouch: /usr/a: Read-only file system')],
+    observations: [inside('ls /usr; touch /usr/a', 'own\ntouch: /usr/a: Read-only file system')],
   },
   'settings that no config can carry': {
     services: {
@@ -41,7 +41,7 @@ export const FOLDER_CASES: Readonly<Record<string, Case>> = {
       },
     },
     files: { ...MANY, 'app.ini': 'sent\n', large: LARGE },
-    sights: [
+    observations: [
       inside('grep -q own /app.ini || echo own >>/app.ini; cat /app.ini', 'sent\nown'),
       inside('touch /new/file && ls /new', 'file'),
       { onHost: 'ls "$DIR-node/new"', is: 'file' },

@@ -9,7 +9,7 @@ export const GROUP_CASES: Readonly<Record<string, Case>> = {
       sidecar: { network_mode: 'service:tunnel', command: SERVES_AT_81 },
       tunnel: { hostname: 'gate', ports: ['${P}21:81'], extra_hosts: ['far=192.0.2.9'] },
     },
-    sights: [
+    observations: [
       inside('page localhost; page tunnel 81; page sidecar 81', 'ok\nbeside\nnothing'),
       inside('hostname; grep far /etc/hosts | xargs', 'gate\n192.0.2.9 far'),
       { outside: 'page $HOST ${P}21', is: 'beside' },
@@ -17,18 +17,18 @@ export const GROUP_CASES: Readonly<Record<string, Case>> = {
   },
   'no network': {
     services: { cut: { network_mode: 'none' } },
-    sights: [inside("ip -o address | awk '{ print $2 }' | uniq; page localhost", 'lo\nok')],
+    observations: [inside("ip -o address | awk '{ print $2 }' | uniq; page localhost", 'lo\nok')],
   },
   "the engine's default network": {
     services: { bridged: { network_mode: 'bridge', ports: ['${P}22:80'] } },
-    sights: [
+    observations: [
       inspect(({ HostConfig }) => HostConfig['NetworkMode'], 'bridge'),
       { outside: 'page $HOST ${P}22', is: 'ok' },
     ],
   },
   'what a proxy reads about a container': {
     services: { routed: { labels: { caddy: 'shop.test' }, expose: ['81', '90-91/udp'], ports: ['${P}23:80'] } },
-    sights: [
+    observations: [
       inspect(({ Config }) => Config.Labels['com.docker.compose.service'], 'routed'),
       {
         ...inspect(

@@ -10,13 +10,13 @@ export const HEALTH_CASES: Readonly<Record<string, Case>> = {
       },
     },
     top: { volumes: { runs: {} } },
-    sights: [inside('cat /www/index.html /runs/log | xargs', 'ok run')],
+    observations: [inside('cat /www/index.html /runs/log | xargs', 'ok run')],
   },
   'a dependency that is healthy only after the service that waits for its start': {
     services: {
       waited: { healthcheck: { test: 'wget -qO- http://waiting/', interval: '60s' } },
       waiting: { depends_on: ['waited'] },
     },
-    sights: [inside('wget -qO- http://waiting/', 'ok')],
+    observations: [inside('wget -qO- http://waiting/', 'ok')],
   },
 };

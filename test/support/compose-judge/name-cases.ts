@@ -8,7 +8,7 @@ export const NAME_CASES: Readonly<Record<string, Case>> = {
     },
     top: { networks: { 'inner.net': {} } },
     files: { 'dotted/Dockerfile': 'FROM busybox\nENV DOTTED=1\n' },
-    sights: [inside('wget -qO- http://app.test./', 'ok')],
+    observations: [inside('wget -qO- http://app.test./', 'ok')],
   },
   'a secret from the variables of an included project': {
     services: { includer: { secrets: ['included'] } },
@@ -17,6 +17,6 @@ export const NAME_CASES: Readonly<Record<string, Case>> = {
       'part/compose.yaml': 'secrets: { included: { environment: OF_PART } }',
       'part/.env': "OF_PART='a$$b'\n",
     },
-    sights: [inside('cat /run/secrets/included', 'a$$b')],
+    observations: [inside('cat /run/secrets/included', 'a$$b')],
   },
 };

@@ -39,7 +39,7 @@ export const NETWORK_CASES: Readonly<Record<string, Case>> = {
         outer: { external: true, name: '${NAME}-outer' },
       },
     },
-    sights: [
+    observations: [
       inside(pages('known', 'linked', 'alias', 'machine', '$NAME-box', 'many'), 'ok ok ok ok ok ok'),
       inside('address asker. | wc -w', '1'),
       inside('address many. | wc -w', '2', { is: '1', noted: 'services.many' }),
@@ -58,7 +58,7 @@ export const NETWORK_CASES: Readonly<Record<string, Case>> = {
       },
     },
     top: { networks: { back: { internal: true } } },
-    sights: [inside(pages('broker', 'known'), 'ok nothing'), inside('gateway', '')],
+    observations: [inside(pages('broker', 'known'), 'ok nothing'), inside('gateway', '')],
   },
   ports: {
     services: {
@@ -72,7 +72,7 @@ export const NETWORK_CASES: Readonly<Record<string, Case>> = {
         command: ['sh', '-c', 'echo ok >/www/index.html; cd /www; httpd -p 81; httpd -p 82; exec httpd -f'],
       },
     },
-    sights: [
+    observations: [
       { outside: pages(...[1, 2, 3, 4, 5].map((at) => `$HOST \${P}0${at}`)), is: 'ok ok ok ok nothing' },
       { onHost: pages('127.0.0.1 ${P}01', '127.0.0.1 ${P}05'), is: 'ok ok' },
     ],
@@ -84,12 +84,12 @@ export const REFUSED_CASES: Readonly<Record<string, Case>> = {
   'a port of an internal network': {
     services: { shut: { networks: ['back'], ports: ['${P}11:80'] } },
     top: { networks: { back: { internal: true } } },
-    sights: [inside('page localhost', 'ok'), { outside: 'page $HOST ${P}11', is: 'nothing' }],
+    observations: [inside('page localhost', 'ok'), { outside: 'page $HOST ${P}11', is: 'nothing' }],
     named: ['services.shut.ports.0'],
   },
   'a port for IPv6 alone, and an image without its entrypoint': {
     services: { six: { ports: ['[::]:${P}12:80'] }, bare: { entrypoint: [], command: null, scale: 0 } },
-    sights: [inside('page localhost', 'ok'), { outside: 'page $HOST ${P}12', is: 'nothing' }],
+    observations: [inside('page localhost', 'ok'), { outside: 'page $HOST ${P}12', is: 'nothing' }],
     named: ['services.six.ports.0', 'services.bare.entrypoint'],
   },
   'a folder that must be there': {

@@ -40,7 +40,7 @@ export const PROCESS_CASES: Readonly<Record<string, Case>> = {
       'more.env': 'MORE="x y"\nNUMBER=2\n',
       '.env': "DOT=dot\ndb-password='se$ame'\n",
     },
-    sights: [
+    observations: [
       variable('TEXT', "TEXT=a b\t'ü' $HOME {{x}} #="),
       variable('NUMBER', 'NUMBER=1.5'),
       variable('HTTP_PROXY', 'HTTP_PROXY='),
@@ -76,7 +76,7 @@ export const PROCESS_CASES: Readonly<Record<string, Case>> = {
         pull_policy: 'never',
       },
     },
-    sights: [
+    observations: [
       inside("tr '\\0' ' ' </proc/1/cmdline; readlink /proc/1/cwd", 'sleep 9999 /www'),
       status('Uid', '1000 1000 1000 1000'),
       status('Gid', '50 50 50 50'),
@@ -112,7 +112,7 @@ export const PROCESS_CASES: Readonly<Record<string, Case>> = {
     },
     top: { version: '3.9', name: '${NAME}' },
     files: { 'base.yaml': 'services: { base: { working_dir: /tmp } }', 'labels.txt': 'filed=yes\n' },
-    sights: [
+    observations: [
       inside('cat /proc/1/comm; readlink /proc/1/cwd', 'docker-init\n/tmp'),
       inspect(({ HostConfig: host }) => [host['NanoCpus'], host['Memory'], host['PidsLimit']], [5e8, 2 ** 26, 50]),
       {
@@ -128,7 +128,10 @@ export const PROCESS_CASES: Readonly<Record<string, Case>> = {
     services: {
       mighty: { privileged: true, network_mode: 'host', command: ['httpd', '-f', '-p', '${P}09', '-h', '/etc'] },
     },
-    sights: [inside('ls /dev/kmsg', '/dev/kmsg'), { outside: 'wget -qO- $HOST:${P}09/group | head -c 4', is: 'root' }],
+    observations: [
+      inside('ls /dev/kmsg', '/dev/kmsg'),
+      { outside: 'wget -qO- $HOST:${P}09/group | head -c 4', is: 'root' },
+    ],
   },
   'a device, and limits under deploy': {
     services: {
@@ -137,7 +140,7 @@ export const PROCESS_CASES: Readonly<Record<string, Case>> = {
         deploy: { resources: { limits: { cpus: '0.25', memory: '32m', pids: 40 } } },
       },
     },
-    sights: [
+    observations: [
       inside('stat -c %t,%T /dev/mine', '1,5'),
       inspect(({ HostConfig: host }) => [host['NanoCpus'], host['Memory'], host['PidsLimit']], [25e7, 2 ** 25, 40]),
     ],
@@ -177,7 +180,7 @@ export const ORDER_CASE: Case = {
       healthcheck: { test: 'test -e /log/slow', interval: '1s', timeout: '30s', retries: 30 },
     },
   },
-  sights: [
+  observations: [
     inside('xargs </seen', 'run run'),
     inside('cd /log; grep -c run * | xargs', 'always:2 failing:2 migrate:1 never:1 once:1 slow:1'),
   ],

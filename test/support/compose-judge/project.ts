@@ -7,7 +7,7 @@ import { inside, type OurMachine } from '../machines.js';
 import { OUTSIDE } from '../probes.js';
 import { NEWEST_CLI, NEWEST_PLUGINS } from '../requirements.js';
 import { SWARMCTL } from '../swarmctl.js';
-import { IDLE, type Case, type Inspected, type Sight } from './case.js';
+import { IDLE, type Case, type Inspected, type Observation } from './case.js';
 
 const COMMAND_MS = 300_000;
 
@@ -79,24 +79,24 @@ export class TriedProject {
   }
 
   /** What each sight of the case shows now. */
-  async look({ services, sights = [] }: Case): Promise<readonly string[]> {
+  async look({ services, observations = [] }: Case): Promise<readonly string[]> {
     const { host } = this.setting;
-    if (sights.length === 0) return [];
+    if (observations.length === 0) return [];
     const service = Object.keys(services)[0] ?? '';
     const id = await this.#containerOf(service);
     const view = await inside(host, id);
     const variables = Object.entries(this.#variables()).map(([name, value]) => `${name}='${value}';`);
-    const see = async (sight: Sight): Promise<string> => {
-      if ('inspect' in sight) return JSON.stringify(sight.inspect(await this.#inspect(id)));
+    const see = async (observation: Observation): Promise<string> => {
+      if ('inspect' in observation) return JSON.stringify(observation.inspect(await this.#inspect(id)));
       const [from, command] =
-        'inside' in sight
-          ? [view, sight.inside]
-          : 'onHost' in sight
-            ? [host.view, sight.onHost]
-            : [OUTSIDE, sight.outside];
+        'inside' in observation
+          ? [view, observation.inside]
+          : 'onHost' in observation
+            ? [host.view, observation.onHost]
+            : [OUTSIDE, observation.outside];
       return from.output([...variables, command].join(' '));
     };
-    return Promise.all(sights.map(see));
+    return Promise.all(observations.map(see));
   }
 
   #variables(): Readonly<Record<string, string>> {

@@ -25,7 +25,7 @@ export const RIGHTS_CASES: Readonly<Record<string, Case>> = {
       },
     },
     files: { 'profile.json': JSON.stringify(NO_MKDIR) },
-    sights: [
+    observations: [
       status('NoNewPrivs', '1'),
       inside('cat /tried', "mkdir: can't create directory '/made': Operation not permitted"),
       inside('grep ^Groups /proc/1/status | grep -ow 4711', '4711'),
@@ -35,7 +35,7 @@ export const RIGHTS_CASES: Readonly<Record<string, Case>> = {
   },
   "the machine's root and the engine's directory": {
     services: { collector: { volumes: ['/:/host:ro', '${ENGINE_DIR}/containers:/logs:ro'] } },
-    sights: [
+    observations: [
       inside('ls "/host$DIR" | grep -x compose.yaml', 'compose.yaml'),
       inside('ls /logs/*/hostname | grep -c -m 1 .', '1'),
     ],
@@ -55,7 +55,7 @@ export const RIGHTS_CASES: Readonly<Record<string, Case>> = {
         ],
       },
     },
-    sights: [
+    observations: [
       inside('cat /dev/shm/hooks/log', '7 / own plain\n0 /www own {{{x}} $y plain\n0 / own privileged'),
       inspect(
         ({ Config, HostConfig }) => [/ADDED/.test(JSON.stringify(Config)), HostConfig['Privileged']],
@@ -65,7 +65,7 @@ export const RIGHTS_CASES: Readonly<Record<string, Case>> = {
   },
   'rights that are gained': {
     services: { unconfined: { security_opt: ['seccomp:unconfined', 'apparmor=unconfined', 'label=disable'] } },
-    sights: [
+    observations: [
       status('Seccomp', '0'),
       inspect(({ HostConfig }) => String(HostConfig['SecurityOpt']).includes('label=disable'), true),
     ],

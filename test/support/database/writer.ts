@@ -75,7 +75,7 @@ export class RowWriter implements AsyncDisposable {
     const env = { PATH: process.env['PATH'], ...this.#environment() };
     const client = spawn('psql', ['-XAtq', '--set=ON_ERROR_STOP=1'], { env, stdio: ['pipe', 'pipe', 'ignore'] });
     this.#client = client;
-    const patience = setTimeout(() => client.kill('SIGKILL'), ANSWER_MS);
+    const timeout = setTimeout(() => client.kill('SIGKILL'), ANSWER_MS);
     const insert = () => client.stdin.write(`INSERT INTO numbers VALUES (${this.#next++}) RETURNING n;\n`);
     const { port } = this.server();
     client.stdin
@@ -90,13 +90,13 @@ export class RowWriter implements AsyncDisposable {
       }
       this.acknowledged.push({ number: Number(line), volume });
       if (this.volumes.at(-1) !== volume) this.volumes.push(volume);
-      patience.refresh();
+      timeout.refresh();
       await delay(ROW_PERIOD_MS);
       // A renamed service has another port.
       if (this.server().port === port) insert();
       else client.stdin.end();
     }
-    clearTimeout(patience);
+    clearTimeout(timeout);
   }
 
   #environment(): Record<string, string> {

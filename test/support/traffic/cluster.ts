@@ -7,7 +7,7 @@ import { Host } from './host.js';
 
 export const PUBLISHED_PORT = 8080;
 /** Time-out for convergence. It only ends the wait for something that never happens. */
-export const PATIENCE = { timeoutMs: 90_000 };
+export const WAIT_LIMIT = { timeoutMs: 90_000 };
 export const CREATE_NETWORK = words('network create --driver overlay --attachable --subnet 10.77.0.0/24 blue');
 export const CREATE_SERVICE = words('service create --detach --no-resolve-image --network blue');
 
@@ -48,7 +48,7 @@ export async function startCluster(lab: Lab, swarmds: readonly string[]): Promis
     ...(await healthCheck(docker, dockerd)),
     ...application.container('server'),
   ]);
-  await converged(docker, 'web', hosts.length, PATIENCE);
+  await converged(docker, 'web', hosts.length, WAIT_LIMIT);
   return { lab, hosts, docker, application };
 }
 

@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { nodeIs, runningTasks } from '../swarm.js';
 import { waitFor } from '../wait.js';
-import { PATIENCE } from './cluster.js';
+import { WAIT_LIMIT } from './cluster.js';
 import { outageSeconds } from './requests.js';
 import type { Scenario } from './scenario.js';
 import { endSwarmd, keepingContainers, restartEngine, restartSwarmd, startSwarmd } from './steps.js';
@@ -57,7 +57,11 @@ export const PROGRAM_SCENARIOS: readonly Scenario[] = [
       if (killed.length === 0) throw new Error(`no swarmd-network runs on ${host.name}`);
       const killedAtMs = traffic.note(`kill swarmd-network on ${host.name}`);
       for (const pid of killed) process.kill(pid, 'SIGKILL');
-      await waitFor('another swarmd-network', () => host.networkPids().some((pid) => !killed.includes(pid)), PATIENCE);
+      await waitFor(
+        'another swarmd-network',
+        () => host.networkPids().some((pid) => !killed.includes(pid)),
+        WAIT_LIMIT,
+      );
       await traffic.settle();
       const fromMs = Date.now();
       const outage = outageSeconds(await traffic.requestsSince(killedAtMs), killedAtMs);
@@ -98,7 +102,7 @@ export const PROGRAM_SCENARIOS: readonly Scenario[] = [
       const fromMs = Date.now();
       await endSwarmd(traffic, host, 'kill');
       await delay(traffic.conditions.absenceMs);
-      await nodeIs(traffic.cluster.docker, host.name, 'Down', PATIENCE);
+      await nodeIs(traffic.cluster.docker, host.name, 'Down', WAIT_LIMIT);
       await startSwarmd(traffic, host);
       await traffic.settle();
       return { fromMs };

@@ -17,7 +17,7 @@ export const SCENARIOS = [...SERVICE_SCENARIOS, ...PROGRAM_SCENARIOS, ...HOST_SC
 export const REQUIREMENTS: Requirements = { root: true, dockerd: true, netns: true, cli: true };
 /** Source: SwarmKit. */
 export const DEFAULT_HEARTBEAT = '5s';
-const PATIENT_HEARTBEAT = '30s';
+const SLOW_HEARTBEAT = '30s';
 
 export interface Result {
   /** The requests of which none may fail. */
@@ -43,7 +43,7 @@ export class Runner {
     const traffic = this.#traffic ?? (await this.#start(startsEarlier));
     const beganAtMs = Date.now();
     try {
-      const usual = scenario.startsCold === true ? PATIENT_HEARTBEAT : DEFAULT_HEARTBEAT;
+      const usual = scenario.startsCold === true ? SLOW_HEARTBEAT : DEFAULT_HEARTBEAT;
       const heartbeat = scenario.losesNode === true ? this.conditions.heartbeat : usual;
       await traffic.cluster.docker.ok(['swarm', 'update', '--dispatcher-heartbeat', heartbeat]);
       await traffic.spread();

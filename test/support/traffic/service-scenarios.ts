@@ -1,5 +1,5 @@
 import { waitFor } from '../wait.js';
-import { PATIENCE } from './cluster.js';
+import { WAIT_LIMIT } from './cluster.js';
 import type { Scenario } from './scenario.js';
 import { replaceTasks, rollingUpdate } from './steps.js';
 
@@ -32,7 +32,7 @@ export const SERVICE_SCENARIOS: readonly Scenario[] = [
       const [manager, drained, other] = traffic.hosts;
       const fromMs = Date.now();
       await traffic.docker(`node update --availability drain ${drained.name}`);
-      await waitFor('the drained host to be empty', async () => (await drained.containers()).size === 0, PATIENCE);
+      await waitFor('the drained host to be empty', async () => (await drained.containers()).size === 0, WAIT_LIMIT);
       await traffic.settle([manager, other]);
       const activeAtMs = Date.now();
       await traffic.docker(`node update --availability active ${drained.name}`);

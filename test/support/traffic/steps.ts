@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { words } from '../docker-cli.js';
 import { runInside, runningTasks } from '../swarm.js';
 import { waitFor } from '../wait.js';
-import { PATIENCE } from './cluster.js';
+import { WAIT_LIMIT } from './cluster.js';
 import { containerPids, type Host } from './host.js';
 import type { Traffic } from './traffic.js';
 
@@ -13,7 +13,11 @@ export async function replaceTasks(traffic: Traffic, command: string): Promise<v
     (await runningTasks(traffic.cluster.docker, 'web')).map(({ ID }) => ID);
   const before = await running();
   await traffic.docker(command);
-  await waitFor('all tasks to be replaced', async () => !(await running()).some((id) => before.includes(id)), PATIENCE);
+  await waitFor(
+    'all tasks to be replaced',
+    async () => !(await running()).some((id) => before.includes(id)),
+    WAIT_LIMIT,
+  );
   await traffic.settle();
 }
 
@@ -93,5 +97,5 @@ async function reachFrom(host: Host, container: Parameters<typeof runInside>[1],
     if (result?.stdout.endsWith('\n') !== true) throw new Error(result?.stderr ?? 'no such container runs');
     return true;
   };
-  await waitFor(`an answer of ${name} to ${JSON.stringify(container)} on ${host.name}`, probe, PATIENCE);
+  await waitFor(`an answer of ${name} to ${JSON.stringify(container)} on ${host.name}`, probe, WAIT_LIMIT);
 }

@@ -3,7 +3,7 @@ import { Program } from '../program.js';
 import { nodes, tasksOf, type TaskLine } from '../swarm.js';
 import { waitFor } from '../wait.js';
 import { SCRIPTS } from './application.js';
-import { CREATE_SERVICE, PATIENCE, PUBLISHED_PORT, type Cluster } from './cluster.js';
+import { CREATE_SERVICE, WAIT_LIMIT, PUBLISHED_PORT, type Cluster } from './cluster.js';
 import type { Host } from './host.js';
 import { along, describeFailures, describeRoute, RequestLog, routesOf, timeOf } from './requests.js';
 import type { Request, Route } from './requests.js';
@@ -84,7 +84,7 @@ export class Traffic {
       await waitFor(
         `a request ${describeRoute(route)}`,
         () => along([route], this.log.since(toMs)).length > 0,
-        PATIENCE,
+        WAIT_LIMIT,
       );
     }
     return along(routes, this.log.since(fromMs)).filter(({ atMs }) => atMs < toMs);
@@ -98,7 +98,7 @@ export class Traffic {
       this.#checkRoutes(hosts, tasks, fromMs);
       return tasks;
     };
-    const tasks = await waitFor('all tasks to run and to be reached', probe, PATIENCE);
+    const tasks = await waitFor('all tasks to run and to be reached', probe, WAIT_LIMIT);
     this.note(`all is well on ${hosts.map(({ name }) => name).join(', ')}`);
     return tasks;
   }
@@ -106,7 +106,7 @@ export class Traffic {
   /** Waits until the routes of these hosts reach these tasks and no others. It needs no manager. */
   async reach(hosts: readonly Host[], tasks: readonly TaskLine[]): Promise<void> {
     const fromMs = Date.now();
-    await waitFor('the tasks to be reached', () => this.#checkRoutes(hosts, tasks, fromMs), PATIENCE);
+    await waitFor('the tasks to be reached', () => this.#checkRoutes(hosts, tasks, fromMs), WAIT_LIMIT);
   }
 
   async scale(replicas: number): Promise<readonly TaskLine[]> {
@@ -118,7 +118,7 @@ export class Traffic {
   async spread(): Promise<void> {
     const empty = (tasks: readonly TaskLine[]): readonly string[] =>
       this.hosts.map(({ name }) => name).filter((name) => !tasks.some(({ Node }) => Node === name));
-    let tasks = await waitFor('all tasks to run', () => this.#convergedTasks(this.hosts), PATIENCE);
+    let tasks = await waitFor('all tasks to run', () => this.#convergedTasks(this.hosts), WAIT_LIMIT);
     if (empty(tasks).length > 0) tasks = await this.scale(tasks.length + empty(tasks).length);
     if (tasks.length > this.hosts.length) tasks = await this.scale(this.hosts.length);
     if (empty(tasks).length > 0) throw new Error(`no new task of web runs on ${empty(tasks).join(', ')}`);

@@ -1,7 +1,7 @@
 import { SWARMD } from '../swarmd.js';
 import { waitFor } from '../wait.js';
 import { installPresent } from './builds.js';
-import { PATIENCE } from './cluster.js';
+import { WAIT_LIMIT } from './cluster.js';
 import { beforePortOpens } from './host-scenarios.js';
 import { outageSeconds } from './requests.js';
 import type { Scenario } from './scenario.js';
@@ -23,7 +23,7 @@ export const UPGRADE_SCENARIOS: readonly Scenario[] = [
           await restartSwarmd(traffic, host, 'stop');
           const isReplaced = (pids = host.networkPids()): boolean =>
             pids.length > 0 && !pids.some((pid) => earlier.includes(pid));
-          await waitFor(`another swarmd-network on ${host.name}`, isReplaced, PATIENCE);
+          await waitFor(`another swarmd-network on ${host.name}`, isReplaced, WAIT_LIMIT);
         }
         await traffic.settle();
       });

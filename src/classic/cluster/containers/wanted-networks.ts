@@ -11,7 +11,7 @@ export interface WantedNetwork {
 }
 
 /** The networks of a container, and its configuration without the engine names in front of network names. */
-export interface NetworkWishes {
+export interface RequestedNetworks {
   readonly networks: readonly WantedNetwork[];
   readonly hostConfig: HostConfig;
   readonly networkingConfig: CreateBody['NetworkingConfig'];
@@ -21,7 +21,7 @@ export function readNetworks(
   hostConfig: HostConfig,
   networkingConfig: CreateBody['NetworkingConfig'],
   engines: readonly EngineView[],
-): NetworkWishes {
+): RequestedNetworks {
   const names = new Set(engines.flatMap(({ name, id }) => [name, id]).filter((name) => name !== ''));
   const read = (text: string): WantedNetwork => {
     const cut = text.indexOf('/');

@@ -27,7 +27,7 @@ const PROBE_MS = 10_000;
 /** Timeout for one action, which may have to pull an image. */
 const ACTION_MS_MAX = 15 * 60_000;
 /** Events trigger most checks; this period covers changes without an event. */
-const LOOK_PERIOD_MS = 60_000;
+const POLL_PERIOD_MS = 60_000;
 
 export interface WatchdogDeps {
   readonly engines: Engines;
@@ -68,12 +68,13 @@ export class Watchdog implements Component {
 
   async run(signal: AbortSignal): Promise<void> {
     using _ = this.#deps.engines.watch((event) => this.#onEvent(event));
-    this.#look(true);
-    await runTogether(signal, [(group) => this.#retries.run(group), (group) => this.#lookNowAndThen(group)]).catch(
-      (error: unknown) => {
-        if (!signal.aborted) throw error;
-      },
-    );
+    this.#reconcile(true);
+    await runTogether(signal, [
+      (group) => this.#retries.run(group),
+      (group) => this.#reconcilePeriodically(group),
+    ]).catch((error: unknown) => {
+      if (!signal.aborted) throw error;
+    });
   }
 
   #onEvent({ type, action, engine }: ClusterEvent): void {
@@ -88,22 +89,22 @@ export class Watchdog implements Component {
       // Another engine responds at its address, so this one is gone for good.
       this.#departed.set(addr, { engine: asItIs(engine), failures: PROBES });
     }
-    this.#look(true);
+    this.#reconcile(true);
   }
 
-  async #lookNowAndThen(signal: AbortSignal): Promise<void> {
+  async #reconcilePeriodically(signal: AbortSignal): Promise<void> {
     for (;;) {
-      await sleep(this.#deps.clock, LOOK_PERIOD_MS, signal);
-      this.#look(false);
+      await sleep(this.#deps.clock, POLL_PERIOD_MS, signal);
+      this.#reconcile(false);
     }
   }
 
   /** Finds what there is to do. @param isUrgent also retries failed actions at once, because there may be room now. */
-  #look(isUrgent: boolean): void {
-    for (const engine of this.#all()) this.#lookAt(engine, isUrgent);
+  #reconcile(isUrgent: boolean): void {
+    for (const engine of this.#all()) this.#reconcileOne(engine, isUrgent);
   }
 
-  #lookAt(engine: Engine, isUrgent: boolean): void {
+  #reconcileOne(engine: Engine, isUrgent: boolean): void {
     const fate = this.#fateOf(engine);
     if (fate === undefined) return;
     const actions = this.#decide(engine, fate);
@@ -158,7 +159,7 @@ export class Watchdog implements Component {
         if (action === undefined) continue;
         await within(this.#deps.clock, ACTION_MS_MAX, signal, (limited) => this.#perform(action, limited));
         this.#open.delete(key);
-        this.#lookAt(engine, false);
+        this.#reconcileOne(engine, false);
       }
     }
     this.#open.delete(key);
@@ -194,7 +195,7 @@ export class Watchdog implements Component {
     }
     if (departed.failures >= PROBES) {
       log.warn({ engine: nameOf(engine) }, 'engine that left discovery is dead');
-      this.#lookAt(engine, true);
+      this.#reconcileOne(engine, true);
     } else {
       log.info({ engine: nameOf(engine) }, 'engine left discovery: its containers run on');
       if (this.#departed.get(addr) === departed) this.#departed.delete(addr);

@@ -4,7 +4,7 @@ import type { HttpCall, HttpReply, HttpService } from './types.js';
 interface Entry {
   readonly Value: string;
   readonly Flags: number;
-  readonly Session?: string;
+  readonly ConsulSession?: string;
 }
 
 /** The query parameters that the stand-in follows. Others would change a call's meaning, so it refuses them. */
@@ -18,7 +18,7 @@ const PARAMETERS: ReadonlySet<string> = new Set([
   'wait',
 ]);
 
-interface Session {
+interface ConsulSession {
   readonly behavior: string;
   readonly ttlMs: number;
   endMs: number;
@@ -31,7 +31,7 @@ interface Session {
 export class ConsulStandIn implements HttpService {
   readonly #clock: Clock;
   readonly #keys = new Map<string, Entry>();
-  readonly #sessions = new Map<string, Session>();
+  readonly #sessions = new Map<string, ConsulSession>();
   #index = 1;
   #changed = Promise.withResolvers<void>();
   #sessionsMade = 0;
@@ -53,7 +53,7 @@ export class ConsulStandIn implements HttpService {
     const session = this.#sessions.get(id);
     this.#sessions.delete(id);
     for (const [key, entry] of this.#keys) {
-      if (entry.Session !== id) continue;
+      if (entry.ConsulSession !== id) continue;
       if (session?.behavior === 'delete') this.#keys.delete(key);
       else this.#keys.set(key, { Value: entry.Value, Flags: entry.Flags });
     }
@@ -108,12 +108,12 @@ export class ConsulStandIn implements HttpService {
     const Flags = Number(query.get('flags') ?? 0);
     const acquire = query.get('acquire');
     const release = query.get('release');
-    const held = this.#keys.get(key)?.Session;
+    const held = this.#keys.get(key)?.ConsulSession;
     if (acquire !== null && !this.#sessions.has(acquire)) return this.#reply(500, `invalid session "${acquire}"`);
     if (acquire !== null && held !== undefined && held !== acquire) return this.#reply(200, 'false');
     if (release !== null && held !== release) return this.#reply(200, 'false');
-    const Session = acquire ?? (release === null ? held : undefined);
-    this.#keys.set(key, { Value, Flags, ...(Session === undefined ? {} : { Session }) });
+    const ConsulSession = acquire ?? (release === null ? held : undefined);
+    this.#keys.set(key, { Value, Flags, ...(ConsulSession === undefined ? {} : { ConsulSession }) });
     this.#change();
     return this.#reply(200, 'true');
   }

@@ -133,8 +133,8 @@ async function createSession(
   ttlMs: number,
   signal: AbortSignal,
 ): Promise<string> {
-  const wish = { Name: 'docker-swarm', Behavior: behavior, TTL: `${Math.ceil(ttlMs / 1000)}s`, LockDelay: '1ms' };
-  const reply = await put(http, '/v1/session/create', JSON.stringify(wish), signal);
+  const request = { Name: 'docker-swarm', Behavior: behavior, TTL: `${Math.ceil(ttlMs / 1000)}s`, LockDelay: '1ms' };
+  const reply = await put(http, '/v1/session/create', JSON.stringify(request), signal);
   if (reply.status !== 200) throw unexpected(reply, 'consul');
   return (jsonOf(reply, 'consul') as { readonly ID: string }).ID;
 }

@@ -92,12 +92,12 @@ class EtcdV3Lock implements StoreLock {
     if (this.#lease !== undefined && !(await this.#calls.renew(this.#lease, signal))) this.#lease = undefined;
     this.#lease ??= await this.#calls.grant(this.#ttlMs, signal);
     const lease = this.#lease;
-    const wish = {
+    const request = {
       compare: [{ key: this.#key, target: 'CREATE', result: 'EQUAL', create_revision: '0' }],
       success: [{ request_put: { key: this.#key, value: encoded(this.#value), lease } }],
       failure: [{ request_range: { key: this.#key } }],
     };
-    const done = await this.#calls.post<Transaction>('/v3/kv/txn', wish, signal);
+    const done = await this.#calls.post<Transaction>('/v3/kv/txn', request, signal);
     const held = done.responses?.[0]?.response_range?.kvs?.[0];
     const isOurs = done.succeeded === true || held?.lease === lease;
     const holder = isOurs ? this.#value : held && decoded(held.value);

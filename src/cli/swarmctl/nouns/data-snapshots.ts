@@ -13,7 +13,7 @@ import {
   type Lineage,
   type Snapshot,
 } from '../../../features/backups/model/index.js';
-import { patiently } from '../../../features/connection.js';
+import { withRetries } from '../../../features/connection.js';
 import { unlessUnknown } from '../../../features/leader-abilities.js';
 import { resolveReadyNode } from '../../../features/resolve.js';
 import type { Noun } from '../program.js';
@@ -102,7 +102,7 @@ async function list(session: Session, volume: string, flags: SnapshotFlags): Pro
   const repository = await repositoryTaskIn(session, flags);
   const nodeId = flags.node === undefined ? '' : (await resolveReadyNode(session, flags.node)).id;
   const request = { volume, nodeId, repository };
-  const answer = await patiently(session, () => session.restores.listSnapshots(request, session.stream)).catch(
+  const answer = await withRetries(session, () => session.restores.listSnapshots(request, session.stream)).catch(
     unlessUnknown,
   );
   if (answer !== undefined) {

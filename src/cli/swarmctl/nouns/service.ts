@@ -205,12 +205,12 @@ async function update(session: Session, given: string, changes: ServiceFlags & W
   }
 }
 
-async function scale(session: Session, wishes: readonly string[], flags: WaitFlags): Promise<void> {
+async function scale(session: Session, requests: readonly string[], flags: WaitFlags): Promise<void> {
   const timeoutMs = timeoutOf(flags);
-  wishes.forEach(parseScale);
+  requests.forEach(parseScale);
   const services: (Service | undefined)[] = [];
-  const sent = forEach(session, wishes, async (wish) => {
-    const { name, replicas } = parseScale(wish);
+  const sent = forEach(session, requests, async (desired) => {
+    const { name, replicas } = parseScale(desired);
     const change = (service: Service): Promise<Service | undefined> =>
       send(session, service, withReplicas(name, specOf(service), replicas));
     services.push(await onLatest(() => resolveService(session, name), change));
@@ -222,10 +222,10 @@ async function scale(session: Session, wishes: readonly string[], flags: WaitFla
   }
 }
 
-function parseScale(wish: string): { readonly name: string; readonly replicas: bigint } {
-  const [name, text] = cutAt(wish, '=');
-  if (name === '' || text === undefined) throw new UsageError(`${wish}: write service=replicas, such as web=3`);
-  return { name, replicas: parseCount(wish, text) };
+function parseScale(desired: string): { readonly name: string; readonly replicas: bigint } {
+  const [name, text] = cutAt(desired, '=');
+  if (name === '' || text === undefined) throw new UsageError(`${desired}: write service=replicas, such as web=3`);
+  return { name, replicas: parseCount(desired, text) };
 }
 
 async function rollback(session: Session, given: string, flags: WaitFlags): Promise<void> {

@@ -65,8 +65,8 @@ function restored(
   const result = [...widths];
   for (const at of lightestFirst.toReversed()) {
     if ((result[at] ?? 0) === 0) continue;
-    const room = width - totalWidth(result);
-    result[at] = Math.min(natural[at] ?? 0, (result[at] ?? 0) + Math.max(0, room));
+    const spareWidth = width - totalWidth(result);
+    result[at] = Math.min(natural[at] ?? 0, (result[at] ?? 0) + Math.max(0, spareWidth));
   }
   return result;
 }

@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 
 import { TaskState, UpdateStatus_UpdateState, UpdateStatusSchema, type UpdateStatus } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
-import { TestWorld, workerNode, type Outcome } from '../world.test-helper.js';
+import { TestWorld, workerNode, type CommandResult } from '../world.test-helper.js';
 
 let world: TestWorld;
 
@@ -17,8 +17,8 @@ describe('waiting for a service', () => {
   const create3 = 'service create --name web --image nginx --replicas 3';
 
   /** Runs a command, and one step after each of its polls. */
-  async function waited(command: string, steps: readonly (() => Promise<void>)[]): Promise<Outcome> {
-    let outcome: Outcome | undefined;
+  async function waited(command: string, steps: readonly (() => Promise<void>)[]): Promise<CommandResult> {
+    let outcome: CommandResult | undefined;
     const running = world.run(command).then((result) => (outcome = result));
     for (const step of steps) {
       await world.clock.advance(600);

@@ -8,7 +8,7 @@ import {
   type Deployment,
 } from '../../../api/index.js';
 import { Code, commandLine, oneLine, shellWord, SwarmError } from '../../../base/index.js';
-import { patiently } from '../../../features/connection.js';
+import { withRetries } from '../../../features/connection.js';
 import { examineFailure, followDeployment, type Following } from '../../../features/deployments/client/index.js';
 import { standingOf, wayBackCommand } from '../../../features/deployments/model/index.js';
 import { hasHostLabel } from '../../../features/proxy/model/index.js';
@@ -71,7 +71,7 @@ async function conclude(session: Session, deployment: Deployment): Promise<void>
     throw new SwarmError(Code.ABORTED, `${reason}; correct it and deploy again`);
   }
   const request = { filters: { labels: { [NAMESPACE_LABEL]: stack } } };
-  const { services } = await patiently(session, () => session.control.listServices(request, session.call));
+  const { services } = await withRetries(session, () => session.control.listServices(request, session.call));
   const isBack = origin === Deployment_Origin.ROLLBACK || origin === Deployment_Origin.AUTOMATIC_ROLLBACK;
   const result = `${stack} is ${isBack ? 'rolled back' : 'deployed'}${revision === 0 ? '' : `, as revision ${revision}`}`;
   await session.note([result, ...(await portLines(session, services))].join('\n'));

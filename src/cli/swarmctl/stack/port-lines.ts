@@ -7,7 +7,7 @@ import {
   type Service,
 } from '../../../api/index.js';
 import { listOf } from '../../../base/index.js';
-import { patiently, type Connection } from '../../../features/connection.js';
+import { withRetries, type Connection } from '../../../features/connection.js';
 import { isLive } from '../../../specs/replicas.js';
 
 /** One line for each published port. A port in host mode answers only where its tasks run, so its line names those nodes. */
@@ -15,7 +15,7 @@ export async function portLines(connection: Connection, services: readonly Servi
   const lines: string[] = [];
   for (const service of services) {
     const ports = (service.endpoint?.ports ?? []).filter(({ publishedPort }) => publishedPort !== 0);
-    const nodes = ports.some(isOnHost) ? await patiently(connection, () => nodesOf(connection, service)) : [];
+    const nodes = ports.some(isOnHost) ? await withRetries(connection, () => nodesOf(connection, service)) : [];
     for (const port of ports) {
       const published = `${port.publishedPort}/${PortConfig_Protocol[port.protocol].toLowerCase()}`;
       const where = isOnHost(port) ? ` (on ${listOf(nodes) || 'no node'})` : '';

@@ -23,7 +23,7 @@ function sendClaiming(isOutdated: PlannedDeployment['isOutdated']): Promise<unkn
     plan: create(StackPlanSchema),
     isOutdated,
     deploy: () => Promise.reject(refusal('a port is taken')),
-    look: () => expect.unreachable(),
+    reread: () => expect.unreachable(),
   };
   const agree = async () => ({ planned, claim: { volumes: ['pg'], nodeId: 'node1', node: 'alpha' } });
   const order = create(DeploymentOrderSchema);

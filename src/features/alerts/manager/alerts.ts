@@ -15,9 +15,9 @@ import { memoryKeeper, ResourceKeeper, type KeeperDeps } from './ledger-keeper.j
 import { targetsOf, type StoredTarget } from './records.js';
 import { SenderChoice, type ChoiceDeps } from './sender-choice.js';
 import { alertServices } from './services.js';
-import { deliveryFindings, leaderlessFinding, sightOf } from './sight.js';
+import { deliveryFindings, leaderlessFinding, snapshotOf } from './snapshot.js';
 
-const LOOK_PERIOD_MS = 5_000;
+const POLL_PERIOD_MS = 5_000;
 
 /** The list waits for managers that do not answer, but only for seconds. */
 const LIST_TIMEOUT_MS = 30_000;
@@ -65,8 +65,8 @@ export class Alerts implements Component {
   async run(signal: AbortSignal): Promise<void> {
     try {
       await runTogether(signal, [
-        (inner) => this.#repeat(() => this.#lookAtSwarm(inner), inner),
-        (inner) => this.#repeat(() => this.#lookForLeader(inner), inner),
+        (inner) => this.#repeat(() => this.#checkSwarm(inner), inner),
+        (inner) => this.#repeat(() => this.#checkLeader(inner), inner),
       ]);
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -75,7 +75,7 @@ export class Alerts implements Component {
     }
   }
 
-  async #repeat(look: () => Promise<void> | void, signal: AbortSignal): Promise<void> {
+  async #repeat(reconcile: () => Promise<void> | void, signal: AbortSignal): Promise<void> {
     const { store, clock, log } = this.#deps;
     for (;;) {
       while (store.view(targetsOf).length === 0) {
@@ -84,16 +84,16 @@ export class Alerts implements Component {
         await changes.next(signal);
       }
       try {
-        await look();
+        await reconcile();
       } catch (error) {
         signal.throwIfAborted();
         log.warn({ error: errorText(error) }, 'no list of problems for alerts; trying again');
       }
-      await sleep(clock, LOOK_PERIOD_MS, signal);
+      await sleep(clock, POLL_PERIOD_MS, signal);
     }
   }
 
-  async #lookAtSwarm(signal: AbortSignal): Promise<void> {
+  async #checkSwarm(signal: AbortSignal): Promise<void> {
     const { group, clock, findings } = this.#deps;
     // What a manager sees without a leader is out of date as soon as there is one.
     const list = group.status().hasLostQuorum ? undefined : await within(clock, LIST_TIMEOUT_MS, signal, findings);
@@ -103,7 +103,7 @@ export class Alerts implements Component {
     this.#wasChosen = isChosen;
   }
 
-  #lookForLeader(signal: AbortSignal): void {
+  #checkLeader(signal: AbortSignal): void {
     const { group, store, clock, nodeId } = this.#deps;
     const since = group.status().leaderId === 0n ? (this.#leaderlessSince ?? instantOf(clock)) : undefined;
     this.#leaderlessSince = since;
@@ -116,10 +116,10 @@ export class Alerts implements Component {
     const targets = store.view(targetsOf);
     for (const id of this.#couriers.keys()) if (!targets.some((target) => target.id === id)) this.#couriers.delete(id);
     for (const target of targets) {
-      const sight = store.view((tx) => sightOf(tx, target, findings, instantOf(clock)));
+      const snapshot = store.view((tx) => snapshotOf(tx, target, findings, instantOf(clock)));
       const courier = this.#couriersOf(target)[to];
       const delivery: Promise<void> = courier
-        .look(target, sight, isSender, signal)
+        .reconcile(target, snapshot, isSender, signal)
         .catch((error: unknown) => {
           if (!signal.aborted)
             log.error({ alert: target.name, error: errorText(error) }, 'alert not prepared; trying again');

@@ -42,15 +42,20 @@ export class Courier {
    * Managers that do not send count how long problems last, so that changing leaders cannot put a message off. They do
    * not count absence: a new leader must first hear from the nodes.
    */
-  async look(target: StoredTarget, sight: FindingsSnapshot, isSender: boolean, signal: AbortSignal): Promise<void> {
-    this.#seen = timesOf(sight.wanted, this.#seen, sight.at);
-    this.#missed = new Map([...this.#missed].filter(([id]) => isSender && !sight.present.has(id)));
+  async reconcile(
+    target: StoredTarget,
+    snapshot: FindingsSnapshot,
+    isSender: boolean,
+    signal: AbortSignal,
+  ): Promise<void> {
+    this.#seen = timesOf(snapshot.wanted, this.#seen, snapshot.at);
+    this.#missed = new Map([...this.#missed].filter(([id]) => isSender && !snapshot.present.has(id)));
     if (this.#isBusy) return;
     this.#isBusy = true;
     try {
-      if (isSender) this.#decide(sight);
+      if (isSender) this.#decide(snapshot);
       await this.#keeper.save(signal);
-      if (isSender && !sight.isMuted) await this.#deliver(target, signal);
+      if (isSender && !snapshot.isMuted) await this.#deliver(target, signal);
     } finally {
       this.#isBusy = false;
     }
@@ -67,9 +72,9 @@ export class Courier {
     return error;
   }
 
-  #decide(sight: FindingsSnapshot): void {
+  #decide(snapshot: FindingsSnapshot): void {
     const { ledger } = this.#keeper;
-    const { entries, missed } = decide(ledger.entries, sight, { seen: this.#seen, missed: this.#missed });
+    const { entries, missed } = decide(ledger.entries, snapshot, { seen: this.#seen, missed: this.#missed });
     this.#missed = missed;
     this.#keeper.ledger = { ...ledger, entries };
   }

@@ -45,12 +45,12 @@ export function timesOf(objects: readonly { readonly id: string }[], before: Tim
 /** Adds entries for problems that have lasted, and ends those whose problems have stayed away. */
 export function decide(
   entries: readonly AlertEntry[],
-  sight: FindingsSnapshot,
+  snapshot: FindingsSnapshot,
   times: { readonly seen: Times; readonly missed: Times },
 ): { readonly entries: AlertEntry[]; readonly missed: Times } {
-  const { at, present } = sight;
+  const { at, present } = snapshot;
   const known = new Set(entries.map(({ id }) => id));
-  const unknown = sight.wanted.filter(({ id }) => !known.has(id));
+  const unknown = snapshot.wanted.filter(({ id }) => !known.has(id));
   const begun = withinLimit(due(unknown, times.seen, FIRE_AFTER_MS, at), entries);
   const rests = new Set(unknown.map(({ severity }) => restId(severity)));
   const absent = entries.filter(({ id }) => !present.has(id) && !rests.has(id));
@@ -62,7 +62,7 @@ export function decide(
     if (missedMs === undefined) return { ...entry, ended: undefined };
     return over.has(entry) ? { ...entry, ended: wholeTime(at.nowMs - (at.monotonicMs - missedMs)) } : entry;
   });
-  const added = sight.isMuted ? [] : begun.filter(({ id }) => !known.has(id)).map(entryOf);
+  const added = snapshot.isMuted ? [] : begun.filter(({ id }) => !known.has(id)).map(entryOf);
   return { entries: [...kept, ...added], missed };
 }
 
@@ -77,13 +77,13 @@ function withinLimit(findings: readonly Finding[], entries: readonly AlertEntry[
   return SEVERITIES.flatMap((severity) => {
     const id = restId(severity);
     const taken = entries.filter((entry) => entry.severity === severity && entry.id !== id).length;
-    const room = Math.max(0, ENTRIES_MAX - taken);
+    const capacity = Math.max(0, ENTRIES_MAX - taken);
     const own = findings.filter((finding) => finding.severity === severity);
-    const next = own[room];
+    const next = own[capacity];
     if (next === undefined) return own;
     const what = `more than ${ENTRIES_MAX} problems of this severity`;
     const why = `there are ${taken + own.length}, and the rest get no messages of their own`;
-    return [{ ...next, id, what, why, ...remedy(argv`swarmctl cluster doctor`) }, ...own.slice(0, room)];
+    return [{ ...next, id, what, why, ...remedy(argv`swarmctl cluster doctor`) }, ...own.slice(0, capacity)];
   });
 }
 

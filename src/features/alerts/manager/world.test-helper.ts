@@ -2,7 +2,7 @@ import { onTestFinished } from 'vitest';
 
 import { Control, type Finding } from '../../../api/index.js';
 import { remedy, SILENT_LOGGER } from '../../../base/index.js';
-import { TestWorld, type Outcome } from '../../../cli/swarmctl/world.test-helper.js';
+import { TestWorld, type CommandResult } from '../../../cli/swarmctl/world.test-helper.js';
 import { LONE_LEADER_STATUS } from '../../../consensus/group/index.js';
 import { createClient } from '../../../rpc/index.js';
 import { SeededRandom } from '../../../sim/index.js';
@@ -60,7 +60,7 @@ export class AlertWorld extends TestWorld {
     });
   }
 
-  add(nameAndFlags = 'ops', file: string | Uint8Array = HOOK): Promise<Outcome> {
+  add(nameAndFlags = 'ops', file: string | Uint8Array = HOOK): Promise<CommandResult> {
     this.terminal.files.set('hook', file);
     return this.run(`alert add ${nameAndFlags} --url-file hook`);
   }

@@ -17,7 +17,7 @@ export interface Auditee extends Pick<Deed, 'user' | 'address'> {
   readonly role?: string | undefined;
 }
 
-type Outcome = { readonly reply?: unknown } | { readonly error: unknown };
+type CallResult = { readonly reply?: unknown } | { readonly error: unknown };
 
 const SOCKET: Auditee = { user: SOCKET_USER, address: '' };
 
@@ -34,7 +34,7 @@ export function auditedService(
       const object = store.view((tx) => objects.map((id) => objectName(tx, id)).join(' '));
       return { user, address, action, object: masked(object) };
     };
-    const ifRefused = (request: unknown) => (outcome: Outcome) => {
+    const ifRefused = (request: unknown) => (outcome: CallResult) => {
       if (!('error' in outcome) || !isSwarmError(outcome.error, Code.PERMISSION_DENIED)) return;
       audit.refused(deedOf(request), outcome.error.message);
     };
@@ -63,7 +63,7 @@ function readsTokens(method: DescMethod): boolean {
   return method === Control.method.listClusters || method === Control.method.getCluster;
 }
 
-function resultIn(outcome: Outcome): string {
+function resultIn(outcome: CallResult): string {
   if ('error' in outcome) return resultOf(outcome.error);
   const answer = (outcome.reply as Partial<Acceptance> | undefined)?.outcome?.case;
   if (answer === 'outdated') return 'failed: the stack has changed since the plan';
@@ -105,10 +105,10 @@ async function begun<T>(items: AsyncIterable<T>): Promise<AsyncIterable<T>> {
 function withEntry(
   handler: AnyHandler,
   method: DescMethod,
-  begin: (request: unknown) => (outcome: Outcome) => void,
+  begin: (request: unknown) => (outcome: CallResult) => void,
 ): AnyHandler {
   return (input, context) => {
-    let end: ((outcome: Outcome) => void) | undefined;
+    let end: ((outcome: CallResult) => void) | undefined;
     const noted = (request: unknown): unknown => {
       end ??= begin(request);
       return request;

@@ -17,7 +17,7 @@ import {
 import { oneOffOf } from '../model/index.js';
 import { commandSpec, type CommandOverrides } from './command-spec.js';
 
-const WISH: CommandOverrides = {
+const REQUEST: CommandOverrides = {
   args: [],
   entrypoint: undefined,
   env: [],
@@ -51,7 +51,7 @@ test('has what the service has, except what would give it traffic, hold it back 
     'traefik.enable': '',
   };
   const given = service({ ...kept, labels, hostname: 'web' }, { 'com.swarmkit.after': 'db', 'traefik.enable': '' });
-  const { annotations, endpoint, task, mode } = commandSpec(given, [], WISH, 'x');
+  const { annotations, endpoint, task, mode } = commandSpec(given, [], REQUEST, 'x');
   expect(annotations?.labels).toEqual({ 'com.swarmkit.one-off.of': 'shop_web', 'com.swarmkit.alerts': 'off' });
   expect([endpoint, mode.case]).toEqual([undefined, 'replicatedJob']);
   expect(task).toMatchObject({
@@ -68,13 +68,13 @@ test.each([
   [{ args: ['seed'] }, ['entry'], ['seed']],
   [{ entrypoint: 'sh' }, ['sh'], []],
 ])('replaces the command as Docker does: %j', (overrides, command, args) => {
-  const { task } = commandSpec(service({ command: ['entry'], args: ['serve'] }), [], { ...WISH, ...overrides }, 'x');
+  const { task } = commandSpec(service({ command: ['entry'], args: ['serve'] }), [], { ...REQUEST, ...overrides }, 'x');
   expect(containerOfSpec(task)).toMatchObject({ command, args });
 });
 
 test("expands templates as for the first replica, and leaves the user's variables as they are", () => {
   const given = service({ mounts: [VOLUME], env: ['ME={{.Service.Name}}.{{.Task.Slot}}', 'B=old'] });
-  const { task: spec, annotations } = commandSpec(given, [], { ...WISH, env: ['B={{.Node.ID}}'] }, 'x');
+  const { task: spec, annotations } = commandSpec(given, [], { ...REQUEST, env: ['B={{.Node.ID}}'] }, 'x');
   const task = { ...create(TaskSchema), spec, serviceAnnotations: annotations };
   expect(containerOfSpec(expandTaskSpec(task, create(NodeDescriptionSchema)).spec)).toMatchObject({
     env: ['ME=shop_web.1', 'B={{.Node.ID}}'],
@@ -93,11 +93,13 @@ test.each([
     { slot: 1n, nodeId: 'n0', status: { state: TaskState.FAILED } },
     { slot: 1n, nodeId: 'n1', status: { state: TaskState.RUNNING } },
   ].map((task) => create(TaskSchema, task));
-  expect(commandSpec(service(container, labels), tasks, WISH, 'x').task?.placement?.constraints).toEqual([constraint]);
+  expect(commandSpec(service(container, labels), tasks, REQUEST, 'x').task?.placement?.constraints).toEqual([
+    constraint,
+  ]);
 });
 
 test('has a valid name for the longest name of a service', () => {
   const name = `shop_${'x'.repeat(58)}`;
-  const { annotations } = commandSpec(service({}, {}, name), [], WISH, '12345678');
+  const { annotations } = commandSpec(service({}, {}, name), [], REQUEST, '12345678');
   expect([annotations?.name.length, oneOffOf(annotations)]).toEqual([63, name]);
 });

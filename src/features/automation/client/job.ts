@@ -1,11 +1,11 @@
 import { nameOf, type ServiceSpec, type Task } from '../../../api/index.js';
 import { Code, isSwarmError, NEVER, sleep, SwarmError } from '../../../base/index.js';
-import { patiently, type Connection, type Report } from '../../connection.js';
+import { withRetries, type Connection, type Report } from '../../connection.js';
 import { endOfRun, UNPLACED_MS } from '../model/single-run.js';
 
 /** Pauses between two looks at the job: short at first, as most commands are. */
-const LOOK_MS_MIN = 50;
-const LOOK_MS_MAX = 500;
+const POLL_MS_MIN = 50;
+const POLL_MS_MAX = 500;
 
 /** For the creation and removal of the job, which an interrupt must not cut short. */
 const UNINTERRUPTED = { signal: NEVER, timeoutMs: 30_000 };
@@ -42,7 +42,7 @@ export async function awaitTask(
   const { control, call, clock, signal } = connection;
   const startMs = clock.monotonicMs();
   for (;;) {
-    const { tasks } = await patiently(connection, () =>
+    const { tasks } = await withRetries(connection, () =>
       control.listTasks({ filters: { serviceIds: [serviceId] } }, call),
     );
     const waitedMs = clock.monotonicMs() - startMs;
@@ -51,6 +51,6 @@ export async function awaitTask(
     if (ended !== undefined) return ended;
     for (const task of tasks) if (await isFarEnough(task)) return task;
     if (isLate && tasks.length === 0) throw new SwarmError(Code.ABORTED, 'the job has no task: was it removed?');
-    await sleep(clock, Math.min(LOOK_MS_MAX, LOOK_MS_MIN + waitedMs / 10), signal);
+    await sleep(clock, Math.min(POLL_MS_MAX, POLL_MS_MIN + waitedMs / 10), signal);
   }
 }

@@ -26,7 +26,7 @@ const ENDED_MS = 10 * 60_000;
 /** How long one may take to start. Its client may still wait for a large image. */
 const UNSTARTED_MS = 60 * 60_000;
 
-const LOOK_MS = 60_000;
+const POLL_MS = 60_000;
 
 /** Removes the jobs of one-off commands that their clients have left behind. */
 export class LeftOneOffs implements Component {
@@ -39,13 +39,13 @@ export class LeftOneOffs implements Component {
         tables: ['service'],
         filter: (event) => event.table === 'service' && isOneOff(event.object),
         observe: ({ object }) => ids.add(object.id),
-        act: () => this.#look(ids),
+        act: () => this.#reconcile(ids),
       };
     };
     return runReconciler(begin, this.deps, signal);
   }
 
-  async #look(ids: Set<string>): Promise<number | undefined> {
+  async #reconcile(ids: Set<string>): Promise<number | undefined> {
     const { store, clock, log } = this.deps;
     for (const id of ids) {
       const removed = await store.update((tx) => {
@@ -57,7 +57,7 @@ export class LeftOneOffs implements Component {
       });
       if (removed !== undefined) log.info({ 'service.name': removed }, 'removed a one-off command without a client');
     }
-    return ids.size === 0 ? undefined : clock.monotonicMs() + LOOK_MS;
+    return ids.size === 0 ? undefined : clock.monotonicMs() + POLL_MS;
   }
 }
 

@@ -3,10 +3,10 @@ import { isSwarmError, type SwarmError } from '../../../base/index.js';
 import { LABEL_RULES, usesLabel } from '../../../specs/label-rules.js';
 import { cronSettings } from './cron/cron-settings.js';
 import { versionsKept, type PayloadSpec } from './payloads/payload-versions.js';
-import { stackWishes } from './stack-settings.js';
+import { requestedStackSettings } from './stack-settings.js';
 
 /** Parse the labels of a service. They throw if one is invalid. */
-const SERVICE_PARSERS = [cronSettings, stackWishes];
+const SERVICE_PARSERS = [cronSettings, requestedStackSettings];
 const RULE_PARSERS = LABEL_RULES.map((rule) => (spec: ServiceSpec | undefined) => usesLabel(rule, spec));
 
 /**

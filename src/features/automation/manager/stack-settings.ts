@@ -21,7 +21,7 @@ export interface StackSettings {
 export const DEPLOYED_SETTINGS: StackSettings = { kept: REVISIONS_DEFAULT, goesBack: false };
 
 /** What one service requests for its stack. @throws SwarmError that names the label. */
-export function stackWishes(spec: ServiceSpec | undefined): StackSettings | undefined {
+export function requestedStackSettings(spec: ServiceSpec | undefined): StackSettings | undefined {
   const labels = spec?.annotations?.labels ?? {};
   const first = LABELS.find((label) => labels[label] !== undefined);
   if (first === undefined) return undefined;
@@ -38,15 +38,15 @@ export function stackWishes(spec: ServiceSpec | undefined): StackSettings | unde
 
 /** What the services of a stack request together; undefined if they request nothing. */
 export function stackSettings(services: readonly Service[]): StackSettings | undefined {
-  const wishes = services.flatMap(({ spec }) => {
+  const requests = services.flatMap(({ spec }) => {
     try {
-      return stackWishes(spec) ?? [];
+      return requestedStackSettings(spec) ?? [];
     } catch (error) {
       // A manager that does not know the label accepted an invalid one.
       if (isSwarmError(error)) return [];
       throw error;
     }
   });
-  if (wishes.length === 0) return undefined;
-  return { kept: Math.max(...wishes.map(({ kept }) => kept)), goesBack: wishes.some(({ goesBack }) => goesBack) };
+  if (requests.length === 0) return undefined;
+  return { kept: Math.max(...requests.map(({ kept }) => kept)), goesBack: requests.some(({ goesBack }) => goesBack) };
 }

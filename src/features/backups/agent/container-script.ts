@@ -18,14 +18,14 @@ export interface ContainerScript {
   readonly env?: readonly string[];
 }
 
-export interface Outcome {
+export interface ScriptResult {
   /** Undefined if its end was not seen. */
   readonly code: number | undefined;
   readonly errors: string;
 }
 
 /** Runs a script that takes no input. Its output is dropped. */
-export function runScript(script: ContainerScript, signal: AbortSignal): Promise<Outcome> {
+export function runScript(script: ContainerScript, signal: AbortSignal): Promise<ScriptResult> {
   const input = new Handoff<TunnelPart>();
   void input.put(END_OF_INPUT);
   return exchange(script, input, async () => true, signal);
@@ -42,7 +42,7 @@ export async function pipeScripts(
   sink: ContainerScript,
   mark: string,
   signal: AbortSignal,
-): Promise<{ readonly source: Outcome; readonly sink: Outcome; readonly bytes: number }> {
+): Promise<{ readonly source: ScriptResult; readonly sink: ScriptResult; readonly bytes: number }> {
   const [toSource, toSink] = [new Handoff<TunnelPart>(), new Handoff<TunnelPart>()];
   const script = `(${source.script}\n) </dev/null; printf '${mark}%0${CODE_DIGITS}d' $?; read -r _`;
   const used = new UsedBuffers();
@@ -74,7 +74,7 @@ async function exchange(
   input: Handoff<TunnelPart>,
   take: (data: Uint8Array) => Promise<boolean>,
   signal: AbortSignal,
-): Promise<Outcome> {
+): Promise<ScriptResult> {
   const command = ['sh', '-c', 'eval "$SWARMKIT_SCRIPT"'];
   const value = create(TaskExecSchema, { command, env: [...env, `SWARMKIT_SCRIPT=${script}`], takesInput: true });
   let [code, errors]: [number | undefined, string] = [undefined, ''];

@@ -2,7 +2,7 @@ import type { Controller } from '../../../agent/exec/index.js';
 import type { BackupPipe, Task } from '../../../api/index.js';
 import { Code, errorText, SwarmError } from '../../../base/index.js';
 import { NO_SERVER, notesIn, PIPE_DIRECTORY } from '../model/pipe.js';
-import { pipeScripts, runScript, type Outcome } from './container-script.js';
+import { pipeScripts, runScript, type ScriptResult } from './container-script.js';
 import type { ScratchServer } from './scratch-server.js';
 
 /** How `AWAIT` ends. The state lies in the job's container, so it outlasts a restart of the agent. */
@@ -104,7 +104,7 @@ function markOf(taskId: string): string {
   return `swarmkit-end-${taskId}-`;
 }
 
-function failure(what: string, { code, errors }: Outcome): SwarmError {
+function failure(what: string, { code, errors }: ScriptResult): SwarmError {
   const how = code === undefined ? 'was cut off' : `ended with code ${code}`;
   return new SwarmError(
     Code.ABORTED,

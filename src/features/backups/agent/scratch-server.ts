@@ -13,7 +13,7 @@ import { runScript } from './container-script.js';
 /** Ends the id of a scratch server, after that of its job's task. */
 const SUFFIX = '-scratch';
 
-const LOOK_MS = 300;
+const POLL_MS = 300;
 
 /** For the first start of a database on a slow disk, and for Redis to read a large dump. */
 const READY_MS = 20 * 60_000;
@@ -90,7 +90,7 @@ export class ScratchServer {
       if (code === 0) return;
       if (clock.monotonicMs() > endMs)
         throw new SwarmError(Code.DEADLINE_EXCEEDED, `its server does not answer: ${errors}`);
-      await sleep(clock, LOOK_MS, signal);
+      await sleep(clock, POLL_MS, signal);
     }
   }
 }

@@ -14,7 +14,7 @@ import {
 } from '../../../api/index.js';
 import { argv, Code, commandLine, errorText, isSwarmError, refusal, SwarmError } from '../../../base/index.js';
 import { awaitTask, withJob, type JobEvent } from '../../automation/client/job.js';
-import { patiently, readCluster, type Connection, type Report } from '../../connection.js';
+import { withRetries, readCluster, type Connection, type Report } from '../../connection.js';
 import { nodeTrouble } from '../../data/model/index.js';
 import {
   chooseSnapshot,
@@ -28,7 +28,7 @@ import {
   settingsOf,
   type ChosenSnapshot,
   type Snapshot,
-  type SnapshotWish,
+  type SnapshotSelector,
 } from '../model/index.js';
 import { halfFilled, logOf, mayHaveWritten, readingJob } from '../model/reading-jobs.js';
 import { resticTask } from '../model/restic-task.js';
@@ -50,7 +50,7 @@ interface Reading {
   readonly repository: TaskSpec | undefined;
 }
 
-export interface CopyRequest extends Omit<Reading, 'nodeId'>, Pick<SnapshotWish, 'id' | 'from'> {
+export interface CopyRequest extends Omit<Reading, 'nodeId'>, Pick<SnapshotSelector, 'id' | 'from'> {
   readonly copy: string;
   readonly node: Node;
 }
@@ -60,7 +60,9 @@ export async function readRepository(
   connection: Connection,
   { volume, nodeId, repository: given }: Reading,
   report: Report<ScriptEvent>,
-): Promise<Pick<SnapshotWish, 'series' | 'lineage'> & { readonly all: readonly Snapshot[]; readonly task: TaskSpec }> {
+): Promise<
+  Pick<SnapshotSelector, 'series' | 'lineage'> & { readonly all: readonly Snapshot[]; readonly task: TaskSpec }
+> {
   const jobs = await backupJobs(connection);
   const job = jobFor(jobs, volume);
   const series = job && settingsOf(job);
@@ -141,7 +143,7 @@ async function checkCopy(connection: Connection, { copy, node }: CopyRequest): P
 async function assign(connection: Connection, { volume, copy, node }: CopyRequest): Promise<void> {
   const request = { volumes: [copy], nodeId: node.id, restoredFrom: volume };
   try {
-    await patiently(connection, () => connection.data.assignData(request, connection.stream));
+    await withRetries(connection, () => connection.data.assignData(request, connection.stream));
   } catch (cause) {
     const remedy = `before you deploy, run ${commandLine(argv`swarmctl data assign ${copy} --node ${nodeName(node)}`)}`;
     const text = `${copy} is restored, but the swarm has not recorded it (${errorText(cause)}): ${remedy}`;

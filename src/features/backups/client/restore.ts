@@ -1,19 +1,19 @@
 import { Restore_State, type PlanRestoreResponse, type Restore, type RestoreRequest } from '../../../api/index.js';
 import { Code, sleep, SwarmError } from '../../../base/index.js';
-import { patiently, type Connection, type Report } from '../../connection.js';
+import { withRetries, type Connection, type Report } from '../../connection.js';
 
 /** Time between two looks at a restore. */
-const LOOK_MS = 250;
+const POLL_MS = 250;
 
 /** What the leader would do, or the restore that it is doing already. It reads the repository, which takes its time. */
 export function planRestore(connection: Connection, request: RestoreRequest): Promise<PlanRestoreResponse> {
-  return patiently(connection, () => connection.restores.planRestore(request, connection.stream));
+  return withRetries(connection, () => connection.restores.planRestore(request, connection.stream));
 }
 
 /** From here on, the leader carries the restore through. */
 export async function startRestore(connection: Connection, plan: Restore): Promise<void> {
   const volumes = plan.volumes.flatMap(({ place }) => place?.volume ?? []);
-  await patiently(connection, () => connection.restores.startRestore({ plan, volumes }, connection.call));
+  await withRetries(connection, () => connection.restores.startRestore({ plan, volumes }, connection.call));
 }
 
 /** Reports the restore until it has ended, and its nodes have cleaned up as far as they can now. */
@@ -24,17 +24,17 @@ export async function awaitRestore(
 ): Promise<{ readonly restore: Restore; readonly serviceIds: readonly string[] }> {
   const { restores, call, clock, signal } = connection;
   for (;;) {
-    const { restore, serviceIds } = await patiently(connection, () => restores.getRestore({ id }, call));
+    const { restore, serviceIds } = await withRetries(connection, () => restores.getRestore({ id }, call));
     if (restore === undefined) throw new SwarmError(Code.INTERNAL, 'the manager has not returned the restore');
     const hasEnded = restore.state === Restore_State.DONE || restore.state === Restore_State.FAILED;
     if (
       hasEnded &&
       (restore.obstacle !== '' || [...restore.settings, ...restore.volumes].every(({ hasScratch }) => !hasScratch))
     ) {
-      await patiently(connection, () => restores.closeRestore({ id }, call));
+      await withRetries(connection, () => restores.closeRestore({ id }, call));
       return { restore, serviceIds };
     }
     await report(restore);
-    await sleep(clock, LOOK_MS, signal);
+    await sleep(clock, POLL_MS, signal);
   }
 }

@@ -67,7 +67,7 @@ export function backupFindings(tx: ReadTransaction, nowMs: number): readonly Fin
     if (problem !== undefined) report(service, job.name, problem);
   }
   for (const service of services) {
-    for (const { volume, schedule } of wishesOf(service)) {
+    for (const { volume, schedule } of requestsOf(service)) {
       if (!covered.has(volume)) report(service, volume, missing(service, volume, schedule));
       covered.add(volume);
     }
@@ -78,12 +78,12 @@ export function backupFindings(tx: ReadTransaction, nowMs: number): readonly Fin
 function failure(job: Job, { name, failure: task, stopped, endedMs = 0 }: CronRun): BackupFinding {
   const known = stopped === undefined ? backupFailureOf(task) : undefined;
   const cause = stopped ?? known?.why ?? (task === undefined ? 'its task lost its node' : taskReason(task));
-  const look = remedy('see', argv`swarmctl service logs ${name}`, 'then:', argv`swarmctl data backup ${job.volume}`);
+  const inspect = remedy('see', argv`swarmctl service logs ${name}`, 'then:', argv`swarmctl data backup ${job.volume}`);
   return {
     code: 'backup-failed',
     what: `the last backup of volume ${job.volume} ${stopped === undefined ? 'failed' : 'was stopped'}`,
     why: joinReasons(cause, lastSuccess(job)),
-    ...remedy(known?.remedy, look),
+    ...remedy(known?.remedy, inspect),
     sinceMs: endedMs,
     ...(task && { taskId: task.id }),
   };
@@ -104,12 +104,12 @@ function overdue(tx: ReadTransaction, job: Job, nowMs: number): BackupFinding | 
   // A run that began late must not end the finding before it has succeeded.
   const isSlow = run?.isAlive === true && run.unplaced === undefined && run.createdMs < dueMs + LATE_MS;
   if (isSlow && nowMs < dueMs + Math.max(SLOW.ms, SLOW.factor * usualMs)) return undefined;
-  const { why, ...mend } = obstacle(tx, job, run);
+  const { why, ...fix } = obstacle(tx, job, run);
   return {
     code: 'backup-overdue',
     what: `the backup of volume ${job.volume} is overdue`,
     why: `${why}; ${lastSuccess(job)}`,
-    ...mend,
+    ...fix,
     sinceMs: dueMs,
   };
 }
@@ -134,7 +134,7 @@ function obstacle(tx: ReadTransaction, job: Job, run: CronRun | undefined): Pick
 }
 
 /** The volumes whose label reached the swarm: `docker stack deploy` passes it on, and makes no job of it. */
-function wishesOf({ id, spec }: Service): readonly { readonly volume: string; readonly schedule: string }[] {
+function requestsOf({ id, spec }: Service): readonly { readonly volume: string; readonly schedule: string }[] {
   return volumeMountsOf(spec?.task).flatMap(({ source, volumeOptions }) => {
     const schedule = volumeOptions?.labels[BACKUP_LABEL];
     if (!schedule) return [];

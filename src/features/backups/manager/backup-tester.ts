@@ -42,7 +42,7 @@ import {
 } from './test-rules.js';
 
 /** Time between two looks for a test that is due, and at one that runs. */
-const LOOK_MS = { idle: 30_000, testing: 1_000 };
+const POLL_MS = { idle: 30_000, testing: 1_000 };
 
 /** A test may take as long as a backup. `preparation` includes the pull of an image, or a look at every file. */
 const TIMEOUT_MS = { test: 12 * 3_600_000, preparation: 15 * 60_000, report: 15_000, cleanUp: 60_000 };
@@ -80,7 +80,7 @@ export class BackupTester implements Component {
           ? backedUpBy(object) !== undefined
           : table === 'resource' && object.kind === TESTS_KIND.name,
       observe: () => undefined,
-      act: () => this.#look(leaderSinceMs, signal),
+      act: () => this.#reconcile(leaderSinceMs, signal),
     };
     return runReconciler(() => reconciler, this.deps, signal);
   }
@@ -102,7 +102,7 @@ export class BackupTester implements Component {
     const endMs = clock.monotonicMs() + TIMEOUT_MS.cleanUp;
     while (store.view(currentTest) !== undefined && clock.monotonicMs() < endMs) {
       await this.#cancel(`it gave way to ${to}`);
-      await sleep(clock, LOOK_MS.testing, signal);
+      await sleep(clock, POLL_MS.testing, signal);
     }
   }
 
@@ -116,7 +116,7 @@ export class BackupTester implements Component {
     await this.#change(volume, (tests) => withRefusal(tests, BackupTestResult_Kind.NONE, error, clock.nowMs()));
   }
 
-  async #look(leaderSinceMs: number, signal: AbortSignal): Promise<number | undefined> {
+  async #reconcile(leaderSinceMs: number, signal: AbortSignal): Promise<number | undefined> {
     const { store, clock } = this.deps;
     const [jobs, current] = [store.view(testableJobs), store.view(currentTest)];
     for (const { volume } of store.view(allTests)) {
@@ -125,13 +125,13 @@ export class BackupTester implements Component {
     if (current === undefined) {
       if (jobs.size === 0) return undefined;
       const next = this.#isPaused ? undefined : store.view((tx) => nextTest(tx, clock.nowMs(), leaderSinceMs));
-      if (next === undefined) return clock.monotonicMs() + LOOK_MS.idle;
+      if (next === undefined) return clock.monotonicMs() + POLL_MS.idle;
       await this.#begin(next, signal);
     } else if (isUnderWay(current)) {
       const reason = await this.#reasonToStop(current, signal);
       if (reason !== undefined) await this.#cancel(reason);
     }
-    return clock.monotonicMs() + LOOK_MS.testing;
+    return clock.monotonicMs() + POLL_MS.testing;
   }
 
   async #begin({ tests: { volume, remaining }, nodeId }: Candidate, signal: AbortSignal): Promise<void> {
@@ -168,8 +168,8 @@ export class BackupTester implements Component {
     );
     const live = await this.#measure(nodeId, volume, TIMEOUT_MS.preparation, signal);
     if (live === undefined) return `node ${node} did not report its free space`;
-    for (let ms = 0; ms < TIMEOUT_MS.report && usageOf(nodeId) === undefined; ms += LOOK_MS.testing) {
-      await sleep(clock, LOOK_MS.testing, signal);
+    for (let ms = 0; ms < TIMEOUT_MS.report && usageOf(nodeId) === undefined; ms += POLL_MS.testing) {
+      await sleep(clock, POLL_MS.testing, signal);
     }
     const [usage, users] = [usageOf(nodeId), store.view((tx) => tasksOfVolume(tx, volume))];
     const servers = usage?.tasks.filter(({ taskId }) => users.some(({ id }) => id === taskId)) ?? [];

@@ -14,7 +14,7 @@ const ANSWER_MS = 60_000;
 /** Asks nodes whether the volumes without a backup job hold SQLite databases or uploads, and records that. */
 export class ContentSearch implements Component {
   #planned = new Map<string, { count: number; atMs: number }>();
-  #lookMs = 0;
+  #pollMs = 0;
 
   constructor(private readonly deps: RestoreDeps) {}
 
@@ -23,14 +23,14 @@ export class ContentSearch implements Component {
       tables: ['resource'],
       filter: ({ kind, table, object }) => kind === 'create' && table === 'resource' && object.kind === DATA_KIND,
       observe: () => undefined,
-      act: () => this.#look(signal),
+      act: () => this.#reconcile(signal),
     };
     return runReconciler(() => reconciler, this.deps, signal);
   }
 
-  async #look(signal: AbortSignal): Promise<number | undefined> {
+  async #reconcile(signal: AbortSignal): Promise<number | undefined> {
     const { store, clock } = this.deps;
-    if (clock.monotonicMs() < this.#lookMs) return this.#lookMs;
+    if (clock.monotonicMs() < this.#pollMs) return this.#pollMs;
     if (store.view(dataRecords).length === 0) return undefined;
     const before = this.#planned;
     this.#planned = new Map();
@@ -42,7 +42,7 @@ export class ContentSearch implements Component {
       }
       this.#planned.set(record.volume, plan);
     }
-    return (this.#lookMs = clock.monotonicMs() + PERIOD.factorMs);
+    return (this.#pollMs = clock.monotonicMs() + PERIOD.factorMs);
   }
 
   #plan(count: number) {

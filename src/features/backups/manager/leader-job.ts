@@ -17,7 +17,7 @@ import { endOfRun } from '../../automation/model/single-run.js';
 import { nodeTrouble } from '../../data/model/index.js';
 import { readingJob } from '../model/reading-jobs.js';
 
-const LOOK_MS = 250;
+const POLL_MS = 250;
 
 export interface LeaderJobDeps {
   readonly store: Store;
@@ -47,7 +47,7 @@ export async function withLeaderJob<T>(
   const isUsable = (task: Task): boolean => job.usesRunning === true && taskState(task) === TaskState.RUNNING;
   try {
     for (;;) {
-      await sleep(clock, LOOK_MS, signal);
+      await sleep(clock, POLL_MS, signal);
       const task = store.view(
         (tx) => endedTask(tx, id, job.nodeId, clock.nowMs()) ?? tx.find('task', by.service(id)).find(isUsable),
       );

@@ -110,7 +110,7 @@ export class RepositoryChecks implements Component {
   run(signal: AbortSignal): Promise<void> {
     const { clock } = this.deps;
     // A new leader's agents have yet to reach it.
-    let lookMs = clock.monotonicMs() + HOUR_MS;
+    let pollMs = clock.monotonicMs() + HOUR_MS;
     const reconciler: Reconciler = {
       tables: ['resource', 'service'],
       filter: ({ kind, table, object }) =>
@@ -121,9 +121,9 @@ export class RepositoryChecks implements Component {
       observe: () => undefined,
       act: async () => {
         if (!this.deps.store.view(hasBackups)) return undefined;
-        if (clock.monotonicMs() < lookMs) return lookMs;
+        if (clock.monotonicMs() < pollMs) return pollMs;
         await this.#turns.run(() => this.#runDue(signal));
-        return (lookMs = clock.monotonicMs() + HOUR_MS);
+        return (pollMs = clock.monotonicMs() + HOUR_MS);
       },
     };
     return runReconciler(() => reconciler, this.deps, signal);

@@ -23,7 +23,7 @@ export const SESSION_MS = 3 * 3_600_000;
 export const ERROR_CHARACTERS_MAX = 4_096;
 
 /** Runs `swarmProgram` with these arguments, and returns its output. */
-export type Session = (args: readonly string[], input?: AsyncIterable<Uint8Array>) => Promise<string>;
+export type RepositorySession = (args: readonly string[], input?: AsyncIterable<Uint8Array>) => Promise<string>;
 
 export interface SessionDeps extends LeaderJobDeps {
   readonly tunnels: TunnelOpener;
@@ -35,7 +35,7 @@ export interface SessionDeps extends LeaderJobDeps {
 export function withSession<T>(
   deps: SessionDeps,
   repository: TaskSpec,
-  use: (session: Session) => Promise<T>,
+  use: (session: RepositorySession) => Promise<T>,
   signal: AbortSignal,
 ): Promise<T> {
   const node = deps.store.view((tx) => sessionNode(tx, deps.nodeId));
@@ -76,7 +76,7 @@ export function sessionNode(tx: ReadTransaction, leaderId: string): Node | undef
     .sort((a, b) => rank(a) - rank(b) || (a.id < b.id ? -1 : 1))[0];
 }
 
-function sessionIn(tunnels: TunnelOpener, taskId: string, signal: AbortSignal): Session {
+function sessionIn(tunnels: TunnelOpener, taskId: string, signal: AbortSignal): RepositorySession {
   return async (args, input) => {
     const value = { command: [...swarmProgram(), ...args], takesInput: input !== undefined };
     using tunnel = await openTask(tunnels, taskId, { case: 'exec', value }, signal);

@@ -28,7 +28,7 @@ import { fillTask, sourceInStack, sourceOf, targetOf } from './restore-sources.j
 const VOLUMES_MAX = 32;
 
 /** After an election or a restore of the swarm, it takes some heartbeats until each node is known to be up or down. */
-const NODES_KNOWN = { lookMs: 500, waitMsMax: 120_000 };
+const NODES_KNOWN = { pollMs: 500, waitMsMax: 120_000 };
 
 /** Decides what a restore would do. It changes no volume. */
 export class RestorePlanner {
@@ -87,8 +87,8 @@ export class RestorePlanner {
     const { store, clock } = this.deps;
     const isUnknown = (tx: ReadTransaction): boolean =>
       [this.request, ...dataRecords(tx)].some(({ nodeId }) => nodeTrouble(tx.get('node', nodeId)) === 'not connected');
-    for (let ms = 0; ms < NODES_KNOWN.waitMsMax && store.view(isUnknown); ms += NODES_KNOWN.lookMs) {
-      await sleep(clock, NODES_KNOWN.lookMs, this.signal);
+    for (let ms = 0; ms < NODES_KNOWN.waitMsMax && store.view(isUnknown); ms += NODES_KNOWN.pollMs) {
+      await sleep(clock, NODES_KNOWN.pollMs, this.signal);
     }
   }
 

@@ -96,7 +96,7 @@ export class RestoreServer implements Component {
 
   async #plan(request: RestoreRequest, signal: AbortSignal) {
     const { store } = this.#deps;
-    const earlier = store.view(restores).filter((restore) => !restore.isReported && isSameWish(request, restore));
+    const earlier = store.view(restores).filter((restore) => !restore.isReported && isSameRequest(request, restore));
     const stillHolds = ({ state, volumes }: Restore): boolean =>
       state === Restore_State.DONE && !volumes.some((one) => store.view((tx) => isNodeLost(tx, placeOf(one).nodeId)));
     const followed = earlier.find(isUnderWay) ?? earlier.find(stillHolds);
@@ -133,7 +133,7 @@ export class RestoreServer implements Component {
 }
 
 /** The very same request, or one that names only volumes of a restore that is under way. */
-function isSameWish(request: RestoreRequest, restore: Restore): boolean {
+function isSameRequest(request: RestoreRequest, restore: Restore): boolean {
   if (restore.request !== undefined && equals(RestoreRequestSchema, request, restore.request)) return true;
   const { volumes, mode, nodeId, snapshot, from } = request;
   const isPlain = mode !== RestoreMode.COPY && nodeId === '' && snapshot === undefined && from === undefined;

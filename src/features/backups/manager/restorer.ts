@@ -38,7 +38,7 @@ import {
 import { bindWarnings, missingSettings } from './restore-settings.js';
 
 /** Time between two looks at a restore: while it works, after an obstacle, and when it has ended. */
-const LOOK_MS = { working: 200, hindered: 2_000, ended: 5_000 };
+const POLL_MS = { working: 200, hindered: 2_000, ended: 5_000 };
 
 /** How long the result waits for a command that is run again, and after that for others that follow it too. */
 const KEPT_MS = { unreported: 60 * 60_000, reported: 30_000 };
@@ -91,7 +91,7 @@ export class Restorer implements Component {
       if (obstacle === '' && store.view((tx) => restoreOf(tx, id))?.state !== restore.state) continue;
       const hasWork = isUnderWay(restore) || filledBy(restore).some(({ hasScratch }) => hasScratch);
       const pace = hasWork ? (obstacle === '' ? 'working' : 'hindered') : 'ended';
-      await sleep(clock, LOOK_MS[pace], signal).catch(() => undefined);
+      await sleep(clock, POLL_MS[pace], signal).catch(() => undefined);
     }
   }
 

@@ -7,7 +7,7 @@ import { openImage } from '../../images/manager/index.js';
 import { backupSecret, sealedBackup, type BackupCrypto } from '../../operator/manager/index.js';
 import { lineageOf } from '../model/index.js';
 import { framed, STATE_HOST, STATE_KEEP, swarmFileName, swarmSnapshots } from '../model/swarm-series.js';
-import type { Session } from './repository-session.js';
+import type { RepositorySession } from './repository-session.js';
 import { builtImages, declaredServices } from './state-plan.js';
 
 /** The key is random, so its derivation need not be slow, nor take a small manager's memory. */
@@ -22,7 +22,7 @@ export interface StoreStateDeps {
 }
 
 export interface StateRun {
-  readonly session: Session;
+  readonly session: RepositorySession;
   readonly backupKey: string;
   readonly crypto: BackupCrypto;
 }
@@ -60,7 +60,7 @@ export async function storeState(
 /** Returns false if no manager has the image. The doctor reports that by itself. */
 async function storeImage(
   deps: StoreStateDeps,
-  session: Session,
+  session: RepositorySession,
   { image, writer }: { readonly image: string; readonly writer: string },
   signal: AbortSignal,
 ): Promise<boolean> {

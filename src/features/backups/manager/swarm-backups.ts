@@ -65,7 +65,7 @@ const SCHEDULE_DEFAULT = '0 * * * *';
 const BACKUP_KEY_NAME = 'com.swarmkit.backup/key';
 
 /** Time between two looks for changes. A new leader waits as long, so that the agents have reached it. */
-const LOOK_MS = 20_000;
+const POLL_MS = 20_000;
 
 export interface SwarmBackupDeps extends SessionDeps, StoreStateDeps {
   readonly log: Logger;
@@ -102,19 +102,19 @@ export class SwarmBackupServer implements Component {
 
   run(signal: AbortSignal): Promise<void> {
     const keep = (inner: AbortSignal): Promise<void> => {
-      const startMs = this.#deps.clock.monotonicMs() + LOOK_MS;
+      const startMs = this.#deps.clock.monotonicMs() + POLL_MS;
       const reconciler: Reconciler = {
         tables: ['resource'],
         filter: ({ table, object }) => table === 'resource' && object.kind === SWARM_REPOSITORY_KIND.name,
         observe: () => undefined,
-        act: () => this.#look(startMs, inner),
+        act: () => this.#reconcile(startMs, inner),
       };
       return runReconciler(() => reconciler, this.#deps, inner);
     };
     return runTogether(signal, [keep, (inner) => this.#checks.run(inner)]);
   }
 
-  async #look(startMs: number, signal: AbortSignal): Promise<number | undefined> {
+  async #reconcile(startMs: number, signal: AbortSignal): Promise<number | undefined> {
     const { store, clock, log } = this.#deps;
     if (store.view(swarmRepositorySettings) === undefined) return undefined;
     if (clock.monotonicMs() < startMs) return startMs;
@@ -131,7 +131,7 @@ export class SwarmBackupServer implements Component {
       .catch((error: unknown) => {
         if (!life.signal.aborted) log.warn({ error: errorText(error) }, 'cannot back up the swarm, will retry');
       });
-    return clock.monotonicMs() + LOOK_MS;
+    return clock.monotonicMs() + POLL_MS;
   }
 
   async #backUp(signal: AbortSignal): Promise<BackUpSwarmResponse> {

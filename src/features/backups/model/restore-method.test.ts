@@ -4,7 +4,7 @@ import { create, TaskSpecSchema } from '../../../api/index.js';
 import type { DatabaseServer } from './database-server.js';
 import { pauseMsIn } from './job-settings.js';
 import { chooseForRestore, fingerprintOf, type RestoreTarget } from './restore-method.js';
-import { parseSnapshots, type SnapshotWish } from './snapshots.js';
+import { parseSnapshots, type SnapshotSelector } from './snapshots.js';
 
 const OLD = 'a0 volume:shop_pg complete dump:postgres';
 const FILES = 'f1 volume:shop_pg run:1 beside-dump split fingerprint:same';
@@ -13,7 +13,7 @@ const DUMP = 'd1 volume:shop_pg run:1 complete dump:postgres';
 const LATER_FILES = 'f2 volume:shop_pg run:2 complete fingerprint:same';
 const BOTH = [OLD, FILES, CHANGES, DUMP];
 
-function choose(lines: readonly string[], more: Partial<SnapshotWish & RestoreTarget> = {}) {
+function choose(lines: readonly string[], more: Partial<SnapshotSelector & RestoreTarget> = {}) {
   const printed = lines.map((line, at) => {
     const [id, ...tags] = line.split(' ');
     return { id, tags, time: `2026-01-0${at + 1}T00:00:00Z`, hostname: 'shop', paths: ['/data/pg'] };
@@ -30,7 +30,7 @@ function choose(lines: readonly string[], more: Partial<SnapshotWish & RestoreTa
   return chooseForRestore(parseSnapshots(JSON.stringify(printed)), given, given, true);
 }
 
-it.each<[string, readonly string[], Partial<SnapshotWish & RestoreTarget>, string]>([
+it.each<[string, readonly string[], Partial<SnapshotSelector & RestoreTarget>, string]>([
   ['files that fit', BOTH, {}, 'f1'],
   ['the dump for another version', BOTH, { fingerprint: 'other' }, 'd1'],
   ['the dump for staging', BOTH, { volume: 'staging_pg', from: 'shop' }, 'd1'],

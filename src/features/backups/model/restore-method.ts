@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 
 import { containerOfSpec, RestoreMethod, type Node, type TaskSpec } from '../../../api/index.js';
 import type { DatabaseServer } from './database-server.js';
-import { chooseSnapshot, type ChosenSnapshot, type Snapshot, type SnapshotWish } from './snapshots.js';
+import { chooseSnapshot, type ChosenSnapshot, type Snapshot, type SnapshotSelector } from './snapshots.js';
 
 /** The variables from which the images of databases make their accounts. */
 const ACCOUNT_VARIABLE = /^(POSTGRES|MYSQL|MARIADB|MONGO)\w*_(USER|PASSWORD)/;
@@ -44,7 +44,7 @@ export interface RestoreTarget {
  */
 export function chooseForRestore(
   all: readonly Snapshot[],
-  selector: SnapshotWish,
+  selector: SnapshotSelector,
   target: RestoreTarget,
   isNamed: boolean,
 ): ChosenSnapshot & { readonly notes: string[] } {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 
-import { chooseSnapshot, parseSnapshots, snapshotsOf, type SnapshotWish } from './snapshots.js';
+import { chooseSnapshot, parseSnapshots, snapshotsOf, type SnapshotSelector } from './snapshots.js';
 
 const ALL = parseSnapshots(
   JSON.stringify(
@@ -52,17 +52,17 @@ describe('in a repository of several swarms', () => {
       })),
     ),
   );
-  const chosen = (wish: Partial<SnapshotWish>, from = all): string => {
+  const chosen = (selector: Partial<SnapshotSelector>, from = all): string => {
     const { snapshot, isForeign } = chooseSnapshot(from, {
       volume: 'shop_pg',
       series: undefined,
       lineage: ['prod'],
-      ...wish,
+      ...selector,
     });
     return snapshot.id + (isForeign ? ' foreign' : '');
   };
 
-  it.each<[string, Partial<SnapshotWish>, string]>([
+  it.each<[string, Partial<SnapshotSelector>, string]>([
     ["production takes its own, not staging's later one", {}, '3f'],
     ['a restored swarm continues the series', { lineage: ['prod', 'new'] }, '3f'],
     ['a rehearsal prefers its own to what production took since', { lineage: ['prod', 'drill'] }, '2f'],
@@ -70,8 +70,8 @@ describe('in a repository of several swarms', () => {
     ['another swarm is taken by name', { from: 'shop@st' }, '4f foreign'],
     ['another stack is taken by name', { from: 'copy' }, '5f foreign'],
     ['any is taken by its id', { id: '4' }, '4f foreign'],
-  ])('%s', (_what, wish, wanted) => {
-    expect(chosen(wish)).toBe(wanted);
+  ])('%s', (_what, selector, wanted) => {
+    expect(chosen(selector)).toBe(wanted);
   });
 
   it('takes none of a stack whose name and key only read like the volume', () => {

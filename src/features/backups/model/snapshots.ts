@@ -49,7 +49,7 @@ export interface Snapshot extends Series {
   readonly fingerprint: string;
 }
 
-export interface SnapshotWish {
+export interface SnapshotSelector {
   readonly volume: string;
   /** That of the volume's job, if it has one. */
   readonly series: Series | undefined;
@@ -123,15 +123,15 @@ export function isOfSwarm({ swarm }: Snapshot, lineage: Lineage): boolean {
 }
 
 /** Takes a snapshot of another stack or swarm only if the wish names it. */
-export function chooseSnapshot(all: readonly Snapshot[], wish: SnapshotWish): ChosenSnapshot {
-  const chosen = chooseBackup(all, wish);
+export function chooseSnapshot(all: readonly Snapshot[], selector: SnapshotSelector): ChosenSnapshot {
+  const chosen = chooseBackup(all, selector);
   const { snapshot } = chosen;
   const other = all.find(
     ({ run, kind, state }) => run !== '' && run === snapshot.run && kind !== snapshot.kind && state === 'complete',
   );
-  if (hasMethod(snapshot, wish)) return { ...chosen, alternative: other };
+  if (hasMethod(snapshot, selector)) return { ...chosen, alternative: other };
   if (other !== undefined) return { ...chosen, snapshot: other, alternative: snapshot };
-  const copy = `copy them into a volume with ${commandLine(argv`swarmctl data restore ${wish.volume} --as NAME`)}`;
+  const copy = `copy them into a volume with ${commandLine(argv`swarmctl data restore ${selector.volume} --as NAME`)}`;
   const fact =
     snapshot.kind === 'files'
       ? `files, and no dump: restore them without --method, or ${copy}`
@@ -139,13 +139,13 @@ export function chooseSnapshot(all: readonly Snapshot[], wish: SnapshotWish): Ch
   throw refusal(`snapshot ${shortId(snapshot)} holds ${fact}`);
 }
 
-function hasMethod({ kind }: Snapshot, { method }: SnapshotWish): boolean {
+function hasMethod({ kind }: Snapshot, { method }: SnapshotSelector): boolean {
   return method === undefined || (method === 'files') === (kind === 'files');
 }
 
-function chooseBackup(all: readonly Snapshot[], wish: SnapshotWish): ChosenSnapshot {
-  const { volume, series, lineage, from } = wish;
-  const id = wish.id === 'latest' ? undefined : wish.id;
+function chooseBackup(all: readonly Snapshot[], selector: SnapshotSelector): ChosenSnapshot {
+  const { volume, series, lineage, from } = selector;
+  const id = selector.id === 'latest' ? undefined : selector.id;
   const related = snapshotsOf(all, volume, series);
   // The same volume may have been in a stack of another name. A name that only reads alike does not count.
   const isOfStack = (one: Snapshot): boolean =>
@@ -154,19 +154,19 @@ function chooseBackup(all: readonly Snapshot[], wish: SnapshotWish): ChosenSnaps
   const see = `see ${commandLine(argv`swarmctl data snapshots ${volume}`)}`;
   if (id !== undefined) {
     const [snapshot, ...others] = all.filter((one) => id !== '' && one.id.startsWith(id.toLowerCase()));
-    if (snapshot !== undefined && others.length === 0 && isOfSameKey(snapshot, related, wish)) {
+    if (snapshot !== undefined && others.length === 0 && isOfSameKey(snapshot, related, selector)) {
       return { snapshot, isForeign: !own.includes(snapshot), skipsUnfinished: false };
     }
     const count = others.length === 0 ? 'no snapshot' : 'several snapshots';
     throw notFound(`--snapshot ${id}: volume ${volume} has ${count} with such an id: ${see}`);
   }
-  const candidates = from === undefined ? own : takenBy(from, all, related, wish);
+  const candidates = from === undefined ? own : takenBy(from, all, related, selector);
   if (candidates.length === 0) throw notFound(noSnapshots(volume, all, related));
   // The swarm from which this one was restored may still run, so its later snapshots must not win.
   const rank = ({ swarm }: Snapshot): number => (from === undefined ? lineage.indexOf(swarm) : 0);
   const ranked = candidates.toSorted((a, b) => rank(a) - rank(b));
   const finished = ranked.filter(({ state }) => state !== 'unfinished');
-  const snapshot = finished.findLast((one) => hasMethod(one, wish)) ?? finished.at(-1);
+  const snapshot = finished.findLast((one) => hasMethod(one, selector)) ?? finished.at(-1);
   if (snapshot === undefined) {
     throw notFound(`volume ${volume} has only unfinished snapshots: ${see}, and name one with --snapshot`);
   }
@@ -217,27 +217,34 @@ function snapshotIn(printed: ResticSnapshot, changesOfRun: ResticSnapshot | unde
 }
 
 /** Whether the snapshot is of the wished volume, or of its counterpart in another stack. */
-function isOfSameKey(one: Snapshot, related: readonly Snapshot[], { volume, series }: SnapshotWish): boolean {
+function isOfSameKey(one: Snapshot, related: readonly Snapshot[], { volume, series }: SnapshotSelector): boolean {
   if (series === undefined && volume.endsWith(usualName({ ...one, host: '' }))) return true;
   return [series, ...related].some((known) => known?.path === one.path);
 }
 
-function takenBy(from: string, all: readonly Snapshot[], related: readonly Snapshot[], wish: SnapshotWish): Snapshot[] {
+function takenBy(
+  from: string,
+  all: readonly Snapshot[],
+  related: readonly Snapshot[],
+  selector: SnapshotSelector,
+): Snapshot[] {
   const [stack, swarm] = from.split('@');
-  const possible = all.filter((one) => isOfSameKey(one, related, wish));
+  const possible = all.filter((one) => isOfSameKey(one, related, selector));
   const named = possible.filter((one) => one.host === stack && one.swarm.startsWith(swarm ?? ''));
   const newest = Map.groupBy(named, (one) => one.swarm);
   newest.delete('');
   if (named.length > 0 && newest.size <= 1) return named;
-  if (possible.length === 0) throw notFound(noSnapshots(wish.volume, all));
+  if (possible.length === 0) throw notFound(noSnapshots(selector.volume, all));
   const problem = named.length === 0 ? 'it has no snapshot' : 'several swarms have snapshots';
   // Somebody who has swapped the two stacks must not be led to overwrite the volume with its own backup.
-  const choices = named[0] ? named : possible.filter((one) => !related.includes(one) || !isOfSwarm(one, wish.lineage));
+  const choices = named[0]
+    ? named
+    : possible.filter((one) => !related.includes(one) || !isOfSwarm(one, selector.lineage));
   const remedy =
     choices.length === 0
       ? 'name the stack that has the data with --from, and the one that gets them with --stack'
-      : `write ${fromFlags(choices, (one) => originAmong(one, possible, wish.lineage))}`;
-  throw notFound(`--from ${from}: ${problem} for volume ${wish.volume}: ${remedy}`);
+      : `write ${fromFlags(choices, (one) => originAmong(one, possible, selector.lineage))}`;
+  throw notFound(`--from ${from}: ${problem} for volume ${selector.volume}: ${remedy}`);
 }
 
 /** A stack of this swarm needs no id, unless another swarm has a stack of that name. */

@@ -25,9 +25,9 @@ export const KEY_PREFIX = 'file.';
 /** Of the config for a file. It is the same on every machine that has the project. */
 export function keyOfFile(stack: string, path: string): string {
   const hash = createHash('sha256').update(path).digest('hex').slice(0, 8);
-  const room = NAME_LENGTH_MAX - `${stack}_${KEY_PREFIX}.${hash}`.length;
+  const lengthMax = NAME_LENGTH_MAX - `${stack}_${KEY_PREFIX}.${hash}`.length;
   const name = posix.basename(path).replaceAll(/[^\w.-]+/g, '-');
-  return `${KEY_PREFIX}${name.slice(0, Math.max(room, 0))}.${hash}`;
+  return `${KEY_PREFIX}${name.slice(0, Math.max(lengthMax, 0))}.${hash}`;
 }
 
 /** Such as `folder.data--db`. The record of a volume outlasts its stack, so the name must tell the whole path. */

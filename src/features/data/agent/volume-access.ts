@@ -7,7 +7,7 @@ import { inputData, type SentPart, type TunnelPart } from '../../../rpc/index.js
 import type { TunnelHandler } from '../../tunnels/agent/tunnels.js';
 import { isVolumeName } from '../model/index.js';
 import { checkAlone, IncomingVolume, readVolume, type Progress } from './volume-copy.js';
-import type { VolumeSights } from './volume-sights.js';
+import type { VolumeInspector } from './volume-inspector.js';
 import { discardScratch, removeUnused, swapFiles } from './volume-swap.js';
 
 /** Progress between two reports. The leader takes a long silence for a stall, and this can be 2,048 small files. */
@@ -18,7 +18,7 @@ type Report = MessageInitShape<typeof VolumeReportSchema>;
 interface Work {
   readonly volumes: LocalVolumes;
   readonly images: Executor['images'];
-  readonly sights: VolumeSights;
+  readonly inspector: VolumeInspector;
   readonly fetching: FetchWatcher;
   readonly input: AsyncIterable<TunnelPart>;
   readonly send: (part: SentPart) => Promise<void>;
@@ -31,14 +31,14 @@ interface Work {
  */
 export function volumeAccess(
   executor: Executor,
-  sights: VolumeSights | undefined,
+  inspector: VolumeInspector | undefined,
   fetching: FetchWatcher,
 ): TunnelHandler<VolumeAccess> {
   const turns = new Map<string, Promise<unknown>>();
   return async function* (start, input, signal) {
     const { volume } = start;
     const { localVolumes: volumes, images } = executor;
-    if (volumes === undefined || sights === undefined)
+    if (volumes === undefined || inspector === undefined)
       throw new SwarmError(Code.UNIMPLEMENTED, 'it runs processes, and has no volumes');
     if (!isVolumeName(volume)) throw invalid('volume: must be a name, not a path');
     yield { case: 'ready', value: {} };
@@ -59,7 +59,7 @@ export function volumeAccess(
       if (!(await output.put(part))) throw canceled('the tunnel');
     };
     const working = Promise.resolve(turns.get(volume)).then(() =>
-      serve(start, { volumes, images, sights, fetching, input, send, signal }),
+      serve(start, { volumes, images, inspector, fetching, input, send, signal }),
     );
     const turn = Promise.allSettled([working]).then(() => output.close());
     turns.set(volume, turn);
@@ -84,7 +84,7 @@ async function serve({ volume, action, image }: VolumeAccess, work: Work): Promi
     case 'inspect':
       return reportState(volume, work);
     case 'stamp':
-      return report(work, { sight: await work.sights.take(volume, signal, action.value.movedTo) });
+      return report(work, { sight: await work.inspector.take(volume, signal, action.value.movedTo) });
     case 'send':
       return sendVolume(volume, work);
     case 'receive':
@@ -120,8 +120,8 @@ async function reportState(name: string, work: Work): Promise<void> {
   await report(work, { ...volume, exists: volume !== undefined, canCheck: true });
 }
 
-function reportOf({ volume, sizes, unreadable = '', remapsUsers, ...room }: Measurement): Report {
-  const numbers = Object.entries({ ...sizes, ...room }).map(([key, value]) => [key, BigInt(value)] as const);
+function reportOf({ volume, sizes, unreadable = '', remapsUsers, ...capacity }: Measurement): Report {
+  const numbers = Object.entries({ ...sizes, ...capacity }).map(([key, value]) => [key, BigInt(value)] as const);
   return { ...volume, exists: volume !== undefined, unreadable, remapsUsers, ...Object.fromEntries(numbers) };
 }
 

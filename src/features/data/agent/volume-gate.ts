@@ -12,7 +12,7 @@ import { aborted, backOffMs, Code, errorText, isSwarmError, sleep, type Clock } 
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
 import { localVolumesOf } from '../model/index.js';
 import { ServerGate } from './server-gate.js';
-import type { VolumeSights } from './volume-sights.js';
+import type { VolumeInspector } from './volume-inspector.js';
 
 /** Added to the worker's own delay between attempts. */
 const BACK_OFF = { baseMs: -250, factorMs: 250, maxMs: 4_000 };
@@ -20,7 +20,7 @@ const BACK_OFF = { baseMs: -250, factorMs: 250, maxMs: 4_000 };
 type Step = (signal: AbortSignal) => Promise<void>;
 
 interface VolumeGateDeps {
-  readonly sights: VolumeSights | undefined;
+  readonly inspector: VolumeInspector | undefined;
   readonly files: MountedFiles | undefined;
   readonly clock: Clock;
 }
@@ -47,11 +47,11 @@ export class VolumeGate {
    * when its container keeps the volume from being removed. Undefined for tasks without local volumes.
    */
   stepFor(task: Task): Step | undefined {
-    const { sights, clock } = this.deps;
+    const { inspector, clock } = this.deps;
     const volumes = localVolumesOf(task);
-    if (sights === undefined || volumes.length === 0) return undefined;
+    if (inspector === undefined || volumes.length === 0) return undefined;
     return backingOff(clock, async (signal) => {
-      const obstacle = await this.#obstacle(task, sights, signal).catch((error: unknown) =>
+      const obstacle = await this.#obstacle(task, inspector, signal).catch((error: unknown) =>
         // Stock and older leaders check nothing.
         isSwarmError(error, Code.UNIMPLEMENTED) ? '' : `cannot check its volume ${volumes[0]} yet: ${errorText(error)}`,
       );
@@ -94,13 +94,13 @@ export class VolumeGate {
     return this.#channel;
   }
 
-  async #obstacle({ id: taskId }: Task, seer: VolumeSights, signal: AbortSignal): Promise<string> {
+  async #obstacle({ id: taskId }: Task, inspector: VolumeInspector, signal: AbortSignal): Promise<string> {
     const leader = createClient(VolumeChecks, this.#connected());
     const sights: VolumeSight[] = [];
     for (;;) {
       const answer = await leader.checkVolumes({ taskId, sights }, { signal, timeoutMs: RPC_TIMEOUT_MS });
       if (answer.unseenVolumes.length === 0) return answer.obstacle;
-      for (const volume of answer.unseenVolumes) sights.push(await seer.take(volume, signal));
+      for (const volume of answer.unseenVolumes) sights.push(await inspector.take(volume, signal));
     }
   }
 }

@@ -9,27 +9,27 @@ import { checkAssignment, checkNoStrayTask } from './rules.js';
 import { evict } from './users.js';
 
 /** Declares that volumes are on a node, and sends their tasks there. Returns the consequences. */
-export async function assign(wish: AssignDataRequest, deps: DataDeps, signal: AbortSignal): Promise<string[]> {
-  const { nodeId } = wish;
-  const volumes = [...new Set(wish.volumes)];
-  deps.store.view((tx) => checkAssignment(tx, wish));
+export async function assign(request: AssignDataRequest, deps: DataDeps, signal: AbortSignal): Promise<string[]> {
+  const { nodeId } = request;
+  const volumes = [...new Set(request.volumes)];
+  deps.store.view((tx) => checkAssignment(tx, request));
   const consequences: string[] = [];
   for (const volume of volumes)
     consequences.push(await consequenceOf(new RemoteVolume(volume, nodeId, deps, signal), deps));
-  if (wish.dryRun) return consequences;
+  if (request.dryRun) return consequences;
   const sights = new Map<string, VolumeSight | undefined>();
   for (const volume of volumes) {
     const target = new RemoteVolume(volume, nodeId, deps, signal);
-    sights.set(volume, await target.stampIfAble(wish.keepOutdated ? undefined : ''));
+    sights.set(volume, await target.stampIfAble(request.keepOutdated ? undefined : ''));
   }
   signal.throwIfAborted();
   await deps.store.batch((batch) => {
     const records = batch.update((tx) => {
-      checkAssignment(tx, wish);
+      checkAssignment(tx, request);
       return volumes.map((volume) => {
         const used = byLastUse(tasksOfVolume(tx, volume)).map((task) => task.nodeId);
         const record = assigned(dataRecord(tx, volume) ?? create(DataRecordSchema, { volume }), nodeId, used);
-        const restoredFrom = wish.restoredFrom || record.restoredFrom;
+        const restoredFrom = request.restoredFrom || record.restoredFrom;
         const [accepted, sight] = [{ ...record, isNew: true, restoredFrom }, sights.get(volume)];
         return sight === undefined ? accepted : judged(accepted, sight);
       });
@@ -46,7 +46,7 @@ export async function assign(wish: AssignDataRequest, deps: DataDeps, signal: Ab
 async function consequenceOf(target: RemoteVolume, { store }: DataDeps): Promise<string> {
   const { volume, nodeId, nodeName } = target;
   const record = store.view((tx) => dataRecord(tx, volume));
-  const canLook = await target.ask({ case: 'inspect', value: true }).then(
+  const canInspect = await target.ask({ case: 'inspect', value: true }).then(
     () => true,
     (error: unknown) => {
       if (isNodeFailure(error, 'unsupported') && record?.unsettledNodeIds.includes(nodeId) !== true) return false;
@@ -60,7 +60,7 @@ async function consequenceOf(target: RemoteVolume, { store }: DataDeps): Promise
       store.view((tx) => tx.get('node', record.nodeId)),
     );
   const left = home === undefined || home === nodeName ? '' : ` Nothing is copied from ${home}.`;
-  if (!canLook) return `Tasks will use the volume ${volume} of ${nodeName}, or an EMPTY one if it has none.${left}`;
+  if (!canInspect) return `Tasks will use the volume ${volume} of ${nodeName}, or an EMPTY one if it has none.${left}`;
   const state = await target.settle(record);
   store.view((tx) => checkNoStrayTask(tx, target, state));
   if (!state.exists) return `${nodeName} has no volume ${volume}: tasks will start on an EMPTY one.${left}`;

@@ -34,11 +34,11 @@ export function volumeChecksService(deps: DataDeps): BoundService {
         return { obstacle: 'the leader has not given the task to this node' };
       }
       const records = deps.store.view((tx) => dataOfTask(tx, task)).filter(({ nodeId }) => nodeId === task.nodeId);
-      const unseenVolumes = records.flatMap(({ volume }) => (sightIn(request, volume) ? [] : volume));
+      const unseenVolumes = records.flatMap(({ volume }) => (inspectionIn(request, volume) ? [] : volume));
       if (unseenVolumes.length > 0) return { unseenVolumes };
       const obstacles: string[] = [];
       for (const record of records) {
-        const sight = sightIn(request, record.volume) as VolumeSight;
+        const sight = inspectionIn(request, record.volume) as VolumeSight;
         obstacles.push((await obstacleIn(task, record, sight, deps)) ?? '');
       }
       return { obstacle: obstacles.find((obstacle) => obstacle !== '') ?? '' };
@@ -73,7 +73,7 @@ export function judged(record: DataRecord, { exists, stamp }: VolumeSight): Data
 /** Has the record's node look at the volume, and stores the result. Throws if the node cannot. */
 export async function checkHome(record: DataRecord, deps: DataDeps, signal: AbortSignal): Promise<DataRecord> {
   const sight = await new RemoteVolume(record.volume, record.nodeId, deps, signal).stamp();
-  return (await noteSight(record, sight, deps)) ?? record;
+  return (await recordInspection(record, sight, deps)) ?? record;
 }
 
 /** Refuses to copy a volume that is not the recorded one. Elsewhere it would pass for that, and may even replace it. */
@@ -90,7 +90,11 @@ export function wasRemoved(record: DataRecord): boolean {
 }
 
 /** Returns the present record, or undefined if the volume has changed its node since `record` was read. */
-async function noteSight(record: DataRecord, sight: VolumeSight, deps: DataDeps): Promise<DataRecord | undefined> {
+async function recordInspection(
+  record: DataRecord,
+  sight: VolumeSight,
+  deps: DataDeps,
+): Promise<DataRecord | undefined> {
   let next: DataRecord | undefined;
   await deps.store.update((tx) => {
     const present = dataRecord(tx, record.volume);
@@ -109,7 +113,7 @@ function isSamePlace(a: DataRecord, b: DataRecord): boolean {
 async function obstacleIn(task: Task, record: DataRecord, sight: VolumeSight, deps: DataDeps) {
   // Its agent has restarted while it waited for the container's health.
   if (sight.runningTasks.some((name) => taskIdIn(name) === task.id)) return undefined;
-  const present = await noteSight(record, sight, deps);
+  const present = await recordInspection(record, sight, deps);
   if (present === undefined) return `its volume ${record.volume} is being moved`;
   return deps.store.view((tx) => troubleText(tx, present) ?? holderText(tx, task, sight));
 }
@@ -128,6 +132,6 @@ function holderText(tx: ReadTransaction, next: Task, { volume, runningTasks }: V
   return undefined;
 }
 
-function sightIn({ sights }: CheckVolumesRequest, volume: string): VolumeSight | undefined {
+function inspectionIn({ sights }: CheckVolumesRequest, volume: string): VolumeSight | undefined {
   return sights.find((sight) => sight.volume === volume);
 }

@@ -77,10 +77,10 @@ export class DataServer implements Component {
     const { store } = this.#deps;
     return bindService(Data, {
       listData: async (request, { signal }) => ({ volumes: await this.#listing.list(request, signal) }),
-      moveData: (wish, { signal }) => this.#follow(wish, signal),
-      assignData: async (wish, { signal }) => {
-        using _ = this.#claims.claim(wish.volumes);
-        return { consequences: await assign(wish, this.#deps, signal) };
+      moveData: (desired, { signal }) => this.#follow(desired, signal),
+      assignData: async (desired, { signal }) => {
+        using _ = this.#claims.claim(desired.volumes);
+        return { consequences: await assign(desired, this.#deps, signal) };
       },
       listStackData: ({ stack }, { signal }) => listStackVolumes(stack, this.#deps, signal),
       removeStackData: async (request, { signal }) => {
@@ -101,13 +101,13 @@ export class DataServer implements Component {
   }
 
   /** The move does not wait for a caller who stops reading, because its services are down meanwhile. */
-  async *#follow(wish: MoveDataRequest, signal: AbortSignal): AsyncGenerator<MoveDataResponse, void, undefined> {
+  async *#follow(desired: MoveDataRequest, signal: AbortSignal): AsyncGenerator<MoveDataResponse, void, undefined> {
     const { clock, store } = this.#deps;
     using life = new LinkedController(signal);
     const wakeUp = new WakeUp();
     const untold = new Map<string, bigint>();
     const state = { step: '', isOver: false };
-    const moving = this.#move(wish, life, (step, bytes = 0n) => {
+    const moving = this.#move(desired, life, (step, bytes = 0n) => {
       untold.set(step, bytes);
       if (step !== state.step) wakeUp.notify();
       state.step = step;
@@ -123,7 +123,7 @@ export class DataServer implements Component {
         untold.clear();
         for (const [step, bytes] of steps) yield create(MoveDataResponseSchema, { step, bytes });
       }
-      const volumes = [...new Set([...wish.volumes, ...(await moving)])];
+      const volumes = [...new Set([...desired.volumes, ...(await moving)])];
       const serviceIds = store
         .view((tx) => servicesTiedTo(tx, volumes))
         .filter((service) => service.spec?.mode.case === 'replicated' && !isPaused(service))
@@ -144,15 +144,15 @@ export class DataServer implements Component {
   }
 
   /** Returns the volumes that it has copied. */
-  async #move(wish: MoveDataRequest, life: LinkedController, tell: Tell): Promise<readonly string[]> {
+  async #move(desired: MoveDataRequest, life: LinkedController, tell: Tell): Promise<readonly string[]> {
     await this.#deps.beforeMove?.(life.signal);
-    await this.#untilConnected(wish.nodeId, life.signal);
-    const records = this.#deps.store.view((tx) => planMove(tx, wish, this.#deps.obstacleOn));
+    await this.#untilConnected(desired.nodeId, life.signal);
+    const records = this.#deps.store.view((tx) => planMove(tx, desired, this.#deps.obstacleOn));
     const volumes = records.map(({ volume }) => volume);
     using _ = this.#claims.claim(volumes);
     this.#moves.add(life);
     try {
-      if (records.length > 0) await new Move(wish, records, { ...this.#deps, tell }, life).run();
+      if (records.length > 0) await new Move(desired, records, { ...this.#deps, tell }, life).run();
       return volumes;
     } finally {
       this.#moves.delete(life);

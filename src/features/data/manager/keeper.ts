@@ -48,7 +48,7 @@ export class DataKeeper implements Component {
     const settling = new VolumeWorkQueue(RETRIES, {
       ...this.deps,
       claims: this.claims,
-      visit: (nodeId, volume, inner) => this.#settle(nodeId, volume, inner),
+      reconcile: (nodeId, volume, inner) => this.#settle(nodeId, volume, inner),
       complaint: 'cannot clean up, will retry',
     });
     return runTogether(signal, [

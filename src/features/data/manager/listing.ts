@@ -39,10 +39,11 @@ export class DataListing {
   async list({ ageMsMax }: ListDataRequest, signal: AbortSignal): Promise<DataVolume[]> {
     const { store } = this.deps;
     if (ageMsMax !== undefined) await this.#survey.refresh(store.view(dataRecords), ageMsMax, signal);
-    const sightOf = (record: DataRecord) => (ageMsMax === undefined ? { note: '' } : this.#survey.sightOf(record));
+    const lastReportOf = (record: DataRecord) =>
+      ageMsMax === undefined ? { note: '' } : this.#survey.lastReportOf(record);
     return store.view((tx) => {
       const [users, backupOf] = [volumeUsers(tx), lastBackups(tx)];
-      return dataRecords(tx).map((record) => listed(tx, record, users, sightOf(record), backupOf(record.volume)));
+      return dataRecords(tx).map((record) => listed(tx, record, users, lastReportOf(record), backupOf(record.volume)));
     });
   }
 }

@@ -14,7 +14,7 @@ import { StallWatch } from './stall-watch.js';
 import { evict, isDeclaredAs, liveTasksOf } from './users.js';
 
 /** Time between two looks at the tasks that stop. */
-const LOOK_PERIOD_MS = 100;
+const POLL_PERIOD_MS = 100;
 
 /**
  * One move, from the checks to the switch of all its records. It only ever reads the sources. If it fails, it leaves its
@@ -26,7 +26,7 @@ export class Move {
   private readonly signal: AbortSignal;
 
   constructor(
-    private readonly wish: MoveDataRequest,
+    private readonly request: MoveDataRequest,
     private readonly records: readonly DataRecord[],
     private readonly deps: DataDeps & { readonly tell: Tell },
     private readonly life: LinkedController,
@@ -40,8 +40,8 @@ export class Move {
     const ways: Way[] = [];
     for (const record of this.records) ways.push(await this.#check(record));
     const existing = ways.flatMap(({ to, target }) => (target.exists ? to.volume : []));
-    checkReplacement(this.wish, existing, ways[0]?.to.nodeName ?? '');
-    await checkReadiness(ways, this.wish, this.deps, this.signal);
+    checkReplacement(this.request, existing, ways[0]?.to.nodeName ?? '');
+    await checkReadiness(ways, this.request, this.deps, this.signal);
     this.#warnOfDirectories(ways[0]?.to.nodeName ?? '');
     await this.#mark();
     const sources = [...new Set(ways.map(({ from }) => from.nodeName))].join(' and ');
@@ -50,7 +50,7 @@ export class Move {
       .catch(rethrowWith(`The move is abandoned, and the data stay on ${sources}`));
     this.signal.throwIfAborted();
     const arriving = await this.#change(
-      ({ movingTo }) => movingTo === this.wish.nodeId,
+      ({ movingTo }) => movingTo === this.request.nodeId,
       (record) => switched(record, this.#id),
     );
     for (const record of arriving) {
@@ -61,13 +61,13 @@ export class Move {
       ({ moveId }) => moveId === this.#id,
       (record) => settled(record, record.nodeId),
     );
-    this.deps.log.info({ volumes: this.#volumes, 'node.id': this.wish.nodeId }, 'moved volumes');
+    this.deps.log.info({ volumes: this.#volumes, 'node.id': this.request.nodeId }, 'moved volumes');
   }
 
   async #check(record: DataRecord): Promise<Way> {
     const { volume } = record;
     const from = new RemoteVolume(volume, record.nodeId, this.deps, this.signal);
-    const to = new RemoteVolume(volume, this.wish.nodeId, this.deps, this.signal);
+    const to = new RemoteVolume(volume, this.request.nodeId, this.deps, this.signal);
     const [source, target] = [await from.settle(record), await to.settle(record)];
     if (source.canCheck) await checkSourceOfMove(record, this.deps, this.signal);
     checkEnds(volume, { name: from.nodeName, state: source }, { name: to.nodeName, state: target });
@@ -87,15 +87,15 @@ export class Move {
 
   /** From this commit on, the scheduler gives no task of the volumes a node. */
   #mark(): Promise<unknown> {
-    const { wish, deps } = this;
+    const { request, deps } = this;
     const places = (records: readonly DataRecord[]) => new Map(records.map(({ volume, nodeId }) => [volume, nodeId]));
     this.signal.throwIfAborted();
     return deps.store.batch((batch) => {
-      const records = batch.update((tx) => planMove(tx, wish, deps.obstacleOn));
+      const records = batch.update((tx) => planMove(tx, request, deps.obstacleOn));
       if (!isDeepStrictEqual(places(records), places(this.records))) throw changedMeanwhile();
       writeRecords(
         batch,
-        records.map((record) => ({ ...record, movingTo: wish.nodeId })),
+        records.map((record) => ({ ...record, movingTo: request.nodeId })),
         deps,
       );
       evict(batch, this.#volumes, '', deps);
@@ -116,14 +116,14 @@ export class Move {
         const trouble = nodeTrouble(store.view((tx) => tx.get('node', nodeId)));
         if (trouble === 'down' || trouble === 'removed') throw refusal(`node ${nodeName} is ${trouble}`);
       }
-      await sleep(clock, LOOK_PERIOD_MS, this.signal);
+      await sleep(clock, POLL_PERIOD_MS, this.signal);
     }
   }
 
   /** Each source watches for other containers until the last volume is compared. */
   async #copy(ways: readonly Way[]): Promise<void> {
     const sources = new Map<RemoteVolume, Tunnel>();
-    using watch = new StallWatch(Number(this.wish.stallMs), this.deps, this.life);
+    using watch = new StallWatch(Number(this.request.stallMs), this.deps, this.life);
     try {
       for (const { from, to, ...found } of ways) {
         const step = `copying ${from.volume} from ${from.nodeName} to ${to.nodeName}`;

@@ -34,10 +34,10 @@ export async function checkReadiness(
   for (const doubt of new Set(ways.flatMap(doubtsAbout))) deps.tell(`warning: ${doubt}`);
   const [last] = ways.slice(-1);
   if (last === undefined) return;
-  if (!ignoreRoom) checkRoom(ways, last);
+  if (!ignoreRoom) checkFreeSpace(ways, last);
   const hasBrought = await bringImages(ways, deps, signal);
   // Images mostly lie on the same disk.
-  if (hasBrought && !ignoreRoom) checkRoom(ways, { to: last.to, target: await measured(last.to, last.target) });
+  if (hasBrought && !ignoreRoom) checkFreeSpace(ways, { to: last.to, target: await measured(last.to, last.target) });
 }
 
 async function measured(end: RemoteVolume, state: VolumeReport): Promise<VolumeReport> {
@@ -73,7 +73,10 @@ function doubtsAbout({ from, to, source, target }: Way): readonly string[] {
   ].flat();
 }
 
-function checkRoom(ways: readonly Way[], { to, target: { freeBytes, freeInodes } }: Pick<Way, 'to' | 'target'>): void {
+function checkFreeSpace(
+  ways: readonly Way[],
+  { to, target: { freeBytes, freeInodes } }: Pick<Way, 'to' | 'target'>,
+): void {
   const needed = (need: (way: Way) => bigint, margin: bigint): bigint => {
     const sum = ways.reduce((before, way) => before + need(way), 0n);
     return sum + sum / MARGIN_DIVISOR + margin;

@@ -37,7 +37,7 @@ import { RemoteVolume } from './remote-volume.js';
 import { beingChanged, checkNoStrayTask } from './rules.js';
 import { evict, liveTasksOf, tasksTiedTo, withPresentPlacement } from './users.js';
 
-const SILENCE = { codes: [Code.ABORTED, Code.DEADLINE_EXCEEDED, Code.UNAVAILABLE], lookMs: 1_000, waitMsMax: 60_000 };
+const SILENCE = { codes: [Code.ABORTED, Code.DEADLINE_EXCEEDED, Code.UNAVAILABLE], pollMs: 1_000, waitMsMax: 60_000 };
 
 export interface Arrival extends Replacement {
   /** A dump was loaded through the database's present mount. An undo brings back what the last restore has replaced. */
@@ -45,7 +45,7 @@ export interface Arrival extends Replacement {
 }
 
 /** What a node has after its swap. */
-interface Outcome {
+interface SwapResult {
   readonly sight: VolumeSight | undefined;
   readonly hasAside: boolean;
 }
@@ -71,7 +71,7 @@ export class Replacer {
   async isLost(record: DataRecord, signal: AbortSignal): Promise<boolean> {
     const { store, clock } = this.deps;
     const endMs = clock.monotonicMs() + SILENCE.waitMsMax;
-    for (; !store.view((tx) => isNodeLost(tx, record.nodeId)); await sleep(clock, SILENCE.lookMs, signal)) {
+    for (; !store.view((tx) => isNodeLost(tx, record.nodeId)); await sleep(clock, SILENCE.pollMs, signal)) {
       try {
         return wasRemoved(isMoving(record) ? record : await checkHome(record, this.deps, signal));
       } catch (error) {
@@ -144,7 +144,7 @@ export class Replacer {
     signal: AbortSignal,
   ): Promise<void> {
     using _ = this.claims.claim(replacements.map(({ volume }) => volume));
-    const outcomes = new Map<Arrival, Outcome>();
+    const outcomes = new Map<Arrival, SwapResult>();
     for (const one of replacements) outcomes.set(one, await this.#swap(restoreId, one, signal));
     const withAside = [...outcomes].flatMap(([{ volume }, { hasAside }]) => (hasAside ? volume : []));
     await this.deps.store.batch((batch) => {
@@ -171,11 +171,11 @@ export class Replacer {
   /** Records a new volume that has been filled from the backup of another. */
   async adopt(volume: string, nodeId: string, restoredFrom: string, signal: AbortSignal): Promise<void> {
     using _ = this.claims.claim([volume]);
-    const wish = create(AssignDataRequestSchema, { volumes: [volume], nodeId, restoredFrom });
-    await assign(wish, this.deps, signal);
+    const request = create(AssignDataRequestSchema, { volumes: [volume], nodeId, restoredFrom });
+    await assign(request, this.deps, signal);
   }
 
-  async #swap(id: string, { volume, nodeId, incoming, aside }: Replacement, signal: AbortSignal): Promise<Outcome> {
+  async #swap(id: string, { volume, nodeId, incoming, aside }: Replacement, signal: AbortSignal): Promise<SwapResult> {
     const target = this.on(nodeId, volume, signal);
     const value = { id, incoming, aside, labels: this.deps.store.view((tx) => declaredLabels(tx, volume)) };
     const hasAside = incoming !== '' && (await target.ask({ case: 'swap', value })).exists;
@@ -197,7 +197,7 @@ export function isNodeLost(tx: ReadTransaction, nodeId: string): boolean {
   return trouble === 'down' || trouble === 'removed';
 }
 
-function replaced(tx: ReadTransaction, restoreId: string, one: Arrival, { sight, hasAside }: Outcome): DataRecord {
+function replaced(tx: ReadTransaction, restoreId: string, one: Arrival, { sight, hasAside }: SwapResult): DataRecord {
   const { volume, homeId, nodeId, aside } = one;
   const record = dataRecord(tx, volume) ?? create(DataRecordSchema, { volume });
   const hasLeft = homeId !== '' && homeId !== nodeId;

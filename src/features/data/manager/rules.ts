@@ -56,14 +56,14 @@ interface End {
 /** The records of the volumes to copy: the named ones and their companions, unless they are on the node already. */
 export function planMove(
   tx: ReadTransaction,
-  wish: VolumeRequest,
+  request: VolumeRequest,
   obstacleOn: DataDeps['obstacleOn'],
 ): readonly DataRecord[] {
-  const to = checkWish(tx, wish);
-  const group = whatMovesWith(tx, wish.volumes).map((volume) => requiredRecord(tx, volume));
+  const to = checkRequest(tx, request);
+  const group = whatMovesWith(tx, request.volumes).map((volume) => requiredRecord(tx, volume));
   const busy = group.find(isMoving);
   if (busy !== undefined) throw beingChanged(busy);
-  const records = group.filter(({ nodeId }) => nodeId !== wish.nodeId);
+  const records = group.filter(({ nodeId }) => nodeId !== request.nodeId);
   if (records.length > VOLUMES_MAX)
     throw refusal(`${records.length} volumes would move at once, and ${VOLUMES_MAX} may`);
   for (const record of records) {
@@ -72,9 +72,9 @@ export function planMove(
   }
   const volumes = records.map(({ volume }) => volume);
   for (const task of tasksTiedTo(tx, volumes).filter(isRunnable)) {
-    if (task.nodeId === wish.nodeId) continue;
+    if (task.nodeId === request.nodeId) continue;
     checkNoJob(task);
-    const obstacle = obstacleOn(wish.nodeId, withPresentPlacement(tx, task));
+    const obstacle = obstacleOn(request.nodeId, withPresentPlacement(tx, task));
     if (obstacle === undefined) continue;
     const who = localVolumesOf(task).some((own) => volumes.includes(own)) ? '' : ' moves with its group, and';
     throw refusal(
@@ -85,19 +85,19 @@ export function planMove(
 }
 
 /** Refuses to part volumes that a task mounts together: the user must name each one that is given up. */
-export function checkAssignment(tx: ReadTransaction, wish: VolumeRequest): void {
-  const to = checkWish(tx, wish);
-  const records = whatMovesWith(tx, wish.volumes).flatMap((volume) => dataRecord(tx, volume) ?? []);
+export function checkAssignment(tx: ReadTransaction, request: VolumeRequest): void {
+  const to = checkRequest(tx, request);
+  const records = whatMovesWith(tx, request.volumes).flatMap((volume) => dataRecord(tx, volume) ?? []);
   const moving = records.find(({ movingTo, restoreId }) => movingTo !== '' || restoreId !== '');
   if (moving !== undefined) throw beingChanged(moving);
   const left = records.flatMap(({ volume, nodeId }) =>
-    nodeId === wish.nodeId || wish.volumes.includes(volume) ? [] : volume,
+    nodeId === request.nodeId || request.volumes.includes(volume) ? [] : volume,
   );
   if (left.length > 0) {
-    const command = commandLine(argv`swarmctl data assign ${[...wish.volumes, ...left]} --node ${to}`);
+    const command = commandLine(argv`swarmctl data assign ${[...request.volumes, ...left]} --node ${to}`);
     throw refusal(`tasks mount ${left.join(' and ')} too, so name them all: ${command}`);
   }
-  for (const task of tasksTiedTo(tx, wish.volumes)) if (task.nodeId !== wish.nodeId) checkNoJob(task);
+  for (const task of tasksTiedTo(tx, request.volumes)) if (task.nodeId !== request.nodeId) checkNoJob(task);
 }
 
 /** After a restore or a rejoin, a machine may still run the tasks of the node that it was. Nothing would stop them. */
@@ -179,7 +179,7 @@ export function beingRestored(volume: string): SwarmError {
 }
 
 /** Returns the name of the node. */
-function checkWish(tx: ReadTransaction, { volumes, nodeId }: VolumeRequest): string {
+function checkRequest(tx: ReadTransaction, { volumes, nodeId }: VolumeRequest): string {
   if (volumes.length === 0 || volumes.length > VOLUMES_MAX) {
     throw invalid(`volumes: name 1 to ${VOLUMES_MAX}`);
   }

@@ -21,7 +21,7 @@ export class StallWatch implements Disposable {
   ) {
     this.#limitMs = limitMs || STALL_MS;
     this.#last = { step: 'the copy', atMs: deps.clock.monotonicMs() };
-    this.#look();
+    this.#check();
   }
 
   /** Passes progress on, and takes note of it. */
@@ -34,11 +34,11 @@ export class StallWatch implements Disposable {
     this.#timer?.cancel();
   }
 
-  #look(): void {
+  #check(): void {
     const { clock } = this.deps;
     const leftMs = this.#last.atMs + this.#limitMs - clock.monotonicMs();
     if (leftMs > 0) {
-      this.#timer = clock.setTimer(Math.min(leftMs, WAIT_MS_MAX), () => this.#look());
+      this.#timer = clock.setTimer(Math.min(leftMs, WAIT_MS_MAX), () => this.#check());
       return;
     }
     const text =

@@ -34,7 +34,7 @@ export class Stamper implements Component {
     const queue = new VolumeWorkQueue(RETRIES, {
       ...this.deps,
       claims: this.claims,
-      visit: (nodeId, volume, inner) => this.#visit(nodeId, volume, inner),
+      reconcile: (nodeId, volume, inner) => this.#reconcile(nodeId, volume, inner),
       complaint: 'cannot stamp, will retry',
     });
     return runTogether(signal, [
@@ -44,7 +44,7 @@ export class Stamper implements Component {
   }
 
   #begin(tx: ReadTransaction, queue: VolumeWorkQueue): Reconciler {
-    const plan = (record: DataRecord, nodeIds = nodesToVisit(record)): void => {
+    const plan = (record: DataRecord, nodeIds = nodesToReconcile(record)): void => {
       for (const id of nodeIds) queue.plan(id, record.volume);
     };
     for (const record of dataRecords(tx)) plan(record);
@@ -60,7 +60,7 @@ export class Stamper implements Component {
         for (const record of changedIds.size === 0 ? [] : this.deps.store.view(dataRecords)) {
           plan(
             record,
-            nodesToVisit(record).filter((id) => changedIds.has(id)),
+            nodesToReconcile(record).filter((id) => changedIds.has(id)),
           );
         }
         changedIds.clear();
@@ -69,24 +69,24 @@ export class Stamper implements Component {
     };
   }
 
-  async #visit(nodeId: string, volume: string, signal: AbortSignal): Promise<void> {
+  async #reconcile(nodeId: string, volume: string, signal: AbortSignal): Promise<void> {
     const { store, random } = this.deps;
     const [record, node] = store.view((tx) => [dataRecord(tx, volume), tx.get('node', nodeId)] as const);
-    if (record === undefined || !nodesToVisit(record).includes(nodeId)) return;
+    if (record === undefined || !nodesToReconcile(record).includes(nodeId)) return;
     if (node?.status?.state !== NodeStatus_State.READY) return;
     if (nodeId === record.nodeId) return void (await checkHome(record, this.deps, signal));
     const home = store.view((tx) => homeName(record, tx.get('node', record.nodeId)));
     await new RemoteVolume(volume, nodeId, this.deps, signal).stamp(home);
     await store.update((tx) => {
       const present = dataRecord(tx, volume);
-      if (present?.nodeId !== record.nodeId || !nodesToVisit(present).includes(nodeId)) return;
+      if (present?.nodeId !== record.nodeId || !nodesToReconcile(present).includes(nodeId)) return;
       putDataRecord(tx, random, { ...present, untoldNodeIds: present.untoldNodeIds.filter((id) => id !== nodeId) });
     });
   }
 }
 
 /** A move makes and removes volumes on its target until that has cleaned up. */
-function nodesToVisit(record: DataRecord): readonly string[] {
+function nodesToReconcile(record: DataRecord): readonly string[] {
   const { nodeId, untoldNodeIds, unsettledNodeIds, movingTo } = record;
   const untold = untoldNodeIds.filter((id) => id !== nodeId && id !== movingTo && !unsettledNodeIds.includes(id));
   return checkOf(record) === undefined && !isMoving(record) ? [nodeId, ...untold] : untold;

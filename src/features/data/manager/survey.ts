@@ -54,7 +54,7 @@ export class VolumeSurvey {
     this.#entries.clear();
   }
 
-  sightOf(record: DataRecord): LastReport {
+  lastReportOf(record: DataRecord): LastReport {
     const entry = this.#entries.get(keyOf(record)) ?? {};
     const note = this.#obstacleTo(record) || noteOf(entry);
     return { exists: entry.presence?.exists, size: entry.measurement?.size, note };

@@ -4,7 +4,7 @@ import type { DataDeps } from './deps.js';
 
 export interface VolumeWorkDeps extends Pick<DataDeps, 'clock' | 'log'> {
   readonly claims: VolumeClaims;
-  readonly visit: (nodeId: string, volume: string, signal: AbortSignal) => Promise<void>;
+  readonly reconcile: (nodeId: string, volume: string, signal: AbortSignal) => Promise<void>;
   /** The log's message after a failure. */
   readonly complaint: string;
 }
@@ -14,13 +14,13 @@ export class VolumeWorkQueue {
   /** A key is a node's id and a volume. */
   readonly #queue: RetryByKey;
 
-  constructor(retries: RetryByKeyOptions, { clock, log, claims, visit, complaint }: VolumeWorkDeps) {
+  constructor(retries: RetryByKeyOptions, { clock, log, claims, reconcile, complaint }: VolumeWorkDeps) {
     this.#queue = new RetryByKey(retries, {
       clock,
       laneOf: (key) => key.split(' ')[0] ?? '',
       work: (key, signal) => {
         const [nodeId = '', volume = ''] = key.split(' ');
-        return claims.whileFree(volume, signal, (inner) => visit(nodeId, volume, inner));
+        return claims.whileFree(volume, signal, (inner) => reconcile(nodeId, volume, inner));
       },
       onFailure: (key, _attempts, error) => log.debug({ key, error: errorText(error) }, complaint),
     });

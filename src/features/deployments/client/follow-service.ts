@@ -2,13 +2,13 @@ import { isJob, UpdateStatus_UpdateState, type Service } from '../../../api/inde
 import { Code, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
 import { THRESHOLDS } from '../../../specs/replicas.js';
 import { judgeProgress, type Aim, type Progress, type ServiceView } from '../../../specs/service-progress.js';
-import { lookBy, patiently, readService, type Connection, type Report } from '../../connection.js';
+import { pollBy, withRetries, readService, type Connection, type Report } from '../../connection.js';
 
 /** Minimum poll interval. */
-const LOOK_PERIOD_MS = 250;
+const POLL_PERIOD_MS = 250;
 
 /** Minimum ratio of pause to poll duration, so that a large service is polled less often. */
-const PAUSE_PER_LOOK = 4;
+const PAUSE_PER_POLL = 4;
 
 export interface FollowOptions {
   readonly aim: Aim;
@@ -34,8 +34,8 @@ export async function awaitService(
   let sinceMs = startMs;
   let cause = '';
   while (true) {
-    const lookedMs = clock.monotonicMs();
-    const seen = await lookBy(connection, deadlineMs, (limited) => lookPatiently(limited, serviceId));
+    const polledMs = clock.monotonicMs();
+    const seen = await pollBy(connection, deadlineMs, (limited) => readViewWithRetries(limited, serviceId));
     const progress = withVersion(judgeProgress(seen, options.aim), seen.service);
     cause = rollbackCause(seen.service) ?? cause;
     await report(progress);
@@ -47,7 +47,7 @@ export async function awaitService(
     if (state !== 'working' && nowMs - sinceMs >= THRESHOLDS.command.steadyMs)
       return conclude(seen, { ...progress, ...since }, cause);
     if (nowMs >= deadlineMs) throw timedOut(progress);
-    await sleep(clock, Math.max(LOOK_PERIOD_MS, (nowMs - lookedMs) * PAUSE_PER_LOOK), signal);
+    await sleep(clock, Math.max(POLL_PERIOD_MS, (nowMs - polledMs) * PAUSE_PER_POLL), signal);
   }
 }
 
@@ -80,16 +80,16 @@ function rollbackCause({ updateStatus }: Service): string | undefined {
   return updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_STARTED ? updateStatus.message : undefined;
 }
 
-async function lookPatiently(connection: Connection, serviceId: string): Promise<ServiceView> {
+async function readViewWithRetries(connection: Connection, serviceId: string): Promise<ServiceView> {
   try {
-    return await patiently(connection, () => look(connection, serviceId));
+    return await withRetries(connection, () => readView(connection, serviceId));
   } catch (error) {
     if (!isSwarmError(error, Code.NOT_FOUND)) throw error;
     throw new SwarmError(Code.NOT_FOUND, `service ${serviceId} was removed meanwhile`);
   }
 }
 
-async function look(connection: Connection, serviceId: string): Promise<ServiceView> {
+async function readView(connection: Connection, serviceId: string): Promise<ServiceView> {
   const { control, call } = connection;
   const service = await readService(connection, serviceId);
   const [{ tasks }, { nodes }] = await Promise.all([

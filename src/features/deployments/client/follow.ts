@@ -8,15 +8,15 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { Code, errorText, sleep, SwarmError } from '../../../base/index.js';
-import { lookBy, patiently, type Connection, type Report } from '../../connection.js';
+import { pollBy, withRetries, type Connection, type Report } from '../../connection.js';
 import { failedUrls } from '../../proxy/model/url-checks.js';
 import { isFinished, witnessOf } from '../model/index.js';
-import { lookAtRecord, readDeployments, type Look } from './records.js';
+import { readRecord, readDeployments, type ReadDeployment } from './records.js';
 
 /** Time between two looks. It grows with the time that the deployment has taken. */
-const LOOK_MS_MIN = 100;
-const LOOK_MS_MAX = 1_000;
-const LOOK_MS_PER_MS = 0.02;
+const POLL_MS_MIN = 100;
+const POLL_MS_MAX = 1_000;
+const POLL_MS_PER_MS = 0.02;
 
 const LOG_LINES = 20n;
 
@@ -26,7 +26,7 @@ const LOG_TIMEOUT_MS = 20_000;
 /** A deployment that the leader has accepted, and the way to follow it. */
 export interface Following {
   readonly deployment: Deployment;
-  readonly look: Look;
+  readonly reread: ReadDeployment;
   /** On the monotonic clock. */
   readonly deadlineMs: number;
 }
@@ -42,22 +42,22 @@ export interface FailedTask {
 
 /** The time counts from now. */
 export function followingRecord(connection: Connection, deployment: Deployment, timeoutMs = Infinity): Following {
-  return { deployment, look: lookAtRecord, deadlineMs: connection.clock.monotonicMs() + timeoutMs };
+  return { deployment, reread: readRecord, deadlineMs: connection.clock.monotonicMs() + timeoutMs };
 }
 
 /** Reports the record after each look, and returns it when the deployment has ended, well or not. */
 export async function followDeployment(
   connection: Connection,
-  { deployment, look, deadlineMs }: Following,
+  { deployment, reread, deadlineMs }: Following,
   report: Report<{ readonly kind: 'progress'; readonly deployment: Deployment }>,
 ): Promise<Deployment> {
   const { clock, signal } = connection;
   const startMs = clock.monotonicMs();
-  for (let seen = deployment; ; seen = await lookBy(connection, deadlineMs, (limited) => look(limited, seen))) {
+  for (let seen = deployment; ; seen = await pollBy(connection, deadlineMs, (limited) => reread(limited, seen))) {
     await report({ kind: 'progress', deployment: seen });
     if (isFinished(seen)) return seen;
     if (clock.monotonicMs() >= deadlineMs) throw timedOut(seen);
-    await sleep(clock, Math.min(LOOK_MS_MAX, LOOK_MS_MIN + (clock.monotonicMs() - startMs) * LOOK_MS_PER_MS), signal);
+    await sleep(clock, Math.min(POLL_MS_MAX, POLL_MS_MIN + (clock.monotonicMs() - startMs) * POLL_MS_PER_MS), signal);
   }
 }
 
@@ -80,7 +80,7 @@ export async function examineFailure(
     const failsRequests = failedUrls(urls, failed.name).length > 0;
     if (failed.state !== DeployedService_State.FAILED || (failed.endedTaskIds.length === 0 && !failsRequests)) continue;
     const request = { filters: { serviceIds: [failed.serviceId] } };
-    const { tasks } = await patiently(connection, () => connection.control.listTasks(request, connection.call));
+    const { tasks } = await withRetries(connection, () => connection.control.listTasks(request, connection.call));
     const witness = failsRequests ? newestUntil(msFromTimestamp(endedAt), tasks) : witnessOf(failed, tasks);
     // Restarts delete the failed task, so its place lasts longer. After a rollback, the place tells nothing of it.
     const isUndone =

@@ -13,9 +13,16 @@ import {
   type StackItem,
 } from '../../../api/index.js';
 import { Code, errorText, Pace, SwarmError, type Random } from '../../../base/index.js';
-import { type Connection, patiently } from '../../connection.js';
+import { type Connection, withRetries } from '../../connection.js';
 import { unlessUnknown } from '../../leader-abilities.js';
-import { deployedService, itemName, itemsToWrite, judgeDeployment, planStack, wishFor } from '../manager/index.js';
+import {
+  deployedService,
+  itemName,
+  itemsToWrite,
+  judgeDeployment,
+  planStack,
+  desiredServiceOf,
+} from '../manager/index.js';
 import { rehearse } from '../../../manager/rehearsal.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import type { StackToPlan, PlannedDeployment } from './plan-deployment.js';
@@ -54,7 +61,7 @@ export async function planForOlderLeader(
       });
       return { case: 'accepted', value: create(DeploymentSchema, { ...begun, services }) };
     },
-    look: (limited, deployment) => patiently(limited, () => judged(limited, deployment)),
+    reread: (limited, deployment) => withRetries(limited, () => judged(limited, deployment)),
   };
 }
 
@@ -84,7 +91,7 @@ async function writeOneByOne(connection: Connection, { stack, declared }: StackT
   const { control, call } = connection;
   for (const { object } of items) {
     if (object.case !== 'service') continue;
-    const { serviceId, spec } = after.view((tx) => wishFor(tx, object.value, { stack, permits: undefined }));
+    const { serviceId, spec } = after.view((tx) => desiredServiceOf(tx, object.value, { stack, permits: undefined }));
     const read = async () => (await control.getService({ serviceId }, call)).service as Service;
     const update = ({ meta }: Service) =>
       control.updateService({ serviceId, serviceVersion: meta?.version, spec }, call);

@@ -12,11 +12,11 @@ import {
   type StackPlan,
 } from '../../../api/index.js';
 import { Code, isSwarmError, type Random } from '../../../base/index.js';
-import { type Connection, patiently } from '../../connection.js';
+import { type Connection, withRetries } from '../../connection.js';
 import { checkLeaderKnowsAuth } from '../../proxy/client/auth-leader.js';
 import { basisOf } from '../manager/index.js';
 import type { CallOptions } from '../../../rpc/index.js';
-import { lookAtRecord, type Look } from './records.js';
+import { readRecord, type ReadDeployment } from './records.js';
 import { unchangeableNetworks } from './stored-networks.js';
 import { stackSurroundings, storeOf } from './swarm-copy.js';
 
@@ -33,7 +33,7 @@ export interface PlannedDeployment {
   isOutdated(): Promise<boolean>;
   /** Repeating it with the same order does no harm. */
   deploy(order: DeploymentOrder, takeOver: boolean): Promise<Acceptance['outcome']>;
-  readonly look: Look;
+  readonly reread: ReadDeployment;
 }
 
 export interface StackToPlan {
@@ -50,7 +50,7 @@ export async function planDeployment(
   random: Random,
 ): Promise<PlannedDeployment> {
   const specs = wanted.declared.items.flatMap(({ object }) => (object.case === 'service' ? object.value : []));
-  await patiently(connection, () => checkLeaderKnowsAuth(connection, ...specs));
+  await withRetries(connection, () => checkLeaderKnowsAuth(connection, ...specs));
   try {
     const plan = await askForPlan(connection, wanted);
     const { stack, declared } = wanted;
@@ -61,9 +61,9 @@ export async function planDeployment(
       deploy: async (order, takeOver) => {
         const head = { stack, order, takeOver, basis };
         const send = () => connection.deployments.deployStack(inMessages(head, declared), longCall(connection));
-        return (await patiently(connection, send)).outcome;
+        return (await withRetries(connection, send)).outcome;
       },
-      look: lookAtRecord,
+      reread: readRecord,
     };
     return basis === '' ? await checkedHere(connection, wanted, planned) : planned;
   } catch (error) {
@@ -83,7 +83,7 @@ export function longCall({ signal }: Connection): CallOptions {
 
 function askForPlan(connection: Connection, { stack, declared, claims }: StackToPlan): Promise<StackPlan> {
   const ask = () => connection.deployments.planStack(inMessages({ stack, claims }, declared), longCall(connection));
-  return patiently(connection, ask);
+  return withRetries(connection, ask);
 }
 
 /** A stock or older leader compares no networks, and checks no basis. So this program does both. */
@@ -92,7 +92,7 @@ async function checkedHere(
   { stack, declared }: StackToPlan,
   planned: Omit<PlannedDeployment, 'isOutdated'>,
 ): Promise<PlannedDeployment> {
-  const read = () => patiently(connection, () => stackSurroundings(connection, stack));
+  const read = () => withRetries(connection, () => stackSurroundings(connection, stack));
   const swarm = await read();
   const isOutdated = async () => basisOf(stack, await read()) !== basisOf(stack, swarm);
   const networks = storeOf(connection, swarm).view((tx) => unchangeableNetworks(tx, stack, declared.items));

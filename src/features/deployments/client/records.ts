@@ -1,12 +1,12 @@
 import type { Deployment } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
-import { patiently, type Connection } from '../../connection.js';
+import { withRetries, type Connection } from '../../connection.js';
 import { DEPLOYMENT_KIND, deploymentResourceName, deploymentsIn } from '../model/index.js';
 
 /** Reads the record of a deployment as it is now. */
-export type Look = (connection: Connection, deployment: Deployment) => Promise<Deployment>;
+export type ReadDeployment = (connection: Connection, deployment: Deployment) => Promise<Deployment>;
 
-export const lookAtRecord: Look = async (connection, { stack, number }) => {
+export const readRecord: ReadDeployment = async (connection, { stack, number }) => {
   const [found] = await readRecords(connection, { names: [deploymentResourceName(stack, number)] });
   if (found === undefined) throw new SwarmError(Code.NOT_FOUND, `stack ${stack} was removed meanwhile`);
   return found;
@@ -21,6 +21,6 @@ export async function readDeployments(connection: Connection, stack: string): Pr
 async function readRecords(connection: Connection, filters: object): Promise<readonly Deployment[]> {
   const request = { filters: { ...filters, kind: DEPLOYMENT_KIND } };
   return deploymentsIn(
-    (await patiently(connection, () => connection.control.listResources(request, connection.call))).resources,
+    (await withRetries(connection, () => connection.control.listResources(request, connection.call))).resources,
   );
 }

@@ -9,11 +9,11 @@ import {
 } from '../../../api/index.js';
 import { pollUntil, Code, isSwarmError, shellWord, SwarmError } from '../../../base/index.js';
 import { CRON_OF_LABEL, oneOffOf } from '../../automation/model/index.js';
-import { type Report, type Connection, lookBy, patiently } from '../../connection.js';
+import { type Report, type Connection, pollBy, withRetries } from '../../connection.js';
 import { nodeTrouble } from '../../data/model/index.js';
 import { type KeptVolume, keptVolumes } from './kept-volumes.js';
 
-const LOOK_PERIOD_MS = 250;
+const POLL_PERIOD_MS = 250;
 
 /** A wait that takes longer gets a note. */
 const SLOW_END_MS = 2_000;
@@ -55,7 +55,7 @@ export async function removeStack(
   const services = all.filter(({ spec }) => stackOf(spec) === stack);
   const others = all.filter(({ spec }) => !isOfStack(stack, spec?.annotations, all));
   const readTasks = async (from: Connection): Promise<readonly Task[]> => {
-    const { tasks } = await patiently(from, () => control.listTasks({}, from.call));
+    const { tasks } = await withRetries(from, () => control.listTasks({}, from.call));
     return tasks.filter((task) => isOfStack(stack, task.serviceAnnotations, all));
   };
   const [tasks, rest] = await Promise.all([readTasks(connection), otherRemovals(connection, stack)]);
@@ -159,12 +159,12 @@ async function untilEnded(
   const startMs = clock.monotonicMs();
   let isTold = false;
   const deadlineMs = startMs + (timeoutMs ?? Infinity);
-  const look = async (): Promise<readonly Node[] | undefined> => {
+  const poll = async (): Promise<readonly Node[] | undefined> => {
     const waitedMs = clock.monotonicMs() - startMs;
-    const left = (await lookBy(connection, deadlineMs, readTasks)).filter(isOnNode);
+    const left = (await pollBy(connection, deadlineMs, readTasks)).filter(isOnNode);
     if (left.length === 0) return [];
-    const { nodes } = await lookBy(connection, deadlineMs, (limited) =>
-      patiently(limited, () => control.listNodes({}, limited.call)),
+    const { nodes } = await pollBy(connection, deadlineMs, (limited) =>
+      withRetries(limited, () => control.listNodes({}, limited.call)),
     );
     const hosts = nodes.filter(({ id }) => left.some(({ nodeId }) => nodeId === id));
     const stopping = left.filter(({ nodeId }) =>
@@ -182,10 +182,10 @@ async function untilEnded(
     isTold = waitedMs >= SLOW_END_MS;
     return undefined;
   };
-  const down = await pollUntil(look, {
+  const down = await pollUntil(poll, {
     clock,
     signal,
-    periodMs: LOOK_PERIOD_MS,
+    periodMs: POLL_PERIOD_MS,
   });
   for (const node of down ?? []) await report({ kind: 'node-down', node });
 }

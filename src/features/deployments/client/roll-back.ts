@@ -1,5 +1,5 @@
 import type { Deployment, DeploymentOrder } from '../../../api/index.js';
-import { patiently, type Connection, type Report } from '../../connection.js';
+import { withRetries, type Connection, type Report } from '../../connection.js';
 import type { RestorePlan } from '../manager/index.js';
 import { longCall } from './plan-deployment.js';
 import { planRollback, type PlannedRollback, type RollbackRequest } from './plan-rollback.js';
@@ -14,7 +14,7 @@ interface RollbackSubmission extends RollbackRequest {
 /** Waits for a leader, and for its plan of a large stack. */
 export function awaitRollbackPlan(connection: Connection, request: RollbackRequest): Promise<PlannedRollback> {
   const { control, deployments, explain } = connection;
-  return patiently(connection, () =>
+  return withRetries(connection, () =>
     planRollback({ control, deployments, explain, call: longCall(connection) }, request),
   );
 }
@@ -31,7 +31,7 @@ export function submitRollback(
   return untilPlanHolds(async () => {
     const planned = await awaitRollbackPlan(connection, request);
     await agree(planned);
-    const sending = patiently(connection, () => planned.send(order, planned.basis));
+    const sending = withRetries(connection, () => planned.send(order, planned.basis));
     const outcome = await reportingLoss(connection, sending, report);
     if (outcome.case === 'outdated') throw new PlanOutdated(request.stack);
     return { deployment: outcome.case === 'accepted' ? outcome.value : undefined, changes: planned.changes };

@@ -1,12 +1,12 @@
 import { create, DeploymentOrderSchema, type Deployment, type DeploymentOrder } from '../../../api/index.js';
 import { Code, isSwarmError, pollUntil, printable, sleep, SwarmError } from '../../../base/index.js';
-import { lookBy, ManagerSilent, type Connection, type Report } from '../../connection.js';
+import { pollBy, ManagerSilent, type Connection, type Report } from '../../connection.js';
 import { deployedBy, isInTheWay } from '../model/index.js';
 import type { Following } from './follow.js';
 import type { PlannedDeployment } from './plan-deployment.js';
 import { readDeployments } from './records.js';
 
-const LOOK_PERIOD_MS = 500;
+const POLL_PERIOD_MS = 500;
 
 /** A swarm without a leader answers with UNKNOWN, as stock does, also when a call that was accepted is repeated. */
 const WITHOUT_ANSWER = [Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.UNKNOWN];
@@ -90,9 +90,9 @@ export async function submitDeployment(
         for (const volume of volumes) assigned.set(volume, node);
       }
       const outcome = await reportingLoss(connection, planned.deploy(order, takeOver), report);
-      if (outcome.case === 'accepted') return { deployment: outcome.value, look: planned.look, deadlineMs };
+      if (outcome.case === 'accepted') return { deployment: outcome.value, reread: planned.reread, deadlineMs };
       if (outcome.case === 'outdated') throw new PlanOutdated(stack);
-      await sleep(clock, LOOK_PERIOD_MS, signal);
+      await sleep(clock, POLL_PERIOD_MS, signal);
     }
   };
   try {
@@ -140,8 +140,8 @@ async function awaitTurn(
 ): Promise<void> {
   const { clock, signal } = connection;
   let told: number | undefined;
-  const look = async (): Promise<true | undefined> => {
-    const other = (await lookBy(connection, deadlineMs, (limited) => readDeployments(limited, stack))).findLast(
+  const poll = async (): Promise<true | undefined> => {
+    const other = (await pollBy(connection, deadlineMs, (limited) => readDeployments(limited, stack))).findLast(
       isInTheWay,
     );
     if (other === undefined) return true;
@@ -151,7 +151,7 @@ async function awaitTurn(
     return undefined;
   };
   try {
-    await pollUntil(look, { clock, signal, periodMs: LOOK_PERIOD_MS });
+    await pollUntil(poll, { clock, signal, periodMs: POLL_PERIOD_MS });
   } catch (error) {
     if (!(error instanceof ManagerSilent)) throw error;
     throw new SwarmError(error.code, 'gave up waiting, because the manager does not answer, and changed no service');

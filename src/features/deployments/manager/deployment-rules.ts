@@ -103,8 +103,10 @@ function causesOf(deployment: Deployment, { tx, findings, shortages }: Judged): 
     if (service === undefined) return [];
     const own = findings.get(serviceFindingId(member.name));
     const isBack = own?.code === 'update-rolled-back' && hasRolledItselfBack(service);
-    const isUnmended = digestOf(service) === member.digest && (isJob(service) || !hasRecovered);
-    return isBack || (isUnmended && (own !== undefined || shortages.has(service.id))) ? [{ member, service, own }] : [];
+    const isStillBroken = digestOf(service) === member.digest && (isJob(service) || !hasRecovered);
+    return isBack || (isStillBroken && (own !== undefined || shortages.has(service.id)))
+      ? [{ member, service, own }]
+      : [];
   });
   return causes.sort((a, b) => Number(alerts(b.service)) - Number(alerts(a.service)));
 }
@@ -137,7 +139,8 @@ function failure(deployment: Deployment, story: Story, { tx, shortages }: Judged
     return short !== undefined && stackOf(short.spec) === stack ? [nameOf(short)] : [];
   });
   const failed = `${member.isJob ? 'job ' : ''}${member.name} failed in the deployment of ${stack}`;
-  const look = task === undefined ? argv`swarmctl stack follow ${stack}` : argv`swarmctl service logs ${member.name}`;
+  const inspect =
+    task === undefined ? argv`swarmctl stack follow ${stack}` : argv`swarmctl service logs ${member.name}`;
   const also = others.map((other) => other.member.name);
   const waiting = held.map(({ subject }) => subject);
   const why = [
@@ -155,7 +158,7 @@ function failure(deployment: Deployment, story: Story, { tx, shortages }: Judged
     subject: member.name,
     what: down.length === 0 ? failed : `${failed}, and ${isOnlyDown ? 'is' : are(down)} down`,
     why: joinReasons(...why),
-    ...remedy('see', look, 'then correct it and deploy again', orBack(tx, deployment)),
+    ...remedy('see', inspect, 'then correct it and deploy again', orBack(tx, deployment)),
     sinceMs: Math.min(own?.sinceMs ?? Infinity, msFromTimestamp(deployment.failedAt ?? deployment.endedAt)),
     serviceId: service.id,
     stack,

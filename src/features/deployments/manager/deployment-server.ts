@@ -21,8 +21,8 @@ import type { Automation } from '../../automation/manager/index.js';
 import { basisOf } from './basis.js';
 import type { Rehearsal, Rehearse } from './deps.js';
 import { StackRevisions } from './history/stacks.js';
-import { Intake, type Outcome } from './intake.js';
-import { planStack, refusalOf, type StackWish } from './plan-stack.js';
+import { Intake, type IntakeResult } from './intake.js';
+import { planStack, refusalOf, type DesiredStack } from './plan-stack.js';
 import { DeploymentWatch, type WatchDeps } from './watch.js';
 
 /** Of all specs, secrets and configs of one deployment, which the leader holds in memory twice. */
@@ -63,9 +63,9 @@ export class DeploymentServer implements Component {
   service(): BoundService {
     return bindService(Deployments, {
       planStack: async (requests, { signal }) => {
-        const wish = await gathered(requests);
+        const desired = await gathered(requests);
         await this.#deps.readBarrier(signal);
-        return this.#plan(wish, signal);
+        return this.#plan(desired, signal);
       },
       deployStack: async (requests, { signal }) => ({ outcome: await this.#deploy(await gathered(requests), signal) }),
       planRollback: (request, { signal }) => this.#planRollback(request, signal),
@@ -77,20 +77,20 @@ export class DeploymentServer implements Component {
     });
   }
 
-  async #plan(wish: StackWish, signal: AbortSignal): Promise<StackPlan> {
+  async #plan(desired: DesiredStack, signal: AbortSignal): Promise<StackPlan> {
     const { store, clock, permitsOf } = this.#deps;
-    for (const { object } of wish.declared.items) {
+    for (const { object } of desired.declared.items) {
       if (object.case !== 'secret') continue;
       const isNew = store.view((tx) => tx.find('secret', by.name(object.value.annotations?.name ?? ''))).length === 0;
       if (isNew) await checkSecretDriver(this.#deps, object.value, signal);
     }
     const rehearse: Rehearse = (swarm, successorOf) => this.#deps.rehearse(swarm, successorOf, signal);
     const swarm = store.save();
-    const plan = await planStack(swarm, wish, { rehearse, permitsOf, pace: new Pace(clock, signal) });
-    return { ...plan, basis: basisOf(wish.stack, swarm) };
+    const plan = await planStack(swarm, desired, { rehearse, permitsOf, pace: new Pace(clock, signal) });
+    return { ...plan, basis: basisOf(desired.stack, swarm) };
   }
 
-  async #deploy(request: DeployStackRequest & StackWish, signal: AbortSignal): Promise<Outcome> {
+  async #deploy(request: DeployStackRequest & DesiredStack, signal: AbortSignal): Promise<IntakeResult> {
     const { store, readBarrier } = this.#deps;
     checkOrder(request.order);
     await readBarrier(signal);

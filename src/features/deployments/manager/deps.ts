@@ -34,14 +34,14 @@ export interface Writer {
 }
 
 /** What came of one of them. */
-export interface Outcome {
+export interface WriteResult {
   readonly action: PlannedStep_Action;
   readonly detail?: string;
   /** For the record, if the item is about a service. */
   readonly member?: DeployedService;
 }
 
-export function warned(outcome: Outcome, warning: string | undefined): Outcome {
+export function warned(outcome: WriteResult, warning: string | undefined): WriteResult {
   if (warning === undefined) return outcome;
   return { ...outcome, detail: `${outcome.detail ? `${outcome.detail}; ` : ''}warning: ${warning}` };
 }

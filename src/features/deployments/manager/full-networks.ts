@@ -28,10 +28,10 @@ export function fullNetworks(tx: ReadTransaction, before: readonly Service[]): r
   const [earlier, later] = [demandOf(before, ingressId), demandOf(tx.find('service', by.all()), ingressId)];
   const { subnetSize } = clusterPools(tx.find('cluster', by.all())[0]);
   return networks.flatMap((network) => {
-    const [needed, room] = [later.get(network.id) ?? 0, roomOf(network, subnetSize)];
+    const [needed, capacity] = [later.get(network.id) ?? 0, capacityOf(network, subnetSize)];
     // At least one node needs an address too.
-    if (needed < room || needed <= (earlier.get(network.id) ?? 0)) return [];
-    return `network ${networkName(network)} has ${room} addresses, but its services need ${needed}, and each node one: ${remedyFor(tx, network)}`;
+    if (needed < capacity || needed <= (earlier.get(network.id) ?? 0)) return [];
+    return `network ${networkName(network)} has ${capacity} addresses, but its services need ${needed}, and each node one: ${remedyFor(tx, network)}`;
   });
 }
 
@@ -60,7 +60,7 @@ function addressesOf(spec: ServiceSpec | undefined, tasks: number): number {
 }
 
 /** A subnet's first and last address and its gateway go to nobody. Fixed addresses may lie outside its range. */
-function roomOf({ ipam, spec }: Network, defaultLength: number): number {
+function capacityOf({ ipam, spec }: Network, defaultLength: number): number {
   const configs = (ipam?.configs.length ? ipam : spec?.ipam)?.configs ?? [];
   const lengths = configs
     .filter(({ subnet }) => !subnet.includes(':'))

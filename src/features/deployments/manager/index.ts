@@ -24,4 +24,4 @@ export { itemName, itemsToWrite } from './items.js';
 export { judgeDeployment } from './judge.js';
 export { planStack, refusalOf } from './plan-stack.js';
 export { hasSameLabels, networkObstacle } from './write-network.js';
-export { wishFor } from './write-service.js';
+export { desiredServiceOf } from './write-service.js';

@@ -36,7 +36,7 @@ import { splitIntoParts, storePart, writeItems, type WriteDeps } from './parts.j
 const { CREATED, UPDATED, UNCHANGED } = DeployedService_Change;
 const { DEPLOY, ROLLBACK } = Deployment_Origin;
 
-export type Outcome = Acceptance['outcome'];
+export type IntakeResult = Acceptance['outcome'];
 
 export interface IntakeDeps extends WriteDeps {
   readonly store: Store;
@@ -57,7 +57,7 @@ export class Intake {
   constructor(private readonly deps: IntakeDeps) {}
 
   /** The answer to a repeated call, to one whose turn has not come, and to one whose plan is outdated. */
-  knownAnswer(tx: ReadTransaction, { stack, user, order, takeOver, basis }: Turn): Outcome | undefined {
+  knownAnswer(tx: ReadTransaction, { stack, user, order, takeOver, basis }: Turn): IntakeResult | undefined {
     this.deps.permitsOf(tx, user, stack);
     const deployments = deploymentsOf(tx, stack);
     // This comes first, because the first call has changed the basis.
@@ -69,7 +69,7 @@ export class Intake {
     return { case: 'outdated', value: create(OutdatedPlanSchema) };
   }
 
-  async deploy(request: Turn & { readonly declared: DeclaredStack }, signal: AbortSignal): Promise<Outcome> {
+  async deploy(request: Turn & { readonly declared: DeclaredStack }, signal: AbortSignal): Promise<IntakeResult> {
     const itemsIn = (tx: ReadTransaction) => itemsToWrite(tx, request.stack, request.declared);
     try {
       return await this.#accept(request, DEPLOY, signal, (tx, begun) =>
@@ -82,7 +82,7 @@ export class Intake {
     }
   }
 
-  async rollBack(request: RollbackStackRequest, signal: AbortSignal): Promise<Outcome> {
+  async rollBack(request: RollbackStackRequest, signal: AbortSignal): Promise<IntakeResult> {
     let removals: readonly StackItem[] = [];
     try {
       return await this.#accept({ ...request, takeOver: true }, ROLLBACK, signal, (tx, begun) => {
@@ -103,7 +103,7 @@ export class Intake {
     request: RollbackStackRequest,
     later: readonly StackItem[],
     signal: AbortSignal,
-  ): Promise<Outcome> {
+  ): Promise<IntakeResult> {
     const { store, random, clock } = this.deps;
     const { stack, revision } = request;
     const now: Write = (tx, begun) => this.#restore(tx, begun, request, () => begun);
@@ -134,12 +134,16 @@ export class Intake {
     this.deps.permitsOf(tx, user, stack)?.rollback(revision);
     const before = new Map(servicesOfStack(tx, stack).map((service) => [service.id, digestOf(service)]));
     let [pruned, names] = [begun, new Set<string>()];
-    const makeRoom = (target: StackRevision): void => {
+    const removeConflicting = (target: StackRevision): void => {
       names = new Set(servicesIn(target).map(nameOf));
       const lacking = undeclared(tx, stack, []).filter((name) => !names.has(name));
       if (request.prune) pruned = prune(lacking.map(removalOf));
     };
-    const switches = goBack(tx, { stack, wish: String(revision), makeRoom }, this.deps.automation.restoring);
+    const switches = goBack(
+      tx,
+      { stack, toRevision: String(revision), removeConflicting },
+      this.deps.automation.restoring,
+    );
     // Jobs do not go back, so what came of their last run is no part of this.
     const services = servicesOfStack(tx, stack)
       .filter((service) => names.has(nameOf(service)) && !isJob(service))
@@ -157,7 +161,7 @@ export class Intake {
     origin: Deployment_Origin,
     signal: AbortSignal,
     { now, later }: { readonly now: Write; readonly later: readonly StackItem[] },
-  ): Promise<Outcome> {
+  ): Promise<IntakeResult> {
     const { store, random } = this.deps;
     const id = request.order?.id ?? '';
     const parts = store.view((tx) => splitIntoParts(tx, later));
@@ -181,10 +185,10 @@ export class Intake {
   }
 
   /** One transaction decides whether it is this deployment's turn and its plan still holds, and writes it. */
-  #accept(request: Turn, origin: Deployment_Origin, signal: AbortSignal, write: Write): Promise<Outcome> {
+  #accept(request: Turn, origin: Deployment_Origin, signal: AbortSignal, write: Write): Promise<IntakeResult> {
     const { store, random, clock } = this.deps;
     const { stack, user, order } = request;
-    const decided = store.update((tx): Outcome => {
+    const decided = store.update((tx): IntakeResult => {
       const known = this.knownAnswer(tx, request);
       if (known !== undefined) return known;
       if (request.declared !== undefined) checkTakeOver(tx, stack, request.declared);

@@ -65,14 +65,18 @@ interface Tasks {
 }
 
 /** How far a service of a deployment is. */
-export function judgeService(member: DeployedService, sight: SwarmSnapshot, course: Course): DeployedService {
-  if (member.change === DeployedService_Change.REMOVED) return judgeRemoval(member, sight);
-  const service = sight.serviceOf(member.serviceId);
+export function judgeService(member: DeployedService, snapshot: SwarmSnapshot, course: Course): DeployedService {
+  if (member.change === DeployedService_Change.REMOVED) return judgeRemoval(member, snapshot);
+  const service = snapshot.serviceOf(member.serviceId);
   if (service === undefined) return overtaken(member, 'it was removed');
   const isOwn = digestOf(service) === member.digest;
   if (!isOwn && !hasRolledItselfBack(service)) return overtaken(member, 'it was changed again');
-  const tasks = sortTasks(member, service, isOwn, sight, course);
-  const view = { service: withoutSpareMonitoring(service, course), tasks: tasks.all, nodes: [...sight.nodes.values()] };
+  const tasks = sortTasks(member, service, isOwn, snapshot, course);
+  const view = {
+    service: withoutSpareMonitoring(service, course),
+    tasks: tasks.all,
+    nodes: [...snapshot.nodes.values()],
+  };
   const progress = judgeProgress(view, aimOf(member, service, isOwn));
   const steady = tasks.all.filter((task) => tasks.isSteady(task) && isRunnable(task));
   const running = tasks.current.filter(tasks.isSteady).length;
@@ -84,7 +88,7 @@ export function judgeService(member: DeployedService, sight: SwarmSnapshot, cour
     running,
     runningOld: steady.length - running,
   };
-  if (!isOwn && tasks.all.some((task) => lacksAllocation(task, sight))) {
+  if (!isOwn && tasks.all.some((task) => lacksAllocation(task, snapshot))) {
     const reason = 'its update failed, and its old version cannot start: another service may have its port now';
     return { ...counted, state: FAILED, reason, maskedReason: reason };
   }
@@ -113,10 +117,10 @@ function lacksAllocation(task: Task, { nowMs }: SwarmSnapshot): boolean {
   return isNew && nowMs - createdMs(task) >= ALLOCATION_MS;
 }
 
-function judgeRemoval(member: DeployedService, sight: SwarmSnapshot): DeployedService {
-  const { tasksOf, nodes } = sight;
+function judgeRemoval(member: DeployedService, snapshot: SwarmSnapshot): DeployedService {
+  const { tasksOf, nodes } = snapshot;
   const isLeft = (task: Task): boolean =>
-    isStopping({ ...task, desiredState: TaskState.REMOVE }, nodes.get(task.nodeId)) || isUnheard(task, sight);
+    isStopping({ ...task, desiredState: TaskState.REMOVE }, nodes.get(task.nodeId)) || isUnheard(task, snapshot);
   const isGone = !tasksOf(member.serviceId).some(isLeft);
   return { ...member, state: isGone ? DONE : WORKING, summary: isGone ? 'removed' : 'stopping' };
 }
@@ -144,12 +148,12 @@ function sortTasks(
   const isWritten = isOwn && change !== DeployedService_Change.UNCHANGED;
   const isNew = (task: Task): boolean =>
     createdMs(task) >= startedMs || (isWritten && isOfPresentVersion(service, task));
-  const patienceMs = goesBack && change === DeployedService_Change.UPDATED ? 0 : THRESHOLDS.deployment.overdueMs;
+  const graceMs = goesBack && change === DeployedService_Change.UPDATED ? 0 : THRESHOLDS.deployment.overdueMs;
   return {
     all,
     current: deployed.filter(isLive),
     ended: deployed.filter((task) => hasEndedItself(task) && isNew(task) && !(isJob && isComplete(task))),
-    hopeless: deployed.find((task) => isOverdue(task) && Math.abs(nowMs - statusMs(task)) >= patienceMs),
+    hopeless: deployed.find((task) => isOverdue(task) && Math.abs(nowMs - statusMs(task)) >= graceMs),
     hasStopping: all.some((task) => isStopping(task, nodes.get(task.nodeId))),
     hasUnheard: all.some((task) => isUnheard(task, { nodes, nowMs })),
     isSteady: (task) =>

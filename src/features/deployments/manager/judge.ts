@@ -16,14 +16,14 @@ const { WORKING, WAITING, DONE, FAILED, HELD_BACK, OVERTAKEN } = DeployedService
 const AFTERMATH_MS = 5_000;
 
 /** The record of a running deployment as it should be now. It has succeeded if all its services are done at once. */
-export function judgeDeployment(deployment: Deployment, sight: SwarmSnapshot): Deployment {
-  const { nowMs } = sight;
-  const present = deployment.services.flatMap(({ serviceId }) => sight.serviceOf(serviceId) ?? []);
+export function judgeDeployment(deployment: Deployment, snapshot: SwarmSnapshot): Deployment {
+  const { nowMs } = snapshot;
+  const present = deployment.services.flatMap(({ serviceId }) => snapshot.serviceOf(serviceId) ?? []);
   const course = {
     startedMs: msFromTimestamp(deployment.startedAt),
     goesBack: stackSettings(present)?.goesBack === true,
   };
-  const services = deployment.services.map((member) => judgeService(member, sight, course));
+  const services = deployment.services.map((member) => judgeService(member, snapshot, course));
   const inState = (...states: readonly DeployedService_State[]): readonly DeployedService[] =>
     services.filter(({ state }) => states.includes(state));
   const ended = (state: Deployment_State, causes: readonly DeployedService[]): Deployment => ({

@@ -26,14 +26,14 @@ import { rivalWriters } from './renames.js';
 import { withStranded } from './stranded.js';
 import { withTraefikClashes } from './traefik-names.js';
 import { writeItem } from './write-item.js';
-import { wishFor } from './write-service.js';
+import { desiredServiceOf } from './write-service.js';
 
 const { SERVICE, NETWORK, SECRET, CONFIG } = PlannedStep_Kind;
 const { KEEP, NONE, REFUSE } = PlannedStep_Action;
 
 const KINDS = { service: SERVICE, removal: SERVICE, network: NETWORK, secret: SECRET, config: CONFIG } as const;
 
-export interface StackWish {
+export interface DesiredStack {
   readonly stack: string;
   readonly user: string;
   readonly declared: DeclaredStack;
@@ -44,7 +44,7 @@ export interface StackWish {
 /** Deploys the stack into a copy of the swarm, and tells what came of each change. */
 export async function planStack(
   swarm: StoreSnapshot,
-  { stack, user, declared, claims = {} }: StackWish,
+  { stack, user, declared, claims = {} }: DesiredStack,
   { rehearse, permitsOf, pace }: { readonly rehearse: Rehearse; readonly permitsOf: PermitsOf; readonly pace: Pace },
 ): Promise<StackPlan> {
   const rehearsal = await rehearse(withClaims(swarm, claims), successorsIn(declared.items));
@@ -91,8 +91,9 @@ async function planItem(
   const { object } = item;
   const step = create(PlannedStepSchema, { kind: KINDS[object.case ?? 'service'], name: itemName(item) });
   try {
-    const wish = object.case === 'service' ? store.view((tx) => wishFor(tx, object.value, writerIn(tx))) : undefined;
-    const plan = wish && (await rehearsal.plan(wish.serviceId, wish.spec));
+    const desired =
+      object.case === 'service' ? store.view((tx) => desiredServiceOf(tx, object.value, writerIn(tx))) : undefined;
+    const plan = desired && (await rehearsal.plan(desired.serviceId, desired.spec));
     const { action, detail = '' } = await store.update((tx) => writeItem(tx, item, writerIn(tx)));
     return { ...step, action, detail, plan };
   } catch (error) {

@@ -27,10 +27,10 @@ import { judgeIn } from './judge.js';
 import { spareParts, writeNextPart, type WriteDeps } from './parts.js';
 
 /** Time between two looks at a deployment. It grows with its age, and with the tasks that a look reads. */
-const LOOK_MS_MIN = 100;
-const LOOK_MS_MAX = 5_000;
-const LOOK_MS_PER_MS = 0.05;
-const LOOK_MS_PER_TASK = 0.5;
+const POLL_MS_MIN = 100;
+const POLL_MS_MAX = 5_000;
+const POLL_MS_PER_MS = 0.05;
+const POLL_MS_PER_TASK = 0.5;
 
 /** A part may have half a megabyte, so others get a turn before the next one. */
 const PART_PAUSE_MS = 1;
@@ -76,14 +76,14 @@ export class DeploymentWatch implements Reconciler {
     const { stack, number } = deployment;
     const [key, sinceMs] = [`${number} ${stack}`, this.deps.clock.monotonicMs()];
     if (isFinished(deployment) || this.#followed.has(key)) return;
-    this.#followed.set(key, { stack, number, sinceMs, dueMs: sinceMs + LOOK_MS_MIN });
+    this.#followed.set(key, { stack, number, sinceMs, dueMs: sinceMs + POLL_MS_MIN });
   }
 
   async act(pace: Pace): Promise<number | undefined> {
     const { clock } = this.deps;
     for (const [key, followed] of this.#followed) {
       if (followed.dueMs > clock.monotonicMs()) continue;
-      const pauseMs = await this.#look(followed);
+      const pauseMs = await this.#reconcile(followed);
       if (pauseMs === undefined) this.#followed.delete(key);
       else followed.dueMs = clock.monotonicMs() + pauseMs;
       if (pace.isDue()) await pace.rest();
@@ -94,7 +94,7 @@ export class DeploymentWatch implements Reconciler {
   }
 
   /** Returns the pause before the next look; undefined if the deployment has ended. */
-  async #look(followed: Followed): Promise<number | undefined> {
+  async #reconcile(followed: Followed): Promise<number | undefined> {
     const { store, clock, log } = this.deps;
     if (store.view((tx) => recordOf(tx, followed))?.state === Deployment_State.WRITING) {
       await this.#write(followed);
@@ -109,8 +109,8 @@ export class DeploymentWatch implements Reconciler {
     }
     if (urls.length > 0) followed.checkedSinceMs ??= clock.monotonicMs();
     const sinceMs = followed.checkedSinceMs ?? followed.sinceMs;
-    const ageMs = Math.min(LOOK_MS_MAX, (clock.monotonicMs() - sinceMs) * LOOK_MS_PER_MS);
-    return Math.max(LOOK_MS_MIN, ageMs, services.reduce((sum, { wanted }) => sum + wanted, 0) * LOOK_MS_PER_TASK);
+    const ageMs = Math.min(POLL_MS_MAX, (clock.monotonicMs() - sinceMs) * POLL_MS_PER_MS);
+    return Math.max(POLL_MS_MIN, ageMs, services.reduce((sum, { wanted }) => sum + wanted, 0) * POLL_MS_PER_TASK);
   }
 
   #judge(tx: WriteTransaction, followed: Followed): Deployment | undefined {

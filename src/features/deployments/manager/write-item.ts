@@ -17,7 +17,7 @@ import { createPayload, removeService, updatePayload } from '../../../manager/co
 import { by, type WriteTransaction } from '../../../store/index.js';
 import { EMPTY_DATA_WARNING, MANAGERS_LABELS, payloadLabelWarning } from '../../automation/manager/index.js';
 import { deployedService } from './history/stack-deployments.js';
-import { warned, type Outcome, type Writer } from './deps.js';
+import { warned, type WriteResult, type Writer } from './deps.js';
 import { checkSameDrivers, checkSameVolumes } from './fixed-settings.js';
 import { writeNetwork } from './write-network.js';
 import { writeService } from './write-service.js';
@@ -25,7 +25,7 @@ import { writeService } from './write-service.js';
 const { NONE, CREATE, UPDATE, REMOVE } = PlannedStep_Action;
 
 /** Makes one change of a deployment, by the rules of the Control service. Plans make it too, on a copy of the swarm. */
-export function writeItem(tx: WriteTransaction, { object }: StackItem, writer: Writer): Outcome {
+export function writeItem(tx: WriteTransaction, { object }: StackItem, writer: Writer): WriteResult {
   switch (object.case) {
     case 'network':
       return writeNetwork(tx, object.value, writer);
@@ -48,7 +48,7 @@ function writePayload(
   table: 'secret' | 'config',
   given: SecretSpec | ConfigSpec,
   { context, permits }: Writer,
-): Outcome {
+): WriteResult {
   const name = by.name(given.annotations?.name ?? '');
   const old = table === 'secret' ? unlessInternal(tx.find(table, name)[0]) : tx.find(table, name)[0];
   permits?.change(table, old, given);
@@ -69,7 +69,7 @@ function usersLabels({ spec }: Secret | Config): ReadonlyMap<string, string> {
   return new Map(Object.entries(spec?.annotations?.labels ?? {}).filter(([label]) => !MANAGERS_LABELS.includes(label)));
 }
 
-function remove(tx: WriteTransaction, name: string, { stack, context, permits }: Writer): Outcome {
+function remove(tx: WriteTransaction, name: string, { stack, context, permits }: Writer): WriteResult {
   const [service] = tx.find('service', by.name(name));
   if (service === undefined || stackOf(service.spec) !== stack) return { action: NONE };
   permits?.removal(service.id);

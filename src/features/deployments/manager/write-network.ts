@@ -17,7 +17,7 @@ import { formatSubnet, parseSubnet, refusal, subnetContains } from '../../../bas
 import { createNetwork, relabelNetwork } from '../../../manager/control-api/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { defaultNetworkOptions } from '../../encryption/model/index.js';
-import { warned, type Outcome, type Writer } from './deps.js';
+import { warned, type WriteResult, type Writer } from './deps.js';
 import { difference, unusedName } from './fixed-settings.js';
 
 const { NONE, CREATE, UPDATE } = PlannedStep_Action;
@@ -26,7 +26,11 @@ const { NONE, CREATE, UPDATE } = PlannedStep_Action;
 const DEFAULTABLE: readonly string[] = [ENCRYPTED_OPTION, MTU_OPTION];
 
 /** Only the labels of a network can change: the nodes have built it from its other settings. */
-export function writeNetwork(tx: WriteTransaction, spec: NetworkSpec, { stack, context, permits }: Writer): Outcome {
+export function writeNetwork(
+  tx: WriteTransaction,
+  spec: NetworkSpec,
+  { stack, context, permits }: Writer,
+): WriteResult {
   const [old] = tx.find('network', by.name(spec.annotations?.name ?? ''));
   if (old === undefined || stackOf(old.spec) !== stack) {
     permits?.change('network', undefined, spec);

@@ -26,12 +26,12 @@ import { REQUEST_LABELS, withReferences } from '../../automation/manager/index.j
 import { deployedService } from './history/stack-deployments.js';
 import { asByPerson } from '../../automation/model/index.js';
 import { PLAN_LABEL } from '../../explain/model/index.js';
-import type { Outcome, Writer } from './deps.js';
+import type { WriteResult, Writer } from './deps.js';
 
 const { UNCHANGED, CREATED, UPDATED, REPEATED } = DeployedService_Change;
 
 /** The update or creation that a declared service stands for. An empty id means a new service. */
-export function wishFor(
+export function desiredServiceOf(
   tx: ReadTransaction,
   declared: ServiceSpec,
   { stack, permits }: Omit<Writer, 'context'>,
@@ -47,9 +47,9 @@ export function wishFor(
 }
 
 /** Leaves a service alone that is as declared and well. So it keeps its previous spec, and no change is reported. */
-export function writeService(tx: WriteTransaction, declared: ServiceSpec, writer: Writer): Outcome {
+export function writeService(tx: WriteTransaction, declared: ServiceSpec, writer: Writer): WriteResult {
   const { context } = writer;
-  const { serviceId, spec } = wishFor(tx, declared, writer);
+  const { serviceId, spec } = desiredServiceOf(tx, declared, writer);
   const review = reviewService(tx, context, { serviceId, spec, rollback: false });
   const { before, after } = review;
   if (before?.spec === undefined || after.spec === undefined) {
@@ -60,10 +60,10 @@ export function writeService(tx: WriteTransaction, declared: ServiceSpec, writer
   }
   const tasks = tx.find('task', by.service(serviceId));
   const needsForce = sameTaskSpec(before.spec.task, after.spec.task) && hasGivenUp(before, tasks);
-  const store = (change: DeployedService_Change): Outcome['member'] & object => {
-    const wish = { serviceId, spec: forced(spec, (spec.task?.forceUpdate ?? 0n) + 1n), rollback: false };
+  const store = (change: DeployedService_Change): WriteResult['member'] & object => {
+    const desired = { serviceId, spec: forced(spec, (spec.task?.forceUpdate ?? 0n) + 1n), rollback: false };
     return deployedService(
-      storeService(tx, context, spec, needsForce ? reviewService(tx, context, wish) : review),
+      storeService(tx, context, spec, needsForce ? reviewService(tx, context, desired) : review),
       change,
     );
   };

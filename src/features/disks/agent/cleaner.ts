@@ -145,11 +145,11 @@ export class Cleaner implements RequestTaker {
     const { idle, removals, recent, foreign } = planCleanup(survey, order?.foreign === true);
     Object.assign(result, { recent, foreign });
     if (order === undefined) this.#ledger.noteIdle(idle);
-    const needsRoom = await this.#usesMore(USED_HIGH, signal);
+    const needsSpace = await this.#usesMore(USED_HIGH, signal);
     for (const removal of removals) {
       if (order === undefined) {
         if (isOff || this.#keepMs === 0) return;
-        if (!removal.isDue && !(needsRoom && (await this.#usesMore(USED_LOW, signal)))) return;
+        if (!removal.isDue && !(needsSpace && (await this.#usesMore(USED_LOW, signal)))) return;
       }
       if (removal.image !== undefined && !(await this.#isStillIdle(removal.image, survey, signal))) continue;
       await this.#remove(removal, round, signal).catch((error: unknown) => {

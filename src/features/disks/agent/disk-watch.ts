@@ -25,10 +25,10 @@ export class DiskWatch {
   /** Since when the labels are outdated. */
   #outdatedSinceMs: number | undefined;
 
-  /** @param patienceMs how long new labels may wait at present. They need a new session, which ends all tunnels. */
+  /** @param graceMs how long new labels may wait at present. They need a new session, which ends all tunnels. */
   constructor(
     private readonly deps: DiskWatchDeps,
-    private readonly patienceMs: () => number,
+    private readonly graceMs: () => number,
   ) {}
 
   async labels(signal: AbortSignal): Promise<Readonly<Record<string, string>>> {
@@ -51,7 +51,7 @@ export class DiskWatch {
     const latest = whileFull(await measureTightest(this.deps, signal), this.#full);
     const nowMs = this.deps.clock.monotonicMs();
     this.#outdatedSinceMs = latest === this.#full ? undefined : (this.#outdatedSinceMs ?? nowMs);
-    return nowMs - (this.#outdatedSinceMs ?? nowMs) >= this.patienceMs() ? latest : this.#full;
+    return nowMs - (this.#outdatedSinceMs ?? nowMs) >= this.graceMs() ? latest : this.#full;
   }
 }
 
@@ -71,11 +71,11 @@ async function measureTightest(
   const [data, images] = await Promise.all(
     [executor.space, executor.imageSpace].map((one) => measure(one, clock, signal)),
   );
-  return data !== undefined && images !== undefined && room(images) < room(data) ? images : data;
+  return data !== undefined && images !== undefined && headroom(images) < headroom(data) ? images : data;
 }
 
 /** How many times the least amount is free. */
-function room(space: DiskSpace): number {
+function headroom(space: DiskSpace): number {
   const times = (free: number, least: number): number => (least === 0 ? Infinity : free / least);
   return Math.min(times(space.freeBytes, bytesMin(space)), times(space.freeInodes, inodesMin(space)));
 }
@@ -89,7 +89,7 @@ async function measure(space: Executor['space'], clock: Clock, signal: AbortSign
 function whileFull(space: DiskSpace | undefined, shown: DiskSpace | undefined): DiskSpace | undefined {
   if (space === undefined) return shown;
   const factor = shown === undefined ? 1 : 2;
-  if (room(space) >= factor) return undefined;
+  if (headroom(space) >= factor) return undefined;
   if (shown === undefined || lacksBytes(space) !== lacksBytes(shown)) return space;
   return lacksBytes(space) && Math.abs(space.freeBytes - shown.freeBytes) > bytesMin(space) / 2 ? space : shown;
 }

@@ -6,7 +6,7 @@ import type { Trial } from './plan-service.js';
 import type { KeepingOrder } from './plan-steps.js';
 
 /** A change of a service to plan. An empty id means a new service. */
-export interface ServiceWish {
+export interface DesiredService {
   readonly serviceId: string;
   readonly spec: ServiceSpec | undefined;
   readonly rollback: boolean;
@@ -26,7 +26,7 @@ export interface ExplainDeps {
   /** Checks a change as the Control service does, with the same errors. Returns the service before and after it. */
   readonly review: (
     tx: ReadTransaction,
-    wish: ServiceWish,
+    desired: DesiredService,
   ) => { readonly before: Service | undefined; readonly after: Service };
   readonly warningsOf: (spec: Service['spec']) => readonly string[];
   readonly mover: Mover;
@@ -44,5 +44,5 @@ export interface Mover {
     fits: (nodeId: string) => boolean,
   ): Iterable<{ readonly task: Task; readonly toNodeId: string }>;
   /** Starts to spread the service. */
-  request(serviceId: string, wish: { readonly budget: number }): void;
+  request(serviceId: string, desired: { readonly budget: number }): void;
 }

@@ -15,7 +15,7 @@ import {
 import { Code, invalid, Pace, SwarmError } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import type { ExplainDeps, ServiceWish } from './deps.js';
+import type { ExplainDeps, DesiredService } from './deps.js';
 import { explainTask, type Verdict } from './explain-task.js';
 import { withStartOrder } from './plan-order.js';
 import { completePlan, draftPlan, type ServicePlan, type Trial } from './plan-service.js';
@@ -46,10 +46,10 @@ export class ExplainServer {
   }
 
   /** Plans the change without making it. */
-  async plan(wish: ServiceWish, signal: AbortSignal, trial?: Trial): Promise<PlanServiceResponse> {
+  async plan(desired: DesiredService, signal: AbortSignal, trial?: Trial): Promise<PlanServiceResponse> {
     const { store, scheduler, clock, review, keepingOrder, warningsOf } = this.#deps;
     const storeVersion = store.version;
-    const change = store.view((tx) => review(tx, wish));
+    const change = store.view((tx) => review(tx, desired));
     const draft = store.view((tx) => draftPlan({ tx, ...change, keepingOrder }));
     const plan = await completePlan(draft, trial ?? (await scheduler.trial(signal)), new Pace(clock, signal));
     const warnings = [...warningsOf(change.after.spec)];
@@ -60,8 +60,8 @@ export class ExplainServer {
   }
 
   /** The plan as text, for clients that can only show an error. */
-  async planText(wish: ServiceWish, signal: AbortSignal): Promise<string> {
-    return planText(shownPlan(await this.plan(wish, signal)));
+  async planText(desired: DesiredService, signal: AbortSignal): Promise<string> {
+    return planText(shownPlan(await this.plan(desired, signal)));
   }
 
   /** The time that it takes reveals only the length of the data. */

@@ -37,10 +37,10 @@ export interface FindingRule {
   /** Decides how long its findings hold. `managers` stands for calls to other machines. */
   readonly reads: 'managers' | 'store' | 'memory';
   /** A finding replaces those of earlier rules that have its id, or that it covers. */
-  readonly find: (look: Look) => readonly Finding[] | Promise<readonly Finding[]>;
+  readonly find: (scan: Scan) => readonly Finding[] | Promise<readonly Finding[]>;
 }
 
-interface Look {
+interface Scan {
   readonly nowMs: number;
   readonly pace: Pace;
   readonly signal: AbortSignal;
@@ -70,7 +70,7 @@ function storeRules(store: FindingsDeps['store'], services: ServiceFindings): re
     (rule: (tx: ReadTransaction, nowMs: number) => readonly Finding[]): FindingRule['find'] =>
     ({ nowMs }) =>
       store.view((tx) => rule(tx, nowMs));
-  const ofNodes = async ({ nowMs, pace }: Look): Promise<readonly Finding[]> => {
+  const ofNodes = async ({ nowMs, pace }: Scan): Promise<readonly Finding[]> => {
     const findings: Finding[] = [];
     for (const node of store.view((tx) => tx.find('node', by.all()))) {
       findings.push(...store.view((tx) => nodeFindings(tx, node, nowMs)), ...failureFindings(node));
@@ -81,7 +81,7 @@ function storeRules(store: FindingsDeps['store'], services: ServiceFindings): re
   return [
     ...[holdFindings, olderManagerFindings, loginFindings, backupFindings, trustFindings].map(viewing),
     ofNodes,
-    ({ pace }: Look) => services.look(pace),
+    ({ pace }: Scan) => services.scan(pace),
     ...[
       dataFindings,
       encryptionFindings,
@@ -93,7 +93,7 @@ function storeRules(store: FindingsDeps['store'], services: ServiceFindings): re
       payloadFindings,
     ].map(viewing),
     viewing(traefikFindings),
-    ({ found }: Look) => store.view((tx) => deploymentFindings(tx, found, services.shortages)),
+    ({ found }: Scan) => store.view((tx) => deploymentFindings(tx, found, services.shortages)),
   ].map((find) => ({ reads: 'store', find }));
 }
 
@@ -120,7 +120,7 @@ export class FindingsWatch implements Component {
   }
 
   run(signal: AbortSignal): Promise<void> {
-    return runTogether(signal, [(inner) => this.#services.run(inner), (inner) => this.#keepLooking(inner)]);
+    return runTogether(signal, [(inner) => this.#services.run(inner), (inner) => this.#keepScanning(inner)]);
   }
 
   /**
@@ -128,22 +128,22 @@ export class FindingsWatch implements Component {
    * @param fresh uses no earlier results.
    */
   list(signal: AbortSignal, fresh = false): Promise<readonly Finding[]> {
-    return this.#look(fresh ? 0 : EXAMINED_MS, signal);
+    return this.#scan(fresh ? 0 : EXAMINED_MS, signal);
   }
 
-  async #keepLooking(signal: AbortSignal): Promise<void> {
+  async #keepScanning(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#deps;
     while (!signal.aborted) {
       try {
         await sleep(clock, PERIOD_MS, signal);
-        await this.#look(EXAMINED_IDLE_MS, signal);
+        await this.#scan(EXAMINED_IDLE_MS, signal);
       } catch (error) {
         if (!signal.aborted) log.warn({ error: errorText(error) }, 'cannot update the findings, will retry');
       }
     }
   }
 
-  async #look(ageMsMax: number, signal: AbortSignal): Promise<readonly Finding[]> {
+  async #scan(ageMsMax: number, signal: AbortSignal): Promise<readonly Finding[]> {
     const { store, clock } = this.#deps;
     const [atMs, standing] = [clock.monotonicMs(), this.#deps.standing?.() ?? ''];
     if (atMs - this.#examined.atMs >= ageMsMax || standing !== this.#examined.standing) {
@@ -168,12 +168,12 @@ export class FindingsWatch implements Component {
 
   async #apply(reads: FindingRule['reads'], signal: AbortSignal): Promise<readonly Finding[]> {
     const { clock } = this.#deps;
-    const look = { nowMs: clock.nowMs(), pace: new Pace(clock, signal), signal };
+    const scan = { nowMs: clock.nowMs(), pace: new Pace(clock, signal), signal };
     let found: readonly Finding[] = [];
     for (const [index, rule] of [...this.#storeRules, ...(this.#deps.rules?.() ?? [])].entries()) {
       if (rule.reads !== reads) continue;
       try {
-        this.#results.set(index, { findings: await rule.find({ ...look, found }), hasFailed: false });
+        this.#results.set(index, { findings: await rule.find({ ...scan, found }), hasFailed: false });
       } catch (error) {
         if (signal.aborted || (reads === 'managers' && isSwarmError(error))) throw error;
         const { findings = [], hasFailed = false } = this.#results.get(index) ?? {};

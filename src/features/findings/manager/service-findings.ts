@@ -42,7 +42,7 @@ export class ServiceFindings implements Component {
     return runReconciler(begin, this.deps, signal);
   }
 
-  async look(pace: Pace): Promise<readonly Finding[]> {
+  async scan(pace: Pace): Promise<readonly Finding[]> {
     const { store } = this.deps;
     const findings: Finding[] = [];
     const shortages = new Map<string, Shortage>();

@@ -185,9 +185,9 @@ function pausedUpdate(facts: ServiceFacts): Trouble | undefined {
     state === PAUSED || commandLine(back) !== commandLine(ownWayBack(facts.service))
       ? remedy('or go back:', back)
       : remedy('or try again:', argv`swarmctl service update --force ${name}`);
-  const mend = remedy('correct the service and update it again', other);
+  const fix = remedy('correct the service and update it again', other);
   const what = `the ${kind} of ${name} is paused`;
-  return { code: state === PAUSED ? 'update-paused' : 'rollback-paused', what, ...mend, ...updateFailure(facts) };
+  return { code: state === PAUSED ? 'update-paused' : 'rollback-paused', what, ...fix, ...updateFailure(facts) };
 }
 
 /** With `start-first` the old tasks go on, so no replica lacks. */
@@ -206,11 +206,11 @@ function rolledBack(facts: ServiceFacts): Trouble | undefined {
   const culprit = waitInVain(facts.service)?.service || nameOf(facts.service);
   // A task that was rejected has written no log.
   const isRejected = facts.tasks.some((task) => task.id === failure.taskId && taskState(task) === TaskState.REJECTED);
-  const mend = 'correct the change and update the service again';
+  const fix = 'correct the change and update the service again';
   return {
     code: 'update-rolled-back',
     what: `the update of ${nameOf(facts.service)} failed and was rolled back`,
-    ...(isRejected ? remedy(mend) : remedy('see', argv`swarmctl service logs ${culprit}`, `then ${mend}`)),
+    ...(isRejected ? remedy(fix) : remedy('see', argv`swarmctl service logs ${culprit}`, `then ${fix}`)),
     event: `${id} ${msFromTimestamp(updateStatus?.startedAt)}`,
     ...failure,
   };
@@ -305,10 +305,10 @@ function causeIn(task: Task | undefined, { tx, service }: ServiceFacts): Cause {
   const name = nameOf(service);
   if (task === undefined) return { why: 'it has no tasks', ...remedy(argv`swarmctl service update --force ${name}`) };
   const hasRun = taskState(task) === TaskState.FAILED || isComplete(task);
-  const look = hasRun ? argv`swarmctl service logs ${name}` : argv`swarmctl service ps ${name}`;
+  const inspect = hasRun ? argv`swarmctl service logs ${name}` : argv`swarmctl service ps ${name}`;
   const why = taskReason(task) || (hasEnded(task) ? 'its task ended' : 'its tasks are still starting');
   const ofData = hasEnded(task) ? undefined : dataRemedy(tx, task);
-  return { why, ...(ofData ?? remedy('see', look, 'then correct the service')), taskId: task.id };
+  return { why, ...(ofData ?? remedy('see', inspect, 'then correct the service')), taskId: task.id };
 }
 
 /** What tasks of a replaced spec did says nothing about the service. While its update waits, the old spec runs. */

@@ -1,6 +1,6 @@
 import { FileConflict_Kept, type FileConflict, type FolderConflicts } from '../../../api/index.js';
 import { pathOfSent } from '../../compose/model/folder-names.js';
-import { patiently, type Connection } from '../../connection.js';
+import { withRetries, type Connection } from '../../connection.js';
 
 /** A conflict with its place. Its path is that in the project. */
 export interface Conflict extends Pick<FileConflict, 'id' | 'path' | 'atMs' | 'isSettled'> {
@@ -16,7 +16,7 @@ export interface StackConflicts {
 }
 
 export async function listConflicts(connection: Connection, stack: string): Promise<StackConflicts> {
-  const { folders } = await patiently(connection, () => connection.folders.listConflicts({ stack }, connection.call));
+  const { folders } = await withRetries(connection, () => connection.folders.listConflicts({ stack }, connection.call));
   return {
     conflicts: folders.flatMap((folder) =>
       folder.conflicts.map(({ id, path, kept, atMs, isSettled }) => ({

@@ -1,6 +1,6 @@
 import type { ListedFile, SentFolder, Service } from '../../../api/index.js';
 import { pathOfSent } from '../../compose/model/folder-names.js';
-import { patiently, type Connection } from '../../connection.js';
+import { withRetries, type Connection } from '../../connection.js';
 import { longCall } from '../../deployments/client/plan-deployment.js';
 import { unlessUnknown } from '../../leader-abilities.js';
 import type { FileChange } from '../model/changes.js';
@@ -8,7 +8,7 @@ import { byFolder } from '../model/records.js';
 
 /** What the volumes of a stack were sent last, or in one of its revisions. */
 export function listSentFiles(connection: Connection, stack: string, revision = 0): Promise<readonly SentFolder[]> {
-  return patiently(connection, async () => {
+  return withRetries(connection, async () => {
     const all = await Array.fromAsync(connection.folders.listSentFiles({ stack, revision }, longCall(connection)));
     return [...Map.groupBy(all, ({ volume }) => volume).values()].map((parts) => ({
       ...(parts[0] as SentFolder),
@@ -30,7 +30,7 @@ export async function readSentFiles(
   if (chosen.length === 0) return new Map();
   const request = { volume, serviceId, archiveId, positions: chosen.map(([at]) => at) };
   const read = () => Array.fromAsync(connection.folders.readSentFiles(request, longCall(connection)));
-  const all = Buffer.concat((await patiently(connection, read)).map(({ data }) => data));
+  const all = Buffer.concat((await withRetries(connection, read)).map(({ data }) => data));
   let end = 0;
   return new Map(chosen.map(([, file]) => [file, all.subarray(end, (end += file.size))]));
 }

@@ -25,7 +25,7 @@ const RENEW_MS = 5 * 60_000;
 const RETRY_MS = 30_000;
 
 /** Time between two looks at paused updates, while there are logins. */
-const LOOK_MS = 5_000;
+const POLL_MS = 5_000;
 
 type KeeperDeps = ReconcilerDeps & HelperDeps & { readonly random: Random };
 
@@ -101,7 +101,7 @@ export class LoginKeeper implements Component {
       );
       this.#deps.log.info({ 'service.id': service.id }, 'resumed an update that lacked a registry login');
     }
-    return clock.monotonicMs() + LOOK_MS;
+    return clock.monotonicMs() + POLL_MS;
   }
 
   #tokenOf({ id }: StoredLogin): Token {

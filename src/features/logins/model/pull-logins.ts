@@ -35,10 +35,10 @@ export class PullLogins {
   /** Tasks that the node has as such a copy. */
   readonly #lent = new Set<string>();
 
-  /** @param lookAgain is called when a task that had to wait can be sent. */
+  /** @param recheck is called when a task that had to wait can be sent. */
   constructor(
     private readonly source: CredentialSource,
-    private readonly lookAgain: (taskId: string) => void,
+    private readonly recheck: (taskId: string) => void,
   ) {}
 
   /** Whether the node must now get the stored task in place of the copy. */
@@ -52,7 +52,7 @@ export class PullLogins {
     if (isKnown) return this.#lent.has(task.id) ? undefined : task;
     const spec = this.#withLogins(tx, task);
     if (spec instanceof Promise) {
-      void spec.then(() => this.lookAgain(task.id));
+      void spec.then(() => this.recheck(task.id));
       return undefined;
     }
     if (spec === undefined) return task;

@@ -82,7 +82,7 @@ async function provision(
   const { connection, workstation, machine, swarm } = adding;
   await adding.report({ kind: 'checking' });
   const fromMs = connection.clock.nowMs() + (swarm?.clockAheadMs ?? 0);
-  const facts = await machine.look();
+  const facts = await machine.gatherFacts();
   const toMs = connection.clock.nowMs() + (swarm?.clockAheadMs ?? 0);
   const context = adding.request.context ?? facts.hostname;
   const host = swarm === undefined ? await workstation.contextHost(context, connection.signal) : undefined;
@@ -171,13 +171,13 @@ async function enter(
   step: TakeStep,
 ): Promise<string | undefined> {
   // The setup brings back a node whose state was kept.
-  if (!isInSwarm(await machine.look())) {
+  if (!isInSwarm(await machine.gatherFacts())) {
     const role = request.manager === true ? 'manager' : 'worker';
     await (swarm === undefined
       ? step({ kind: 'creating swarm', address }, () => machine.init(address))
       : step({ kind: 'joining', address, role }, () => machine.join(address, swarm.managers, swarm.tokens[role])));
   }
-  return nodeIdOf(await machine.look());
+  return nodeIdOf(await machine.gatherFacts());
 }
 
 /** What is left to do in the swarm. The label comes last, and so tells that all is done. */

@@ -9,7 +9,7 @@ import {
   timestampFromMs,
 } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
-import { TestWorld, type Outcome } from '../../../cli/swarmctl/world.test-helper.js';
+import { TestWorld, type CommandResult } from '../../../cli/swarmctl/world.test-helper.js';
 import { bindService } from '../../../rpc/index.js';
 import type {
   Build,
@@ -77,7 +77,7 @@ export class Fleet {
   }
 
   /** Runs a command on virtual time, which begins when its code is loaded. */
-  async run(command: string): Promise<Outcome> {
+  async run(command: string): Promise<CommandResult> {
     const loaded = Promise.withResolvers<void>();
     this.world.openMachines = async () => (loaded.resolve(), this.#workstation);
     let hasEnded = false;
@@ -153,7 +153,7 @@ export class FakeMachine implements Machine {
     return this.running !== this.failsWith && !this.isLocked;
   }
 
-  async look(): Promise<Facts> {
+  async gatherFacts(): Promise<Facts> {
     const { name, role, running, installed } = this;
     const state = role === undefined ? 'inactive' : this.isLocked ? 'locked' : 'active';
     const swarmdVersion = running && `${this.fleet.versions.get(running) ?? 1}+abc`;

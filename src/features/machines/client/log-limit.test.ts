@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { Fleet } from './fleet.test-helper.js';
 import { logLimit } from './log-limit.js';
 
-const empty = () => new Fleet().add('m1').look();
+const empty = () => new Fleet().add('m1').gatherFacts();
 
 it('adds the limit to the settings that the engine has', async () => {
   const limit = logLimit({ ...(await empty()), engineConfig: '{"mtu": 1400, "log-opts": {"max-file": "9"}}' });

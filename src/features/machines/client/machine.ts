@@ -8,7 +8,7 @@ export interface Machine extends AsyncDisposable {
   /** Whether the user of the login may use Docker without sudo, as a docker context does. */
   readonly mayUseDocker: boolean;
   /** Waits for the changes of an interrupted command, which go on without it. */
-  look(): Promise<Facts>;
+  gatherFacts(): Promise<Facts>;
   /** The address from which the machine reaches this one. Undefined without a route. */
   sourceAddress(destination: string): Promise<string | undefined>;
   canEncrypt(): Promise<boolean>;

@@ -29,7 +29,7 @@ it.each([
   [{}, ['a_amd64.deb', 'b_amd64.deb'], 'several packages fit'],
   [{}, [], 'none was found: make it with "npm run package"'],
 ])('chooses for %j among %j', async (facts, names, wanted) => {
-  const chosen = choosePackage(names.map(packageNamed), { ...(await new Fleet().add('m1').look()), ...facts });
+  const chosen = choosePackage(names.map(packageNamed), { ...(await new Fleet().add('m1').gatherFacts()), ...facts });
   expect(typeof chosen === 'string' ? chosen : chosen.name).toContain(wanted);
 });
 

@@ -1,6 +1,6 @@
 import { NodeRole, NodeStatus_State, shownNodeName } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
-import { patiently } from '../../connection.js';
+import { withRetries } from '../../connection.js';
 import type { AddContext, TakeStep } from './add-checks.js';
 import type { Facts, RestoredSwarm } from './machine.js';
 import { waitUntilClear } from './steps.js';
@@ -30,7 +30,7 @@ export async function startRestored(
   step: TakeStep,
 ): Promise<void> {
   const obstacle = await waitUntilClear(connection, START_TIMEOUT_MS, async () => {
-    const { docker } = await machine.look();
+    const { docker } = await machine.gatherFacts();
     if (docker?.state === 'locked') await step({ kind: 'unlocking' }, () => machine.unlock(restored.unlockKey));
     return docker?.state === 'active' ? undefined : 'the restored manager does not start';
   });
@@ -45,7 +45,7 @@ export async function removeFormerManagers(
   step: TakeStep,
 ): Promise<void> {
   const { control, call } = connection;
-  const { nodes } = await patiently(connection, () => control.listNodes({}, call));
+  const { nodes } = await withRetries(connection, () => control.listNodes({}, call));
   for (const node of nodes) {
     const { id: nodeId, role, status } = node;
     if (!restored.formerManagerIds.includes(nodeId) || role === NodeRole.MANAGER) continue;

@@ -94,7 +94,7 @@ export async function upgradeMachines(
   for (const target of request.targets) {
     const machine = connections.use(await workstation.connect(target, request.mayAsk, connection.signal));
     await report({ kind: 'checking', host: target.text });
-    machines.push({ machine, facts: await machine.look() });
+    machines.push({ machine, facts: await machine.gatherFacts() });
   }
   return await new Upgrade(connection, machines, request.isConnected, deps).run(packages);
 }
@@ -146,7 +146,7 @@ class Upgrade {
 
   async #upgrade(candidate: Candidate, later: readonly Candidate[]): Promise<void> {
     const { machine, file } = candidate;
-    const facts = await machine.look();
+    const facts = await machine.gatherFacts();
     const known = this.#builds.get(file);
     const isStaged = known === undefined || facts.installed?.build !== known.build;
     let isChanged = false;
@@ -212,11 +212,11 @@ class Upgrade {
 
   async #awaitReturn(machine: Machine, build: Build, key: string): Promise<void> {
     const absence = await waitUntilClear(this.connection, RETURN_TIMEOUT_MS, async () => {
-      let facts = await machine.look();
+      let facts = await machine.gatherFacts();
       if (facts.docker?.state === 'locked' && key !== '') {
         await this.#report(machine, { kind: 'unlocking' });
         await machine.unlock(key);
-        facts = await machine.look();
+        facts = await machine.gatherFacts();
       }
       if (facts.docker?.isManager !== true) return absenceOf(facts, build, await this.#nodes());
       this.#managers.add(machine);

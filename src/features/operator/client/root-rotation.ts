@@ -2,17 +2,17 @@ import type { Cluster, Node } from '../../../api/index.js';
 import { pollUntil } from '../../../base/index.js';
 import { readCluster, type Connection, type Report } from '../../connection.js';
 
-const LOOK_PERIOD_MS = 500;
+const POLL_PERIOD_MS = 500;
 
 /** Waits until the root certificate is replaced. At each look, it reports the nodes that are still missing. */
 export async function awaitRotation(connection: Connection, report: Report<readonly Node[]>): Promise<void> {
-  const look = async (): Promise<true | undefined> => {
+  const poll = async (): Promise<true | undefined> => {
     const cluster = await readCluster(connection);
     if (cluster.rootCa?.rootRotation === undefined) return true;
     await report(await unrotatedNodes(connection, cluster));
     return undefined;
   };
-  await pollUntil(look, { clock: connection.clock, signal: connection.signal, periodMs: LOOK_PERIOD_MS });
+  await pollUntil(poll, { clock: connection.clock, signal: connection.signal, periodMs: POLL_PERIOD_MS });
 }
 
 /** Nodes whose certificate is not from the new root yet. */

@@ -28,7 +28,7 @@ type Named = Pick<End, 'id' | 'name'>;
 /** Resolves to undefined if the node does not answer in time. */
 export type AskNode = (nodeId: string, step: Step, probes: Probe[]) => Promise<ReportProbesRequest | undefined>;
 
-interface Outcome {
+interface SurveyResult {
   readonly done: readonly Trial[];
   readonly missed: readonly Trial[];
 }
@@ -129,13 +129,13 @@ export class PathSurvey {
     };
   }
 
-  async #round(trials: readonly Trial[]): Promise<Outcome> {
+  async #round(trials: readonly Trial[]): Promise<SurveyResult> {
     const expected = await this.#step('expect', trials);
     const sent = await this.#step('send', expected.done);
     return this.#step('collect', sent.done);
   }
 
-  async #step(step: Step, trials: readonly Trial[]): Promise<Outcome> {
+  async #step(step: Step, trials: readonly Trial[]): Promise<SurveyResult> {
     const [near, far] = step === 'send' ? (['from', 'to'] as const) : (['to', 'from'] as const);
     const possible = trials.filter((trial) => !this.#lacksEnd(trial));
     const outcomes = await Promise.all(

@@ -26,7 +26,7 @@ import { TrafficMeter } from './traffic-meter.js';
 /** Between two questions to a proxy that serves the present routes. Each also tries the ports of the services. */
 const STATUS_PERIOD_MS = 15_000;
 /** Between looks at a proxy that starts, or has yet to read its file. */
-const LOOK_BACK_OFF = { baseMs: 100, factorMs: 50, maxMs: 2_000 };
+const POLL_BACK_OFF = { baseMs: 100, factorMs: 50, maxMs: 2_000 };
 const RETRY_MS = 1_000;
 
 type Leader = RpcClient<typeof SwarmProxy>;
@@ -41,7 +41,7 @@ export class RouteKeeper {
   constructor(private readonly deps: { readonly worker: Pick<Worker, 'tasks'>; clock: Clock; log: Logger }) {}
 
   /** Call it when the node's tasks have changed. */
-  look(): void {
+  reconcile(): void {
     this.#wakeUps.follow.notify();
     this.#wakeUps.write.notify();
   }
@@ -86,7 +86,7 @@ export class RouteKeeper {
     const { clock, log } = this.deps;
     for (let [failure, known] = ['', '']; ; ) {
       const [routes, proxies] = [this.#routes, this.#proxies()];
-      let waitMs = proxies.some(({ task }) => taskState(task) < TaskState.RUNNING) ? LOOK_BACK_OFF.baseMs : Infinity;
+      let waitMs = proxies.some(({ task }) => taskState(task) < TaskState.RUNNING) ? POLL_BACK_OFF.baseMs : Infinity;
       for (const { task, controller } of proxies) {
         if (!routes || !controller || taskState(task) < TaskState.STARTING) continue;
         try {
@@ -126,7 +126,7 @@ export class RouteKeeper {
         log.debug({ error: errorText(error) }, 'cannot report what the proxy serves, will retry');
         misses++;
       }
-      const waitMs = misses === 0 ? STATUS_PERIOD_MS : backOffMs(misses, LOOK_BACK_OFF);
+      const waitMs = misses === 0 ? STATUS_PERIOD_MS : backOffMs(misses, POLL_BACK_OFF);
       await this.#wakeUps.report.waitUntil(clock, clock.monotonicMs() + waitMs, signal);
     }
   }

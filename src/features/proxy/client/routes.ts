@@ -1,10 +1,10 @@
 import type { ListedRoute, ReadProxyResponse } from '../../../api/index.js';
 import { sleep } from '../../../base/index.js';
-import { patiently, type Connection } from '../../connection.js';
+import { withRetries, type Connection } from '../../connection.js';
 import { unlessUnknown } from '../../leader-abilities.js';
 
 const WAIT_MS_MAX = 30_000;
-const LOOK_MS = 200;
+const POLL_MS = 200;
 
 export interface AwaitedRoutes {
   readonly routes: readonly ListedRoute[];
@@ -16,8 +16,8 @@ export interface AwaitedRoutes {
 export async function awaitRoutes(connection: Connection): Promise<AwaitedRoutes> {
   const { clock, signal, proxy, call } = connection;
   const endMs = clock.monotonicMs() + WAIT_MS_MAX;
-  for (; ; await sleep(clock, LOOK_MS, signal)) {
-    const status = await patiently(connection, () => proxy.readProxy({}, call)).catch(unlessUnknown);
+  for (; ; await sleep(clock, POLL_MS, signal)) {
+    const status = await withRetries(connection, () => proxy.readProxy({}, call)).catch(unlessUnknown);
     if (status?.settings === undefined) {
       const why = status === undefined ? 'the leader runs stock Docker or an older swarmd' : 'the proxy is disabled';
       return { routes: [], warnings: [`host names get no new routes, because ${why}`] };

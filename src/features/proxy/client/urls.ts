@@ -1,6 +1,6 @@
 import type { UrlCheck } from '../../../api/index.js';
 import { backOffMs, sleep } from '../../../base/index.js';
-import { patiently, type Connection, type Report } from '../../connection.js';
+import { withRetries, type Connection, type Report } from '../../connection.js';
 import { unlessUnknown } from '../../leader-abilities.js';
 import { pendingUrls } from '../model/url-checks.js';
 
@@ -23,7 +23,7 @@ export async function awaitUrls(
   const [request, endMs] = [{ id, serviceIds: [...serviceIds] }, clock.monotonicMs() + timeoutMs];
   for (let looks = 1; ; looks++) {
     const { urls = [] } =
-      (await patiently(connection, () => proxy.checkUrls(request, call)).catch(unlessUnknown)) ?? {};
+      (await withRetries(connection, () => proxy.checkUrls(request, call)).catch(unlessUnknown)) ?? {};
     if (pendingUrls(urls).length === 0 || clock.monotonicMs() >= endMs) return urls;
     await report(urls);
     await sleep(clock, backOffMs(looks, BACK_OFF), signal);

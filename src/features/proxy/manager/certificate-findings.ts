@@ -12,7 +12,7 @@ import type { ReadTransaction } from '../../../store/index.js';
 import { HOST_RECORDS } from '../model/certificates.js';
 import { enabledProxy, HTTPS_LABEL } from '../model/index.js';
 import { DAY_MS, failureOf, isFromFormerCa, lastTenthMs, MINUTE_MS, proxyAnswers } from './certificate-rules.js';
-import { noticeMs, OWN_NOTICE_MS, shadowedBy, sitesOf, type Site } from './served-certificates.js';
+import { noticeMs, OWN_NOTICE_MS, shadowedBy, routedHostsOf, type RoutedHost } from './served-certificates.js';
 
 /** These cover a restart of a node or of the CA. */
 const ELSEWHERE_MS = 30_000;
@@ -23,7 +23,7 @@ const ADD = argv`swarmctl certificate add --cert FILE --key FILE`;
 
 /** The finding about one name. Names whose problems have the same cause, or else the same id, share one finding. */
 type Problem = Omit<Finding, 'subject' | 'what'> & {
-  readonly site: Site;
+  readonly site: RoutedHost;
   /** The id of a finding that several names share. */
   readonly cause?: string;
   readonly what: (names: string) => string;
@@ -33,7 +33,7 @@ export function certificateFindings(tx: ReadTransaction, nowMs: number): readonl
   const settings = enabledProxy(tx);
   // A proxy that does not run has the finding of its service.
   if (settings === undefined || !proxyAnswers(tx, settings)) return [];
-  const sites = sitesOf(tx, nowMs);
+  const sites = routedHostsOf(tx, nowMs);
   const problems = sites.flatMap((site) => {
     const record = HOST_RECORDS.get(tx, site.name);
     const dns = record && site.isProbed ? elsewhereProblem(site, record, nowMs) : undefined;
@@ -48,7 +48,7 @@ export function certificateFindings(tx: ReadTransaction, nowMs: number): readonl
 }
 
 /** A certificate that is about to expire also concerns the other names for which Traefik may choose it. */
-function ofShadowed(problems: readonly Problem[], sites: readonly Site[], nowMs: number): readonly Problem[] {
+function ofShadowed(problems: readonly Problem[], sites: readonly RoutedHost[], nowMs: number): readonly Problem[] {
   const expiring = problems.filter(({ code }) => code === 'certificate-expires');
   return [...new Map(expiring.map((problem) => [problem.site.certificate, problem]))].flatMap(
     ([certificate, problem]) =>
@@ -61,7 +61,7 @@ function ofShadowed(problems: readonly Problem[], sites: readonly Site[], nowMs:
 /** What keeps a browser from the name right now. Empty if nothing is known to. */
 export function siteProblem(
   tx: ReadTransaction,
-  { name, isHttps, isOrdered, isProbed, certificate }: Site,
+  { name, isHttps, isOrdered, isProbed, certificate }: RoutedHost,
   nowMs: number,
 ): string {
   if (certificate && certificate.notAfterMs <= nowMs) return `its certificate ${expiryOf(certificate, nowMs)}`;
@@ -95,7 +95,7 @@ function merged(problems: readonly Problem[]): readonly Finding[] {
   ];
 }
 
-function elsewhereProblem(site: Site, { elsewhere, ordered }: HostRecord, nowMs: number): Problem | undefined {
+function elsewhereProblem(site: RoutedHost, { elsewhere, ordered }: HostRecord, nowMs: number): Problem | undefined {
   if (elsewhere === undefined || elsewhere.disproved || nowMs - elsewhere.sinceMs < ELSEWHERE_MS) return undefined;
   const { addresses, partly, sinceMs } = elsewhere;
   const needsCa = site.isOrdered && site.own === undefined;
@@ -125,7 +125,12 @@ function elsewhereProblem(site: Site, { elsewhere, ordered }: HostRecord, nowMs:
   };
 }
 
-function orderProblem(site: Site, record: HostRecord, settings: ProxySettings, nowMs: number): Problem | undefined {
+function orderProblem(
+  site: RoutedHost,
+  record: HostRecord,
+  settings: ProxySettings,
+  nowMs: number,
+): Problem | undefined {
   const { ordered, elsewhere } = record;
   const failure = failureOf(record, settings);
   const isOfCa = failure?.refused === false;
@@ -179,7 +184,7 @@ function causeOf(error: string | undefined, name: string): string {
 
 /** For a name that has the user's certificate, or that the swarm does not order. */
 function ownProblem(
-  site: Site,
+  site: RoutedHost,
   record: HostRecord | undefined,
   settings: ProxySettings,
   nowMs: number,

@@ -36,10 +36,10 @@ import {
   proxyAnswers,
 } from './certificate-rules.js';
 import { probeHost } from './host-probe.js';
-import { nextChangeMs, sitesOf, type Site } from './served-certificates.js';
+import { nextChangeMs, routedHostsOf, type RoutedHost } from './served-certificates.js';
 
 /** Names that are probed or ordered at the same time. Let's Encrypt takes bursts of ten requests for a nonce. */
-const VISITS_MAX = 8;
+const RECONCILES_MAX = 8;
 
 /** Between two probes of a name that leads here. */
 const PROBE_MS = 5 * MINUTE_MS;
@@ -72,13 +72,13 @@ interface Setting {
 export class CertificateKeeper implements Component {
   readonly #deps: KeeperDeps;
   readonly #wakeUp = new WakeUp();
-  readonly #visits = new Map<string, Promise<void>>();
+  readonly #reconciles = new Map<string, Promise<void>>();
   /** By name, on the monotonic clock: when the next visit is due, and before which time there is none. */
   readonly #next = new Map<string, { readonly probeAtMs: number; readonly restUntilMs: number }>();
   /** The names whose last probe has failed. */
   readonly #failing = new Set<string>();
   /** Caches, so that the end of one visit does not read the records of all names. */
-  #sites: { readonly all: readonly Site[]; readonly fromMs: number; readonly untilMs: number } | undefined;
+  #sites: { readonly all: readonly RoutedHost[]; readonly fromMs: number; readonly untilMs: number } | undefined;
   readonly #dueMs = new Map<string, number>();
   #client: { readonly digest: string; readonly client: AcmeClient } | undefined;
 
@@ -87,7 +87,7 @@ export class CertificateKeeper implements Component {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    using visits = new LinkedController(signal);
+    using reconciles = new LinkedController(signal);
     try {
       await runReconciler(
         () => {
@@ -99,15 +99,15 @@ export class CertificateKeeper implements Component {
               if (event.table !== 'secret' || OWN_CERTIFICATES.holds(event.object)) this.#sites = undefined;
               else if (HOST_RECORDS.holds(event.object)) this.#dueMs.delete(HOST_RECORDS.recordIn(event.object).name);
             },
-            act: () => this.#act(visits.signal),
+            act: () => this.#act(reconciles.signal),
           };
         },
         { ...this.#deps, wakeUp: this.#wakeUp },
         signal,
       );
     } finally {
-      visits.abort(canceled('the orders of certificates'));
-      await Promise.all(this.#visits.values());
+      reconciles.abort(canceled('the orders of certificates'));
+      await Promise.all(this.#reconciles.values());
       this.#next.clear();
       this.#failing.clear();
       this.#client = undefined;
@@ -127,19 +127,19 @@ export class CertificateKeeper implements Component {
     const setting = { settings, account, client: this.#clientFor(settings, account) };
     const startMs = clock.monotonicMs();
     let wakeAtMs = startMs + untilMs - clock.nowMs();
-    const due: { readonly site: Site; readonly atMs: number }[] = [];
+    const due: { readonly site: RoutedHost; readonly atMs: number }[] = [];
     for (const site of all) {
-      if (this.#visits.has(site.name)) continue;
+      if (this.#reconciles.has(site.name)) continue;
       const atMs = this.#dueMs.get(site.name) ?? this.#schedule(site, setting);
       if (atMs <= startMs) due.push({ site, atMs });
       else wakeAtMs = Math.min(wakeAtMs, atMs);
     }
     for (const { site } of due.sort((a, b) => a.atMs - b.atMs)) {
-      if (this.#visits.size >= VISITS_MAX) break;
+      if (this.#reconciles.size >= RECONCILES_MAX) break;
       // Other names may have used up the account's orders since.
       const atMs = this.#schedule(site, setting);
       if (atMs > clock.monotonicMs()) wakeAtMs = Math.min(wakeAtMs, atMs);
-      else this.#visits.set(site.name, this.#visit(site, setting, signal));
+      else this.#reconciles.set(site.name, this.#reconcile(site, setting, signal));
     }
     return wakeAtMs;
   }
@@ -147,7 +147,7 @@ export class CertificateKeeper implements Component {
   async #currentSites(signal: AbortSignal) {
     const nowMs = this.#deps.clock.nowMs();
     if (this.#sites !== undefined && nowMs >= this.#sites.fromMs && nowMs < this.#sites.untilMs) return this.#sites;
-    const routed = this.#deps.store.view((tx) => sitesOf(tx, nowMs));
+    const routed = this.#deps.store.view((tx) => routedHostsOf(tx, nowMs));
     const all = routed.filter(({ isProbed }) => isProbed);
     await this.#forgetAllBut(new Set(all.map(({ name }) => name)), signal);
     this.#dueMs.clear();
@@ -155,7 +155,7 @@ export class CertificateKeeper implements Component {
   }
 
   /** Returns the time of the name's next visit, on the monotonic clock. */
-  #schedule({ name, isOrdered }: Site, { settings, account }: Setting): number {
+  #schedule({ name, isOrdered }: RoutedHost, { settings, account }: Setting): number {
     const { clock } = this.#deps;
     const { probeAtMs = -Infinity, restUntilMs = -Infinity } = this.#next.get(name) ?? {};
     const nowMs = clock.nowMs();
@@ -165,7 +165,7 @@ export class CertificateKeeper implements Component {
     return atMs;
   }
 
-  async #visit({ name, isOrdered }: Site, setting: Setting, signal: AbortSignal): Promise<void> {
+  async #reconcile({ name, isOrdered }: RoutedHost, setting: Setting, signal: AbortSignal): Promise<void> {
     const { store, clock, log } = this.#deps;
     let restMs = 0;
     try {
@@ -185,7 +185,7 @@ export class CertificateKeeper implements Component {
       const probeAtMs = clock.monotonicMs() + this.#probePeriodMs(name);
       this.#dueMs.delete(name);
       this.#next.set(name, { probeAtMs, restUntilMs: clock.monotonicMs() + restMs });
-      this.#visits.delete(name);
+      this.#reconciles.delete(name);
       this.#wakeUp.notify();
     }
   }
@@ -266,7 +266,7 @@ export class CertificateKeeper implements Component {
     for (const kept of [this.#next, this.#failing])
       for (const name of kept.keys()) if (!names.has(name)) kept.delete(name);
     for (const record of store.view(HOST_RECORDS.all)) {
-      if (names.has(record.name) || this.#visits.has(record.name) || keptUntilMs(record) > clock.nowMs()) continue;
+      if (names.has(record.name) || this.#reconciles.has(record.name) || keptUntilMs(record) > clock.nowMs()) continue;
       await orAborted(
         store.update((tx) => HOST_RECORDS.remove(tx, record.name)),
         signal,

@@ -7,7 +7,7 @@ import { HTTPS_LABEL } from '../model/index.js';
 import { siteProblem } from './certificate-findings.js';
 import { DAY_MS, MINUTE_MS } from './certificate-rules.js';
 import { CertificateWorld, SHOP, withShop } from './certificate-world.test-helper.js';
-import { sitesOf } from './served-certificates.js';
+import { routedHostsOf } from './served-certificates.js';
 
 async function bought({ clock }: CertificateWorld, names = [SHOP], [fromDays, untilDays] = [0, 200]) {
   const life = { fromMs: clock.nowMs() + fromDays * DAY_MS, untilMs: clock.nowMs() + untilDays * DAY_MS };
@@ -123,9 +123,9 @@ describe('an own certificate', () => {
     expect(world.findings()[0]?.why).toContain('the CA has issued no successor: no address');
     expect(await world.pass(DAY_MS)).toEqual(['critical certificate-expires']);
     const nowMs = world.clock.nowMs();
-    expect(world.store.view((tx) => sitesOf(tx, nowMs).map((site) => siteProblem(tx, site, nowMs))).join()).toContain(
-      'its certificate expired',
-    );
+    expect(
+      world.store.view((tx) => routedHostsOf(tx, nowMs).map((site) => siteProblem(tx, site, nowMs))).join(),
+    ).toContain('its certificate expired');
     world.ca.dns = undefined;
     expect([await world.pass(DAY_MS), world.issuers()]).toEqual([[], ['ca.test']]);
   });

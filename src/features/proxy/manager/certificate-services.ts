@@ -16,7 +16,7 @@ import { enabledProxy, hostName } from '../model/index.js';
 import { ownCertificateIn } from './certificate-files.js';
 import type { KeeperDeps } from './certificate-keeper.js';
 import { failureOf, orderAtMs, withoutBackOff } from './certificate-rules.js';
-import { servedCertificates, shadowedBy, sitesOf } from './served-certificates.js';
+import { servedCertificates, shadowedBy, routedHostsOf } from './served-certificates.js';
 
 /** Each routed name is compared with all of them. */
 const OWN_MAX = 500;
@@ -50,7 +50,7 @@ function add(tx: WriteTransaction, certificate: SiteCertificate, { random }: Ser
 }
 
 function overlapWarnings(tx: ReadTransaction, added: SiteCertificate, nowMs: number): readonly string[] {
-  const sites = sitesOf(tx, nowMs);
+  const sites = routedHostsOf(tx, nowMs);
   return servedCertificates(sites, nowMs).flatMap((older) => {
     const shadowed = shadowedBy(older, sites).filter(({ certificate }) =>
       [older.id, certificate?.id].includes(added.id),
@@ -73,9 +73,9 @@ function remove(tx: WriteTransaction, name: string, deps: ServiceDeps): { id: st
       `several certificates have the name ${name}; give one id: ${listOf([own, ...others].map(({ id }) => id))}`,
     );
   }
-  const served = new Set(sitesOf(tx, nowMs).flatMap((site) => (site.own?.id === own.id ? site.name : [])));
+  const served = new Set(routedHostsOf(tx, nowMs).flatMap((site) => (site.own?.id === own.id ? site.name : [])));
   OWN_CERTIFICATES.remove(tx, own.id);
-  const bare = sitesOf(tx, nowMs).filter(
+  const bare = routedHostsOf(tx, nowMs).filter(
     (site) => served.has(site.name) && (site.certificate?.notAfterMs ?? 0) <= nowMs,
   );
   for (const site of bare) if (site.isOrdered) handOver(tx, site.name, own, deps);
@@ -101,7 +101,7 @@ function handOver(
 }
 
 function removeOrdered(tx: WriteTransaction, name: string, nowMs: number): { id: string; warnings: string[] } {
-  if (sitesOf(tx, nowMs).some((site) => site.name === name && site.isOrdered)) {
+  if (routedHostsOf(tx, nowMs).some((site) => site.name === name && site.isOrdered)) {
     const command = commandLine(argv`swarmctl certificate renew ${name}`);
     throw refusal(
       `a route needs the certificate for ${name}; remove the name from its label, or get a new one: ${command}`,
@@ -118,7 +118,7 @@ function removeOrdered(tx: WriteTransaction, name: string, nowMs: number): { id:
 }
 
 function renew(tx: WriteTransaction, name: string, { clock, random }: ServiceDeps): { id: string } {
-  if (!sitesOf(tx, clock.nowMs()).some((site) => site.name === name && site.isOrdered)) {
+  if (!routedHostsOf(tx, clock.nowMs()).some((site) => site.name === name && site.isOrdered)) {
     const text = `the swarm orders no certificate for ${JSON.stringify(name)}: that needs a route with HTTPS, a CA, and no own certificate for the name; see swarmctl certificate ls`;
     throw refusal(text);
   }
@@ -135,7 +135,7 @@ function renew(tx: WriteTransaction, name: string, { clock, random }: ServiceDep
 
 function listed(tx: ReadTransaction, nowMs: number): ListedCertificate[] {
   const settings = enabledProxy(tx);
-  const routed = sitesOf(tx, nowMs);
+  const routed = routedHostsOf(tx, nowMs);
   const own = OWN_CERTIFICATES.all(tx).map((certificate) => {
     const { id, names } = certificate;
     return { id, names, own: true, used: routed.some((site) => site.own?.id === id), ...factsOf(certificate) };

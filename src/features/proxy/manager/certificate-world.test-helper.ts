@@ -21,7 +21,7 @@ import { certificateFindings } from './certificate-findings.js';
 import { CertificateKeeper } from './certificate-keeper.js';
 import { HOUR_MS, MINUTE_MS } from './certificate-rules.js';
 import { certificateService } from './certificate-services.js';
-import { servedCertificates, sitesOf } from './served-certificates.js';
+import { servedCertificates, routedHostsOf } from './served-certificates.js';
 
 export const SHOP = 'shop.example.org';
 export const NODES = ['192.0.2.1', '2001:db8::1'];
@@ -93,7 +93,7 @@ export class CertificateWorld extends TestWorld {
 
   served() {
     const nowMs = this.clock.nowMs();
-    return { certificates: this.store.view((tx) => servedCertificates(sitesOf(tx, nowMs), nowMs)) };
+    return { certificates: this.store.view((tx) => servedCertificates(routedHostsOf(tx, nowMs), nowMs)) };
   }
 
   issuers(): readonly string[] {

@@ -38,21 +38,21 @@ import {
 } from '../model/index.js';
 import { siteProblem } from './certificate-findings.js';
 import { disableProxy, enableProxy } from './enable.js';
-import { nextChangeMs, sitesOf } from './served-certificates.js';
+import { nextChangeMs, routedHostsOf } from './served-certificates.js';
 import { countersNote, outageProblem } from './site-findings.js';
 import { SiteWatch, type SiteDeps } from './site-watch.js';
 import { runningTasks, tableOf, type Table } from './table.js';
 
 /** How long a trouble lasts before it is stored. A refusal is then in two reports of each node. */
-const PATIENCE_MS = { behind: 60_000, refusing: 20_000 };
-const TROUBLE_LOOK_MS = 5_000;
+const GRACE_MS = { behind: 60_000, refusing: 20_000 };
+const TROUBLE_POLL_MS = 5_000;
 /** Certificates expire by the wall clock, which may be set. */
 const EXPIRY_WAIT_MS_MAX = 60 * 60_000;
 
 /** Well below the limit of a message. */
 const PART_LENGTH = 2 ** 20;
 
-type Trouble = keyof typeof PATIENCE_MS;
+type Trouble = keyof typeof GRACE_MS;
 
 /** Serves the proxy's calls. On the leader, it sends the table to the nodes and stores what they say about it. */
 export class ProxyServer implements Component {
@@ -136,7 +136,7 @@ export class ProxyServer implements Component {
       await store.update((tx) => putState(tx, random, state));
     const isTroubled = Object.values(this.#sinceMs).some(({ size }) => size > 0);
     const waitMs = Math.min(
-      isTroubled ? TROUBLE_LOOK_MS : EXPIRY_WAIT_MS_MAX,
+      isTroubled ? TROUBLE_POLL_MS : EXPIRY_WAIT_MS_MAX,
       nextChangeMs(table.sites) - clock.nowMs(),
     );
     return clock.monotonicMs() + Math.ceil(waitMs);
@@ -185,7 +185,7 @@ export class ProxyServer implements Component {
     const [nowMs, before] = [this.deps.clock.nowMs(), this.#sinceMs[trouble]];
     const sinceMs = (key: string): number => before.get(key) ?? (msFromTimestamp(stored[trouble][key]) || nowMs);
     this.#sinceMs[trouble] = new Map(keys.map((key) => [key, sinceMs(key)]));
-    const lasting = keys.filter((key) => nowMs - sinceMs(key) >= PATIENCE_MS[trouble]);
+    const lasting = keys.filter((key) => nowMs - sinceMs(key) >= GRACE_MS[trouble]);
     return Object.fromEntries(lasting.map((key) => [key, timestampFromMs(sinceMs(key))]));
   }
 
@@ -194,7 +194,9 @@ export class ProxyServer implements Component {
     const nowMs = this.deps.clock.nowMs();
     const [settings, table] = [enabledProxy(tx), tableOf(tx, nowMs)];
     if (settings === undefined || table === undefined) return {};
-    const ofNames = new Map(sitesOf(tx, nowMs, table.routes).map((site) => [site.name, siteProblem(tx, site, nowMs)]));
+    const ofNames = new Map(
+      routedHostsOf(tx, nowMs, table.routes).map((site) => [site.name, siteProblem(tx, site, nowMs)]),
+    );
     const ofPort = ({ backend, port }: Route): string =>
       this.#sinceMs.refusing.has(backend) ? `the service refuses connections to port ${port}` : '';
     const routes = table.routes.map((route) => ({

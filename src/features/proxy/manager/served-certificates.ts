@@ -8,7 +8,7 @@ import { DAY_MS, lastTenthMs } from './certificate-rules.js';
 export const OWN_NOTICE_MS = 30 * DAY_MS;
 
 /** A routed name. */
-export interface Site {
+export interface RoutedHost {
   readonly name: string;
   readonly service: Service;
   readonly isHttps: boolean;
@@ -22,7 +22,11 @@ export interface Site {
   readonly changesAtMs: number;
 }
 
-export function sitesOf(tx: ReadTransaction, nowMs: number, all: readonly Route[] = routesOf(tx)): readonly Site[] {
+export function routedHostsOf(
+  tx: ReadTransaction,
+  nowMs: number,
+  all: readonly Route[] = routesOf(tx),
+): readonly RoutedHost[] {
   const [settings, added] = [enabledProxy(tx), OWN_CERTIFICATES.all(tx)];
   const served = all.filter(({ problem }) => problem === '');
   return [...Map.groupBy(served, ({ name }) => name)].flatMap(([name, routes]) => {
@@ -42,7 +46,7 @@ export function sitesOf(tx: ReadTransaction, nowMs: number, all: readonly Route[
   });
 }
 
-export function nextChangeMs(sites: readonly Site[]): number {
+export function nextChangeMs(sites: readonly RoutedHost[]): number {
   return sites.reduce((ms, { changesAtMs }) => Math.min(ms, changesAtMs), Infinity);
 }
 
@@ -52,7 +56,7 @@ export function noticeMs({ notBeforeMs, notAfterMs }: SiteCertificate): number {
 }
 
 /** What the proxies get. An expired certificate is left out if Traefik could prefer it to a valid one. */
-export function servedCertificates(sites: readonly Site[], nowMs: number): readonly SiteCertificate[] {
+export function servedCertificates(sites: readonly RoutedHost[], nowMs: number): readonly SiteCertificate[] {
   const byId = new Map(
     sites.flatMap(({ certificate }) => (certificate ? [[certificate.id, certificate] as const] : [])),
   );
@@ -64,7 +68,10 @@ export function servedCertificates(sites: readonly Site[], nowMs: number): reado
  * The sites to which Traefik may serve this certificate, although they have one that lasts longer. Traefik sorts
  * certificates by their names, and ignores dates. Its releases agree only that a wildcard comes last.
  */
-export function shadowedBy({ names, notAfterMs }: SiteCertificate, sites: readonly Site[]): readonly Site[] {
+export function shadowedBy(
+  { names, notAfterMs }: SiteCertificate,
+  sites: readonly RoutedHost[],
+): readonly RoutedHost[] {
   const isWildcard = (name: string): boolean => name.startsWith('*');
   // It is served only if it is the best one for its name.
   if (names.length === 1 && !names.some(isWildcard)) return [];

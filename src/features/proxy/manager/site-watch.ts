@@ -29,7 +29,7 @@ import { HISTORY_MINUTES, MINUTE_MS, minuteOf, Traffic, WINDOW_MS } from './traf
 import { UrlChecker, type CheckerDeps } from './url-checker.js';
 import { UrlWaits } from './url-waits.js';
 
-const LOOK_MS = 2_500;
+const POLL_MS = 2_500;
 
 export type SiteDeps = ReconcilerDeps & OutageDeps & Omit<CheckerDeps, 'nodeIds'>;
 
@@ -131,7 +131,7 @@ export class SiteWatch implements Component {
       const states = { ...stored, ...results, outages: await outagesOf(down, stored.outages, this.deps, signal) };
       if (!equals(SiteStatesSchema, states, stored)) await store.update((tx) => putSiteStates(tx, random, states));
     }
-    return sites.size === 0 ? undefined : clock.monotonicMs() + LOOK_MS;
+    return sites.size === 0 ? undefined : clock.monotonicMs() + POLL_MS;
   }
 
   #examine(tx: ReadTransaction, sites: readonly WatchedSite[], stored: SiteStates) {

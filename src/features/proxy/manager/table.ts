@@ -9,7 +9,7 @@ import { checkRouter } from '../model/traefik-monitoring.js';
 import { PLUGIN_NAME } from '../model/traefik.js';
 import { PROBE_PREFIX } from './host-probe.js';
 import { RouteHandling } from './route-handling.js';
-import { servedCertificates, sitesOf, type Site } from './served-certificates.js';
+import { servedCertificates, routedHostsOf, type RoutedHost } from './served-certificates.js';
 
 /** A challenge comes before every route, a name before a wildcard, and a longer path before a shorter one. */
 const PRIORITY = { challenge: 10_000, name: 1_000, wildcard: 1 };
@@ -25,7 +25,7 @@ const UNPOOLED = { maxIdleConnsPerHost: -1 };
 export interface Table {
   readonly routes: readonly Route[];
   /** The names of the served routes. */
-  readonly sites: readonly Site[];
+  readonly sites: readonly RoutedHost[];
   /** Changes with the routes and the certificates, and is the same on every manager. */
   readonly version: string;
   /** Traefik's file. It also changes with the tasks of the services. */
@@ -38,7 +38,7 @@ export function tableOf(tx: ReadTransaction, nowMs: number): Table | undefined {
   if (settings === undefined) return undefined;
   const routes = routesOf(tx);
   const served = routes.filter(({ backend }) => backend !== '');
-  const sites = sitesOf(tx, nowMs, served);
+  const sites = routedHostsOf(tx, nowMs, served);
   const [thumbprint, certificates] = [ACCOUNTS.get(tx, '')?.thumbprint ?? '', servedCertificates(sites, nowMs)];
   const handling = new RouteHandling(tx, served, settings);
   const routers = Object.fromEntries([
@@ -87,7 +87,7 @@ function routersOf(route: Route, id: string, handling: RouteHandling): readonly 
 }
 
 /** A proxy in front may redirect the CA to HTTPS, so both ports answer challenges. */
-function ownRouters(thumbprint: string, sites: readonly Site[]): readonly [string, object][] {
+function ownRouters(thumbprint: string, sites: readonly RoutedHost[]): readonly [string, object][] {
   const service = 'noop@internal';
   const status = { rule: 'PathPrefix(`/`)', entryPoints: ['status'], middlewares: ['status'], service };
   if (thumbprint === '') return [['status', status]];

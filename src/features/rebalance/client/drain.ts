@@ -1,10 +1,10 @@
 import { isDown, isRunnable, NodeSpec_Availability, TaskState, taskState, type Task } from '../../../api/index.js';
 import { pollUntil } from '../../../base/index.js';
-import { lookBy, type Connection, type Report } from '../../connection.js';
+import { pollBy, type Connection, type Report } from '../../connection.js';
 import { DRAIN_LABEL, movedFrom, whyTasksWait } from '../model/index.js';
 
 /** Poll interval while a drain is in progress. */
-const LOOK_PERIOD_MS = 500;
+const POLL_PERIOD_MS = 500;
 
 export type DrainState =
   | { readonly kind: 'drained' }
@@ -28,12 +28,12 @@ export async function followDrain(
   const { clock, signal } = connection;
   const deadlineMs = clock.monotonicMs() + (timeoutMs ?? Infinity);
   let state!: DrainState;
-  const look = async (): Promise<DrainState | undefined> => {
-    state = await lookBy(connection, deadlineMs, (limited) => drainStateOf(limited, nodeId));
+  const poll = async (): Promise<DrainState | undefined> => {
+    state = await pollBy(connection, deadlineMs, (limited) => drainStateOf(limited, nodeId));
     await report(state);
     return state.kind === 'drained' || state.kind === 'cancelled' ? state : undefined;
   };
-  return (await pollUntil(look, { clock, signal, periodMs: LOOK_PERIOD_MS, timeoutMs })) ?? state;
+  return (await pollUntil(poll, { clock, signal, periodMs: POLL_PERIOD_MS, timeoutMs })) ?? state;
 }
 
 async function drainStateOf(connection: Connection, nodeId: string): Promise<DrainState> {

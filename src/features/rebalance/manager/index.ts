@@ -1,2 +1,2 @@
-export { Rebalancer, type Placement, type RebalanceWish, type RebalancerDeps } from './rebalancer.js';
+export { Rebalancer, type Placement, type RebalanceOptions, type RebalancerDeps } from './rebalancer.js';
 export type { SpreadMove } from './spread.js';

@@ -157,7 +157,7 @@ function isUnfit(replacement: Task): boolean {
 }
 
 /** How long the new task of a move may stay in its state. */
-export function patienceMs(replacement: Task): number {
+export function stateTimeoutMs(replacement: Task): number {
   // If no other node has room, the new task waits for as long as the node should be drained.
   return taskState(replacement) <= TaskState.PENDING && reasonOf(replacement) === 'drain' ? Infinity : MOVE_TIMEOUT_MS;
 }

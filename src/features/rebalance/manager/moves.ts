@@ -25,7 +25,7 @@ import {
   moveLimit,
   moveStep,
   MOVES_MAX,
-  patienceMs,
+  stateTimeoutMs,
   reasonOf,
   type MoveReason,
 } from './move-rules.js';
@@ -237,7 +237,7 @@ export class Moves {
 
 /** When to give up a move that makes no progress. */
 function giveUpAtMs({ task, sinceMs }: Replacement): number {
-  return sinceMs + patienceMs(task);
+  return sinceMs + stateTimeoutMs(task);
 }
 
 /** Whether the drain waits for the task. Replicas are moved, and tasks of jobs may finish; others just stop. */

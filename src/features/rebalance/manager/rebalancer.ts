@@ -41,7 +41,7 @@ export interface RebalancerDeps {
   readonly placement: Placement;
 }
 
-export interface RebalanceWish {
+export interface RebalanceOptions {
   /** Maximum number of moves at the same time; 0: as the service's update config says. */
   readonly budget: number;
 }
@@ -54,7 +54,7 @@ export interface RebalanceWish {
 export class Rebalancer implements Component {
   readonly #deps: RebalancerDeps;
   readonly #wakeUp = new WakeUp();
-  readonly #wishes = new Map<string, RebalanceWish>();
+  readonly #requests = new Map<string, RebalanceOptions>();
   readonly #readyNodes = new Set<string>();
   #spreadAtMs: number | undefined;
   #moves: Moves;
@@ -65,8 +65,8 @@ export class Rebalancer implements Component {
   }
 
   /** Starts to spread the service's tasks evenly. Returns at once. */
-  request(serviceId: string, wish: RebalanceWish): void {
-    this.#wishes.set(serviceId, wish);
+  request(serviceId: string, desired: RebalanceOptions): void {
+    this.#requests.set(serviceId, desired);
     this.#wakeUp.notify();
   }
 
@@ -93,7 +93,7 @@ export class Rebalancer implements Component {
   }
 
   run(signal: AbortSignal): Promise<void> {
-    this.#wishes.clear();
+    this.#requests.clear();
     this.#spreadAtMs = undefined;
     return runReconciler((tx) => this.#begin(tx), { ...this.#deps, wakeUp: this.#wakeUp }, signal);
   }
@@ -127,7 +127,7 @@ export class Rebalancer implements Component {
         return this.#moves.concerns(event.object);
       case 'service':
       case 'cluster':
-        return this.#moves.isBusy || this.#wishes.size > 0;
+        return this.#moves.isBusy || this.#requests.size > 0;
       default:
         return false;
     }
@@ -154,15 +154,15 @@ export class Rebalancer implements Component {
   async #act(strays: Strays, pace: Pace): Promise<number | undefined> {
     const { store, clock } = this.#deps;
     const now = instantOf(clock);
-    this.#wishAfterJoin(now.monotonicMs);
+    this.#requestAfterJoin(now.monotonicMs);
     const apart = store.view((tx) => strays.find(tx));
-    if (this.#moves.isBusy || this.#wishes.size + apart.length > 0) {
+    if (this.#moves.isBusy || this.#requests.size + apart.length > 0) {
       await store.batch(async (batch) => {
         await this.#moves.advance(batch, now, pace);
         for (const { task, service } of apart) batch.update((tx) => this.#gather(tx, task.id, service.id, now));
-        for (const [serviceId, wish] of this.#wishes) {
-          const goesOn = batch.update((tx) => this.#spread(tx, serviceId, wish, now));
-          if (!goesOn) this.#wishes.delete(serviceId);
+        for (const [serviceId, desired] of this.#requests) {
+          const goesOn = batch.update((tx) => this.#spread(tx, serviceId, desired, now));
+          if (!goesOn) this.#requests.delete(serviceId);
           if (pace.isDue()) await pace.rest();
         }
       });
@@ -171,13 +171,14 @@ export class Rebalancer implements Component {
     return times.length === 0 ? undefined : Math.min(...times);
   }
 
-  #wishAfterJoin(monotonicMs: number): void {
+  #requestAfterJoin(monotonicMs: number): void {
     if (this.#spreadAtMs === undefined || this.#spreadAtMs > monotonicMs) return;
     this.#spreadAtMs = undefined;
     this.#deps.store.view((tx) => {
       const [cluster] = tx.find('cluster', by.all());
       for (const service of tx.find('service', by.all())) {
-        if (movesOnJoin(service, cluster) && !this.#wishes.has(service.id)) this.#wishes.set(service.id, { budget: 0 });
+        if (movesOnJoin(service, cluster) && !this.#requests.has(service.id))
+          this.#requests.set(service.id, { budget: 0 });
       }
     });
   }
@@ -189,7 +190,7 @@ export class Rebalancer implements Component {
   }
 
   /** Starts as many moves of the service as are allowed. Returns whether more may follow. */
-  #spread(tx: Parameters<Moves['begin']>[0], serviceId: string, wish: RebalanceWish, now: Instant): boolean {
+  #spread(tx: Parameters<Moves['begin']>[0], serviceId: string, desired: RebalanceOptions, now: Instant): boolean {
     const service = tx.get('service', serviceId);
     if (service === undefined || service.spec?.mode.case !== 'replicated') return false;
     if (immovableReason(service) !== undefined) return service.updateStatus !== undefined;
@@ -200,7 +201,7 @@ export class Rebalancer implements Component {
     const sample = tx.find('task', by.service(serviceId))[0];
     if (sample === undefined) return false;
     for (const move of this.plan(tx, service, this.#deps.placement.fitOf(sample))) {
-      if (!this.#moves.begin(tx, move.task, service, { reason: 'rebalance', budget: wish.budget, now })) break;
+      if (!this.#moves.begin(tx, move.task, service, { reason: 'rebalance', budget: desired.budget, now })) break;
       begun += 1;
     }
     return begun + underWay.length > 0;

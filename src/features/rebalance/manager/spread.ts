@@ -117,13 +117,13 @@ function fullest(within: Branch): Branch | undefined {
 function emptiest(within: Branch, fits: Fits): Branch | undefined {
   let best: Branch | undefined;
   for (const child of within.children) {
-    if ((best === undefined || child.count < best.count) && hasRoom(child, fits)) best = child;
+    if ((best === undefined || child.count < best.count) && hasCapacity(child, fits)) best = child;
   }
   return best;
 }
 
-function hasRoom(at: Branch, fits: Fits): boolean {
-  return at.nodeId === undefined ? at.children.some((child) => hasRoom(child, fits)) : fits(at.nodeId);
+function hasCapacity(at: Branch, fits: Fits): boolean {
+  return at.nodeId === undefined ? at.children.some((child) => hasCapacity(child, fits)) : fits(at.nodeId);
 }
 
 function descend(from: Branch, choose: (at: Branch) => Branch | undefined): Branch {

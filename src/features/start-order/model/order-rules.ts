@@ -4,7 +4,7 @@ import { AFTER_LABEL } from './labels.js';
 import { taskWait, updateWait, waitOf, type Wait } from './wait.js';
 
 /** When a wait becomes a warning. A slow deployment may still bring what is missing, and migrations may be long. */
-const PATIENCE_MS = { failed: 0, blocked: 60_000, waiting: 15 * 60_000 } as const;
+const GRACE_MS = { failed: 0, blocked: 60_000, waiting: 15 * 60_000 } as const;
 
 export function waitingInOrder(
   service: Service,
@@ -18,7 +18,7 @@ export function waitingInOrder(
   const sinceMs = held === undefined ? msFromTimestamp(service.updateStatus?.startedAt) : createdMs(held);
   return {
     code: wait.state === 'failed' ? 'order-failed' : 'order-waits',
-    severity: Math.max(0, nowMs - sinceMs) >= PATIENCE_MS[wait.state] ? 'warning' : 'note',
+    severity: Math.max(0, nowMs - sinceMs) >= GRACE_MS[wait.state] ? 'warning' : 'note',
     what: updateWait(service) === undefined ? `${name} has not started` : `${name} keeps its old tasks`,
     why: `it ${wait.text}`,
     ...remedy(remedyFor(wait, name), `${name} then goes on by itself`),

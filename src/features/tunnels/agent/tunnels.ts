@@ -22,10 +22,10 @@ import {
 } from '../../../rpc/index.js';
 
 /** How long open tunnels may hold a new session back. A forgotten shell must not hide a full disk for long. */
-const PATIENCE_MS = 5 * 60_000;
+const TIMEOUT_MS = 5 * 60_000;
 
 /** The same for tunnels to a volume. Its tasks are stopped while it moves, and a second copy would double that time. */
-const VOLUME_PATIENCE_MS = 6 * 3_600_000;
+const VOLUME_TIMEOUT_MS = 6 * 3_600_000;
 
 /** A move or a copy opens several tunnels in a row, so the last one counts for this long after its end. */
 const GAP_MS = 10_000;
@@ -67,9 +67,9 @@ export class AgentTunnels implements RequestTaker {
   }
 
   /** How long a change that needs a new session should wait for the tunnels, in all. */
-  get patienceMs(): number {
-    if (this.#toVolumes.size > 0) return VOLUME_PATIENCE_MS;
-    return this.#open.size > 0 || this.#deps.clock.monotonicMs() - this.#lastEndMs < GAP_MS ? PATIENCE_MS : 0;
+  get graceMs(): number {
+    if (this.#toVolumes.size > 0) return VOLUME_TIMEOUT_MS;
+    return this.#open.size > 0 || this.#deps.clock.monotonicMs() - this.#lastEndMs < GAP_MS ? TIMEOUT_MS : 0;
   }
 
   /** Joins a tunnel and serves it to its end. Never throws. */

@@ -41,7 +41,7 @@ const JOIN_MS = 10_000;
 const TUNNELS_PER_NODE_MAX = 32;
 
 /** Period between checks of a tunnel's node. A node that loses its power closes no connection. */
-const LOOK_PERIOD_MS = 500;
+const POLL_PERIOD_MS = 500;
 
 export interface TunnelServerDeps {
   readonly clock: Clock;
@@ -136,7 +136,7 @@ export class TunnelServer {
           const text = `node ${to.name} did not answer within ${JOIN_MS / 1_000} s: nothing was started, try again`;
           throw new SwarmError(Code.DEADLINE_EXCEEDED, text);
         }
-        await sleep(clock, LOOK_PERIOD_MS, life.signal);
+        await sleep(clock, POLL_PERIOD_MS, life.signal);
       }
     } catch (error) {
       life.abort(error);

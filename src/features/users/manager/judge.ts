@@ -105,12 +105,12 @@ export function judgeTask(asker: Asker, taskId: string): void {
 }
 
 function judgeStackRollback(asker: Asker, spec: ServiceSpec | undefined): void {
-  const [wish, stack = ''] = [spec?.annotations?.labels[STACK_ROLLBACK_LABEL], stackOf(spec)];
-  if (wish !== undefined) judgeRollbackTo(asker, stack, wish);
+  const [toRevision, stack = ''] = [spec?.annotations?.labels[STACK_ROLLBACK_LABEL], stackOf(spec)];
+  if (toRevision !== undefined) judgeRollbackTo(asker, stack, toRevision);
 }
 
-/** @param wish the number of a revision, or `previous`. */
-export function judgeRollbackTo(asker: Asker, stack: string, wish: string): void {
+/** @param toRevision the number of a revision, or `previous`. */
+export function judgeRollbackTo(asker: Asker, stack: string, toRevision: string): void {
   const { facts } = asker;
   const services = facts.all('service').filter((service) => stackOf(service.spec) === stack);
   const revisions = sortedRevisions(
@@ -118,9 +118,9 @@ export function judgeRollbackTo(asker: Asker, stack: string, wish: string): void
     stack,
   );
   // Only the leader knows which one `previous` will be.
-  const isNumber = /^\d+$/.test(wish);
-  const possible = revisions.filter(({ number }) => !isNumber || number === Number(wish));
-  if (possible.length === 0) throw new SwarmError(Code.NOT_FOUND, `stack ${stack} has no revision ${wish}`);
+  const isNumber = /^\d+$/.test(toRevision);
+  const possible = revisions.filter(({ number }) => !isNumber || number === Number(toRevision));
+  if (possible.length === 0) throw new SwarmError(Code.NOT_FOUND, `stack ${stack} has no revision ${toRevision}`);
   for (const revision of possible) {
     const { changed, created } = planRestore(revision, services);
     const when = `, in a rollback to revision ${revision.number}${isNumber ? '' : ' (name another by its number)'}`;

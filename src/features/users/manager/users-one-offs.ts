@@ -40,13 +40,13 @@ export class UsersOneOffs implements Component {
         filter: ({ table, object }) =>
           table === 'service' ? markIn(object) !== undefined : table === 'resource' && object.kind === USER_KIND.name,
         observe: ({ table, object }) => table === 'service' && ids.add(object.id),
-        act: () => this.#look(ids),
+        act: () => this.#reconcile(ids),
       };
     };
     return runReconciler(begin, this.deps, signal);
   }
 
-  async #look(ids: Set<string>): Promise<undefined> {
+  async #reconcile(ids: Set<string>): Promise<undefined> {
     const { store, log } = this.deps;
     for (const id of ids) {
       const removed = await store.update((tx) => {

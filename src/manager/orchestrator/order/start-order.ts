@@ -33,17 +33,17 @@ import { nextWait } from './readiness.js';
 import { asWaiting, hasWaitLabel, modelTask, withoutWait, withoutWaitLabel, withWait } from './waiting.js';
 
 /** Time between two looks at a waiting service. Following events would cost a look for each task of a large job. */
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 
 /** The same at the start of a whole deployment, whose client waits. It grows with the wait. */
-const FIRST_LOOK_MS = 100;
-const LOOK_MS_PER_MS = 0.05;
+const FIRST_POLL_MS = 100;
+const POLL_MS_PER_MS = 0.05;
 
 /** A service whose present spec may not run yet. */
 interface Gate {
   readonly spec: ServiceSpec | undefined;
   readonly sinceMs: number;
-  lookAtMs: number;
+  reconcileAtMs: number;
   wait: Wait;
 }
 
@@ -86,7 +86,7 @@ export class StartOrder {
     if (afterNames(spec).length + afterNames(before).length > 0) this.#due.add(id);
     const stack = stackOf(spec);
     if (stack === undefined) return;
-    for (const gate of this.#gates.values()) if (stackOf(gate.spec) === stack) gate.lookAtMs = monotonicMs;
+    for (const gate of this.#gates.values()) if (stackOf(gate.spec) === stack) gate.reconcileAtMs = monotonicMs;
   }
 
   /** Whether tasks of the service's spec may not start yet. */
@@ -112,10 +112,10 @@ export class StartOrder {
   /** Begins, describes and ends waits. Call it in each pass before any task is made. */
   async act(batch: Batch, now: Instant, pace: Pace): Promise<void> {
     this.#models.clear();
-    for (const [id, { lookAtMs }] of this.#gates) if (lookAtMs <= now.monotonicMs) this.#due.add(id);
+    for (const [id, { reconcileAtMs }] of this.#gates) if (reconcileAtMs <= now.monotonicMs) this.#due.add(id);
     for (const id of this.#due) {
       this.#due.delete(id);
-      const service = batch.update((tx) => this.#look(tx, id, now));
+      const service = batch.update((tx) => this.#reconcile(tx, id, now));
       if (service !== undefined) await this.#tellTasks(batch, service, pace);
       if (pace.isDue()) await pace.rest();
     }
@@ -124,11 +124,11 @@ export class StartOrder {
   get wakeAtMs(): number | undefined {
     if (this.#due.size > 0) return 0;
     if (this.#gates.size === 0) return undefined;
-    return [...this.#gates.values()].reduce((ms, { lookAtMs }) => Math.min(ms, lookAtMs), Infinity);
+    return [...this.#gates.values()].reduce((ms, { reconcileAtMs }) => Math.min(ms, reconcileAtMs), Infinity);
   }
 
   /** Returns the service as it was judged, if it is one of ours. */
-  #look(tx: WriteTransaction, id: string, now: Instant): Service | undefined {
+  #reconcile(tx: WriteTransaction, id: string, now: Instant): Service | undefined {
     const service = tx.get('service', id);
     if (afterNames(service?.spec).length === 0) forgetImages(tx, id);
     const isOwn = service !== undefined && !service.pendingDelete && this.deps.concerns(service);
@@ -149,8 +149,8 @@ export class StartOrder {
     const wait = isCertain || monotonicMs >= quietAtMs ? found : DEPLOYMENT_WAIT;
     if (wait === undefined) return this.#clear(tx, service);
     const pauseMs =
-      quietAtMs === 0 ? Math.min(LOOK_MS, FIRST_LOOK_MS + (monotonicMs - sinceMs) * LOOK_MS_PER_MS) : LOOK_MS;
-    this.#gates.set(id, { spec, sinceMs, lookAtMs: monotonicMs + pauseMs, wait });
+      quietAtMs === 0 ? Math.min(POLL_MS, FIRST_POLL_MS + (monotonicMs - sinceMs) * POLL_MS_PER_MS) : POLL_MS;
+    this.#gates.set(id, { spec, sinceMs, reconcileAtMs: monotonicMs + pauseMs, wait });
     noteImage(tx, this.deps.random, service);
     if (this.#models.get(spec) === undefined && updateWait(service) === undefined) return;
     const told = withWait(service, wait, nowMs);

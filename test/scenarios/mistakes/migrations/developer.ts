@@ -45,7 +45,7 @@ export class Developer {
     }
   }
 
-  mendMigration(): Promise<void> {
+  fixMigration(): Promise<void> {
     this.shop.migration = 'works';
     return this.#send('migrate');
   }

@@ -60,7 +60,7 @@ class Scenario {
       }
       await this.#watch(SETTLE_MS);
       await this.#checkWaiting();
-      await this.#mend();
+      await this.#repair();
     }
     return this.#journal.counts();
   }
@@ -70,7 +70,7 @@ class Scenario {
     return this.#dice.weighted<() => Promise<void>>([
       [2, () => user.release()],
       [1, () => user.deploy()],
-      [1, () => user.mendMigration()],
+      [1, () => user.fixMigration()],
       [2, () => user.scale()],
       [1, () => user.rollBack()],
       [1, () => user.writeSecret()],
@@ -100,11 +100,11 @@ class Scenario {
     this.#journal.judge('order: a finding names the migration', subject, isTold, JSON.stringify(finding));
   }
 
-  async #mend(): Promise<void> {
+  async #repair(): Promise<void> {
     const [rule, { release }] = [this.#rule, this.#shop];
     const isOnlyMigration = rule.migrated < release && !(await this.#user.seesOtherFailure());
     this.#shop.migration = 'works';
-    await (isOnlyMigration ? this.#user.mendMigration() : this.#user.deploy(500));
+    await (isOnlyMigration ? this.#user.fixMigration() : this.#user.deploy(500));
     await this.#watch(SETTLE_MS);
     const [web, agents] = [rule.running('web'), rule.running('agent')];
     const isWhole =

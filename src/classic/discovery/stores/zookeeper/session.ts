@@ -169,8 +169,8 @@ export class ZooKeeperSession {
   }
 
   #greeting(): Buffer {
-    const wish = new RecordWriter().int(0).long(this.#lastChange).int(this.#timeoutMs).long(this.#id);
-    return frame(wish.bytes(this.#password).bool(false).finish());
+    const request = new RecordWriter().int(0).long(this.#lastChange).int(this.#timeoutMs).long(this.#id);
+    return frame(request.bytes(this.#password).bool(false).finish());
   }
 
   /** Reads the response to opening a session. True if the session is new. */

@@ -13,7 +13,7 @@ const RUNS_MAX = 25;
 const STOP_WAIT = { mostMs: 60_000, everyMs: 1_000 };
 
 /** A time that waits for a run by hand looks this long before it is too late, as the end of a run wakes nobody. */
-const LAST_LOOK_MS = 2_000;
+const LAST_POLL_MS = 2_000;
 
 /** A record that is further ahead than this was written by a wrong clock, and must not silence the job. */
 const AHEAD_MS_MAX = 3_600_000;
@@ -106,8 +106,8 @@ export function planCron(view: CronView): CronPlan {
 /** The run that has to end by itself, or a coming time is skipped. */
 export function runInTheWay(view: JobView, timeMs: number): CronRun | undefined {
   const left = goingOn(view.runs, runsToStop(view, timeMs, timeMs));
-  const room = { skip: 1, allow: RUNS_MAX, replace: Infinity }[view.overlap];
-  return left.length < room ? undefined : left[0];
+  const capacity = { skip: 1, allow: RUNS_MAX, replace: Infinity }[view.overlap];
+  return left.length < capacity ? undefined : left[0];
 }
 
 /** Whether the run was already under way at the scheduled time before this one. */
@@ -122,13 +122,13 @@ function trustedRecord({ record, nowMs }: CronView): CronRecord {
 
 function runsToStop(view: JobView, dueMs: number | undefined, nowMs: number): readonly RunToStop[] {
   const running = goingOn(view.runs, []);
-  const needsRoom = view.overlap === 'skip' || running.length >= RUNS_MAX;
+  const isAtLimit = view.overlap === 'skip' || running.length >= RUNS_MAX;
   return running.flatMap((run): readonly RunToStop[] => {
     if (nowMs >= deadlineOf(view, run)) return [{ run, why: 'deadline' }];
     if (dueMs === undefined) return [];
     // Removing it would hide that the job never gets anything done.
     if (view.overlap === 'replace') return run.isWorking ? [] : [{ run, why: 'replaced' }];
-    const givesWay = run.isOutdated && (!run.isWorking || (needsRoom && hasOutlastedTime(view, run, dueMs)));
+    const givesWay = run.isOutdated && (!run.isWorking || (isAtLimit && hasOutlastedTime(view, run, dueMs)));
     return givesWay ? [{ run, why: 'changed' }] : [];
   });
 }
@@ -160,7 +160,7 @@ function afterOthers(view: CronView, latest: Latest, stop: readonly RunToStop[])
   const ended = runs.filter((run) => (run.endedMs ?? 0) > timeMs && run.stopped === undefined && !run.isOutdated);
   const earlier = [...left, ...ended].find(({ createdMs }) => createdMs < timeMs);
   if (earlier !== undefined) return { kind: 'skip', cause: overlapWith(earlier) };
-  if (left[0] !== undefined) return waitOrSkip(view, lateMs - LAST_LOOK_MS, overlapWith(left[0]));
+  if (left[0] !== undefined) return waitOrSkip(view, lateMs - LAST_POLL_MS, overlapWith(left[0]));
   const isEnding = runs.some(
     (run) =>
       run.isAlive &&

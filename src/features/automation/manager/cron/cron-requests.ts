@@ -22,12 +22,12 @@ import { cronRun } from './cron-state.js';
 
 /** Whether the request asks for a run now. @throws SwarmError if the service cannot have one. */
 function isRunWanted(requested: ServiceSpec | undefined, stored: ServiceSpec | undefined): boolean {
-  const wish = requested?.annotations?.labels[CRON_RUN_LABEL];
+  const trigger = requested?.annotations?.labels[CRON_RUN_LABEL];
   // A manager that does not know the label has stored it. It is then in every request and means nothing.
-  if (wish === undefined || wish === stored?.annotations?.labels[CRON_RUN_LABEL]) return false;
-  if (wish !== 'now') throw wrongLabel(CRON_RUN_LABEL, wish, 'must be now');
+  if (trigger === undefined || trigger === stored?.annotations?.labels[CRON_RUN_LABEL]) return false;
+  if (trigger !== 'now') throw wrongLabel(CRON_RUN_LABEL, trigger, 'must be now');
   if (cronSettings(requested) !== undefined) return true;
-  throw wrongLabel(CRON_RUN_LABEL, wish, `only a service with the label ${CRON_LABEL} has runs`);
+  throw wrongLabel(CRON_RUN_LABEL, trigger, `only a service with the label ${CRON_LABEL} has runs`);
 }
 
 /** The spec of a cron job as stored: with the time from which its schedule applies, and without requests for a run. */

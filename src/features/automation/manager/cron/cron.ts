@@ -20,7 +20,7 @@ import { cronSettings, isCronJob, type CronSettings } from './cron-settings.js';
 import { comparedRun, isUnfinished, scheduledSinceMs } from './cron-state.js';
 
 /** Maximum time between two checks of the clock, because somebody may set it. */
-const LOOK_MS = 30_000;
+const POLL_MS = 30_000;
 
 const STOP_TEXTS: Readonly<Record<RunToStop['why'], string>> = {
   changed: 'the job was changed, and its next run was due',
@@ -112,7 +112,7 @@ class CronWork implements Reconciler {
       this.acts.done(kind, { 'service.name': service, ...fields }, count);
     }
     if (this.#jobs.size === 0) return undefined;
-    return clock.monotonicMs() + Math.max(0, Math.min(LOOK_MS, nextMs - clock.nowMs()));
+    return clock.monotonicMs() + Math.max(0, Math.min(POLL_MS, nextMs - clock.nowMs()));
   }
 
   /** Does what is due for one cron job, except to stop runs: their specs may not fit into one transaction. */

@@ -90,8 +90,8 @@ function notArrived(tx: ReadTransaction, { table, name, payload }: About, nowMs:
       const common = { what, sinceMs, serviceId: service.id };
       if (fallback?.triedId === payload.id) {
         const why = 'an update of this service or its stack failed, and it went back to the old data';
-        const mend = remedy('deploy again, or correct the data:', argv`swarmctl ${table} update ${name} --file FILE`);
-        return { ...common, code: 'data-taken-back', why, ...mend, event: payload.id };
+        const fix = remedy('deploy again, or correct the data:', argv`swarmctl ${table} update ${name} --file FILE`);
+        return { ...common, code: 'data-taken-back', why, ...fix, event: payload.id };
       }
       const waits =
         fallback !== undefined || referencesOf(service.spec).some((each) => each.id === id && each.name === name);

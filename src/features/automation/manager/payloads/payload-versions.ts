@@ -49,11 +49,11 @@ export function versionsKept(spec: PayloadSpec | undefined): number | undefined 
   if (spec.$typeName === 'docker.swarmkit.v1.SecretSpec' && spec.driver !== undefined) {
     throw wrongLabel(VERSIONS_LABEL, value, `the driver ${spec.driver.name} decides about the data of this secret`);
   }
-  checkRoom(value, `${spec.annotations?.name ?? ''}.v1`);
+  checkLength(value, `${spec.annotations?.name ?? ''}.v1`);
   return kept;
 }
 
-function checkRoom(value: string, name: string): void {
+function checkLength(value: string, name: string): void {
   if (name.length <= NAME_LENGTH_MAX) return;
   const problem = `the name leaves no room for that of old data, ${name}, which may have ${NAME_LENGTH_MAX} characters`;
   throw wrongLabel(VERSIONS_LABEL, value, problem);
@@ -123,7 +123,7 @@ export function storeNewVersion(
   const value = labelsOf(spec)[VERSIONS_LABEL] ?? '';
   const number = numberOf(tx, table, old);
   const oldName = `${name}.v${number}`;
-  checkRoom(value, oldName);
+  checkLength(value, oldName);
   if (tx.find(table, by.name(oldName)).length > 0) {
     throw wrongLabel(VERSIONS_LABEL, value, `the old data would be called ${oldName}, but there is such a ${table}`);
   }

@@ -3,7 +3,7 @@ import { isSwarmError } from '../../../../base/index.js';
 import { readStack, readVolumeFacts, rollbackTarget } from './read-stacks.js';
 import type { ControlAccess } from '../../../automation/manager/index.js';
 import { checkRollback } from './rollback-checks.js';
-import { PREVIOUS, rollbackWishIn } from './stack-requests.js';
+import { PREVIOUS, requestedRollback } from './stack-requests.js';
 import { planRestore } from './stack-restore.js';
 
 /**
@@ -15,11 +15,11 @@ export async function rollbackWarnings(
   spec: ServiceSpec,
   before: Service,
 ): Promise<readonly string[]> {
-  const [wish, name] = [rollbackWishIn(spec, before), stackOf(spec)];
-  if (wish === undefined || name === undefined) return [];
+  const [toRevision, name] = [requestedRollback(spec, before), stackOf(spec)];
+  if (toRevision === undefined || name === undefined) return [];
   try {
     const stack = await readStack(access, name);
-    const target = rollbackTarget(stack, wish === PREVIOUS ? undefined : Number(wish));
+    const target = rollbackTarget(stack, toRevision === PREVIOUS ? undefined : Number(toRevision));
     const plan = planRestore(target, stack.services);
     return checkRollback(plan, await readVolumeFacts(access, plan)).switches;
   } catch (error) {

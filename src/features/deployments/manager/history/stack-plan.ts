@@ -59,12 +59,12 @@ export function remedyFor(view: StackView, failed: TrackedService): Remedy {
   for (const target of candidates(view.revisions)) {
     const plan = partOf(view, target, names, failed.changedBy === Deployment_Origin.NEW_DATA);
     // A service that is back already may only crash because another one is broken.
-    const mendsCause = plan.changed.some(({ now }) => isBroken(view, now));
+    const fixesCause = plan.changed.some(({ now }) => isBroken(view, now));
     const changed = new Set([...plan.changed.map(({ now }) => now), ...plan.created].map(nameOf));
-    const restored = servicesIn(target).filter((each) => (mendsCause ? changed : names).has(nameOf(each)));
+    const restored = servicesIn(target).filter((each) => (fixesCause ? changed : names).has(nameOf(each)));
     // The task history also knows of crashes while an earlier release led.
     if (restored.some((each) => isCrashing(latest, each) || recoveryMs(tx, each, nowMs) !== undefined)) continue;
-    if (isBroken(view, service) && !mendsCause) break;
+    if (isBroken(view, service) && !fixesCause) break;
     return changed.size === 0 ? { kind: 'none' } : { kind: 'go-back', target, plan };
   }
   return { kind: 'refuse', why: 'no earlier revision with that service has stayed healthy' };

@@ -9,10 +9,10 @@ import { defaultTarget, restoreStack, type Restore } from './stack-restore.js';
 
 export const PREVIOUS = 'previous';
 
-export function rollbackWishIn(requested: ServiceSpec | undefined, before: Service | undefined): string | undefined {
-  const wish = requested?.annotations?.labels[STACK_ROLLBACK_LABEL];
+export function requestedRollback(requested: ServiceSpec | undefined, before: Service | undefined): string | undefined {
+  const toRevision = requested?.annotations?.labels[STACK_ROLLBACK_LABEL];
   // A manager that does not know the label has stored it. It is then in every request and means nothing.
-  return wish === before?.spec?.annotations?.labels[STACK_ROLLBACK_LABEL] ? undefined : wish;
+  return toRevision === before?.spec?.annotations?.labels[STACK_ROLLBACK_LABEL] ? undefined : toRevision;
 }
 
 /** Rolls the stack back if the request asks for it. */
@@ -22,30 +22,34 @@ export function goBackIfWanted(
   before: Service | undefined,
   deps: RestoreDeps,
 ): void {
-  const [wish, stack] = [rollbackWishIn(requested, before), stackOf(requested)];
-  if (wish === undefined || stack === undefined) return;
-  if (wish !== PREVIOUS && !/^[1-9]\d{0,8}$/.test(wish)) {
-    throw wrongLabel(STACK_ROLLBACK_LABEL, wish, `must be the number of a revision, or ${PREVIOUS}`);
+  const [toRevision, stack] = [requestedRollback(requested, before), stackOf(requested)];
+  if (toRevision === undefined || stack === undefined) return;
+  if (toRevision !== PREVIOUS && !/^[1-9]\d{0,8}$/.test(toRevision)) {
+    throw wrongLabel(STACK_ROLLBACK_LABEL, toRevision, `must be the number of a revision, or ${PREVIOUS}`);
   }
-  goBack(tx, { stack, wish, before }, deps);
+  goBack(tx, { stack, toRevision, before }, deps);
 }
 
-/** @param wish the number of a revision, or `previous`. */
+/** @param toRevision the number of a revision, or `previous`. */
 export function goBack(
   tx: WriteTransaction,
-  { stack, wish, ...rest }: Pick<Restore, 'stack' | 'before' | 'makeRoom'> & { readonly wish: string },
+  {
+    stack,
+    toRevision,
+    ...rest
+  }: Pick<Restore, 'stack' | 'before' | 'removeConflicting'> & { readonly toRevision: string },
   deps: RestoreDeps,
 ): readonly string[] {
   const revisions = revisionsOf(tx, stack);
   const target =
-    wish === PREVIOUS
+    toRevision === PREVIOUS
       ? defaultTarget(revisions, servicesOfStack(tx, stack))
-      : revisions.find(({ number }) => number === Number(wish));
+      : revisions.find(({ number }) => number === Number(toRevision));
   if (target === undefined) {
-    const problem = wish === PREVIOUS ? 'there is no earlier good revision' : 'there is no such revision';
+    const problem = toRevision === PREVIOUS ? 'there is no earlier good revision' : 'there is no such revision';
     throw new SwarmError(
       Code.NOT_FOUND,
-      `label ${STACK_ROLLBACK_LABEL}=${wish}: ${problem}; ${listed(stack, revisions)}`,
+      `label ${STACK_ROLLBACK_LABEL}=${toRevision}: ${problem}; ${listed(stack, revisions)}`,
     );
   }
   const reason = `somebody took stack ${stack} ${STACK_ROLLBACK_REASON} ${target.number}`;

@@ -110,7 +110,7 @@ export interface Restore {
   /** What takes a failed deployment back. Without it, the whole stack goes back. */
   readonly failure?: RestorePlan;
   /** Removes services, before those of the revision need their ports and volumes. */
-  readonly makeRoom?: ((target: StackRevision) => void) | undefined;
+  readonly removeConflicting?: ((target: StackRevision) => void) | undefined;
 }
 
 /**
@@ -128,7 +128,7 @@ export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: Restor
   if (newest === undefined || !isPresent(newest, services)) {
     recordRevision(tx, deps.random, { stack, services, state: failure === undefined ? 'new' : 'failed' });
   } else if (failure !== undefined) markRevision(tx, newest, 'failed');
-  wanted.makeRoom?.(target);
+  wanted.removeConflicting?.(target);
   const specOf = ({ spec }: Service, now?: Service): ServiceSpec =>
     failure === undefined
       ? withPresentNames(tx, spec as ServiceSpec)

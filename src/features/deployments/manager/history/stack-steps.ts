@@ -11,14 +11,14 @@ import { CannotGoBack, restoreStack, wayBackTarget } from './stack-restore.js';
 import { isPresent, markRevision, recordRevision, REVISIONS_BYTES_MAX } from './stack-revision.js';
 
 /** One look at one stack. Each step below is one transaction, and decides from what that reads. */
-export interface Look {
+export interface StackPass {
   readonly stack: string;
   readonly settings: StackSettings;
   readonly nowMs: number;
   readonly deps: RestoreDeps;
 }
 
-export function viewOf(tx: ReadTransaction, { stack, nowMs }: Pick<Look, 'stack' | 'nowMs'>): StackView {
+export function viewOf(tx: ReadTransaction, { stack, nowMs }: Pick<StackPass, 'stack' | 'nowMs'>): StackView {
   const services = servicesOfStack(tx, stack);
   const revisions = revisionsOf(tx, stack);
   const newest = revisions.at(-1);
@@ -34,19 +34,19 @@ export function viewOf(tx: ReadTransaction, { stack, nowMs }: Pick<Look, 'stack'
 /** Notes deployments and crashes. Returns the services whose failed updates need a decision. */
 export function note(
   tx: WriteTransaction,
-  look: Look,
+  pass: StackPass,
 ): { readonly failed: readonly string[]; readonly isUpdated: boolean } {
-  const view = viewOf(tx, look);
-  const latest = look.settings.goesBack ? view.latest : handled(view.latest, isOpen);
-  storeLatest(tx, look.deps.random, latest);
+  const view = viewOf(tx, pass);
+  const latest = pass.settings.goesBack ? view.latest : handled(view.latest, isOpen);
+  storeLatest(tx, pass.deps.random, latest);
   if (view.present !== undefined && markFor(view) === 'failed') markRevision(tx, view.present, 'failed');
   return { failed: latest.stackStatus.services.filter(isOpen).map(({ name }) => name), isUpdated: view.isUpdated };
 }
 
 /** Records the stack if it has changed, and removes the oldest revisions above the limits. */
-export function remember(tx: WriteTransaction, look: Look): 'known' | 'new' | 'too large' {
-  const { stack, settings, deps, nowMs } = look;
-  const { services, present, latest } = viewOf(tx, look);
+export function remember(tx: WriteTransaction, pass: StackPass): 'known' | 'new' | 'too large' {
+  const { stack, settings, deps, nowMs } = pass;
+  const { services, present, latest } = viewOf(tx, pass);
   const made = present ?? recordRevision(tx, deps.random, { stack, services });
   const fits = made.bytes <= REVISIONS_BYTES_MAX;
   const stackStatus = {
@@ -72,15 +72,15 @@ export function remember(tx: WriteTransaction, look: Look): 'known' | 'new' | 't
 }
 
 /** Marks the present revision. Returns whether only a change or a crash can alter anything now. */
-export function judge(tx: WriteTransaction, look: Look): boolean {
-  const view = viewOf(tx, look);
+export function judge(tx: WriteTransaction, pass: StackPass): boolean {
+  const view = viewOf(tx, pass);
   const mark = markFor(view);
   if (view.present !== undefined && mark !== undefined) markRevision(tx, view.present, mark);
   if ((mark ?? view.present?.state) !== 'good' || view.latest.stackStatus.services.some(isOpen)) return false;
   // A good stack no longer needs to go back.
   storeLatest(
     tx,
-    look.deps.random,
+    pass.deps.random,
     handled(view.latest, () => true),
   );
   return true;
@@ -90,9 +90,9 @@ export function judge(tx: WriteTransaction, look: Look): boolean {
  * Deals with the failed update of a service. Returns the revision that its deployment went back to, if it did.
  * @throws CannotGoBack
  */
-export function takeBack(tx: WriteTransaction, look: Look, name: string): number | undefined {
-  const { stack, deps, nowMs } = look;
-  const view = viewOf(tx, look);
+export function takeBack(tx: WriteTransaction, pass: StackPass, name: string): number | undefined {
+  const { stack, deps, nowMs } = pass;
+  const view = viewOf(tx, pass);
   const failed = view.latest.stackStatus.services.find((one) => one.name === name && isOpen(one));
   // A user may have begun to correct it since the stack was found quiet.
   if (failed === undefined || view.isUpdated) return undefined;
@@ -119,7 +119,7 @@ export function takeBack(tx: WriteTransaction, look: Look, name: string): number
 }
 
 /** Notes why the failed update of a service cannot be taken back. It is not tried again. */
-export function giveUp(tx: WriteTransaction, { stack, deps }: Look, name: string, why: string): void {
+export function giveUp(tx: WriteTransaction, { stack, deps }: StackPass, name: string, why: string): void {
   storeLatest(
     tx,
     deps.random,

@@ -33,15 +33,15 @@ import {
 import { isHeld } from '../../../automation/model/index.js';
 import { OLD_RECORD_KIND, oldRecordOf } from './old-record.js';
 import { CannotGoBack } from './stack-restore.js';
-import { giveUp, judge, note, remember, takeBack, type Look } from './stack-steps.js';
+import { giveUp, judge, note, remember, takeBack, type StackPass } from './stack-steps.js';
 
 /** How often to look at the tasks of a stack that is not good. Less often in a large swarm, where looks cost more. */
-const LOOK_MS = 5_000;
-const LOOK_MS_PER_TASK = 0.5;
-const LOOK_MS_MAX = 60_000;
+const POLL_MS = 5_000;
+const POLL_MS_PER_TASK = 0.5;
+const POLL_MS_MAX = 60_000;
 
 /** Failed tasks are looked at together, as thousands may fail at a time. */
-const CRASH_LOOK_MS = 1_000;
+const CRASH_POLL_MS = 1_000;
 
 /** Records revisions of stacks, determines which ones are good, and takes failed deployments back. */
 export class StackRevisions implements Component {
@@ -68,13 +68,13 @@ class StackWork implements Reconciler {
   ) {
     this.#quiet = new Quiet(deps.clock.monotonicMs(), QUIET_MS.deployment);
     for (const { spec } of tx.find('service', by.all()))
-      this.#lookAt(stackOf(spec), 0, hasOwnLabels(spec?.annotations));
+      this.#reconcileOne(stackOf(spec), 0, hasOwnLabels(spec?.annotations));
     for (const kind of [REVISION_KIND, OLD_RECORD_KIND, DEPLOYMENT_KIND]) {
-      for (const resource of tx.find('resource', by.resourceKind(kind))) this.#lookAt(stackOf(resource), 0, true);
+      for (const resource of tx.find('resource', by.resourceKind(kind))) this.#reconcileOne(stackOf(resource), 0, true);
     }
   }
 
-  #lookAt(stack: string | undefined, atMs: number, mayBeNew = false): void {
+  #reconcileOne(stack: string | undefined, atMs: number, mayBeNew = false): void {
     if (stack === undefined || !(mayBeNew || this.#dueMs.has(stack))) return;
     this.#dueMs.set(stack, Math.min(atMs, this.#dueMs.get(stack) ?? Infinity));
   }
@@ -94,14 +94,14 @@ class StackWork implements Reconciler {
     const monotonicMs = this.deps.clock.monotonicMs();
     this.#quiet.observe(event, monotonicMs);
     if (event.table === 'cluster') {
-      for (const stack of this.#dueMs.keys()) this.#lookAt(stack, 0);
+      for (const stack of this.#dueMs.keys()) this.#reconcileOne(stack, 0);
     } else if (event.table === 'resource') {
-      this.#lookAt(stackOf(event.object), 0, true);
+      this.#reconcileOne(stackOf(event.object), 0, true);
     } else if (event.table === 'task') {
-      this.#lookAt(stackOf({ annotations: event.object.serviceAnnotations }), monotonicMs + CRASH_LOOK_MS);
+      this.#reconcileOne(stackOf({ annotations: event.object.serviceAnnotations }), monotonicMs + CRASH_POLL_MS);
     } else if (event.table === 'service') {
-      this.#lookAt(stackOf(event.object.spec), 0, hasOwnLabels(event.object.spec?.annotations));
-      if (event.kind === 'update') this.#lookAt(stackOf(event.oldObject.spec), 0);
+      this.#reconcileOne(stackOf(event.object.spec), 0, hasOwnLabels(event.object.spec?.annotations));
+      if (event.kind === 'update') this.#reconcileOne(stackOf(event.oldObject.spec), 0);
     }
   }
 
@@ -125,30 +125,30 @@ class StackWork implements Reconciler {
     if (deployments.at(-1)?.state === Deployment_State.WRITING) return Infinity;
     const isDeployed = services.length > 0 && deployments.some(({ origin }) => origin === Deployment_Origin.DEPLOY);
     const settings = stackSettings(services) ?? (isDeployed ? DEPLOYED_SETTINGS : undefined);
-    const look = settings && { stack, settings, nowMs: clock.nowMs(), deps: this.deps };
-    const noted = look && (await store.update((tx) => note(tx, look)));
+    const pass = settings && { stack, settings, nowMs: clock.nowMs(), deps: this.deps };
+    const noted = pass && (await store.update((tx) => note(tx, pass)));
     const tasks = store.view((tx) => tx.count('task'));
-    const soonMs = clock.monotonicMs() + Math.min(LOOK_MS_MAX, Math.max(LOOK_MS, tasks * LOOK_MS_PER_TASK));
+    const soonMs = clock.monotonicMs() + Math.min(POLL_MS_MAX, Math.max(POLL_MS, tasks * POLL_MS_PER_TASK));
     if (store.view((tx) => isHeld(tx.find('cluster', by.all())[0]))) return soonMs;
     const newest = store.view((tx) => deploymentsOf(tx, stack).at(-1));
-    const whole = look !== undefined && newest !== undefined && cameWhole(newest) ? newest : undefined;
+    const whole = pass !== undefined && newest !== undefined && cameWhole(newest) ? newest : undefined;
     // Its verdict comes first, and names the cause.
     if (whole?.origin === Deployment_Origin.DEPLOY && !isFinished(whole)) return soonMs;
     const quietAtMs = whole === undefined ? this.#quiet.untilStackMs(stack) : 0;
     if (quietAtMs > clock.monotonicMs()) return Math.min(quietAtMs, soonMs);
-    if (look === undefined || noted === undefined) return this.#forget(stack, services.length === 0);
+    if (pass === undefined || noted === undefined) return this.#forget(stack, services.length === 0);
     // The event of this update is still on its way, and will end the quiet time.
     if (noted.isUpdated) return soonMs;
     let wentBack = false;
-    for (const name of noted.failed) if (await this.#goBack(look, name)) wentBack = true;
+    for (const name of noted.failed) if (await this.#goBack(pass, name)) wentBack = true;
     if (wentBack) return soonMs;
-    const recorded = await store.update((tx) => remember(tx, look));
+    const recorded = await store.update((tx) => remember(tx, pass));
     if (recorded === 'too large') {
       log.warn({ stack }, 'a stack has no revisions: even one needs too much room');
       return noted.failed.length === 0 ? Infinity : soonMs;
     }
     if (recorded === 'new') this.acts.done('stack-revision', { stack });
-    return (await store.update((tx) => judge(tx, look))) ? Infinity : soonMs;
+    return (await store.update((tx) => judge(tx, pass))) ? Infinity : soonMs;
   }
 
   /** A stack that only lost its labels keeps its revisions. */
@@ -166,17 +166,17 @@ class StackWork implements Reconciler {
     return isGone || revisions.length === 0 ? undefined : Infinity;
   }
 
-  async #goBack(look: Look, name: string): Promise<boolean> {
+  async #goBack(pass: StackPass, name: string): Promise<boolean> {
     const { store, log } = this.deps;
     try {
-      const revision = await store.update((tx) => takeBack(tx, look, name));
-      if (revision !== undefined) this.acts.done('stack-rollback', { stack: look.stack, revision });
+      const revision = await store.update((tx) => takeBack(tx, pass, name));
+      if (revision !== undefined) this.acts.done('stack-rollback', { stack: pass.stack, revision });
       return revision !== undefined;
     } catch (error) {
       if (!(error instanceof CannotGoBack) && !isTooLarge(error)) throw error;
       const reason = errorText(error);
-      await store.update((tx) => giveUp(tx, look, name, reason));
-      log.warn({ stack: look.stack, reason }, 'a failed stack cannot go back by itself');
+      await store.update((tx) => giveUp(tx, pass, name, reason));
+      log.warn({ stack: pass.stack, reason }, 'a failed stack cannot go back by itself');
       return false;
     }
   }

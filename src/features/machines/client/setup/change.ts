@@ -14,7 +14,7 @@ const ANSWER_TIMEOUT_MS = 90_000;
 
 /** How long a swarmd without a socket must run to count as started. A port in use ends it within a second. */
 const STARTED_MS = 3_000;
-const LOOK_PERIOD_MS = 250;
+const POLL_PERIOD_MS = 250;
 
 export interface Change {
   readonly from: Survey;
@@ -144,7 +144,7 @@ async function checkAnswers(host: Host, signal: AbortSignal): Promise<void> {
 async function watchSwarmd(host: Host, signal: AbortSignal): Promise<never> {
   const pid = async (): Promise<string> => (await propertiesOf('swarmd.service', host))('MainPID')[0] ?? '0';
   const first = await pid();
-  if (first !== '0') while ((await pid()) === first) await sleep(host.clock, LOOK_PERIOD_MS, signal);
+  if (first !== '0') while ((await pid()) === first) await sleep(host.clock, POLL_PERIOD_MS, signal);
   await host.run(['journalctl', '--sync'], signal).catch(errorText);
   const words = ['--unit', 'swarmd', '--identifier', 'swarmd', '--lines', '1', '--output', 'cat'];
   const line = await host.run(['journalctl', ...words], signal).catch(() => '');

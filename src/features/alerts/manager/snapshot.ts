@@ -7,7 +7,7 @@ import { ledgerOf, mutedUntilMs, targetsOf } from './records.js';
 import { hostOf, type Target } from './target.js';
 
 /** A target hears of the failures of other targets, but not of its own. */
-export function sightOf(
+export function snapshotOf(
   tx: ReadTransaction,
   target: Target,
   findings: readonly Finding[],

@@ -3,7 +3,7 @@ import { create, VolumeSightSchema, type VolumeSight } from '../../../api/index.
 import { errorText, newId, OneAtATime, type Logger, type Random } from '../../../base/index.js';
 
 /** Looks at this node's volumes for the leader, and gives each a stamp by which it can be known again. */
-export class VolumeSights {
+export class VolumeInspector {
   /** Two callers must not give one volume different stamps. */
   readonly #turns = new OneAtATime();
 
