@@ -35,7 +35,6 @@ import {
 import { createClient, LocalChannel, type BoundService } from '../rpc/index.js';
 import type { MemoryStore } from '../store/index.js';
 import type { AgentRequests } from './agent-requests/index.js';
-import { checkStored } from './control-api/index.js';
 import type { LeaderConnection } from './leader-proxy/index.js';
 import type { Reading } from './metrics/index.js';
 import { createPlanning } from './planning.js';
@@ -81,7 +80,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
   const { store, clock, random, log, group, security, checkTemplate, secretDrivers } = deps;
   const base = { store, clock, random, log };
   const logins = new LoginKeeper(deps);
-  const automation = new Automation({ ...base, check: checkStored, judgeEntry }, goBackIfWanted);
+  const automation = new Automation({ ...base, judgeEntry }, goBackIfWanted);
   const planning = createPlanning({ ...base, checkTemplate, automation, networkProblemsOf });
   const deployments = createDeployments({
     ...base,

@@ -3,7 +3,7 @@ import { LONG_STEP, Pace, SILENT_LOGGER, type Clock, type Random } from '../base
 import { Automation } from '../features/automation/manager/index.js';
 import { goBackIfWanted, type Rehearsal } from '../features/deployments/manager/index.js';
 import { by, MemoryStore } from '../store/index.js';
-import { checkStored, type ChangeContext } from './control-api/index.js';
+import { type ChangeContext } from './control-api/index.js';
 import { createPlanning } from './planning.js';
 
 export interface RehearsalDeps extends Pick<ChangeContext, 'successorOf'> {
@@ -24,7 +24,7 @@ export async function rehearse(swarm: StoreSnapshot, deps: RehearsalDeps, signal
   for (; step.done !== true; step = restoring.next()) if (pace.isDue(LONG_STEP)) await pace.rest();
   step.value();
   const base = { ...deps, store, log: SILENT_LOGGER };
-  const context = { ...base, automation: new Automation({ ...base, check: checkStored }, goBackIfWanted) };
+  const context = { ...base, automation: new Automation(base, goBackIfWanted) };
   const { explain } = createPlanning(context);
   const trial = await explain.trial(signal);
   const waiting: Task[] = [];

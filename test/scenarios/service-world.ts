@@ -20,7 +20,7 @@ import { DataServer } from '../../src/features/data/manager/index.js';
 import { AgentRequests } from '../../src/manager/agent-requests/index.js';
 import { Allocator } from '../../src/manager/allocator/index.js';
 import { newCluster } from '../../src/manager/cluster-objects.js';
-import { checkStored, controlService } from '../../src/manager/control-api/index.js';
+import { controlService } from '../../src/manager/control-api/index.js';
 import { Dispatcher } from '../../src/manager/dispatcher/index.js';
 import { createDeployments, createTunnels } from '../../src/manager/feature-parts.js';
 import { createOrchestrators } from '../../src/manager/orchestrator/index.js';
@@ -99,7 +99,7 @@ export class ServiceWorld {
   /** Starts the components of a leader, and the others with them. Their only state is the store. */
   lead(others: readonly Component[] = []): void {
     const base = { store: this.store, clock: this.clock, random: this.#random, log: SILENT_LOGGER };
-    const automation = new Automation({ ...base, check: checkStored }, goBackIfWanted);
+    const automation = new Automation(base, goBackIfWanted);
     const planning = createPlanning({ ...base, automation });
     const peer = create(WeightedPeerSchema, { peer: { nodeId: 'manager', addr: 'manager' }, weight: 1n });
     const managers = { current: () => [peer], subscribe: () => ({ [Symbol.dispose]: () => undefined }) };

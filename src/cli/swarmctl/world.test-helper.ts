@@ -20,7 +20,7 @@ import { SILENT_LOGGER, type Clock } from '../../base/index.js';
 import { LONE_LEADER_STATUS, type GroupMember } from '../../consensus/group/index.js';
 import { Automation } from '../../features/automation/manager/index.js';
 import { goBackIfWanted } from '../../features/deployments/manager/index.js';
-import { checkStored, controlService } from '../../manager/control-api/index.js';
+import { controlService } from '../../manager/control-api/index.js';
 import { HealthServer } from '../../manager/health/index.js';
 import { createDeployments } from '../../manager/feature-parts.js';
 import { createPlanning, type Planning } from '../../manager/planning.js';
@@ -90,7 +90,7 @@ export class TestWorld {
     this.store = new MemoryStore({}, { clock: immediateClock(this.clock), proposer });
     const planningClock = immediateClock(this.clock);
     const base = { store: this.store, clock: planningClock, random: new SeededRandom(3), log: SILENT_LOGGER };
-    const automation = new Automation({ ...base, check: checkStored }, goBackIfWanted);
+    const automation = new Automation(base, goBackIfWanted);
     let tokens = 0;
     const control = controlService({
       ...(keepsVersions && { automation }),

@@ -105,7 +105,7 @@ export interface Automation {
   isHistory(tx: ReadTransaction, service: Service): boolean;
 }
 
-/** A service before and after a change, which has passed all checks. */
+/** A service before and after a change. */
 export interface ServiceReview {
   /** Undefined for a new service. */
   readonly before: Service | undefined;

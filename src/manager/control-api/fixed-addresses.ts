@@ -12,9 +12,14 @@ import {
 import { formatIp, invalid, parseSubnet, withoutPrefixLength } from '../../base/index.js';
 import { ADDRESS_LABEL, fixedAddressesOf, isInSubnet } from '../../features/ports/model/index.js';
 import { by, type ReadTransaction } from '../../store/index.js';
+import type { ChangeContext } from './deps.js';
 
 /** Refuses a fixed address that the allocator could not give the service, whose tasks would then wait for ever. */
-export function checkFixedAddresses(tx: ReadTransaction, spec: ServiceSpec): void {
+export function checkFixedAddresses(
+  tx: ReadTransaction,
+  spec: ServiceSpec,
+  successorOf: ChangeContext['successorOf'],
+): void {
   const addresses = fixedAddressesOf(spec.task);
   if (addresses.length === 0) return;
   const networks = serviceNetworks(spec).flatMap(({ target }) => tx.get('network', target) ?? []);
@@ -29,7 +34,8 @@ export function checkFixedAddresses(tx: ReadTransaction, spec: ServiceSpec): voi
     }
     if (served.has(network)) throw wrong(`is the second in network ${networkName(network)}: name only one`);
     served.add(network);
-    const holder = purposeOf(network, address) ?? holderOf(tx, network, address, spec.annotations?.name ?? '');
+    const holder =
+      purposeOf(network, address) ?? holderOf(tx, network, address, spec.annotations?.name ?? '', successorOf);
     if (holder !== undefined) throw wrong(`belongs to ${holder} in network ${networkName(network)}: choose another`);
   }
 }
@@ -53,11 +59,20 @@ function purposeOf(network: Network, address: string): string | undefined {
 }
 
 /** The tasks of a removed service do not count: they are about to stop. */
-function holderOf(tx: ReadTransaction, { id }: Network, address: string, ownName: string): string | undefined {
+function holderOf(
+  tx: ReadTransaction,
+  { id }: Network,
+  address: string,
+  ownName: string,
+  successorOf: ChangeContext['successorOf'],
+): string | undefined {
   const isIt = (text: string): boolean => withoutPrefixLength(text) === address;
   const hasIt = (attachments: readonly NetworkAttachment[]): boolean =>
     attachments.some(({ network, addresses }) => network?.id === id && addresses.some(isIt));
-  const services = tx.find('service', by.all()).filter((service) => nameOf(service) !== ownName);
+  const services = tx
+    .find('service', by.all())
+    .filter((service) => nameOf(service) !== ownName)
+    .map((service) => ({ ...service, spec: successorOf?.(service) ?? service.spec }));
   const service = services.find(
     ({ id: serviceId, spec, endpoint }) =>
       (fixedAddressesOf(spec?.task).includes(address) && serviceNetworks(spec).some(({ target }) => target === id)) ||

@@ -3,6 +3,6 @@ export type { Automation, ChangeContext, ClusterSecurity, ControlContext, GroupV
 export { createNetwork, relabelNetwork } from './network.js';
 export { createPayload, updatePayload } from './payload.js';
 export { checkSecretDriver } from './secret.js';
-export { asksForPlan, removeService, reviewService, storeService } from './service.js';
-export { checkStored } from './service-references.js';
+export { asksForPlan, draftService, removeService, reviewService } from './service.js';
+export { checkService, storeService, type ServiceDraft } from './service-write.js';
 export { PAYLOAD_BYTES_LIMITS } from './validate-payload.js';

@@ -25,17 +25,8 @@ import type { ChangeContext } from './deps.js';
 import { counted } from './errors.js';
 import { checkFixedAddresses } from './fixed-addresses.js';
 
-/** Refuses a stored service that refers to objects that are gone, or publishes a port of another service. */
-export function checkStored(tx: ReadTransaction, spec: ServiceSpec, serviceId: string): void {
-  checkNetworks(tx, spec);
-  // The allocator has not yet taken a port from a service whose spec gives it up in the same transaction.
-  checkPorts(tx, spec, serviceId, (other) => other.spec);
-  checkIngress(tx, spec);
-  checkReferences(tx, spec);
-}
-
 /** Refuses networks that do not exist, the ingress network, and addresses that the service cannot have. */
-export function checkNetworks(tx: ReadTransaction, spec: ServiceSpec): void {
+export function checkNetworks(tx: ReadTransaction, spec: ServiceSpec, successorOf: ChangeContext['successorOf']): void {
   for (const { target } of serviceNetworks(spec)) {
     const network = tx.get('network', target);
     if (network === undefined) throw invalid(`network ${target} not found`);
@@ -44,7 +35,7 @@ export function checkNetworks(tx: ReadTransaction, spec: ServiceSpec): void {
       throw invalid(`Service cannot be explicitly attached to the ingress network ${name}`);
     }
   }
-  checkFixedAddresses(tx, spec);
+  checkFixedAddresses(tx, spec, successorOf);
   if (privatePortsOf(spec.task).length === 0 || needsIngress(spec)) return;
   checkPublishable(serviceNetworks(spec).flatMap(({ target }) => tx.get('network', target) ?? []));
 }
@@ -105,7 +96,7 @@ function refuseMissing(kind: string, names: readonly string[]): void {
 export function checkPorts(
   tx: ReadTransaction,
   spec: ServiceSpec,
-  ownId: string | undefined,
+  ownId: string,
   successorOf?: ChangeContext['successorOf'],
 ): void {
   const ingress = publishedPorts(spec, PortConfig_PublishMode.INGRESS);

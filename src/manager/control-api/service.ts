@@ -1,6 +1,5 @@
 import {
   create,
-  encodedLength,
   JobStatusSchema,
   ServiceSchema,
   UpdateServiceRequest_Rollback,
@@ -14,46 +13,29 @@ import {
   type Version,
   noteRead,
 } from '../../api/index.js';
-import { invalid, newId, refusal } from '../../base/index.js';
+import { newId, refusal } from '../../base/index.js';
 import { asByPerson } from '../../features/automation/model/index.js';
-import { checkOneNodePerVolume, withDataPin } from '../../features/data/model/local-data.js';
-import { checkVolumeOwners } from '../../features/data/model/volume-owner.js';
+import { withDataPin } from '../../features/data/model/local-data.js';
 import { PLAN_LABEL } from '../../features/explain/model/index.js';
-import { holdsPrivatePort } from '../../features/ports/model/index.js';
-import { checkHosts } from '../../features/proxy/model/checks.js';
 import { withProxyNetwork } from '../../features/proxy/model/index.js';
 import { keepingWayBack } from '../../features/start-order/model/index.js';
-import { checkOrder } from '../../features/start-order/model/service-order.js';
-import { sameEndpointSpec } from '../../specs/task-dirty.js';
-import {
-  by,
-  deepFreeze,
-  TRANSACTION_BYTES_MAX,
-  type ReadTransaction,
-  type WriteTransaction,
-} from '../../store/index.js';
+import type { CallContext } from '../../rpc/index.js';
+import { by, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
 import {
   commit,
   required,
-  written,
   type ChangeContext,
   type ControlContext,
   type Handlers,
   type ServiceChange,
   type ServiceReview,
 } from './deps.js';
-import { alreadyExists, missing } from './errors.js';
+import { missing } from './errors.js';
 import { choice, commonChecks, commonChoices, firstChoice, oneOf, passing, type Check } from './filters.js';
-import { checkIngress, checkNetworks, checkPorts, checkReferences } from './service-references.js';
 import { serviceStatusHandlers } from './service-status.js';
 import { checkUnchangeable, metaFor, rolledBack, updated } from './service-update.js';
+import { checkService, storeService, type ServiceDraft } from './service-write.js';
 import { isJob, validateServiceSpec } from './validate-service.js';
-
-/**
- * Maximum size of a service. It must fit into one transaction, and so must each of its tasks, with room left for
- * status, networks and addresses.
- */
-const SERVICE_BYTES_MAX = TRANSACTION_BYTES_MAX - 64 * 2 ** 10;
 
 export function serviceHandlers(
   control: ControlContext,
@@ -79,24 +61,20 @@ export function serviceHandlers(
 }
 
 function changingHandlers(control: ControlContext): Handlers<'createService' | 'updateService' | 'removeService'> {
+  const write = async (change: ServiceChange, call: CallContext, seen?: Version) => {
+    if (asksForPlan(change.spec)) await refusePlan(control, change, call.signal);
+    return await commit(control, call, (tx) => ({
+      service: storeService(tx, control, draftService(tx, control, change, seen)),
+    }));
+  };
   return {
-    createService: async (request, call) => {
-      const { spec } = request;
-      if (asksForPlan(spec)) await refusePlan(control, { serviceId: '', spec, rollback: false }, call.signal);
-      return await commit(control, call, (tx) => ({
-        service: storeService(tx, control, spec, { before: undefined, after: checkedNew(tx, control, spec) }),
-      }));
-    },
-    updateService: async (request, call) => {
+    createService: ({ spec }, call) => write({ serviceId: '', spec, rollback: false }, call),
+    updateService: (request, call) => {
       const { serviceId, serviceVersion, spec } = request;
       const rollback = request.rollback === UpdateServiceRequest_Rollback.PREVIOUS;
-      if (serviceId === '' || serviceVersion === undefined) throw missing('service_id', 'service_version');
-      if (asksForPlan(spec)) await refusePlan(control, { serviceId, spec, rollback }, call.signal);
-      return await commit(control, call, (tx) => {
-        const before = required(tx, 'service', serviceId);
-        const after = checkedUpdate(tx, control, { serviceId, serviceVersion, spec, rollback });
-        return { service: storeService(tx, control, spec, { before, after }) };
-      });
+      if (serviceId === '' || serviceVersion === undefined)
+        return Promise.reject(missing('service_id', 'service_version'));
+      return write({ serviceId, spec, rollback }, call, serviceVersion);
     },
     removeService: async ({ serviceId }, call) => {
       if (serviceId === '') throw missing('service_id');
@@ -106,29 +84,38 @@ function changingHandlers(control: ControlContext): Handlers<'createService' | '
   };
 }
 
-/** Checks a change of a service as the Control service does, without making it. An empty id means a new service. */
-export function reviewService(
-  tx: ReadTransaction,
-  control: ChangeContext,
-  { serviceId, spec, rollback }: ServiceChange,
-): ServiceReview {
-  if (serviceId === '') return { before: undefined, after: checkedNew(tx, control, spec) };
-  const before = required(tx, 'service', serviceId);
-  const serviceVersion = before.meta?.version ?? create(VersionSchema);
-  return { before, after: checkedUpdate(tx, control, { serviceId, serviceVersion, spec, rollback }) };
+/** Checks a change of a service as the Control service does, without making it. */
+export function reviewService(tx: ReadTransaction, control: ChangeContext, change: ServiceChange): ServiceReview {
+  const draft = draftService(tx, control, change);
+  checkService(tx, control, draft);
+  return draft;
 }
 
-/** Makes a change that has passed its checks, and does what the labels of the request ask for. */
-export function storeService(
-  tx: WriteTransaction,
-  { automation }: ChangeContext,
-  requested: ServiceSpec | undefined,
-  review: ServiceReview,
-): Service {
-  if (review.before === undefined) tx.create('service', review.after);
-  else tx.update('service', review.after);
-  automation?.fulfil(tx, requested, review);
-  return written(tx, 'service', review.after.id);
+/**
+ * Validates a requested spec, and returns the service that would result.
+ * @param seen the version on which an update is based. By default, the current one.
+ */
+export function draftService(
+  tx: ReadTransaction,
+  control: ChangeContext,
+  { serviceId, spec: requested, rollback }: ServiceChange,
+  seen?: Version,
+): ServiceDraft {
+  const before = serviceId === '' ? undefined : required(tx, 'service', serviceId);
+  validateServiceSpec(requested, control.checkTemplate);
+  const spec = prepared(tx, control, requested, before);
+  const draft = { before, spec, requested, isRollback: rollback };
+  if (before === undefined) return { ...draft, after: newService(control, spec) };
+  checkUnchangeable(before, spec);
+  const version = seen ?? before.meta?.version ?? create(VersionSchema);
+  const kept = rollback ? undefined : control.automation?.keptByRequest(requested, spec, before);
+  if (kept !== undefined) return { ...draft, after: { ...before, meta: metaFor(before, version), spec: kept } };
+  const nowMs = control.clock.nowMs();
+  const changed = rollback
+    ? rolledBack(before, version, nowMs, (previous) => restored(tx, control, previous, before))
+    : updated(before, spec, version, nowMs);
+  const safe = keepingWayBack(before, changed, () => tx.find('task', by.service(serviceId)));
+  return { ...draft, after: withMemory(tx, control, safe) };
 }
 
 export function removeService(tx: WriteTransaction, { automation }: ChangeContext, service: Service): void {
@@ -151,53 +138,6 @@ async function refusePlan(control: ControlContext, change: ServiceChange, signal
   throw refusal(`only planned, because of the label ${PLAN_LABEL}; nothing was changed\n${text}`);
 }
 
-function checkedNew(tx: ReadTransaction, control: ChangeContext, requested: ServiceSpec | undefined): Service {
-  validateServiceSpec(requested, control.checkTemplate);
-  const spec = prepared(tx, control, requested, undefined);
-  checkNetworks(tx, spec);
-  checkPorts(tx, spec, undefined, control.successorOf);
-  checkIngress(tx, spec);
-  checkReferences(tx, spec);
-  checkName(tx, spec.annotations?.name ?? '');
-  const service = newService(control, spec);
-  checkHosts(tx, service, undefined, control.successorOf);
-  checkVolumeOwners(tx, service);
-  checkOrder(tx, service);
-  checkSize(service);
-  return service;
-}
-
-function checkedUpdate(
-  tx: ReadTransaction,
-  control: ChangeContext,
-  change: ServiceChange & { readonly serviceVersion: Version },
-): Service {
-  const { serviceId, serviceVersion, rollback } = change;
-  validateServiceSpec(change.spec, control.checkTemplate);
-  checkNetworks(tx, withProxyNetwork(tx, change.spec));
-  const old = required(tx, 'service', serviceId);
-  const spec = prepared(tx, control, change.spec, old);
-  if (!sameEndpointSpec(spec.endpoint, old.spec?.endpoint) || holdsPrivatePort(spec.task)) {
-    checkPorts(tx, spec, serviceId, control.successorOf);
-  }
-  checkReferences(tx, spec);
-  checkUnchangeable(old, spec);
-  const kept = rollback ? undefined : control.automation?.keptByRequest(change.spec, spec, old);
-  if (kept !== undefined) return { ...old, meta: metaFor(old, serviceVersion), spec: kept };
-  const nowMs = control.clock.nowMs();
-  const changed = rollback
-    ? rolledBack(old, serviceVersion, nowMs, (previous) => restored(tx, control, previous, old))
-    : updated(old, spec, serviceVersion, nowMs);
-  const safe = keepingWayBack(old, changed, () => tx.find('task', by.service(serviceId)));
-  const service = withMemory(tx, control, safe);
-  checkHosts(tx, service, old.spec, control.successorOf);
-  checkVolumeOwners(tx, service);
-  if (!rollback) checkOrder(tx, service, old);
-  checkIngress(tx, service.spec);
-  checkSize(service);
-  return service;
-}
-
 function withMemory(
   tx: ReadTransaction,
   { automation }: Pick<ControlContext, 'automation'>,
@@ -215,9 +155,7 @@ function prepared(
   old: Service | undefined,
 ): ServiceSpec {
   const byPerson = withDataPin(tx, withProxyNetwork(tx, asByPerson(spec)), old);
-  const ready = automation === undefined ? byPerson : automation.prepared(tx, byPerson, old);
-  checkOneNodePerVolume(tx, ready, old);
-  return ready;
+  return automation === undefined ? byPerson : automation.prepared(tx, byPerson, old);
 }
 
 function restored(
@@ -228,21 +166,6 @@ function restored(
 ): ServiceSpec {
   const byPerson = withDataPin(tx, withProxyNetwork(tx, asByPerson(previous)), old);
   return automation === undefined ? byPerson : automation.restored(tx, byPerson, old);
-}
-
-function checkSize(service: Service): void {
-  deepFreeze(service.spec);
-  const bytes = encodedLength(ServiceSchema, service);
-  if (bytes <= SERVICE_BYTES_MAX) return;
-  const what = service.previousSpec === undefined ? '' : ' with its previous spec';
-  throw invalid(`the service is too large: ${bytes} bytes${what}, ${SERVICE_BYTES_MAX} are allowed`);
-}
-
-/** Clients match on the first half of the text. */
-function checkName(tx: ReadTransaction, name: string): void {
-  if (tx.find('service', by.name(name)).length > 0) {
-    throw alreadyExists(`name conflicts with an existing object: service ${name} already exists`);
-  }
 }
 
 function newService(control: Pick<ControlContext, 'clock' | 'random'>, spec: NonNullable<Service['spec']>): Service {

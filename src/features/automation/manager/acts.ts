@@ -1,6 +1,5 @@
-import type { ServiceSpec } from '../../../api/index.js';
 import type { Clock, Logger, Random } from '../../../base/index.js';
-import type { ReadTransaction, Store } from '../../../store/index.js';
+import type { Store } from '../../../store/index.js';
 import type { JudgeEntry } from '../../backups/model/job-author.js';
 
 /** What managers do automatically, as the metric names it. */
@@ -23,8 +22,6 @@ export interface AutomationDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  /** Rejects a spec if its networks, ports, secrets or configs are gone or taken. */
-  readonly check: (tx: ReadTransaction, spec: ServiceSpec, serviceId: string) => void;
   /** Without it, no backup job of the role deploy runs a command in another container. */
   readonly judgeEntry?: JudgeEntry;
 }

@@ -21,8 +21,8 @@ import { checkLabelRules, checkPayload, checkService } from './problems.js';
 import { withPresentData } from './references.js';
 import { keptByRequest } from './request-labels.js';
 
-/** What a rollback of a stack needs from the Control service and from the rules for single services. */
-export interface RestoreDeps extends Pick<AutomationDeps, 'random' | 'check'> {
+/** What a rollback of a stack needs from the rules for single services. */
+export interface RestoreDeps extends Pick<AutomationDeps, 'random'> {
   /** Adds what managers write into a spec. */
   readonly prepare: (spec: ServiceSpec, old: Service | undefined) => ServiceSpec;
 }

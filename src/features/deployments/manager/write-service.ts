@@ -18,7 +18,7 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
-import { asksForPlan, reviewService, storeService } from '../../../manager/control-api/index.js';
+import { asksForPlan, checkService, draftService, storeService } from '../../../manager/control-api/index.js';
 import { hasEndedItself, replicasOf, type Replica } from '../../../specs/replicas.js';
 import { sameTaskSpec } from '../../../specs/task-dirty.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
@@ -50,22 +50,19 @@ export function desiredServiceOf(
 export function writeService(tx: WriteTransaction, declared: ServiceSpec, writer: Writer): WriteResult {
   const { context } = writer;
   const { serviceId, spec } = desiredServiceOf(tx, declared, writer);
-  const review = reviewService(tx, context, { serviceId, spec, rollback: false });
-  const { before, after } = review;
+  const draft = draftService(tx, context, { serviceId, spec, rollback: false });
+  const { before, after } = draft;
   if (before?.spec === undefined || after.spec === undefined) {
     return {
       action: PlannedStep_Action.CREATE,
-      member: deployedService(storeService(tx, context, spec, review), CREATED),
+      member: deployedService(storeService(tx, context, draft), CREATED),
     };
   }
   const tasks = tx.find('task', by.service(serviceId));
   const needsForce = sameTaskSpec(before.spec.task, after.spec.task) && hasGivenUp(before, tasks);
   const store = (change: DeployedService_Change): WriteResult['member'] & object => {
     const desired = { serviceId, spec: forced(spec, (spec.task?.forceUpdate ?? 0n) + 1n), rollback: false };
-    return deployedService(
-      storeService(tx, context, spec, needsForce ? reviewService(tx, context, desired) : review),
-      change,
-    );
+    return deployedService(storeService(tx, context, needsForce ? draftService(tx, context, desired) : draft), change);
   };
   const isRequest = REQUEST_LABELS.some((label) => spec.annotations?.labels[label] !== undefined);
   if (isRequest || !equals(ServiceSpecSchema, asByPerson(before.spec), after.spec)) {
@@ -77,6 +74,7 @@ export function writeService(tx: WriteTransaction, declared: ServiceSpec, writer
     return { action, detail: 'it has failed, and is tried again', member: store(REPEATED) };
   // Its last update has failed, which holds back those who start after it.
   if (hasRolledItselfBack(before)) return { action, member: store(UNCHANGED) };
+  checkService(tx, context, draft);
   const detail = hasCompleted(before, tasks) ? 'it has completed, and does not run again' : '';
   return { action, detail, member: deployedService(before, UNCHANGED) };
 }

@@ -33,7 +33,7 @@ import {
 import {
   createNetwork,
   removeService,
-  reviewService,
+  draftService,
   storeService,
   type ChangeContext,
 } from '../../../manager/control-api/index.js';
@@ -230,5 +230,5 @@ function attachAll(tx: WriteTransaction, { networkId }: ProxySettings, context: 
 }
 
 function write(tx: WriteTransaction, serviceId: string, spec: ServiceSpec, context: ChangeContext): Service {
-  return storeService(tx, context, undefined, reviewService(tx, context, { serviceId, spec, rollback: false }));
+  return storeService(tx, context, draftService(tx, context, { serviceId, spec, rollback: false }));
 }

@@ -1,7 +1,6 @@
 import { expect, it } from 'vitest';
 
 import { Code, SILENT_LOGGER } from '../../../../base/index.js';
-import { checkStored } from '../../../../manager/control-api/index.js';
 import { CALL, failure, fixture, type Fixture } from '../../../../manager/control-api/test-fixture.js';
 import { SeededRandom, SimClock } from '../../../../sim/index.js';
 import { MemoryStore } from '../../../../store/index.js';
@@ -15,7 +14,6 @@ function fixtureWithAutomation(): Fixture {
     clock,
     random: new SeededRandom(1),
     log: SILENT_LOGGER,
-    check: checkStored,
   };
   return fixture({ automation: new Automation(deps, goBackIfWanted), secretDrivers: { exists: async () => true } });
 }

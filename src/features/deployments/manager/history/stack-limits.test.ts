@@ -32,7 +32,7 @@ async function revisionsAfter(sizes: readonly number[]): Promise<readonly (numbe
   const clock = new SimClock();
   const random = new SeededRandom(1);
   const store = new MemoryStore({}, { clock });
-  const deps = { store, clock, random, log: SILENT_LOGGER, check: () => undefined };
+  const deps = { store, clock, random, log: SILENT_LOGGER };
   const revisions = new StackRevisions({ ...deps, prepare: (spec) => spec }, new Acts(SILENT_LOGGER));
   const stop = new AbortController();
   const running = revisions.run(stop.signal).catch(() => undefined);
@@ -69,7 +69,7 @@ it('takes back as many services as one transaction holds, and changes nothing if
   const goBack = async (count: number) => {
     const clock = new SimClock();
     const random = new SeededRandom(1);
-    const deps = { store: new MemoryStore({}, { clock }), clock, random, log: SILENT_LOGGER, check: () => undefined };
+    const deps = { store: new MemoryStore({}, { clock }), clock, random, log: SILENT_LOGGER };
     const { control, store } = fixture({ automation: new Automation(deps, goBackIfWanted) });
     const names = Array.from({ length: count }, (_, at) => `s${at}`);
     await store.update((tx) => {

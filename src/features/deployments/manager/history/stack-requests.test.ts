@@ -29,7 +29,7 @@ it.each([
   '%s=%s that a stock manager stored means nothing in an update begun before the stack went back',
   async (label, value) => {
     const [clock, random] = [new SimClock(), new SeededRandom(1)];
-    const deps = { store: new MemoryStore({}, { clock }), clock, random, log: SILENT_LOGGER, check: () => undefined };
+    const deps = { store: new MemoryStore({}, { clock }), clock, random, log: SILENT_LOGGER };
     const { control, store } = fixture({ automation: new Automation(deps, goBackIfWanted) });
     const { service: created } = await control.createService({ spec: specOf('web:1') }, CALL);
     const serviceId = created?.id ?? '';
@@ -42,11 +42,7 @@ it.each([
 
     const prepare = (spec: ServiceSpec): ServiceSpec => spec;
     await store.update((tx) => {
-      restoreStack(
-        tx,
-        { stack: 'shop', target, reason: 'an update failed' },
-        { random, prepare, check: () => undefined },
-      );
+      restoreStack(tx, { stack: 'shop', target, reason: 'an update failed' }, { random, prepare });
     });
     const { task } = specOf('web:3');
     const spec = { ...read!.spec!, task };

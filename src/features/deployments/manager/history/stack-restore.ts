@@ -12,9 +12,9 @@ import {
   type ServiceSpec,
 } from '../../../../api/index.js';
 import { argv, Code, commandLine, errorText, newId, SwarmError } from '../../../../base/index.js';
-import { by, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
-import { areTwins, checkVolumeOwners, DATA_KIND, dataRecordIn, servedFiles } from '../../../data/model/index.js';
-import { checkHosts } from '../../../proxy/model/checks.js';
+import { storeService, type ServiceDraft } from '../../../../manager/control-api/index.js';
+import { by, isTooLarge, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
+import { areTwins, DATA_KIND, dataRecordIn, servedFiles } from '../../../data/model/index.js';
 import { withProxyNetwork } from '../../../proxy/model/index.js';
 import { failedUpdateMs, revisionsOf, servicesIn, servicesOfStack, type StackRevision } from '../../model/index.js';
 import {
@@ -136,7 +136,7 @@ export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: Restor
           innocent: referencedIds(now?.previousSpec ?? now?.spec),
           isCause: now !== undefined && failedUpdateMs(now) !== undefined,
         });
-  for (const { earlier, now } of changed) {
+  const updates = changed.map(({ earlier, now }) => {
     if (earlier.spec?.mode.case !== now.spec?.mode.case) {
       throw cannotGoBack(stack, target, `service ${nameOf(now)} has another mode now: remove it first`);
     }
@@ -152,19 +152,17 @@ export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: Restor
       old.spec && asFallback(tx, old.spec, spec),
     );
     const restored = keepingWayBack(old, next, () => tx.find('task', by.service(old.id)));
-    tx.update('service', now.meta === undefined ? restored : { ...restored, meta: now.meta });
-  }
+    return { before: now, after: { ...restored, meta: now.meta }, spec, isRollback: true };
+  });
   const made = created.map((earlier) => {
     if (tx.find('service', by.name(nameOf(earlier))).length > 0) {
       throw cannotGoBack(stack, target, `service ${nameOf(earlier)} belongs to something else now`);
     }
     const spec = deps.prepare(withProxyNetwork(tx, specOf(earlier)), undefined);
     const service = create(ServiceSchema, { id: newId(deps.random), spec, specVersion: create(VersionSchema) });
-    tx.create('service', withCause(service, wanted));
-    return service;
+    return { before: undefined, after: withCause(service, wanted), spec, isRollback: true };
   });
-  // Services may have exchanged their ports, so all of them must exist before any is checked.
-  for (const { id } of [...changed.map(({ now }) => now), ...made]) checkRestored(tx, id, services, wanted, deps);
+  storeRestored(tx, [...updates, ...made], services, wanted);
   const after = servicesOfStack(tx, stack);
   checkNoTwins(tx, made, after, wanted);
   const left = failure && planRestore(target, after);
@@ -173,28 +171,30 @@ export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: Restor
   return switches;
 }
 
-function checkRestored(
-  tx: ReadTransaction,
-  id: string,
-  before: readonly Service[],
-  { stack, target }: { readonly stack: string; readonly target: StackRevision },
-  { check }: RestoreDeps,
+function storeRestored(
+  tx: WriteTransaction,
+  drafts: readonly ServiceDraft[],
+  stackBefore: readonly Service[],
+  { stack, target }: Restore,
 ): void {
-  const service = tx.get('service', id);
-  if (service?.spec === undefined) return;
-  try {
-    check(tx, service.spec, id);
-    checkHosts(tx, service, before.find((one) => one.id === id)?.spec);
-    checkVolumeOwners(tx, service, before);
-  } catch (error) {
-    throw cannotGoBack(stack, target, `service ${nameOf(service)}: ${errorText(error)}`);
+  // Services may exchange ports, which the allocator takes from them only after this transaction.
+  const specs = new Map(drafts.map(({ after, spec }) => [after.id, spec]));
+  const successorOf = ({ id, spec }: Service) => specs.get(id) ?? spec;
+  for (const draft of drafts) {
+    try {
+      storeService(tx, { successorOf, stackBefore }, draft);
+    } catch (error) {
+      // The caller may repeat a rollback that is too large in several parts.
+      if (isTooLarge(error)) throw error;
+      throw cannotGoBack(stack, target, `service ${nameOf(draft.after)}: ${errorText(error)}`);
+    }
   }
 }
 
 /** A database that comes back under its old name must not write beside the one with the new name. */
 function checkNoTwins(
   tx: ReadTransaction,
-  made: readonly Service[],
+  made: readonly ServiceDraft[],
   services: readonly Service[],
   { stack, target }: Restore,
 ): void {
@@ -202,7 +202,7 @@ function checkNoTwins(
   const names = new Set(servicesIn(target).map(nameOf));
   const kept = services.filter((service) => !names.has(nameOf(service)));
   for (const { volume } of tx.find('resource', by.resourceKind(DATA_KIND)).map(dataRecordIn)) {
-    for (const service of made) {
+    for (const { after: service } of made) {
       const twin = kept.find((other) => areTwins(service, other, volume));
       if (twin === undefined) continue;
       const remedy = `${commandLine(argv`swarmctl stack rollback ${stack} --to ${target.number} --prune`)} removes ${nameOf(twin)} first`;
