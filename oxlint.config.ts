@@ -1,6 +1,8 @@
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 
 import { defineConfig, type OxlintOverride } from 'oxlint';
+
+const PAGE = readFileSync(new URL('docs/architecture.md', import.meta.url), 'utf8');
 
 /** A folder in the layer table of docs/architecture.md, without the leading `src/`. */
 interface Layer {
@@ -16,13 +18,54 @@ interface ForbiddenImport {
 }
 
 function readLayers(): readonly Layer[] {
-  const text = readFileSync(new URL('docs/architecture.md', import.meta.url), 'utf8');
-  const layers = [...text.matchAll(/^\| (\d+) \| (`src\/[^|]+)\|/gm)].flatMap(([, row, cell = '']) => {
+  const layers = [...PAGE.matchAll(/^\| (\d+) \| (`src\/[^|]+)\|/gm)].flatMap(([, row, cell = '']) => {
     const peers = cell.match(/(?<=`src\/)[^`]+/g) ?? [];
     return peers.map((folder) => ({ row: Number(row), folder, peers }));
   });
   if (layers.length < 10) throw new Error('docs/architecture.md: the layer table was not found');
   return layers;
+}
+
+/** The paths of the features, and of the shared files that import one. Each may import only those before it. */
+function readFeatureOrder(): readonly string[] {
+  const table = /^\| feature \|.*\n(\|.*\n)+/m.exec(PAGE)?.[0] ?? '';
+  const names = table.match(/(?<=^\| `)[^`]+/gm) ?? [];
+  const order = names.map((name) => (name.endsWith('.ts') ? name : `src/features/${name}`));
+  for (const file of readdirSync(new URL('src/features', import.meta.url), { recursive: true, encoding: 'utf8' })) {
+    const [, name] = /^([^/]+)\/.*\.ts$/.exec(file) ?? [];
+    if (name !== undefined && !order.includes(`src/features/${name}`)) {
+      throw new Error(`docs/architecture.md: add ${name} to the table of features, after those that it imports`);
+    }
+  }
+  return order;
+}
+
+/** Forbids `from` to import these entries of the order. */
+function laterFeatures(from: string, later: readonly string[]): ForbiddenImport[] {
+  if (later.length === 0) return [];
+  const targets = later.map((path) => {
+    const [, top, name = ''] = path.split('/');
+    const start = from.startsWith(`src/${top}/`) ? `(${top}/)?` : `${top}/`;
+    return start + (name.endsWith('.ts') ? name.replace('.ts', '\\.js$') : `${name}/`);
+  });
+  const message = `${from} may import only what comes before it in the table of features: see docs/architecture.md`;
+  return [{ regex: `^(\\.\\.?/)+(${targets.join('|')})`, message }];
+}
+
+/** A file gets only the last override that matches it, so each of these repeats the rules of its layer. */
+function featureRules(layers: readonly Layer[], order: readonly string[]): OxlintOverride[] {
+  return layers.flatMap((layer) => {
+    const [top, , part] = layer.folder.split('/');
+    if (top !== 'features' && top !== 'specs') return [];
+    const rule = (files: string, from: string, later: readonly string[]): OxlintOverride =>
+      override([files], [...higherLayers(layer, layers), ...laterFeatures(from, later)], nestedIn(layer, layers));
+    const listed = order.flatMap((path, at) => {
+      const isFile = path.endsWith('.ts');
+      if (!path.startsWith(`src/${top}/`) || (isFile && part !== undefined)) return [];
+      return rule(isFile ? path : `${path}/${part === undefined ? '' : `${part}/`}**/*.ts`, path, order.slice(at + 1));
+    });
+    return part === undefined ? [rule(`src/${top}/**/*.ts`, `src/${top}/*.ts`, order), ...listed] : listed;
+  });
 }
 
 /** A pattern for relative imports from `from` that reach into `folder`. */
@@ -38,13 +81,8 @@ function importsOf(folder: string, from: string): string {
 
 function layerRules(layers: readonly Layer[]): OxlintOverride[] {
   return layers.flatMap((layer) => {
-    const { row, folder, peers } = layer;
-    const nested = layers
-      .filter((other) => other.folder.startsWith(`${folder}/`))
-      .map((other) => `src/${other.folder}/**`);
-    const patterns = layers
-      .filter((other) => !peers.includes(other.folder) && other.row >= row && !folder.startsWith(`${other.folder}/`))
-      .map((other) => forbidden(importsOf(other.folder, folder), layer, other));
+    const { row, folder } = layer;
+    const [nested, patterns] = [nestedIn(layer, layers), higherLayers(layer, layers)];
     const parent = layers.find((other) => other.row >= row && folder.startsWith(`${other.folder}/`));
     const own = override([`src/${folder}/**/*.ts`], patterns, nested);
     if (parent === undefined) return [own];
@@ -52,6 +90,17 @@ function layerRules(layers: readonly Layer[]): OxlintOverride[] {
     const up = forbidden('^\\.\\./[\\w-]+\\.js$', layer, parent);
     return [own, override([`src/${folder}/*.ts`], [...patterns, up], nested)];
   });
+}
+
+function nestedIn({ folder }: Layer, layers: readonly Layer[]): string[] {
+  return layers.filter((other) => other.folder.startsWith(`${folder}/`)).map((other) => `src/${other.folder}/**`);
+}
+
+function higherLayers(layer: Layer, layers: readonly Layer[]): ForbiddenImport[] {
+  const { row, folder, peers } = layer;
+  return layers
+    .filter((other) => !peers.includes(other.folder) && other.row >= row && !folder.startsWith(`${other.folder}/`))
+    .map((other) => forbidden(importsOf(other.folder, folder), layer, other));
 }
 
 function forbidden(regex: string, layer: Layer, other: Layer): ForbiddenImport {
@@ -139,5 +188,5 @@ export default defineConfig({
     'import/no-cycle': ['error', { ignoreTypes: false }],
   },
   ignorePatterns: ['src/api/gen', 'dist', 'dist-bench', 'node_modules'],
-  overrides: [...layerRules(readLayers()), ...pageRules()],
+  overrides: [...layerRules(readLayers()), ...featureRules(readLayers(), readFeatureOrder()), ...pageRules()],
 });

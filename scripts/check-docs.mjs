@@ -36,7 +36,7 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
     ...globSync(PAGES, { cwd: root }).flatMap((page) => problemsOf(page, read(page), known)),
     ...missingFrom(read(INDEX), globSync('docs/*/*.md', { cwd: root })),
     ...sources.flatMap((file) => unlistedIn(file, read(file))),
-    ...labelProblems([...(await import('../src/features/index.ts')).LABELS.keys()]),
+    ...labelProblems([...(await import('../src/features/labels/model/list.ts')).LABELS.keys()]),
     ...findingProblems(read(FINDINGS), sources.filter((file) => WITH_FINDINGS.test(file)).map(read)),
     ...namers.flatMap((file) => deadEndsIn(file, read(file))),
     ...(read(REFERENCE) === reference ? [] : [`${REFERENCE}: out of date: run "npm run docs:write"`]),

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 
 import { pruneUntilMs } from '../engine-api/routes/index.js';
-import { parseDeadline } from '../features/automation/manager/cron/cron-settings.js';
+import { parseDeadline } from '../features/jobs/manager/cron-settings.js';
 import { parseKeepImages } from '../features/disks/model/disks.js';
 import { readDurationMs } from './duration.js';
 

@@ -1,19 +1,21 @@
 import { nameOf, type Service } from '../api/index.js';
 import { refusal, shellWord } from '../base/index.js';
+import { askByLabel } from '../features/automation/manager/index.js';
+import { declaredPart } from '../features/backups/model/backup-run.js';
 import {
-  askByLabel,
   CRON_RECORD_KIND,
   cronRun,
   cronSettings,
   nextRun,
-  surroundingsOf,
-  runOf,
   runResult,
   skippedTimes,
+  surroundingsOf,
   type CronRun,
-} from '../features/automation/manager/index.js';
-import { CRON_LABEL, CRON_RUN_LABEL, CRON_ZONE_LABEL } from '../features/automation/model/index.js';
+} from '../features/jobs/manager/index.js';
+import { CRON_RUN_LABEL, CRON_ZONE_LABEL } from '../features/jobs/model/labels.js';
 import { unlessUnknown } from '../features/leader-abilities.js';
+import { runOf } from '../specs/job-kinds.js';
+import { CRON_LABEL } from '../specs/labels.js';
 import { checkVersion, needOurLeader, serviceOf, versionOf, type ActionContext } from './action-context.js';
 import { callOf, isLeaderOurs, type Manager } from './manager.js';
 import type { MaskedManager } from './mask.js';
@@ -45,7 +47,7 @@ export async function cronJobRows(
       id: job.id,
       name: nameOf(job),
       ...scheduleOf(job),
-      next: isOurs ? nextOf(nextRun(job, around, nowMs)) : { note: 'none while a stock engine leads' },
+      next: isOurs ? nextOf(nextRun(job, around, nowMs, declaredPart)) : { note: 'none while a stock engine leads' },
       runs: (runs.get(nameOf(job)) ?? [])
         .map((run) => runRow(cronRun(run, around.tasks)))
         .sort((a, b) => b.startedMs - a.startedMs),

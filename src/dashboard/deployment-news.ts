@@ -1,6 +1,6 @@
 import { DeployedService_Change, WatchActionKind, type Deployment } from '../api/index.js';
 import { errorText, runTogether, sleep, type Component } from '../base/index.js';
-import { cameWhole, DEPLOYMENT_KIND, deploymentIn, deploymentsIn } from '../features/deployments/model/index.js';
+import { cameWhole, DEPLOYMENT_KIND, deploymentIn, deploymentsIn } from '../features/stacks/model/index.js';
 import { deploymentRow } from './deployments.js';
 import { callOf } from './manager.js';
 import { deploymentTitle } from './model/deployment.js';

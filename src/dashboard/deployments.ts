@@ -10,7 +10,7 @@ import {
   type Deployment,
   type Service,
 } from '../api/index.js';
-import { stackSettings, type ControlAccess } from '../features/automation/manager/index.js';
+import type { ControlAccess } from '../features/automation/manager/index.js';
 import {
   noRevisions,
   presentRevision,
@@ -19,7 +19,7 @@ import {
   wholeHistory,
   type Stack,
 } from '../features/deployments/manager/index.js';
-import { deployedBy, witnessOf, type StackRevision } from '../features/deployments/model/index.js';
+import { deployedBy, stackSettings, witnessOf, type StackRevision } from '../features/stacks/model/index.js';
 import { hasHostLabel, PROXY_NAME } from '../features/proxy/model/index.js';
 import { upstreamOf } from '../features/start-order/model/index.js';
 import { hiddenDeployment } from '../features/users/manager/index.js';

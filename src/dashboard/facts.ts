@@ -16,8 +16,10 @@ import {
   type TaskSpec,
   type UpdateConfig,
 } from '../api/index.js';
-import { cronSettings, isCronJob, nextTime, serviceProblem } from '../features/automation/manager/index.js';
 import { automaticChange } from '../features/automation/model/index.js';
+import { cronSettings, nextTime } from '../features/jobs/manager/index.js';
+import { serviceProblem } from '../features/labels/manager/index.js';
+import { isCronJob } from '../specs/job-kinds.js';
 import type { Fact } from './model/details.js';
 import { bytes, duration } from './model/text.js';
 import { portsOf, portText } from './rows-of.js';

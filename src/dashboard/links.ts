@@ -1,7 +1,8 @@
 import { masked, PortConfig_Protocol, stackOf, type PortConfig, type Service } from '../api/index.js';
 import { joinHostPort, parseIp, within, type Clock } from '../base/index.js';
 import { privateAddressOf } from '../features/ports/model/index.js';
-import { hostsOf, isProxyTask, urlOf } from '../features/proxy/model/labels.js';
+import { hostsOf, urlOf } from '../features/proxy/model/labels.js';
+import { isProxyTask } from '../specs/labels.js';
 import type { Link, LinkFault } from './model/inventory.js';
 import type { Swarm } from './model/swarm.js';
 import { kindOf } from './model/task-kind.js';

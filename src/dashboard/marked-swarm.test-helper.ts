@@ -23,9 +23,9 @@ import {
   type ServiceSpec,
   type Task,
 } from '../api/index.js';
-import { writeRecord } from '../features/automation/manager/cron/cron-record.js';
+import { writeRecord } from '../features/jobs/manager/cron-record.js';
 import { recordRevision } from '../features/deployments/manager/history/stack-revision.js';
-import { putDeployment } from '../features/deployments/model/index.js';
+import { putDeployment } from '../features/stacks/model/index.js';
 import { SeededRandom } from '../sim/index.js';
 import type { StoredSwarm } from './world.test-helper.js';
 

@@ -17,7 +17,7 @@ import {
   type TaskStatus,
 } from '../api/index.js';
 import { Code, errorText, SwarmError, toSwarmError } from '../base/index.js';
-import { deploymentIn, deploymentResource } from '../features/deployments/model/index.js';
+import { deploymentIn, deploymentResource } from '../features/stacks/model/index.js';
 import type { CallOptions } from '../rpc/index.js';
 import type { Manager, StoredObjects } from './manager.js';
 import { standingFor } from './real-specs.js';

@@ -7,9 +7,10 @@ import {
   type Service,
   type Volume,
 } from '../api/index.js';
-import { referencedIds, runOf } from '../features/automation/manager/index.js';
-import { VERSIONS_LABEL, VERSION_LABEL, VERSION_OF_LABEL } from '../features/automation/model/index.js';
 import { unlessUnknown } from '../features/leader-abilities.js';
+import { referencedIds } from '../features/secret-versions/manager/index.js';
+import { VERSION_LABEL, VERSION_OF_LABEL, VERSIONS_LABEL } from '../features/secret-versions/model/labels.js';
+import { runOf } from '../specs/job-kinds.js';
 import { callOf, type Manager } from './manager.js';
 import type { MaskedManager } from './mask.js';
 import type { PayloadRow } from './model/inventory.js';

@@ -1,6 +1,6 @@
 import type { Service, ServiceSpec } from '../api/index.js';
-import { haveSameMeaning } from '../features/automation/manager/index.js';
 import { asByPerson } from '../features/automation/model/index.js';
+import { haveSameMeaning } from '../specs/same-meaning.js';
 
 /**
  * The real service behind a masked one, or behind a row. Masked specs look the same when only a hidden value has

@@ -4,7 +4,7 @@ import { nameOf, stackOf, type Service } from '../api/index.js';
 import { refusal, shellWord } from '../base/index.js';
 import { presentRevision, readStack, readStacks } from '../features/deployments/manager/index.js';
 import { orderOf, planRollback, type PlannedRollback } from '../features/deployments/client/index.js';
-import { deployedBy, isFinished, servicesIn } from '../features/deployments/model/index.js';
+import { deployedBy, isFinished, servicesIn } from '../features/stacks/model/index.js';
 import { sameProgram } from '../specs/task-dirty.js';
 import { changedMeanwhile, needOurLeader, type ActionContext } from './action-context.js';
 import { serviceWords } from './change-words.js';

@@ -11,8 +11,8 @@ import {
   type Service,
   type Volume,
 } from '../api/index.js';
-import { runOf } from '../features/automation/manager/index.js';
 import { unlessUnknown } from '../features/leader-abilities.js';
+import { runOf } from '../specs/job-kinds.js';
 import { callOf, type Manager } from './manager.js';
 import type { VolumeRow } from './model/inventory.js';
 import type { Swarm } from './model/swarm.js';

@@ -16,8 +16,7 @@ import {
 } from '../api/index.js';
 import { SILENT_LOGGER, type Clock, type Random } from '../base/index.js';
 import { LONE_LEADER_STATUS } from '../consensus/group/index.js';
-import { Automation } from '../features/automation/manager/index.js';
-import { goBackIfWanted } from '../features/deployments/manager/index.js';
+import { Automation } from '../manager/automation.js';
 import { controlService } from '../manager/control-api/index.js';
 import { createDeployments } from '../manager/feature-parts.js';
 import { createPlanning, type Planning } from '../manager/planning.js';
@@ -43,7 +42,7 @@ export class StoredSwarm {
     this.#clock = clock;
     this.store = new MemoryStore({}, { clock });
     const deps = { store: this.store, clock, random, log: SILENT_LOGGER };
-    const automation = new Automation(deps, goBackIfWanted);
+    const automation = new Automation(deps);
     const planning = createPlanning({ ...deps, automation });
     this.#planning = planning;
     const control = controlService({

@@ -34,6 +34,9 @@ import { createClient, type CallOptions, type RpcChannel, type RpcClient } from 
 /** Time-out of a call. It must be longer than an election. */
 const CALL_TIMEOUT_MS = 30_000;
 
+/** For calls in which the leader goes through a whole stack before it answers. */
+const LONG_CALL_TIMEOUT_MS = 120_000;
+
 /** How often, and how far apart, a call is tried while no leader answers. */
 const ATTEMPTS_MAX = 20;
 const RETRY_MS = 1_000;
@@ -182,4 +185,8 @@ export async function readCluster({ control, call }: Connection): Promise<Cluste
   const [cluster] = (await control.listClusters({}, call)).clusters;
   if (cluster === undefined) throw new SwarmError(Code.NOT_FOUND, 'cluster default not found');
   return cluster;
+}
+
+export function longCall({ signal }: Connection): CallOptions {
+  return { signal, timeoutMs: LONG_CALL_TIMEOUT_MS };
 }

@@ -1,6 +1,7 @@
 import type { DescMethod, DescService } from '@bufbuild/protobuf';
 
-import type { ServiceSpec } from '../api/index.js';
+import { wrongLabel, type ServiceSpec } from '../api/index.js';
+import type { SwarmError } from '../base/index.js';
 
 /** What the rest of the program must know about one of our additions to SwarmKit. */
 export interface Feature {
@@ -36,4 +37,16 @@ export interface LeaderService {
   readonly freshChanges?: readonly DescMethod[];
   /** Other calls that do no harm if they happen twice. */
   readonly repeatable?: readonly DescMethod[];
+}
+
+/** Checks whose errors name the label, with the example from the descriptor. */
+export function labelChecks({ labels }: Feature) {
+  const wrong = (label: string, value: string, problem: string): SwarmError =>
+    wrongLabel(label, value, problem, labels?.[label]?.example ?? '');
+  const countOf = (label: string, value: string, least: number, most: number): number => {
+    const count = /^\d{1,9}$/.test(value) ? Number(value) : NaN;
+    if (count >= least && count <= most) return count;
+    throw wrong(label, value, `must be a whole number from ${least} to ${most}`);
+  };
+  return { wrongLabel: wrong, countOf };
 }

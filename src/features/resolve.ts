@@ -12,8 +12,8 @@ import {
   type Task,
 } from '../api/index.js';
 import { Code, isSwarmError, SwarmError, refusal } from '../base/index.js';
-import { CRON_OF_LABEL } from './automation/model/index.js';
 import { lookupsAt, type Named } from '../rpc/index.js';
+import { CRON_OF_LABEL } from '../specs/labels.js';
 import { replicasOf } from '../specs/replicas.js';
 import { ArgumentError, type Connection } from './connection.js';
 

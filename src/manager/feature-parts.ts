@@ -3,11 +3,12 @@ import { supervised, type Clock, type Component, type Logger, type Random, type 
 import type { SecurityConfig, WebCrypto } from '../ca/index.js';
 import { isLostLeadership, type RaftGroup } from '../consensus/group/index.js';
 import { alertReadings, managerAlerts } from '../features/alerts/manager/index.js';
-import { Automation } from '../features/automation/manager/index.js';
 import { RestoreServer, SwarmBackupServer } from '../features/backups/manager/index.js';
-import { rememberedServices } from '../features/deployments/model/index.js';
+import { lastBackups } from '../features/backups/model/index.js';
+import { scratchIn } from '../features/backups/model/pipe.js';
+import { rememberedServices } from '../features/stacks/model/index.js';
 import { DataServer } from '../features/data/manager/index.js';
-import { goBackIfWanted, DeploymentServer, type DeploymentDeps } from '../features/deployments/manager/index.js';
+import { DeploymentServer, type DeploymentDeps } from '../features/deployments/manager/index.js';
 import { CleanupServer } from '../features/disks/manager/index.js';
 import type { ExplainDeps } from '../features/explain/manager/index.js';
 import type { FindingRule } from '../features/findings/manager/index.js';
@@ -35,6 +36,7 @@ import {
 import { createClient, LocalChannel, type BoundService } from '../rpc/index.js';
 import type { MemoryStore } from '../store/index.js';
 import type { AgentRequests } from './agent-requests/index.js';
+import { Automation } from './automation.js';
 import type { LeaderConnection } from './leader-proxy/index.js';
 import type { Reading } from './metrics/index.js';
 import { createPlanning } from './planning.js';
@@ -80,7 +82,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
   const { store, clock, random, log, group, security, checkTemplate, secretDrivers } = deps;
   const base = { store, clock, random, log };
   const logins = new LoginKeeper(deps);
-  const automation = new Automation({ ...base, judgeEntry }, goBackIfWanted);
+  const automation = new Automation(base, judgeEntry);
   const planning = createPlanning({ ...base, checkTemplate, automation, networkProblemsOf });
   const deployments = createDeployments({
     ...base,
@@ -94,13 +96,14 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
   const loginFor = logins.authFor.bind(logins);
   const data: DataServer = new DataServer({
     ...base,
+    lastBackups,
     tunnels: tunnels.opener,
     obstacleOn: planning.obstacleOn,
     loginFor,
     beforeMove: (signal) => restores.tester.giveWay('a move', signal),
   });
   const folders = { ...base, tunnels: tunnels.opener };
-  const images = new ImageServer({ ...base, agents, tunnels: tunnels.opener });
+  const images = new ImageServer({ ...base, agents, tunnels: tunnels.opener, companionOf: scratchIn });
   const usage = new UsageServer({ ...base, agents, leader: deps.leader });
   const paths = new PathChecks({ ...base, agents });
   const cleanup = new CleanupServer({ ...base, agents, remembered: rememberedServices });

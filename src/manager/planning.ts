@@ -1,11 +1,11 @@
 import { nameServerWarnings, type TaskSpec } from '../api/index.js';
 import type { Clock, Component, Logger, Random } from '../base/index.js';
-import { labelWarnings } from '../features/automation/manager/index.js';
 import { ownerWarnings } from '../features/data/model/index.js';
 import { ExplainServer, type ExplainDeps } from '../features/explain/manager/index.js';
+import { labelWarnings } from '../features/labels/manager/index.js';
 import { loginLosses } from '../features/logins/model/index.js';
 import { Rebalancer } from '../features/rebalance/manager/index.js';
-import { olderManagerWarnings } from '../specs/label-losses.js';
+import { olderManagerWarnings } from '../features/labels/model/label-losses.js';
 import { by, type Store } from '../store/index.js';
 import { reviewService, type Automation, type ChangeContext } from './control-api/index.js';
 import { inOrderOfKeeping } from './orchestrator/index.js';

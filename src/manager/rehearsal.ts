@@ -1,8 +1,8 @@
 import type { StoreSnapshot, Task, TaskSpec } from '../api/index.js';
 import { LONG_STEP, Pace, SILENT_LOGGER, type Clock, type Random } from '../base/index.js';
-import { Automation } from '../features/automation/manager/index.js';
-import { goBackIfWanted, type Rehearsal } from '../features/deployments/manager/index.js';
+import type { Rehearsal } from '../features/deployments/manager/index.js';
 import { by, MemoryStore } from '../store/index.js';
+import { Automation } from './automation.js';
 import { type ChangeContext } from './control-api/index.js';
 import { createPlanning } from './planning.js';
 
@@ -24,7 +24,7 @@ export async function rehearse(swarm: StoreSnapshot, deps: RehearsalDeps, signal
   for (; step.done !== true; step = restoring.next()) if (pace.isDue(LONG_STEP)) await pace.rest();
   step.value();
   const base = { ...deps, store, log: SILENT_LOGGER };
-  const context = { ...base, automation: new Automation(base, goBackIfWanted) };
+  const context = { ...base, automation: new Automation(base) };
   const { explain } = createPlanning(context);
   const trial = await explain.trial(signal);
   const waiting: Task[] = [];

@@ -10,7 +10,7 @@ import {
 import { listOf } from '../base/index.js';
 import { modeOf, placeOf, restores } from '../features/backups/manager/restore-records.js';
 import { servicesOf } from '../features/data/model/index.js';
-import { deployedBy, deploymentsOf } from '../features/deployments/model/index.js';
+import { deployedBy, deploymentsOf } from '../features/stacks/model/index.js';
 import type { RecentChanges } from '../features/proxy/manager/index.js';
 import type { ReadTransaction } from '../store/index.js';
 

@@ -25,7 +25,7 @@ import {
   updateWait,
   waitOf,
 } from '../features/start-order/model/index.js';
-import { meetsNeeds, needsOf } from './abilities.js';
+import { meetsNeeds, needsOf } from './needs.js';
 import { hasEndedItself, isLive, replicasOf } from './replicas.js';
 import { DirtyCheck } from './task-dirty.js';
 

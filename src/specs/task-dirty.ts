@@ -18,8 +18,8 @@ import {
   type TaskSpec,
 } from '../api/index.js';
 import { isSwarmError } from '../base/index.js';
-import { pinnedTask, pinOf, withoutPins } from '../features/data/model/index.js';
-import { meetsNeeds, needsOf } from './abilities.js';
+import { pinnedTask, pinOf, withoutPins } from './data-pin.js';
+import { meetsNeeds, needsOf } from './needs.js';
 
 /** How a task's spec differs from its service's. */
 interface SpecDifference {

@@ -20,7 +20,7 @@ import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
 import { decide } from '../../src/features/alerts/manager/decide.js';
 import { BACKUP_LABEL } from '../../src/features/backups/model/index.js';
 import { putDataRecord } from '../../src/features/data/model/index.js';
-import { wayBackCommand } from '../../src/features/deployments/model/index.js';
+import { wayBackCommand } from '../../src/features/stacks/model/index.js';
 import { findingFrom, findingsResponse, FindingsWatch } from '../../src/features/findings/manager/index.js';
 import { bindService } from '../../src/rpc/index.js';
 import { SeededRandom, SimClock } from '../../src/sim/index.js';

@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 import { TaskState, taskState, type Task } from '../../src/api/index.js';
-import { payloadFindings } from '../../src/features/automation/manager/index.js';
 import { stackFindings } from '../../src/features/deployments/manager/index.js';
-import { deploymentsOf, removeDeployment, revisionsOf } from '../../src/features/deployments/model/index.js';
+import { payloadFindings } from '../../src/features/secret-versions/manager/index.js';
+import { deploymentsOf, removeDeployment, revisionsOf } from '../../src/features/stacks/model/index.js';
 import { markRevision } from '../../src/features/deployments/manager/history/stack-revision.js';
 import { by } from '../../src/store/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';

@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 import { create, DataRecordSchema, taskState, TaskState, type Node, type Task } from '../../src/api/index.js';
 import { Code, SwarmError } from '../../src/base/index.js';
+import { lastBackups } from '../../src/features/backups/model/index.js';
 import { dataFindings, dataRemedy } from '../../src/features/data/manager/index.js';
 import { dataRecords, putDataRecord } from '../../src/features/data/model/index.js';
 import { SeededRandom } from '../../src/sim/index.js';
@@ -29,7 +30,8 @@ async function run(...commands: readonly string[]): Promise<void> {
 const tasks = (): readonly Task[] => dialogue.world.store.view((tx) => tx.find('task', by.all()));
 const runningOn = () => tasks().flatMap((task) => (taskState(task) === TaskState.RUNNING ? task.nodeId : []));
 const waiting = () => tasks().find((task) => taskState(task) < TaskState.RUNNING) as Task;
-const findings = () => dialogue.world.store.view((tx) => dataFindings(tx, dialogue.world.clock.nowMs()));
+const findings = () =>
+  dialogue.world.store.view((tx) => dataFindings(tx, dialogue.world.clock.nowMs(), lastBackups(tx)));
 const volumesOn = (node: string) => dialogue.world.host(node).executor.localVolumes;
 
 /** Runs the first command of the first finding. */
@@ -156,7 +158,7 @@ it('waits for the container of a task that the leader has forgotten', async () =
 it('names the command for a machine that has joined anew', async () => {
   const { store } = dialogue.world;
   await run('advance 5s', 'lose w1', 'advance 1m');
-  expect(store.view((tx) => dataRemedy(tx, waiting())?.action)).toContain('bring w1 back');
+  expect(store.view((tx) => dataRemedy(tx, waiting(), lastBackups(tx))?.action)).toContain('bring w1 back');
   await store.update((tx) => {
     const [old, anew] = ['w1', 'w2'].map((id) => tx.get('node', id)) as [Node, Node];
     tx.update('node', { ...old, description: anew.description });
@@ -169,7 +171,7 @@ it('names the command for a machine that has joined anew', async () => {
 });
 
 it('advises a restore for a volume whose node was removed, and says what an assignment risks', async () => {
-  const remedy = () => dialogue.world.store.view((tx) => dataRemedy(tx, waiting())?.action);
+  const remedy = () => dialogue.world.store.view((tx) => dataRemedy(tx, waiting(), lastBackups(tx))?.action);
   const assign =
     'this goes on without a restore, and starts EMPTY unless NODE has the files: swarmctl data assign pg --node NODE';
   await run('advance 5s', 'lose w1', 'advance 1m', 'node rm --force w1', 'advance 10s');

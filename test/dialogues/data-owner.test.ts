@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 import { containerOfSpec, Data, nameOf, type Service } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
+import { lastBackups } from '../../src/features/backups/model/index.js';
 import { databasesLeftBy, dataFindings } from '../../src/features/data/manager/index.js';
 import { dataRecord, dataRecords, putDataRecord, VolumeUsers } from '../../src/features/data/model/index.js';
 import { createClient } from '../../src/rpc/index.js';
@@ -29,7 +30,8 @@ async function run(...commands: readonly string[]): Promise<void> {
 const declareDb = (volume: string, more = ''): string =>
   `declare db postgres:17 volume=${volume}:${PATH} ${STAY}${more}`;
 const lastLineOf = async (command: string) => (await dialogue.answer(command)).trimEnd().split('\n').at(-1);
-const findings = () => dialogue.world.store.view((tx) => dataFindings(tx, dialogue.world.clock.nowMs()));
+const findings = () =>
+  dialogue.world.store.view((tx) => dataFindings(tx, dialogue.world.clock.nowMs(), lastBackups(tx)));
 const codes = () => findings().map(({ code }) => code);
 const service = (name: string) => dialogue.world.store.view((tx) => tx.find('service', by.name(name))[0]) as Service;
 const ownerOf = (volume: string) => dialogue.world.store.view((tx) => dataRecord(tx, volume)?.stack);

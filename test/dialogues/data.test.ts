@@ -2,12 +2,14 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 
 import { Control, isOnNode, taskState, TaskState, type Node, type Service, type Task } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
-import { labelFindings } from '../../src/features/automation/manager/label-warnings.js';
-import { revisionsOf } from '../../src/features/deployments/model/index.js';
+import { lastBackups } from '../../src/features/backups/model/index.js';
+import { labelFindings } from '../../src/features/labels/manager/label-warnings.js';
+import { revisionsOf } from '../../src/features/stacks/model/index.js';
 import { dataFindings } from '../../src/features/data/manager/index.js';
-import { dataRecords, pinOf, putDataRecord, unpinned } from '../../src/features/data/model/index.js';
+import { dataRecords, putDataRecord } from '../../src/features/data/model/index.js';
 import { createClient } from '../../src/rpc/index.js';
 import { SeededRandom } from '../../src/sim/index.js';
+import { pinOf, unpinned } from '../../src/specs/data-pin.js';
 import { by } from '../../src/store/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
 
@@ -31,7 +33,8 @@ async function run(...commands: readonly string[]): Promise<void> {
 const db = (): Service => dialogue.world.store.view((tx) => tx.find('service', by.name('db'))[0]) as Service;
 const tasks = (): readonly Task[] => dialogue.world.store.view((tx) => tx.find('task', by.all()));
 const runningOn = () => tasks().flatMap((task) => (taskState(task) === TaskState.RUNNING ? task.nodeId : []));
-const findings = () => dialogue.world.store.view((tx) => dataFindings(tx, dialogue.world.clock.nowMs()));
+const findings = () =>
+  dialogue.world.store.view((tx) => dataFindings(tx, dialogue.world.clock.nowMs(), lastBackups(tx)));
 
 it('moves every pin that a stock leader reads, and fails no update that began before', async () => {
   await run(`${CREATE} ${STAY}`, 'nodes w2', 'service update db --image db:2', 'advance 10s');

@@ -19,8 +19,8 @@ import { WAIT_OPTIONS } from '../../src/cli/swarmctl/service/options.js';
 import { followStack } from '../../src/cli/swarmctl/stack/follow-stack.js';
 import { showPlan } from '../../src/cli/swarmctl/stack/show-plan.js';
 import { newOrder, submitAgreed } from '../../src/cli/swarmctl/stack/submit.js';
-import { VERSIONS_LABEL } from '../../src/features/automation/model/index.js';
 import { planDeployment } from '../../src/features/deployments/client/index.js';
+import { VERSIONS_LABEL } from '../../src/features/secret-versions/model/labels.js';
 import { AFTER_LABEL } from '../../src/features/start-order/model/index.js';
 
 /** The file of a stack, at first that of `shop`. A dialogue has no docker command, so it writes the specs itself. */

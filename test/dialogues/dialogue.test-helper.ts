@@ -4,12 +4,12 @@ import {
   namedResource,
   taskState,
   TaskState,
+  withLabels,
   type Resources,
   type Task,
 } from '../../src/api/index.js';
 import type { Terminal } from '../../src/cli/swarmctl/terminal.js';
 import { parseMilliseconds } from '../../src/cli/swarmctl/values/duration.js';
-import { withLabels } from '../../src/features/automation/model/index.js';
 import { SIM_BACKUP_CRYPTO } from '../../src/sim/backup-crypto.js';
 import { SeededRandom, SimDisk, type SimScript } from '../../src/sim/index.js';
 import { by } from '../../src/store/index.js';

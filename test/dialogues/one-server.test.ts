@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 import { nameOf, taskState, TaskState, type ServiceSpec, type Task } from '../../src/api/index.js';
+import { lastBackups } from '../../src/features/backups/model/index.js';
 import { dataFindings } from '../../src/features/data/manager/index.js';
 import { dataRecord } from '../../src/features/data/model/index.js';
 import { by } from '../../src/store/index.js';
@@ -40,7 +41,8 @@ const volumes = () => dialogue.world.host('w1').executor.localVolumes;
 const tasks = (): readonly Task[] => dialogue.world.store.view((tx) => tx.find('task', by.all()));
 const running = () => tasks().filter((task) => taskState(task) === TaskState.RUNNING);
 const runningNames = () => running().map((task) => task.serviceAnnotations?.name);
-const findings = () => dialogue.world.store.view((tx) => dataFindings(tx, dialogue.world.clock.nowMs()));
+const findings = () =>
+  dialogue.world.store.view((tx) => dataFindings(tx, dialogue.world.clock.nowMs(), lastBackups(tx)));
 
 /** Changes a service as the docker command does, which foresees nothing. */
 async function change(name: string, changed: (spec: ServiceSpec) => ServiceSpec): Promise<void> {

@@ -2,8 +2,8 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 import { containerOfSpec, Deployments, nameOf } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
-import { pinOf } from '../../src/features/data/model/index.js';
 import { createClient } from '../../src/rpc/index.js';
+import { pinOf } from '../../src/specs/data-pin.js';
 import { by } from '../../src/store/index.js';
 import { shopSpec } from './deployments.test-helper.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';

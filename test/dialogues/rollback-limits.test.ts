@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 
 import { containerOfSpec, Deployment_Origin, Deployment_State } from '../../src/api/index.js';
-import { deploymentsOf } from '../../src/features/deployments/model/index.js';
+import { deploymentsOf } from '../../src/features/stacks/model/index.js';
 import { by } from '../../src/store/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
 

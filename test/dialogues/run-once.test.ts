@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 
 import type { Service } from '../../src/api/index.js';
 import { NEVER, SILENT_LOGGER } from '../../src/base/index.js';
-import { recoveryMs, runningMs } from '../../src/features/deployments/model/index.js';
+import { recoveryMs, runningMs } from '../../src/features/stacks/model/index.js';
 import { FindingsWatch } from '../../src/features/findings/manager/index.js';
 import { judgeProgress } from '../../src/specs/service-progress.js';
 import { by } from '../../src/store/index.js';

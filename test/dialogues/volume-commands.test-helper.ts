@@ -1,3 +1,4 @@
+import { lastBackups } from '../../src/features/backups/model/index.js';
 import { dataFindings } from '../../src/features/data/manager/index.js';
 import { DISK_STATES, type SimVolumes } from '../../src/sim/local-volumes.js';
 import { by } from '../../src/store/index.js';
@@ -28,7 +29,9 @@ export function volumeCommands(
       }
     },
     'data-findings': () => {
-      for (const { severity, code, what, why, action } of world.store.view((tx) => dataFindings(tx, 0))) {
+      for (const { severity, code, what, why, action } of world.store.view((tx) =>
+        dataFindings(tx, 0, lastBackups(tx)),
+      )) {
         trace.say(`${severity} ${code}: ${what}\n  why: ${why}\n  do: ${action}`);
       }
     },

@@ -10,10 +10,12 @@ import {
 } from '../../src/api/index.js';
 import { sameBytes } from '../../src/base/index.js';
 import { planRestore } from '../../src/features/deployments/manager/index.js';
-import { REVISION_KIND, sortedRevisions } from '../../src/features/deployments/model/index.js';
-import { automaticChange, CRON_OF_LABEL, CRON_TIME_LABEL } from '../../src/features/automation/model/index.js';
+import { CRON_TIME_LABEL } from '../../src/features/jobs/model/labels.js';
+import { REVISION_KIND, sortedRevisions } from '../../src/features/stacks/model/index.js';
+import { automaticChange } from '../../src/features/automation/model/index.js';
 import type { SimController } from '../../src/sim/executor.js';
 import type { StoreWatcher } from '../../src/sim/observer.js';
+import { CRON_OF_LABEL } from '../../src/specs/labels.js';
 import { sameTaskSpec } from '../../src/specs/task-dirty.js';
 import type { Objects, StoreEvent, TableName } from '../../src/store/index.js';
 

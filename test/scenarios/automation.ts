@@ -7,22 +7,19 @@ import {
   UpdateConfig_FailureAction,
   UpdateServiceRequest_Rollback,
   VersionSchema,
+  withLabels,
   type Service,
   type ServiceSpec,
   type Task,
 } from '../../src/api/index.js';
 import { Code, errorText, isSwarmError, NEVER, randomInt, sleep } from '../../src/base/index.js';
-import { runOf } from '../../src/features/automation/manager/index.js';
-import {
-  asByPerson,
-  HOLD_LABEL,
-  withLabels,
-  CRON_RUN_LABEL,
-  STACK_ROLLBACK_LABEL,
-} from '../../src/features/automation/model/index.js';
+import { asByPerson, HOLD_LABEL } from '../../src/features/automation/model/index.js';
+import { CRON_RUN_LABEL } from '../../src/features/jobs/model/labels.js';
+import { STACK_ROLLBACK_LABEL } from '../../src/features/stacks/model/index.js';
 import { SimCluster } from '../../src/sim/cluster.js';
 import type { SimScript } from '../../src/sim/executor.js';
 import type { SeededRandom } from '../../src/sim/random.js';
+import { runOf } from '../../src/specs/job-kinds.js';
 import { by } from '../../src/store/index.js';
 import { AutomationRules } from './automation-rules.js';
 import { ClockFaults } from './clock-faults.js';

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 
 import { Control, create, Mount_Type, RestartPolicy_RestartCondition, ServiceSpecSchema } from '../../src/api/index.js';
-import { runsOf } from '../../src/features/automation/manager/index.js';
 import { lastBackups } from '../../src/features/backups/model/index.js';
+import { runsOf } from '../../src/features/jobs/manager/index.js';
 import { createClient } from '../../src/rpc/index.js';
 import type { SimScript } from '../../src/sim/index.js';
 import { by } from '../../src/store/index.js';

@@ -10,7 +10,7 @@ import {
   type RestartPolicySchema,
   type Service,
 } from '../../src/api/index.js';
-import { cronFindings, cronRun, runsOf, skippedTimes } from '../../src/features/automation/manager/index.js';
+import { cronFindings, cronRun, runsOf, skippedTimes } from '../../src/features/jobs/manager/index.js';
 import { createClient } from '../../src/rpc/index.js';
 import type { SimScript } from '../../src/sim/index.js';
 import { by } from '../../src/store/index.js';

@@ -12,10 +12,10 @@ import {
   type Task,
 } from '../../src/api/index.js';
 import { Code, isSwarmError, randomInt, NEVER } from '../../src/base/index.js';
-import { DRAIN_LABEL } from '../../src/features/rebalance/model/index.js';
 import { createClient, type RpcClient } from '../../src/rpc/index.js';
 import { SeededRandom } from '../../src/sim/random.js';
 import { Trace } from '../../src/sim/trace.js';
+import { DRAIN_LABEL } from '../../src/specs/labels.js';
 import { by } from '../../src/store/index.js';
 import { CrowdSpecs, crowdScript, isHopeless } from './crowd-specs.js';
 import { ServiceWorld } from './service-world.js';

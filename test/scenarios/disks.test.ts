@@ -1,9 +1,8 @@
 import { expect, it } from 'vitest';
 
 import type { EngineStorage, FetchWatcher } from '../../src/agent/exec/index.js';
-import { Tunnels } from '../../src/api/index.js';
+import { Tunnels, withLabels } from '../../src/api/index.js';
 import { errorText, NEVER } from '../../src/base/index.js';
-import { withLabels } from '../../src/features/automation/model/index.js';
 import { KEEP_IMAGES_LABEL } from '../../src/features/disks/model/index.js';
 import { createClient, openTask, tunnelEnd, type TaskAction } from '../../src/rpc/index.js';
 import { CONTROL_SOCKET, STATE_DIR } from '../../src/sim/machine.js';

@@ -15,12 +15,12 @@ import {
   type Task,
 } from '../../src/api/index.js';
 import { Code, isSwarmError, randomInt, toSwarmError, type SwarmError, NEVER } from '../../src/base/index.js';
-import { DRAIN_LABEL } from '../../src/features/rebalance/model/index.js';
 import type { RpcClient } from '../../src/rpc/index.js';
 import type { SimCluster } from '../../src/sim/cluster.js';
 import type { SimScript } from '../../src/sim/executor.js';
 import type { SimMachine } from '../../src/sim/machine.js';
 import type { SeededRandom } from '../../src/sim/random.js';
+import { DRAIN_LABEL } from '../../src/specs/labels.js';
 import { by } from '../../src/store/index.js';
 import type { Acknowledged } from './acknowledged.js';
 import { DockerClient } from './docker-client.js';

@@ -13,8 +13,8 @@ import {
   type ServiceSpec,
 } from '../../src/api/index.js';
 import { NEVER, SILENT_LOGGER } from '../../src/base/index.js';
-import { labelWarnings } from '../../src/features/automation/manager/index.js';
 import { FindingsWatch } from '../../src/features/findings/manager/index.js';
+import { labelWarnings } from '../../src/features/labels/manager/index.js';
 import { ADDRESS_LABEL, CLIENT_IP_LABEL, IPV6_LABEL, PUBLISH_LABEL } from '../../src/features/ports/model/index.js';
 import { hostPortsOf } from '../../src/manager/scheduler/requirements.js';
 import { SimCluster } from '../../src/sim/cluster.js';

@@ -11,10 +11,10 @@ import {
 import { NEVER } from '../../src/base/index.js';
 import { restores } from '../../src/features/backups/manager/restore-records.js';
 import { BACKUP_FAILURES, putSwarmRepository } from '../../src/features/backups/model/index.js';
-import { FOLDERS_LABEL } from '../../src/features/data/model/index.js';
 import { packed, partTarget } from '../../src/features/data/model/sent-files.js';
 import type { SimMachine } from '../../src/sim/machine.js';
 import { SeededRandom } from '../../src/sim/random.js';
+import { FOLDERS_LABEL } from '../../src/specs/labels.js';
 import { by } from '../../src/store/index.js';
 import { filesOf, RestoreSwarm, SHOP } from './restore-swarm.js';
 

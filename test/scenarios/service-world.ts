@@ -14,11 +14,11 @@ import {
 } from '../../src/api/index.js';
 import { SILENT_LOGGER, type Component, type Random } from '../../src/base/index.js';
 import { LONE_LEADER_STATUS } from '../../src/consensus/group/index.js';
-import { Automation } from '../../src/features/automation/manager/index.js';
-import { goBackIfWanted } from '../../src/features/deployments/manager/index.js';
+import { lastBackups } from '../../src/features/backups/model/index.js';
 import { DataServer } from '../../src/features/data/manager/index.js';
 import { AgentRequests } from '../../src/manager/agent-requests/index.js';
 import { Allocator } from '../../src/manager/allocator/index.js';
+import { Automation } from '../../src/manager/automation.js';
 import { newCluster } from '../../src/manager/cluster-objects.js';
 import { controlService } from '../../src/manager/control-api/index.js';
 import { Dispatcher } from '../../src/manager/dispatcher/index.js';
@@ -99,7 +99,7 @@ export class ServiceWorld {
   /** Starts the components of a leader, and the others with them. Their only state is the store. */
   lead(others: readonly Component[] = []): void {
     const base = { store: this.store, clock: this.clock, random: this.#random, log: SILENT_LOGGER };
-    const automation = new Automation(base, goBackIfWanted);
+    const automation = new Automation(base);
     const planning = createPlanning({ ...base, automation });
     const peer = create(WeightedPeerSchema, { peer: { nodeId: 'manager', addr: 'manager' }, weight: 1n });
     const managers = { current: () => [peer], subscribe: () => ({ [Symbol.dispose]: () => undefined }) };
@@ -120,6 +120,7 @@ export class ServiceWorld {
     const tunnels = createTunnels(base, agents);
     const data = new DataServer({
       ...base,
+      lastBackups,
       tunnels: tunnels.opener,
       obstacleOn: planning.obstacleOn,
       loginFor: async () => undefined,

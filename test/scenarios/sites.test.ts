@@ -11,7 +11,7 @@ import {
 } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
 import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
-import { revisionsOf } from '../../src/features/deployments/model/index.js';
+import { revisionsOf } from '../../src/features/stacks/model/index.js';
 import { routeId } from '../../src/features/proxy/model/site-states.js';
 import { METRICS_URL, MONITORING_FLAGS } from '../../src/features/proxy/model/traefik-monitoring.js';
 import { createClient } from '../../src/rpc/index.js';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 
 import { Deployment_Origin, DeployedService_Change } from '../../src/api/index.js';
 import { oldRecordOf } from '../../src/features/deployments/manager/history/old-record.js';
-import { deploymentsOf, revisionsOf } from '../../src/features/deployments/model/index.js';
+import { deploymentsOf, revisionsOf } from '../../src/features/stacks/model/index.js';
 import { PRESENT, type Program } from '../../src/sim/machine.js';
 import { by } from '../../src/store/index.js';
 import { recordedReleases } from '../support/releases/releases.js';

@@ -1,8 +1,7 @@
 import { describe, expect, it } from 'vitest';
 
-import { create, ServiceSpecSchema, type Service, type ServiceSpec } from '../../src/api/index.js';
+import { create, ServiceSpecSchema, withLabels, type Service, type ServiceSpec } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
-import { withLabels } from '../../src/features/automation/model/index.js';
 import { AFTER_LABEL, isCleared, updateWait } from '../../src/features/start-order/model/index.js';
 import { Node } from '../../src/node/index.js';
 import { SimCluster } from '../../src/sim/cluster.js';

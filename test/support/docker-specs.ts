@@ -9,7 +9,6 @@ import { Session } from '../../src/cli/swarmctl/session.js';
 import { readStackFile } from '../../src/cli/swarmctl/stack/read-stack-file.js';
 import { runDocker } from '../../src/cli/swarmctl/stack/run-docker.js';
 import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
-import { withReferences } from '../../src/features/automation/manager/index.js';
 import { asDeployed } from '../../src/features/compose/model/as-deployed.js';
 import { withNamedVolumes } from '../../src/features/compose/model/mounts.js';
 import { mountedPayloads } from '../../src/features/compose/model/payloads.js';
@@ -27,6 +26,7 @@ import { withSwarmNames } from '../../src/features/compose/model/swarm-names.js'
 import { translate } from '../../src/features/compose/model/translate.js';
 import { itemName } from '../../src/features/deployments/manager/items.js';
 import { withExactImages } from '../../src/features/images/client/stack-images.js';
+import { withReferences } from '../../src/features/secret-versions/manager/index.js';
 import { SystemClock } from '../../src/platform/index.js';
 import { SeededRandom } from '../../src/sim/index.js';
 import { by } from '../../src/store/index.js';

@@ -1,5 +1,7 @@
 import { Code, invalid, isSwarmError, type SwarmError } from '../../base/index.js';
-import type { TaskSpec } from '../messages.js';
+import { create } from '../codec/index.js';
+import { LABEL_PREFIX } from '../labels.js';
+import { AnnotationsSchema, type Annotations, type ServiceSpec, type TaskSpec } from '../messages.js';
 
 const NO_LABELS = {};
 
@@ -25,6 +27,40 @@ export function unlessWrong<T>(parse: () => T): T | undefined {
     return parse();
   } catch (error) {
     if (isSwarmError(error, Code.INVALID_ARGUMENT)) return undefined;
+    throw error;
+  }
+}
+
+export function isOwnLabel(label: string): boolean {
+  return label.startsWith(LABEL_PREFIX);
+}
+
+/** Whether any label has our prefix. Most services have none, and need none of the work that they ask for. */
+export function hasOwnLabels(annotations: Annotations | undefined): boolean {
+  for (const label in annotations?.labels) if (isOwnLabel(label)) return true;
+  return false;
+}
+
+/** The spec with changed labels; undefined removes a label. */
+export function withLabels<T extends Pick<ServiceSpec, 'annotations'>>(
+  spec: T,
+  changes: Readonly<Record<string, string | undefined>>,
+): T {
+  const labels: Record<string, string> = { ...spec.annotations?.labels };
+  for (const [label, value] of Object.entries(changes)) {
+    if (value === undefined) delete labels[label];
+    else labels[label] = value;
+  }
+  return { ...spec, annotations: { ...(spec.annotations ?? create(AnnotationsSchema)), labels } };
+}
+
+/** The error with which `parse` rejects the spec, if it does. */
+export function labelError<T>(parse: (spec: T | undefined) => unknown, spec: T | undefined): SwarmError | undefined {
+  try {
+    parse(spec);
+    return undefined;
+  } catch (error) {
+    if (isSwarmError(error)) return error;
     throw error;
   }
 }

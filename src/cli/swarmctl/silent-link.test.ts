@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 
 import { create, DeploymentSchema, ExtensionSchema, TaskSchema, TaskState } from '../../api/index.js';
 import { aborted } from '../../base/index.js';
-import { DEPLOYMENT_KIND, deploymentResource } from '../../features/deployments/model/index.js';
+import { DEPLOYMENT_KIND, deploymentResource } from '../../features/stacks/model/index.js';
 import type { RpcChannel } from '../../rpc/index.js';
 import { TestWorld, workerNode } from './world.test-helper.js';
 

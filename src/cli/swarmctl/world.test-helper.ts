@@ -18,8 +18,7 @@ import {
 } from '../../api/index.js';
 import { SILENT_LOGGER, type Clock } from '../../base/index.js';
 import { LONE_LEADER_STATUS, type GroupMember } from '../../consensus/group/index.js';
-import { Automation } from '../../features/automation/manager/index.js';
-import { goBackIfWanted } from '../../features/deployments/manager/index.js';
+import { Automation } from '../../manager/automation.js';
 import { controlService } from '../../manager/control-api/index.js';
 import { HealthServer } from '../../manager/health/index.js';
 import { createDeployments } from '../../manager/feature-parts.js';
@@ -90,7 +89,7 @@ export class TestWorld {
     this.store = new MemoryStore({}, { clock: immediateClock(this.clock), proposer });
     const planningClock = immediateClock(this.clock);
     const base = { store: this.store, clock: planningClock, random: new SeededRandom(3), log: SILENT_LOGGER };
-    const automation = new Automation(base, goBackIfWanted);
+    const automation = new Automation(base);
     let tokens = 0;
     const control = controlService({
       ...(keepsVersions && { automation }),

@@ -10,15 +10,15 @@ import {
   type Service,
   type ServiceSpec,
 } from '../../api/index.js';
-import { labelWarnings } from '../../features/automation/manager/index.js';
 import { portWarnings } from '../../features/deployments/client/service-warnings.js';
 import { rollbackWarnings } from '../../features/deployments/manager/index.js';
 import { databasesLeftBy } from '../../features/data/manager/index.js';
 import { mountsLocalVolumes, ownerWarnings } from '../../features/data/model/index.js';
+import { labelWarnings } from '../../features/labels/manager/index.js';
 import { loginLosses } from '../../features/logins/model/index.js';
 import { orderWarnings } from '../../features/start-order/model/index.js';
 import { checkLeaderKnowsAuth } from '../../features/proxy/client/auth-leader.js';
-import { askOlderManagerWarnings } from '../../specs/label-losses.js';
+import { askOlderManagerWarnings } from '../../features/labels/model/label-losses.js';
 import { sameEndpointSpec, sameTaskSpec } from '../../specs/task-dirty.js';
 import { carryOver, serviceSpecFromJson, serviceToJson } from '../convert/index.js';
 import {

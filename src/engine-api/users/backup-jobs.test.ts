@@ -9,7 +9,7 @@ import {
   SwarmRepositorySchema,
   type Service,
 } from '../../api/index.js';
-import { oneOffPrefix } from '../../features/automation/model/one-off.js';
+import { oneOffPrefix } from '../../specs/job-kinds.js';
 import { fillTask, sourceOf } from '../../features/backups/manager/restore-sources.js';
 import { taskOfRun } from '../../features/backups/model/backup-run.js';
 import {

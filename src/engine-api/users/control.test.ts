@@ -2,10 +2,10 @@ import type { DescMethod, DescService } from '@bufbuild/protobuf';
 import { describe, expect, test } from 'vitest';
 
 import * as api from '../../api/index.js';
+import { withLabels } from '../../api/index.js';
 import { Code, errorText, isSwarmError, NEVER } from '../../base/index.js';
 import { MARKER, plantMarkers, QUOTING_ERROR } from '../../dashboard/marked-swarm.test-helper.js';
-import { withLabels } from '../../features/automation/model/index.js';
-import { DEPLOYMENT_KIND, deploymentResource, deploymentsIn } from '../../features/deployments/model/index.js';
+import { DEPLOYMENT_KIND, deploymentResource, deploymentsIn } from '../../features/stacks/model/index.js';
 import { bindService, createClient, LocalChannel, type RpcChannel } from '../../rpc/index.js';
 import { inStack, UserWorld } from './world.test-helper.js';
 

@@ -5,7 +5,7 @@ import { ConfigSpecSchema, NetworkSpecSchema, SecretSpecSchema, ServiceSpecSchem
 import { ACTION_TARGETS } from '../../dashboard/actions.js';
 import { plantMarkers } from '../../dashboard/marked-swarm.test-helper.js';
 import { ROUTES } from '../../dashboard/routes.js';
-import { LABELS } from '../../features/index.js';
+import { LABELS } from '../../features/labels/model/list.js';
 import { FIELD_RULES, innerSchema } from '../../features/users/manager/field-rules.js';
 import { USER_ROLES } from '../../features/users/model/index.js';
 import { roleOfRoute, ROUTE_ROLES } from './route-roles.js';

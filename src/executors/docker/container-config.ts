@@ -19,12 +19,12 @@ import {
   type PortConfig,
   type Task,
 } from '../../api/index.js';
-import { oneOffOf } from '../../features/automation/model/index.js';
 import { EXPOSE_LABEL, parseExposedPorts } from '../../features/groups/model/labels.js';
 import { isHookVariable } from '../../features/hooks/model/index.js';
 import type { PrivatePort } from '../../features/ports/model/index.js';
 import { isPatient } from '../../features/start-order/model/index.js';
 import type { HealthSettings } from '../../platform/docker-client/index.js';
+import { oneOffOf } from '../../specs/job-kinds.js';
 import { withEarlyProbes } from './first-start.js';
 import type { PortBinding } from '../../platform/docker-client/index.js';
 import { rightsConfig } from './grants.js';

@@ -38,7 +38,6 @@ import {
   sleep,
   NEVER,
 } from '../../base/index.js';
-import { oneOffOf } from '../../features/automation/model/index.js';
 import { hooksOf, type Hook } from '../../features/hooks/model/index.js';
 import { keepsAddress } from '../../features/ports/model/index.js';
 import { hasHostLabel } from '../../features/proxy/model/labels.js';
@@ -47,6 +46,7 @@ import { isPatient } from '../../features/start-order/model/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
 import { makeDirectories } from '../../platform/make-directory.js';
 import type { SentPart, TunnelPart } from '../../rpc/index.js';
+import { oneOffOf } from '../../specs/job-kinds.js';
 import { hasBoundFiles, removeBoundFiles, writeBoundFiles } from './bound-files.js';
 import { ContainerAccess, errorOutput } from './container-access.js';
 import { createRequest, imageName, stopSeconds, type BoundFile, type ClusterVolume } from './container-config.js';

@@ -9,10 +9,9 @@ import {
   type GenericResource,
   type NodeDescription,
 } from '../../api/index.js';
-import { ONE_OFF_ABILITY } from '../../features/automation/model/index.js';
 import { GPU_RESOURCE } from '../../features/devices/model/index.js';
 import type { EngineGenericResource, EngineInfo, EnginePlugin } from '../../platform/docker-client/index.js';
-import { abilityLabels, CONTAINERS_ABILITY } from '../../specs/abilities.js';
+import { abilityLabels, CONTAINERS_ABILITY, ONE_OFF_ABILITY } from '../../specs/abilities.js';
 import type { Granted } from './grants.js';
 import type { DockerExecutorOptions } from './options.js';
 

@@ -5,7 +5,8 @@ import { promisify } from 'node:util';
 import type { Task } from '../../api/index.js';
 import { errorText, within, type Clock, type Logger } from '../../base/index.js';
 import { GPU_RESOURCE, GPUS_LABEL, rightsOf } from '../../features/devices/model/index.js';
-import { deviceAbility, GPUS_ABILITY, PRIVILEGED_ABILITY, rightsNeeds } from '../../specs/abilities.js';
+import { deviceAbility, GPUS_ABILITY, PRIVILEGED_ABILITY } from '../../specs/abilities.js';
+import { rightsNeeds } from '../../specs/needs.js';
 
 /** Half the time that the agent waits for a description. */
 const LIST_TIMEOUT_MS = 10_000;

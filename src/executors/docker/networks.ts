@@ -10,9 +10,9 @@ import {
   type Task,
 } from '../../api/index.js';
 import { Code, SwarmError, withoutPrefixLength } from '../../base/index.js';
-import { networkModeOf } from '../../features/groups/model/labels.js';
 import { version4Of } from '../../overlay/index.js';
 import type { EngineEndpoint } from '../../platform/docker-client/index.js';
+import { networkModeOf } from '../../specs/groups.js';
 import { copyName } from './overlay-copy.js';
 
 /** A network of a task's container. */

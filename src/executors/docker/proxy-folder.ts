@@ -3,9 +3,9 @@ import { join } from 'node:path';
 
 import type { Task } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
-import { isProxyTask } from '../../features/proxy/model/labels.js';
 import { PLUGIN_FILES, PLUGIN_FOLDER, PROXY_FOLDER, ROUTES_FILE } from '../../features/proxy/model/traefik.js';
 import { makeDirectories } from '../../platform/make-directory.js';
+import { isProxyTask } from '../../specs/labels.js';
 import { checkKept } from '../kept-in-memory.js';
 import type { BoundFile } from './container-config.js';
 import { hasSecurityOption } from './engine-traits.js';

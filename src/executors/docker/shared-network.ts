@@ -1,8 +1,8 @@
 import { TemporaryError } from '../../agent/exec/index.js';
 import type { Task } from '../../api/index.js';
 import type { WakeUp } from '../../base/index.js';
-import { networkModeOf, type NetworkMode } from '../../features/groups/model/labels.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
+import { networkModeOf, type NetworkMode } from '../../specs/groups.js';
 import { containerPath, type Engine } from './engine.js';
 import { SERVICE_NAME_LABEL, serviceKey } from './event-hub.js';
 

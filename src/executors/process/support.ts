@@ -13,7 +13,7 @@ import {
 } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
 import { POST_START_LABEL } from '../../features/hooks/model/index.js';
-import { rightsNeeds } from '../../specs/abilities.js';
+import { rightsNeeds } from '../../specs/needs.js';
 
 /** Supported log drivers. */
 const LOG_DRIVERS: readonly string[] = ['', 'json-file', 'none'];

@@ -1,5 +1,6 @@
 import { Data, VolumeChecks, parseSwitch } from '../../api/index.js';
 import { COMPOSE_ABILITY } from '../../specs/abilities.js';
+import { FOLDERS_LABEL } from '../../specs/labels.js';
 import type { Feature } from '../feature.js';
 import {
   checkDataLabel,
@@ -9,7 +10,6 @@ import {
   DATA_MOVE_LABEL,
   DATA_SHARED_LABEL,
   DIRECTORY_LABEL,
-  FOLDERS_LABEL,
   IMAGE_VOLUME_LABEL,
 } from './model/index.js';
 

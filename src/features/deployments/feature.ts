@@ -1,6 +1,6 @@
 import { Deployments } from '../../api/index.js';
 import type { Feature } from '../feature.js';
 
-export const deployments: Feature = {
+export const deployments: Omit<Feature, 'labels'> = {
   services: () => [{ service: Deployments }],
 };

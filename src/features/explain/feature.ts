@@ -1,11 +1,7 @@
 import { Explain } from '../../api/index.js';
 import type { Feature } from '../feature.js';
-import { PLAN_LABEL } from './model/index.js';
 
-export const explain: Feature = {
-  labels: {
-    [PLAN_LABEL]: { deploy: 'free', place: 'service', example: 'true' },
-  },
+export const explain: Omit<Feature, 'labels'> = {
   services() {
     const { explainTask, planService, compareSecret, rebalance } = Explain.method;
     return [{ service: Explain, reads: [explainTask, planService, compareSecret], freshChanges: [rebalance] }];

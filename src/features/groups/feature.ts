@@ -1,13 +1,8 @@
 import { COMPOSE_ABILITY } from '../../specs/abilities.js';
+import { parseNetworkMode } from '../../specs/groups.js';
+import { GROUP_LABEL, NETWORK_MODE_LABEL } from '../../specs/labels.js';
 import type { Feature } from '../feature.js';
-import {
-  checkGroupLabel,
-  EXPOSE_LABEL,
-  GROUP_LABEL,
-  NETWORK_MODE_LABEL,
-  parseExposedPorts,
-  parseNetworkMode,
-} from './model/labels.js';
+import { checkGroupLabel, EXPOSE_LABEL, parseExposedPorts } from './model/labels.js';
 
 export const groups: Feature = {
   labels: {

@@ -1,5 +1,6 @@
 import { parseSwitch, SiteCertificates, SwarmProxy } from '../../api/index.js';
 import { COMPOSE_ABILITY, FOLDERS_ABILITY } from '../../specs/abilities.js';
+import { PROXY_LABEL } from '../../specs/labels.js';
 import type { Feature, Label } from '../feature.js';
 import { parseCheck, parseCheckTimeoutMs } from './model/check-labels.js';
 import {
@@ -11,7 +12,6 @@ import {
   HOST_LABEL,
   HTTP2_LABEL,
   HTTPS_LABEL,
-  PROXY_LABEL,
   REDIRECT_LABEL,
 } from './model/labels.js';
 

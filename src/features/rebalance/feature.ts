@@ -1,5 +1,6 @@
+import { DRAIN_LABEL, MOVE_LABEL, MOVE_REASON_LABEL } from '../../specs/labels.js';
 import type { Feature } from '../feature.js';
-import { DRAIN_LABEL, MOVE_LABEL, MOVE_ORDER_LABEL, MOVE_REASON_LABEL, REBALANCE_LABEL } from './model/index.js';
+import { MOVE_ORDER_LABEL, REBALANCE_LABEL } from './model/index.js';
 
 export const rebalance: Feature = {
   labels: {

@@ -4,7 +4,10 @@ import {
   create,
   EncryptionKeySchema,
   JoinTokensSchema,
+  noteRead,
   RootCASchema,
+  seenAt,
+  withLabels,
   wrongLabel,
   type Cluster,
   type ClusterSpec,
@@ -12,11 +15,8 @@ import {
   type KeyRotation,
   type RootCA,
   type Version,
-  noteRead,
-  seenAt,
 } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
-import { withLabels } from '../../features/automation/model/index.js';
 import { KEEP_IMAGES_ALLOWED, KEEP_IMAGES_LABEL, parseKeepImages } from '../../features/disks/model/index.js';
 import { unexpired } from './blacklist.js';
 import { redactedCluster } from './cluster-view.js';

@@ -13,6 +13,7 @@ import {
   NetworkSpecSchema,
   NodeStatus_State,
   OVERLAY_DRIVER,
+  withLabels,
   wrongLabel,
   type Cluster,
   type ClusterSpec,
@@ -22,7 +23,6 @@ import {
   type NetworkSpec,
 } from '../../api/index.js';
 import { invalid, refusal } from '../../base/index.js';
-import { withLabels } from '../../features/automation/model/index.js';
 import {
   defaultNetworkOptions,
   INCOMPATIBLE_ENGINE_REMEDY,

@@ -16,7 +16,7 @@ import {
 import { newId, refusal } from '../../base/index.js';
 import { asByPerson } from '../../features/automation/model/index.js';
 import { withDataPin } from '../../features/data/model/local-data.js';
-import { PLAN_LABEL } from '../../features/explain/model/index.js';
+import { PLAN_LABEL } from '../../features/labels/model/labels.js';
 import { withProxyNetwork } from '../../features/proxy/model/index.js';
 import { keepingWayBack } from '../../features/start-order/model/index.js';
 import type { CallContext } from '../../rpc/index.js';

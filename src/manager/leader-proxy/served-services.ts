@@ -16,7 +16,8 @@ import {
   ResourceAllocator,
   TaskReports,
 } from '../../api/index.js';
-import { featureServices, type LeaderService } from '../../features/index.js';
+import type { LeaderService } from '../../features/feature.js';
+import { featureServices } from '../../features/index.js';
 
 /** Where a call comes from: another machine, or the control socket and this process. */
 export type CallOrigin = 'remote' | 'local';

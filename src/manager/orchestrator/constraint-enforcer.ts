@@ -14,7 +14,7 @@ import {
   timestampFromMs,
 } from '../../api/index.js';
 import type { Component, Pace } from '../../base/index.js';
-import { lackWords, meetsNeeds, needsOf } from '../../specs/abilities.js';
+import { lackWords, meetsNeeds, needsOf } from '../../specs/needs.js';
 import { bindingSpec, DirtyCheck, sameConstraints } from '../../specs/task-dirty.js';
 import {
   by,

@@ -17,8 +17,8 @@ import {
   EndpointSpecSchema,
   UpdateConfig_FailureAction,
 } from '../../api/index.js';
-import { MOVE_LABEL } from '../../features/rebalance/model/index.js';
 import { SimClock } from '../../sim/index.js';
+import { MOVE_LABEL } from '../../specs/labels.js';
 import { replicatedMode, restartPolicy, serviceSpec, TestCluster } from './cluster.test-helper.js';
 import { ReplicatedOrchestrator } from './replicated-orchestrator.js';
 

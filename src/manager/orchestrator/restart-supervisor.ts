@@ -21,8 +21,8 @@ import {
   type Task,
 } from '../../api/index.js';
 import type { Instant, Random } from '../../base/index.js';
-import { hasLostOwner } from '../../features/groups/model/labels.js';
 import { asCopyOf, taskWait } from '../../features/start-order/model/index.js';
+import { hasLostOwner } from '../../specs/groups.js';
 import type { DirtyCheck } from '../../specs/task-dirty.js';
 import { by, type Batch, type ObjectEvent, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
 import { DelayedStarts, type StoppingTask } from './delayed-starts.js';

@@ -1,7 +1,7 @@
 import { hasEnded, isPaused, isRunnable, TaskState, type Cluster, type Service, type Task } from '../../api/index.js';
 import { groupedBy, instantOf, type Pace } from '../../base/index.js';
 import { followsData } from '../../features/data/model/index.js';
-import { Quiet, QUIET_MS } from '../../features/deployments/model/index.js';
+import { Quiet, QUIET_MS } from '../../features/stacks/model/index.js';
 import { DirtyCheck } from '../../specs/task-dirty.js';
 import {
   by,

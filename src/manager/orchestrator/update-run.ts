@@ -8,8 +8,8 @@ import {
   type Task,
 } from '../../api/index.js';
 import { monotonicAt, type Instant } from '../../base/index.js';
-import { hasLostOwner } from '../../features/groups/model/labels.js';
 import { staysComplete } from '../../features/start-order/model/index.js';
+import { hasLostOwner } from '../../specs/groups.js';
 import type { ObjectEvent } from '../../store/index.js';
 import type { Slot } from './slot.js';
 import { isUnschedulable, isThrough, isUp, slotKey, statusTimestampMs } from './task.js';

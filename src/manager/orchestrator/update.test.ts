@@ -22,8 +22,8 @@ import {
   NodeStatus_State,
   RestartPolicy_RestartCondition,
 } from '../../api/index.js';
-import { MOVE_LABEL } from '../../features/rebalance/model/index.js';
 import { SimClock } from '../../sim/index.js';
+import { MOVE_LABEL } from '../../specs/labels.js';
 import { replicatedMode, restartPolicy, serviceSpec, TestCluster } from './cluster.test-helper.js';
 import { ReplicatedOrchestrator } from './replicated-orchestrator.js';
 

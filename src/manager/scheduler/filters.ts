@@ -1,7 +1,7 @@
 import { acceptsTasks, constraintMatches, nodeName, type EngineDescription, type Platform } from '../../api/index.js';
 import { counted } from '../../base/index.js';
 import { diskFullWords } from '../../features/disks/model/index.js';
-import { lackWords, meetsNeeds } from '../../specs/abilities.js';
+import { lackWords, meetsNeeds } from '../../specs/needs.js';
 import type { NodeInfo } from './node-info.js';
 import {
   constraintWords,

@@ -11,11 +11,12 @@ import {
   type Task,
 } from '../../api/index.js';
 import { SetMap } from '../../base/index.js';
-import { CRON_OF_LABEL, oneOffOf } from '../../features/automation/model/index.js';
 import type { DataPlace } from '../../features/data/model/data-places.js';
 import { homeName, isMoving, movingWord, nodeTrouble } from '../../features/data/model/index.js';
-import { DEPLOYMENT_KIND, deploymentIn } from '../../features/deployments/model/deployment.js';
+import { DEPLOYMENT_KIND, deploymentIn } from '../../features/stacks/model/deployment.js';
 import { Groups, type Group, type GroupFacts, type GroupHome } from '../../features/groups/model/group.js';
+import { oneOffOf } from '../../specs/job-kinds.js';
+import { CRON_OF_LABEL } from '../../specs/labels.js';
 import { requirementsOf, type Mate, type Requirements } from './requirements.js';
 
 interface Cluster extends Omit<GroupFacts, 'tasksOf'> {

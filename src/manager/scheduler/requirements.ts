@@ -14,10 +14,11 @@ import {
   type TaskSpec,
 } from '../../api/index.js';
 import type { DataPlace } from '../../features/data/model/data-places.js';
-import { isPerSlot, localVolumeSources, withoutPins } from '../../features/data/model/index.js';
+import { isPerSlot, localVolumeSources } from '../../features/data/model/index.js';
 import { GPU_RESOURCE, rightsOf } from '../../features/devices/model/index.js';
 import { privatePortsOf } from '../../features/ports/model/index.js';
-import { needsOf, type Need } from '../../specs/abilities.js';
+import { withoutPins } from '../../specs/data-pin.js';
+import { needsOf, type Need } from '../../specs/needs.js';
 
 /** A label over whose values tasks are spread evenly. */
 export interface Spread {

@@ -10,8 +10,8 @@ import {
   type Random,
 } from '../../base/index.js';
 import { DATA_KIND, mountsLocalVolumes } from '../../features/data/model/index.js';
-import { DEPLOYMENT_KIND } from '../../features/deployments/model/deployment.js';
-import { groupKeyOf } from '../../features/groups/model/group.js';
+import { DEPLOYMENT_KIND } from '../../features/stacks/model/deployment.js';
+import { groupKeyOf } from '../../specs/groups.js';
 import {
   by,
   isTooLarge,

@@ -1,5 +1,5 @@
 import { Deployment_State } from '../../../src/api/index.js';
-import { DEPLOYMENT_KIND, REVISION_KIND } from '../../../src/features/deployments/model/index.js';
+import { DEPLOYMENT_KIND, REVISION_KIND } from '../../../src/features/stacks/model/index.js';
 import { by } from '../../../src/store/index.js';
 import { Dice } from '../mistakes/dice.js';
 import { fullSwarm } from '../mistakes/full-swarm.js';

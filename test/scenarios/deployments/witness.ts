@@ -8,7 +8,7 @@ import {
   type Service,
   type Task,
 } from '../../../src/api/index.js';
-import { deploymentIn, REVISION_KIND, servicesIn } from '../../../src/features/deployments/model/index.js';
+import { deploymentIn, REVISION_KIND, servicesIn } from '../../../src/features/stacks/model/index.js';
 import type { StoreWatcher } from '../../../src/sim/observer.js';
 import { by, type ReadTransaction, type StoreEvent } from '../../../src/store/index.js';
 import { containerOf } from '../mistakes/versions.js';

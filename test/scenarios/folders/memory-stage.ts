@@ -34,7 +34,7 @@ import { conflictsIn } from '../../../src/executors/docker/kept-versions.js';
 import { OpenFolder } from '../../../src/executors/docker/open-folder.js';
 import { isWithin } from '../../../src/features/compose/model/mounts.js';
 import { DATA_MOVE_LABEL, dataRecords, localVolumesOf, putDataRecord } from '../../../src/features/data/model/index.js';
-import { revisionsOf } from '../../../src/features/deployments/model/index.js';
+import { revisionsOf } from '../../../src/features/stacks/model/index.js';
 import { folderServices } from '../../../src/features/folders/manager/index.js';
 import { SystemClock } from '../../../src/platform/clock.js';
 import { treeAt } from '../../../src/platform/local-files/tree.js';

@@ -4,12 +4,13 @@ import {
   AnnotationsSchema,
   ClusterSpecSchema,
   UpdateServiceRequest_Rollback,
+  withLabels,
   type Finding,
   type Service,
   type ServiceSpec,
 } from '../../../src/api/index.js';
 import { errorText, NEVER } from '../../../src/base/index.js';
-import { HOLD_LABEL, withLabels } from '../../../src/features/automation/model/index.js';
+import { HOLD_LABEL } from '../../../src/features/automation/model/index.js';
 import { dismiss } from '../../../src/features/findings/manager/index.js';
 import { specOf, STACK_LABELS, STACK_SECRET, type App } from './apps.js';
 import type { Knowledge } from './knowledge.js';

@@ -1,8 +1,9 @@
 import { nameOf, UpdateStatus_UpdateState, type Resource, type Service } from '../../../src/api/index.js';
-import { skippedTimes } from '../../../src/features/automation/manager/index.js';
-import { servicesIn, sortedRevisions } from '../../../src/features/deployments/model/index.js';
-import { CRON_OF_LABEL, CRON_TIME_LABEL } from '../../../src/features/automation/model/index.js';
+import { skippedTimes } from '../../../src/features/jobs/manager/index.js';
+import { CRON_TIME_LABEL } from '../../../src/features/jobs/model/labels.js';
+import { servicesIn, sortedRevisions } from '../../../src/features/stacks/model/index.js';
 import type { StoreWatcher } from '../../../src/sim/observer.js';
+import { CRON_OF_LABEL } from '../../../src/specs/labels.js';
 import { by, type ReadTransaction, type StoreEvent } from '../../../src/store/index.js';
 import { STACK } from './apps.js';
 import type { Knowledge } from './knowledge.js';

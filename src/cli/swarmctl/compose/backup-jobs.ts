@@ -2,7 +2,6 @@ import { join } from 'node:path';
 
 import { LABEL_PREFIX } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
-import { NAME_LENGTH_MAX, scheduleProblem } from '../../../features/automation/manager/index.js';
 import { testScheduleProblem } from '../../../features/backups/client/schedule.js';
 import { hasSwarmRepository } from '../../../features/backups/client/swarm-backups.js';
 import {
@@ -29,6 +28,7 @@ import {
 } from '../../../features/backups/model/index.js';
 import { ENTRYPOINT } from '../../../features/backups/model/script.js';
 import { COPY_LABEL, isVolumeName } from '../../../features/data/model/index.js';
+import { NAME_LENGTH_MAX, scheduleProblem } from '../../../features/jobs/manager/index.js';
 import { PAYLOAD_BYTES_LIMITS } from '../../../manager/control-api/index.js';
 import type { Session } from '../session.js';
 import type { ComposeCli } from './compose-cli.js';

@@ -14,7 +14,7 @@ import {
   USER_PATH,
 } from '../../../api/index.js';
 import { Code, NEVER, SwarmError } from '../../../base/index.js';
-import { allDeployments } from '../../../features/deployments/model/index.js';
+import { allDeployments } from '../../../features/stacks/model/index.js';
 import { bindService, createClient } from '../../../rpc/index.js';
 import { by } from '../../../store/index.js';
 import { groupMember, TestWorld, workerNode } from '../world.test-helper.js';

@@ -1,7 +1,7 @@
 import { isOnNode, TaskState } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
+import { leaderTiesVolumesWithOptions } from '../../../features/data/client/older-leader.js';
 import { localVolumesOf as volumesOfTask, volumePattern, volumeStorage } from '../../../features/data/model/index.js';
-import { leaderTiesVolumesWithOptions } from '../../../features/leader-abilities.js';
 import type { Session } from '../session.js';
 import { localVolumesOf } from '../../../features/compose/model/mounts.js';
 import { isSpread, type DeployTarget } from '../../../features/compose/model/placement.js';

@@ -9,7 +9,7 @@ import type { DeployTarget } from '../../../features/compose/model/placement.js'
 import { membersOf, type Project } from '../../../features/compose/model/project.js';
 import type { Remarks } from '../../../features/compose/model/remarks.js';
 import { DIRECTORY_LABEL } from '../../../features/data/model/index.js';
-import { openCheckout } from '../../../features/folders/client/checkout.js';
+import { openCheckout } from '../../../features/compose/client/checkout.js';
 import type { Session } from '../session.js';
 import type { ComposeCli } from './compose-cli.js';
 import type { Toolchain } from './toolchain.js';

@@ -15,13 +15,13 @@ import {
   onLatest,
   OrchestrationConfigSchema,
   TaskDefaultsSchema,
+  withLabels,
   type Cluster,
   type ClusterSpec,
   type KeyRotationSchema,
 } from '../../../api/index.js';
 import { Code, isSwarmError, SwarmError, refusal } from '../../../base/index.js';
 import { formatUnlockKey } from '../../../ca/unlock-key.js';
-import { withLabels } from '../../../features/automation/model/index.js';
 import { KEEP_IMAGES_ALLOWED, KEEP_IMAGES_LABEL, parseKeepImages } from '../../../features/disks/model/index.js';
 import { clusterPage } from '../pages/cluster.js';
 import { listOption, repeatedOption, switchOptions, type BackupFiles, type Noun, type Program } from '../program.js';

@@ -1,5 +1,5 @@
 import { ServiceSchema } from '../../../api/index.js';
-import { startRun } from '../../../features/automation/client/cron.js';
+import { startRun } from '../../../features/jobs/client/cron.js';
 import type { Noun } from '../program.js';
 import { messageJson, renderJson } from '../render/json.js';
 import { resolveService } from '../../../features/resolve.js';

@@ -2,8 +2,9 @@ import { expect, it } from 'vitest';
 
 import type { CreateServiceRequest, ServiceSpec } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
-import { ONE_OFF_OF_LABEL, oneOffOf } from '../../../features/automation/model/index.js';
 import type { RpcChannel } from '../../../rpc/index.js';
+import { oneOffOf } from '../../../specs/job-kinds.js';
+import { ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
 import { TestWorld, workerNode } from '../world.test-helper.js';
 
 it.each(['snapshots', 'restore shop_up --as shop_up2 --node alpha'])(

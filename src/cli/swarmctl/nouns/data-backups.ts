@@ -2,7 +2,7 @@ import { Option } from 'commander';
 
 import { nameOf, type Service, type TaskSpec } from '../../../api/index.js';
 import { argv, Code, commandLine, ignoreMissing, isSwarmError, listOf, SwarmError } from '../../../base/index.js';
-import { startRun } from '../../../features/automation/client/cron.js';
+import { startRun } from '../../../features/jobs/client/cron.js';
 import { backupJobOf, notesOfRun, whyRunFailed, type ScriptEvent } from '../../../features/backups/client/backup.js';
 import { taskFrom, type RepositorySettings } from '../../../features/backups/client/repository.js';
 import { scheduleBackups } from '../../../features/backups/client/schedule.js';

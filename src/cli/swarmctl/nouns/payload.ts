@@ -20,7 +20,7 @@ import {
   EMPTY_DATA_WARNING,
   payloadLabelWarning,
   withVersionsRemedy,
-} from '../../../features/automation/manager/index.js';
+} from '../../../features/secret-versions/manager/index.js';
 import { forEach } from '../each.js';
 import { driverLines } from '../pages/driver.js';
 import { listOption, type Program } from '../program.js';

@@ -5,7 +5,7 @@ import { create } from '@bufbuild/protobuf';
 import { NodeSpec_Availability, TaskSchema, TaskState, withServiceDefaults, type Node } from '../../../api/index.js';
 import { serviceSpecToJson } from '../../../engine-api/convert/service.js';
 import { ApiVersion, printJson } from '../../../engine-api/index.js';
-import { DRAIN_LABEL } from '../../../features/rebalance/model/index.js';
+import { DRAIN_LABEL } from '../../../specs/labels.js';
 import { TestWorld, workerNode } from '../world.test-helper.js';
 
 let world: TestWorld;

@@ -13,15 +13,16 @@ import {
   type ServiceSpec,
 } from '../../../api/index.js';
 import { argv, Code, commandLine, compareTexts, cutAt, oneLine, refusal, SwarmError } from '../../../base/index.js';
-import { skippedBy } from '../../../features/automation/client/cron.js';
-import { isCronJob, runOf, surroundingsOf, tasksWithRuns } from '../../../features/automation/manager/index.js';
+import { skippedBy } from '../../../features/jobs/client/cron.js';
 import { checkOneServer } from '../../../features/data/client/second-server.js';
 import { mountsLocalVolumes } from '../../../features/data/model/index.js';
 import { portWarnings, serviceWarnings } from '../../../features/deployments/client/service-warnings.js';
 import { rollbackWarnings } from '../../../features/deployments/manager/index.js';
+import { surroundingsOf, tasksWithRuns } from '../../../features/jobs/manager/index.js';
 import { checkLeaderKnowsAuth } from '../../../features/proxy/client/auth-leader.js';
 import { hasHostLabel } from '../../../features/proxy/model/index.js';
 import { updateWait } from '../../../features/start-order/model/index.js';
+import { isCronJob, runOf } from '../../../specs/job-kinds.js';
 import type { Aim } from '../../../specs/service-progress.js';
 import { forEach } from '../each.js';
 import { printWithoutRuns, type ListFlags } from '../hidden-runs.js';

@@ -18,7 +18,7 @@ import {
   rollbackTarget,
   type Stack,
 } from '../../../features/deployments/manager/index.js';
-import { deployedBy, isFinished } from '../../../features/deployments/model/index.js';
+import { deployedBy, isFinished } from '../../../features/stacks/model/index.js';
 import type { DeployWorld } from '../compose/deploy-project.js';
 import { historySummary, historyText } from '../pages/revision-changes.js';
 import { listOption, type Program } from '../program.js';

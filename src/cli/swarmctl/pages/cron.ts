@@ -1,20 +1,21 @@
 import { minuteText, type Service } from '../../../api/index.js';
+import { declaredPart } from '../../../features/backups/model/backup-run.js';
 import {
   cronRun,
-  isCronJob,
   nextRun,
   runResult,
   type CronRun,
   type CronSurroundings,
   type SkippedTimes,
-} from '../../../features/automation/manager/index.js';
+} from '../../../features/jobs/manager/index.js';
+import { isCronJob } from '../../../specs/job-kinds.js';
 import { until } from '../render/human.js';
 import { entry, section, type PageLine } from '../render/page.js';
 
 /** `2026-12-20 03:00 UTC, in 2 hours`, or why no run will start; undefined for services that are no cron jobs. */
 export function nextRunText(service: Service, around: CronSurroundings, nowMs: number): string | undefined {
   if (!isCronJob(service)) return undefined;
-  const next = nextRun(service, around, nowMs);
+  const next = nextRun(service, around, nowMs, declaredPart);
   switch (next.kind) {
     case 'off':
       return 'off: see inspect';

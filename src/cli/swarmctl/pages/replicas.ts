@@ -1,5 +1,5 @@
 import type { Service } from '../../../api/index.js';
-import { isCronJob } from '../../../features/automation/manager/index.js';
+import { isCronJob } from '../../../specs/job-kinds.js';
 
 /** Numbers of tasks of a service. */
 export interface Counts {

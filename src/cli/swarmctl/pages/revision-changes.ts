@@ -1,6 +1,6 @@
 import { imageOfSpec, nameOf } from '../../../api/index.js';
 import { servicePairs, type ServicePair } from '../../../features/deployments/manager/index.js';
-import { servicesIn, type StackRevision } from '../../../features/deployments/model/index.js';
+import { servicesIn, type StackRevision } from '../../../features/stacks/model/index.js';
 import { diffSpecs, specChanges } from '../../../features/explain/manager/index.js';
 
 /** Items that each list in a summary names. It only counts the rest. */

@@ -17,8 +17,9 @@ import {
   type UpdateConfig,
 } from '../../../api/index.js';
 import { humanSize } from '../../../base/index.js';
-import { isCronJob, labelMistakes, serviceProblem } from '../../../features/automation/manager/index.js';
 import { automaticChange } from '../../../features/automation/model/index.js';
+import { labelMistakes, serviceProblem } from '../../../features/labels/manager/index.js';
+import { isCronJob } from '../../../specs/job-kinds.js';
 import type { Names } from '../names.js';
 import { ago, humanCpus, humanDuration } from '../render/human.js';
 import { entry, pairs, section, type PageLine } from '../render/page.js';

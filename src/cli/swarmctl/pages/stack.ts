@@ -1,8 +1,8 @@
 import { nameOf } from '../../../api/index.js';
 import { printable } from '../../../base/index.js';
-import type { Names } from '../../../features/automation/manager/index.js';
 import { serviceChanges, type RestorePlan } from '../../../features/deployments/manager/index.js';
-import type { StackRevision } from '../../../features/deployments/model/index.js';
+import type { Names } from '../../../features/secret-versions/manager/index.js';
+import type { StackRevision } from '../../../features/stacks/model/index.js';
 import { changeLine } from '../../../features/explain/manager/index.js';
 
 /** Describes the effect of going back to a revision, with one line per change. */

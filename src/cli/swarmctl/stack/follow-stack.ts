@@ -10,7 +10,7 @@ import {
 import { Code, commandLine, oneLine, shellWord, SwarmError } from '../../../base/index.js';
 import { withRetries } from '../../../features/connection.js';
 import { examineFailure, followDeployment, type Following } from '../../../features/deployments/client/index.js';
-import { standingOf, wayBackCommand } from '../../../features/deployments/model/index.js';
+import { standingOf, wayBackCommand } from '../../../features/stacks/model/index.js';
 import { hasHostLabel } from '../../../features/proxy/model/index.js';
 import { CHECK_ADVICE, failedUrls } from '../../../features/proxy/model/url-checks.js';
 import { endingWithLeftDatabases } from '../left-databases.js';

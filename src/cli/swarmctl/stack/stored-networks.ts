@@ -1,6 +1,5 @@
-import { NAMESPACE_LABEL, networkName, stackOf } from '../../../api/index.js';
+import { NAMESPACE_LABEL, networkName, stackOf, withLabels } from '../../../api/index.js';
 import type { Router } from '../../../engine-api/index.js';
-import { withLabels } from '../../../features/automation/model/index.js';
 import { by, type Store } from '../../../store/index.js';
 
 /**

@@ -9,7 +9,7 @@ import {
   type Submission,
   type SubmitEvent,
 } from '../../../features/deployments/client/index.js';
-import { deployedBy } from '../../../features/deployments/model/index.js';
+import { deployedBy } from '../../../features/stacks/model/index.js';
 import type { World } from '../program.js';
 import { ago } from '../render/human.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 
 import { remedy } from '../../../base/index.js';
 import { by } from '../../../store/index.js';
-import { labelFindings } from '../../automation/manager/index.js';
+import { labelFindings } from '../../labels/manager/index.js';
 import { AlertWorld, HOOK, problem, withTarget } from './world.test-helper.js';
 
 const WEB = problem('web');

@@ -1,6 +1,6 @@
-import { ClusterSpecSchema, create, onLatest } from '../../../api/index.js';
+import { ClusterSpecSchema, create, onLatest, withLabels } from '../../../api/index.js';
 import { readCluster, type Connection } from '../../connection.js';
-import { HOLD_LABEL, isHeld, withLabels } from '../model/index.js';
+import { HOLD_LABEL, isHeld } from '../model/index.js';
 
 /** Pauses or resumes all automation. Returns whether it was paused before. */
 export function setHold(connection: Connection, holds: boolean): Promise<boolean> {

@@ -1,6 +1,5 @@
 import type { Clock, Logger, Random } from '../../../base/index.js';
 import type { Store } from '../../../store/index.js';
-import type { JudgeEntry } from '../../backups/model/job-author.js';
 
 /** What managers do automatically, as the metric names it. */
 export const ACT_KINDS = [
@@ -22,8 +21,6 @@ export interface AutomationDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  /** Without it, no backup job of the role deploy runs a command in another container. */
-  readonly judgeEntry?: JudgeEntry;
 }
 
 /** Counts and logs what this manager does automatically. */

@@ -3,12 +3,12 @@ import {
   needsNewerLeader,
   onLatest,
   ServiceSpecSchema,
+  withLabels,
   type Control,
   type Explain,
   type Service,
 } from '../../../api/index.js';
 import { isLeaderStock } from '../../leader-abilities.js';
-import { withLabels } from '../model/index.js';
 import type { CallOptions, RpcClient } from '../../../rpc/index.js';
 
 /** How a client, such as swarmctl or the dashboard, reaches a manager. */

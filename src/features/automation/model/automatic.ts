@@ -1,5 +1,4 @@
 import {
-  AnnotationsSchema,
   causeInOldReason,
   ChangeNote_Kind,
   ChangeNoteSchema,
@@ -8,6 +7,7 @@ import {
   ServiceSpecSchema,
   UpdateStatus_UpdateState,
   VersionSchema,
+  withLabels,
   type ChangeNote,
   type Cluster,
   type Service,
@@ -95,19 +95,6 @@ export function mayOverrule(service: Service, version: Version): boolean {
 /** The spec without the label of an automatic change. */
 export function asByPerson(spec: ServiceSpec): ServiceSpec {
   return spec.annotations?.labels[AUTO_LABEL] === undefined ? spec : withLabels(spec, { [AUTO_LABEL]: undefined });
-}
-
-/** The spec with changed labels; undefined removes a label. */
-export function withLabels<T extends Pick<ServiceSpec, 'annotations'>>(
-  spec: T,
-  changes: Readonly<Record<string, string | undefined>>,
-): T {
-  const labels: Record<string, string> = { ...spec.annotations?.labels };
-  for (const [label, value] of Object.entries(changes)) {
-    if (value === undefined) delete labels[label];
-    else labels[label] = value;
-  }
-  return { ...spec, annotations: { ...(spec.annotations ?? create(AnnotationsSchema)), labels } };
 }
 
 /** The new service, as one that a manager creates automatically. */

@@ -1,27 +1,2 @@
 export const AUTO_LABEL = 'com.swarmkit.auto';
-export const CRON_LABEL = 'com.swarmkit.cron';
-export const CRON_DEADLINE_LABEL = 'com.swarmkit.cron.deadline';
-export const CRON_OF_LABEL = 'com.swarmkit.cron.of';
-export const CRON_OVERLAP_LABEL = 'com.swarmkit.cron.overlap';
-export const CRON_RUN_LABEL = 'com.swarmkit.cron.run';
-export const CRON_SINCE_LABEL = 'com.swarmkit.cron.since';
-export const CRON_STOPPED_LABEL = 'com.swarmkit.cron.stopped';
-export const CRON_TASKS_LABEL = 'com.swarmkit.cron.tasks';
-export const CRON_TIME_LABEL = 'com.swarmkit.cron.time';
-export const CRON_ZONE_LABEL = 'com.swarmkit.cron.zone';
-export const FALLBACK_LABEL = 'com.swarmkit.fallback';
 export const HOLD_LABEL = 'com.swarmkit.hold';
-export const IGNORED_LABEL = 'com.swarmkit.ignored';
-export const ONE_OFF_OF_LABEL = 'com.swarmkit.one-off.of';
-/** The user who has started a one-off command, and the beginning of the certificate's fingerprint. */
-export const ONE_OFF_BY_LABEL = 'com.swarmkit.one-off.by';
-export const STACK_FROM_LABEL = 'com.swarmkit.stack.from';
-export const STACK_NUMBER_LABEL = 'com.swarmkit.stack.number';
-export const STACK_ON_FAILURE_LABEL = 'com.swarmkit.stack.on-failure';
-export const STACK_REVISIONS_LABEL = 'com.swarmkit.stack.revisions';
-export const STACK_ROLLBACK_LABEL = 'com.swarmkit.stack.rollback';
-export const STACK_STATE_LABEL = 'com.swarmkit.stack.state';
-export const STACK_UNPROVEN_LABEL = 'com.swarmkit.stack.unproven';
-export const VERSION_LABEL = 'com.swarmkit.version';
-export const VERSION_OF_LABEL = 'com.swarmkit.version.of';
-export const VERSIONS_LABEL = 'com.swarmkit.versions';

@@ -1,6 +1,6 @@
 import { hasFailed, isComplete, LogStream, statusMs, type Service, type Task } from '../../../api/index.js';
 import { oneLine } from '../../../base/index.js';
-import type { JobEvent } from '../../automation/client/job.js';
+import type { JobEvent } from '../../jobs/client/job.js';
 import type { Connection, Report } from '../../connection.js';
 import { jobOfVolume, noJob } from '../model/index.js';
 import { notesIn } from '../model/pipe.js';

@@ -13,7 +13,7 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import { argv, Code, commandLine, errorText, isSwarmError, refusal, SwarmError } from '../../../base/index.js';
-import { awaitTask, withJob, type JobEvent } from '../../automation/client/job.js';
+import { awaitTask, withJob, type JobEvent } from '../../jobs/client/job.js';
 import { withRetries, readCluster, type Connection, type Report } from '../../connection.js';
 import { nodeTrouble } from '../../data/model/index.js';
 import {

@@ -13,9 +13,9 @@ import {
   type ServiceSpec,
 } from '../../../api/index.js';
 import { argv, Code, commandLine, refusal, SwarmError } from '../../../base/index.js';
-import { NAME_LENGTH_MAX, scheduleProblem } from '../../automation/manager/index.js';
 import { ArgumentError, readService, type Connection } from '../../connection.js';
 import { DATA_LABEL, isVolumeName, localVolumeSources, mountsVolume } from '../../data/model/index.js';
+import { NAME_LENGTH_MAX, scheduleProblem } from '../../jobs/manager/index.js';
 import {
   jobLabels,
   jobOfVolume,

@@ -1,8 +1,9 @@
 import { nameOf, stackOf, type DataVolume, type Service } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
+import { isDeclared } from '../../../specs/job-kinds.js';
 import type { Connection } from '../../connection.js';
 import { listVolumes } from '../../data/client/volumes.js';
-import { isDeclared, isVolumeName, mountsVolume } from '../../data/model/index.js';
+import { isVolumeName, mountsVolume } from '../../data/model/index.js';
 import { backedUpBy, BACKUP_LABEL, volumeMountsOf } from '../model/index.js';
 import { mountOf } from './repository.js';
 

@@ -9,6 +9,8 @@ import {
 } from '../../../api/index.js';
 import { argv, remedy, type Remedy } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
+import { isHeld } from '../../automation/model/index.js';
+import { isPerSlot, volumeInSlot, volumePattern } from '../../data/model/index.js';
 import {
   cronProblem,
   cronRun,
@@ -18,9 +20,7 @@ import {
   runsOf,
   scheduledSinceMs,
   type CronRun,
-} from '../../automation/manager/index.js';
-import { isHeld } from '../../automation/model/index.js';
-import { isPerSlot, volumeInSlot, volumePattern } from '../../data/model/index.js';
+} from '../../jobs/manager/index.js';
 import {
   backedUpBy,
   BACKUP_LABEL,

@@ -1,7 +1,7 @@
 import { taskState, TaskState, type ExportDumpRequest, type Task } from '../../../api/index.js';
 import { Handoff, oneLine, refusal } from '../../../base/index.js';
 import { openTask, type TunnelOpener } from '../../../rpc/index.js';
-import { whyNotComplete } from '../../automation/model/single-run.js';
+import { whyNotComplete } from '../../jobs/model/single-run.js';
 import { chooseSnapshot, lineageOf, SECRET_FILE, type Snapshot } from '../model/index.js';
 import { swarmFailure, swarmProgram } from '../model/swarm-series.js';
 import { withLeaderJob } from './leader-job.js';

@@ -13,7 +13,7 @@ import {
 } from '../../../api/index.js';
 import { newId, refusal, sleep, type Clock, type Random } from '../../../base/index.js';
 import { by, type ReadTransaction, type Store, type WriteTransaction } from '../../../store/index.js';
-import { endOfRun } from '../../automation/model/single-run.js';
+import { endOfRun } from '../../jobs/model/single-run.js';
 import { nodeTrouble } from '../../data/model/index.js';
 import { readingJob } from '../model/reading-jobs.js';
 

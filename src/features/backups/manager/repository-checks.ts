@@ -15,7 +15,7 @@ import {
 import { errorText, OneAtATime, oneLine, within, type Component, type Logger } from '../../../base/index.js';
 import { by, runReconciler, type ReadTransaction, type Reconciler } from '../../../store/index.js';
 import { isHeld } from '../../automation/model/index.js';
-import { whyNotComplete } from '../../automation/model/single-run.js';
+import { whyNotComplete } from '../../jobs/model/single-run.js';
 import { dataRecord, nodeTrouble } from '../../data/model/index.js';
 import {
   backedUpBy,

@@ -11,7 +11,7 @@ import { oneLine, refusal } from '../../../base/index.js';
 import { openTask, type TunnelOpener } from '../../../rpc/index.js';
 import { COMPOSE_ABILITY, CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { whyNotComplete } from '../../automation/model/single-run.js';
+import { whyNotComplete } from '../../jobs/model/single-run.js';
 import { SESSION_NAME } from '../model/index.js';
 import { withContainer } from '../model/restic-task.js';
 import { swarmFailure, swarmProgram } from '../model/swarm-series.js';

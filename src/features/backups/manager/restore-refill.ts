@@ -1,6 +1,6 @@
 import { containerOfSpec, RestoredVolume_Refill, stackOf } from '../../../api/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { folderOfVolume } from '../../compose/model/folder-names.js';
+import { folderOfVolume } from '../../folders/model/folder-names.js';
 import { indexOfPacked, partsOf } from '../../data/model/sent-files.js';
 
 const { NOTHING, SENT_FILES, SETTING } = RestoredVolume_Refill;

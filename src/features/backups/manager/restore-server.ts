@@ -16,8 +16,8 @@ import {
 } from '../../../api/index.js';
 import { Code, invalid, runTogether, SwarmError, type Component } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
+import { CRON_LABEL } from '../../../specs/labels.js';
 import type { ReadTransaction, WriteTransaction } from '../../../store/index.js';
-import { CRON_LABEL } from '../../automation/model/index.js';
 import { isNodeLost, servicesTiedTo } from '../../data/manager/index.js';
 import { allTests, lineageOf, noSnapshots, snapshotsOf } from '../model/index.js';
 import { BackupTester, type TesterDeps } from './backup-tester.js';

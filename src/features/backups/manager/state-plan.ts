@@ -9,10 +9,11 @@ import {
   type SwarmRepository,
 } from '../../../api/index.js';
 import { backOffMs } from '../../../base/index.js';
+import { runOf } from '../../../specs/job-kinds.js';
+import { ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { nextTime, parseSchedule, runOf, scheduleProblem, TimeZone } from '../../automation/manager/index.js';
-import { ONE_OFF_OF_LABEL } from '../../automation/model/index.js';
 import { dataRecords } from '../../data/model/index.js';
+import { nextTime, parseSchedule, scheduleProblem, TimeZone } from '../../jobs/manager/index.js';
 import { ACCOUNTS, HOST_RECORDS } from '../../proxy/model/certificates.js';
 import { PROXY_STATE_NAME } from '../../proxy/model/index.js';
 import { lastAttemptMs } from './attempts.js';

@@ -2,7 +2,7 @@ import { create, BackUpSwarmResponseSchema, type BackupPiece, type BackUpSwarmRe
 import { Code, isSwarmError, type Random } from '../../../base/index.js';
 import { outputData, type TunnelOpener } from '../../../rpc/index.js';
 import type { Store } from '../../../store/index.js';
-import { rememberedServices } from '../../deployments/model/index.js';
+import { rememberedServices } from '../../stacks/model/index.js';
 import { openImage } from '../../images/manager/index.js';
 import { backupSecret, sealedBackup, type BackupCrypto } from '../../operator/manager/index.js';
 import { lineageOf } from '../model/index.js';

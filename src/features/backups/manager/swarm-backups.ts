@@ -37,7 +37,7 @@ import {
   type Reconciler,
   type WriteTransaction,
 } from '../../../store/index.js';
-import { scheduleProblem } from '../../automation/manager/index.js';
+import { scheduleProblem } from '../../jobs/manager/index.js';
 import { generateBackupKey, type BackupCrypto } from '../../operator/manager/index.js';
 import {
   backedUpBy,

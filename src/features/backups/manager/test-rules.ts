@@ -11,6 +11,9 @@ import {
 import { compareTexts, humanSize } from '../../../base/index.js';
 import { COMPOSE_ABILITY, hasAbility } from '../../../specs/abilities.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
+import { isHeld } from '../../automation/model/index.js';
+import { isNodeLost, nodeName } from '../../data/manager/index.js';
+import { byLastUse, dataRecord, dataRecords, nodeTrouble } from '../../data/model/index.js';
 import {
   cronProblem,
   cronSettings,
@@ -18,11 +21,8 @@ import {
   parseSchedule,
   runsOf,
   scheduleProblem,
-} from '../../automation/manager/index.js';
-import { isHeld } from '../../automation/model/index.js';
-import { isNodeLost, nodeName } from '../../data/manager/index.js';
-import { byLastUse, dataRecord, dataRecords, nodeTrouble } from '../../data/model/index.js';
-import { allDeployments, isInTheWay } from '../../deployments/model/index.js';
+} from '../../jobs/manager/index.js';
+import { allDeployments, isInTheWay } from '../../stacks/model/index.js';
 import { resticActionOf } from '../model/background-jobs.js';
 import { backedUpBy, backupsBy, jobOfVolume, lastFailure, settingsOf, TESTS_OFF, testsOf } from '../model/index.js';
 import { taskPrunes } from '../model/pruning.js';

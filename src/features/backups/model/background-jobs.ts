@@ -1,6 +1,6 @@
 import { containerOfSpec, type Service, type TaskSpec } from '../../../api/index.js';
+import { CRON_OF_LABEL, ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
 import { by, type WriteTransaction } from '../../../store/index.js';
-import { CRON_OF_LABEL, ONE_OFF_OF_LABEL } from '../../automation/model/labels.js';
 import { PROGRAM_NAME, variableIn } from './job-settings.js';
 
 /** Marks the task of an automatic test. It takes no lock in the repository, because backups would wait for that. */

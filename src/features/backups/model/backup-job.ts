@@ -1,5 +1,5 @@
 import { containerOfSpec, Mount_Type, stackOf, type Mount, type Service, type TaskSpec } from '../../../api/index.js';
-import { CRON_LABEL, CRON_OF_LABEL, ONE_OFF_OF_LABEL } from '../../automation/model/index.js';
+import { CRON_LABEL, CRON_OF_LABEL, ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
 import { seriesIn } from './job-settings.js';
 import { BACKUP_OF_LABEL } from './labels.js';
 import type { Series } from './series.js';

@@ -6,12 +6,13 @@ import {
   statusMs,
   TaskState,
   updatedMs,
-  type BackupTestStatus,
   type Service,
 } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
+import { CRON_OF_LABEL } from '../../../specs/labels.js';
 import { by, putResource, removeResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import { CRON_OF_LABEL, CRON_STOPPED_LABEL } from '../../automation/model/index.js';
+import type { BackupOf } from '../../data/model/last-backup.js';
+import { CRON_STOPPED_LABEL } from '../../jobs/model/labels.js';
 import { backedUpBy, volumeMountsOf } from './backup-job.js';
 import { testStatusOf } from './backup-tests.js';
 
@@ -23,21 +24,11 @@ export interface EndedBackup {
   readonly endedMs: number;
 }
 
-export interface LastBackup {
-  /** The name of the backup job. */
-  readonly job: string;
-  /** When the last backup that succeeded has ended; undefined if none has. */
-  readonly succeededMs: number | undefined;
-  /** Whether the last run that has ended has failed, or was stopped. */
-  readonly hasFailed: boolean;
-  readonly test: BackupTestStatus | undefined;
-}
-
 /**
- * Tells how the backups of a volume are doing; undefined if no job backs it up. Of several jobs, the most recent counts.
+ * Tells how the backups of a volume are doing. Of several jobs, the most recent counts.
  * It reads the services once, however many volumes it is asked about.
  */
-export function lastBackups(tx: ReadTransaction): (volume: string) => LastBackup | undefined {
+export function lastBackups(tx: ReadTransaction): BackupOf {
   let jobs: ReadonlyMap<string | undefined, readonly Service[]> | undefined;
   return (volume) => {
     jobs ??= Map.groupBy(tx.find('service', by.all()), backedUpBy);

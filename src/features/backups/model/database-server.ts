@@ -15,19 +15,11 @@ import {
   type SecretReference,
   type TaskSpec,
 } from '../../../api/index.js';
+import { isDeclared } from '../../../specs/job-kinds.js';
+import { CRON_LABEL, FOLDERS_LABEL, NETWORK_MODE_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { CRON_LABEL } from '../../automation/model/index.js';
-import {
-  databaseOf,
-  dataRecordIn,
-  dataResourceName,
-  FOLDERS_LABEL,
-  isDeclared,
-  mountsOfVolume,
-  serviceAsWriter,
-} from '../../data/model/index.js';
+import { databaseOf, dataRecordIn, dataResourceName, mountsOfVolume, serviceAsWriter } from '../../data/model/index.js';
 import { folderVolumesOf } from '../../data/model/sent-files.js';
-import { NETWORK_MODE_LABEL } from '../../groups/model/labels.js';
 import { DUMP_PROGRAMS, type DumpProgram } from './dump-programs.js';
 import { INIT_DIRECTORY, scratchMounts, scratchSecrets, type ScratchOrigin } from './scratch-mounts.js';
 

@@ -2,7 +2,8 @@ import { unescape } from 'node:querystring';
 
 import { containerOfSpec, type ContainerSpec, type Service, type ServiceSpec } from '../../../api/index.js';
 import { readDurationMs } from '../../../base/index.js';
-import { CRON_DEADLINE_LABEL, CRON_LABEL } from '../../automation/model/index.js';
+import { CRON_LABEL } from '../../../specs/labels.js';
+import { CRON_DEADLINE_LABEL } from '../../jobs/model/labels.js';
 import { BACKUP_OF_LABEL } from './labels.js';
 import type { Series } from './series.js';
 

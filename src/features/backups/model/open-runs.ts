@@ -1,5 +1,5 @@
 import { containerOfSpec, isComplete, type StoreSnapshot } from '../../../api/index.js';
-import { CRON_OF_LABEL } from '../../automation/model/labels.js';
+import { CRON_OF_LABEL } from '../../../specs/labels.js';
 import { runsBackup } from './job-settings.js';
 import { isSession } from './swarm-repository.js';
 

@@ -11,8 +11,7 @@ import {
 } from '../../../api/index.js';
 import { argv, commandLine, errorText, oneLine } from '../../../base/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
-import { singleRun } from '../../automation/model/index.js';
-import { whyNotComplete } from '../../automation/model/single-run.js';
+import { singleRun, whyNotComplete } from '../../jobs/model/single-run.js';
 import { BACKUP_FAILURES, backupFailureOf } from './backup-failures.js';
 
 const LOG_TIMEOUT_MS = 30_000;

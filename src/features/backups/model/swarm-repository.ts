@@ -11,8 +11,8 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
+import { ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
 import { by, putResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import { ONE_OFF_OF_LABEL } from '../../automation/model/labels.js';
 import { backedUpBy, ownSeries } from './backup-job.js';
 import { SECRET_FILE } from './job-settings.js';
 

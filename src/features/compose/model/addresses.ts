@@ -1,6 +1,6 @@
 import { listOf } from '../../../base/index.js';
 import { COMPOSE_ABILITY } from '../../../specs/abilities.js';
-import { CRON_LABEL } from '../../automation/model/index.js';
+import { CRON_LABEL } from '../../../specs/labels.js';
 import {
   ADDRESS_LABEL,
   ANY_ADDRESS,

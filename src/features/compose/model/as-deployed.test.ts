@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 
 import { containerOfSpec, create, ServiceSchema, type ServiceSpec } from '../../../api/index.js';
+import { DEFAULTS_LABEL } from '../../labels/model/labels.js';
 import { asDeployed } from './as-deployed.js';
 import { sparedServices } from './declare.js';
-import { DEFAULTS_LABEL } from './labels.js';
 import { Remarks } from './remarks.js';
 import { keysLostByDocker, type StackService } from './stack-file.js';
 import { stackItems } from './stack-items.js';

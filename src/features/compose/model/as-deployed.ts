@@ -12,7 +12,7 @@ import {
   type ServiceSpec,
 } from '../../../api/index.js';
 import { runsBackup } from '../../backups/model/index.js';
-import { DEFAULTS_LABEL } from './labels.js';
+import { DEFAULTS_LABEL } from '../../labels/model/labels.js';
 import type { Remarks } from './remarks.js';
 
 /** The only mode of a tmpfs that releases up to 0.9.0 took. They did not pass it on. */

@@ -5,7 +5,7 @@ import { compareTexts } from '../../../base/index.js';
 import { digestOfContent } from '../../data/model/sent-files.js';
 import { pathsDownTo } from '../../folders/model/merge.js';
 import type { FileChange } from '../../folders/model/changes.js';
-import { projectPath } from './folder-names.js';
+import { projectPath } from '../../folders/model/folder-names.js';
 import { emptyEntry, type LocalFile, type ProjectDisk, type FoundFile } from './project-disk.js';
 import { settingText, type Whereabouts } from './folder-settings.js';
 import { isWithin } from './mounts.js';

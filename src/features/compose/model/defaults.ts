@@ -1,6 +1,6 @@
 import { NodeRole } from '../../../api/index.js';
 import { COMPOSE_ABILITY, hasAbility } from '../../../specs/abilities.js';
-import { DEFAULTS_LABEL } from './labels.js';
+import { DEFAULTS_LABEL } from '../../labels/model/labels.js';
 import { deployedAs, type DeployTarget } from './placement.js';
 import type { NamedService } from './project.js';
 

@@ -1,8 +1,8 @@
 import { DATA_LABEL } from '../../data/model/index.js';
+import { DEFAULTS_LABEL } from '../../labels/model/labels.js';
 import { AFTER_LABEL, AFTER_START_LABEL, RESTART_LABEL, UNLESS_COMPLETED } from '../../start-order/model/index.js';
 import { RUN_ONCE_ABILITY } from '../../../specs/abilities.js';
 import { hasComposeDefaults, managersHave } from './defaults.js';
-import { DEFAULTS_LABEL } from './labels.js';
 import { staysWithData, type DeployTarget } from './placement.js';
 import { awaitedBy, isGlobal, isJob, type NamedService, type Named, type ProjectService } from './project.js';
 import type { StackDeploy } from './stack-file.js';

@@ -4,7 +4,7 @@ import type { Config, ConfigReference, SentFolder } from '../../../api/index.js'
 import { listedFile } from '../../data/model/sent-files.js';
 import { TRACKED_LABEL } from '../../folders/model/labels.js';
 import type { EarlierFile, EarlierFiles } from './checkout.js';
-import { folderOfVolume, keyOfFile } from './folder-names.js';
+import { folderOfVolume, keyOfFile } from '../../folders/model/folder-names.js';
 import { containersOfStack, type Bind, type ProjectPaths } from './folder-roots.js';
 import { sourceOfPath } from './folder-settings.js';
 import { isWithin } from './mounts.js';

@@ -16,7 +16,7 @@ import {
 import { pathsDownTo } from '../../folders/model/merge.js';
 import { isSameFile } from './checkout.js';
 import { FolderContents, type SentRoot, type Unsent } from './folder-contents.js';
-import { writtenPath } from './folder-names.js';
+import { writtenPath } from '../../folders/model/folder-names.js';
 import { containersOfStack, type FolderFacts } from './folder-roots.js';
 import { emptyEntry, type LocalFile } from './project-disk.js';
 import { sendingOf, settingText } from './folder-settings.js';

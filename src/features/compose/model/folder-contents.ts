@@ -5,7 +5,7 @@ import { listOf } from '../../../base/index.js';
 import { isText, SENT_BYTES_MAX, type UnreadFile } from '../../data/model/sent-files.js';
 import { pathsDownTo } from '../../folders/model/merge.js';
 import { hasContentOf } from './checkout.js';
-import { PLACEHOLDER, projectPath } from './folder-names.js';
+import { PLACEHOLDER, projectPath } from '../../folders/model/folder-names.js';
 import type { FolderFacts, Root } from './folder-roots.js';
 import { emptyEntry, type LocalFile } from './project-disk.js';
 import { sendingOf, settingText } from './folder-settings.js';

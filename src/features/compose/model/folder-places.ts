@@ -2,7 +2,7 @@ import { posix } from 'node:path';
 
 import { containerOfSpec, Mount_Type, stackOf, type Service } from '../../../api/index.js';
 import { hasComposeDefaults } from './defaults.js';
-import { PLACEHOLDER, writtenPath } from './folder-names.js';
+import { PLACEHOLDER, writtenPath } from '../../folders/model/folder-names.js';
 import { containersOfStack, type FolderFacts, type Root } from './folder-roots.js';
 import { HERE, settingText } from './folder-settings.js';
 import { composeProjectOf } from './local-data.js';

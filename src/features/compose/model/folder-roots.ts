@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
 
 import { containerOfSpec, stackOf, type ContainerSpec } from '../../../api/index.js';
-import { folderOfVolume, type FolderName } from './folder-names.js';
+import { folderOfVolume, type FolderName } from '../../folders/model/folder-names.js';
 import { sourceOfPath, type FolderSettings, type Whereabouts } from './folder-settings.js';
 import type { EngineInventory } from './local-data.js';
 import { isWithin } from './mounts.js';

@@ -2,11 +2,12 @@ import { posix } from 'node:path';
 
 import { argv, commandLine } from '../../../base/index.js';
 import { COMPOSE_ABILITY } from '../../../specs/abilities.js';
-import { COPY_LABEL, FOLDERS_LABEL } from '../../data/model/index.js';
+import { FOLDERS_LABEL } from '../../../specs/labels.js';
+import { COPY_LABEL } from '../../data/model/index.js';
 import { managersHave } from './defaults.js';
 import { FolderArchives } from './folder-archives.js';
 import { nameOf, noteUnsent, type SentRoot } from './folder-contents.js';
-import { keyOfFolder, projectPath, writtenPath } from './folder-names.js';
+import { keyOfFolder, projectPath, writtenPath } from '../../folders/model/folder-names.js';
 import { placeOf, takesVolume, type Place } from './folder-places.js';
 import { bindsOf, knownFolders, rootsOf, type Bind, type FolderFacts, type Root } from './folder-roots.js';
 import { HERE, FOLDERS_KEY, settingText } from './folder-settings.js';

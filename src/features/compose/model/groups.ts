@@ -9,8 +9,8 @@ import {
   type Node,
 } from '../../../api/index.js';
 import { argv, commandLine, compareTexts, listOf } from '../../../base/index.js';
-import { meetsNeeds, rightsNeeds } from '../../../specs/abilities.js';
-import { GROUP_LABEL } from '../../groups/model/labels.js';
+import { GROUP_LABEL } from '../../../specs/labels.js';
+import { meetsNeeds, rightsNeeds } from '../../../specs/needs.js';
 import { hasComposeDefaults } from './defaults.js';
 import { hostPortConstraints } from './host-ports.js';
 import { networkModeSettings, ownerOf } from './network-mode.js';

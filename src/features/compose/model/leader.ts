@@ -1,7 +1,7 @@
 import { isSwarmImage, type Node } from '../../../api/index.js';
 import { olderLeaderAmong } from '../../leader-abilities.js';
 import { COMPOSE_ABILITY, hasAbility } from '../../../specs/abilities.js';
-import { LABEL_RULES } from '../../../specs/label-rules.js';
+import { LABEL_RULES } from '../../labels/model/label-rules.js';
 import { localImagesOf } from './builds.js';
 import type { DeployTarget } from './placement.js';
 import type { Project } from './project.js';

@@ -2,7 +2,7 @@ import { argv, commandLine } from '../../../base/index.js';
 import { isVolumeName, VolumeUsers } from '../../data/model/index.js';
 import { formerNamesOf } from './former-names.js';
 import { hasComposeDefaults } from './defaults.js';
-import { folderOfVolume } from './folder-names.js';
+import { folderOfVolume } from '../../folders/model/folder-names.js';
 import { homeOf, isConstrained, staysWithData, tyingVolumesOf, type DeployTarget } from './placement.js';
 import { membersOf, type Declared, type NamedService, type Named, type Project } from './project.js';
 import type { Remarks } from './remarks.js';

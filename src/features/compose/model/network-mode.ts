@@ -1,6 +1,6 @@
 import { ABILITY_LABEL_PREFIX } from '../../../api/index.js';
 import { COMPOSE_ABILITY } from '../../../specs/abilities.js';
-import { NETWORK_MODE_LABEL } from '../../groups/model/labels.js';
+import { NETWORK_MODE_LABEL } from '../../../specs/labels.js';
 import { isSpread } from './placement.js';
 import { isGlobal, isJob, type NamedService, type Named } from './project.js';
 import type { Remarks } from './remarks.js';

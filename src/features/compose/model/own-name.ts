@@ -1,4 +1,4 @@
-import { CRON_LABEL } from '../../automation/model/index.js';
+import { CRON_LABEL } from '../../../specs/labels.js';
 import { ownsAddress } from './addresses.js';
 import { deployedAs, deployedContainer, type DeployTarget } from './placement.js';
 import { isGlobal, isJob, replicasOf, type NamedService } from './project.js';

@@ -2,11 +2,11 @@ import { posix, relative } from 'node:path';
 
 import { Mount_Type } from '../../../api/index.js';
 import { COMPOSE_ABILITY, FOLDERS_ABILITY } from '../../../specs/abilities.js';
-import { FOLDERS_LABEL } from '../../data/model/index.js';
+import { FOLDERS_LABEL } from '../../../specs/labels.js';
 import { TRACKED_LABEL } from '../../folders/model/labels.js';
 import type { Checkout } from './checkout.js';
 import { managersHave } from './defaults.js';
-import { KEY_PREFIX, keyOfFile, PLACEHOLDER, projectPath } from './folder-names.js';
+import { KEY_PREFIX, keyOfFile, PLACEHOLDER, projectPath } from '../../folders/model/folder-names.js';
 import { hostPathsOf, isWithin, localVolumesOf } from './mounts.js';
 import { deployedContainer, earlierHomeOf, homeOf, staysWithData, type DeployTarget } from './placement.js';
 import {

@@ -1,15 +1,12 @@
 import { containerOfSpec, imageOfSpec, stackOf, type Service } from '../../../api/index.js';
-import { withoutPins } from '../../data/model/index.js';
+import { withoutPins } from '../../../specs/data-pin.js';
 import { EXPOSE_LABEL } from '../../groups/model/labels.js';
+import { SWARM_PROVIDER, TRAEFIK_IMAGE } from '../../proxy/model/own-traefik.js';
 import { hasComposeDefaults } from './defaults.js';
 import { ownerOf } from './network-mode.js';
 import { earlierHomeOf, isConstrained, isSpread, type DeployTarget } from './placement.js';
 import { isGlobal, membersOf, type NamedService, type Named, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
-
-/** With these settings Traefik asks for the services of the swarm, and not for the containers of its node. */
-export const SWARM_PROVIDER = /providers[._](swarm|docker[._]swarmmode(?!=false))/i;
-export const TRAEFIK_IMAGE = /(^|\/)traefik($|[:@])/;
 
 /** How containers ask Traefik, Caddy and nginx-proxy for a route. */
 const ROUTE_LABEL = /^(traefik\.|caddy(_\d+)?$)/;

@@ -1,5 +1,5 @@
-import { VERSIONS_LABEL } from '../../automation/model/index.js';
 import { PUBLISH_LABEL } from '../../ports/model/index.js';
+import { VERSIONS_LABEL } from '../../secret-versions/model/labels.js';
 import { FIRST_START_LABEL, PATIENT } from '../../start-order/model/index.js';
 import { addressLabels } from './addresses.js';
 import { checkClosedPorts } from './closed-ports.js';

@@ -79,7 +79,7 @@ export async function checkHome(record: DataRecord, deps: DataDeps, signal: Abor
 /** Refuses to copy a volume that is not the recorded one. Elsewhere it would pass for that, and may even replace it. */
 export async function checkSourceOfMove(record: DataRecord, deps: DataDeps, signal: AbortSignal): Promise<void> {
   const present = await checkHome(record, deps, signal);
-  const text = deps.store.view((tx) => troubleText(tx, present));
+  const text = deps.store.view((tx) => troubleText(tx, present, deps.lastBackups(tx)));
   if (text !== undefined) throw refusal(text);
 }
 
@@ -115,7 +115,7 @@ async function obstacleIn(task: Task, record: DataRecord, sight: VolumeSight, de
   if (sight.runningTasks.some((name) => taskIdIn(name) === task.id)) return undefined;
   const present = await recordInspection(record, sight, deps);
   if (present === undefined) return `its volume ${record.volume} is being moved`;
-  return deps.store.view((tx) => troubleText(tx, present) ?? holderText(tx, task, sight));
+  return deps.store.view((tx) => troubleText(tx, present, deps.lastBackups(tx)) ?? holderText(tx, task, sight));
 }
 
 /** The scheduler waits for tasks that stop, but knows nothing of those that the leader has given up or forgotten. */

@@ -1,7 +1,8 @@
 import type { Task } from '../../../api/index.js';
 import type { Clock, Logger, Random } from '../../../base/index.js';
 import type { TunnelOpener } from '../../../rpc/index.js';
-import type { Store } from '../../../store/index.js';
+import type { ReadTransaction, Store } from '../../../store/index.js';
+import type { BackupOf } from '../model/last-backup.js';
 
 export interface DataDeps {
   readonly store: Store;
@@ -11,6 +12,7 @@ export interface DataDeps {
   readonly tunnels: TunnelOpener;
   /** Why the node would refuse the task even if it had its volumes. */
   readonly obstacleOn: (nodeId: string, task: Task) => string | undefined;
+  readonly lastBackups: (tx: ReadTransaction) => BackupOf;
   /** Frees the disk space that the leader's own work takes. */
   readonly beforeMove?: (signal: AbortSignal) => Promise<void>;
   /** The `X-Registry-Auth` header from the swarm's login for an image, if it has one. */

@@ -10,8 +10,8 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { argv, remedy } from '../../../base/index.js';
+import { pinOf } from '../../../specs/data-pin.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { lastBackups } from '../../backups/model/index.js';
 import {
   byLastUse,
   DATA_LABEL,
@@ -25,10 +25,10 @@ import {
   OVERLAP_REMEDY,
   overlapOf,
   pinFor,
-  pinOf,
   volumePatterns,
   volumeUsers,
 } from '../model/index.js';
+import type { BackupOf } from '../model/last-backup.js';
 import { leftFinding } from './left-databases.js';
 import { copyFinding } from './owner-findings.js';
 import { nodesWithLeftovers } from './records.js';
@@ -42,9 +42,9 @@ import { isDeclaredAs } from './users.js';
 const UNPINNED_MS = 10_000;
 
 /** What is wrong with local volumes. A service that waits for the node of its volume has its usual finding. */
-export function dataFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
+export function dataFindings(tx: ReadTransaction, nowMs: number, backupOf: BackupOf): readonly Finding[] {
   const services = tx.find('service', by.all()).filter(mountsLocalVolumes);
-  const [records, users, backupOf] = [dataRecords(tx), volumeUsers(tx), lastBackups(tx)];
+  const [records, users] = [dataRecords(tx), volumeUsers(tx)];
   return [
     ...services.flatMap((service) => {
       const tasks = tx.find('task', by.service(service.id));

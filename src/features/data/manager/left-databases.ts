@@ -13,7 +13,7 @@ import {
 } from '../../../api/index.js';
 import { argv, remedy, type Argv, type Remedy } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { revisionsOf, servicesIn } from '../../deployments/model/index.js';
+import { revisionsOf, servicesIn } from '../../stacks/model/index.js';
 import {
   checkOf,
   cleanPath,

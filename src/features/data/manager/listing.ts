@@ -9,8 +9,8 @@ import {
   type ListDataRequest,
 } from '../../../api/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { lastBackups, type LastBackup } from '../../backups/model/index.js';
 import { checkOf, dataRecords, homeName, nodeTrouble, ownerOf, volumeUsers, type VolumeUsers } from '../model/index.js';
+import type { LastBackup } from '../model/last-backup.js';
 import type { DataDeps } from './deps.js';
 import { leftDatabase } from './left-databases.js';
 import { nodesWithLeftovers } from './records.js';
@@ -42,7 +42,7 @@ export class DataListing {
     const lastReportOf = (record: DataRecord) =>
       ageMsMax === undefined ? { note: '' } : this.#survey.lastReportOf(record);
     return store.view((tx) => {
-      const [users, backupOf] = [volumeUsers(tx), lastBackups(tx)];
+      const [users, backupOf] = [volumeUsers(tx), this.deps.lastBackups(tx)];
       return dataRecords(tx).map((record) => listed(tx, record, users, lastReportOf(record), backupOf(record.volume)));
     });
   }

@@ -1,6 +1,6 @@
 import { create, DataRecordSchema } from '../../../api/index.js';
+import { membersOfGroups } from '../../../specs/groups.js';
 import { removeResource, type Batch, type ReadTransaction } from '../../../store/index.js';
-import { membersOfGroups } from '../../groups/model/group.js';
 import {
   dataRecord,
   dataRecords,

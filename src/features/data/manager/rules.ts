@@ -11,8 +11,8 @@ import {
   type VolumeReport,
 } from '../../../api/index.js';
 import { argv, Code, commandLine, invalid, refusal, SwarmError } from '../../../base/index.js';
+import { membersOfGroups } from '../../../specs/groups.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { membersOfGroups } from '../../groups/model/group.js';
 import {
   DATA_LABEL,
   dataRecord,

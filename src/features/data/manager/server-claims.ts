@@ -18,7 +18,7 @@ import {
 } from '../../../api/index.js';
 import { refusal, type Random } from '../../../base/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import { deploymentsOf } from '../../deployments/model/index.js';
+import { deploymentsOf } from '../../stacks/model/index.js';
 import {
   databaseNamed,
   dataRecord,

@@ -8,12 +8,12 @@ import {
   type NodeVolume,
   type Service,
 } from '../../../api/index.js';
+import { isDeclared } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import {
   COPY_LABEL,
   dataRecord,
   DIRECTORY_LABEL,
-  isDeclared,
   isExternal,
   slotOfVolume,
   volumePattern,

@@ -10,9 +10,9 @@ import {
 import { errorText, invalid, refusal, within } from '../../../base/index.js';
 import { isNodeFailure } from '../../../rpc/index.js';
 import { CONTAINERS_ABILITY, hasAbility, LABELS_ABILITY } from '../../../specs/abilities.js';
+import { isDeclared } from '../../../specs/job-kinds.js';
 import { by, removeResource, type ReadTransaction } from '../../../store/index.js';
-import { lastBackups } from '../../backups/model/index.js';
-import { dataRecord, dataRecords, dataResourceName, isDeclared, isVolumeName, localVolumesOf } from '../model/index.js';
+import { dataRecord, dataRecords, dataResourceName, isVolumeName, localVolumesOf } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { backupFields } from './listing.js';
 import { RemoteVolume } from './remote-volume.js';
@@ -28,7 +28,7 @@ export async function listStackVolumes(stack: string, deps: DataDeps, signal: Ab
   const nodeIds = deps.store.view((tx) => tx.find('node', by.all())).map(({ id }) => id);
   const { byName, failures } = await askNodes(nodeIds, deps, signal);
   return deps.store.view((tx) => {
-    const [services, backupOf] = [servicesIn(tx, stack), lastBackups(tx)];
+    const [services, backupOf] = [servicesIn(tx, stack), deps.lastBackups(tx)];
     const unseen = services
       .flatMap(({ id }) => tx.find('task', by.service(id)))
       .filter(({ nodeId }) => failures.has(nodeId));

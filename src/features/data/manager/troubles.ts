@@ -1,15 +1,15 @@
 import { VolumeTrouble, type DataRecord, type Finding, type Task } from '../../../api/index.js';
 import { argv, remedy, type Argv, type Remedy } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { lastBackups } from '../../backups/model/index.js';
 import { checkOf, dataOfTask, homeName, nodeTrouble, rejoinedAs, type VolumeUsers } from '../model/index.js';
+import type { BackupOf, LastBackup } from '../model/last-backup.js';
 import { nodeName, withCompanions } from './rules.js';
 
 type Trouble = Pick<Finding, 'code' | 'what' | 'why' | keyof Remedy>;
 
 /** Why no task may start on the volume that the record's node has, and the ways on. */
-export function troubleText(tx: ReadTransaction, record: DataRecord): string | undefined {
-  const trouble = volumeTrouble(tx, record);
+export function troubleText(tx: ReadTransaction, record: DataRecord, backupOf: BackupOf): string | undefined {
+  const trouble = volumeTrouble(tx, record, backupOf);
   return trouble && `${trouble.what}; ${trouble.action}`;
 }
 
@@ -17,13 +17,13 @@ export function troubleText(tx: ReadTransaction, record: DataRecord): string | u
 export function troubleFinding(
   tx: ReadTransaction,
   record: DataRecord,
-  { users, backupOf }: { readonly users: VolumeUsers; readonly backupOf: ReturnType<typeof lastBackups> },
+  { users, backupOf }: { readonly users: VolumeUsers; readonly backupOf: BackupOf },
   nowMs: number,
 ): Finding | undefined {
   const { volume, nodeId } = record;
   const about = { id: `data-volume:${volume}`, subject: volume, sinceMs: nowMs, nodeId };
   const isMounted = users.of(volume).length > 0;
-  const trouble = isMounted ? (volumeTrouble(tx, record) ?? rejoined(tx, record)) : undefined;
+  const trouble = isMounted ? (volumeTrouble(tx, record, backupOf) ?? rejoined(tx, record)) : undefined;
   if (trouble !== undefined) return { ...trouble, ...about, severity: 'critical' };
   if (tx.get('node', nodeId) !== undefined) return undefined;
   const lost = nodeRemoved(record, isMounted, backupOf(volume) !== undefined);
@@ -46,15 +46,15 @@ function nodeRemoved(record: DataRecord, isMounted: boolean, hasBackup: boolean)
 }
 
 /** What to do for a task that waits because of one of its volumes. Correcting its service would not help. */
-export function dataRemedy(tx: ReadTransaction, task: Task): Remedy | undefined {
+export function dataRemedy(tx: ReadTransaction, task: Task, backupOf: BackupOf): Remedy | undefined {
   for (const record of dataOfTask(tx, task)) {
-    const found = volumeTrouble(tx, record) ?? rejoined(tx, record) ?? nodeRemedy(tx, record);
+    const found = volumeTrouble(tx, record, backupOf) ?? rejoined(tx, record) ?? nodeRemedy(tx, record, backupOf);
     if (found !== undefined) return remedy(found);
   }
   return undefined;
 }
 
-function volumeTrouble(tx: ReadTransaction, record: DataRecord): Trouble | undefined {
+function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: BackupOf): Trouble | undefined {
   const { trouble = VolumeTrouble.NONE, movedTo = '' } = checkOf(record) ?? {};
   if (trouble === VolumeTrouble.NONE) return undefined;
   const { volume } = record;
@@ -79,13 +79,12 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord): Trouble | undef
     code: isMissing ? 'data-missing' : 'data-made-anew',
     what: `volume ${volume} was removed from ${home}${isMissing ? '' : ' and made anew'}`,
     why: 'its files are not there any more, and no task starts without them unless you say so',
-    ...remedy(backup(tx, volume), otherCopy(tx, record, home), own, accept),
+    ...remedy(backup(volume, backupOf(volume)), otherCopy(tx, record, home), own, accept),
   };
 }
 
 /** A job that has not run yet counts too: a restored volume has the snapshots of the one that it came from. */
-function backup(tx: ReadTransaction, volume: string): Remedy | undefined {
-  const last = lastBackups(tx)(volume);
+function backup(volume: string, last: LastBackup | undefined): Remedy | undefined {
   if (last === undefined) return undefined;
   return last.succeededMs === undefined
     ? remedy('if it has a backup:', argv`swarmctl data restore ${volume}`)
@@ -114,7 +113,7 @@ function rejoined(tx: ReadTransaction, record: DataRecord): Trouble | undefined 
   };
 }
 
-function nodeRemedy(tx: ReadTransaction, record: DataRecord): Remedy | undefined {
+function nodeRemedy(tx: ReadTransaction, record: DataRecord, backupOf: BackupOf): Remedy | undefined {
   const node = tx.get('node', record.nodeId);
   const [trouble, home] = [nodeTrouble(node), homeName(record, node)];
   if (trouble === 'drained' || trouble === 'paused') {
@@ -126,7 +125,8 @@ function nodeRemedy(tx: ReadTransaction, record: DataRecord): Remedy | undefined
   }
   if (trouble !== 'down' && trouble !== 'removed') return undefined;
   const { volume } = record;
-  const restore = backup(tx, volume) ?? remedy('it has no backup of its own', 'see', argv`swarmctl data ls`);
+  const restore =
+    backup(volume, backupOf(volume)) ?? remedy('it has no backup of its own', 'see', argv`swarmctl data ls`);
   const state = trouble === 'down' ? `bring ${home} back, unless it is lost` : `the node of ${volume} was removed`;
   return remedy(
     state,

@@ -16,18 +16,16 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { newId } from '../../../base/index.js';
+import { pinned, pinnedTask, pinOf } from '../../../specs/data-pin.js';
+import { membersOfGroups } from '../../../specs/groups.js';
+import { isDeclared } from '../../../specs/job-kinds.js';
+import { MOVE_LABEL, MOVE_REASON_LABEL } from '../../../specs/labels.js';
 import { by, type Batch, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import { membersOfGroups } from '../../groups/model/group.js';
-import { MOVE_LABEL, MOVE_REASON_LABEL } from '../../rebalance/model/index.js';
 import {
   dataOfTask,
-  isDeclared,
   localVolumesOf,
   localVolumeSources,
   pinFor,
-  pinned,
-  pinnedTask,
-  pinOf,
   servicesOf,
   staysWithData,
   storageIn,

@@ -1,5 +1,6 @@
 import { UpdateConfig_UpdateOrder, wrongLabel, type ServiceSpec } from '../../../api/index.js';
-import { DATA_LABEL, DATA_SHARED_LABEL, FOLDERS_LABEL } from './labels.js';
+import { FOLDERS_LABEL } from '../../../specs/labels.js';
+import { DATA_LABEL, DATA_SHARED_LABEL } from './labels.js';
 import {
   isPerSlot,
   isVolumeName,

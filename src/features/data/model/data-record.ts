@@ -14,7 +14,7 @@ import {
   type Task,
   type VolumeCheck,
 } from '../../../api/index.js';
-import { MOVE_REASON_LABEL } from '../../rebalance/model/labels.js';
+import { MOVE_REASON_LABEL } from '../../../specs/labels.js';
 
 /** Kind of the resources that say on which node a local volume is. */
 export const DATA_KIND = 'com.swarmkit.data';

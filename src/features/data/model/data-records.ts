@@ -11,8 +11,8 @@ import {
   type Task,
 } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
+import { CRON_LABEL, CRON_OF_LABEL } from '../../../specs/labels.js';
 import { by, putResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import { CRON_LABEL, CRON_OF_LABEL } from '../../automation/model/index.js';
 import { DATA_KIND, dataRecordIn, dataResource, dataResourceName } from './data-record.js';
 import {
   isPerSlot,

@@ -1,6 +1,6 @@
 import { nameOf, Rivalry, type DataRecord } from '../../../api/index.js';
 import { remedy } from '../../../base/index.js';
-import { pinOf } from './data-pin.js';
+import { pinOf } from '../../../specs/data-pin.js';
 import type { WrittenMount } from './database-mounts.js';
 import { databaseOf } from './databases.js';
 import { localVolumeSources, staysWithData, withServiceValues } from './local-volumes.js';

@@ -1,5 +1,4 @@
 export * from './data-label.js';
-export * from './data-pin.js';
 export * from './data-record.js';
 export * from './data-records.js';
 export * from './database-mounts.js';

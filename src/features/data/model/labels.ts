@@ -2,8 +2,6 @@ export const DATA_LABEL = 'com.swarmkit.data';
 export const DATA_MOVE_LABEL = 'com.swarmkit.data.move';
 export const DATA_SHARED_LABEL = 'com.swarmkit.data.shared';
 export const IMAGE_VOLUME_LABEL = 'com.swarmkit.image-volume';
-/** Of a container: the volumes that stand for folders of a project, and that its node prepares. */
-export const FOLDERS_LABEL = 'com.swarmkit.folders';
 /** Of a volume that only holds sent files. Each node fills its own, so it ties no task to a node. */
 export const COPY_LABEL = 'com.swarmkit.data.copy';
 /** Of a volume that is bound to a directory which only this node has, so that a move copies its files. */

@@ -1,8 +1,8 @@
 import { isOnNode, isRunnable, type Node, type Service, type ServiceSpec, type Task } from '../../../api/index.js';
 import { argv, commandLine, refusal } from '../../../base/index.js';
+import { isDrainingSafely } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { isDrainingSafely } from '../../rebalance/model/index.js';
-import { pinned, pinnedTask } from './data-pin.js';
+import { pinned, pinnedTask } from '../../../specs/data-pin.js';
 import { dataOfTask, dataRecord, pinFor, tasksOfVolume } from './data-records.js';
 import { DATA_LABEL } from './labels.js';
 import {

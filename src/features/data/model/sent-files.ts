@@ -10,7 +10,7 @@ import {
   type SecretReference,
 } from '../../../api/index.js';
 import { invalid } from '../../../base/index.js';
-import { FOLDERS_LABEL } from './labels.js';
+import { FOLDERS_LABEL } from '../../../specs/labels.js';
 
 /** A node unpacks an archive in memory. */
 export const SENT_BYTES_MAX = 256 * 2 ** 20;

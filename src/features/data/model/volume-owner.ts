@@ -13,13 +13,14 @@ import {
   type VolumeUse,
 } from '../../../api/index.js';
 import { compareTexts, refusal } from '../../../base/index.js';
+import { isDeclared } from '../../../specs/job-kinds.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { dataRecord } from './data-records.js';
 import { databaseIn } from './database-mounts.js';
 import { cleanPath, databaseOf } from './databases.js';
 import { slotOfVolume, staysWithData, volumeInSlot, volumePattern, volumePatterns } from './local-volumes.js';
 import { sharesData } from './servers.js';
-import { isDeclared, usersOfVolume, type VolumeUsers } from './volume-users.js';
+import { usersOfVolume, type VolumeUsers } from './volume-users.js';
 
 const RENAME_GUIDE = 'docs/deploy/volumes.md#rename-a-service-or-a-stack';
 

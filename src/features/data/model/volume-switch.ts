@@ -1,7 +1,7 @@
 import { containerOfSpec, Mount_Type, nameOf, type Service, type StoreSnapshot } from '../../../api/index.js';
+import { FOLDERS_LABEL } from '../../../specs/labels.js';
 import { DATA_KIND, dataRecordIn, nodeTrouble } from './data-record.js';
 import { byLastUse } from './data-records.js';
-import { FOLDERS_LABEL } from './labels.js';
 import { localVolumesOf, slotOfVolume, sourcesWith, volumePattern } from './local-volumes.js';
 
 const STATES = {

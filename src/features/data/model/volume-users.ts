@@ -1,6 +1,6 @@
 import { nameOf, stackOf, type Service } from '../../../api/index.js';
+import { isDeclared } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { CRON_OF_LABEL, oneOffOf } from '../../automation/model/index.js';
 import { isPerSlot, mountsVolume, volumePatterns } from './local-volumes.js';
 
 /** Cache by stored service: every round of findings and every change of a service asks for all. */
@@ -55,11 +55,6 @@ export function volumeUsers(tx: ReadTransaction): VolumeUsers {
 export function usersOfVolume(tx: ReadTransaction, volume: string, stack = ''): VolumeUsers {
   const users = new VolumeUsers(tx.find('service', by.or(by.mountSource(volume), by.mountSource('{{'))));
   return stack === '' || users.hasStack(stack) ? users : volumeUsers(tx);
-}
-
-/** A cron job stands for its runs, which may be of an earlier spec, and a service for its one-off commands. */
-export function isDeclared({ spec }: Pick<Service, 'spec'>): boolean {
-  return (spec?.annotations?.labels[CRON_OF_LABEL] ?? oneOffOf(spec?.annotations)) === undefined;
 }
 
 function patternsOf(service: Service): readonly string[] {

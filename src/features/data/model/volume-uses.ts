@@ -10,8 +10,8 @@ import {
   type VolumeUse,
 } from '../../../api/index.js';
 import { compareTexts } from '../../../base/index.js';
+import { CRON_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { CRON_LABEL } from '../../automation/model/index.js';
 import { byLastUse } from './data-records.js';
 import { mountsOfVolume } from './database-mounts.js';
 import { databaseOf } from './databases.js';

@@ -10,7 +10,7 @@ import {
 import { Code, errorText, sleep, SwarmError } from '../../../base/index.js';
 import { pollBy, withRetries, type Connection, type Report } from '../../connection.js';
 import { failedUrls } from '../../proxy/model/url-checks.js';
-import { isFinished, witnessOf } from '../model/index.js';
+import { isFinished, witnessOf } from '../../stacks/model/index.js';
 import { readRecord, readDeployments, type ReadDeployment } from './records.js';
 
 /** Time between two looks. It grows with the time that the deployment has taken. */

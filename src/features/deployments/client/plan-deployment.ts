@@ -12,19 +12,15 @@ import {
   type StackPlan,
 } from '../../../api/index.js';
 import { Code, isSwarmError, type Random } from '../../../base/index.js';
-import { type Connection, withRetries } from '../../connection.js';
+import { longCall, withRetries, type Connection } from '../../connection.js';
 import { checkLeaderKnowsAuth } from '../../proxy/client/auth-leader.js';
 import { basisOf } from '../manager/index.js';
-import type { CallOptions } from '../../../rpc/index.js';
 import { readRecord, type ReadDeployment } from './records.js';
 import { unchangeableNetworks } from './stored-networks.js';
 import { stackSurroundings, storeOf } from './swarm-copy.js';
 
 /** Items of one message. A manager takes messages of 4 MiB, and an item may have 1.5. */
 const MESSAGE_BYTES_MAX = 2 ** 20;
-
-/** The leader plans every task of the stack before it answers. */
-const CALL_TIMEOUT_MS = 120_000;
 
 /** A stack that is planned, and the way to deploy it. */
 export interface PlannedDeployment {
@@ -75,10 +71,6 @@ export async function planDeployment(
 
 export function emptyStack(stack: string): StackToPlan {
   return { stack, declared: create(DeclaredStackSchema), claims: {} };
-}
-
-export function longCall({ signal }: Connection): CallOptions {
-  return { signal, timeoutMs: CALL_TIMEOUT_MS };
 }
 
 function askForPlan(connection: Connection, { stack, declared, claims }: StackToPlan): Promise<StackPlan> {

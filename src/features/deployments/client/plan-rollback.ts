@@ -20,8 +20,7 @@ import {
   type RestorePlan,
   type Stack,
 } from '../manager/index.js';
-import type { StackRevision } from '../model/index.js';
-import { STACK_ROLLBACK_LABEL } from '../../automation/model/index.js';
+import { STACK_ROLLBACK_LABEL, type StackRevision } from '../../stacks/model/index.js';
 import { unlessUnknown } from '../../leader-abilities.js';
 
 /** With more services, an older leader has no room for the record of a rollback in its transaction. */

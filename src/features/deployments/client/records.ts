@@ -1,7 +1,7 @@
 import type { Deployment } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import { withRetries, type Connection } from '../../connection.js';
-import { DEPLOYMENT_KIND, deploymentResourceName, deploymentsIn } from '../model/index.js';
+import { DEPLOYMENT_KIND, deploymentResourceName, deploymentsIn } from '../../stacks/model/index.js';
 
 /** Reads the record of a deployment as it is now. */
 export type ReadDeployment = (connection: Connection, deployment: Deployment) => Promise<Deployment>;

@@ -8,7 +8,8 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { pollUntil, Code, isSwarmError, shellWord, SwarmError } from '../../../base/index.js';
-import { CRON_OF_LABEL, oneOffOf } from '../../automation/model/index.js';
+import { oneOffOf } from '../../../specs/job-kinds.js';
+import { CRON_OF_LABEL } from '../../../specs/labels.js';
 import { type Report, type Connection, pollBy, withRetries } from '../../connection.js';
 import { nodeTrouble } from '../../data/model/index.js';
 import { type KeptVolume, keptVolumes } from './kept-volumes.js';

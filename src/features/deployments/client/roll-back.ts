@@ -1,7 +1,6 @@
 import type { Deployment, DeploymentOrder } from '../../../api/index.js';
-import { withRetries, type Connection, type Report } from '../../connection.js';
+import { longCall, withRetries, type Connection, type Report } from '../../connection.js';
 import type { RestorePlan } from '../manager/index.js';
-import { longCall } from './plan-deployment.js';
 import { planRollback, type PlannedRollback, type RollbackRequest } from './plan-rollback.js';
 import { PlanOutdated, reportingLoss, untilPlanHolds, type SubmitEvent } from './submit.js';
 

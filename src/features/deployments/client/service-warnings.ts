@@ -1,6 +1,6 @@
 import { nameServerWarnings, needsIngress, withoutMesh, type Service, type ServiceSpec } from '../../../api/index.js';
-import { askOlderManagerWarnings } from '../../../specs/label-losses.js';
-import { labelWarnings } from '../../automation/manager/index.js';
+import { labelWarnings } from '../../labels/manager/index.js';
+import { askOlderManagerWarnings } from '../../labels/model/label-losses.js';
 import type { Connection } from '../../connection.js';
 import { orderWarnings } from '../../start-order/model/index.js';
 

@@ -1,7 +1,7 @@
 import { create, DeploymentOrderSchema, type Deployment, type DeploymentOrder } from '../../../api/index.js';
 import { Code, isSwarmError, pollUntil, printable, sleep, SwarmError } from '../../../base/index.js';
 import { pollBy, ManagerSilent, type Connection, type Report } from '../../connection.js';
-import { deployedBy, isInTheWay } from '../model/index.js';
+import { deployedBy, isInTheWay } from '../../stacks/model/index.js';
 import type { Following } from './follow.js';
 import type { PlannedDeployment } from './plan-deployment.js';
 import { readDeployments } from './records.js';

@@ -1,10 +1,10 @@
 import { hash } from 'node:crypto';
 
 import { stackOf, type StoreSnapshot } from '../../../api/index.js';
+import { oneOffOf, runOf } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { runOf, versionOf } from '../../automation/manager/index.js';
+import { versionOf } from '../../secret-versions/manager/index.js';
 import { digestOf } from './history/stack-deployments.js';
-import { oneOffOf } from '../../automation/model/index.js';
 
 type Kind = 'services' | 'networks' | 'secrets' | 'configs';
 

@@ -21,7 +21,14 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { ALERTS_LABEL, wantsAlerts } from '../../alerts/model/index.js';
 import { digestOf } from './history/stack-deployments.js';
 import { waitInVain } from '../../start-order/model/index.js';
-import { allDeployments, cameWhole, deployedBy, revisionsOf, wayBackCommand, witnessOf } from '../model/index.js';
+import {
+  allDeployments,
+  cameWhole,
+  deployedBy,
+  revisionsOf,
+  wayBackCommand,
+  witnessOf,
+} from '../../stacks/model/index.js';
 import { wasOrdered } from './way-back.js';
 
 const { FAILED, HELD_BACK } = DeployedService_State;

@@ -17,9 +17,8 @@ import { Code, invalid, isSwarmError, Pace, type Component } from '../../../base
 import { checkSecretDriver, type ControlContext } from '../../../manager/control-api/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import { by, runReconciler, type Store } from '../../../store/index.js';
-import type { Automation } from '../../automation/manager/index.js';
 import { basisOf } from './basis.js';
-import type { Rehearsal, Rehearse } from './deps.js';
+import type { Rehearsal, Rehearse, StackAutomation } from './deps.js';
 import { StackRevisions } from './history/stacks.js';
 import { Intake, type IntakeResult } from './intake.js';
 import { planStack, refusalOf, type DesiredStack } from './plan-stack.js';
@@ -33,7 +32,7 @@ const ORDER_TEXT_MAX = 200;
 
 export interface DeploymentDeps extends Omit<WatchDeps, 'arriving'>, Pick<ControlContext, 'secretDrivers'> {
   readonly store: Store & { save(): StoreSnapshot };
-  readonly automation: Automation;
+  readonly automation: StackAutomation;
   readonly rehearse: (...given: [...Parameters<Rehearse>, AbortSignal]) => Promise<Rehearsal>;
   /** Resolves when this manager is the leader, and has all that was acknowledged before. */
   readonly readBarrier: (signal: AbortSignal) => Promise<unknown>;

@@ -7,9 +7,9 @@ import type {
   StoreSnapshot,
   Task,
 } from '../../../api/index.js';
-import type { ChangeContext } from '../../../manager/control-api/index.js';
+import type { Automation, ChangeContext } from '../../../manager/control-api/index.js';
 import type { Objects, ReadTransaction, Store } from '../../../store/index.js';
-import type { Automation } from '../../automation/manager/index.js';
+import type { Acts, AutomationDeps } from '../../automation/manager/index.js';
 
 export type NamedTable = 'service' | 'network' | 'secret' | 'config';
 
@@ -49,7 +49,7 @@ export function warned(outcome: WriteResult, warning: string | undefined): Write
 /** A copy of a swarm, in which changes can be tried one after the other. */
 export interface Rehearsal {
   readonly store: Store;
-  readonly context: ChangeContext & { readonly automation: Automation };
+  readonly context: ChangeContext & { readonly automation: StackAutomation };
   /** From now on, the store refuses a transaction that would be too large for the log. */
   limitTransactions(): void;
   /** Plans a change of a service. Its tasks find the nodes as the changes planned before leave them. */
@@ -67,3 +67,14 @@ export type Rehearse = (
   swarm: StoreSnapshot,
   successorOf: NonNullable<ChangeContext['successorOf']>,
 ) => Promise<Rehearsal>;
+
+/** What a rollback of a stack needs from the rules for single services. */
+export interface RestoreDeps extends Pick<AutomationDeps, 'random'> {
+  /** Adds what managers write into a spec. */
+  readonly prepare: (spec: ServiceSpec, old: Service | undefined) => ServiceSpec;
+}
+
+export interface StackAutomation extends Automation {
+  readonly acts: Acts;
+  readonly restoring: AutomationDeps & RestoreDeps;
+}

@@ -14,7 +14,7 @@ import {
 } from '../../../api/index.js';
 import { errorText, orAborted, refusal, WakeUp } from '../../../base/index.js';
 import { isTooLarge, type ReadTransaction, type Store, type WriteTransaction } from '../../../store/index.js';
-import type { Automation } from '../../automation/manager/index.js';
+import type { StackAutomation } from './deps.js';
 import { TOO_LARGE_REMEDY } from './history/rollback-checks.js';
 import { deployedService, digestOf } from './history/stack-deployments.js';
 import { CannotGoBack } from './history/stack-restore.js';
@@ -26,7 +26,7 @@ import {
   servicesIn,
   servicesOfStack,
   type StackRevision,
-} from '../model/index.js';
+} from '../../stacks/model/index.js';
 import { basisIn } from './basis.js';
 import { goBack } from './history/stack-requests.js';
 import { itemsToWrite, removalOf, undeclared } from './items.js';
@@ -40,7 +40,7 @@ export type IntakeResult = Acceptance['outcome'];
 
 export interface IntakeDeps extends WriteDeps {
   readonly store: Store;
-  readonly automation: Automation;
+  readonly automation: StackAutomation;
 }
 
 type Turn = Pick<DeployStackRequest, 'stack' | 'user' | 'order' | 'takeOver' | 'declared' | 'basis'>;

@@ -10,10 +10,10 @@ import {
   type StackItem,
 } from '../../../api/index.js';
 import { invalid } from '../../../base/index.js';
+import { runOf } from '../../../specs/job-kinds.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { runOf } from '../../automation/manager/index.js';
 import { afterNames, namesMeant } from '../../start-order/model/index.js';
-import { servicesOfStack } from '../model/index.js';
+import { servicesOfStack } from '../../stacks/model/index.js';
 
 /** The changes of a deployment in the order in which they are made. Each finds what it refers to. */
 export function itemsToWrite(tx: ReadTransaction, stack: string, declared: DeclaredStack): readonly StackItem[] {

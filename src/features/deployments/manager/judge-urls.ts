@@ -9,7 +9,7 @@ import {
 } from '../../../api/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { failedUrls, failureText, pendingUrls, waitText } from '../../proxy/model/url-checks.js';
-import { servicesOfStack } from '../model/index.js';
+import { servicesOfStack } from '../../stacks/model/index.js';
 
 /** Keeps the record small. URLs that work are the first to be left out. */
 const RECORDED_MAX = 100;

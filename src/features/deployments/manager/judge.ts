@@ -7,7 +7,7 @@ import {
   type Deployment,
 } from '../../../api/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { stackSettings } from '../../automation/manager/index.js';
+import { stackSettings } from '../../stacks/model/index.js';
 import { judgeService, type SwarmSnapshot } from './judge-service.js';
 
 const { WORKING, WAITING, DONE, FAILED, HELD_BACK, OVERTAKEN } = DeployedService_State;

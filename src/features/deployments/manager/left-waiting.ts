@@ -11,7 +11,7 @@ import {
 import { refusal } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { upstreamOf, waitOf } from '../../start-order/model/index.js';
-import { deploymentsOf, isInTheWay } from '../model/index.js';
+import { deploymentsOf, isInTheWay } from '../../stacks/model/index.js';
 import { itemName, itemsToWrite, undeclared } from './items.js';
 
 const { CREATED, UPDATED } = DeployedService_Change;

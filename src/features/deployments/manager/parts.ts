@@ -16,7 +16,7 @@ import { Code, newId, SwarmError, type Random } from '../../../base/index.js';
 import type { ChangeContext } from '../../../manager/control-api/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { finishWriting } from './history/whole-deployments.js';
-import { putDeployment } from '../model/index.js';
+import { putDeployment } from '../../stacks/model/index.js';
 import type { PermitsOf } from './deps.js';
 import { itemName, successorsIn } from './items.js';
 import { writeItem } from './write-item.js';

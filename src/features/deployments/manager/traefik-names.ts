@@ -15,7 +15,7 @@ import {
 } from '../../../api/index.js';
 import { remedy } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { SWARM_PROVIDER, TRAEFIK_IMAGE } from '../../compose/model/proxies.js';
+import { SWARM_PROVIDER, TRAEFIK_IMAGE } from '../../proxy/model/own-traefik.js';
 
 const DEFINITION = /^traefik\.(http|tcp|udp)\.(router|middleware|service)s\.([^.]+)\.(.+)$/i;
 const REMEDY =

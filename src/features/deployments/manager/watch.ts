@@ -21,7 +21,7 @@ import {
   revisionsOf,
   runningMs,
   servicesOfStack,
-} from '../model/index.js';
+} from '../../stacks/model/index.js';
 import { judgeUrls, type CheckUrls } from './judge-urls.js';
 import { judgeIn } from './judge.js';
 import { spareParts, writeNextPart, type WriteDeps } from './parts.js';

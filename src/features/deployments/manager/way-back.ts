@@ -3,7 +3,7 @@ import { argv, type Argv } from '../../../base/index.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { digestOf } from './history/stack-deployments.js';
-import { deploymentsOf, revisionsOf, servicesIn, wayBackCommand } from '../model/index.js';
+import { deploymentsOf, revisionsOf, servicesIn, wayBackCommand } from '../../stacks/model/index.js';
 
 /**
  * The command that undoes the last change of a service. `service rollback` leaves the other services of a deployment on

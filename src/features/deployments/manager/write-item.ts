@@ -15,7 +15,7 @@ import {
 } from '../../../api/index.js';
 import { createPayload, removeService, updatePayload } from '../../../manager/control-api/index.js';
 import { by, type WriteTransaction } from '../../../store/index.js';
-import { EMPTY_DATA_WARNING, MANAGERS_LABELS, payloadLabelWarning } from '../../automation/manager/index.js';
+import { EMPTY_DATA_WARNING, MANAGERS_LABELS, payloadLabelWarning } from '../../secret-versions/manager/index.js';
 import { deployedService } from './history/stack-deployments.js';
 import { warned, type WriteResult, type Writer } from './deps.js';
 import { checkSameDrivers, checkSameVolumes } from './fixed-settings.js';

@@ -22,10 +22,11 @@ import { asksForPlan, checkService, draftService, storeService } from '../../../
 import { hasEndedItself, replicasOf, type Replica } from '../../../specs/replicas.js';
 import { sameTaskSpec } from '../../../specs/task-dirty.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import { REQUEST_LABELS, withReferences } from '../../automation/manager/index.js';
+import { REQUEST_LABELS } from '../../labels/manager/index.js';
+import { PLAN_LABEL } from '../../labels/model/labels.js';
+import { withReferences } from '../../secret-versions/manager/index.js';
 import { deployedService } from './history/stack-deployments.js';
 import { asByPerson } from '../../automation/model/index.js';
-import { PLAN_LABEL } from '../../explain/model/index.js';
 import type { WriteResult, Writer } from './deps.js';
 
 const { UNCHANGED, CREATED, UPDATED, REPEATED } = DeployedService_Change;

@@ -13,8 +13,8 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { SimClock } from '../../../sim/index.js';
+import { MOVE_LABEL } from '../../../specs/labels.js';
 import { MemoryStore } from '../../../store/index.js';
-import { MOVE_LABEL } from '../../rebalance/model/index.js';
 import { explainTask, type Verdict } from './explain-task.js';
 import { testNode, testService, testSpec, testTask } from './world.test-helper.js';
 

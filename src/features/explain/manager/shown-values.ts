@@ -1,7 +1,7 @@
 import { ScalarType, type DescField, type DescMessage, type JsonValue } from '@bufbuild/protobuf';
 
 import { HIDDEN, IMAGE_LABEL, maskedSettings, NAMESPACE_LABEL, ServiceSpecSchema } from '../../../api/index.js';
-import { LABELS } from '../../index.js';
+import { LABELS } from '../../labels/model/list.js';
 import { isObject } from './spec-diff.js';
 
 /** The names that lead from a spec to a value, without positions in lists. */

@@ -1,7 +1,7 @@
 import { toJson, type JsonObject, type JsonValue } from '@bufbuild/protobuf';
 
 import { HIDDEN, ServiceSpecSchema, type ServiceSpec } from '../../../api/index.js';
-import { unpinned } from '../../data/model/index.js';
+import { unpinned } from '../../../specs/data-pin.js';
 
 /** A changed field. Values are JSON; empty when the field is not set. They hold passwords: show `describeChanges`. */
 export interface FieldChange {

@@ -1,5 +1,5 @@
 import type { Clock, Supervisor } from '../../../base/index.js';
-import { FAILURES_LABEL } from '../model/labels.js';
+import { FAILURES_LABEL } from '../../labels/model/labels.js';
 
 /** Tells all managers of this node's failures, under any leader. The errors may quote secrets, so only the log has them. */
 export class FailureLabel {

@@ -11,10 +11,11 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { argv, listOf, remedy } from '../../../base/index.js';
-import { lossesUnder, olderManagers } from '../../../specs/label-losses.js';
+import { CRON_OF_LABEL } from '../../../specs/labels.js';
+import { lossesUnder, olderManagers } from '../../labels/model/label-losses.js';
 import { olderManagersWords } from '../../../specs/older-managers.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { CRON_OF_LABEL, HOLD_LABEL } from '../../automation/model/index.js';
+import { HOLD_LABEL } from '../../automation/model/index.js';
 import { loginLosses } from '../../logins/model/index.js';
 
 /** After an election, the state of every node is unknown until it has found the new leader. */

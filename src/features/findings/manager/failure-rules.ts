@@ -1,6 +1,6 @@
 import { nodeName, type Finding, type Node } from '../../../api/index.js';
 import { argv, remedy, WHOLE_PROCESS } from '../../../base/index.js';
-import { FAILURES_LABEL } from '../model/labels.js';
+import { FAILURES_LABEL } from '../../labels/model/labels.js';
 
 const REPORT = 'report this bug with the error from the log, and upgrade if there is a newer release';
 

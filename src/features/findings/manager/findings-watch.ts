@@ -1,7 +1,7 @@
 import type { Finding } from '../../../api/index.js';
 import { errorText, Pace, runTogether, sleep, type Component, isSwarmError } from '../../../base/index.js';
 import { by, type ReadTransaction, type ReconcilerDeps } from '../../../store/index.js';
-import { payloadFindings } from '../../automation/manager/index.js';
+import { lastBackups } from '../../backups/model/index.js';
 import { stackFindings } from '../../deployments/manager/index.js';
 import { backupFindings, trustFindings } from '../../backups/manager/index.js';
 import { dataFindings } from '../../data/manager/index.js';
@@ -15,6 +15,7 @@ import { clientIpFindings } from '../../ports/model/findings.js';
 import { certificateFindings } from '../../proxy/manager/certificate-findings.js';
 import { routeFindings } from '../../proxy/manager/route-findings.js';
 import { siteFindings } from '../../proxy/manager/site-findings.js';
+import { payloadFindings } from '../../secret-versions/manager/index.js';
 import { holdFindings, nodeFindings, olderManagerFindings } from './cluster-rules.js';
 import { isDismissed } from './dismissals.js';
 import { failedCheck, failureFindings } from './failure-rules.js';
@@ -83,7 +84,7 @@ function storeRules(store: FindingsDeps['store'], services: ServiceFindings): re
     ofNodes,
     ({ pace }: Scan) => services.scan(pace),
     ...[
-      dataFindings,
+      (tx: ReadTransaction, nowMs: number) => dataFindings(tx, nowMs, lastBackups(tx)),
       encryptionFindings,
       clientIpFindings,
       routeFindings,

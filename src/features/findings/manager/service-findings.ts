@@ -1,11 +1,13 @@
 import { jobRunOf, TaskState, type Finding, type Service } from '../../../api/index.js';
 import type { Component, Pace } from '../../../base/index.js';
 import { jobIteration } from '../../../manager/orchestrator/index.js';
+import { isCronJob, oneOffOf, runOf } from '../../../specs/job-kinds.js';
 import { replicasOf } from '../../../specs/replicas.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
 import { by, runReconciler, type ReadTransaction, type Reconciler, type ReconcilerDeps } from '../../../store/index.js';
-import { cronFindings, isCronJob, labelFindings, runOf } from '../../automation/manager/index.js';
-import { oneOffOf } from '../../automation/model/index.js';
+import { backedUpBy } from '../../backups/model/index.js';
+import { cronFindings } from '../../jobs/manager/index.js';
+import { labelFindings } from '../../labels/manager/index.js';
 import { ReapedTasks } from './reaped-tasks.js';
 import { findingOfService } from './service-rules.js';
 import type { Shortage } from './shortage.js';
@@ -71,7 +73,9 @@ export class ServiceFindings implements Component {
     const { finding, shortage, isFinal } = findingOfService(facts, this.#shortages.get(service.id));
     if (shortage !== undefined) shortages.set(service.id, shortage);
     const findings = [...(finding === undefined ? [] : [finding]), ...labelFindings(service)];
-    if (isCronJob(service)) return [...findings, ...cronFindings(tx, service, nowMs)];
+    // Backup jobs have findings of their own.
+    if (isCronJob(service))
+      return backedUpBy(service) !== undefined ? findings : [...findings, ...cronFindings(tx, service, nowMs)];
     if (isFinal && findings.length === 0) this.#well.add(service.id);
     return findings;
   }

@@ -22,11 +22,12 @@ import {
 } from '../../../api/index.js';
 import { argv, commandLine, remedy, type Remedy } from '../../../base/index.js';
 import { isPerNode } from '../../../manager/orchestrator/index.js';
-import { lackWords, needsOf } from '../../../specs/abilities.js';
+import { lackWords, needsOf } from '../../../specs/needs.js';
 import { isLive, replicaKey, THRESHOLDS, type Replica } from '../../../specs/replicas.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
 import { by } from '../../../store/index.js';
 import { automaticChange } from '../../automation/model/index.js';
+import { lastBackups } from '../../backups/model/index.js';
 import { dataRemedy } from '../../data/manager/index.js';
 import { ownWayBack, wayBackOf } from '../../deployments/manager/way-back.js';
 import {
@@ -307,7 +308,7 @@ function causeIn(task: Task | undefined, { tx, service }: ServiceFacts): Cause {
   const hasRun = taskState(task) === TaskState.FAILED || isComplete(task);
   const inspect = hasRun ? argv`swarmctl service logs ${name}` : argv`swarmctl service ps ${name}`;
   const why = taskReason(task) || (hasEnded(task) ? 'its task ended' : 'its tasks are still starting');
-  const ofData = hasEnded(task) ? undefined : dataRemedy(tx, task);
+  const ofData = hasEnded(task) ? undefined : dataRemedy(tx, task, lastBackups(tx));
   return { why, ...(ofData ?? remedy('see', inspect, 'then correct the service')), taskId: task.id };
 }
 

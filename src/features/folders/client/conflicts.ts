@@ -1,5 +1,5 @@
 import { FileConflict_Kept, type FileConflict, type FolderConflicts } from '../../../api/index.js';
-import { pathOfSent } from '../../compose/model/folder-names.js';
+import { pathOfSent } from '../model/folder-names.js';
 import { withRetries, type Connection } from '../../connection.js';
 
 /** A conflict with its place. Its path is that in the project. */

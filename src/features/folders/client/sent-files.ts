@@ -1,7 +1,6 @@
 import type { ListedFile, SentFolder, Service } from '../../../api/index.js';
-import { pathOfSent } from '../../compose/model/folder-names.js';
-import { withRetries, type Connection } from '../../connection.js';
-import { longCall } from '../../deployments/client/plan-deployment.js';
+import { pathOfSent } from '../model/folder-names.js';
+import { longCall, withRetries, type Connection } from '../../connection.js';
 import { unlessUnknown } from '../../leader-abilities.js';
 import type { FileChange } from '../model/changes.js';
 import { byFolder } from '../model/records.js';

@@ -16,7 +16,7 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import type { DataDeps } from '../../data/manager/deps.js';
 import { RemoteVolume } from '../../data/manager/remote-volume.js';
 import { COPY_LABEL, dataRecord, isMoving } from '../../data/model/index.js';
-import { servicesOfStack } from '../../deployments/model/index.js';
+import { servicesOfStack } from '../../stacks/model/index.js';
 import { byFolder, folderRecord } from '../model/records.js';
 
 /** Each deployment ends with this question, so a silent node must not hold it up for long. */

@@ -13,7 +13,7 @@ import {
 import { LONG_STEP, Pace, refusal, type Clock } from '../../../base/index.js';
 import type { ReadTransaction, Store } from '../../../store/index.js';
 import { listedFile, unpacked, type Archive } from '../../data/model/sent-files.js';
-import { revisionsOf, servicesIn, servicesOfStack } from '../../deployments/model/index.js';
+import { revisionsOf, servicesIn, servicesOfStack } from '../../stacks/model/index.js';
 import { archiveAt, byFolder, folderRecord, idOfArchive, secretsOf } from '../model/records.js';
 
 /** Both keep a message below the 4 MiB that a client takes, also with the longest paths. */

@@ -1,20 +1,11 @@
-import {
-  isDown,
-  isDrained,
-  nameOf,
-  stackOf,
-  type DataRecord,
-  type Node,
-  type Service,
-  type Task,
-} from '../../../api/index.js';
+import { isDown, isDrained, nameOf, type DataRecord, type Node, type Service, type Task } from '../../../api/index.js';
 import { compareTexts } from '../../../base/index.js';
+import { groupKeyOf } from '../../../specs/groups.js';
+import { GROUP_LABEL, isDrainingSafely } from '../../../specs/labels.js';
 import { isLive } from '../../../specs/replicas.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { dataRecord, isDeclared, isMoving, isPerSlot, volumePatterns } from '../../data/model/index.js';
-import { isDrainingSafely } from '../../rebalance/model/index.js';
-import { GROUP_LABEL } from './labels.js';
+import { dataRecord, isMoving, isPerSlot, volumePatterns } from '../../data/model/index.js';
 
 /** What decides about the node of a group: the store, or the scheduler's view of it. */
 export interface GroupFacts {
@@ -122,18 +113,6 @@ export class Groups {
     this.#built.set(key, group);
     return group;
   }
-}
-
-/** Equal for the members of one group, and undefined for a service without one. */
-export function groupKeyOf(service: Pick<Service, 'spec'>): string | undefined {
-  const name = service.spec?.annotations?.labels[GROUP_LABEL];
-  return name === undefined || !isDeclared(service) ? undefined : `${stackOf(service.spec) ?? ''}/${name}`;
-}
-
-/** All members of the groups that these services are in. */
-export function membersOfGroups(tx: ReadTransaction, services: readonly Service[]): readonly Service[] {
-  const keys = new Set<string | undefined>(services.flatMap((service) => groupKeyOf(service) ?? []));
-  return keys.size === 0 ? [] : tx.find('service', by.all()).filter((service) => keys.has(groupKeyOf(service)));
 }
 
 export function storedFacts(tx: ReadTransaction): GroupFacts {

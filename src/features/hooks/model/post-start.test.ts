@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 
 import { create, hookReport, masked, TaskSpecSchema, withoutHealthReport } from '../../../api/index.js';
-import { needsOf } from '../../../specs/abilities.js';
+import { needsOf } from '../../../specs/needs.js';
 import { hookSettings, hooksOf, POST_START_LABEL, type Hook } from './index.js';
 
 function containerWith(hook: Hook) {

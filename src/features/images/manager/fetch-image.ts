@@ -1,4 +1,4 @@
-import { create, ImagePartSchema, NodeRole, imageOfSpec, type ImagePart } from '../../../api/index.js';
+import { create, imageOfSpec, ImagePartSchema, NodeRole, type ImagePart, type TaskSpec } from '../../../api/index.js';
 import { Code, errorText, SwarmError } from '../../../base/index.js';
 import {
   callingNode,
@@ -9,15 +9,16 @@ import {
   type TunnelOpener,
 } from '../../../rpc/index.js';
 import { by, type MemoryStore } from '../../../store/index.js';
-import { scratchIn } from '../../backups/model/pipe.js';
 import type { Offer } from './offer.js';
 
 export interface FetchDeps {
   readonly store: Pick<MemoryStore, 'view'>;
   readonly tunnels: TunnelOpener;
+  /** A second container that the node starts for a task, such as the server that loads a dump. */
+  readonly companionOf?: (spec: TaskSpec | undefined) => TaskSpec | undefined;
 }
 
-/** The archive of an image, for a node that has a task with it, or that starts it to load a dump. */
+/** The archive of an image, for a node that has a task with it. */
 export async function* fetchImage(
   name: string,
   context: CallContext,
@@ -25,7 +26,9 @@ export async function* fetchImage(
 ): AsyncGenerator<ImagePart, void, undefined> {
   const tasks = deps.store.view((tx) => tx.find('task', by.node(callingNode(context))));
   if (
-    !tasks.some(({ spec }) => [spec, scratchIn(spec)].some((one) => one !== undefined && imageOfSpec(one) === name))
+    !tasks.some(({ spec }) =>
+      [spec, deps.companionOf?.(spec)].some((one) => one !== undefined && imageOfSpec(one) === name),
+    )
   ) {
     throw new SwarmError(Code.PERMISSION_DENIED, 'name: must be the image of a task on this node');
   }

@@ -1,8 +1,8 @@
 import { imageOfSpec, isSwarmImage, nameOf, NodeRole, NodeStatus_State, type Service } from '../../../api/index.js';
 import { argv, Code, isSwarmError, remedy, within, type Clock } from '../../../base/index.js';
 import { openTunnel, type TunnelOpener } from '../../../rpc/index.js';
+import { runOf } from '../../../specs/job-kinds.js';
 import { by, type Store } from '../../../store/index.js';
-import { runOf } from '../../automation/manager/index.js';
 import type { Diagnosis } from '../../operator/manager/index.js';
 
 /** Time for a manager's engine to say whether it has an image. */

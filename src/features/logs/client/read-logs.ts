@@ -2,8 +2,8 @@ import type { Timestamp } from '@bufbuild/protobuf/wkt';
 
 import { msFromTimestamp, taskState, TaskState, timestampFromMs, type LogMessage } from '../../../api/index.js';
 import { canceled, Code, isSwarmError, LinkedController } from '../../../base/index.js';
-import { tasksWithRuns } from '../../automation/manager/index.js';
 import type { Connection, Report } from '../../connection.js';
+import { tasksWithRuns } from '../../jobs/manager/index.js';
 import type { LogSources } from './sources.js';
 import { inTimeOrder, LogMarks, merged, taskIdOf, type Lines } from './time-order.js';
 

@@ -1,6 +1,6 @@
 import type { LogMessage, Task } from '../../../api/index.js';
 import { ignoreMissing } from '../../../base/index.js';
-import { CRON_OF_LABEL } from '../../automation/model/index.js';
+import { CRON_OF_LABEL } from '../../../specs/labels.js';
 import type { Connection } from '../../connection.js';
 
 /** Size limit of the cache. The cache is cleared when it is full. */

@@ -1,6 +1,12 @@
-import { create, ENCRYPTED_OPTION, NetworkOptionsChangeSchema, onLatest, type Node } from '../../../api/index.js';
+import {
+  create,
+  ENCRYPTED_OPTION,
+  NetworkOptionsChangeSchema,
+  onLatest,
+  withLabels,
+  type Node,
+} from '../../../api/index.js';
 import { Code, errorText, isSwarmError, refusal } from '../../../base/index.js';
-import { withLabels } from '../../automation/model/index.js';
 import { ArgumentError, type Connection, type Report } from '../../connection.js';
 import { changeNetworkOptions } from '../../encryption/client/network-options.js';
 import { SSH_LABEL } from '../model/index.js';

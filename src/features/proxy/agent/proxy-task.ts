@@ -3,7 +3,7 @@ import type { Worker } from '../../../agent/worker.js';
 import { create, TaskExecSchema, TaskState, taskState } from '../../../api/index.js';
 import { AsyncQueue } from '../../../base/index.js';
 import type { TunnelPart } from '../../../rpc/index.js';
-import { isProxyTask } from '../model/labels.js';
+import { isProxyTask } from '../../../specs/labels.js';
 
 export function runningProxy(worker: Pick<Worker, 'tasks'>): Controller | undefined {
   return [...worker.tasks()].findLast(({ task }) => isProxyTask(task.spec) && taskState(task) === TaskState.RUNNING)

@@ -17,7 +17,7 @@ import {
   type Logger,
 } from '../../../base/index.js';
 import { createClient, type RpcChannel, type RpcClient } from '../../../rpc/index.js';
-import { isProxyTask } from '../model/labels.js';
+import { isProxyTask } from '../../../specs/labels.js';
 import { METRICS_URL } from '../model/traefik-monitoring.js';
 import { STATUS_COMMAND } from '../model/traefik.js';
 import { askProxy, runningProxy } from './proxy-task.js';

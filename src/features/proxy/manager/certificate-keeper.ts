@@ -18,9 +18,10 @@ import {
   type Random,
 } from '../../../base/index.js';
 import { generateKey, keyPem, parsePrivateKey } from '../../../ca/index.js';
+import { isProxyTask } from '../../../specs/labels.js';
 import { runReconciler, type ObjectEvent, type ReconcilerDeps, type WriteTransaction } from '../../../store/index.js';
 import { ACCOUNTS, CERTIFICATE_RECORDS, HOST_RECORDS, OWN_CERTIFICATES } from '../model/certificates.js';
-import { enabledProxy, hasHostLabel, isProxyTask, PROXY_KIND } from '../model/index.js';
+import { enabledProxy, hasHostLabel, PROXY_KIND } from '../model/index.js';
 import { AcmeClient, AcmeError, thumbprintOf, type AcmeDeps } from './acme-client.js';
 import { issuedCertificateIn } from './certificate-files.js';
 import {

@@ -9,8 +9,9 @@ import {
   type ProxySettings,
   type ServiceSpec,
 } from '../../../api/index.js';
+import { PROXY_LABEL } from '../../../specs/labels.js';
 import { CLIENT_IP_LABEL, IPV6_LABEL, RELAYED_SUBNET } from '../../ports/model/index.js';
-import { PROXY_LABEL, PROXY_NAME } from '../model/index.js';
+import { PROXY_NAME } from '../model/index.js';
 import { MONITORING_FLAGS } from '../model/traefik-monitoring.js';
 import { HEALTH_COMMAND, PLUGIN_MODULE, PLUGIN_NAME, PROXY_FOLDER, STATUS_ADDRESS } from '../model/traefik.js';
 

@@ -5,8 +5,9 @@ import {
   type ProxySettings,
   type ServiceSpec,
 } from '../../../api/index.js';
+import { isProxyTask } from '../../../specs/labels.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { hasHostLabel, isProxyTask } from './labels.js';
+import { hasHostLabel } from './labels.js';
 import { storedSettings } from './records.js';
 
 /**

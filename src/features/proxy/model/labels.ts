@@ -1,22 +1,18 @@
 import {
-  containerLabelsOf,
   EndpointSpec_ResolutionMode,
   isJob,
   parseSwitch,
   unlessWrong,
   wrongLabel,
   type ServiceSpec,
-  type TaskSpec,
 } from '../../../api/index.js';
-import { networkModeOf } from '../../groups/model/labels.js';
+import { networkModeOf } from '../../../specs/groups.js';
 
 export const HOST_LABEL = 'com.swarmkit.host';
 export const HTTPS_LABEL = 'com.swarmkit.host.https';
 export const REDIRECT_LABEL = 'com.swarmkit.host.redirect';
 export const AUTH_LABEL = 'com.swarmkit.host.auth';
 export const HTTP2_LABEL = 'com.swarmkit.host.http2';
-/** Marks the proxy's own containers. */
-export const PROXY_LABEL = 'com.swarmkit.proxy';
 export const CHECK_LABEL = 'com.swarmkit.host.check';
 export const CHECK_TIMEOUT_LABEL = 'com.swarmkit.host.check-timeout';
 
@@ -43,10 +39,6 @@ export interface Host {
   readonly isHttp2?: boolean;
   /** The name to which the proxy redirects. No request then reaches the service. */
   readonly redirectTo?: string;
-}
-
-export function isProxyTask(spec: TaskSpec | undefined): boolean {
-  return containerLabelsOf(spec)[PROXY_LABEL] !== undefined;
 }
 
 /** An empty value asks for nothing, so that a variable can turn the label off. */

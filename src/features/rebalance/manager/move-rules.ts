@@ -14,18 +14,12 @@ import {
   type Service,
   type Task,
 } from '../../../api/index.js';
+import { MOVE_LABEL, MOVE_REASON_LABEL } from '../../../specs/labels.js';
 import { isHeld } from '../../automation/model/index.js';
 import { staysWithData } from '../../data/model/index.js';
 import { keepsAddress } from '../../ports/model/index.js';
 import { asCopyOf, updateWait } from '../../start-order/model/index.js';
-import {
-  MOVE_LABEL,
-  movedFrom,
-  REBALANCE_LABEL,
-  MOVE_ORDER_LABEL,
-  MOVE_REASON_LABEL,
-  whyTasksWait,
-} from '../model/index.js';
+import { movedFrom, REBALANCE_LABEL, MOVE_ORDER_LABEL, whyTasksWait } from '../model/index.js';
 
 /** Maximum number of moves in progress in the whole cluster. */
 export const MOVES_MAX = 100;

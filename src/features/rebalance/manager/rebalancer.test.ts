@@ -9,8 +9,9 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { keptIn } from '../../../base/kept-in.test-helper.js';
+import { MOVE_LABEL } from '../../../specs/labels.js';
 import { by } from '../../../store/index.js';
-import { MOVE_LABEL, REBALANCE_LABEL } from '../model/index.js';
+import { REBALANCE_LABEL } from '../model/index.js';
 import { World } from './world.test-helper.js';
 
 const alive = (task: Task): boolean => taskState(task) === TaskState.RUNNING;

@@ -1,7 +1,8 @@
 import { nameOf, type Service, type Task } from '../../../api/index.js';
+import { groupKeyOf } from '../../../specs/groups.js';
 import { isLive } from '../../../specs/replicas.js';
 import { by, type ObjectEvent, type ReadTransaction } from '../../../store/index.js';
-import { groupKeyOf, Groups, storedFacts, type Group } from '../../groups/model/group.js';
+import { Groups, storedFacts, type Group } from '../../groups/model/group.js';
 
 /** Finds the tasks that run on another node than their group, as after a new constraint for one of its members. */
 export class Strays {

@@ -20,8 +20,8 @@ import { SILENT_LOGGER, type Component } from '../../../base/index.js';
 import { ReplicatedOrchestrator } from '../../../manager/orchestrator/index.js';
 import { Scheduler } from '../../../manager/scheduler/index.js';
 import { SeededRandom, SimClock } from '../../../sim/index.js';
+import { DRAIN_LABEL } from '../../../specs/labels.js';
 import { by, deepFreeze, MemoryStore } from '../../../store/index.js';
-import { DRAIN_LABEL } from '../model/index.js';
 import { Rebalancer } from './rebalancer.js';
 
 /** Changes to the default test service, which has two replicas. */

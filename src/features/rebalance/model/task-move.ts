@@ -3,13 +3,13 @@ import {
   create,
   NodeSpec_Availability,
   UpdateStatus_UpdateState,
-  type Node,
   type NodeSpec,
   type Service,
   type Task,
 } from '../../../api/index.js';
+import { DRAIN_LABEL, MOVE_LABEL } from '../../../specs/labels.js';
 import { updateWait } from '../../start-order/model/index.js';
-import { DRAIN_LABEL, MOVE_LABEL, MOVE_ORDER_LABEL } from './labels.js';
+import { MOVE_ORDER_LABEL } from './labels.js';
 
 /** Id of the task that this one replaces; undefined if it was not created by a move. */
 export function movedFrom(task: Task): string | undefined {
@@ -30,13 +30,6 @@ export function whyTasksWait(service: Service): string | undefined {
     default:
       return undefined;
   }
-}
-
-/** Whether the node's tasks are moved elsewhere before it is drained. */
-export function isDrainingSafely(node: Node | undefined): boolean {
-  return (
-    node?.spec?.availability === NodeSpec_Availability.PAUSE && node.spec.annotations?.labels[DRAIN_LABEL] !== undefined
-  );
 }
 
 /** Makes a node active, and cancels a drain in progress. */

@@ -1,6 +1,6 @@
 import { TaskState, wrongLabel, type Service } from '../../../api/index.js';
+import { CRON_LABEL } from '../../../specs/labels.js';
 import { by, type By, type ReadTransaction } from '../../../store/index.js';
-import { CRON_LABEL } from '../../automation/model/index.js';
 import { afterNames } from './after.js';
 import { AFTER_LABEL } from './labels.js';
 import { upstreamOf, type Upstream } from './upstream.js';

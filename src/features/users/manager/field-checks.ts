@@ -14,8 +14,8 @@ import {
   type ServiceSpec,
   type TaskSpec,
 } from '../../../api/index.js';
-import { VERSION_OF_LABEL } from '../../automation/model/index.js';
-import { NETWORK_MODE_LABEL, networkModeOf, parseNetworkMode } from '../../groups/model/labels.js';
+import { networkModeOf, parseNetworkMode } from '../../../specs/groups.js';
+import { NETWORK_MODE_LABEL } from '../../../specs/labels.js';
 import { allowsPrivilegedHooks, POST_START_LABEL } from '../../hooks/model/index.js';
 import {
   ADDRESS_LABEL,
@@ -25,6 +25,7 @@ import {
   PUBLISH_LABEL,
 } from '../../ports/model/index.js';
 import { hostsOf, isProxyNetwork, labelOf } from '../../proxy/model/index.js';
+import { VERSION_OF_LABEL } from '../../secret-versions/model/labels.js';
 import { granted } from '../model/index.js';
 import { hasHost, hasPorts } from './grant.js';
 import { labelProblem } from './label-rules.js';

@@ -1,7 +1,7 @@
 import type { Annotations, Control, User } from '../../../api/index.js';
 import type { CallOptions, RpcClient } from '../../../rpc/index.js';
 import type { Objects, Store } from '../../../store/index.js';
-import { REVISION_KIND } from '../../deployments/model/index.js';
+import { REVISION_KIND } from '../../stacks/model/index.js';
 import { granted, hasRole } from '../model/index.js';
 import { judgeStored, judgeTask } from './judge.js';
 import { factsIn, isOwn, ownerOf, type Asker, type Facts, type JudgedTable, type NamedTable } from './ownership.js';

@@ -7,7 +7,7 @@ import {
   unlessWrong,
   type ContainerSpec,
 } from '../../../api/index.js';
-import { REVISION_KIND, servicesIn, sortedRevisions } from '../../deployments/model/index.js';
+import { REVISION_KIND, servicesIn, sortedRevisions } from '../../stacks/model/index.js';
 import { isDeploymentImage, stackOfImage } from '../../images/model/stack-image.js';
 import { granted } from '../model/index.js';
 import type { Objection } from './field-checks.js';

@@ -11,14 +11,16 @@ import {
   type UpdateServiceRequest,
 } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
+import { oneOffOf } from '../../../specs/job-kinds.js';
+import { CRON_OF_LABEL } from '../../../specs/labels.js';
 import type { Objects } from '../../../store/index.js';
-import { referencesOf } from '../../automation/manager/index.js';
 import { authorOf, BACKUP_PIPE_LABEL } from '../../backups/model/index.js';
 import { withContainer } from '../../backups/model/restic-task.js';
 import { planRestore } from '../../deployments/manager/index.js';
-import { REVISION_KIND, sortedRevisions } from '../../deployments/model/index.js';
+import { referencesOf } from '../../secret-versions/manager/index.js';
+import { VERSIONS_LABEL } from '../../secret-versions/model/labels.js';
+import { REVISION_KIND, sortedRevisions, STACK_ROLLBACK_LABEL } from '../../stacks/model/index.js';
 import { granted } from '../model/index.js';
-import { CRON_OF_LABEL, oneOffOf, STACK_ROLLBACK_LABEL, VERSIONS_LABEL } from '../../automation/model/index.js';
 import { fieldProblems } from './field-rules.js';
 import { networkNameProblem } from './network-names.js';
 import { isOwn, isOwnName, ownerOf, whyNotOwn, type Asker, type JudgedTable, type NamedTable } from './ownership.js';

@@ -1,5 +1,5 @@
 import { LABEL_PREFIX } from '../../../api/index.js';
-import { LABELS } from '../../index.js';
+import { LABELS } from '../../labels/model/list.js';
 import { FOR_ADMINS } from './refusal.js';
 
 type Labels = Readonly<Record<string, string>>;

@@ -6,8 +6,9 @@ import {
   type ServiceSpec,
   type User,
 } from '../../../api/index.js';
+import { oneOffOf } from '../../../specs/job-kinds.js';
+import { CRON_OF_LABEL } from '../../../specs/labels.js';
 import { by, type Objects, type ReadTransaction } from '../../../store/index.js';
-import { CRON_OF_LABEL, oneOffOf } from '../../automation/model/index.js';
 import { enteredBy } from '../../backups/model/job-author.js';
 import { storedSettings } from '../../proxy/model/index.js';
 import { granted } from '../model/index.js';

@@ -9,9 +9,9 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { by } from '../../../store/index.js';
-import { CRON_RECORD_KIND } from '../../automation/manager/index.js';
 import { DATA_KIND } from '../../data/model/index.js';
-import { deploymentIn, deploymentResource, REVISION_KIND } from '../../deployments/model/index.js';
+import { CRON_RECORD_KIND } from '../../jobs/manager/index.js';
+import { deploymentIn, deploymentResource, REVISION_KIND } from '../../stacks/model/index.js';
 import type { Guard } from './guard.js';
 
 /** A resource as a user with the role view or deploy may see it. Undefined for all kinds that are not named here. */

@@ -4,12 +4,14 @@ import {
   CreateServiceRequestSchema,
   nameOf,
   UpdateServiceRequestSchema,
+  withLabels,
   type Service,
   type User,
 } from '../../../api/index.js';
 import { cutAt, type Component } from '../../../base/index.js';
+import { oneOffOf } from '../../../specs/job-kinds.js';
 import { by, runReconciler, type ReadTransaction, type Reconciler, type ReconcilerDeps } from '../../../store/index.js';
-import { ONE_OFF_BY_LABEL, oneOffOf, withLabels } from '../../automation/model/index.js';
+import { ONE_OFF_BY_LABEL } from '../../jobs/model/labels.js';
 import { hasRole } from '../model/index.js';
 import { factsIn, isOwn, ownerOf } from './ownership.js';
 import { USER_KIND, userNamed } from './records.js';

@@ -15,7 +15,6 @@ import {
   type Service,
   type Task,
 } from '../../../api/index.js';
-import { CRON_LABEL } from '../../../features/automation/model/index.js';
 import {
   awaitsHealth,
   isPatient,
@@ -28,6 +27,7 @@ import {
   type Upstream,
   type Wait,
 } from '../../../features/start-order/model/index.js';
+import { CRON_LABEL } from '../../../specs/labels.js';
 import type { DirtyCheck } from '../../../specs/task-dirty.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { jobSlotState } from '../job-progress.js';

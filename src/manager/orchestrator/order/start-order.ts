@@ -8,7 +8,7 @@ import {
   type Task,
 } from '../../../api/index.js';
 import type { Instant, Pace, Random } from '../../../base/index.js';
-import type { Quiet } from '../../../features/deployments/model/index.js';
+import type { Quiet } from '../../../features/stacks/model/index.js';
 import {
   afterNames,
   asCopyOf,

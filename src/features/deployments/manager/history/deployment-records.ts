@@ -11,7 +11,7 @@ import {
 } from '../../../../api/index.js';
 import type { Random } from '../../../../base/index.js';
 import type { ReadTransaction, WriteTransaction } from '../../../../store/index.js';
-import { deploymentsOf, putDeployment, removeDeployment, revisionsOf } from '../../model/index.js';
+import { deploymentsOf, putDeployment, removeDeployment, revisionsOf } from '../../../stacks/model/index.js';
 import { oldRecordOf, withOldRecord } from './old-record.js';
 import type { Latest } from './stack-deployments.js';
 

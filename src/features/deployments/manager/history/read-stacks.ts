@@ -9,8 +9,9 @@ import {
   type Service,
 } from '../../../../api/index.js';
 import { Code, SwarmError } from '../../../../base/index.js';
-import { referencedIds, type ControlAccess, type Names } from '../../../automation/manager/index.js';
+import type { ControlAccess } from '../../../automation/manager/index.js';
 import { DATA_KIND } from '../../../data/model/index.js';
+import { referencedIds, type Names } from '../../../secret-versions/manager/index.js';
 import {
   DEPLOYMENT_KIND,
   deploymentsIn,
@@ -18,7 +19,7 @@ import {
   servicesIn,
   sortedRevisions,
   type StackRevision,
-} from '../../model/index.js';
+} from '../../../stacks/model/index.js';
 import { withLocalVolumes, type VolumeFacts } from './rollback-checks.js';
 import { defaultTarget } from './stack-restore.js';
 import { isPresent, type RestorePlan } from './stack-revision.js';

@@ -1,7 +1,7 @@
 import { nameOf, type Service } from '../../../../api/index.js';
 import { specChanges, type Change } from '../../../explain/manager/index.js';
-import type { Names } from '../../../automation/manager/index.js';
-import { servicesIn, type StackRevision } from '../../model/index.js';
+import type { Names } from '../../../secret-versions/manager/index.js';
+import { servicesIn, type StackRevision } from '../../../stacks/model/index.js';
 import { asRemembered } from './stack-revision.js';
 
 /** A service in two revisions. One of them may lack it. */

@@ -24,7 +24,14 @@ import {
 import type { ReadTransaction } from '../../../../store/index.js';
 import { automaticChange } from '../../../automation/model/index.js';
 import { failedUrls } from '../../../proxy/model/url-checks.js';
-import { failedUpdateMs, QUIET_MS, recoveryMs, runningMs, specDigest, taskDigest } from '../../model/index.js';
+import {
+  failedUpdateMs,
+  QUIET_MS,
+  recoveryMs,
+  runningMs,
+  specDigest,
+  taskDigest,
+} from '../../../stacks/model/index.js';
 import { isWaiting } from './stack-order.js';
 import { asRemembered } from './stack-revision.js';
 

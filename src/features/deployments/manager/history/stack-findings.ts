@@ -1,7 +1,7 @@
 import { stackOf, type Finding, type StackStatus, type TrackedService, type WentBack } from '../../../../api/index.js';
 import { argv, remedy } from '../../../../base/index.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
-import { allDeployments, failedUpdateMs } from '../../model/index.js';
+import { allDeployments, failedUpdateMs } from '../../../stacks/model/index.js';
 import { historyOf, latestIn, standingRollback } from './deployment-records.js';
 import { OLD_RECORD_KIND } from './old-record.js';
 import { REVISIONS_BYTES_MAX } from './stack-revision.js';

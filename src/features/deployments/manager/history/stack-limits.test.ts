@@ -1,18 +1,16 @@
 import { create } from '@bufbuild/protobuf';
 import { expect, it } from 'vitest';
 
-import { ServiceSchema, type Service } from '../../../../api/index.js';
+import { ServiceSchema, withLabels, type Service } from '../../../../api/index.js';
 import { canceled, SILENT_LOGGER } from '../../../../base/index.js';
 import { CALL, failure, fixture, serviceSpec } from '../../../../manager/control-api/test-fixture.js';
 import { SeededRandom, SimClock } from '../../../../sim/index.js';
 import { by, MemoryStore } from '../../../../store/index.js';
-import { withLabels } from '../../../automation/model/index.js';
 import { Acts } from '../../../automation/manager/acts.js';
-import { Automation } from '../../../automation/manager/automation.js';
-import { goBackIfWanted } from './stack-requests.js';
+import { Automation } from '../../../../manager/automation.js';
 import { stackFindings } from './stack-findings.js';
 import { recordRevision } from './stack-revision.js';
-import { revisionsOf } from '../../model/index.js';
+import { revisionsOf } from '../../../stacks/model/index.js';
 import { StackRevisions } from './stacks.js';
 
 const LABELS = { 'com.docker.stack.namespace': 'shop', 'com.swarmkit.stack.revisions': '10' };
@@ -70,7 +68,7 @@ it('takes back as many services as one transaction holds, and changes nothing if
     const clock = new SimClock();
     const random = new SeededRandom(1);
     const deps = { store: new MemoryStore({}, { clock }), clock, random, log: SILENT_LOGGER };
-    const { control, store } = fixture({ automation: new Automation(deps, goBackIfWanted) });
+    const { control, store } = fixture({ automation: new Automation(deps) });
     const names = Array.from({ length: count }, (_, at) => `s${at}`);
     await store.update((tx) => {
       recordRevision(tx, random, { stack: 'shop', services: names.map((name) => service(name, 'web:1')) });

@@ -1,9 +1,9 @@
 import type { Service, ServiceSpec } from '../../../../api/index.js';
 import { sameProgram } from '../../../../specs/task-dirty.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
+import { withDataOf } from '../../../secret-versions/manager/index.js';
 import { afterNames, isCleared } from '../../../start-order/model/index.js';
 import { madeByItself, type AutomaticCause } from '../../../automation/model/index.js';
-import { withDataOf } from '../../../automation/manager/index.js';
 
 /** Ends the reason if the service has to wait all the same. A leader of 0.9.0 goes by these words. */
 const NOT_EXEMPT = '; the start order applies';

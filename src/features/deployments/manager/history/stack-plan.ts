@@ -14,8 +14,15 @@ import { publishedPorts } from '../../../ports/model/index.js';
 import { hasHostLabel } from '../../../proxy/model/labels.js';
 import { urlFailureOf } from '../../../proxy/model/site-states.js';
 import { failedUrls } from '../../../proxy/model/url-checks.js';
-import { withDataOf, withDueData } from '../../../automation/manager/index.js';
-import { cameWhole, isFinished, recoveryMs, runningMs, servicesIn, type StackRevision } from '../../model/index.js';
+import { withDataOf, withDueData } from '../../../secret-versions/manager/index.js';
+import {
+  cameWhole,
+  isFinished,
+  recoveryMs,
+  runningMs,
+  servicesIn,
+  type StackRevision,
+} from '../../../stacks/model/index.js';
 import { isCrashing, isOpen, type Latest } from './stack-deployments.js';
 import { planRestore } from './stack-restore.js';
 import { asRemembered, isSameService, type RestorePlan, type RevisionMark } from './stack-revision.js';

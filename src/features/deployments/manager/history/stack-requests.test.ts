@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
 
-import type { ServiceSpec } from '../../../../api/index.js';
+import { withLabels, type ServiceSpec } from '../../../../api/index.js';
 import { SILENT_LOGGER } from '../../../../base/index.js';
 import { CALL, fixture, serviceSpec } from '../../../../manager/control-api/test-fixture.js';
 import { SeededRandom, SimClock } from '../../../../sim/index.js';
 import { MemoryStore } from '../../../../store/index.js';
-import { withLabels, CRON_RUN_LABEL, STACK_ROLLBACK_LABEL } from '../../../automation/model/index.js';
-import { Automation } from '../../../automation/manager/automation.js';
-import { goBackIfWanted } from './stack-requests.js';
+import { Automation } from '../../../../manager/automation.js';
+import { CRON_RUN_LABEL } from '../../../jobs/model/labels.js';
+import { STACK_ROLLBACK_LABEL } from '../../../stacks/model/index.js';
 import { restoreStack } from './stack-restore.js';
 import { recordRevision } from './stack-revision.js';
 
@@ -30,7 +30,7 @@ it.each([
   async (label, value) => {
     const [clock, random] = [new SimClock(), new SeededRandom(1)];
     const deps = { store: new MemoryStore({}, { clock }), clock, random, log: SILENT_LOGGER };
-    const { control, store } = fixture({ automation: new Automation(deps, goBackIfWanted) });
+    const { control, store } = fixture({ automation: new Automation(deps) });
     const { service: created } = await control.createService({ spec: specOf('web:1') }, CALL);
     const serviceId = created?.id ?? '';
     const target = await store.update((tx) => {

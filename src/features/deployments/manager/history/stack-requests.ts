@@ -1,10 +1,10 @@
 import { stackOf, type Service, type ServiceSpec } from '../../../../api/index.js';
 import { Code, SwarmError } from '../../../../base/index.js';
 import type { WriteTransaction } from '../../../../store/index.js';
-import { revisionsOf, servicesOfStack, type StackRevision } from '../../model/index.js';
-import { wrongLabel, type RestoreDeps } from '../../../automation/manager/index.js';
+import { wrongLabel } from '../../../stacks/feature.js';
+import { revisionsOf, servicesOfStack, STACK_ROLLBACK_LABEL, type StackRevision } from '../../../stacks/model/index.js';
 import { STACK_ROLLBACK_REASON } from '../../../start-order/model/index.js';
-import { STACK_ROLLBACK_LABEL } from '../../../automation/model/index.js';
+import type { RestoreDeps } from '../deps.js';
 import { defaultTarget, restoreStack, type Restore } from './stack-restore.js';
 
 export const PREVIOUS = 'previous';

@@ -5,6 +5,7 @@ import {
   nameOf,
   ServiceSchema,
   VersionSchema,
+  withLabels,
   withPullOptions,
   type ContainerSpec_PullOptions,
   type Deployment,
@@ -15,17 +16,19 @@ import { argv, Code, commandLine, errorText, newId, SwarmError } from '../../../
 import { storeService, type ServiceDraft } from '../../../../manager/control-api/index.js';
 import { by, isTooLarge, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
 import { areTwins, DATA_KIND, dataRecordIn, servedFiles } from '../../../data/model/index.js';
+import { REQUEST_LABELS } from '../../../labels/manager/index.js';
 import { withProxyNetwork } from '../../../proxy/model/index.js';
-import { failedUpdateMs, revisionsOf, servicesIn, servicesOfStack, type StackRevision } from '../../model/index.js';
+import { asFallback, referencedIds, withPresentNames } from '../../../secret-versions/manager/index.js';
 import {
-  asFallback,
-  referencedIds,
-  REQUEST_LABELS,
-  withPresentNames,
-  type RestoreDeps,
-} from '../../../automation/manager/index.js';
+  failedUpdateMs,
+  revisionsOf,
+  servicesIn,
+  servicesOfStack,
+  type StackRevision,
+} from '../../../stacks/model/index.js';
 import { keepingWayBack } from '../../../start-order/model/index.js';
-import { changedByItself, withLabels } from '../../../automation/model/index.js';
+import { changedByItself } from '../../../automation/model/index.js';
+import type { RestoreDeps } from '../deps.js';
 import { checkRollback, volumeFactsIn } from './rollback-checks.js';
 import { causeFor, withCause } from './stack-order.js';
 import { isPresent, isSameService, markRevision, recordRevision, type RestorePlan } from './stack-revision.js';

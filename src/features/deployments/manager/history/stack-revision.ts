@@ -12,32 +12,31 @@ import {
   ServiceSpecSchema,
   StoreSnapshotSchema,
   toBinary,
+  withLabels,
   type Service,
   type ServiceSpec,
 } from '../../../../api/index.js';
 import { newId, type Random } from '../../../../base/index.js';
+import { unpinned } from '../../../../specs/data-pin.js';
 import { declareKind, type WriteTransaction } from '../../../../store/index.js';
-import { unpinned } from '../../../data/model/index.js';
 import { recordFolders } from '../../../folders/model/records.js';
-import {
-  asByPerson,
-  withLabels,
-  CRON_SINCE_LABEL,
-  FALLBACK_LABEL,
-  STACK_FROM_LABEL,
-  STACK_NUMBER_LABEL,
-  STACK_STATE_LABEL,
-  STACK_UNPROVEN_LABEL,
-} from '../../../automation/model/index.js';
+import { asByPerson } from '../../../automation/model/index.js';
+import { CRON_SINCE_LABEL } from '../../../jobs/model/labels.js';
+import { REQUEST_LABELS } from '../../../labels/manager/index.js';
+import { withPresentNames, withReferences, type Names } from '../../../secret-versions/manager/index.js';
+import { FALLBACK_LABEL } from '../../../secret-versions/model/labels.js';
 import {
   REVISION_KIND,
   revisionFrom,
   revisionsOf,
   servicesIn,
+  STACK_FROM_LABEL,
+  STACK_NUMBER_LABEL,
+  STACK_STATE_LABEL,
+  STACK_UNPROVEN_LABEL,
   type RevisionState,
   type StackRevision,
-} from '../../model/index.js';
-import { REQUEST_LABELS, withPresentNames, withReferences, type Names } from '../../../automation/manager/index.js';
+} from '../../../stacks/model/index.js';
 
 /** Maximum size of all revisions of one stack: they are part of snapshots, and every manager keeps them in memory. */
 export const REVISIONS_BYTES_MAX = 256 * 2 ** 10;

@@ -1,4 +1,11 @@
-import { Deployment_Origin, Deployment_State, stackOf, TaskState, taskState } from '../../../../api/index.js';
+import {
+  Deployment_Origin,
+  Deployment_State,
+  hasOwnLabels,
+  stackOf,
+  TaskState,
+  taskState,
+} from '../../../../api/index.js';
 import { errorText, type Component, type Pace } from '../../../../base/index.js';
 import {
   by,
@@ -11,6 +18,7 @@ import {
 } from '../../../../store/index.js';
 import {
   cameWhole,
+  DEPLOYED_SETTINGS,
   DEPLOYMENT_KIND,
   deploymentIn,
   deploymentsOf,
@@ -21,16 +29,11 @@ import {
   REVISION_KIND,
   revisionsOf,
   servicesOfStack,
-} from '../../model/index.js';
-import {
-  DEPLOYED_SETTINGS,
-  hasOwnLabels,
   stackSettings,
-  type Acts,
-  type AutomationDeps,
-  type RestoreDeps,
-} from '../../../automation/manager/index.js';
+} from '../../../stacks/model/index.js';
+import type { Acts, AutomationDeps } from '../../../automation/manager/index.js';
 import { isHeld } from '../../../automation/model/index.js';
+import type { RestoreDeps } from '../deps.js';
 import { OLD_RECORD_KIND, oldRecordOf } from './old-record.js';
 import { CannotGoBack } from './stack-restore.js';
 import { giveUp, judge, note, remember, takeBack, type StackPass } from './stack-steps.js';

@@ -8,7 +8,7 @@ import {
   putDeployment,
   revisionsOf,
   servicesOfStack,
-} from '../../model/index.js';
+} from '../../../stacks/model/index.js';
 import { judgeIn } from '../judge.js';
 import { latestOf, storeLatest } from './deployment-records.js';
 import { followed, nextDeployment } from './stack-deployments.js';

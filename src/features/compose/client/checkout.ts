@@ -1,0 +1,70 @@
+import { posix } from 'node:path';
+
+import { msFromTimestamp } from '../../../api/index.js';
+import { FOLDERS_ABILITY } from '../../../specs/abilities.js';
+import { Checkout, type EarlierFile, type EarlierFiles, type KeptFile } from '../model/checkout.js';
+import { managersHave } from '../model/defaults.js';
+import { configsOfBinds, earlierInConfig, earlierInVolumes } from '../model/earlier-files.js';
+import { bindsOf, containersOfStack, type Bind, type ProjectPaths } from '../model/folder-roots.js';
+import type { ProjectDisk } from '../model/project-disk.js';
+import { missingFiles } from '../model/missing-files.js';
+import { isWithin } from '../model/mounts.js';
+import type { Project } from '../model/project.js';
+import type { Connection } from '../../connection.js';
+import { folderVolumesOf } from '../../data/model/sent-files.js';
+import { listSentFiles, readSentFiles } from '../../folders/client/sent-files.js';
+
+/** Compares this machine's files with those that the stack was sent, and fetches those that only the swarm has. */
+export async function openCheckout(
+  connection: Connection,
+  project: Project,
+  facts: ProjectPaths & { readonly docker: ProjectDisk },
+): Promise<Checkout> {
+  const [{ name: stack }, { site }] = [project, facts];
+  const binds = bindsOf(project, facts);
+  const canList = managersHave(FOLDERS_ABILITY, site);
+  const hasVolumes = containersOfStack(stack, site).some((container) => folderVolumesOf(container).length > 0);
+  const folders = canList && hasVolumes ? await listSentFiles(connection, stack) : [];
+  const inVolumes = earlierInVolumes(stack, folders, binds, facts);
+  const others = binds.filter((bind) =>
+    inVolumes.every(({ source, isReadOnly }) => !(isReadOnly ? bind.source === source : isWithin(bind.source, source))),
+  );
+  const earlier = [...(await earlierInConfigs(connection, stack, others, facts)), ...inVolumes];
+  const [kept, deleted] = [new Map<string, KeptFile>(), new Set<string>()];
+  for (const one of earlier) {
+    const missing = missingFiles(one, binds, facts);
+    const lacking = [...one.files].filter(([path]) => missing.kept.has(path));
+    const wanted = new Set(lacking.map(([, file]) => file));
+    const contents = one.folder && (await readSentFiles(connection, one.folder, wanted));
+    for (const [path, file] of lacking) {
+      const content = file.content ?? contents?.get(file) ?? new Uint8Array();
+      const [kind, isTracked] = [file.kind as KeptFile['kind'], missing.kept.get(path) === true];
+      kept.set(posix.join(one.source, path), { ...file, kind, isTracked, changedMs: 0, read: () => content });
+    }
+    for (const path of missing.deleted) deleted.add(posix.join(one.source, path));
+  }
+  return new Checkout(facts.docker, { folders: canList ? folders : undefined, earlier, kept, deleted }, facts);
+}
+
+function earlierInConfigs(
+  { control, call }: Connection,
+  stack: string,
+  binds: readonly Bind[],
+  facts: ProjectPaths,
+): Promise<readonly EarlierFiles[]> {
+  return Promise.all(
+    [...configsOfBinds(stack, binds, facts)].map(async ([source, references]) => {
+      const filters = { idPrefixes: references.map(([, { configId }]) => configId) };
+      const { configs } = await control.listConfigs({ filters }, call);
+      const files = new Map<string, EarlierFile>();
+      // Where services have different versions, the newest counts.
+      for (const config of configs.toSorted(
+        (a, b) => msFromTimestamp(a.meta?.createdAt) - msFromTimestamp(b.meta?.createdAt),
+      )) {
+        for (const [path, reference] of references)
+          if (reference.configId === config.id) files.set(path, earlierInConfig(reference, config));
+      }
+      return { source, isReadOnly: true, files };
+    }),
+  );
+}

@@ -1,6 +1,0 @@
-export * from './deployment.js';
-export * from './deployments.js';
-export * from './quiet.js';
-export * from './revision.js';
-export * from './stack-health.js';
-export * from './witness.js';

@@ -1,1 +1,0 @@
-export const PLAN_LABEL = 'com.swarmkit.plan';

@@ -1,2 +1,0 @@
-/** Of an engine: its features that have had an unexpected error, each as NAME@MILLISECONDS, with commas between. */
-export const FAILURES_LABEL = 'com.swarmkit.failures';

@@ -1,0 +1,11 @@
+export { cronFindings } from './cron-findings.js';
+export { nextRun, type CronSurroundings } from './cron-next.js';
+export { CRON_RECORD_KIND, skippedTimes, type SkippedTimes, recordOf } from './cron-record.js';
+export { runsOf } from './cron-run.js';
+export { cronSettings, NAME_LENGTH_MAX, scheduleProblem, cronProblem } from './cron-settings.js';
+export { cronRun, type CronRun, scheduledSinceMs } from './cron-state.js';
+export { readRuns, surroundingsOf, tasksWithRuns } from './read-cron.js';
+export { runResult } from './run-result.js';
+export { nextTime } from './schedule-times.js';
+export { parseSchedule } from './schedule.js';
+export { TimeZone } from './time-zone.js';

@@ -1,0 +1,56 @@
+import {
+  create,
+  DriverSchema,
+  isComplete,
+  isTerminal,
+  RestartPolicy_RestartCondition,
+  RestartPolicySchema,
+  ServiceSpecSchema,
+  taskReason,
+  taskState,
+  TaskState,
+  type ServiceSpec,
+  type Task,
+  type TaskSpec,
+} from '../../../api/index.js';
+import { ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
+import { ALERTS_LABEL } from '../../alerts/model/labels.js';
+import { filesText } from '../../data/model/index.js';
+
+/** A task that no node takes for this long will not get one by waiting. */
+export const UNPLACED_MS = 10_000;
+
+/** The task of a job from `singleRun` that has ended, or will never start. */
+export function endOfRun(tasks: readonly Task[], waitedMs: number): Task | undefined {
+  const hasEnded = (task: Task): boolean =>
+    isTerminal(taskState(task)) ||
+    task.desiredState > TaskState.COMPLETE ||
+    task.status?.serverWait !== undefined ||
+    (waitedMs >= UNPLACED_MS && task.nodeId === '' && taskReason(task) !== '');
+  return tasks.find(isComplete) ?? tasks.find(hasEnded);
+}
+
+/** Why a task from {@link endOfRun} did not complete. */
+export function whyNotComplete(task: Task): string {
+  const wait = task.status?.serverWait;
+  if (wait !== undefined) {
+    return `it would start a second server on ${filesText(wait)}: name a client as the command, or stop ${wait.holder} first`;
+  }
+  if (task.nodeId === '') return `its task finds no node: ${taskReason(task)}`;
+  return taskReason(task) || 'its task was stopped, or lost its node';
+}
+
+/** A job that runs the task once. By its label, the leader removes it if the client is killed. */
+export function singleRun(name: string, task: TaskSpec, labels: Readonly<Record<string, string>> = {}): ServiceSpec {
+  return create(ServiceSpecSchema, {
+    // The user sees a failure at once.
+    annotations: { name, labels: { [ONE_OFF_OF_LABEL]: '', ...labels, [ALERTS_LABEL]: 'off' } },
+    mode: { case: 'replicatedJob', value: { maxConcurrent: 1n, totalCompletions: 1n } },
+    task: {
+      ...task,
+      restart: create(RestartPolicySchema, { condition: RestartPolicy_RestartCondition.NONE }),
+      // The swarm's usual driver may be one that cannot be read.
+      logDriver: create(DriverSchema, { name: 'json-file' }),
+    },
+  });
+}

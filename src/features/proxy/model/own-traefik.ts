@@ -1,0 +1,4 @@
+export const TRAEFIK_IMAGE = /(^|\/)traefik($|[:@])/;
+
+/** With these settings Traefik asks for the services of the swarm, and not for the containers of its node. */
+export const SWARM_PROVIDER = /providers[._](swarm|docker[._]swarmmode(?!=false))/i;

@@ -1,0 +1,52 @@
+import { stackOf, type Service, type ServiceSpec } from '../../../api/index.js';
+import { isSwarmError } from '../../../base/index.js';
+import { countOf, wrongLabel } from '../feature.js';
+import { STACK_ON_FAILURE_LABEL, STACK_REVISIONS_LABEL, STACK_ROLLBACK_LABEL } from './labels.js';
+
+const REVISIONS_MAX = 100;
+
+/** Number of revisions to keep if no label gives one. */
+const REVISIONS_DEFAULT = 10;
+
+const LABELS = [STACK_REVISIONS_LABEL, STACK_ON_FAILURE_LABEL, STACK_ROLLBACK_LABEL];
+
+export interface StackSettings {
+  /** Number of revisions to keep. */
+  readonly kept: number;
+  /** Whether a failed update rolls the whole stack back. */
+  readonly goesBack: boolean;
+}
+
+/** Of a stack that swarmctl has deployed, and whose services ask for nothing else. */
+export const DEPLOYED_SETTINGS: StackSettings = { kept: REVISIONS_DEFAULT, goesBack: false };
+
+/** What one service requests for its stack. @throws SwarmError that names the label. */
+export function requestedStackSettings(spec: ServiceSpec | undefined): StackSettings | undefined {
+  const labels = spec?.annotations?.labels ?? {};
+  const first = LABELS.find((label) => labels[label] !== undefined);
+  if (first === undefined) return undefined;
+  if (stackOf(spec) === undefined) {
+    throw wrongLabel(first, labels[first] ?? '', 'the service belongs to no stack: docker stack deploy makes stacks');
+  }
+  const onFailure = labels[STACK_ON_FAILURE_LABEL];
+  if (onFailure !== undefined && onFailure !== 'rollback') {
+    throw wrongLabel(STACK_ON_FAILURE_LABEL, onFailure, 'must be rollback, or be left out');
+  }
+  const kept = labels[STACK_REVISIONS_LABEL] ?? String(REVISIONS_DEFAULT);
+  return { kept: countOf(STACK_REVISIONS_LABEL, kept, 1, REVISIONS_MAX), goesBack: onFailure !== undefined };
+}
+
+/** What the services of a stack request together; undefined if they request nothing. */
+export function stackSettings(services: readonly Service[]): StackSettings | undefined {
+  const requests = services.flatMap(({ spec }) => {
+    try {
+      return requestedStackSettings(spec) ?? [];
+    } catch (error) {
+      // A manager that does not know the label accepted an invalid one.
+      if (isSwarmError(error)) return [];
+      throw error;
+    }
+  });
+  if (requests.length === 0) return undefined;
+  return { kept: Math.max(...requests.map(({ kept }) => kept)), goesBack: requests.some(({ goesBack }) => goesBack) };
+}

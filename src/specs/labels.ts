@@ -1,0 +1,30 @@
+// Labels that are also read by code below the feature that declares them.
+import { containerLabelsOf, NodeSpec_Availability, type Node, type TaskSpec } from '../api/index.js';
+
+export const CRON_LABEL = 'com.swarmkit.cron';
+export const CRON_OF_LABEL = 'com.swarmkit.cron.of';
+export const ONE_OFF_OF_LABEL = 'com.swarmkit.one-off.of';
+export const DRAIN_LABEL = 'com.swarmkit.drain';
+export const MOVE_LABEL = 'com.swarmkit.move.from';
+export const MOVE_REASON_LABEL = 'com.swarmkit.move.reason';
+
+/** The services of a stack that have the same value run on one node. */
+export const GROUP_LABEL = 'com.swarmkit.group';
+export const NETWORK_MODE_LABEL = 'com.swarmkit.network-mode';
+
+/** Of a container: the volumes that stand for folders of a project, and that its node prepares. */
+export const FOLDERS_LABEL = 'com.swarmkit.folders';
+
+/** Marks the proxy's own containers. */
+export const PROXY_LABEL = 'com.swarmkit.proxy';
+
+export function isProxyTask(spec: TaskSpec | undefined): boolean {
+  return containerLabelsOf(spec)[PROXY_LABEL] !== undefined;
+}
+
+/** Whether the node's tasks are moved elsewhere before it is drained. */
+export function isDrainingSafely(node: Node | undefined): boolean {
+  return (
+    node?.spec?.availability === NodeSpec_Availability.PAUSE && node.spec.annotations?.labels[DRAIN_LABEL] !== undefined
+  );
+}

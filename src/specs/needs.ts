@@ -1,0 +1,117 @@
+import { containerLabelsOf, type Node, type TaskSpec } from '../api/index.js';
+import { rightsOf } from '../features/devices/model/index.js';
+import { allowsPrivilegedHooks, HOOKS_ABILITY, POST_START_LABEL } from '../features/hooks/model/index.js';
+import { needsClientIp, privatePortsOf } from '../features/ports/model/index.js';
+import {
+  COMPOSE_ABILITY,
+  CONTAINERS_ABILITY,
+  deviceAbility,
+  GPUS_ABILITY,
+  hasAbility,
+  LABELS_ABILITY,
+  PRIVILEGED_ABILITY,
+} from './abilities.js';
+import { networkModeOf } from './groups.js';
+import { FOLDERS_LABEL, isProxyTask } from './labels.js';
+
+/** An ability that a task needs of its node. */
+export interface Need {
+  /** The node announces it as the engine label `com.swarmkit.can.NAME=true`. */
+  readonly ability: string;
+  /** Follows the name of a node without it, such as `does not allow GPUs`. */
+  readonly lack: string;
+  /** What helps on a node that runs this release and containers. */
+  readonly remedy: string;
+}
+
+/** Each finds needs in the labels of a container. None throws. */
+const NEEDS: readonly ((spec: TaskSpec) => readonly Need[])[] = [
+  portNeeds,
+  rightsNeeds,
+  hookNeeds,
+  networkModeNeeds,
+  folderNeeds,
+  proxyNeeds,
+];
+
+const NONE: readonly Need[] = [];
+
+const ofSpecs = new WeakMap<TaskSpec, readonly Need[]>();
+
+export function needsOf(spec: TaskSpec | undefined): readonly Need[] {
+  if (spec === undefined) return NONE;
+  let needs = ofSpecs.get(spec);
+  if (needs === undefined) {
+    needs = Object.keys(containerLabelsOf(spec)).length === 0 ? NONE : NEEDS.flatMap((find) => find(spec));
+    // Only a frozen spec is certain to stay the same.
+    if (Object.isFrozen(spec)) ofSpecs.set(spec, needs);
+  }
+  return needs;
+}
+
+export function meetsNeeds(needs: readonly Need[], node: Node): boolean {
+  return needs.every(({ ability }) => hasAbility(node, ability));
+}
+
+/** What the node lacks and what to do, to follow its name. Empty if it lacks nothing. */
+export function lackWords(needs: readonly Need[], node: Pick<Node, 'description'>): string {
+  const unmet = needs.filter(({ ability }) => !hasAbility(node, ability));
+  if (unmet.length === 0) return '';
+  const lacks = unmet.map(({ lack }) => lack).join(' and ');
+  if (!hasAbility(node, LABELS_ABILITY)) return `${lacks}: it runs stock Docker or an older swarmd`;
+  if (!hasAbility(node, CONTAINERS_ABILITY)) return `${lacks}: it runs processes; start swarmd with --executor docker`;
+  return unmet.map(({ lack, remedy }) => `${lack}: ${remedy}`).join('; ');
+}
+
+/** The needs that the flags of a node decide about. */
+export function rightsNeeds(spec: TaskSpec | undefined): readonly Need[] {
+  const { devices, gpus, privileged } = rightsOf(spec);
+  const need = (ability: string, what: string, flag: string): Need => ({
+    ability,
+    lack: `does not allow ${what}`,
+    remedy: `start swarmd with ${flag}`,
+  });
+  return [
+    ...devices.map(({ hostPath }) =>
+      need(deviceAbility(hostPath), hostPath, `--allow-device ${hostPath}, and see that the device exists`),
+    ),
+    ...(gpus === 0 ? [] : [need(GPUS_ABILITY, 'GPUs', '--allow-gpus, and see that nvidia-smi -L lists a card')]),
+    ...(privileged || allowsPrivilegedHooks(containerLabelsOf(spec))
+      ? [need(PRIVILEGED_ABILITY, 'privileged tasks', '--allow-privileged')]
+      : []),
+  ];
+}
+
+function hookNeeds(spec: TaskSpec): readonly Need[] {
+  if (containerLabelsOf(spec)[POST_START_LABEL] === undefined) return NONE;
+  return [
+    { ability: HOOKS_ABILITY, lack: 'does not know post_start hooks', remedy: 'upgrade swarmd' },
+    { ability: CONTAINERS_ABILITY, lack: 'has no containers for hooks', remedy: 'start swarmd with --executor docker' },
+  ];
+}
+
+function networkModeNeeds(spec: TaskSpec): readonly Need[] {
+  if (networkModeOf(spec) === undefined) return NONE;
+  return [
+    { ability: COMPOSE_ABILITY, lack: 'does not know network modes', remedy: 'upgrade swarmd' },
+    { ability: CONTAINERS_ABILITY, lack: 'runs no containers', remedy: 'start swarmd with --executor docker' },
+  ];
+}
+
+function folderNeeds(spec: TaskSpec): readonly Need[] {
+  if (containerLabelsOf(spec)[FOLDERS_LABEL] === undefined) return NONE;
+  return [{ ability: COMPOSE_ABILITY, lack: "cannot keep a project's folders", remedy: 'upgrade swarmd' }];
+}
+
+function proxyNeeds(spec: TaskSpec): readonly Need[] {
+  return isProxyTask(spec)
+    ? [{ ability: COMPOSE_ABILITY, lack: 'cannot run the proxy', remedy: 'upgrade swarmd' }]
+    : NONE;
+}
+
+function portNeeds(spec: TaskSpec): readonly Need[] {
+  return [
+    ...(privatePortsOf(spec).length > 0 ? ['cannot publish a port on one address'] : []),
+    ...(needsClientIp(spec) ? ['cannot keep the addresses of clients'] : []),
+  ].map((lack) => ({ ability: CONTAINERS_ABILITY, lack, remedy: 'start swarmd with --executor docker' }));
+}
