@@ -55,7 +55,7 @@ async function photograph() {
     await page.goto(ctl('dashboard', 'link', 'picture', '--role', 'operate').trim());
     // On a busy machine, the manager reports for a minute that it was held up. The pictures should not show that.
     await page.waitForTimeout(EXAMINATION_MS);
-    await page.getByRole('heading', { name: '2 things need you' }).waitFor({ timeout: 120_000 });
+    await page.getByRole('heading', { name: '2 things need attention' }).waitFor({ timeout: 120_000 });
     await page.getByRole('button', { name: 'Log', exact: true }).first().click();
     await page.locator('.line').first().waitFor();
     const path = `${root}docs/dashboard-${colorScheme}.png`;

@@ -255,7 +255,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('containers with
       stderr: expect.stringMatching(/not sent to .*stock-1, stock-2: .*docker save web:2/),
     });
     expect(await pushed('--node', 'stock-2')).toBe(
-      'stock-2: its agent cannot receive images: it is stock, old or away\n',
+      'stock-2: its agent cannot receive images: it is stock, old or unreachable\n',
     );
   });
 

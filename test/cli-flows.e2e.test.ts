@@ -123,7 +123,7 @@ function flows(cli: InstalledCli): void {
     expect(await serviceLine('odd')).toMatch(/^odd replicated/);
     await waitFor('its task', async () => (await tasksOf(docker, 'odd')).length > 0);
     const { stdout, stderr } = await docker.run(words('service update --detach --label-add a=b odd'));
-    expect(stdout + stderr).toContain('name server "10.1.1.1:53" is no IP address');
+    expect(stdout + stderr).toContain('name server "10.1.1.1:53" is not an IP address');
     await docker.ok(words('service rm odd'));
   });
 

@@ -147,7 +147,7 @@ function check(): void {
     await waiting.waitForOutput(/gave up waiting/);
     await eventually(async () => expect(waiting.exitCode).toBe(1));
     link.isSilent = false;
-    expect(waiting.output).toContain('the manager does not answer; the swarm goes on');
+    expect(waiting.output).toContain('the manager does not answer; the swarm continues');
     await leavesNothing();
   });
 

@@ -45,7 +45,7 @@ requires(MACHINES)("a copy of a worker's machine", () => {
       (await swarmctlInside(words(`--socket ${manager.swarmd.controlSocket} cluster doctor`))).stdout;
     const finding = `WARNING: node w1 at ${worker.namespace.address} has a copy: w2 at ${copy.namespace.address}`;
     await eventually(async () => expect(await doctor()).toContain(finding), HEAVY);
-    const reason = `this node runs already at ${worker.namespace.address}`;
+    const reason = `this node is already running at ${worker.namespace.address}`;
     expect(copy.swarmd.logged(/is a copy of a node/)).toMatchObject([{ error: expect.stringContaining(reason) }]);
     expect(await copy.docker.ok(words('info --format {{.Swarm.Error}}'))).toContain(reason);
     expect([await tasks(), [...(await worker.containers()).keys()]]).toEqual([before, before]);

@@ -271,7 +271,7 @@ requires({ root: true, dockerd: true, browser: true })('the dashboard', () => {
     expect(await link.getAttribute('href')).toBe('https://notes.example.org');
     const gate = `${manager.controlSocket}.gate`;
     await deployNotes(manager, 2, `until [ -e ${gate} ]; do sleep 0.2; done; echo no such column; exit 1`);
-    await last.getByText('Deployment by ann@laptop is under way').waitFor();
+    await last.getByText('Deployment by ann@laptop is in progress').waitFor();
     await last.getByRole('row', { name: /notes_app.*waiting.*waits for job notes_migrate/ }).waitFor();
     writeFileSync(gate, '');
     await last.getByText('Deployment by ann@laptop failed').waitFor();

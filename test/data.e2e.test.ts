@@ -276,7 +276,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
 
   it('stays when the copy differs, and names the file', async () => {
     const damage = () => shell('echo x >"$root/.wh.x"', { root: rootOn(w2) });
-    expect(await disturbedMove(damage)).toContain('differs from its source: "/.wh.x" has another content');
+    expect(await disturbedMove(damage)).toContain('differs from its source: "/.wh.x" has different content');
   });
 
   it('stays when the copy stalls', async () => {

@@ -144,7 +144,7 @@ requires({ ...MACHINES, newestClients: true })('deployments with real programs',
 
     other.interrupt();
     expect(await other.ends(130)).toMatch(
-      /the swarm goes on[^]*stack follow shop\nto undo it: swarmctl stack rollback/,
+      /the swarm continues[^]*stack follow shop\nto undo it: swarmctl stack rollback/,
     );
     await writeFile(`${gate}/4`, '');
     await start('stack follow shop').ends(0);

@@ -102,7 +102,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a task', () => 
       /ExecStart=.* --allow-device \/dev\/ttyUSB0 --allow-gpus --allow-privileged/,
     ],
     ['-- --allow-device /dev/ttyUSB0:/dev/zigbee', /Write only its path below \/dev/],
-    ['--executor process -- --allow-gpus', /--allow-gpus: of use only with --executor docker/],
+    ['--executor process -- --allow-gpus', /--allow-gpus: only valid with --executor docker/],
     ['-- --allow-gpus --generic-node-resources gpu=2', /take it out of --generic-node-resources/],
   ])('has its node set up with %s', async (flags, answer) => {
     const { stdout, stderr } = await runCommand(`${REPOSITORY}/bin/swarmd`, words(`setup --dry-run ${flags}`));

@@ -256,7 +256,7 @@ describe('a locked swarm', () => {
     lab.keep(unlocked.program);
     await unlocked.start();
     expect((await swarmctl(unlocked, 'cluster', 'unlock-key', '-q')).stdout.trim()).toBe(UnlockKey);
-    expect((await swarmctl(unlocked, 'cluster', 'doctor')).stdout).toContain('managers are locked at rest');
+    expect((await swarmctl(unlocked, 'cluster', 'doctor')).stdout).toContain('managers have autolock enabled');
     await waitFor(
       'the lost manager to be a finding',
       async () => (await swarmctl(unlocked, 'cluster', 'doctor')).code === 1,

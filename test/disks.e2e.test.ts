@@ -127,7 +127,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true, newestEngine: true
     await builder.ok(words(`push ${app}:again`));
     await deploy('v2', `${app}:again`);
     for (const name of ['v3', 'v4', 'v5']) await deploy(name, await publish(name));
-    await expect.poll(() => first.ctl('node prune classic'), POLL).toContain('kept 4 images fetched or used');
+    await expect.poll(() => first.ctl('node prune classic'), POLL).toContain('kept 4 images pulled or used');
 
     await first.ctl('cluster hold');
     await first.ctl('cluster update --keep-images 1s');

@@ -242,7 +242,9 @@ describe('a state directory', () => {
   it('is refused if it is a copy, and the original manager is running', async () => {
     const { code, text } = await start();
     expect(code).toBe(1);
-    expect(text).toMatch(/^swarmd: this manager runs already at 127\.0\.0\.1:\d+: its state directory was copied/);
+    expect(text).toMatch(
+      /^swarmd: this manager is already running at 127\.0\.0\.1:\d+: its state directory was copied/,
+    );
     expect(original.program.isRunning).toBe(true);
   });
 
@@ -272,7 +274,7 @@ describe('a locked manager', () => {
     await initSwarm(manager, { EncryptionConfig: { AutoLockManagers: true } });
     key = (await manager.engine.json<{ UnlockKey: string }>('GET', '/swarm/unlockkey')).UnlockKey;
     await manager.engine.json('POST', '/configs/create', { body: { Name: 'kept', Data: 'a2VwdA==' } });
-    await waitFor('the key file to be encrypted', () => manager.logged(/the node key is encrypted anew/).length > 0);
+    await waitFor('the key file to be encrypted', () => manager.logged(/the node key is re-encrypted/).length > 0);
   });
 
   it('stays locked after a restart until it gets the right key', async () => {

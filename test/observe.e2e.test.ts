@@ -245,7 +245,7 @@ describe('watching', () => {
     await waitFor('the end of the stream', () => !first.program.isRunning);
     const [one, two, three] = first.changes();
     expect(texts(first.changes())).toEqual(['create one', 'create two', 'create three']);
-    expect(first.program.output).toContain(`to go on: swarmctl watch --resume-from ${three?.version}`);
+    expect(first.program.output).toContain(`to continue: swarmctl watch --resume-from ${three?.version}`);
     expect(first.program.exitCode).toBe(1);
 
     await manager.start();

@@ -371,7 +371,9 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('networks betwee
     const cluster = (line: string) => swarmctlInside(words(`--socket ${manager.controlSocket} cluster ${line}`));
     const subnet = () => docker.ok([...words('network inspect ingress --format'), '{{json .IPAM.Config}}']);
     const before = await subnet();
-    expect((await cluster('update --network-opt encrypted')).stderr).toMatch(/created again.*\nStill in clear.* blue/);
+    expect((await cluster('update --network-opt encrypted')).stderr).toMatch(
+      /created again.*\nStill unencrypted.* blue/,
+    );
     await site('shut', 'ours-1', '--publish', '8099:80');
     await eventually(async () => {
       const { stdout } = await cluster('doctor');

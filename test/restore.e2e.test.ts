@@ -104,7 +104,7 @@ requires(NEEDED)('restores from an S3 server', () => {
       const listing = await small.swarmctl(staging.swarmd, 'data snapshots shop_pg');
       const [origin] = /shop@\w+/.exec(listing) ?? [];
       const said = await small.swarmctl(staging.swarmd, `data restore --stack shop --from ${origin} --yes`);
-      expect(said).toContain(`of another stack or swarm: ${origin}`);
+      expect(said).toContain(`from another stack or swarm: ${origin}`);
       await using theirs = new NumberWriter(staging.namespace.address, small.stores, 2 * STAGING_FIRST);
       expect(await theirs.missing(backedUp ?? {})).toEqual([]);
       expect(ofStaging(await theirs.read()).filter((number) => number < 2 * STAGING_FIRST)).toEqual([]);
@@ -174,7 +174,7 @@ requires(NEEDED)('restores from an S3 server', () => {
       await inDatabase(fresh, 'psql -c "DELETE FROM rows"');
       await control('data restore shop_pg --yes --detach');
       await fresh.docker.ok(words('run --detach --name mine --volume shop_pg:/pg:ro busybox sleep 9999'));
-      await manager.swarmd.program.waitForOutput(/container mine uses volume shop_pg.*held up/, HEAVY);
+      await manager.swarmd.program.waitForOutput(/container mine uses volume shop_pg.*blocked/, HEAVY);
       await fresh.docker.ok(words('rm --force mine'));
       await hasAll();
     });

@@ -121,7 +121,7 @@ requires({ ...PROXY_LAB, postgres: true, browser: true })('a site without a heal
     expect(metrics).toContain(`swarm_proxy_request_duration_seconds_count{url="${SHOP}",service="shop_web"} 9`);
     expect(await runIn('swarm-proxy', 'busybox netstat -ltn')).toContain('127.0.0.1:8083');
     await page.goto(new URL('#/stacks/shop', page.url()).href);
-    await expectPage(/Requests a minute/);
+    await expectPage(/Requests per minute/);
   });
 
   it('fails a deployment with a wrong database password', async () => {

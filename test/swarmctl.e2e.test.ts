@@ -66,7 +66,7 @@ describe('swarmctl', () => {
     expect(outcome.err).toMatch(/^swarmctl: no manager listens at \S+none\.sock \(no such file\): .*\n$/);
     await writeFile(join(directory, 'plain'), '');
     const plain = await swarmctl('-s', `${directory}/plain`, 'node', 'ls');
-    expect(plain).toMatchObject({ code: 1, err: expect.stringContaining('nobody listens on it') });
+    expect(plain).toMatchObject({ code: 1, err: expect.stringContaining('nothing is listening on it') });
   });
 
   test('refuses wrong usage with code 2', async () => {
@@ -235,7 +235,7 @@ describe('swarmctl', () => {
     waiting.child.kill('SIGINT');
     const { code, err } = await waiting.ended;
     expect(code).toBe(130);
-    expect(err).toContain('the swarm goes on');
+    expect(err).toContain('the swarm continues');
   });
 
   test('runs a global service', async () => {

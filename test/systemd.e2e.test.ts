@@ -45,7 +45,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true, systemd: true })('
     const before = await machine.ok(state);
     const { stderr } = await machine.run(SETUP);
     await machine.ok('rm -r /run/systemd/system/swarmd.socket.d');
-    expect(stderr).toMatch(/swarmd\.socket failed: .* The setup was taken back\n$/);
+    expect(stderr).toMatch(/swarmd\.socket failed: .* The setup was rolled back\n$/);
     expect(await machine.ok(state)).toBe(before);
     expect(await machine.askFrom('proxy', '/_ping')).toBe('OK');
     await machine.ok('docker rm --force once');
@@ -53,7 +53,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true, systemd: true })('
 
   it('serves the swarm at the Docker socket, which stays open while swarmd restarts', async () => {
     await machine.write(`${UNITS}/docker.socket.d/access.conf`, '[Socket]\nSocketMode=0600\n');
-    expect(await machine.ok(SETUP)).toContain('begin one with "docker swarm init"');
+    expect(await machine.ok(SETUP)).toContain('create one with "docker swarm init"');
     const socketPath = machine.path('/run/docker.sock');
     expect(statSync(socketPath).mode & 0o777).toBe(0o600);
     const docker = lab.cli(installedClis().at(-1)?.path ?? '', { socketPath });

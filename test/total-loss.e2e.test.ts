@@ -175,7 +175,7 @@ describe('the loss of all servers', IN_FULL_RUN, () => {
         expect(seen.stdout + seen.stderr).toMatch(/snapshot \w+ saved/);
         expect(seen.stdout + seen.stderr).not.toMatch(/sesame|the-secret-key|shop_pg/);
         expect(await ok('--context prod cluster backup')).toContain('with 1 built image');
-        expect(await ok('--context prod cluster backup --check')).toContain('are sound');
+        expect(await ok('--context prod cluster backup --check')).toContain('are intact');
       },
       4 * MINUTES,
     );
@@ -194,7 +194,7 @@ describe('the loss of all servers', IN_FULL_RUN, () => {
 
         const added = await ok('--context prod2 node add root@node2 --restore prod.recovery');
         expect(added).toMatch(/with 1 built image.*unlocking.*removing the lost manager node1/s);
-        expect(added).not.toContain('The swarm is well');
+        expect(added).not.toContain('The swarm is healthy');
         expect(await fresh.ok('docker volume ls --quiet; docker ps --format {{.Names}}')).not.toContain('shop_');
         await ok('--context prod2 data restore --stack shop --yes');
 

@@ -48,7 +48,7 @@ export class CopyMark {
       .catch((error: unknown) => {
         log.error(
           { error: errorText(error) },
-          'cannot note that this machine is a copy: do not restart it before it has left',
+          'cannot record that this machine is a copy: do not restart it before it has left',
         );
       });
   }
@@ -76,7 +76,7 @@ export class CopyMark {
   #take(reason: string): void {
     const { copyFile: file, log, onCopy } = this.deps;
     const removal = file === undefined ? '' : ` remove ${shellWord(file.path)},`;
-    const text = `${reason}. To use it instead of the other machine, shut that down for good,${removal} and restart swarmd`;
+    const text = `${reason}. To use it instead of the other machine, shut that down permanently,${removal} and restart swarmd`;
     this.isSet = true;
     log.error({ error: text }, 'this machine is a copy of a node: it runs none of its tasks');
     onCopy?.(text);

@@ -42,7 +42,7 @@ const NODE_LOCAL_DRIVERS: ReadonlySet<string> = new Set(['bridge', 'host', 'ipvl
 
 /** What to use in place of a network driver that is a plugin. */
 export const NO_NETWORK_PLUGINS =
-  'swarm networks have no driver plugins: use overlay, or bridge, host, ipvlan or macvlan, which each node has for itself';
+  'swarm networks have no driver plugins: use overlay, or bridge, host, ipvlan or macvlan, which are local to each node';
 
 /** Marks the ingress network in clusters that are older than its field `ingress`. Source: SwarmKit. */
 const LEGACY_INGRESS_LABEL = 'com.docker.swarm.internal';

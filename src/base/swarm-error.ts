@@ -29,7 +29,7 @@ export function invalid(message: string): SwarmError {
   return new SwarmError(Code.INVALID_ARGUMENT, message);
 }
 
-/** Refuses a request that does not fit the present state. */
+/** Refuses a request that does not fit the current state. */
 export function refusal(message: string): SwarmError {
   return new SwarmError(Code.FAILED_PRECONDITION, message);
 }

@@ -44,14 +44,10 @@ describe('text of a file', () => {
   });
 
   it.each<[string, Uint8Array, string]>([
-    [
-      'Latin-1',
-      Buffer.from('A=1\nPASSWORD=grün\n', 'latin1'),
-      'f, line 2: is not text in UTF-8: save the file as UTF-8',
-    ],
-    ['Latin-1 with CR', Buffer.from('A=1\rB=2\rC=é', 'latin1'), 'f, line 3: is not text in UTF-8'],
-    ['half a character of UTF-16', utf16('\uFEFFA=1', 'le').subarray(0, 7), 'f: is not text in UTF-8'],
-    ['a zero byte', Buffer.from('A=1\nPASSWORD=a\0b\nC=3'), 'f, line 2: holds a zero byte'],
+    ['Latin-1', Buffer.from('A=1\nPASSWORD=grün\n', 'latin1'), 'f, line 2: is not UTF-8 text: save the file as UTF-8'],
+    ['Latin-1 with CR', Buffer.from('A=1\rB=2\rC=é', 'latin1'), 'f, line 3: is not UTF-8 text'],
+    ['half a character of UTF-16', utf16('\uFEFFA=1', 'le').subarray(0, 7), 'f: is not UTF-8 text'],
+    ['a zero byte', Buffer.from('A=1\nPASSWORD=a\0b\nC=3'), 'f, line 2: contains a NUL byte'],
   ])('is refused with its line, but without its contents: %s', (_name, bytes, message) => {
     expect(() => decodeText(bytes, 'f')).toThrow(message);
     expect(() => decodeText(bytes, 'f')).not.toThrow(/PASSWORD|gr|a\0b/);

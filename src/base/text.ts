@@ -39,11 +39,11 @@ export function decodeText(bytes: Uint8Array, where: string): string {
   try {
     text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
   } catch {
-    throw unreadable(where, encoding === 'utf-8' ? undecodableLine(bytes) : undefined, 'is not text in UTF-8');
+    throw unreadable(where, encoding === 'utf-8' ? undecodableLine(bytes) : undefined, 'is not UTF-8 text');
   }
   const lines = withPlainLineEnds(text);
   const zero = lines.indexOf('\0');
-  if (zero >= 0) throw unreadable(where, lineAt(lines, zero), 'holds a zero byte, as no text does');
+  if (zero >= 0) throw unreadable(where, lineAt(lines, zero), 'contains a NUL byte');
   return lines;
 }
 

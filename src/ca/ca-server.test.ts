@@ -147,7 +147,7 @@ describe('a new node', () => {
 
   it.each([
     ['nothing', new Uint8Array(), 'InvalidArgument'],
-    ['garbage', bytes('garbage'), 'holds no PEM block'],
+    ['garbage', bytes('garbage'), 'contains no PEM block'],
     ['a broken request', bytes(pemText('CERTIFICATE REQUEST', bytes('x'))), 'the certificate request is not valid'],
   ])('is refused when its request is %s, and nothing is stored', async (_, csr, message) => {
     const world = await testCa();
@@ -367,7 +367,7 @@ describe('signing', () => {
     await world.clock.settle();
     const states = ['a', 'b', 'c', 'd', 'e'].map((id) => world.node(id)?.certificate?.status?.state);
     expect(states).toEqual([ISSUED, ISSUED, PENDING, ROTATE, FAILED]);
-    expect(world.node('e')?.certificate?.status?.err).toContain('holds no PEM block');
+    expect(world.node('e')?.certificate?.status?.err).toContain('contains no PEM block');
     await world.stop();
   });
 

@@ -81,7 +81,7 @@ export function parseCertificates(pem: string | Uint8Array, what: string): reado
     if (type !== 'CERTIFICATE') throw invalid(`${what} holds a ${type}, only certificates belong there`);
     return parseCertificate(der, what);
   });
-  if (first === undefined) throw invalid(`${what} holds no certificate`);
+  if (first === undefined) throw invalid(`${what} contains no certificate`);
   if (rest.length >= BUNDLE_MAX) throw invalid(`${what} holds more than ${BUNDLE_MAX} certificates`);
   return [first, ...rest];
 }

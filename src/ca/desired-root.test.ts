@@ -128,7 +128,7 @@ describe('the desired root CA', () => {
     expect(lastForcedRotation).toBe(3n);
   });
 
-  it('replaces a rotation that is under way, and starts from the same old root', async () => {
+  it('replaces a rotation that is in progress, and starts from the same old root', async () => {
     const { decide, next, nextKey, old } = await worldOfRoots();
     const first = await decide({ forceRotate: 4n });
     const second = await decide({ signingCaCert: next.root.bundle, signingCaKey: nextKey, forceRotate: 4n }, first);
@@ -181,7 +181,7 @@ describe('a desired root CA is refused', () => {
   it('when it cannot be read, or is more than one', async () => {
     const { decide, next, old, nextKey } = await worldOfRoots();
     await expect(decide({ signingCaCert: bytes('nonsense'), signingCaKey: nextKey })).rejects.toMatchObject(
-      invalid('could not parse the desired CA certificate: it holds no certificate'),
+      invalid('could not parse the desired CA certificate: it contains no certificate'),
     );
     const both = bytes(`${text(next.root.bundle)}\n${text(old.root.bundle)}`);
     await expect(decide({ signingCaCert: both, signingCaKey: nextKey })).rejects.toMatchObject(
@@ -200,8 +200,8 @@ describe('a desired root CA is refused', () => {
     const { decide, next } = await worldOfRoots();
     const encrypted = pemText('ENCRYPTED PRIVATE KEY', bytes('…'));
     for (const [key, why] of [
-      ['nonsense', 'the desired CA key holds no private key'],
-      [encrypted, 'the desired CA key is encrypted: take its passphrase off (openssl pkey -in KEY -out PLAIN)'],
+      ['nonsense', 'the desired CA key contains no private key'],
+      [encrypted, 'the desired CA key is encrypted: remove its passphrase (openssl pkey -in KEY -out PLAIN)'],
     ] as const) {
       const refused = decide({ signingCaCert: next.root.bundle, signingCaKey: bytes(key) });
       await expect(refused).rejects.toMatchObject(invalid(why));
@@ -241,7 +241,7 @@ describe('a desired root CA is refused', () => {
     );
   });
 
-  it('when it has the same key as the present one', async () => {
+  it('when it has the same key as the current one', async () => {
     const world = await worldOfRoots();
     const key = await generateKey(world.crypto);
     const [present, longer] = [await selfSigned(world, { key }), await selfSigned(world, { key, days: 5000 })];

@@ -97,7 +97,7 @@ describe('certificate files', () => {
     await expect(load()).rejects.toMatchObject({
       code: Code.DATA_LOSS,
       message:
-        '/c/swarm-node.key is damaged (the node key holds no PEM block): restore it from a backup, or leave the cluster and join again',
+        '/c/swarm-node.key is damaged (the node key contains no PEM block): restore it from a backup, or leave the cluster and join again',
     });
     await put(KEY, key.replace(/[A-Za-z0-9+/]{20}\n-----END/, '\n-----END'));
     expect(await problemOf(load())).toBe('damaged');
@@ -220,7 +220,7 @@ describe('the key-encrypting key', () => {
     expect((await load()).kind).toBe('loaded');
   });
 
-  it('has the headers encrypted anew by their owner whenever it changes', async () => {
+  it('has the headers re-encrypted by their owner whenever it changes', async () => {
     const { files, root, deps, nowMs } = await written();
     const seen: string[] = [];
     files.setRewrap((headers, from, to) => {

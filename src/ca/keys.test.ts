@@ -62,7 +62,7 @@ describe('a certificate request', () => {
   const refused = async (csr: Uint8Array): Promise<unknown> => parseCsr(SIM_CRYPTO, csr).catch((e: unknown) => e);
 
   it.each([
-    ['no PEM', bytes('hello'), 'holds no PEM block'],
+    ['no PEM', bytes('hello'), 'contains no PEM block'],
     ['another block', bytes(pemText('CERTIFICATE', bytes('x'))), 'it is a CERTIFICATE'],
     ['garbage inside', bytes(pemText('CERTIFICATE REQUEST', bytes('garbage'))), 'the certificate request is not valid'],
     ['nothing inside', bytes(pemText('CERTIFICATE REQUEST', new Uint8Array())), 'the certificate request is not valid'],
@@ -157,13 +157,13 @@ describe.skipIf(!HAS_OPENSSL)('compatibility with OpenSSL', () => {
 
 describe('a private key that cannot be used', () => {
   it.each([
-    ['none', 'hello', 'x holds no private key'],
+    ['none', 'hello', 'x contains no private key'],
     ['garbage', pemText('PRIVATE KEY', bytes('garbage')), 'x: malformed private key'],
-    ['an encrypted one', pemText('ENCRYPTED PRIVATE KEY', bytes('g')), 'x is encrypted: take its passphrase off'],
+    ['an encrypted one', pemText('ENCRYPTED PRIVATE KEY', bytes('g')), 'x is encrypted: remove its passphrase'],
     [
       'one encrypted as of old',
       encodePem({ type: 'EC PRIVATE KEY', headers: new Map([['Proc-Type', '4,ENCRYPTED']]), der: bytes('g') }),
-      'x is encrypted: take its passphrase off',
+      'x is encrypted: remove its passphrase',
     ],
   ])('is refused: %s', async (_, pem, message) => {
     await expect(parsePrivateKey(SIM_CRYPTO, pem, 'x')).rejects.toMatchObject({

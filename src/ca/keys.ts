@@ -72,9 +72,9 @@ export async function parsePrivateKey(crypto: WebCrypto, pem: string | Uint8Arra
 /** The first private key block in a PEM text. Throws InvalidArgument if there is none or it is encrypted. */
 export function privateKeyBlock(pem: string | Uint8Array, what: string): PemBlock {
   const block = parsePem(pem, what).find(({ type }) => type.endsWith('PRIVATE KEY'));
-  if (block === undefined) throw invalid(`${what} holds no private key`);
+  if (block === undefined) throw invalid(`${what} contains no private key`);
   if (block.type === 'ENCRYPTED PRIVATE KEY' || block.headers.get('Proc-Type')?.endsWith('ENCRYPTED') === true) {
-    throw invalid(`${what} is encrypted: take its passphrase off (openssl pkey -in KEY -out PLAIN)`);
+    throw invalid(`${what} is encrypted: remove its passphrase (openssl pkey -in KEY -out PLAIN)`);
   }
   return block;
 }
@@ -133,7 +133,8 @@ function kindOfAlgorithm(algorithm: DerElement | undefined): KeyKind {
 }
 
 function checkedRsa(bits: number): KeyKind {
-  if (bits < RSA_BITS_MIN) throw invalid(`unsupported RSA key parameters: ${bits} bits, the least is ${RSA_BITS_MIN}`);
+  if (bits < RSA_BITS_MIN)
+    throw invalid(`unsupported RSA key parameters: ${bits} bits, the minimum is ${RSA_BITS_MIN}`);
   return { kind: 'rsa', bits };
 }
 

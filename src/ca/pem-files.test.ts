@@ -34,9 +34,9 @@ describe('a file with certificates or a key', () => {
     [
       'something else',
       () => certificatesOfFile(bytes('hello'), 'f'),
-      'f holds no certificate: it must be in PEM format',
+      'f contains no certificate: it must be in PEM format',
     ],
-    ['a certificate in place of a key', () => privateKeyOfFile(bytes(CERTIFICATE), 'f'), 'f holds no private key'],
+    ['a certificate in place of a key', () => privateKeyOfFile(bytes(CERTIFICATE), 'f'), 'f contains no private key'],
     ['a key in DER', () => privateKeyOfFile(DER, 'f'), 'f is in DER, not in PEM format: convert it'],
   ])('is refused with the reason: %s', (_, read, message) => {
     expect(read).toThrow(message);

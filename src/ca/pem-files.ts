@@ -14,7 +14,7 @@ const DER_SEQUENCE = 0x30;
 export function certificatesOfFile(file: Uint8Array, where: string): Uint8Array {
   if (isDer(file)) return new TextEncoder().encode(pemText('CERTIFICATE', file));
   const blocks = parsePem(file, where);
-  if (blocks.length === 0) throw invalid(`${where} holds no certificate: it must be in PEM format`);
+  if (blocks.length === 0) throw invalid(`${where} contains no certificate: it must be in PEM format`);
   const other = blocks.find(({ type }) => type !== 'CERTIFICATE');
   if (other !== undefined) throw invalid(`${where} holds a ${other.type}: only certificates belong there`);
   return new TextEncoder().encode(blocks.map(({ type, der }) => pemText(type, der)).join(''));

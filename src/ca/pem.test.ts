@@ -55,8 +55,8 @@ describe('PEM', () => {
   });
 
   it.each([
-    ['nothing in it', 'hello', 'x holds no PEM block'],
-    ['no PEM at all', '', 'x holds no PEM block'],
+    ['nothing in it', 'hello', 'x contains no PEM block'],
+    ['no PEM at all', '', 'x contains no PEM block'],
     ['characters that are not base64', '-----BEGIN X-----\nA?EC\n-----END X-----', 'x holds a damaged X block'],
     ['a cut body', '-----BEGIN X-----\nAAE\n-----END X-----', 'x holds a damaged X block'],
     [
@@ -64,7 +64,7 @@ describe('PEM', () => {
       '-----BEGIN X-----\nAAEC\n-----END X-----\n-----BEGIN X-----\nAAEC\n-----END X-----\n',
       'x holds 2 PEM blocks',
     ],
-    ['no end', '-----BEGIN X-----\nAAEC\n', 'x holds no PEM block'],
+    ['no end', '-----BEGIN X-----\nAAEC\n', 'x contains no PEM block'],
   ])('refuses %s', (_, source, message) => {
     expect(() => parseOnePem(source, 'x')).toThrow(message);
   });

@@ -46,7 +46,7 @@ export function parsePem(text: string | Uint8Array, what: string): readonly PemB
 export function parseOnePem(text: string | Uint8Array, what: string): PemBlock {
   const blocks = parsePem(text, what);
   const [block] = blocks;
-  if (block === undefined) throw damaged(what, 'holds no PEM block');
+  if (block === undefined) throw damaged(what, 'contains no PEM block');
   if (blocks.length > 1) throw damaged(what, `holds ${blocks.length} PEM blocks, expected one`);
   return block;
 }

@@ -171,7 +171,7 @@ describe('verifying a node certificate', () => {
 
 describe('loading a root', () => {
   it.each([
-    ['nothing', '', 'the root CA bundle holds no certificate'],
+    ['nothing', '', 'the root CA bundle contains no certificate'],
     ['a key', '-----BEGIN PRIVATE KEY-----\nAAEC\n-----END PRIVATE KEY-----\n', 'holds a PRIVATE KEY'],
     [
       'garbage',

@@ -34,7 +34,7 @@ describe('a certificate and its key', () => {
     ['with other DER for a certificate', der(key), key, '--cert /c is damaged or in another format'],
     ['without a line of the certificate', withoutSecondLine(cert), key, '--cert /c is damaged'],
     ['without a line of the key', cert, withoutSecondLine(key), '--key /k is damaged'],
-    ['with an encrypted key', cert, key.replaceAll('PRIVATE', 'ENCRYPTED PRIVATE'), '--key /k is encrypted: take'],
+    ['with an encrypted key', cert, key.replaceAll('PRIVATE', 'ENCRYPTED PRIVATE'), '--key /k is encrypted: remove'],
   ])('are refused %s', async (_, certFile, keyFile, message) => {
     await expect(read(certFile, keyFile)).rejects.toThrow(message);
   });

@@ -28,7 +28,7 @@ export async function connect(options: ConnectOptions = {}): Promise<Client> {
   const path = socket.replace(/^unix:\/\//, '');
   const problem = context === undefined ? await socketProblem(path) : undefined;
   if (problem?.isDenied === true) {
-    throw new ClientError('denied', `${path} is not open to this user: run as root, or name a docker context`);
+    throw new ClientError('denied', `${path} is not accessible to this user: run as root, or name a docker context`);
   }
   const remedy = "name swarmd's control socket, or on another machine a docker context";
   if (problem !== undefined) {

@@ -8,7 +8,7 @@ it.each([
     { stack: 'shop', composeFile: 'a.yaml' },
     'source: there is no option composeFile, only stack, composeFiles,',
   ],
-  ['source', { stack: 'shop', stackFiles: 'a.yaml' }, 'source: stackFiles must be a list of texts'],
+  ['source', { stack: 'shop', stackFiles: 'a.yaml' }, 'source: stackFiles must be a list of strings'],
   ['source', 'shop', 'source: give an object with some of stack,'],
   ['deploy', { timeoutMs: '10m' }, 'deploy: timeoutMs must be a number'],
   ['deploy', { dryRun: true }, 'deploy: there is no option dryRun'],

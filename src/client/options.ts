@@ -4,8 +4,8 @@ import type * as types from './types.js';
 
 const KINDS = {
   'a text': (value: unknown) => typeof value === 'string',
-  'a list of texts': (value: unknown) => Array.isArray(value) && value.every((item) => typeof item === 'string'),
-  'a number from 0 on': (value: unknown) => typeof value === 'number' && value >= 0,
+  'a list of strings': (value: unknown) => Array.isArray(value) && value.every((item) => typeof item === 'string'),
+  'a number of 0 or more': (value: unknown) => typeof value === 'number' && value >= 0,
   'true or false': (value: unknown) => typeof value === 'boolean',
   'a function': (value: unknown) => typeof value === 'function',
   'an AbortSignal': (value: unknown) => value instanceof AbortSignal,
@@ -13,7 +13,7 @@ const KINDS = {
 
 type Fields<T> = Readonly<Record<keyof T, keyof typeof KINDS>>;
 
-const FOLLOW: Fields<types.FollowOptions> = { onProgress: 'a function', timeoutMs: 'a number from 0 on' };
+const FOLLOW: Fields<types.FollowOptions> = { onProgress: 'a function', timeoutMs: 'a number of 0 or more' };
 const CHANGE: Fields<types.ChangeOptions> = { ...FOLLOW, confirm: 'a function', detach: 'true or false' };
 
 const FIELDS: {
@@ -26,15 +26,15 @@ const FIELDS: {
   connect: { socket: 'a text', context: 'a text', signal: 'an AbortSignal', onNote: 'a function' },
   source: {
     stack: 'a text',
-    composeFiles: 'a list of texts',
-    profiles: 'a list of texts',
-    envFiles: 'a list of texts',
-    stackFiles: 'a list of texts',
+    composeFiles: 'a list of strings',
+    profiles: 'a list of strings',
+    envFiles: 'a list of strings',
+    stackFiles: 'a list of strings',
     prune: 'true or false',
   },
   deploy: { ...CHANGE, takeOver: 'true or false' },
   follow: FOLLOW,
-  rollBack: { ...CHANGE, revision: 'a number from 0 on', prune: 'true or false' },
+  rollBack: { ...CHANGE, revision: 'a number of 0 or more', prune: 'true or false' },
 };
 
 /** JavaScript checks no types, and a mistyped option would deploy other files, or to another swarm. */

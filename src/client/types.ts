@@ -68,7 +68,7 @@ export interface DeployOptions extends ChangeOptions {
 }
 
 export interface RollbackOptions extends ChangeOptions {
-  /** By default, the newest good revision before the present one. */
+  /** By default, the newest good revision before the current one. */
   readonly revision?: number;
   /** Removes the services that the revision lacks. */
   readonly prune?: boolean;

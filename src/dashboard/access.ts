@@ -112,7 +112,7 @@ export class Access {
       end,
     };
     add(this.#sessions, key, session)?.end(
-      `your session was the oldest of ${ENTRIES_MAX}, and made room for a new one`,
+      `your session was the oldest of ${ENTRIES_MAX}, and was replaced by a new one`,
     );
   }
 

@@ -39,7 +39,7 @@ export function checkVersion(present: string, planned: string): void {
 }
 
 export function changedMeanwhile(): SwarmError {
-  return new SwarmError(Code.ABORTED, 'somebody has changed it in the meantime: look at the new plan first');
+  return new SwarmError(Code.ABORTED, 'somebody has changed it in the meantime: review the new plan first');
 }
 
 export async function needOurLeader(context: ActionContext, action: string): Promise<void> {

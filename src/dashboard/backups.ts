@@ -51,5 +51,5 @@ export function planTest({ volume }: Test, { socket }: ActionContext): Plan {
 export async function startTest({ volume }: Test, context: ActionContext<Manager>): Promise<void> {
   await context.manager.restores
     .testBackup({ volume }, callOf(context))
-    .catch(explainOlderLeader('test backups by itself'));
+    .catch(explainOlderLeader('test backups automatically'));
 }

@@ -70,7 +70,7 @@ function nextOf(next: ReturnType<typeof nextRun>): CronJobRow['next'] {
     case 'blocked':
       return { note: `blocked by ${next.run}` };
     case 'due':
-      return { atMs: next.timeMs, ...(next.after !== undefined && { note: 'if the present run has ended' }) };
+      return { atMs: next.timeMs, ...(next.after !== undefined && { note: 'if the current run has ended' }) };
   }
 }
 

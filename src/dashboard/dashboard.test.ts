@@ -161,7 +161,7 @@ describe('the dashboard', () => {
     const picture = (): Promise<Changes> => pictureFor(cookie);
     expect((await picture()).connection).toMatchObject({
       state: 'lost',
-      problem: expect.stringContaining('no manager leads'),
+      problem: expect.stringContaining('there is no leader'),
     });
     manager = undefined;
     await clock.advance(5_000);

@@ -108,7 +108,7 @@ export async function stackDetail(
 function noteOf({ name, revisions, services }: Stack, present: StackRevision | undefined): string | undefined {
   if (present !== undefined) return undefined;
   const isUnwanted = revisions.length === 0 && stackSettings(services) === undefined;
-  return isUnwanted ? noRevisions(name).message : 'the present state is not recorded as a revision';
+  return isUnwanted ? noRevisions(name).message : 'the current state is not recorded as a revision';
 }
 
 /** @param revision that which it made. Without it and the one before, the record only tells which services changed. */

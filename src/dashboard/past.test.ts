@@ -52,7 +52,7 @@ test('tells what happened before somebody looked, as far as the log reaches', as
   );
   expect(asked).toEqual([1n, 204n]);
   expect(history.map(({ text }) => text)).toEqual([
-    'The managers no longer know earlier changes',
+    'Earlier changes are no longer available',
     'web was created',
     'web was scaled from 2 to 5',
     'service1.1 failed on w1',

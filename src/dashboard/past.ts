@@ -58,7 +58,7 @@ export async function readPast(
       if (hasRead) break;
     }
   }
-  if (firstMs > 0) found.unshift({ atMs: firstMs, tone: 'note', text: 'The managers no longer know earlier changes' });
+  if (firstMs > 0) found.unshift({ atMs: firstMs, tone: 'note', text: 'Earlier changes are no longer available' });
   return [...otherFailures(swarm, rows), ...found, ...lastRemovals(swarm, rows, nowMs)];
 }
 

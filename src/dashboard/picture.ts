@@ -231,7 +231,7 @@ async function objectsOf({ control, store }: Manager, call: CallOptions): Promis
 /** Why there is no data, as users see it. */
 function problemOf(error: unknown): string {
   if (isSwarmError(error, Code.DEADLINE_EXCEEDED) || /leader/i.test(errorText(error))) {
-    return 'no manager leads, so the swarm cannot be read; this page resumes when one does';
+    return 'there is no leader, so the swarm cannot be read; this page resumes when one is elected';
   }
   return `the manager does not answer: ${errorText(error)}`;
 }

@@ -11,7 +11,7 @@ const SESSION_MS = 25_500;
 const ENDS: Readonly<Record<string, (world: ServedSwarm, cookie: string) => Promise<unknown>>> = {
   'you have logged out': (world, cookie) => world.visit('POST /logout', cookie),
   'your session has expired': (world) => world.clock.advance(SESSION_MS - 2_000),
-  'made room for a new one': async (world) => {
+  'was replaced by a new one': async (world) => {
     for (let made = 1; made < 1_000; made++) await world.enter('view');
   },
 };

@@ -90,7 +90,7 @@ function planned(
 
 /** Why the previous spec of a service may not be what the user wants back, and which revision of its stack may be. */
 export async function rollbackDoubts(service: Service, context: ActionContext<Manager>): Promise<readonly string[]> {
-  const same = asksTheSame(service) ? ['its last update changed nothing, so its previous spec is the present one'] : [];
+  const same = asksTheSame(service) ? ['its last update changed nothing, so its previous spec is the current one'] : [];
   const name = stackOf(service.spec);
   if (name === undefined) return same;
   const stack = await readStack({ control: context.manager.control, call: callOf(context) }, name);

@@ -97,7 +97,7 @@ export class Terminals {
 function textIn(body: Body, field: string): string {
   const value = body[field];
   if (typeof value === 'string') return value;
-  throw invalid(`${field}: must be a text`);
+  throw invalid(`${field}: must be a string`);
 }
 
 function sizeIn({ rows, columns }: Body): TerminalSize {

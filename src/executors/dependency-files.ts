@@ -49,7 +49,7 @@ function fileOf(
 ): DependencyFile {
   const [uid, gid] = [target.uid, target.gid].map((text) => (text === '' ? 0 : Number(text)));
   if (!Number.isInteger(uid) || !Number.isInteger(gid)) {
-    throw new SwarmError(Code.INVALID_ARGUMENT, `${kind}: uid and gid of ${JSON.stringify(name)} have to be numbers`);
+    throw new SwarmError(Code.INVALID_ARGUMENT, `${kind}: uid and gid of ${JSON.stringify(name)} must be numbers`);
   }
   return {
     kind,

@@ -41,7 +41,7 @@ const LONG_CALL_TIMEOUT_MS = 120_000;
 const ATTEMPTS_MAX = 20;
 const RETRY_MS = 1_000;
 
-/** A look that is under way at a deadline has this much more time, so that a slow manager can still tell how things stand. */
+/** A look that is in progress at a deadline has this much more time, so that a slow manager can still tell how things stand. */
 const LAST_POLL_MS = 5_000;
 
 /** Takes the progress of a client's work. The work goes on when the event has been taken. */
@@ -57,7 +57,7 @@ export class ArgumentError extends SwarmError {
 /** The user's time-out has passed while the manager did not answer. */
 export class ManagerSilent extends SwarmError {
   constructor() {
-    super(Code.DEADLINE_EXCEEDED, 'gave up waiting, because the manager does not answer; the swarm goes on');
+    super(Code.DEADLINE_EXCEEDED, 'gave up waiting, because the manager does not answer; the swarm continues');
   }
 }
 

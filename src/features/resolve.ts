@@ -42,7 +42,7 @@ function ambiguous(
 ): SwarmError {
   const ids = found.slice(0, MATCHES_SHOWN_MAX).map(({ id }) => id);
   const more = found.length > ids.length ? ', …' : '';
-  const what = isName ? 'have that name' : 'have ids that begin so';
+  const what = isName ? 'have that name' : 'have that id prefix';
   const message = `${kind} ${given} is ambiguous: ${found.length} ${kind}s ${what} (${ids.join(', ')}${more})`;
   return refusal(message);
 }

@@ -340,7 +340,7 @@ export class Gossip implements Component, GossipReceiver {
     this.#syncer.onJoined(member);
     const rivals = this.#members.rivals(member);
     if (this.#seeker.giveUp(address) || rivals.length > 0) this.#syncer.refresh(member.name);
-    // News may come in any order, so only an answer tells which run is the present one.
+    // News may come in any order, so only an answer tells which run is the current one.
     if (rivals.length > 0) for (const one of [member, ...rivals]) this.#silence.checkAnew(one);
     this.#deps.log.debug({ peer: member.name, addr: address.host }, 'a gossip member joined');
   }

@@ -230,7 +230,7 @@ export function decodeStreamMessage(bytes: Uint8Array, depth = 0): StreamMessage
 /** Encodes an IP address as members do. */
 export function addressBytes(host: string): Uint8Array {
   const address = parseIp(host);
-  if (address === undefined) throw new SwarmError(Code.INVALID_ARGUMENT, `${host} is no IP address`);
+  if (address === undefined) throw new SwarmError(Code.INVALID_ARGUMENT, `${host} is not an IP address`);
   const length = address.version === 4 ? 4 : 16;
   return Uint8Array.from({ length }, (_, at) => Number((address.value >> BigInt(8 * (length - 1 - at))) & 0xffn));
 }

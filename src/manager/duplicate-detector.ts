@@ -50,6 +50,6 @@ async function knows(channel: RpcChannel, service: string, signal: AbortSignal):
 }
 
 function duplicateError(addr: string): SwarmError {
-  const text = `this manager runs already at ${addr}: its state directory was copied, and one member must not be two processes`;
+  const text = `this manager is already running at ${addr}: its state directory was copied, and one member must not be two processes`;
   return refusal(`${text}; stop the other one, or join with a directory of its own`);
 }

@@ -68,7 +68,7 @@ describe('the watcher of the key-encrypting key', () => {
     expect(asked.at(-1)?.key).toBeUndefined();
   });
 
-  it('says when the key files were encrypted anew', async () => {
+  it('says when the key files were re-encrypted', async () => {
     const { clock, put, rekeyed } = await setUp();
     expect(rekeyed()).toBe(1);
     await put('c1', [key(1)]);

@@ -59,12 +59,12 @@ export class KekWatcher implements Component {
     for (;;) {
       try {
         if (!(await keyFiles.rotateKek(kekOf(cluster)))) return;
-        log.info({ 'cluster.id': cluster.id }, 'the node key is encrypted anew');
+        log.info({ 'cluster.id': cluster.id }, 'the node key is re-encrypted');
         rekeyed?.();
         return;
       } catch (error) {
         if (!isSwarmError(error, Code.RESOURCE_EXHAUSTED)) throw error;
-        log.error({ error: errorText(error) }, 'cannot encrypt the node key with the present unlock key, will retry');
+        log.error({ error: errorText(error) }, 'cannot encrypt the node key with the current unlock key, will retry');
         await sleep(clock, FULL_DISK_PAUSE_MS, signal);
       }
     }

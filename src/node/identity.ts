@@ -43,11 +43,11 @@ export async function obtainIdentity(options: NodeOptions, deps: IdentityDeps, s
     if (options.joinToken !== undefined) {
       throw new SwarmError(
         Code.INVALID_ARGUMENT,
-        'joinToken: a token is of use only with joinAddr, the address of a manager',
+        'joinToken: a token is only valid with joinAddr, the address of a manager',
       );
     }
     const { security, rootCa } = await createCluster({ nowMs, fips: false }, deps);
-    deps.log.info({ 'node.id': security.peer.nodeId, 'cluster.id': security.peer.clusterId }, 'began a new cluster');
+    deps.log.info({ 'node.id': security.peer.nodeId, 'cluster.id': security.peer.clusterId }, 'created a new cluster');
     return { security, newRootCa: rootCa, isKnown: false };
   }
   const client = new CertificateClient({ fips: false }, deps);

@@ -80,7 +80,7 @@ async function read(
     return await readDockerState({ directory, allowExpired: forceNewCluster, ...unlocking }, deps, signal);
   } catch (error) {
     if (tlsProblemOf(error) !== 'expired') throw error;
-    const text = `the certificate in ${directory} has expired: add --force-new-cluster, once, to go on with it as the only manager`;
+    const text = `the certificate in ${directory} has expired: add --force-new-cluster, once, to continue with it as the only manager`;
     throw tlsProblem('expired', text, error);
   }
 }

@@ -161,5 +161,5 @@ function announce(restored: Restored, log: Logger): void {
   const fields = { 'cluster.id': clusterId, 'node.id': nodeId, 'raft.index': index.toString() };
   log.info({ ...fields, basis: BackupBasis[basis] }, 'restored from a backup');
   if (unlockKey === undefined) return;
-  log.warn(fields, 'the cluster locks its managers: the next start needs its unlock key');
+  log.warn(fields, 'autolock is enabled: the next start needs its unlock key');
 }

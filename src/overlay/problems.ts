@@ -11,7 +11,7 @@ import { unpluggedId } from './service.js';
 /** A failure counts as a problem when it has lasted this long. Most are mended by the next attempt. */
 const LASTING_MS = 5_000;
 
-const RETRIED = 'correct this on the node; it tries again by itself';
+const RETRIED = 'correct this on the node; it retries automatically';
 
 export type Failure = Omit<NetworkProblem, 'sinceMs'>;
 
@@ -60,7 +60,7 @@ export function placeFailure(spec: NodeSpec, place: Place, error: string): Failu
   }
   if (place.kind === 'relays') {
     const advice = remedy(
-      'free the port on the node; it tries again by itself',
+      'free the port on the node; it retries automatically',
       'see there what holds the port:',
       argv`ss -6lntup`,
     );
@@ -94,7 +94,7 @@ export function gossipFailure({ tasks }: NodeSpec, error: string): Failure {
     reason: `cannot exchange network endpoints with other nodes: ${error}`,
     ...reportedRemedy(
       remedy(
-        `free port ${GOSSIP_PORT} (TCP and UDP) on the node; it tries again by itself`,
+        `free port ${GOSSIP_PORT} (TCP and UDP) on the node; it retries automatically`,
         'see there what holds the port:',
         argv`ss -lntup sport ${`:${GOSSIP_PORT}`}`,
       ),

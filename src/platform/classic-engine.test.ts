@@ -99,7 +99,7 @@ describe('the API of an engine', () => {
     range = { oldest: '1.12', newest: '1.41' };
     await expect(api.json({ method: 'GET', path: '/html' }, NEVER)).rejects.toMatchObject({
       code: Code.INTERNAL,
-      message: `what answers at ${api.text} is no Docker Engine: it sends no JSON`,
+      message: `the server at ${api.text} is not a Docker Engine: it sends no JSON`,
     });
   });
 });

@@ -34,7 +34,7 @@ test('a directory that the kernel does not allow is refused at once', async () =
   });
 });
 
-test('a file is closed only after the writes under way, and refuses later ones', async () => {
+test('a file is closed only after the writes in progress, and refuses later ones', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'swarmkit-disk-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const disk = new NodeDisk();

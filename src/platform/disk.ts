@@ -111,7 +111,7 @@ export class NodeDisk implements Disk {
 }
 
 class NodeFile implements DiskFile {
-  /** Writes under way. The handle does not know them, and must not be closed before they end. */
+  /** Writes in progress. The handle does not know them, and must not be closed before they end. */
   readonly #writes = new TransientSet<Promise<void>>();
 
   constructor(

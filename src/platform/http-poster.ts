@@ -7,7 +7,7 @@ import { sendRequest } from './http-request.js';
 /** By Node.js's code of the error. Its messages can contain the URL. */
 const MEANINGS: readonly (readonly [RegExp, string])[] = [
   [/^ECONNREFUSED/, 'nothing listens at this port'],
-  [/^ENOTFOUND|^EAI_/, 'the name of the host is not found'],
+  [/^ENOTFOUND|^EAI_/, 'the host name cannot be resolved'],
   [/UNREACH$|^ETIMEDOUT/, 'the host cannot be reached'],
   [/^ECONNRESET|^EPIPE|^HPE_/, 'the receiver gave no answer in HTTP'],
   [/^EPROTO|^ERR_SSL/, 'TLS failed; does the receiver expect http://?'],

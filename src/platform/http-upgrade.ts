@@ -29,7 +29,7 @@ export async function bodyOn(request: IncomingMessage, connection: Duplex, bytes
   if (request.headers['transfer-encoding'] !== undefined) {
     throw new ApiError(
       'invalid-parameter',
-      'a request with an Upgrade header must tell the Content-Length of its body',
+      'a request with an Upgrade header must state the Content-Length of its body',
     );
   }
   const length = Number(request.headers['content-length'] ?? 0);

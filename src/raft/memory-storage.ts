@@ -3,7 +3,7 @@ import { assertInvariant } from './invariant-error.js';
 import type { LogGap, RaftStorage } from './storage.js';
 import { EMPTY_SNAPSHOT, type ConfState, type Entry, type EntryId, type HardState, type Snapshot } from './types.js';
 
-/** Why a snapshot or compaction was refused: it is not newer than the present one. */
+/** Why a snapshot or compaction was refused: it is not newer than the current one. */
 export type StorageRefusal = 'compacted' | 'snapshotOutOfDate';
 
 /** Stable storage in memory. Holds what is read from the log on disk; tests use nothing else. */

@@ -119,7 +119,7 @@ async function* partsOf(
 
 function explained(cause: unknown): unknown {
   if (isSwarmError(cause, Code.UNIMPLEMENTED))
-    return needsNewerLeader('reach into other nodes', 'use ssh NODE docker exec');
+    return needsNewerLeader('open tunnels to other nodes', 'use ssh NODE docker exec');
   if (!isSwarmError(cause, Code.UNAVAILABLE)) return cause;
   return new SwarmError(Code.UNAVAILABLE, `the connection to the leader was lost (${cause.message})`, { cause });
 }

@@ -77,7 +77,7 @@ export interface IncomingCall {
 export interface CallOpener {
   /** Opens a call, connecting first if needed. Throws Unavailable when the peer is not reached. */
   open(head: CallHead, signal: AbortSignal): Promise<OutgoingCall>;
-  /** Closes the connection; calls under way fail. */
+  /** Closes the connection; calls in progress fail. */
   close(): void;
   /** The peer's address, for errors. */
   readonly addr: string;

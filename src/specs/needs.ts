@@ -73,9 +73,9 @@ export function rightsNeeds(spec: TaskSpec | undefined): readonly Need[] {
   });
   return [
     ...devices.map(({ hostPath }) =>
-      need(deviceAbility(hostPath), hostPath, `--allow-device ${hostPath}, and see that the device exists`),
+      need(deviceAbility(hostPath), hostPath, `--allow-device ${hostPath}, and check that the device exists`),
     ),
-    ...(gpus === 0 ? [] : [need(GPUS_ABILITY, 'GPUs', '--allow-gpus, and see that nvidia-smi -L lists a card')]),
+    ...(gpus === 0 ? [] : [need(GPUS_ABILITY, 'GPUs', '--allow-gpus, and check that nvidia-smi -L lists a GPU')]),
     ...(privileged || allowsPrivilegedHooks(containerLabelsOf(spec))
       ? [need(PRIVILEGED_ABILITY, 'privileged tasks', '--allow-privileged')]
       : []),
@@ -85,7 +85,7 @@ export function rightsNeeds(spec: TaskSpec | undefined): readonly Need[] {
 function hookNeeds(spec: TaskSpec): readonly Need[] {
   if (containerLabelsOf(spec)[POST_START_LABEL] === undefined) return NONE;
   return [
-    { ability: HOOKS_ABILITY, lack: 'does not know post_start hooks', remedy: 'upgrade swarmd' },
+    { ability: HOOKS_ABILITY, lack: 'does not support post_start hooks', remedy: 'upgrade swarmd' },
     { ability: CONTAINERS_ABILITY, lack: 'has no containers for hooks', remedy: 'start swarmd with --executor docker' },
   ];
 }
@@ -93,7 +93,7 @@ function hookNeeds(spec: TaskSpec): readonly Need[] {
 function networkModeNeeds(spec: TaskSpec): readonly Need[] {
   if (networkModeOf(spec) === undefined) return NONE;
   return [
-    { ability: COMPOSE_ABILITY, lack: 'does not know network modes', remedy: 'upgrade swarmd' },
+    { ability: COMPOSE_ABILITY, lack: 'does not support network modes', remedy: 'upgrade swarmd' },
     { ability: CONTAINERS_ABILITY, lack: 'runs no containers', remedy: 'start swarmd with --executor docker' },
   ];
 }

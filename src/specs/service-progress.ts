@@ -42,7 +42,7 @@ export interface Progress {
   readonly name: string;
   /** Number of running tasks, and states of the others. */
   readonly headline: string;
-  /** Whether one spec replaces another. The headline then counts only the tasks of the present one as running. */
+  /** Whether one spec replaces another. The headline then counts only the tasks of the current one as running. */
   readonly isChanging: boolean;
   /** Why tasks do not run, most frequent reason first. */
   readonly reasons: readonly string[];

@@ -25,7 +25,7 @@ export class EventFeed {
     return events;
   }
 
-  /** Resolves when no receive is under way. Abort the signal first. */
+  /** Resolves when no receive is in progress. Abort the signal first. */
   async ended(): Promise<void> {
     await this.#receiving;
   }

@@ -118,9 +118,9 @@ it('gives an alert only whole commands, with their quotes', async () => {
     return decide([], sight, { seen: new Map(wanted.map(({ id }) => [id, 0])), missed: new Map() }).entries[0]?.action;
   };
   expect(await alertAbout("Ann's  PC")).toBe(
-    "to begin with an empty volume: swarmctl data assign pg --node 'Ann'\\''s  PC'",
+    "to start with an empty volume: swarmctl data assign pg --node 'Ann'\\''s  PC'",
   );
-  expect(await alertAbout(';'.repeat(480))).toBe('to begin with an empty volume:');
+  expect(await alertAbout(';'.repeat(480))).toBe('to start with an empty volume:');
 });
 
 it('prints the remedy of an older manager, which sends no steps', async () => {

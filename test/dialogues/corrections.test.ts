@@ -112,7 +112,7 @@ describe('a revision', () => {
     expect(states()).toBe('good failed');
   });
 
-  it('is not good while a task finds no node', async () => {
+  it('is not good while a task cannot be scheduled', async () => {
     await run('service update api --constraint node.labels.none==1; 1m');
     expect(states()).toBe('good new');
   });

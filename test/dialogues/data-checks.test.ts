@@ -120,7 +120,7 @@ it('offers the older copy of a volume that was removed after a move', async () =
   );
   expect(findings()[0]?.action).toBe(
     'if w1 still has its older copy, to go back to that: swarmctl data assign pg --node w1; ' +
-      'to begin with an empty volume: swarmctl data assign pg --node w2',
+      'to start with an empty volume: swarmctl data assign pg --node w2',
   );
   await followAdvice();
   expect([runningOn(), findings()]).toEqual([['w1'], []]);
@@ -149,7 +149,7 @@ it('waits for the container of a task that the leader has forgotten', async () =
   let isRunning = true;
   volumesOn('w1').addUser('old.1.forgotten', { volumes: ['pg'], isTask: true, isRunning: () => isRunning });
   await run('advance 5s', 'service update db --force', 'advance 1m');
-  expect(waiting().status?.err).toContain('container old.1.forgotten, which is no task of this node, still uses');
+  expect(waiting().status?.err).toContain('container old.1.forgotten, which is not a task of this node, still uses');
   isRunning = false;
   await run('advance 10s');
   expect(runningOn()).toEqual(['w1']);
@@ -173,7 +173,7 @@ it('names the command for a machine that has joined anew', async () => {
 it('advises a restore for a volume whose node was removed, and says what an assignment risks', async () => {
   const remedy = () => dialogue.world.store.view((tx) => dataRemedy(tx, waiting(), lastBackups(tx))?.action);
   const assign =
-    'this goes on without a restore, and starts EMPTY unless NODE has the files: swarmctl data assign pg --node NODE';
+    'this continues without a restore, and starts EMPTY unless NODE has the files: swarmctl data assign pg --node NODE';
   await run('advance 5s', 'lose w1', 'advance 1m', 'node rm --force w1', 'advance 10s');
   expect(remedy()).toBe(`the node of pg was removed; it has no backup of its own; see swarmctl data ls; ${assign}`);
   // Like the job of a restored volume, it has not run yet.

@@ -137,7 +137,7 @@ it('follows a server that is told its new path, and not one that looks into anot
   await run('advance 10s');
   expect(findings()).toEqual([]);
   expect(await dialogue.answer('service update db --env PGDATA=/pg/new')).toContain(
-    'it now looks into /new/ of the volume, not /. To go back, run swarmctl service rollback db',
+    'it now uses /new/ of the volume, not /. To go back, run swarmctl service rollback db',
   );
 });
 

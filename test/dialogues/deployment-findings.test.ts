@@ -52,7 +52,7 @@ it('names the migration that hangs', async () => {
   await deploy({});
   await deploy({ migrate: 'endless', web: 'web:2' }, {}, '20m');
   expect((await findings()).find(({ code }) => code === 'order-waits')?.action).toBe(
-    'if it takes too long, see swarmctl service ps shop_migrate, and swarmctl service logs shop_migrate; shop_web then goes on by itself',
+    'if it takes too long, see swarmctl service ps shop_migrate, and swarmctl service logs shop_migrate; shop_web then continues automatically',
   );
 });
 

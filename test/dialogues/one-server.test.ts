@@ -119,7 +119,7 @@ describe('a second replica of a database', () => {
   it('starts when the service gets the label for sharing, without a further command', async () => {
     await run(creation('shop_db', { image: 'mine:1' }), 'advance 5s');
     await scale('shop_db', 2n);
-    expect(findings()[0]?.action).toContain('only if shop_db is no database server');
+    expect(findings()[0]?.action).toContain('only if shop_db is not a database server');
     await run('stock shop_db com.swarmkit.data.shared=true', 'advance 20s');
     expect([running().length, findings()]).toEqual([2, []]);
   });

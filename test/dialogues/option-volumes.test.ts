@@ -62,7 +62,7 @@ it.each(['quota', 'disk', 'directory', 'sockets'])('keeps tasks with the volume 
 });
 
 it('refuses the label for a service that has only shared storage', async () => {
-  await expect(create('db', ['nas'], 'stay')).rejects.toThrow('no named volume that lies on its node');
+  await expect(create('db', ['nas'], 'stay')).rejects.toThrow('no named volume that is local to its node');
 });
 
 it('takes a directory along when its group moves, but not for the label alone', async () => {

@@ -9,7 +9,7 @@ import { by } from '../../src/store/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
 
 const LABEL = '--add-label com.swarmkit.stack.rollback=1';
-const SWITCH = 'shop_db changes from volume pg2 to pg, which has other files';
+const SWITCH = 'shop_db changes from volume pg2 to pg, which has different files';
 
 let dialogue: ServiceDialogue;
 
@@ -55,7 +55,7 @@ it.each([
 it('does not call a restored volume empty', async () => {
   for (const command of ['plain w1 pg2', 'plain w1', 'data assign pg2 --node w1 --yes', 'declare db db:1 volume=pg2'])
     await dialogue.answer(command);
-  expect(await dialogue.answer('deploy --plan')).toContain('from volume pg to pg2, which has other files');
+  expect(await dialogue.answer('deploy --plan')).toContain('from volume pg to pg2, which has different files');
 });
 
 it('does not promise files in a volume that was forgotten', async () => {

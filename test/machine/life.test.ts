@@ -137,7 +137,7 @@ onSystemd('the life of a machine', () => {
     await machine.write(hook, "[Service]\nExecStopPost=sh -c 'kill -INT $$(cat /run/setup.pid)'\n");
     const { stderr } = await machine.run('echo $$ >/run/setup.pid; exec swarmd setup');
     await machine.ok(`rm ${hook}`);
-    expect(stderr).toBe('swarmd: setup: interrupted by SIGINT. The setup was taken back\n');
+    expect(stderr).toBe('swarmd: setup: interrupted by SIGINT. The setup was rolled back\n');
     await expectDocker('inactive');
   });
 

@@ -94,7 +94,7 @@ describe('the findings of backups', () => {
     await run(SCHEDULE);
     await run('alert add ops --url-file -', HOOK);
     scripts['backup'] = failing('password');
-    const why = expect.stringMatching(/^the password does not open the repository; the last good one is of 20/);
+    const why = expect.stringMatching(/^the password does not open the repository; the last good one is from 20/);
     expect(await after(22)).toMatchObject([{ code: 'backup-failed', why }]);
     expect(await run('data backup files')).toMatchObject({ code: 1, err: expect.stringContaining('RESTIC_PASSWORD') });
     scripts['backup'] = GOOD;
@@ -108,7 +108,9 @@ describe('the findings of backups', () => {
     const { cluster, worker, run, after } = await swarm();
     await run(SCHEDULE);
     cluster.crash(worker, 'machine');
-    expect(await after(16)).toMatchObject([{ code: 'backup-overdue', why: expect.stringMatching(/no node.*w2/) }]);
+    expect(await after(16)).toMatchObject([
+      { code: 'backup-overdue', why: expect.stringMatching(/cannot be scheduled.*w2/) },
+    ]);
     cluster.start(worker);
     expect(await after(1)).toEqual([]);
   });
@@ -144,7 +146,7 @@ describe('the commands for backups', () => {
     const before = (await run('service ls --quiet')).out;
     for (const [command, words] of Object.entries({
       'backup file': 'these have one: files',
-      'backup files --keep daily=1': 'add its times',
+      'backup files --keep daily=1': 'add its schedule',
       'backup files --schedule nightly --secret keys': 'write a schedule such as',
       'backup files --schedule @daily --secret keys --keep daily=0': 'write counts for',
       'backup files --schedule @daily --secret key2': 'docker secret create key2',
@@ -178,7 +180,7 @@ describe('the commands for backups', () => {
     expect((await run('data ls')).out).toMatch(/new +m1/);
     expect((await run('data restore files --as new --node m1')).err).toContain('the swarm has a volume new');
     expect((await run('data restore files --as new2 --node m1 --snapshot bb')).err).toContain('warning: this snapshot');
-    const [why, action] = ['the last good one is of', 'data restore files'].map((words) =>
+    const [why, action] = ['the last good one is from', 'data restore files'].map((words) =>
       expect.stringContaining(words),
     );
     expect(await after(15)).toMatchObject([{ why, action }]);

@@ -119,7 +119,7 @@ describe('the swarm tests its backups', () => {
     expect(await findings()).toEqual([]);
     await swarm.run('data restore shop_pg --test');
     expect(await findings()).toMatchObject([
-      { id: 'backup-test:shop_pg', why: expect.stringContaining('did not take the dump') },
+      { id: 'backup-test:shop_pg', why: expect.stringContaining('could not load the dump') },
     ]);
     expect(await listed()).toMatch(/shop_pg .*test failed; last good/);
     await swarm.cluster.step(10 * 60_000);
@@ -276,7 +276,7 @@ describe('whole stacks', () => {
       'backup --stack wiki': 'give its volumes the label',
       'backup --stack shop --keep last=1': 'name its volume',
       'restore shop_pg --all': 'name the volumes',
-      'restore --all --from shop': 'does not go with --from',
+      'restore --all --from shop': 'cannot be used with --from',
     })) {
       const { code, err } = await swarm.run(`data ${command}`);
       expect([command, code > 0, err]).toEqual([command, true, expect.stringContaining(words)]);

@@ -81,7 +81,8 @@ describe("a copy of a worker's machine", () => {
     await world.watch(25_000);
     world.expectUndisturbed();
     expect(copy.executor.present()).toEqual([]);
-    const advice = /runs already at 10.0.0.4.*docker swarm leave.*shut that down for good, remove .*copy-of-a-node/;
+    const advice =
+      /is already running at 10.0.0.4.*docker swarm leave.*shut that down permanently, remove .*copy-of-a-node/;
     expect(cluster.errors).toMatchObject([{ fields: { host: copy.name, error: expect.stringMatching(advice) } }]);
     expect(copy.life?.node.view().refusal).toMatch(advice);
     const finding = { severity: 'warning', what: 'node w4 at 10.0.0.4 has a copy: h5 at 10.0.0.5' };

@@ -76,7 +76,7 @@ async function deploy(
 }
 
 it.each<[string, Options]>([
-  ['finds no node', { constraints: ['node.hostname==typo'] }],
+  ['cannot be scheduled', { constraints: ['node.hostname==typo'] }],
   ['has many attempts', { restart: { condition: ON_FAILURE, maxAttempts: 1000n } }],
   ['has a short window', { restart: { condition: ANY, maxAttempts: 2n, window: { seconds: 1n } } }],
 ])('runs a corrected job at its next time if the old run %s', async (_how, options) => {

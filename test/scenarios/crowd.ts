@@ -321,7 +321,7 @@ function problemsOf({ spec, updateStatus }: Service, tasks: readonly Task[]): re
   const { PAUSED, ROLLBACK_PAUSED } = UpdateStatus_UpdateState;
   const isPaused = updateStatus?.state === PAUSED || updateStatus?.state === ROLLBACK_PAUSED;
   if (isPaused) return [];
-  if (underWay > 0) return [`${name} has ${underWay} tasks under way`];
+  if (underWay > 0) return [`${name} has ${underWay} tasks in progress`];
   if (spec?.mode.case !== 'replicated') {
     return live.length > waiting.length ? [`${name} still runs in ${live.length} places`] : [];
   }

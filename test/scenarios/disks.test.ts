@@ -218,7 +218,7 @@ it('names a build cache that helps to fill the disk', async () => {
   cluster.start(worker);
   await cluster.step(180_000);
   expect((await run('cluster doctor')).out).toMatch(
-    /the cache of builds takes 6 GiB\n.*\n.*docker builder prune --all --force/,
+    /the build cache uses 6 GiB\n.*\n.*docker builder prune --all --force/,
   );
   cacheGib = 0;
   await cluster.step(180_000);

@@ -45,7 +45,7 @@ describe('two processes with the state of one manager', () => {
       await cluster.until(() => copy.life === undefined, 10_000, 'the copy ends');
       expect(copy.lastEnd?.error).toMatchObject({
         message: expect.stringContaining(
-          `this manager runs already at ${machine.addr}: its state directory was copied`,
+          `this manager is already running at ${machine.addr}: its state directory was copied`,
         ),
       });
       cluster.forget(copy);
@@ -66,7 +66,7 @@ describe('two processes with the state of one manager', () => {
     cluster.start(original);
     await cluster.until(() => original.life === undefined, 60_000, 'the original ends');
     expect(original.lastEnd?.error).toMatchObject({
-      message: expect.stringContaining(`this manager runs already at ${copy.addr}`),
+      message: expect.stringContaining(`this manager is already running at ${copy.addr}`),
     });
     await createConfig(cluster, 'last');
     await cluster.step(1_000);

@@ -12,7 +12,7 @@ const ERRORS = { SwarmError, ExitError, TemporaryError };
 
 type Recorded = typeof ERRORS & { readonly Node: new (...parameters: Parameters<Program>) => ReturnType<Program> };
 
-/** The node of a recorded release. It runs on the simulated clock, disk, network and executor like the present one. */
+/** The node of a recorded release. It runs on the simulated clock, disk, network and executor like the current one. */
 export function earlierProgram(release: string): Program {
   const file = `testdata/releases/${release}/node.cjs.br`;
   const code = brotliDecompressSync(readFileSync(file)).toString();

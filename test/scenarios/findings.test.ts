@@ -16,7 +16,7 @@ describe('the findings of a service', () => {
     ['--image seldom', 'warning: tasks of web keep failing: it ended with exit code 5'],
     [`--image sound ${NOWHERE}`, `critical: web does not run: ${NO_NODE}`],
     [`--image sound ${NOWHERE} --mode global`, 'warning: web runs on no node: no active node meets its constraints'],
-    [`--image ends ${NOWHERE} --mode replicated-job`, `warning: job web finds no node: ${NO_NODE}`],
+    [`--image ends ${NOWHERE} --mode replicated-job`, `warning: job web cannot be scheduled: ${NO_NODE}`],
     [
       '--image crash --restart-condition none --mode replicated-job',
       'warning: job web failed: it ended with exit code 3',
@@ -66,11 +66,11 @@ describe('the findings of a service', () => {
     expect((await findings())[0]?.action).toContain('or go back: swarmctl service rollback web');
   });
 
-  it('follow the runs of a corrected cron job, while an old one still finds no node', async () => {
+  it('follow the runs of a corrected cron job, while an old one still cannot be scheduled', async () => {
     const { service, after } = await swarm();
     await service(`create --name job --image ends --replicas 0 --label com.swarmkit.cron=@daily ${NOWHERE}`);
     await service('run job');
-    expect(await after(70)).toEqual([expect.stringContaining('finds no node')]);
+    expect(await after(70)).toEqual([expect.stringContaining('cannot be scheduled')]);
     await service('update job --constraint node.role==manager');
     await service('run job');
     expect(await after(10)).toEqual([]);
@@ -123,7 +123,7 @@ describe('the findings of a service', () => {
 
   it.each([
     ['--image missing', 'warning: the update of web is paused: a new task failed: no such image'],
-    [NOWHERE, `warning: the update of web finds no node: ${NO_NODE}`],
+    [NOWHERE, `warning: the update of web cannot be scheduled: ${NO_NODE}`],
   ])('name an update with %s, although the old task runs', async (flags, finding) => {
     const { service, after } = await swarm();
     await service('create --name web --image sound --update-order start-first');

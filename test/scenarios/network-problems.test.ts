@@ -70,7 +70,7 @@ describe('a network problem of a node', () => {
 
     problems.set([]);
     await world.step(2_000);
-    expect((await swarmctl(cluster, 'cluster doctor')).out).toContain('The swarm is well.');
+    expect((await swarmctl(cluster, 'cluster doctor')).out).toContain('The swarm is healthy.');
     expect((await swarmctl(cluster, `task why ${named.id}`)).out).toContain('RUNNING: it has been running');
     expect([metric(cluster.manager, AT_LEADER), metric(worker, AT_NODE)]).toEqual([[], [0]]);
     expect(cluster.store.version).toBe(version);

@@ -29,7 +29,7 @@ describe('the paths between nodes', () => {
   it('are checked without a service, a wait or a write, and no socket stays', async () => {
     const { world, cluster, doctor } = await three();
     const [{ version }, { nowMs }] = [cluster.store, world];
-    expect(await doctor()).toMatch(/Paths between nodes: 6 of 6 checked.\nWays[^]*The swarm is well/);
+    expect(await doctor()).toMatch(/Paths between nodes: 6 of 6 checked.\nInbound[^]*The swarm is healthy/);
     expect(world.nowMs - nowMs).toBeLessThan(500);
     expect([cluster.store.version, world.sockets.open.size]).toEqual([version, 3]);
     await world.step(16_000);
@@ -143,10 +143,10 @@ describe('doctor says why it has not checked', () => {
     cluster.program = earlierProgram('0.5.0');
     cluster.addWorker();
     await cluster.step(5_000);
-    expect((await run('cluster doctor')).out).toContain('The swarm is well. Some paths were not checked');
+    expect((await run('cluster doctor')).out).toContain('The swarm is healthy. Some paths were not checked');
     cluster.crash(lost, 'machine');
     await cluster.step(30_000);
-    const [paths = ''] = (await run('cluster doctor')).out.split('Ways into');
+    const [paths = ''] = (await run('cluster doctor')).out.split('Inbound and outbound');
     expect(paths.match(/(?<=not checked: ).*/g)?.sort()).toEqual([
       'm1, w3: swarmd runs no overlay networks there',
       'w2: down',

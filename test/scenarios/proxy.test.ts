@@ -159,7 +159,7 @@ describe('a name', () => {
     expect((await create('staging_web', 'staging.test', `--label ${HOST}.redirect=shop.test`)).err).toContain(taken);
     expect((await run('service rollback old_web')).err).toContain(taken);
     expect((await run('stack rollback old --yes')).err).toContain(taken);
-    expect((await create('shop_api', 'shop.test:81')).err).toContain('already leads to service shop_web');
+    expect((await create('shop_api', 'shop.test:81')).err).toContain('already routes to service shop_web');
     await create('shop_api', 'shop.test/api');
     expect(await routes()).toHaveLength(3);
   });

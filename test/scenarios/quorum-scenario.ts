@@ -329,7 +329,7 @@ class QuorumScenario {
     if (machine === undefined || this.#lost.size > 0 || this.#damage.isOpen || managers.length < 4) return;
     const members = machine.life?.node.group()?.status().members ?? [];
     if (members.length < 4) return;
-    this.cluster.trace.note(`${machine.name} is gone for good`);
+    this.cluster.trace.note(`${machine.name} is permanently gone`);
     this.#lost.add(machine.nodeId);
     this.#discard(machine);
   }

@@ -134,7 +134,7 @@ describe('a login with a password', () => {
     const { cluster, login, service, run, runs } = await begin();
     await service(WEB);
     await cluster.step(2_000);
-    expect((await run('task why web.1')).out).toContain('wants a login: swarmctl registry login a.org');
+    expect((await run('task why web.1')).out).toContain('requires a login: swarmctl registry login a.org');
     expect((await login('a.org')).err).toContain('give --username');
     expect((await login('a.org -u ci')).err).toContain('--password-stdin');
     expect((await login('a.org', '\n')).err).toContain('password: must have');

@@ -88,7 +88,7 @@ it('a waiting restore fails if its volume gets another node', async () => {
   const { swarm, command, clear } = await hindered(OBSTACLES['container mine uses volume shop_pg']);
   await swarm.succeed('data assign shop_pg --node w3 --yes');
   clear();
-  expect((await command.end()).err).toContain('has got another node meanwhile; no volume was changed');
+  expect((await command.end()).err).toContain('has been assigned to another node meanwhile; no volume was changed');
 });
 
 it('the restore of a stack waits for an engine to say whether a volume is lost', async () => {

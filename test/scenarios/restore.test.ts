@@ -65,8 +65,8 @@ describe('a restore on the node of the volume', () => {
     const starts = swarm.starts.length;
     expect((await swarm.succeed('data restore --stack shop --test')).out).toMatch(/ab of shop_pg .*loaded[^]*ba of/);
     swarm.fill = { runMs: 1_000, exitCode: BACKUP_FAILURES.notLoaded.exitCode };
-    expect(await swarm.run(RESTORE)).toMatchObject(failed(/did not take the dump.*no volume was changed/));
-    expect(await swarm.run('data restore shop_pg --test')).toMatchObject(failed('did not take the dump'));
+    expect(await swarm.run(RESTORE)).toMatchObject(failed(/could not load the dump.*no volume was changed/));
+    expect(await swarm.run('data restore shop_pg --test')).toMatchObject(failed('could not load the dump'));
     swarm.fill = {};
     await swarm.succeed(`${RESTORE} --detach`);
     await swarm.cluster.step(3_000);
@@ -88,8 +88,8 @@ describe('a restore on the node of the volume', () => {
       shop_cache: 'has no backup job',
       shop_pg: 'but service shop_db runs PostgreSQL',
       'shop_pg --undo': 'no restore has replaced',
-      'shop_pg --cancel': 'no restore of shop_pg is under way',
-      'shop_pg --test --as new': 'does not go with --as',
+      'shop_pg --cancel': 'no restore of shop_pg is in progress',
+      'shop_pg --test --as new': 'cannot be used with --as',
       'shop_pg shop_uploads --snapshot aa': 'name only one volume',
       'shop_uploads --node w3': 'used together with shop_cache',
       'shop_pg --snapshot aa --node m1': 'shop_db cannot run there',
@@ -116,7 +116,7 @@ describe('a restore on the node of the volume', () => {
     expect((await swarm.succeed('data snapshots shop_pg')).out).toMatch(/cc .* files +shop@other/);
     expect(await swarm.run(RESTORE)).toMatchObject(failed('add --from shop@other'));
     const { err } = await swarm.succeed('data restore --stack shop --from shop@other --yes');
-    expect(err).toMatch(/of another stack or swarm: shop@other[^]*shop_uploads stays as it is/);
+    expect(err).toMatch(/from another stack or swarm: shop@other[^]*shop_uploads stays as it is/);
     expect(swarm.found('shop_pg')).toEqual(filesOf('cc'));
   });
 
@@ -262,7 +262,7 @@ describe('a restore that is disturbed', () => {
     swarm.fill = { runMs: 20_000 };
     const first = swarm.begin(RESTORE);
     await swarm.until('the restore', () => first.terminal.err.includes('filling'));
-    expect(await first.interrupt()).toMatchObject({ code: 130, err: expect.stringContaining('the restore goes on') });
+    expect(await first.interrupt()).toMatchObject({ code: 130, err: expect.stringContaining('the restore continues') });
     const second = swarm.begin(RESTORE);
     await swarm.until('the command to follow', () => second.terminal.err.includes('following'));
     await second.interrupt();

@@ -109,7 +109,7 @@ describe.each(['0.9.0', '0.10.0'])('while the present release and %s lead in tur
 
   it.each([
     ['the older one', earlier, PRESENT],
-    ['the present one', PRESENT, earlier],
+    ['the current one', PRESENT, earlier],
   ])('a deployment that has failed under %s goes back as one', async (_, first, second) => {
     const { run, cluster, lead, update, images } = await shop(first);
     await run('cluster hold');

@@ -36,7 +36,7 @@ describe('a stack that rolls back by itself', () => {
     await reboot();
     await after(60);
     await service('update web --image missing');
-    expect(await after(60)).toEqual([expect.stringContaining('taken back to revision 1')]);
+    expect(await after(60)).toEqual([expect.stringContaining('rolled back to revision 1')]);
     expect(imageOfWeb(cluster)).toBe('v1');
   });
 
@@ -49,7 +49,7 @@ describe('a stack that rolls back by itself', () => {
     for (const name of ['a', 'b', 'c', 'd']) await service(`update ${name} --image ${name === 'a' ? 'missing' : 'v2'}`);
     await after(30);
     await service('update web --image missing');
-    expect(await after(60)).toContainEqual(expect.stringMatching(/stack large cannot go back: .*too large/));
+    expect(await after(60)).toContainEqual(expect.stringMatching(/stack large cannot roll back: .*too large/));
     expect(imageOfWeb(cluster)).toBe('v1');
   });
 });

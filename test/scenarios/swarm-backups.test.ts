@@ -152,7 +152,7 @@ describe('the swarm backs itself up', () => {
     expect([all('secret'), all('service'), await shell.disk.exists('/home/prod.recovery')]).toEqual([[], [], false]);
     setKeys(KEYS);
     await shell.disk.writeFileAtomic('/home/prod.recovery', Buffer.from(KEYS), 0o600);
-    expect(await run(SET)).toMatchObject({ code: 2, err: expect.stringContaining('is not that of this swarm') });
+    expect(await run(SET)).toMatchObject({ code: 2, err: expect.stringContaining('does not belong to this swarm') });
     expect(await run('cluster backup --schedule @daily')).toMatchObject({
       code: 1,
       err: expect.stringContaining('--to'),
@@ -312,7 +312,7 @@ it('notes a database without a backup, which leaves the swarm well, until that i
   );
   expect(await run('cluster doctor')).toMatchObject({
     code: 0,
-    out: expect.stringMatching(/Note: the PostgreSQL database in volume pg has no backup.*The swarm is well/s),
+    out: expect.stringMatching(/Note: the PostgreSQL database in volume pg has no backup.*The swarm is healthy/s),
   });
   expect(await run('cluster dismiss no-backup:pg')).toMatchObject({ code: 0 });
   expect((await run('cluster doctor')).out).not.toContain('has no backup');

@@ -18,7 +18,7 @@ const BACK = 0.2;
  */
 const EARLIER_AHEAD_MS_MAX = 13 * 3_600_000;
 
-/** Replaces the earlier program of machines by the present one, one machine at a time, while the scenario goes on. */
+/** Replaces the earlier program of machines by the current one, one machine at a time, while the scenario goes on. */
 export class Upgrades {
   readonly #cluster: SimCluster;
   readonly #starts: StartOfNodes;

@@ -177,7 +177,7 @@ export const NETWORKS: readonly Row[] = [
         status: 404,
         body: {
           message:
-            'plugin "weird" not found: swarm networks have no driver plugins: use overlay, or bridge, host, ipvlan or macvlan, which each node has for itself',
+            'plugin "weird" not found: swarm networks have no driver plugins: use overlay, or bridge, host, ipvlan or macvlan, which are local to each node',
         },
         why: 'stock does not say what to do',
       },

@@ -1,7 +1,7 @@
 import { del, get, member, post, type Row } from './differential-rows.js';
 
 const HEADERS = ['content-type', 'ostype', 'docker-experimental', 'cache-control', 'pragma'];
-const BAD_LISTEN = 'Engine 28 lets a port that is no number pass this check';
+const BAD_LISTEN = 'Engine 28 lets a port that is not a number pass this check';
 const LOG_DRIVER = 'stock never shows the default log driver, so that a read followed by an update loses it';
 
 const message = (text: string): { readonly message: string } => ({ message: text });

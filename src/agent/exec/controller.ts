@@ -82,7 +82,7 @@ export class ExitError extends SwarmError {
 export function outOfMemoryExit(exitCode: number, { spec }: Task): ExitError {
   const bytes = spec?.resources?.limits?.memoryBytes ?? 0n;
   const what = exitCode === KILLED_EXIT_CODE ? 'killed' : 'one of its processes was killed';
-  const limit = bytes > 0n ? `its limit is ${humanSize(bytes)}` : 'it has no limit, so its node had none left';
+  const limit = bytes > 0n ? `its limit is ${humanSize(bytes)}` : 'it has no limit, so its node ran out of memory';
   return new ExitError(exitCode, `${what} for lack of memory: ${limit}`);
 }
 
@@ -90,7 +90,10 @@ export function outOfMemoryExit(exitCode: number, { spec }: Task): ExitError {
 export function unexplainedExit(exitCode: number, { spec }: Task): ExitError {
   const bytes = spec?.resources?.limits?.memoryBytes ?? 0n;
   const isSuspect = exitCode === KILLED_EXIT_CODE && bytes > 0n;
-  return new ExitError(exitCode, isSuspect ? `killed, perhaps for its memory limit of ${humanSize(bytes)}` : '');
+  return new ExitError(
+    exitCode,
+    isSuspect ? `killed, possibly for exceeding its memory limit of ${humanSize(bytes)}` : '',
+  );
 }
 
 /** The controller has stopped a task that did nothing wrong, because what it ran in is gone. */

@@ -12,7 +12,7 @@ export interface StampedVolume {
   readonly stamp?: Stamp | undefined;
 }
 
-/** A stamp lasts exactly as long as its volume, and is none of its files. These calls disturb no move. */
+/** A stamp lasts exactly as long as its volume, and is not one of its files. These calls disturb no move. */
 export interface VolumeStamps {
   read(name: string, signal: AbortSignal): Promise<StampedVolume>;
   /** Resolves when it is on the disk. Does nothing if the volume cannot have a stamp. */

@@ -14,6 +14,6 @@ export function nameServerWarnings(spec: ServiceSpec | undefined): readonly stri
     .filter((server) => !isNameServer(server))
     .map(
       (server) =>
-        `name server ${JSON.stringify(server)} is no IP address, so Engine 28 and later start no task: give an address without a port, or remove it`,
+        `name server ${JSON.stringify(server)} is not an IP address, so Engine 28 and later start no task: give an address without a port, or remove it`,
     );
 }

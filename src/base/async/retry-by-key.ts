@@ -64,7 +64,7 @@ export class RetryByKey {
     this.#wakeUp.notify();
   }
 
-  /** Runs until the signal aborts, then waits for the attempts under way. */
+  /** Runs until the signal aborts, then waits for the attempts in progress. */
   async run(signal: AbortSignal): Promise<void> {
     try {
       while (!signal.aborted) {

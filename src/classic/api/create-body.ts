@@ -2,13 +2,13 @@ import { isObject } from '../../base/index.js';
 import { ApiError } from '../../engine-api/index.js';
 import type { CreateBody } from '../cluster/types.js';
 
-type Kind = 'a text' | 'a number' | 'an object' | 'a list of texts' | 'an object of texts';
+type Kind = 'a text' | 'a number' | 'an object' | 'a list of strings' | 'an object of strings';
 
 /** The fields that placement reads, with their types. Engines check the others. */
 const KINDS: Readonly<Record<string, Kind>> = {
   Image: 'a text',
-  Env: 'a list of texts',
-  Labels: 'an object of texts',
+  Env: 'a list of strings',
+  Labels: 'an object of strings',
   ExposedPorts: 'an object',
   HostConfig: 'an object',
   'HostConfig.Memory': 'a number',
@@ -17,8 +17,8 @@ const KINDS: Readonly<Record<string, Kind>> = {
   'HostConfig.IpcMode': 'a text',
   'HostConfig.PidMode': 'a text',
   'HostConfig.PortBindings': 'an object',
-  'HostConfig.Links': 'a list of texts',
-  'HostConfig.VolumesFrom': 'a list of texts',
+  'HostConfig.Links': 'a list of strings',
+  'HostConfig.VolumesFrom': 'a list of strings',
   NetworkingConfig: 'an object',
   'NetworkingConfig.EndpointsConfig': 'an object',
 };
@@ -41,11 +41,11 @@ function isOf(kind: Kind, value: unknown): boolean {
       return isText(value);
     case 'a number':
       return typeof value === 'number';
-    case 'a list of texts':
+    case 'a list of strings':
       return Array.isArray(value) && value.every(isText);
     case 'an object':
       return isObject(value);
-    case 'an object of texts':
+    case 'an object of strings':
       return isObject(value) && Object.values(value).every(isText);
   }
 }

@@ -22,7 +22,7 @@ describe('a discovery URL', () => {
   });
 
   it.each([
-    ['boltdb://x', 'discovery service not supported: boltdb:// is none of'],
+    ['boltdb://x', 'discovery service not supported: boltdb:// is not one of'],
     ['file://', 'file:// names no file'],
     ['token://', 'token is empty'],
     ['token://hub.example/v1/', 'token is empty'],

@@ -59,7 +59,9 @@ export function parseDiscoveryUrl(text: string): DiscoveryUrl {
     case 'zk':
       return storeUrl(scheme, rest);
     default:
-      throw invalid(`discovery service not supported: ${scheme}:// is none of nodes, file, token, consul, etcd and zk`);
+      throw invalid(
+        `discovery service not supported: ${scheme}:// is not one of nodes, file, token, consul, etcd and zk`,
+      );
   }
 }
 

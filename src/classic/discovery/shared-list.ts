@@ -61,7 +61,7 @@ export class SharedList {
         await changeWithin(clock, PERIOD_MS, signal, seen);
       } catch (error) {
         if (signal.aborted) return;
-        if (!isAway) log.warn({ key: this.#directory, error: errorText(error) }, 'the store does not tell of changes');
+        if (!isAway) log.warn({ key: this.#directory, error: errorText(error) }, 'the store does not report changes');
         isAway = true;
         await sleep(clock, RETRY_MS, signal).catch(() => undefined);
       }

@@ -44,7 +44,7 @@ export class TokenAddresses implements AddressSource {
     if (status >= 300) {
       throw new SwarmError(
         Code.UNAVAILABLE,
-        `the token server did not take the address: it returned ${status}${this.#hint(status)}`,
+        `the token server did not accept the address: it returned ${status}${this.#hint(status)}`,
       );
     }
   }

@@ -4,7 +4,7 @@ import { Code, isObject, isSwarmError, SwarmError } from '../../base/index.js';
 export function listIn(answer: unknown, path: string): readonly Readonly<Record<string, unknown>>[] {
   if (answer === null) return [];
   if (Array.isArray(answer) && answer.every(isObject)) return answer;
-  throw new SwarmError(Code.INTERNAL, `the engine answers ${path} with something that is no list`);
+  throw new SwarmError(Code.INTERNAL, `the engine answers ${path} with something that is not a list`);
 }
 
 /**

@@ -208,7 +208,7 @@ describe('an engine that discovery names', () => {
     expect(engines.all.map(({ view }) => view.error)).toEqual([
       'no answer within 30000 ms',
       'cannot get resources for this engine, make sure html:1 is a Docker Engine, not a Swarm manager',
-      'the engine answers /containers/json with something that is no list',
+      'the engine answers /containers/json with something that is not a list',
       'no such host',
       '',
     ]);

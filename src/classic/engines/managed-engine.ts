@@ -305,7 +305,7 @@ export class ManagedEngine implements Engine {
       const specs = readSpecs(this.addr, info, version);
       if (known === undefined || known.id === specs.id) return specs;
       throw new AnotherEngine(
-        `Engine (ID: ${known.id}, Addr: ${this.addr}) shows up with another ID:${specs.id}. It is taken in as a new engine soon.`,
+        `Engine (ID: ${known.id}, Addr: ${this.addr}) shows up with another ID:${specs.id}. It will be registered as a new engine soon.`,
       );
     } catch (error) {
       if (known === undefined || !isSwarmError(error, Code.FAILED_PRECONDITION)) throw error;

@@ -126,7 +126,7 @@ function readList(labels: Readonly<Record<string, string>>, label: string): read
   const list = parseList(text);
   if (list !== undefined) return list;
   const example = JSON.stringify([label === POLICIES_LABEL ? 'on-node-failure' : 'node==n1']);
-  throw invalid(`Label ${label} must hold a JSON array of texts, such as ${example}`);
+  throw invalid(`Label ${label} must hold a JSON array of strings, such as ${example}`);
 }
 
 function parseList(text: string): readonly string[] | undefined {

@@ -28,7 +28,7 @@ export const program = new Command('swarm-rafttool')
     'state directory of the manager: of swarmd or of a Docker engine',
     '/var/lib/swarmd',
   )
-  .option('--unlock-key-file <file>', 'file with the unlock key, where the cluster locks its managers')
+  .option('--unlock-key-file <file>', 'file with the unlock key, if autolock is enabled')
   .option('--unlock-key <key>', 'the key itself; others on this machine can see it');
 
 program

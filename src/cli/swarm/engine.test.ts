@@ -103,6 +103,6 @@ describe('swarm engine', () => {
       'cannot reach a manager at tcp://m:1: connect ECONNREFUSED. Name another one with --host',
     );
     const engine = failing(engineError(404, '{"message":"page not found"}'));
-    await expect(run('ls', '', {}, engine)).rejects.toThrow('is no manager of classic Swarm');
+    await expect(run('ls', '', {}, engine)).rejects.toThrow('is not a classic Swarm manager');
   });
 });

@@ -116,7 +116,7 @@ function explained(error: unknown, address: string): unknown {
     return new FatalError(`cannot reach a manager at ${address}: ${reason}. Name another one with --host`);
   }
   if (isSwarmError(error, Code.NOT_FOUND) && error.message.endsWith('page not found')) {
-    return new FatalError(`what answers at ${address} is no manager of classic Swarm. Name one with --host`);
+    return new FatalError(`the server at ${address} is not a classic Swarm manager. Name one with --host`);
   }
   return error;
 }

@@ -46,7 +46,7 @@ export function durationMs(flag: string, text: string): number {
     return sign === '-' ? -ms : ms;
   } catch {
     throw new FatalError(
-      `invalid ${flag}: ${JSON.stringify(text)} is no duration: write one such as 500ms, 30s or 1m30s`,
+      `invalid ${flag}: ${JSON.stringify(text)} is not a duration: write one such as 500ms, 30s or 1m30s`,
     );
   }
 }

@@ -34,7 +34,7 @@ export async function serveHub(flags: HubFlags, world: SwarmWorld, log: Logger):
       ? `${address.host === '' ? 'THIS-HOST' : hostText(address.host)}:${server.port}`
       : flags.host;
   log.info({ proto: tls === undefined ? 'http' : 'https', addr: where, state: stateFile }, 'Listening for HTTP');
-  log.info({}, `Begin a cluster with: swarm create --hub ${where}/v1`);
+  log.info({}, `Create a cluster with: swarm create --hub ${where}/v1`);
   try {
     await hub.run(world.signal);
   } finally {
@@ -45,7 +45,7 @@ export async function serveHub(flags: HubFlags, world: SwarmWorld, log: Logger):
 async function serverTls({ tlscert, tlskey }: HubFlags, world: SwarmWorld): Promise<ServerTls | undefined> {
   if (tlscert === undefined && tlskey === undefined) return undefined;
   if (tlscert === undefined || tlskey === undefined)
-    throw new FatalError('--tlscert and --tlskey belong together: give both');
+    throw new FatalError('--tlscert and --tlskey must be used together');
   const pair = await readTls({ tls: true, tlscert, tlskey }, world.disk);
   return pair && { cert: pair.cert, key: pair.key };
 }

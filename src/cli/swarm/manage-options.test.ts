@@ -115,7 +115,7 @@ describe('the options of a manager', () => {
     [['-c', 'mesos'], 'unsupported cluster "mesos"'],
     [['--cluster-opt', 'swarm.overcommit'], '--cluster-opt must contain key=value strings'],
     [['--cluster-opt', 'swarm.overcommit=-2'], 'swarm.overcommit should be larger than -1, -2.000000 is invalid'],
-    [['--cluster-opt', 'swarm.overcommit=much'], '--cluster-opt swarm.overcommit: "much" is no number'],
+    [['--cluster-opt', 'swarm.overcommit=much'], '--cluster-opt swarm.overcommit: "much" is not a number'],
     [['--cluster-opt', 'swarm.createretry=-1'], 'swarm.createretry can not be negative, -1 is invalid'],
     [['--cluster-opt', 'swarm.cpushares=2'], 'swarm.cpushares should be counts or docker, "2" is invalid'],
     [['--replication'], '--advertise address must be provided'],
@@ -134,7 +134,7 @@ describe('the options of a manager', () => {
   it('are refused if the certificate file is empty', async () => {
     const flags = { tls: true, tlscert: '/c', tlskey: '/k' };
     const refusal = readTls(flags, { readFile: () => Promise.resolve(new Uint8Array()) });
-    await expect(refusal).rejects.toThrow('--tlscert /c holds no certificate: it must be in PEM format');
+    await expect(refusal).rejects.toThrow('--tlscert /c contains no certificate: it must be in PEM format');
   });
 
   it('take certificates and keys in the same forms as swarmd', async () => {

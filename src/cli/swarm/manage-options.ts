@@ -112,7 +112,7 @@ export async function readManageOptions(
   keyValues('--discovery-opt', discoveryOpt);
   const strategy = STRATEGIES[flags.strategy];
   if (strategy === undefined)
-    throw new FatalError(`strategy not supported: ${flags.strategy} is none of spread, binpack and random`);
+    throw new FatalError(`strategy not supported: ${flags.strategy} is not one of spread, binpack and random`);
   const filters = readFilters(flags.filter);
   if (flags.clusterDriver !== 'swarm')
     throw new FatalError(`unsupported cluster ${JSON.stringify(flags.clusterDriver)}`);
@@ -176,7 +176,8 @@ function readFilters(given: readonly string[] | undefined): readonly FilterName[
   if (given === undefined) return FILTERS;
   const names = listOf(given);
   const unknown = names.find((name) => !FILTERS.some((filter) => filter === name));
-  if (unknown !== undefined) throw new FatalError(`filter not supported: ${unknown} is none of ${FILTERS.join(', ')}`);
+  if (unknown !== undefined)
+    throw new FatalError(`filter not supported: ${unknown} is not one of ${FILTERS.join(', ')}`);
   return FILTERS.filter((filter) => names.includes(filter));
 }
 
@@ -218,7 +219,7 @@ function readReplication(
 function numberOf(option: string, text: string): number {
   const number = Number(text);
   if (text !== '' && Number.isFinite(number)) return number;
-  throw new FatalError(`--cluster-opt ${option}: ${JSON.stringify(text)} is no number`);
+  throw new FatalError(`--cluster-opt ${option}: ${JSON.stringify(text)} is not a number`);
 }
 
 function listOf(texts: readonly string[]): readonly string[] {

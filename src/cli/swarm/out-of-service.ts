@@ -22,7 +22,7 @@ export function sharedOutOfService(
         }
       } catch (error) {
         signal.throwIfAborted();
-        log.error({ error: errorText(error) }, 'the store does not tell which engines are out of service');
+        log.error({ error: errorText(error) }, 'the store does not report which engines are out of service');
       }
       return known;
     },

@@ -32,7 +32,7 @@ export interface SwarmCommands {
 const DISCOVERY_HELP = `
 Discovery, or $SWARM_DISCOVERY in its place:
   [nodes://]HOST:PORT,HOST:PORT   the engines themselves; 10.0.0.[1:3]:2375 is three of them
-  file:///path/to/file            one engine a line
+  file:///path/to/file            one engine per line
   token://HOST:PORT/v1/TOKEN      a token server, see 'swarm hub' and 'swarm create'
   consul://HOST:PORT/PREFIX
   etcd://HOST:PORT,HOST:PORT/PREFIX
@@ -41,8 +41,8 @@ Discovery, or $SWARM_DISCOVERY in its place:
 const MANAGE_HELP = `
 
 Cluster options:
-  swarm.overcommit=0.05   part by which containers may ask for more than the engines have
-  swarm.createretry=0     further attempts after a creation that failed
+  swarm.overcommit=0.05   fraction by which the resources of an engine may be overcommitted
+  swarm.createretry=0     number of retries when creating a container fails
   swarm.cpushares=counts  what --cpu-shares means: counts (of processors) or docker (as at an engine)`;
 
 /** All commands of swarm, with their short names. */
@@ -50,7 +50,7 @@ export function swarmProgram(commands: SwarmCommands): Command {
   const program = new Command('swarm')
     .description('Puts many Docker Engines behind one Docker API (classic, standalone Swarm).')
     .version(`swarm version ${PRODUCT_VERSION}`, '-v, --version', 'print the version')
-    .option('--debug', 'log more; $DEBUG')
+    .option('--debug', 'enable debug logging; $DEBUG')
     .option('-l, --log-level <level>', 'debug, info, warn, error, fatal or panic (default: info)')
     .option('--experimental', 'say in docker info and docker version that experimental features are on')
     .enablePositionalOptions();
@@ -76,7 +76,7 @@ export function swarmProgram(commands: SwarmCommands): Command {
   addManageFlags(command('manage', 'm', 'Serve the Docker API of a cluster', commands.manage));
   command('join', 'j', 'Register an engine with a cluster, and keep it registered', commands.join)
     .argument('[discovery]')
-    .option('--addr, --advertise <host:port>', 'address under which managers reach the engine; $SWARM_ADVERTISE')
+    .option('--addr, --advertise <host:port>', 'address at which managers reach the engine; $SWARM_ADVERTISE')
     .option('--heartbeat <duration>', 'time between two registrations', '60s')
     .option('--ttl <duration>', 'how long a registration is valid', '180s')
     .option('--delay <duration>', 'maximum random delay before the first registration', '0s')
@@ -88,7 +88,7 @@ export function swarmProgram(commands: SwarmCommands): Command {
     .option('--tlscert <file>', 'certificate of the server, in PEM')
     .option('--tlskey <file>', 'its private key');
   program.addCommand(engineCommand(commands.engine));
-  command('completion', '', 'Print a script that completes commands in a shell', commands.completion).addArgument(
+  command('completion', '', 'Print a shell completion script', commands.completion).addArgument(
     new Argument('<shell>').choices(SHELLS),
   );
   return program;
@@ -97,12 +97,12 @@ export function swarmProgram(commands: SwarmCommands): Command {
 /** The commands for a running manager's engines. Their flags may be before or after the action. */
 function engineCommand(run: SwarmCommands['engine']): Command {
   const engine = new Command('engine')
-    .description('List the engines of a running manager, take them out of service and back')
+    .description('List the engines of a running manager, or pause, drain and activate them')
     .configureHelp({ showGlobalOptions: true })
     .option('-H, --host <address>', 'the manager; $DOCKER_HOST (default: tcp://127.0.0.1:2375)')
     .option('--tls', 'use TLS')
     .option('--tlscacert <file>', 'trust only a manager with a certificate of this authority')
-    .option('--tlscert <file>', 'certificate to show to the manager, in PEM')
+    .option('--tlscert <file>', 'client certificate, in PEM')
     .option('--tlskey <file>', 'its private key')
     .option('--tlsverify', 'use TLS, and verify the manager; $DOCKER_TLS_VERIFY, with the files of $DOCKER_CERT_PATH');
   engine
@@ -110,9 +110,9 @@ function engineCommand(run: SwarmCommands['engine']): Command {
     .description('List the engines, and whether they are in service')
     .action(() => run('ls', '', engine.opts<EngineFlags>()));
   const actions = [
-    ['pause', 'Give an engine no new containers'],
-    ['drain', 'Pause an engine, and start its containers elsewhere that have the policy on-node-failure'],
-    ['activate', 'Take an engine back into service'],
+    ['pause', 'Stop scheduling new containers on an engine'],
+    ['drain', 'Pause an engine, and reschedule its containers that have the policy on-node-failure'],
+    ['activate', 'Put an engine back into service'],
   ] as const;
   for (const [name, text] of actions) {
     const made = engine.command(name).description(text).argument('<engine>', 'its name, address or id');
@@ -147,11 +147,11 @@ export function commandIn(
 function addManageFlags(command: Command): void {
   command
     .argument('[discovery]')
-    .option('--strategy <name>', 'how to choose an engine: spread, binpack or random', 'spread')
+    .option('--strategy <name>', 'placement strategy: spread, binpack or random', 'spread')
     .addOption(
       many(
         '-f, --filter <name>',
-        'rule that engines have to pass: health, port, containerslots, dependency, affinity, constraint, whitelist; may be repeated (default: all)',
+        'scheduler filter: health, port, containerslots, dependency, affinity, constraint, whitelist; may be repeated (default: all)',
       ),
     )
     .addOption(
@@ -160,9 +160,9 @@ function addManageFlags(command: Command): void {
         'where to serve the API; may be repeated; $SWARM_HOST (default: tcp://127.0.0.1:2375)',
       ),
     )
-    .option('--replication', 'be one of several managers, of which one leads')
+    .option('--replication', 'run as one of several managers, with leader election')
     .option('--replication-ttl <duration>', 'how long an unresponsive leader keeps its role', '20s')
-    .option('--addr, --advertise <host:port>', 'address under which other managers reach this one; $SWARM_ADVERTISE')
+    .option('--addr, --advertise <host:port>', 'address at which other managers reach this one; $SWARM_ADVERTISE')
     .option('--tls', 'use TLS')
     .option('--tlscacert <file>', 'trust only certificates of this authority')
     .option('--tlscert <file>', 'certificate of the manager, in PEM')
@@ -170,12 +170,12 @@ function addManageFlags(command: Command): void {
     .option('--tlsverify', 'use TLS, and verify clients and engines')
     .option('--engine-refresh-min-interval <duration>', 'minimum time between refreshes of an engine', '30s')
     .option('--engine-refresh-max-interval <duration>', 'maximum time between refreshes of an engine', '60s')
-    .option('--engine-failure-retry <count>', 'failed calls in a row until an engine counts as unhealthy', '3')
+    .option('--engine-failure-retry <count>', 'consecutive failures before an engine is marked unhealthy', '3')
     .addOption(
       new Option('--engine-refresh-retry <count>', 'replaced by --engine-failure-retry').default('3').hideHelp(),
     )
     .option('--heartbeat <duration>', 'time between refreshes of the engine list', '60s')
-    .option('--cors, --api-enable-cors', 'let pages of other origins use the API')
+    .option('--cors, --api-enable-cors', 'enable CORS headers in the API')
     .option('-c, --cluster-driver <name>', 'only swarm', 'swarm')
     .addOption(discoveryOption())
     .addOption(many('--cluster-opt <key=value>', 'option of the cluster, see below; may be repeated'))

@@ -95,7 +95,7 @@ describe('swarm', () => {
     [['list', 'a:1', 'b:1'], 'only one discovery argument is allowed, and these are 2: a:1 b:1'],
     [['list', '--timeout', '0s', 'a:1'], '--timeout should be a positive number'],
     [['l', '--timeout', '-1s', 'a:1'], '--timeout should be a positive number'],
-    [['list', '--timeout', 'soon', 'a:1'], 'invalid --timeout: "soon" is no duration'],
+    [['list', '--timeout', 'soon', 'a:1'], 'invalid --timeout: "soon" is not a duration'],
     [['list', '--discovery-opt', 'kv.path', 'a:1'], '--discovery-opt must contain key=value strings'],
     [['list', 'token://5f3a'], "run a token server of your own with 'swarm hub'"],
     [['list', '/etc/engines'], 'for a file of engines, write file:///etc/engines'],
@@ -127,7 +127,7 @@ describe('swarm', () => {
     [['join', '--addr=b:1', '--heartbeat=999ms', 'a:1'], '--heartbeat should be at least one second'],
     [['join', '--addr=b:1', '--ttl=60s', 'a:1'], '--ttl must be strictly superior to the heartbeat value'],
     [['join', '--addr=b:1', 'a:1'], 'not implemented in this discovery service'],
-    [['-l', 'loud', 'join', '--addr=b:1', 'a:1'], '--log-level: \\"loud\\" is none of debug, info, warn, error'],
+    [['-l', 'loud', 'join', '--addr=b:1', 'a:1'], '--log-level: \\"loud\\" is not one of debug, info, warn, error'],
     [['manage'], "discovery required to manage a cluster. See 'swarm manage --help'."],
     [
       ['manage', '--replication', '--advertise', 'm:1', 'a:1'],

@@ -67,7 +67,9 @@ function levelOf({ debug, logLevel: given }: GlobalFlags, environment: SwarmWorl
   if (given !== undefined) {
     const level = logLevel(given);
     if (level !== undefined) return level;
-    throw new FatalError(`--log-level: ${JSON.stringify(given)} is none of debug, info, warn, error, fatal and panic`);
+    throw new FatalError(
+      `--log-level: ${JSON.stringify(given)} is not one of debug, info, warn, error, fatal and panic`,
+    );
   }
   return debug === true || /^(1|t|true)$/i.test(environment['DEBUG'] ?? '') ? 'debug' : 'info';
 }

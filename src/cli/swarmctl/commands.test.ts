@@ -71,7 +71,7 @@ describe('the manager socket', () => {
     );
     world.socketProblem = { cause: 'permission denied', isDenied: true };
     expect((await world.run('node ls')).err).toMatch(
-      /^swarmctl: \/var\/run\/swarmd\.sock is not open to this user \(permission denied\): run swarmctl as root/,
+      /^swarmctl: \/var\/run\/swarmd\.sock is not accessible to this user \(permission denied\): run swarmctl as root/,
     );
     world.socketProblem = undefined;
     expect(await world.run('node ls')).toMatchObject({ code: 1, err: 'swarmctl: connection error\n' });
@@ -98,7 +98,7 @@ describe('wrong usage', () => {
     ['cluster update --rotate-join-token boss', '--rotate-join-token'],
     ['node update alpha', 'nothing to change'],
     ['node update alpha --label x', '--label'],
-    ['secret create a --file /x --driver y', 'exclude each other'],
+    ['secret create a --file /x --driver y', 'cannot be used together'],
     ['secret create a --file /missing', 'cannot read /missing'],
     ['secret update a', 'nothing to change'],
     ['network create', '--name'],
@@ -117,13 +117,16 @@ describe('wrong usage', () => {
   test.each([
     ['secret create pw ./file', 'the file goes with -f'],
     ['service create --name web nginx', 'the image goes with --image'],
-    ['service create -p 8080:80 nginx', 'in place of -p write --ports 8080:80'],
-    ['service create -p8080:80 nginx', 'in place of -p write --ports 8080:80'],
-    ['service create --mount=type=bind nginx', 'in place of --mount write --bind'],
+    ['service create -p 8080:80 nginx', 'instead of -p write --ports 8080:80'],
+    ['service create -p8080:80 nginx', 'instead of -p write --ports 8080:80'],
+    ['service create --mount=type=bind nginx', 'instead of --mount write --bind'],
     ['-s /manager.sock swarm join-token worker', 'see swarmctl cluster'],
     ['network create --driver overlay net', 'the name goes with --name'],
-    ['service update web --env-add A=1', 'in place of --env-add write --env, with all that the service shall have'],
-    ['service create -d --name web --image nginx --limit-cpu 2', 'in place of --limit-cpu write --cpu-limit'],
+    [
+      'service update web --env-add A=1',
+      'instead of --env-add write --env, with all values that the service should have',
+    ],
+    ['service create -d --name web --image nginx --limit-cpu 2', 'instead of --limit-cpu write --cpu-limit'],
     ['service create --name web --image nginx --health-cmd=true', '--health-cmd is for the docker command'],
     ['node update alpha --availability drain', 'node drain'],
   ])('%s, as in docker: prints the swarmctl form', async (command, text) => {
@@ -174,7 +177,7 @@ describe('objects are found', () => {
       code: 1,
       err: 'swarmctl: node beta is ambiguous: 2 nodes have that name (nodf2, nodf3)\n',
     });
-    expect((await world.run('node inspect nod')).err).toContain('3 nodes have ids that begin so (node1, nodf2, nodf3)');
+    expect((await world.run('node inspect nod')).err).toContain('3 nodes have that id prefix (node1, nodf2, nodf3)');
     expect(await world.run('task inspect zzz')).toMatchObject({ code: 1, err: 'swarmctl: task zzz not found\n' });
   });
 });

@@ -53,7 +53,7 @@ export function swarmctlProgram(world: World): Program {
     session.print(session.flags.json ? renderJson({ version: world.version }) : `swarmctl ${world.version}`),
   );
   program.command<object>(
-    { usage: 'completion <shell>', description: `Print a script that completes swarmctl in ${SHELLS.join(', ')}` },
+    { usage: 'completion <shell>', description: `Print a shell completion script for ${SHELLS.join(', ')}` },
     async (session, [given]) => {
       const shell = SHELLS.find((name) => name === given);
       if (shell === undefined) throw new UsageError(`shell ${given}: must be one of ${SHELLS.join(', ')}`);

@@ -103,7 +103,7 @@ export function dialContext(
 
 function switchNote(name: string, silent: SshTarget | undefined, { target }: KnownManager): string {
   const update = commandLine(argv`docker context update ${name} --docker ${`host=${sshUrl(target)}`}`);
-  return `context ${name}: ${silent?.host} has not answered in time, so the manager ${target.host} is used. If ${silent?.host} is lost for good, run: ${update}`;
+  return `context ${name}: ${silent?.host} has not answered in time, so the manager ${target.host} is used. If ${silent?.host} is permanently lost, run: ${update}`;
 }
 
 /** A remembered machine may belong to another swarm by now, so it must first tell which node it is. */
@@ -166,7 +166,7 @@ function dialFailure(name: string, error: unknown, problem: string | undefined):
   const { rawPacket } = error as { readonly rawPacket?: Buffer };
   if (rawPacket !== undefined) {
     const stray = JSON.stringify(oneLine(rawPacket.toString('utf8', 0, 60).split('\n')[0] ?? ''));
-    return failure(Code.FAILED_PRECONDITION, `the login prints ${stray}, which docker cannot take: ${QUIET_LOGIN}`);
+    return failure(Code.FAILED_PRECONDITION, `the login prints ${stray}, which docker cannot handle: ${QUIET_LOGIN}`);
   }
   const closed = `the connection was closed (${errorText(error)}): only managers serve users, each with its certificate`;
   return failure(Code.UNAVAILABLE, `${problem || closed}; docker --context ${name} version must work first`);

@@ -1,6 +1,6 @@
 import type { CommanderError } from 'commander';
 
-const ALL_OF_THEM = 'with all that the service shall have';
+const ALL_OF_THEM = 'with all values that the service should have';
 
 /** Flags of docker and their equivalents in swarmctl. */
 const FLAGS: Readonly<Record<string, string>> = {
@@ -92,7 +92,7 @@ export function dockerHint({ code, message }: CommanderError, args: readonly str
 function flagHint(given: string): string | undefined {
   // The value of a short flag may follow without a blank.
   const flag = given.startsWith('--') ? given : given.slice(0, 2);
-  if (Object.hasOwn(FLAGS, flag)) return `in place of ${flag} write ${FLAGS[flag]}`;
+  if (Object.hasOwn(FLAGS, flag)) return `instead of ${flag} write ${FLAGS[flag]}`;
   return DOCKER_ONLY.test(flag)
     ? `${flag} is for the docker command, at the Engine API of swarmd (--engine-api)`
     : undefined;

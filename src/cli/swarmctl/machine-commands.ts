@@ -56,11 +56,11 @@ const MACHINE_TEXTS: EventTexts<MachineEvent> = {
 
 const ADD_TEXTS: EventTexts<Exclude<AddEvent, NetworkOptionsEvent>> = {
   ...MACHINE_TEXTS,
-  'foreign address': ({ address }) => `warning: no device has ${address}, so NAT must forward that address to it`,
+  'foreign address': ({ address }) => `warning: no interface has ${address}, so NAT must forward that address to it`,
   'testing ports': ({ address }) => `testing the swarm's ports at ${address}`,
   'peer failed': ({ name, error }) => `${name} cannot help with the test: ${errorText(error)}`,
   'peers without ssh': ({ count }) =>
-    `UDP and the way back are tested only after the join for ${count} of the nodes, for lack of ssh`,
+    `UDP and the return path are tested only after the join for ${count} of the nodes, for lack of ssh`,
   replacing: ({ build }) =>
     `warning: ${buildText(build)} is replaced: if the other nodes run that build, give its package to swarmctl node upgrade afterwards`,
   installing: ({ build }) => `installing ${buildText(build)}`,
@@ -73,13 +73,13 @@ const ADD_TEXTS: EventTexts<Exclude<AddEvent, NetworkOptionsEvent>> = {
   encrypting: () => 'encrypting the traffic between nodes',
   'not encrypted': ({ why }) => `traffic between nodes is NOT encrypted: ${CLEAR_TEXT_REASONS[why]}`,
   'stays worker': ({ nodeId }) => `it stays a worker; to change that, run: swarmctl node promote ${nodeId}`,
-  labelling: () => `noting how ssh reaches it, in the label ${SSH_LABEL}`,
+  labelling: () => `recording its ssh address in the label ${SSH_LABEL}`,
   'reading backup': () => 'reading the backup of the swarm',
   restoring: () => 'restoring the state of the swarm and its built images',
   restored: ({ restored }) => restoredText(restored),
   unlocking: () => 'unlocking it with the key from the backup; to see that key, run: docker swarm unlock-key',
   'removing manager': ({ name }) => `removing the lost manager ${name} from the swarm`,
-  interrupted: () => 'interrupted: the same command goes on from here',
+  interrupted: () => 'interrupted: the same command resumes from here',
 };
 
 const UPGRADE_TEXTS: EventTexts<UpgradeEvent> = {
@@ -128,7 +128,7 @@ export async function add(first: Session, world: World, host: string, flags: Add
   }
   if (init) await session.note('Add the next machine with: swarmctl node add HOST --manager');
   if (restore === undefined) return;
-  await session.note('Services wait for their volumes. Bring those back with: swarmctl data restore --all');
+  await session.note('Services wait for their volumes. Restore them with: swarmctl data restore --all');
 }
 
 async function restoreSourceOf({ files }: World, flags: AddFlags): Promise<RestoreSource | undefined> {
@@ -178,7 +178,7 @@ async function ask(session: Session, question: UpgradeQuestion, flags: UpgradeFl
     await session.note(
       `With ${question.managers === 1 ? 'one manager' : 'two managers'}, the swarm accepts no changes and replaces no tasks until the restarted one is back. Tasks keep running.`,
     );
-    return confirm(session, 'Upgrade all the same?');
+    return confirm(session, 'Upgrade anyway?');
   }
   const { file, build, newer } = question;
   await session.note(
@@ -200,7 +200,7 @@ async function fail(session: Session, error: unknown): Promise<never> {
       `swarmctl: the upgrade has stopped: ${session.signal.aborted ? 'interrupted' : oneLine(error.message)}`,
       ...(error.untouched.length === 0 ? [] : [`  not touched: ${error.untouched.join(' ')}`]),
       `  to see why:  journalctl --unit swarmd, on ${error.host}`,
-      '  to go on:    run the same command again',
+      '  to continue: run the same command again',
       `  to go back:  ${oneLine(error.wayBack)}`,
     ];
     await session.note(lines.join('\n'));

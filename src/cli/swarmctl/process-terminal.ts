@@ -11,7 +11,7 @@ import { UsageError } from './usage-error.js';
 /** Plain words for error codes of the operating system. */
 const CAUSES: Readonly<Record<string, string>> = {
   ENOENT: 'no such file',
-  ECONNREFUSED: 'nobody listens on it',
+  ECONNREFUSED: 'nothing is listening on it',
   EACCES: 'permission denied',
   EISDIR: 'it is a directory',
   ENOSPC: 'no space left on device',

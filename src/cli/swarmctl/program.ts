@@ -226,14 +226,14 @@ export class Program {
     const { cause, isDenied } = problem;
     if (isDenied) {
       return new Error(
-        `${socket} is not open to this user (${cause}): run swarmctl as root, such as with sudo; ` +
+        `${socket} is not accessible to this user (${cause}): run swarmctl as root, such as with sudo; ` +
           'members of the group docker can use the docker command, where swarmd serves it with --engine-api',
       );
     }
     const remedy =
       'start swarmd, or name its socket with --socket PATH or the environment variable SWARM_SOCKET; ' +
       'on another machine, add --context NAME; ' +
-      'where swarmd runs, it has none while it is a worker, locked or in no swarm, or has a damaged log (docker info tells)';
+      'a running swarmd has no control socket while it is a worker, locked or in no swarm, or has a damaged log (see docker info)';
     return new Error(`no manager listens at ${socket} (${cause}): ${remedy}`);
   }
 
@@ -323,9 +323,9 @@ function addGlobalFlags(command: Command, environment: World['environment']): vo
   const socket = environment['SWARM_SOCKET'] ?? DEFAULT_SOCKET;
   const globals = [
     new Option('-s, --socket <path>', `control socket of the manager (env SWARM_SOCKET; default ${socket})`),
-    new Option('--context <name>', 'docker context of the manager, in place of the socket (env SWARM_CONTEXT)'),
+    new Option('--context <name>', 'docker context of the manager, instead of the socket (env SWARM_CONTEXT)'),
     new Option('-n, --no-resolve', 'show ids instead of names'),
-    new Option('--format <format>', 'how to print results (default table)').choices(['table', 'json']),
+    new Option('--format <format>', 'output format (default table)').choices(['table', 'json']),
     new Option('--json', 'short for --format json'),
   ];
   const own = new Set(command.options.map(({ long }) => long));

@@ -30,7 +30,7 @@ it.each([
   world.channel = silentAfter(world.connect(), () => world.clock.monotonicMs() > startMs + 1_000);
   expect(await world.runInTime(`${command} --timeout 20s`)).toMatchObject({
     code: 1,
-    err: expect.stringMatching(/gave up waiting, because the manager does not answer; the swarm goes on\n$/),
+    err: expect.stringMatching(/gave up waiting, because the manager does not answer; the swarm continues\n$/),
   });
   expect(world.clock.monotonicMs() - startMs).toBeLessThan(26_000);
 });

@@ -45,10 +45,11 @@ export async function openSource(request: SourceRequest, disk: Disk): Promise<Ba
   const path = resolve(request.file);
   const start = await startOf(path, disk);
   if (!isBackupFile(start)) {
-    if (keyFile !== undefined) throw invalid(`--key-file: ${name} is no backup file, and a recovery file has its key`);
+    if (keyFile !== undefined)
+      throw invalid(`--key-file: ${name} is not a backup file, and a recovery file has its key`);
     return fetchState(parseRecoveryFile(start, name), request, disk);
   }
-  if (snapshot !== undefined) throw invalid(`--snapshot: ${name} is a single backup, and no recovery file`);
+  if (snapshot !== undefined) throw invalid(`--snapshot: ${name} is a single backup, not a recovery file`);
   if (keyFile === undefined) throw invalid(`${name} is a backup file: name the file with its key, with --key-file`);
   const secret = openingSecrets(await disk.readFile(resolve(keyFile)), '--key-file');
   return { path, secret, loadImage: async () => false };

@@ -140,7 +140,7 @@ async function runNode(
 function withRemedy(error: unknown): never {
   if (tlsProblemOf(error) !== 'locked') throw error;
   const remedy =
-    'start it with --unlock-key-file FILE or --unlock-key SWMKEY-1-…; other managers tell it: swarmctl cluster unlock-key';
+    'start it with --unlock-key-file FILE or --unlock-key SWMKEY-1-…; to get it, run on another manager: swarmctl cluster unlock-key';
   throw new SwarmError(Code.FAILED_PRECONDITION, `${errorText(error)}: ${remedy}`, { cause: error });
 }
 

@@ -71,7 +71,7 @@ export async function serveDashboard(
     const own = isUnspecifiedHost(host) ? advertised || hostname() : host;
     return `${tls === undefined ? 'http' : 'https'}://${joinHostPort(own, server.port)}`;
   };
-  deps.log.info({ port: server.port }, 'the dashboard is served: swarmctl dashboard link NAME lets somebody in');
+  deps.log.info({ port: server.port }, 'the dashboard is served: swarmctl dashboard link NAME creates a login link');
   return {
     newLink: (grant, isRoleGiven) => `${base()}${dashboard.newLink(grantFor(grant, isRoleGiven, node()))}`,
     [Symbol.asyncDispose]: async () => {
@@ -115,7 +115,7 @@ export async function tlsFor(flags: DashboardFlags, host: string, deps: Deps): P
   const fingerprint = await webFingerprint(deps.crypto, tls.cert);
   deps.log.info(
     { fingerprint },
-    'the dashboard has a certificate of its own: compare this with what the browser shows',
+    'the dashboard has a self-signed certificate: compare this with what the browser shows',
   );
   return tls;
 }

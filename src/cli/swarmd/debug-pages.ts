@@ -18,7 +18,7 @@ export interface DebugSources {
 const INDEX = `debug pages of swarmd
 /debug/vars                       command line, memory, processor, uptime
 /debug/state                      node, raft group, counters, queues
-/debug/pprof/profile?seconds=10   what the processor does, as a .cpuprofile
+/debug/pprof/profile?seconds=10   CPU profile, as a .cpuprofile
 `;
 
 /** Serves debugging data about the process. It does not authenticate clients. */

@@ -46,7 +46,7 @@ describe('the socket of the Engine API', () => {
 
 describe('the Engine API over TCP', () => {
   it.each(['0.0.0.0', '::', '192.0.2.1'])('at %s causes a warning without client certificates', async (host) => {
-    const warnings = [expect.stringMatching(/rights of root on every node: add --tlsverify, or listen on unix/)];
+    const warnings = [expect.stringMatching(/root privileges on every node: add --tlsverify, or listen on unix/)];
     expect(await accessWith({}, host)).toEqual({ access: {}, warnings });
     expect(await accessWith({ tls: true }, host)).toEqual({
       access: { tls: { cert: CERTIFICATE, key: KEY } },

@@ -46,7 +46,7 @@ export async function engineAccess(
   if (address.kind === 'tcp' && tls?.ca === undefined && !LOOPBACK.test(address.host)) {
     deps.log.warn(
       { 'engine.api': `tcp://${address.host}:${address.port}` },
-      'whoever reaches the Engine API has the rights of root on every node: add --tlsverify, or listen on unix:// or 127.0.0.1',
+      'whoever reaches the Engine API has root privileges on every node: add --tlsverify, or listen on unix:// or 127.0.0.1',
     );
   }
   return tls === undefined ? {} : { tls };

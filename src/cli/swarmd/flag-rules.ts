@@ -23,8 +23,8 @@ const TLS_FLAGS: readonly (keyof DaemonFlags)[] = ['tls', 'tlsverify', 'tlscacer
 
 /** Pairs of flags that exclude each other. */
 const EITHER: readonly (readonly [one: keyof DaemonFlags, other: keyof DaemonFlags, text: string])[] = [
-  ['joinToken', 'joinTokenFile', '--join-token and --join-token-file: only one of them'],
-  ['unlockKey', 'unlockKeyFile', '--unlock-key and --unlock-key-file: only one of them'],
+  ['joinToken', 'joinTokenFile', '--join-token and --join-token-file: cannot be used together'],
+  ['unlockKey', 'unlockKeyFile', '--unlock-key and --unlock-key-file: cannot be used together'],
 ];
 
 /** Maximum length of a socket path in bytes. Source: unix(7), without the final zero byte. */
@@ -42,25 +42,25 @@ export function checkFlags(flags: DaemonFlags, isGiven: (flag: keyof DaemonFlags
   if (flags.engineApi !== undefined) {
     const rules = [...SAID_THROUGH_ENGINE, ...(flags.restore === undefined ? ADDRESSES_THROUGH_ENGINE : [])];
     for (const [flag, name, command] of rules) {
-      if (isGiven(flag)) throw invalid(`${name}: with --engine-api, ${command} says it`);
+      if (isGiven(flag)) throw invalid(`${name}: with --engine-api, ${command} sets it`);
     }
   } else if (isGiven('defaultAdvertiseAddr')) {
-    throw invalid('--default-advertise-addr: of use only with --engine-api; else --advertise-remote-api says it');
+    throw invalid('--default-advertise-addr: only valid with --engine-api; otherwise --advertise-remote-api sets it');
   }
   for (const [one, other, text] of EITHER) if (isGiven(one) && isGiven(other)) throw invalid(text);
   checkAccess(flags, isGiven);
   checkDashboard(flags, isGiven);
   checkAllowed(flags, isGiven);
   if (flags.joinAddr === undefined && (isGiven('joinToken') || isGiven('joinTokenFile'))) {
-    throw invalid('--join-token: of use only with --join-addr, the address of a manager');
+    throw invalid('--join-token: only valid with --join-addr, the address of a manager');
   }
   if (flags.joinAddr !== undefined) {
     if (isGiven('externalCa')) throw invalid('--external-ca and --join-addr: the cluster that is joined has its own');
     if (isGiven('autolock')) throw invalid('--autolock and --join-addr: the cluster that is joined decides it');
   }
   if (flags.importDocker !== undefined) {
-    if (flags.joinAddr !== undefined) throw invalid('--import-docker and --join-addr: only one of them');
-    if (flags.restore !== undefined) throw invalid('--import-docker and --restore: only one of them');
+    if (flags.joinAddr !== undefined) throw invalid('--import-docker and --join-addr: cannot be used together');
+    if (flags.restore !== undefined) throw invalid('--import-docker and --restore: cannot be used together');
     if (!isGiven('executor')) {
       throw invalid(
         '--import-docker: the tasks of this node are containers: add --executor docker; or --executor process, which ' +
@@ -69,10 +69,10 @@ export function checkFlags(flags: DaemonFlags, isGiven: (flag: keyof DaemonFlags
     }
   }
   if (flags.executor !== 'docker' && isGiven('engineAddr')) {
-    throw invalid('--engine-addr: of use only with --executor docker');
+    throw invalid('--engine-addr: only valid with --executor docker');
   }
   if (isGiven('engineCertPath') && !isTcp(flags.engineAddr)) {
-    throw invalid('--engine-cert-path: of use only with --engine-addr tcp://…');
+    throw invalid('--engine-cert-path: only valid with --engine-addr tcp://…');
   }
 }
 
@@ -81,11 +81,11 @@ function checkDashboard({ listenDashboard }: DaemonFlags, isGiven: (flag: keyof 
   if (flag === undefined) return;
   if (listenDashboard === undefined) {
     throw invalid(
-      `--${flag.replace(/[A-Z]/, (letter) => `-${letter.toLowerCase()}`)}: of use only with --listen-dashboard`,
+      `--${flag.replace(/[A-Z]/, (letter) => `-${letter.toLowerCase()}`)}: only valid with --listen-dashboard`,
     );
   }
   if (isGiven('dashboardCert') !== isGiven('dashboardKey')) {
-    throw invalid('--dashboard-cert and --dashboard-key: only both together');
+    throw invalid('--dashboard-cert and --dashboard-key: must be used together');
   }
 }
 
@@ -97,7 +97,7 @@ function checkAllowed(flags: DaemonFlags, isGiven: (flag: keyof DaemonFlags) => 
   }
   for (const flag of (['allowDevice', 'allowGpus', 'allowPrivileged'] as const).filter(isGiven)) {
     const name = flag.replace('allow', '--allow-').toLowerCase();
-    if (flags.executor !== 'docker') throw invalid(`${name}: of use only with --executor docker`);
+    if (flags.executor !== 'docker') throw invalid(`${name}: only valid with --executor docker`);
     if (flag !== 'allowPrivileged' && isTcp(flags.engineAddr)) {
       throw invalid(`${name}: swarmd sees only the devices of this machine: use --engine-addr unix://…`);
     }
@@ -109,14 +109,14 @@ function checkAllowed(flags: DaemonFlags, isGiven: (flag: keyof DaemonFlags) => 
 }
 
 function checkAccess({ engineApi = '' }: DaemonFlags, isGiven: (flag: keyof DaemonFlags) => boolean): void {
-  if (isGiven('listenUsers') && engineApi === '') throw invalid('--listen-users: of use only with --engine-api');
-  if (isGiven('usersName') && !isGiven('listenUsers')) throw invalid('--users-name: of use only with --listen-users');
+  if (isGiven('listenUsers') && engineApi === '') throw invalid('--listen-users: only valid with --engine-api');
+  if (isGiven('usersName') && !isGiven('listenUsers')) throw invalid('--users-name: only valid with --listen-users');
   if (isGiven('engineApiGroup') && !engineApi.startsWith('unix:')) {
-    throw invalid('--engine-api-group: of use only with --engine-api unix://…');
+    throw invalid('--engine-api-group: only valid with --engine-api unix://…');
   }
   const tls = TLS_FLAGS.find(isGiven);
   if (tls === undefined) return;
-  if (!isTcp(engineApi)) throw invalid(`--${tls}: of use only with --engine-api tcp://…`);
+  if (!isTcp(engineApi)) throw invalid(`--${tls}: only valid with --engine-api tcp://…`);
   if (!isGiven('tls') && !isGiven('tlsverify')) throw invalid(`--${tls}: add --tlsverify, or --tls to serve everybody`);
 }
 
@@ -147,5 +147,5 @@ export async function checkForcedState(
   disk: Pick<Disk, 'exists'>,
 ): Promise<void> {
   if (forceNewCluster !== true || (await disk.exists(`${nodeDir}/raft`))) return;
-  throw refusal(`--force-new-cluster: ${nodeDir} holds no state of a manager to go on with: check --state-dir`);
+  throw refusal(`--force-new-cluster: ${nodeDir} holds no state of a manager to continue with: check --state-dir`);
 }

@@ -26,22 +26,24 @@ export function swarmdProgram(): Command {
 function addGeneralOptions(program: Command): void {
   program
     .addOption(
-      new Option('-l, --log-level <level>', 'lowest level that is logged')
+      new Option('-l, --log-level <level>', 'minimum log level')
         .choices(['debug', 'info', 'warn', 'error', 'silent'])
         .default('info'),
     )
     .addOption(
-      new Option('--log-format <format>', 'auto: text where standard error is a terminal, else JSON')
+      new Option('--log-format <format>', 'auto: text if standard error is a terminal, otherwise JSON')
         .choices(['auto', 'text', 'json'])
         .default('auto'),
     )
-    .option('-d, --state-dir <directory>', 'directory of all state', DEFAULT_STATE_DIR)
+    .option('-d, --state-dir <directory>', 'state directory', DEFAULT_STATE_DIR)
     .option('--hostname <name>', 'hostname to show in the cluster instead of the host’s own')
-    .addOption(new Option('--executor <kind>', 'what runs tasks').choices(['process', 'docker']).default('process'))
+    .addOption(
+      new Option('--executor <kind>', 'executor that runs tasks').choices(['process', 'docker']).default('process'),
+    )
     .option('--engine-addr <url>', 'Docker Engine of the docker executor', 'unix:///var/run/docker.sock')
     .option(
       '--engine-cert-path <directory>',
-      'ca.pem, cert.pem and key.pem for an --engine-addr tcp:// with TLS; default: as DOCKER_TLS_VERIFY and DOCKER_CERT_PATH say',
+      'ca.pem, cert.pem and key.pem for an --engine-addr tcp:// with TLS; default: from DOCKER_TLS_VERIFY and DOCKER_CERT_PATH',
     )
     .option('--generic-node-resources <list>', 'resources of this node, such as gpu=a,gpu=b,fpga=2', resources)
     .option(
@@ -52,7 +54,7 @@ function addGeneralOptions(program: Command): void {
     )
     .option('--no-exec', 'refuse exec, attach and cp that come through managers for the tasks of this node')
     .option('--allow-device <path>', 'let tasks use this device, such as /dev/ttyUSB0; may be repeated', devices)
-    .option('--allow-gpus', 'let tasks use the cards that nvidia-smi -L lists')
+    .option('--allow-gpus', 'let tasks use the GPUs that nvidia-smi -L lists')
     .option('--allow-privileged', 'let tasks run privileged, which makes them root on this machine')
     .option('--no-overlay-networks', 'with --executor docker: disable overlay networks and the routing mesh')
     .option('--label <key=value>', 'engine label of this node; may be repeated', label, []);
@@ -60,8 +62,8 @@ function addGeneralOptions(program: Command): void {
 
 function addListeners(program: Command): void {
   program
-    .option('--listen-remote-api <host:port>', 'address for other nodes', hostPort, '0.0.0.0:4242')
-    .option('--advertise-remote-api <host:port>', 'address that other nodes dial; default: this host’s own')
+    .option('--listen-remote-api <host:port>', 'listen address for other nodes', hostPort, '0.0.0.0:4242')
+    .option('--advertise-remote-api <host:port>', 'address advertised to other nodes; default: this host’s own')
     .option(
       '--listen-control-api <path>',
       'control socket; default: /var/run/swarmd.sock, or in another state directory',
@@ -73,9 +75,9 @@ function addListeners(program: Command): void {
       hostPort,
     )
     .option('--listen-users <host:port>', 'serve the Engine API to the users of swarmctl user add', hostPort)
-    .option('--users-name <name>', 'another name or address under which users reach it; may be repeated', hostName)
+    .option('--users-name <name>', 'another name or address at which users reach it; may be repeated', hostName)
     .option('--listen-dashboard <host:port>', 'serve the dashboard; log in with swarmctl dashboard link', hostPort)
-    .option('--dashboard-cert <file>', 'TLS certificate of the dashboard; default off loopback: one of its own')
+    .option('--dashboard-cert <file>', 'TLS certificate of the dashboard; default off loopback: self-signed')
     .option('--dashboard-key <file>', 'the key of that certificate')
     .option('--dashboard-origin <url>', 'URL of a reverse proxy for the dashboard; may be repeated', origin, [])
     .option(
@@ -84,7 +86,7 @@ function addListeners(program: Command): void {
     )
     .option(
       '--engine-api-group <group>',
-      'group that may use the socket of --engine-api; default: docker, where there is one',
+      'group that may use the socket of --engine-api; default: docker, if it exists',
     )
     .option('--tls', 'serve --engine-api tcp:// with TLS; --tlsverify also checks the certificates of clients')
     .option('--tlsverify', 'serve --engine-api tcp:// with TLS, to clients with a certificate from --tlscacert')
@@ -97,15 +99,15 @@ function addListeners(program: Command): void {
 function addClusterOptions(program: Command): void {
   program
     .option('--join-addr <host:port>', 'join the cluster of this manager; default port: 2377', managerAddress)
-    .option('--join-token-file <file>', 'file with the token that admits this node to the cluster')
+    .option('--join-token-file <file>', 'file with the join token')
     .option('--join-token <token>', 'the token itself; others on this machine can see it')
     .option('--no-gossip-relay', 'do not let stock engines find each other through port 7946 of this manager')
     .option(
       '--force-new-cluster',
       'continue as the only manager, with this one’s state, if the others are permanently lost',
     )
-    .option('--heartbeat-tick <seconds>', 'time between two heartbeats of the leader', seconds)
-    .option('--election-tick <seconds>', 'time without a leader until an election', seconds)
+    .option('--heartbeat-tick <seconds>', 'Raft heartbeat interval', seconds)
+    .option('--election-tick <seconds>', 'Raft election timeout', seconds)
     .addOption(
       new Option(
         '--raft-timing <mode>',

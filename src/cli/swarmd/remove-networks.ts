@@ -10,7 +10,7 @@ import { networkProcessOf } from './executor.js';
 /** `swarmd remove-networks`. It shares two flags with `parent`. */
 export function removeNetworksCommand(parent: Command): Command {
   const command = new Command('remove-networks').description(
-    "Remove the swarm's networks from this machine and its Docker Engine, and end the network process, which goes on " +
+    "Remove the swarm's networks from this machine and its Docker Engine, and end the network process, which keeps running " +
       'when swarmd stops. Stop swarmd first. Containers keep running, without these networks.',
   );
   for (const option of parent.options)

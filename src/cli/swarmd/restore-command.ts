@@ -52,7 +52,7 @@ export function restoreCommand(parent: Command): Command {
     .option('--snapshot <id>', 'for a recovery file: an earlier backup of the swarm instead of the newest')
     .option('--dry-run', 'only fetch the backup and check it')
     .option('--json', 'print the result as JSON')
-    .addOption(new Option('--name <name>', 'what messages call the file').hideHelp());
+    .addOption(new Option('--name <name>', 'name of the file in messages').hideHelp());
   for (const option of parent.options) if (option.name() === 'state-dir') command.addOption(option);
   return command.action(async (file: string, own: Flags) => {
     const { stateDir } = command.getOptionValueSource('stateDir') === 'cli' ? own : parent.opts<Flags>();
@@ -119,7 +119,7 @@ async function loadImages(
 function summary(restored: RestoredSwarm, { dryRun }: Flags): string {
   const { isKept, createdMs, flags, unlockKey, missingImages } = restored;
   const backup = `The backup of ${minuteText(createdMs)}`;
-  if (dryRun === true) return `${backup} was read, and is whole.`;
+  if (dryRun === true) return `${backup} was read, and is intact.`;
   const setup = ['swarmd', 'setup', ...(flags.length === 0 ? [] : ['--', ...flags])].map(shellWord).join(' ');
   return [
     isKept ? 'This machine has a manager of that swarm already, and keeps its state.' : `${backup} is restored.`,

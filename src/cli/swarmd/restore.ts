@@ -32,10 +32,10 @@ export async function restoreFromFlags(
   const file = flags.restore;
   if (file === undefined) {
     if (flags.restoreKey === undefined && flags.restoreKeyFile === undefined) return undefined;
-    throw invalid('--restore-key and --restore-key-file: of use only with --restore');
+    throw invalid('--restore-key and --restore-key-file: only valid with --restore');
   }
   if (flags.joinAddr !== undefined) {
-    throw invalid('--restore and --join-addr: only one of them');
+    throw invalid('--restore and --join-addr: cannot be used together');
   }
   const secret = await secretOf(flags, deps.disk);
   const stateDir = flags.engineApi === undefined ? flags.stateDir : `${flags.stateDir}/${ENGINE_NODE_DIRECTORY}`;

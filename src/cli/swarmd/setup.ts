@@ -20,14 +20,14 @@ const UNDONE = 'systemd no longer runs swarmd';
 
 const NEXT = {
   docker:
-    'swarmd runs. If this machine is in no swarm yet, begin one with "docker swarm init", or join one with the line that its manager prints',
+    'swarmd runs. If this machine is in no swarm yet, create one with "docker swarm init", or join one with the line that its manager prints',
   process: 'swarmd runs, in a swarm of its own: try "swarmctl node ls"',
 } as const;
 
 export const SETUP_TEXTS: EventTexts<SetupEvent> = {
   step: ({ step }) => stepText(step),
   'step failed': ({ error }) => errorText(error),
-  'taking back': ({ error }) => `taking the setup back: ${errorText(error)}`,
+  'taking back': ({ error }) => `rolling back the setup: ${errorText(error)}`,
   'containers unchecked': ({ error }) =>
     `warning: the containers were not checked (${errorText(error)}): look at "docker ps --all"`,
   container: ({ verb, name }) => `docker ${verb} ${name}`,
@@ -67,7 +67,9 @@ export function setupCommand(program: string, checks: CommandLineChecks): Comman
         `restarts once; the swarm's API takes its place, where Docker's programs look for it.`,
     )
     .argument('[flags...]', 'more flags for swarmd, after --, such as: -- --label zone=eu')
-    .addOption(new Option('--executor <kind>', 'what runs tasks').choices(['docker', 'process']).default('docker'))
+    .addOption(
+      new Option('--executor <kind>', 'executor that runs tasks').choices(['docker', 'process']).default('docker'),
+    )
     .option('--dry-run', 'print what would be done, as a shell script')
     .option('--undo', 'undo the setup; the state of the node is kept')
     .addOption(

@@ -28,7 +28,7 @@ describe('a state directory that cannot be created', () => {
     [`${root}/${'n'.repeat(300)}`, 'name too long'],
   ])('is refused with the reason and the remedy: %s', async (path, why) => {
     expect(await refusal(path)).toBe(
-      `${path} cannot be the directory of the state: ${why}: choose another directory with --state-dir`,
+      `${path} cannot be the state directory: ${why}: choose another directory with --state-dir`,
     );
   });
 });
@@ -37,7 +37,7 @@ it('says who may write to a state directory', () => {
   const details = { path: '/var/lib/swarmd/lock', reason: 'EACCES' };
   const denied = new SwarmError(Code.PERMISSION_DENIED, 'could not open it: permission denied', { details });
   expect(errorText(withDirectoryRemedy(denied, '/var/lib/swarmd', false))).toBe(
-    'may not write to /var/lib/swarmd: run swarmd as root, or choose another directory with --state-dir',
+    'no permission to write to /var/lib/swarmd: run swarmd as root, or choose another directory with --state-dir',
   );
   expect(errorText(withDirectoryRemedy(denied, '/var/lib/swarmd', true))).not.toContain('as root');
 });

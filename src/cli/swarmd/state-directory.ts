@@ -15,10 +15,10 @@ export function withDirectoryRemedy(error: unknown, stateDir: string, isRoot = p
   const another = 'choose another directory with --state-dir';
   if (error.code === Code.PERMISSION_DENIED && (isInside || isAbove)) {
     const remedy = isRoot ? `${whyOf(error)}: ${another}` : `run swarmd as root, or ${another}`;
-    return new SwarmError(error.code, `may not write to ${stateDir}: ${remedy}`, { cause: error });
+    return new SwarmError(error.code, `no permission to write to ${stateDir}: ${remedy}`, { cause: error });
   }
   if (!isAbove && !(isInside && NO_DIRECTORY.has(reason))) return error;
-  const text = `${stateDir} cannot be the directory of the state: ${whyOf(error)}: ${another}`;
+  const text = `${stateDir} cannot be the state directory: ${whyOf(error)}: ${another}`;
   return new SwarmError(error.code, text, { cause: error });
 }
 

@@ -10,7 +10,7 @@ import { PRODUCT_VERSION } from '../product.js';
 /** `swarmd stop-tasks`. It shares a flag with `parent`. */
 export function stopTasksCommand(parent: Command): Command {
   const command = new Command('stop-tasks').description(
-    'Stop the tasks of the process executor, which go on when swarmd stops: each with its stop signal and grace ' +
+    'Stop the tasks of the process executor, which keep running when swarmd stops: each with its stop signal and grace ' +
       'period. Stop swarmd first. systemd does both at a shutdown.',
   );
   for (const option of parent.options) if (option.name() === 'state-dir') command.addOption(option);

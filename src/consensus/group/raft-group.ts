@@ -43,7 +43,7 @@ export interface GroupStatus {
   readonly snapshotIndex: bigint;
   /** Whether no leader has been known for longer than an election time-out. */
   readonly hasLostQuorum: boolean;
-  /** Whether a change of the members waits or is under way. Only the leader knows. */
+  /** Whether a change of the members waits or is in progress. Only the leader knows. */
   readonly isChanging: boolean;
   /** Sorted by raft id. */
   readonly members: readonly GroupMember[];

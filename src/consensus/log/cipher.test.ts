@@ -43,7 +43,7 @@ describe('AuthenticatedCipher', () => {
     }
   });
 
-  it('opens with an older key, and seals with the present one', () => {
+  it('opens with an older key, and seals with the current one', () => {
     const rotated = new AuthenticatedCipher({ dek: dek(2), olderDeks: [dek(1)] }, deps);
     expect(Buffer.from(rotated.open(cipher.seal(PLAIN)))).toEqual(Buffer.from(PLAIN));
     const refused = expect.objectContaining({ code: Code.FAILED_PRECONDITION });

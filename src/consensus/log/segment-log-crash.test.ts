@@ -153,7 +153,7 @@ async function forEveryKill(test: (killed: { disk: SimDisk; acknowledged: number
 
 describe('a segment log killed before any operation of the disk', () => {
   it.each([{ kind: 'lost' }, { kind: 'kept' }] satisfies Unsynced[])(
-    'has what was acknowledged, and at most what was under way, when unsynced data is $kind',
+    'has what was acknowledged, and at most what was in progress, when unsynced data is $kind',
     async (unsynced) => {
       const operations = await forEveryKill(({ disk, acknowledged }) => check(disk.crash(unsynced), acknowledged));
       expect(operations).toBeGreaterThanOrEqual(40);

@@ -46,7 +46,7 @@ export function parseHeader(magic: Magic, bytes: Uint8Array, path: string): File
   if (new TextDecoder('latin1').decode(bytes.subarray(0, 8)) !== magic)
     throw damaged(path, 0, `it does not start with ${magic}`);
   if (crc32c(bytes.subarray(0, HEADER_BYTES - 4)) !== view.getUint32(HEADER_BYTES - 4, true)) {
-    throw damaged(path, 0, 'the checksum of the header does not fit');
+    throw damaged(path, 0, 'the checksum of the header does not match');
   }
   const version = view.getUint32(8, true);
   if (version > FORMAT_VERSION) {

@@ -33,7 +33,7 @@ export class ConfigurationChanges {
     return this.#waiting > 0 || this.#proposed !== undefined;
   }
 
-  /** Runs `work` when no other change is under way. */
+  /** Runs `work` when no other change is in progress. */
   async inTurn<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
     if (this.#waiting >= WAITING_MAX) {
       const text = `${this.#waiting} changes of the membership wait already: try again later`;
@@ -78,7 +78,7 @@ export class ConfigurationChanges {
     } else if (applied.kind === 'change') {
       proposed.resolve();
     } else {
-      const why = applied.kind === 'refused' ? applied.reason : 'another change was under way';
+      const why = applied.kind === 'refused' ? applied.reason : 'another change was in progress';
       proposed.reject(new SwarmError(Code.FAILED_PRECONDITION, `the membership was not changed: ${why}`));
     }
   }

@@ -68,7 +68,7 @@ describe('adding a member', () => {
     group.network.heal();
   });
 
-  it('counts as under way until its outcome is known, even if the caller gives up', async () => {
+  it('counts as in progress until its outcome is known, even if the caller gives up', async () => {
     await groupOf(ABC);
     for (const name of ['b', 'c']) group.kill(name);
     const caller = new AbortController();

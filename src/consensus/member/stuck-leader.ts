@@ -33,7 +33,7 @@ export class StuckLeader {
 }
 
 function reasonOf(electionMs: number, heldMs: number, writingMs: number, applyingMs: number): string | undefined {
-  if (heldMs >= electionMs) return 'the event loop was held for longer than an election timeout';
+  if (heldMs >= electionMs) return 'the event loop was blocked for longer than an election timeout';
   if (writingMs >= STUCK_MS) return 'the disk does not finish a write';
   return applyingMs >= STUCK_MS ? 'committed entries are not applied' : undefined;
 }

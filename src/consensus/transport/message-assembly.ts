@@ -39,7 +39,7 @@ export class MessageAssembler {
         bytes += length;
         this.#bytes += length;
         if (this.#bytes > this.#bytesMax) {
-          throw mismatch(`the snapshots under way have more than the ${this.#bytesMax} bytes that are allowed`);
+          throw mismatch(`the snapshots in progress have more than the ${this.#bytesMax} bytes that are allowed`);
         }
         pieces.push(message);
       }

@@ -8,7 +8,7 @@ import { saysRemoved } from './removed-member.js';
 import { SendQueue } from './send-queue.js';
 import type { TransportDeps, TransportOptions } from './transport-options.js';
 
-/** Snapshots that may wait for one member, besides the one under way. */
+/** Snapshots that may wait for one member, besides the one in progress. */
 const WAITING_SNAPSHOTS_MAX = 1;
 
 /** State of the connection. At first it is unknown whether the member can be reached. */

@@ -3,7 +3,7 @@ import type { DeploymentRow } from './inventory.js';
 const NOUNS = { deploy: 'deployment', updates: 'update', rollback: 'rollback', 'new data': 'change of data' } as const;
 
 const VERBS = {
-  running: 'is under way',
+  running: 'is in progress',
   succeeded: 'succeeded',
   failed: 'failed',
   overtaken: 'was overtaken',

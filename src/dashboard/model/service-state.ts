@@ -10,7 +10,7 @@ export function listedServices({ services }: Swarm): readonly ServiceRow[] {
   return all.filter(({ run }) => run === undefined || !jobs.has(run.of));
 }
 
-/** Newest first; none for a service that is no cron job. */
+/** Newest first; none for a service that is not a cron job. */
 export function runsOf({ services }: Swarm, { name, isCron }: ServiceRow): readonly ServiceRow[] {
   if (isCron !== true) return [];
   const runs = [...services.values()].filter(({ run }) => run?.of === name);

@@ -21,7 +21,7 @@ export interface ServiceSummary {
   readonly slots: readonly Slot[];
 }
 
-/** Counts the replicas of a service. Of a job, only the present run counts. */
+/** Counts the replicas of a service. Of a job, only the current run counts. */
 export function summarize(service: ServiceRow, tasks: Iterable<TaskRow>): ServiceSummary {
   const isJob = service.mode === 'replicated-job' || service.mode === 'global-job';
   const counted = [...tasks].filter(({ iteration = 0 }) => !isJob || iteration === (service.iteration ?? 0));

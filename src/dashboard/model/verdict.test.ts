@@ -32,7 +32,7 @@ describe('the verdict', () => {
 
   test('has the tone of the worst finding, and leads to the page of each', () => {
     const verdict = verdictOf([{ severity: 'critical', serviceId: WEB.id }, { nodeId: 'n1' }, { stack: 'a b' }]);
-    expect(verdict).toMatchObject({ tone: 'critical', headline: '3 things need you' });
+    expect(verdict).toMatchObject({ tone: 'critical', headline: '3 things need attention' });
     expect(verdict.problems.map(({ href }) => href)).toEqual(['#/services/web', '#/nodes/n1', '#/stacks/a%20b']);
     expect([reportedBy(verdict, 'n1'), reportedBy(verdict, 'n2')]).toMatchObject([[TOLD], []]);
   });

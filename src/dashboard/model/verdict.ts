@@ -58,7 +58,8 @@ export function judge(swarm: Swarm, socket?: string): Verdict {
 
 function headline(swarm: Swarm, problems: readonly OpenFinding[]): string {
   if (problems.some(({ key }) => key === 'no-leader')) return 'The swarm cannot be changed: no leader';
-  if (problems.length > 0) return problems.length === 1 ? '1 thing needs you' : `${problems.length} things need you`;
+  if (problems.length > 0)
+    return problems.length === 1 ? '1 thing needs attention' : `${problems.length} things need attention`;
   return swarm.services.size === 0 ? 'The swarm is ready' : 'Everything is OK';
 }
 

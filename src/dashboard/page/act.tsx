@@ -70,7 +70,7 @@ export function ActionDialog({
         </div>
         {plan !== undefined && (
           <>
-            <p class="quiet">The same on a terminal:</p>
+            <p class="quiet">Equivalent command:</p>
             <Command text={plan.command} />
           </>
         )}

@@ -20,7 +20,7 @@ const RESULT_TONES: Readonly<Record<RunRow['result'], Tone>> = {
   running: 'running',
 };
 
-const HINT = 'A service with 0 replicas and a label such as com.swarmkit.cron="0 3 * * *" is one.';
+const HINT = 'A service with 0 replicas and a label such as com.swarmkit.cron="0 3 * * *" is a cron job.';
 
 export function CronJobs({ nowMs, filter }: ViewProps & { readonly filter: string }): JSX.Element {
   const wanted = parseFilter(filter);

@@ -63,7 +63,7 @@ export function Help({ onClose }: { readonly onClose: () => void }): JSX.Element
         <Key keys={['t']} does="the map as a table" />
         <Key keys={['Esc']} does="leave the field or dialog" />
       </dl>
-      <p class="quiet">A filter takes words of names, and service:web, node:w1, state:failed, label:zone=a.</p>
+      <p class="quiet">A filter accepts parts of names, and service:web, node:w1, state:failed, label:zone=a.</p>
       <form method="dialog" class="buttons">
         <button type="submit" class="main">
           Close

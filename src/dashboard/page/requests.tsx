@@ -13,7 +13,7 @@ import { usePolled } from './use-polled.js';
 const PERIOD_MS = 15_000;
 
 const top = (amount: number): number => roundTop(Math.max(10, amount));
-const REQUESTS = { field: 'requests', title: 'Requests a minute', text: number, top };
+const REQUESTS = { field: 'requests', title: 'Requests per minute', text: number, top };
 const DURATION = {
   field: 'duration',
   title: 'Average response time',

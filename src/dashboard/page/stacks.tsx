@@ -148,7 +148,7 @@ function LinkFaults({ faults }: { readonly faults: readonly LinkFault[] }): JSX.
   if (faults.length === 0) return null;
   return (
     <p class="notice warning">
-      {faults.map(({ name, status }) => `${name} answers ${status}`).join(', ')}. If that is not meant, look at the log
+      {faults.map(({ name, status }) => `${name} answers ${status}`).join(', ')}. If that is not intended, check the log
       of the proxy or of the application.
     </p>
   );

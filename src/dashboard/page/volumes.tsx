@@ -10,7 +10,7 @@ import { breakable, Links, Mark, Nothing, ServiceLinks, type ViewProps } from '.
 import { Table, type Column } from './table.js';
 
 const HINT =
-  'Managers know cluster volumes, volumes that tasks stay with, and the named volumes that services mount. ' +
+  'Managers know cluster volumes, volumes that tasks are pinned to, and the named volumes that services mount. ' +
   'Nodes may hold others.';
 
 /** An older size is shown with its age. */

@@ -703,7 +703,7 @@ describe('a restarted engine', () => {
     expect(cutOff.node.status()).toMatchObject({ state: 'active', nodeAddr: '' });
   });
 
-  test('goes on with a join that was under way', async () => {
+  test('goes on with a join that was in progress', async () => {
     const world = new LocalNodeWorld();
     await saveState(world, { JoinInProgress: true, RemoteAddr: '192.0.2.1:2377' });
     await world.node.resume(NEVER);

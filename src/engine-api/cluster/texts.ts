@@ -30,7 +30,7 @@ export const TEXTS = {
 
 /** In place of Docker's texts, which advise init and then leave: that would erase the state that only waits. */
 export function setbackText(reason: string): string {
-  return `This node is part of a swarm, but has stopped: ${reason.replace(/\.$/, '')}. It keeps its state, and tries again by itself.`;
+  return `This node is part of a swarm, but has stopped: ${reason.replace(/\.$/, '')}. It keeps its state, and retries automatically.`;
 }
 
 /** The part of a refusal that says how many managers remain. */

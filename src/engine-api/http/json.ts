@@ -39,7 +39,7 @@ export function printJson(value: unknown): string {
   );
 }
 
-/** Whether this is an object of texts, as the answers to most changes are. It needs no replacer, which is slow. */
+/** Whether this is an object of strings, as the answers to most changes are. It needs no replacer, which is slow. */
 function isFlat(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false;
   const parts = value as Readonly<Record<string, unknown>>;

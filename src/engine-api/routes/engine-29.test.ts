@@ -38,7 +38,7 @@ describe('a name server that is no address', () => {
     const { world, answer } = await created();
     expect(answer).toMatchObject({
       status: 201,
-      body: { Warnings: [expect.stringContaining('name server "10.1.1.1:53" is no IP address')] },
+      body: { Warnings: [expect.stringContaining('name server "10.1.1.1:53" is not an IP address')] },
     });
     for (const version of ['1.41', '1.52']) {
       expect((await world.get(`/v${version}/services`)).body).toMatchObject([{ Spec: spec(['', '10.1.1.2']) }]);

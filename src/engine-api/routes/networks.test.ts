@@ -65,7 +65,7 @@ describe('creating networks', () => {
       'an unknown driver',
       { Name: 'n', Driver: 'weave' },
       404,
-      'plugin "weave" not found: swarm networks have no driver plugins: use overlay, or bridge, host, ipvlan or macvlan, which each node has for itself',
+      'plugin "weave" not found: swarm networks have no driver plugins: use overlay, or bridge, host, ipvlan or macvlan, which are local to each node',
     ],
     ['a smaller scope', overlay('n', { Scope: 'local' }), 403, 'cannot downgrade network scope for overlay networks'],
     ['ingress on a bridge', { Name: 'n', Ingress: true }, 403, 'Ingress network can only be global scope network'],

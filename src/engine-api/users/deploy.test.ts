@@ -388,8 +388,8 @@ test('a sidecar may use only the network of an own service, and only one that th
       'POST /services/create',
       spec({ Labels: { 'com.swarmkit.network-mode': `service:${owner}` } }, {}, { Name }),
     );
-  expect(await beside('bank_db')).toEqual(refusal("bank_db is no service of the user's stacks"));
-  expect(await beside('shop_later')).toEqual(refusal('shop_later is no service'));
+  expect(await beside('bank_db')).toEqual(refusal("bank_db is not a service of the user's stacks"));
+  expect(await beside('shop_later')).toEqual(refusal('shop_later is not a service'));
   expect(await beside('shop_gate')).toEqual(refusal('closed'));
   expect(await beside('shop_vpn')).toMatchObject({ status: 201 });
   expect(await beside('shop_web', 'shop_next')).toEqual(refusal('shop_web is a sidecar itself'));

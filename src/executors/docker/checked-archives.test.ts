@@ -106,12 +106,12 @@ describe('a copy', () => {
     [{ name: 'data/b\n' }, {}, '"/a" should not be there'],
     [{}, { type: 'fifo' }, '"/a" has the type fifo instead of file'],
     [{ content: 'ab' }, { content: 'a' }, '"/a" has the size 1 instead of 2'],
-    [{ content: LONG }, { content: `y${LONG.slice(1)}` }, '"/a" has another content'],
+    [{ content: LONG }, { content: `y${LONG.slice(1)}` }, '"/a" has different content'],
     [{ mode: 0o4755 }, { mode: 0o755 }, '"/a" has the mode 755 instead of 4755'],
     [{ pax: { uid: '3000000' } }, {}, '"/a" has the owner 0:0 instead of 3000000:0'],
     [{ mtime: new Date(5_000) }, {}, '"/a" has the modification time @0 instead of @5'],
     [{ type: 'link', linkname: 'b' }, { type: 'link', linkname: 'c' }, '"/a" points to "c" instead of "b"'],
-    [{ pax: { 'SCHILY.xattr.security.capability': 'x' } }, {}, '"/a" has other extended attributes'],
+    [{ pax: { 'SCHILY.xattr.security.capability': 'x' } }, {}, '"/a" has different extended attributes'],
   ])('fails with the first difference (%#)', async (sent, found, text) => {
     await expect(copied([sent], [found])).rejects.toThrow(`the copy of pg differs from its source: ${text}`);
   });

@@ -115,16 +115,17 @@ async function* filesOf(
 /** A later name of a file is a link to its first, and has no size. */
 function fromFile({ stats }: Partial<VolumeFile>, { type, size }: ArchiveEntry): string | undefined {
   if (stats === undefined || type === 'link') return undefined;
-  if (stats.isFile() !== (type === 'file') || stats.isDirectory() !== (type === 'directory')) return 'has another type';
+  if (stats.isFile() !== (type === 'file') || stats.isDirectory() !== (type === 'directory'))
+    return 'has a different type';
   return stats.isFile() && stats.size !== size ? `has the size ${size} instead of ${stats.size}` : undefined;
 }
 
 function fromEntry(sent: ArchiveEntry, found: ArchiveEntry): string | undefined {
   const field = (['type', 'size', 'mode', 'owner'] as const).find((key) => sent[key] !== found[key]);
   if (field !== undefined) return `has the ${field} ${found[field]} instead of ${sent[field]}`;
-  if (sent.checksum !== found.checksum) return 'has another content';
+  if (sent.checksum !== found.checksum) return 'has different content';
   if (sent.target !== found.target) return `points to ${shownPath(found.target)} instead of ${shownPath(sent.target)}`;
-  if (sent.attributes !== found.attributes) return 'has other extended attributes';
+  if (sent.attributes !== found.attributes) return 'has different extended attributes';
   const isKept = sent.seconds >= 0 && sent.seconds <= SECONDS_MAX;
   if (!isKept || sent.seconds === found.seconds) return undefined;
   return `has the modification time @${found.seconds} instead of @${sent.seconds}`;

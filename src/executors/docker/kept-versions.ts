@@ -83,7 +83,7 @@ export class KeptVersions implements AsyncDisposable {
 
   async resolve({ id, discard }: ConflictChoice): Promise<void> {
     const conflict = this.all().find((one) => one.id === id);
-    if (conflict === undefined) throw new SwarmError(Code.NOT_FOUND, `conflict ${id} is resolved already`);
+    if (conflict === undefined) throw new SwarmError(Code.NOT_FOUND, `conflict ${id} is already resolved`);
     if (!discard) await this.root.withParentOf(conflict.path, (parent, name) => this.#take(conflict, parent, name));
     await this.#remove(conflict);
   }

@@ -51,7 +51,7 @@ export class SharedNetwork {
     return container.HostConfig?.NetworkMode === JOINED + owner.Id;
   }
 
-  /** Why the container's network is gone for good; undefined if it is not. A restarted owner has a new one. */
+  /** Why the container's network is permanently gone; undefined if it is not. A restarted owner has a new one. */
   async lossOf(container: ContainerInspect, signal: AbortSignal): Promise<string | undefined> {
     if (this.#mode?.kind !== 'sidecar') return undefined;
     const owner = await this.#inspect(container.HostConfig?.NetworkMode?.slice(JOINED.length) ?? '', signal);

@@ -14,7 +14,7 @@ function container(state: Partial<ContainerInspect['State']>): ContainerInspect 
 
 it.each([
   [{ ExitCode: 137 }, 0n, 'task: non-zero exit (137)'],
-  [{ ExitCode: 137 }, 64n, 'task: non-zero exit (137): killed, perhaps for its memory limit of 64 MiB'],
+  [{ ExitCode: 137 }, 64n, 'task: non-zero exit (137): killed, possibly for exceeding its memory limit of 64 MiB'],
   [
     { ExitCode: 137, OOMKilled: true },
     64n,
@@ -23,7 +23,7 @@ it.each([
   [
     { ExitCode: 1, OOMKilled: true },
     0n,
-    'task: non-zero exit (1): one of its processes was killed for lack of memory: it has no limit, so its node had none left',
+    'task: non-zero exit (1): one of its processes was killed for lack of memory: it has no limit, so its node ran out of memory',
   ],
   [{ ExitCode: 0, OOMKilled: true }, 64n, undefined],
 ])('tells why a container has ended: %j', (state, megabytes, text) => {

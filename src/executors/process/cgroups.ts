@@ -65,7 +65,7 @@ export class Cgroups {
       const fields = settings.map(({ field }) => field).join(', ');
       throw new SwarmError(
         Code.FAILED_PRECONDITION,
-        `${fields}: not possible on this machine: no control group can be made: ${errorText(error)}`,
+        `${fields}: not possible on this machine: no cgroup can be created: ${errorText(error)}`,
         { cause: error },
       );
     }

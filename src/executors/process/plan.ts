@@ -201,7 +201,7 @@ function ownOomScore(): bigint {
 function checkOomScore(oomScoreAdj: bigint): void {
   if (oomScoreAdj === 0n) return;
   if (oomScoreAdj < -1000n || oomScoreAdj > 1000n) {
-    throw new SwarmError(Code.INVALID_ARGUMENT, 'oom_score_adj: has to be between -1000 and 1000');
+    throw new SwarmError(Code.INVALID_ARGUMENT, 'oom_score_adj: must be between -1000 and 1000');
   }
   const own = ownOomScore();
   if (oomScoreAdj >= own || ownCapabilities()('sys_resource')) return;

@@ -76,6 +76,6 @@ describe.skipIf(!ownCapabilities()('sys_admin') || !ownCapabilities()('setpcap')
     const own = readFileSync('/proc/self/oom_score_adj', 'latin1');
     expect(await output('cat /proc/self/oom_score_adj', { oomScoreAdj: 321n })).toBe('321\n');
     expect(await output('cat /proc/self/oom_score_adj')).toBe(own);
-    await expect(world.run(shell('true', { oomScoreAdj: 1001n }))).rejects.toThrow('oom_score_adj: has to be between');
+    await expect(world.run(shell('true', { oomScoreAdj: 1001n }))).rejects.toThrow('oom_score_adj: must be between');
   });
 });

@@ -44,6 +44,6 @@ function linkPath(target: string): string {
   if (target.startsWith('/') && path !== '' && !target.split('/').includes('..')) return path;
   throw new SwarmError(
     Code.INVALID_ARGUMENT,
-    `mounts: target ${JSON.stringify(target)} of a cluster volume has to be an absolute path below /`,
+    `mounts: target ${JSON.stringify(target)} of a cluster volume must be an absolute path below /`,
   );
 }

@@ -98,7 +98,7 @@ describe('cluster settings', () => {
     expect(stored(f).spec?.orchestration).toBeUndefined();
   });
 
-  it('need id, version and spec, and a version that is the present one', async () => {
+  it('need id, version and spec, and a version that is the current one', async () => {
     const f = await withCluster();
     const clusterVersion = stored(f).meta!.version!;
     const invalid = {
@@ -283,7 +283,7 @@ describe('what is shown of the cluster', () => {
     ]);
   });
 
-  it('has no root rotation when none is under way, because clients wait for its end', async () => {
+  it('has no root rotation when none is in progress, because clients wait for its end', async () => {
     const f = await withCluster({ spec: { annotations: { name: 'default' } } });
     const { cluster: shown } = await f.control.getCluster({ clusterId: 'c1' }, CALL);
     expect(shown?.rootCa?.rootRotation).toBeUndefined();

@@ -159,7 +159,7 @@ describe('updateNode', () => {
     });
   });
 
-  it('does not count a manager whose demotion is under way', async () => {
+  it('does not count a manager whose demotion is in progress', async () => {
     const leaving = node('m2', { spec: { desiredRole: NodeRole.WORKER }, role: NodeRole.MANAGER });
     const f = await withNodes(fixture({ raft: raftOf([member('m1'), member('m2')]) }), manager('m1'), leaving);
     expect((await failure(demote(f, 'm1')))?.message).toBe('attempting to demote the last manager of the swarm');

@@ -158,7 +158,7 @@ describe('the CSI manager', () => {
     await world.endTask('t1');
     await world.task('t2', 'n2', 'v1');
     expect(world.statuses('v1')).toEqual(['n1 PENDING_NODE_UNPUBLISH', 'n2 PENDING_PUBLISH']);
-    expect(world.get('v1')?.publishStatus[1]?.message).toBe('waits until another node has given the volume back');
+    expect(world.get('v1')?.publishStatus[1]?.message).toBe('waits until another node has released the volume');
     await world.nodeUnpublished('v1', 'n1');
     expect(world.statuses('v1')).toEqual(['n2 PUBLISHED']);
     expect(world.get('v1')?.publishStatus[0]?.message).toBe('');
@@ -307,7 +307,7 @@ describe('the CSI manager', () => {
     await world.volume('v1');
     await world.node('n3', '');
     await world.task('t1', 'n3', 'v1');
-    expect(world.get('v1')?.publishStatus[0]?.message).toContain('has not told what it calls node n3');
+    expect(world.get('v1')?.publishStatus[0]?.message).toContain('has not reported its id for node n3');
     await world.store.update((tx) => {
       const node = tx.get('node', 'n3');
       const description = node?.description;
@@ -379,7 +379,7 @@ describe('a volume that is to be deleted', () => {
     expect(world.get('v1')).toBeUndefined();
   });
 
-  it('is created first when its creation was under way', async () => {
+  it('is created first when its creation was in progress', async () => {
     const world = await started();
     world.storage.conduct = () => 'hang-after';
     await world.volume('v1');

@@ -173,7 +173,7 @@ export class CsiManager implements Component {
   async #publish(volume: Volume, signal: AbortSignal): Promise<void> {
     const { publish, unpublish, waiting } = publishWork(volume);
     const outcomes = new Map<string, StatusUpdate>();
-    for (const nodeId of waiting) outcomes.set(nodeId, noted('waits until another node has given the volume back'));
+    for (const nodeId of waiting) outcomes.set(nodeId, noted('waits until another node has released the volume'));
     const calls = [
       ...publish.map((nodeId) => ({ nodeId, what: 'publishing', call: () => this.#publishTo(volume, nodeId, signal) })),
       ...unpublish.map((nodeId) => ({
@@ -271,7 +271,7 @@ export class CsiManager implements Component {
     )?.nodeId;
     const id = found ?? this.#nodeIds.get(keyOf(plugin, nodeId));
     if (id !== undefined && id !== '') return id;
-    throw refusal(`csi plugin ${plugin} has not told what it calls node ${nodeId}`);
+    throw refusal(`csi plugin ${plugin} has not reported its id for node ${nodeId}`);
   }
 
   /**

@@ -2,7 +2,7 @@ import { create, NodeCopySchema, timestampFromMs, type NodeCopy } from '../../ap
 import { Code, SwarmError } from '../../base/index.js';
 import type { Machine, Presence } from './presence.js';
 
-/** An agent has one heartbeat under way at most, so only the second one is certain to be sent after a claim. */
+/** An agent has one heartbeat in progress at most, so only the second one is certain to be sent after a claim. */
 const PROVING_BEATS = 2;
 
 /** A machine that has not called for this long is gone. Agents call every ten seconds, or more often. */
@@ -94,7 +94,7 @@ function deny(claim: Claim, holder: Presence, now: Now): Denial | undefined {
   if (claim.seen?.holder !== holder) claim.seen = { holder, beats: holder.beats };
   if (isAlive && holder.beats >= claim.seen.beats + PROVING_BEATS) {
     claim.copySinceMs ??= now.wallMs;
-    const text = `this node runs already at ${addr}, and this machine has a copy of its state`;
+    const text = `this node is already running at ${addr}, and this machine has a copy of its state`;
     const remedy = 'To make it a node of its own, run "docker swarm leave" here, and join again';
     return { error: new SwarmError(Code.ALREADY_EXISTS, `${text}. ${remedy}`), isCopy: true };
   }

@@ -179,7 +179,7 @@ describe('a status report', () => {
   });
 });
 
-describe('reports while a write is under way', () => {
+describe('reports while a write is in progress', () => {
   it('are acknowledged at once and go together with the next write', async () => {
     const ids = Array.from({ length: 50 }, (_, i) => `t${i}`);
     for (const id of ids) await fixture.put('task', taskOn('n1', id));

@@ -223,7 +223,7 @@ describe('when the connection to the leader fails', () => {
     expect(world.clock.monotonicMs()).toBeLessThan(1_000);
   });
 
-  it('calls under way at a leader that fell silent end soon after the next was elected', async () => {
+  it('calls in progress at a leader that fell silent end soon after the next was elected', async () => {
     world.one.before = ({ signal }) => aborted(signal);
     world.clock.setTimer(100, () => world.network.crash(world.one.host, 'machine'));
     world.clock.setTimer(1_000, () => world.elect(3n));

@@ -94,7 +94,7 @@ export class ManagerMetrics {
       gauge('swarm_watch_streams', 'Open streams of the Watch service of this manager.', figures.watchers),
       ...[...(figures.acts ?? [])].map(([kind, value]) => ({
         name: 'swarm_automatic_acts_total',
-        help: 'What this manager did by itself because a label asks for it.',
+        help: 'Automatic actions of this manager that labels have requested.',
         labels: { kind },
         value,
         type: 'counter' as const,
@@ -111,11 +111,15 @@ function groupReadings({ group, proposalsWaiting }: ManagerFigures): readonly Re
     gauge('swarm_raft_term', 'The term of this manager.', Number(group.term)),
     gauge('swarm_raft_has_leader', 'Whether this manager knows of a leader.', group.leaderId === 0n ? 0 : 1),
     gauge('swarm_raft_members', 'Managers of the swarm.', members.length),
-    gauge('swarm_raft_members_reachable', 'Managers that this one has heard of lately, itself included.', reachable),
+    gauge(
+      'swarm_raft_members_reachable',
+      'Managers that this one has heard from recently, itself included.',
+      reachable,
+    ),
     gauge('swarm_raft_last_index', 'The newest entry of the log of this manager.', Number(group.lastIndex)),
     gauge('swarm_raft_committed_index', 'The newest entry known to be committed.', Number(group.committedIndex)),
     gauge('swarm_raft_applied_index', 'The newest entry that is part of the state.', Number(group.appliedIndex)),
-    gauge('swarm_raft_snapshot_index', 'What the newest snapshot stands for.', Number(group.snapshotIndex)),
+    gauge('swarm_raft_snapshot_index', 'The log index of the newest snapshot.', Number(group.snapshotIndex)),
     gauge('swarm_raft_proposals_waiting', 'Proposals that wait to be committed.', proposalsWaiting),
   ];
 }

@@ -21,7 +21,7 @@ export function loopDelayReadings(source: LoopDelaySource): readonly Reading[] {
   const { p50Ms, p99Ms, maxMs } = source.read();
   const reading = (quantile: string, ms: number): Reading => ({
     name: 'swarm_manager_event_loop_delay_seconds',
-    help: 'How long the event loop was held since the last look',
+    help: 'How long the event loop was blocked since the last scrape',
     labels: { quantile },
     value: ms / 1_000,
   });

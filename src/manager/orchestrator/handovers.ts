@@ -28,7 +28,7 @@ export class Handovers {
   readonly #byIncumbent = new Map<string, string>();
   /** By service: new tasks that do not run yet, although the old ones were told to stop. */
   readonly #underWay = new SetMap<string, string>();
-  /** By service: prepared tasks that wait for those under way, so that the update's parallelism holds. */
+  /** By service: prepared tasks that wait for those in progress, so that the update's parallelism holds. */
   readonly #queued = new SetMap<string, string>();
   readonly #due = new Set<string>();
 

@@ -343,7 +343,7 @@ describe('a global job', () => {
     expect(cluster.wanted('s')).toHaveLength(2);
   });
 
-  it('runs on a node that joins while it is under way, and on none that joins when it is over', async () => {
+  it('runs on a node that joins while it is in progress, and on none that joins when it is over', async () => {
     start();
     await cluster.service('s', job(GLOBAL_JOB_MODE));
     await cluster.settle();

@@ -103,7 +103,7 @@ describe('AttachNetwork', () => {
     });
     expect(await failure(attach({ target: 'n1' }))).toEqual([
       Code.RESOURCE_EXHAUSTED,
-      'this node has 10000 attachments already, which is the most that one may have',
+      'this node has 10000 attachments already, which is the maximum',
     ]);
     expect(await failure(as('other').attachNetwork({ config: { target: 'n1' } }, CALL))).toBeUndefined();
   });

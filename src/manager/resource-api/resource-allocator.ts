@@ -89,7 +89,7 @@ function checkLength({ config, containerId }: AttachNetworkRequest): void {
 function checkCount(tx: ReadTransaction, nodeId: string): void {
   const present = tx.find('task', by.node(nodeId)).filter(({ spec }) => spec?.runtime.case === 'attachment').length;
   if (present < ATTACHMENTS_PER_NODE_MAX) return;
-  const text = `this node has ${present} attachments already, which is the most that one may have`;
+  const text = `this node has ${present} attachments already, which is the maximum`;
   throw new SwarmError(Code.RESOURCE_EXHAUSTED, text);
 }
 

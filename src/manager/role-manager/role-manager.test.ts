@@ -354,7 +354,7 @@ describe('a leader', () => {
     expect([world.role('w1'), world.role('m2')]).toEqual([MANAGER, WORKER]);
   });
 
-  it('that stops gives up what is under way', async () => {
+  it('that stops gives up what is in progress', async () => {
     await threeManagers();
     world.group.gate = () => new Promise<void>(() => undefined);
     await world.want('m2', WORKER);

@@ -158,7 +158,7 @@ const disk: Filter = {
   applies: () => true,
   passes: (_required, info) => !info.isFull,
   explain: (nodes) => `disk full on ${counted(nodes, 'node')}`,
-  detail: (_required, info) => `${diskFullWords(info.node)}; make room, for example with swarmctl node prune`,
+  detail: (_required, info) => `${diskFullWords(info.node)}; free up disk space, for example with swarmctl node prune`,
 };
 
 /** In the order of evaluation. The first filter that refuses a node is the one that errors name. */

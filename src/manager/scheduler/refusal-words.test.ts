@@ -109,7 +109,7 @@ const CASES: readonly Case[] = [
     running: {},
   },
   {
-    words: 'there is no volume data, or it is not made yet',
+    words: 'there is no volume data, or it has not been created yet',
     filter: 'volumes',
     task: {
       spec: { runtime: { case: 'container', value: { mounts: [{ type: Mount_Type.CLUSTER, source: 'data' }] } } },

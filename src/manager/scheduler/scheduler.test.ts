@@ -113,7 +113,7 @@ describe('the scheduler', () => {
     expect(world.assigned()).toEqual(['new>a']);
   });
 
-  it('says why a task finds no node, once, and assigns it when one comes', async () => {
+  it('says why a task cannot be scheduled, once, and assigns it when one comes', async () => {
     await using world = await start({ nodes: [nodeWith('a', { memoryBytes: 1n })], tasks: [task('t', reserving(2n))] });
     const told = world.task('t');
     expect(told.status?.err).toBe('no suitable node (insufficient resources on 1 node)');

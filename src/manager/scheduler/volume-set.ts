@@ -111,7 +111,7 @@ export class VolumeSet {
     const refused = mounts.find((mount) => this.choose([mount], node) === undefined);
     if (refused === undefined) return this.choose(mounts, node) === undefined ? 'the mounts exclude each other' : '';
     const candidates = this.#candidates(refused);
-    if (candidates.length === 0) return `there is no volume ${refused.source}, or it is not made yet`;
+    if (candidates.length === 0) return `there is no volume ${refused.source}, or it has not been created yet`;
     const words = candidates.map((each) => this.#unusableWords(each, refused, node));
     return `volume ${refused.source}: ${[...new Set(words)].join('; ')}`;
   }
@@ -155,7 +155,7 @@ export class VolumeSet {
   #unusableWords({ volume, usages }: VolumeInfo, mount: Mount, node: Node): string {
     const unreachable = unreachableWords(volume, node);
     if (unreachable !== undefined) return unreachable;
-    if (!this.#hasCapacity(volume, node, new Set())) return 'the node has as many volumes as its driver takes';
+    if (!this.#hasCapacity(volume, node, new Set())) return 'the node has as many volumes as its driver allows';
     const tasks = counted(usages.size, 'task');
     const sharing = VolumeAccessMode_Sharing[volume.spec?.accessMode?.sharing ?? 0]?.toLowerCase().replace('_', ' ');
     return `used by ${tasks}, which its access mode (sharing: ${sharing}) does not let ${mount.readonly ? 'a reader' : 'a writer'} here join`;

@@ -74,7 +74,7 @@ describe('the log of a stock manager', () => {
     await expect(read()).rejects.toThrow('the file before it is missing');
     // A rewritten file does not continue the checksum of the previous one.
     await write(1, 3, new DockerLogFile(1).metadata(MEMBER).entry(entry(3n)).bytes());
-    await expect(read()).rejects.toThrow('the checksum of a record does not fit');
+    await expect(read()).rejects.toThrow('the checksum of a record does not match');
   });
 
   it('loses no more than the last record when the file ends within it', async () => {

@@ -93,7 +93,7 @@ class Replay {
       const payload = bytes.subarray(at + FRAME_BYTES, at + FRAME_BYTES + frame.length);
       if (!this.#record(path, at, payload)) {
         if (isLast && hasEmptySector(payload, at + FRAME_BYTES)) return;
-        throw damaged(path, at, 'the checksum of a record does not fit');
+        throw damaged(path, at, 'the checksum of a record does not match');
       }
       at = frame.next;
     }

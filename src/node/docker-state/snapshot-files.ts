@@ -54,5 +54,5 @@ function parseFile(bytes: Uint8Array, path: string): raftpb.Snapshot {
   } catch {
     // Malformed data counts as damaged, like a wrong checksum.
   }
-  throw damaged(path, 0, 'its checksum does not fit');
+  throw damaged(path, 0, 'its checksum does not match');
 }

@@ -149,7 +149,7 @@ export class DockerClient {
     const response = await this.#call({ ...call, headers: { Connection: 'Upgrade', Upgrade: 'tcp' } }, signal);
     if (response.statusCode === 101) return new RawStream(response.socket);
     response.destroy();
-    throw new SwarmError(Code.INTERNAL, `what answers at ${this.text} does not upgrade connections, as exec needs`);
+    throw new SwarmError(Code.INTERNAL, `the server at ${this.text} does not upgrade connections, as exec needs`);
   }
 
   async *#chunks(response: IncomingMessage, signal: AbortSignal): AsyncGenerator<Buffer, void, undefined> {
@@ -186,7 +186,7 @@ export class DockerClient {
     try {
       return JSON.parse(text) as unknown;
     } catch (cause) {
-      throw new SwarmError(Code.INTERNAL, `what answers at ${this.text} is no Docker Engine: it sends no JSON`, {
+      throw new SwarmError(Code.INTERNAL, `the server at ${this.text} is not a Docker Engine: it sends no JSON`, {
         cause,
       });
     }

@@ -104,5 +104,5 @@ function setAttributes(path: string, { mode, mtime }: Header): void {
 }
 
 function inTheWay(path: string, kind: 'file' | 'folder'): SwarmError {
-  return new SwarmError(Code.ALREADY_EXISTS, `${path} exists and is no ${kind}: name another target`);
+  return new SwarmError(Code.ALREADY_EXISTS, `${path} exists and is not a ${kind}: name another target`);
 }

@@ -127,7 +127,8 @@ class SshMachine implements Machine {
       echo; echo "build $(tr -d '\\n' <root/build.json)"`;
     const out = await this.#ok(`unpacking ${file.name}`, script, { input: { file: path } });
     const build = parseBuild(/^build (.*)$/m.exec(out)?.[1] ?? '');
-    if (build === undefined) throw refusal(`${file.name} is no package of swarmkit-ts: "npm run package" makes them`);
+    if (build === undefined)
+      throw refusal(`${file.name} is not a package of swarmkit-ts: "npm run package" makes them`);
     await this.#ok(
       `starting the package's Node.js (for ${build.architecture}, with glibc)`,
       `${STAGED_NODE} --version`,

@@ -91,7 +91,7 @@ export async function openSsh(
       const [stray] = out.trim().split('\n');
       return out === ''
         ? undefined
-        : `its login prints ${JSON.stringify(stray)}, which a docker context cannot take: ${QUIET_LOGIN}`;
+        : `its login prints ${JSON.stringify(stray)}, which a docker context cannot handle: ${QUIET_LOGIN}`;
     },
     [Symbol.asyncDispose]: async () => {
       await ssh([...options, '-O', 'exit', ...sshArguments(target)], {}, NEVER);

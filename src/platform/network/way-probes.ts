@@ -46,7 +46,7 @@ export class WayProbes {
 
   constructor(private readonly pass: Pick<PassRules, 'bypassesFirewall' | 'leavesIpv6Open'>) {}
 
-  /** Callers share a check that is under way. */
+  /** Callers share a check that is in progress. */
   check(ends: WayEnds): Promise<ProbeAnswer> {
     return (this.#running ??= this.#check(ends).finally(() => (this.#running = undefined)));
   }

@@ -58,7 +58,7 @@ export function verdictOn(way: Way, fate: Fate | undefined, ends: WayEnds, liste
   if (fate.kind === 'dropped') return dropVerdict(way, fate, bridge, listed);
   if (way === 'in') {
     const arrives = fate.device === bridge && fate.destination === ends.address;
-    return arrives ? OPEN : unknown(`the probe is led to ${fate.destination} on ${fate.device}, not to ${bridge}`);
+    return arrives ? OPEN : unknown(`the probe is routed to ${fate.destination} on ${fate.device}, not to ${bridge}`);
   }
   if (fate.source !== ends.address || isRouted === true) return OPEN;
   return closed(

@@ -32,7 +32,7 @@ export interface Clients {
  * Closes the connections of clients that are gone, which ends their calls. Node.js misses two kinds:
  *
  * - A client that leaves while data flow to it. HTTP/2 ignores a failed write, and leaves it to the next read to notice
- *   the end. But it reads nothing while a write is under way, and TLS never completes a write after one has failed.
+ *   the end. But it reads nothing while a write is in progress, and TLS never completes a write after one has failed.
  * - A machine that vanishes while data flow to it. The kernel's keep-alive covers only idle connections, and it repeats
  *   data for a quarter of an hour.
  *

@@ -23,7 +23,7 @@ export class Progress {
   /** The next entry to send; always greater than `match`. */
   next: bigint;
   state: ProgressState = 'probe';
-  /** Index of the snapshot under way in state `snapshot`, otherwise 0. */
+  /** Index of the snapshot in progress in state `snapshot`, otherwise 0. */
   pendingSnapshot = 0n;
   /** Whether the member has sent anything since the last quorum check. */
   recentActive: boolean;
@@ -47,7 +47,7 @@ export class Progress {
     return this.state === 'snapshot' || this.isFlowPaused;
   }
 
-  /** Probes for the end of the member's log. Starts after the snapshot, if one was under way. */
+  /** Probes for the end of the member's log. Starts after the snapshot, if one was in progress. */
   becomeProbe(): void {
     const from = this.state === 'snapshot' ? maxIndex(this.match, this.pendingSnapshot) : this.match;
     this.#become('probe');

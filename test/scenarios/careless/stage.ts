@@ -61,14 +61,14 @@ export interface Stage {
   boot(node: string): Promise<void>;
   /** Waits until no container runs on the volume, and removes it at the engine's own socket. */
   wipe(node: string, volume: string, isMadeAnew: boolean): Promise<void>;
-  /** The user has told the swarm to forget this volume, or to go on with what a node has of it. */
+  /** The user has told the swarm to forget this volume, or to continue with what a node has of it. */
   givesUp(volume: string, node?: string): void;
   /** The user has deleted a volume of the second copy. For a stage whose judge keeps track of those. */
   deleted?(volume: string): void;
 
   /** Starts to watch the server. The result throws if it has been replaced since, or has lost a request. */
   watchServer(): Promise<() => Promise<void>>;
-  /** Whether all of the project runs, nothing else does, and no move is under way. */
+  /** Whether all of the project runs, nothing else does, and no move is in progress. */
   isAtRest(project: Project): Promise<boolean>;
   /** @throws if data are lost, two servers had the same files, or the second copy had those of production. */
   judge(project: Project): Promise<void>;

@@ -82,7 +82,7 @@ export class DataRules {
     this.#wrote(node, volume, this.#filesOf(node, volume) ?? '');
   }
 
-  /** With all nodes up and no move under way, each volume is whole, and none was replaced unasked. */
+  /** With all nodes up and no move in progress, each volume is whole, and none was replaced unasked. */
   atRest(): void {
     for (const node of NODES) {
       const { volumes } = this.world.host(node).executor.localVolumes;

@@ -13,7 +13,7 @@ export const CHECKS = [
   'turn: the other was taken over',
   'turn: the other was stalled',
   'turn: an overtaken command says so',
-  'interrupt: it says that the swarm goes on',
+  'interrupt: it says that the swarm continues',
   'once: a repeated call deploys once',
   'order: new code follows its migration',
   'data: a volume has one writer',

@@ -102,7 +102,7 @@ it('says that a rollback may go on if Ctrl-C comes before its answer', async () 
   const command = stage.shell.run('ann', 'stack rollback shop');
   await stage.until(() => stage.facts.witness.by(command.name).length > 0, 60_000);
   command.interrupt();
-  expect(resultOf(await end(command))).toContain('the swarm may have got the deployment');
+  expect(resultOf(await end(command))).toContain('the swarm may have received the deployment');
 });
 
 it('ends a deployment in which a service rolls itself back to a port that another one has taken', async () => {

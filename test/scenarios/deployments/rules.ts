@@ -147,7 +147,7 @@ function judgeRefusal({ log, witness, commands }: Facts, command: Command, { rel
   if (flaw === 'invalid' || flaw === 'taken port' || flaw === 'forbidden') {
     log.judge('refusal: a flaw is refused', name, !isTaken && command.exitCode !== 0, resultOf(command));
   }
-  const mayGoOn = /may have got the deployment|to follow it|overtaken|deploy again|is deployed/.test(terminal.err);
+  const mayGoOn = /may have received the deployment|to follow it|overtaken|deploy again|is deployed/.test(terminal.err);
   if (mayGoOn) return;
   if (flaw === undefined) {
     // What is left of a renamed service may hold the port or the volume, and a lost node may have the volume.
@@ -192,13 +192,13 @@ function judgeAnswer(facts: Facts, command: Command): void {
     seen.record.state === OVERTAKEN &&
     exitCode === 1 &&
     !GAVE_UP.test(terminal.err) &&
-    !/to follow it|may have got/.test(terminal.err)
+    !/to follow it|may have received/.test(terminal.err)
   ) {
     log.judge('turn: an overtaken command says so', name, terminal.err.includes('was overtaken'), resultOf(command));
   }
   if (exitCode === INTERRUPTED) {
-    const isTold = terminal.err.includes('goes on') || seen.endMs <= endMs;
-    log.judge('interrupt: it says that the swarm goes on', name, isTold, resultOf(command));
+    const isTold = terminal.err.includes('continue') || seen.endMs <= endMs;
+    log.judge('interrupt: it says that the swarm continues', name, isTold, resultOf(command));
   }
   const back = wayBackOf(command);
   if (back === undefined) return;

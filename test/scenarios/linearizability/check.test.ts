@@ -100,7 +100,7 @@ describe('a register', () => {
 
   it.each([
     [
-      'a value that disappears again while its write is under way',
+      'a value that disappears again while its write is in progress',
       [
         [0, { put: 200 }, 'ok', 0, 100],
         [1, 'get', 200, 10, 30],

@@ -21,13 +21,13 @@ export const CHECKS = [
   'verdict: a problem has ended',
   'verdict: on hold',
   'verdict: a service crashes',
-  'verdict: a service finds no node',
+  'verdict: a service cannot be scheduled',
   'verdict: a service rolled itself back',
   'verdict: the stack went back',
   'verdict: new data were taken back',
   'verdict: a run failed',
   'verdict: a run failed long ago',
-  'verdict: a run finds no node',
+  'verdict: a run cannot be scheduled',
   'verdict: a run hangs',
 ] as const;
 

@@ -6,8 +6,8 @@ const ATTEMPTS = 4;
 
 export interface Outcome extends Run {
   /** `displaced`: a later time may have ended it while it had no container, or before a leader heard of its end. */
-  readonly state: 'under way' | 'succeeded' | 'failed' | 'stopped' | 'displaced';
-  /** Infinity while it is under way. */
+  readonly state: 'in progress' | 'succeeded' | 'failed' | 'stopped' | 'displaced';
+  /** Infinity while it is in progress. */
   readonly endMs: number;
 }
 
@@ -16,7 +16,7 @@ export function outcomesOf(known: Knowledge, { app, runs, skipped }: Standing): 
   return runs.map((run, at): Outcome => {
     const attempts = known.containers.of(run.name);
     const { state, endMs = Infinity } = attempts.at(-1) ?? {};
-    if (state === 'running') return { ...run, state: 'under way', endMs };
+    if (state === 'running') return { ...run, state: 'in progress', endMs };
     const isUnheard = ({ timeMs, createdMs }: Run): boolean =>
       timeMs !== undefined && createdMs < known.reportedMs(endMs);
     if (app.schedule?.overlap === 'replace' && state !== undefined && runs.slice(at + 1).some(isUnheard))
@@ -30,6 +30,6 @@ export function outcomesOf(known: Knowledge, { app, runs, skipped }: Standing): 
       ({ timeMs, reason, version }) => reason === 'overlap' && timeMs > run.createdMs && !isSame(version, run.version),
     );
     const displacedMs = next?.createdMs ?? (skip && known.journal.nowMs) ?? Infinity;
-    return { ...run, state: displacedMs === Infinity ? 'under way' : 'displaced', endMs: displacedMs };
+    return { ...run, state: displacedMs === Infinity ? 'in progress' : 'displaced', endMs: displacedMs };
   });
 }

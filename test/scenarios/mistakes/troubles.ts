@@ -60,7 +60,7 @@ function ofService(known: Knowledge, { app, declared, declaredMs, rolledBackMs }
   if (isOpen(known, `service:${app.name}`, rolledBackMs)) return 'verdict: a service rolled itself back';
   if (isSound(declared)) return containers.runsExactly(app.name, declared, app.replicas) ? undefined : 'unclear';
   if (!declared.fits && journal.nowMs >= known.reportedMs(declaredMs) + UNPLACED_MS)
-    return 'verdict: a service finds no node';
+    return 'verdict: a service cannot be scheduled';
   const crashes = containers.crashes(app.name, declared).filter(({ endMs }) => endMs > declaredMs);
   return crashes.length >= CRASHES ? 'verdict: a service crashes' : 'unclear';
 }
@@ -69,13 +69,13 @@ function ofJob(known: Knowledge, job: Standing): Trouble | undefined {
   const { nowMs } = known.journal;
   const id = `cron:${job.app.name}`;
   const all = outcomesOf(known, job);
-  const underWay = all.filter(({ state }) => state === 'under way');
+  const underWay = all.filter(({ state }) => state === 'in progress');
   const sinceSuccess = all.slice(all.findLastIndex(({ state }) => state === 'succeeded') + 1);
-  const failed = sinceSuccess.findLast(({ state }) => state !== 'under way');
+  const failed = sinceSuccess.findLast(({ state }) => state !== 'in progress');
   const isUnplaced = ({ version, createdMs }: Outcome): boolean => !version.fits && nowMs >= createdMs + UNPLACED_MS;
-  const lastEnded = all.findLastIndex(({ state }) => state !== 'under way');
+  const lastEnded = all.findLastIndex(({ state }) => state !== 'in progress');
   const counts = (run: Outcome): boolean => all.indexOf(run) > lastEnded || isSame(run.version, job.declared);
-  if (underWay.filter(counts).some(isUnplaced)) return 'verdict: a run finds no node';
+  if (underWay.filter(counts).some(isUnplaced)) return 'verdict: a run cannot be scheduled';
   if (failed?.state === 'failed' && isOpen(known, id, failed.endMs)) {
     return nowMs - failed.endMs < LONG_AGO_MS ? 'verdict: a run failed' : 'verdict: a run failed long ago';
   }

@@ -138,7 +138,7 @@ export class Containers {
       this.#deps.inventory.giveUp(it.id);
       this.#deps.log.warn(
         { 'container.id': it.id, engine: nameOf(engine) },
-        'the engine of a container is away: the container will be removed when the engine returns',
+        'the engine of a container is unreachable: the container will be removed when the engine returns',
       );
       return;
     }

@@ -61,7 +61,7 @@ export class Mover {
   async move(group: readonly At<ContainerRecord>[], signal: AbortSignal): Promise<void> {
     const ids = group.map(({ it }) => it.swarmId);
     if (ids.some((id) => this.#busy.has(id)))
-      throw new SwarmError(Code.ABORTED, 'the container is on the move already');
+      throw new SwarmError(Code.ABORTED, 'the container is already being moved');
     for (const id of ids) this.#busy.add(id);
     try {
       const target = this.#choose(group);

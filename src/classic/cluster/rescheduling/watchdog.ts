@@ -86,7 +86,7 @@ export class Watchdog implements Component {
       this.#departed.set(addr, { engine: asItIs(engine), failures: 0 });
       this.#ask(`probe ${addr}`, true);
     } else if (state === 'pending') {
-      // Another engine responds at its address, so this one is gone for good.
+      // Another engine responds at its address, so this one is permanently gone.
       this.#departed.set(addr, { engine: asItIs(engine), failures: PROBES });
     }
     this.#reconcile(true);
@@ -168,7 +168,7 @@ export class Watchdog implements Component {
   async #perform(action: Action, signal: AbortSignal): Promise<void> {
     const { mover } = this.#deps;
     if (action.kind === 'move') return mover.move(action.containers, signal);
-    if (mover.isBusy(action.container.it)) throw new SwarmError(Code.ABORTED, 'the container is on the move');
+    if (mover.isBusy(action.container.it)) throw new SwarmError(Code.ABORTED, 'the container is being moved');
     if (action.kind === 'finish') return mover.finish(action.container, signal);
     if (action.kind === 'remove') return mover.remove(action.container, signal);
     if (action.kind === 'start') return mover.start(action.container, signal);
@@ -197,7 +197,7 @@ export class Watchdog implements Component {
       log.warn({ engine: nameOf(engine) }, 'engine that left discovery is dead');
       this.#reconcileOne(engine, true);
     } else {
-      log.info({ engine: nameOf(engine) }, 'engine left discovery: its containers run on');
+      log.info({ engine: nameOf(engine) }, 'engine left discovery: its containers keep running');
       if (this.#departed.get(addr) === departed) this.#departed.delete(addr);
     }
   }

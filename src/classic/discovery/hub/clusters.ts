@@ -65,5 +65,5 @@ export class Clusters {
 }
 
 function damaged(): SwarmError {
-  return new SwarmError(Code.DATA_LOSS, 'it holds something else than the clusters of a token server');
+  return new SwarmError(Code.DATA_LOSS, 'it holds something other than the clusters of a token server');
 }

@@ -71,7 +71,7 @@ it.each<[Given, string]>([
   [{ labels: { ...DAILY, 'com.swarmkit.backup.keep': '' } }, 'write counts for'],
   [{ labels: { ...DAILY, 'com.swarmkit.backup.changing': 'yes' } }, 'write fail or allow'],
   [{ name: 'files{{.Task.Slot}}' }, 'stands for several volumes'],
-  [{ services: { agent: { ...WEB, deploy: { mode: 'global' } } } }, 'service agent has other files on each'],
+  [{ services: { agent: { ...WEB, deploy: { mode: 'global' } } } }, 'service agent has different files on each'],
   [{ services: { 'files-backup': { image: 'mine' } } }, 'a backup job has this name'],
   [{ services: { 'files-backup': { scale: 0, command: ['dump'] } } }, 'a backup job has this name'],
   [{ stack: 's'.repeat(40) }, "shorten the volume's key"],

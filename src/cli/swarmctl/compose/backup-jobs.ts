@@ -162,11 +162,14 @@ function settingsOf({ project, key, volume, turn }: Candidate, remarks: Remarks)
     remarks.refuse(place(BACKUP_LABEL), `${name} stands for several volumes: ${remedy}`);
   } else if (spread !== undefined) {
     const remedy = 'keep it on one node, or remove the label';
-    remarks.refuse(place(BACKUP_LABEL), `service ${spread.name} has other files on each of its nodes: ${remedy}`);
+    remarks.refuse(place(BACKUP_LABEL), `service ${spread.name} has different files on each of its nodes: ${remedy}`);
   }
   const [dump, load] = [BACKUP_DUMP_LABEL, BACKUP_LOAD_LABEL].map((label) => labels[label]?.trim() || undefined);
   if (dump !== undefined && load === undefined) {
-    remarks.refuse(place(BACKUP_LOAD_LABEL), 'a dump needs a load: add the command that reads the dump from its input');
+    remarks.refuse(
+      place(BACKUP_LOAD_LABEL),
+      'a dump needs a load command: add the command that reads the dump from its input',
+    );
   }
   const allowsChanges = changing === 'allow';
   return {

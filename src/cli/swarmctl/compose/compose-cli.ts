@@ -295,7 +295,7 @@ export class ComposeCli {
       if (external === true || driver !== undefined) return payload;
       if (file !== undefined) {
         const isFile = this.docker.exists(file) && !this.docker.exists(`${file}/.`);
-        if (!isFile) remarks.refuse(`${kind}.${key}.file`, `${file} is no file: create it, or correct the path`);
+        if (!isFile) remarks.refuse(`${kind}.${key}.file`, `${file} is not a file: create it, or correct the path`);
         const { mode, size = 0 } = this.docker.filesAt(file, 1)?.[0] ?? {};
         if (isFile && size >= PAYLOAD_BYTES_LIMITS[kind]) {
           const limit = `${kind} must have less than ${PAYLOAD_BYTES_LIMITS[kind]}`;

@@ -252,7 +252,7 @@ describe('a stack that changes after the plan', () => {
 it.each<[string, typeof answers]>([
   ['install docker 23', { '--version': { out: 'Docker version 20.10.24' } }],
   ['install Compose 2', { version: { code: 1 } }],
-  ['no socket of this machine', { context: { out: 'ssh://other' } }],
+  ['not a socket on this machine', { context: { out: 'ssh://other' } }],
   ['build failed', { build: { code: 1 } }],
   ["under sudo, docker has root's", { push: { code: 1 } }],
   ['use --profile', { config: config({}) }],
@@ -273,7 +273,7 @@ it.each<[string, typeof answers]>([
 
 it('refuses a docker command that points at another swarm', async () => {
   nodeId = 'other';
-  expect((await world.run('stack deploy shop --yes')).err).toContain('is no manager of the swarm at');
+  expect((await world.run('stack deploy shop --yes')).err).toContain('is not a manager of the swarm at');
 });
 
 it('names every key in the way in one message, also what a stock leader would ignore', async () => {

@@ -164,7 +164,7 @@ async function preview(
   const { session } = tools;
   const images = unbuiltImages(prepared);
   if (images.size > 0) {
-    await session.note(`note: not built, so changed sources do not show: ${[...images.keys()].join(', ')}`);
+    await session.note(`note: not built, so source changes are not included: ${[...images.keys()].join(', ')}`);
   }
   if (prepared.conflict !== undefined) await session.note(`note: ${oneLine(prepared.conflict)}`);
   if (prepared.flags.print === true) {

@@ -9,7 +9,7 @@ import { encodingOf } from '../../../base/index.js';
 export function misreadingOf(bytes: Uint8Array): string | undefined {
   const text = Buffer.from(bytes).toString('latin1');
   if (!text.includes('\n') && /\r\s*\S/.test(text)) {
-    return 'its lines end with CR alone, so Compose takes them for one line: save the file with LF line ends';
+    return 'its lines end with CR alone, so Compose reads them as one line: save the file with LF line ends';
   }
   const at = text.split('\n').findIndex((line) => !isUtf8(Buffer.from(line.replace(/(^|\s)#.*/, ''), 'latin1')));
   if (at < 0) return undefined;

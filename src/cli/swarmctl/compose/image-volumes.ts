@@ -70,8 +70,7 @@ export async function withImageVolumes(
       const isBelowBind = mounts.some((mount) => mount.type === 'bind' && isWithin(target, mount.target));
       const volume = earlier.get(target) ?? (takesNames(member, site) && !isBelowBind ? `${project.name}_${key}` : '');
       if (volume === '' || !isSingle(member)) {
-        const remedy =
-          'to keep files there, mount a named volume, and bring the present ones over with swarmctl task cp';
+        const remedy = 'to keep files there, mount a named volume, and copy the current ones with swarmctl task cp';
         remarks.note('empty-volume', `services.${name}.image`, 'each new task gets an empty', {
           about: target,
           remedy,

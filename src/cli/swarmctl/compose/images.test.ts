@@ -323,7 +323,7 @@ describe('an image of a registry', () => {
 
   it.each([
     [Code.NOT_FOUND, 'm:typo does not exist in its registry'],
-    [Code.PERMISSION_DENIED, 'the registry lacks m:typo or wants a login'],
+    [Code.PERMISSION_DENIED, 'the registry lacks m:typo or requires a login'],
     [Code.UNKNOWN, 'no registry gave the digest of m:typo'],
   ])("is reported by the engine's status %s, and still deployed", async (status, text) => {
     services = { web: { image: 'm:typo' } };

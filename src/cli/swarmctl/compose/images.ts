@@ -243,10 +243,10 @@ async function sendToNodes(
   const failed = sent?.refusers.filter((id) => needing.has(id)) ?? [];
   if (failed.length > 0) {
     const names = await nodeNames(session, failed);
-    const remedy = `mend what is named above, or run ${session.command} node drain NODE, and deploy again`;
+    const remedy = `fix the errors above, or run ${session.command} node drain NODE, and deploy again`;
     throw refusal(
       session,
-      `${failed.map((id) => oneLine(names.get(id) ?? id)).join(', ')} would run ${name} but cannot take it, and no service was changed: ${remedy}`,
+      `${failed.map((id) => oneLine(names.get(id) ?? id)).join(', ')} would run ${name} but cannot receive it, and no service was changed: ${remedy}`,
     );
   }
   if (sent === undefined || sent.hasFailed) {

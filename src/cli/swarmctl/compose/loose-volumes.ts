@@ -42,7 +42,7 @@ export async function looseVolumesOf(
     const hostnames = [...nodeIds].map((id) => site.hostnames.get(id) ?? id).sort();
     const why = isScattered
       ? `it is in use on ${hostnames.join(' and ')}; to choose one, run ${commandLine(argv`swarmctl data assign ${name} --node NODE`)}`
-      : 'the leader is stock or older, and takes it for shared storage';
+      : 'the leader is stock or older, and treats it as shared storage';
     remarks.note(
       'loose-volume',
       `volumes.${own[0]?.key}`,

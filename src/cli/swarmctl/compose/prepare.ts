@@ -157,7 +157,7 @@ function missingDirectories(
       if (bind === undefined || bind.create_host_path === false) {
         remarks.refuse(key, `${source} does not exist: create it`);
       } else if (session.environment['SUDO_USER'] !== undefined && isWithin(source, '/root')) {
-        remarks.refuse(key, `${source} does not exist, and under sudo ~ is /root: write the whole path, or create it`);
+        remarks.refuse(key, `${source} does not exist, and under sudo ~ is /root: write the full path, or create it`);
       }
       return [source];
     }),

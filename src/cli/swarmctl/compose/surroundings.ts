@@ -36,7 +36,7 @@ export async function checkTools(session: Session, docker: DockerCommand): Promi
 export function checkEngine(session: Session, address: string): void {
   if (address.startsWith('unix://')) return;
   const remedy = 'add --context default, or the name of your docker context';
-  throw refusal(session, `the docker command uses ${address}, which is no socket of this machine: ${remedy}`);
+  throw refusal(session, `the docker command uses ${address}, which is not a socket on this machine: ${remedy}`);
 }
 
 /** Checks that the docker command and swarmctl reach the same swarm, and reads it. */
@@ -60,7 +60,7 @@ export async function readSite(
     });
   // The cluster's id would tell too, but it comes with the join tokens.
   if (!nodes.some(({ id }) => id === Swarm?.NodeID) || Swarm?.Cluster?.ID === undefined) {
-    throw wrongEngine(session, address, `is no manager of the swarm at ${session.flags.socket}`);
+    throw wrongEngine(session, address, `is not a manager of the swarm at ${session.flags.socket}`);
   }
   const hostnames = new Map(nodes.map(({ id, description }) => [id, description?.hostname ?? id]));
   const records = resources.map(dataRecordIn);

@@ -46,7 +46,7 @@ export function addAlertCommands(program: Program): void {
   const noun = program.noun('alert', 'Get a message when a problem begins, and when it ends');
   const options = [
     new Option('--url-file <file>', 'file that holds the URL of the receiver; - for standard input'),
-    new Option('--format <format>', 'of the messages (default: by the host, else json)').choices([
+    new Option('--format <format>', 'message format (default: detected from the host, otherwise json)').choices([
       'json',
       'slack',
       'ntfy',
@@ -65,8 +65,8 @@ export function addAlertCommands(program: Program): void {
       await session.print(name);
     }),
   );
-  noun.command({ usage: 'test <name>', description: 'Send a message now' }, test);
-  noun.command({ usage: 'mute <duration>', description: 'Send nothing for a while, such as 2h' }, mute);
+  noun.command({ usage: 'test <name>', description: 'Send a test message now' }, test);
+  noun.command({ usage: 'mute <duration>', description: 'Mute alerts for a while, such as 2h' }, mute);
   noun.command({ usage: 'unmute', description: 'Resume alerts' }, mute);
 }
 
@@ -113,7 +113,7 @@ async function test(session: Session, [name = '']: readonly string[]): Promise<v
     const text = `not delivered: ${error} (to correct the target: swarmctl alert add ${name} --url-file FILE)`;
     throw refusal(text);
   }
-  await session.note('The receiver took the message.');
+  await session.note('The receiver accepted the message.');
 }
 
 async function mute(session: Session, [text = '0']: readonly string[]): Promise<void> {
@@ -123,7 +123,7 @@ async function mute(session: Session, [text = '0']: readonly string[]): Promise<
 }
 
 function mutedText(until: MuteAlertsResponse['mutedUntil']): string {
-  return `Muted until ${minuteText(msFromTimestamp(until))}. To end that sooner: swarmctl alert unmute`;
+  return `Muted until ${minuteText(msFromTimestamp(until))}. To unmute sooner: swarmctl alert unmute`;
 }
 
 async function atLeaderOrHere<T>(

@@ -26,8 +26,8 @@ interface Flags {
 
 export function addAuditCommand(program: Program): void {
   const options = [
-    new Option('--since <time>', 'from this time on, or from this long ago, such as 24h'),
-    new Option('--until <time>', 'up to this time, in the same forms'),
+    new Option('--since <time>', 'show entries since this timestamp or relative time, such as 24h'),
+    new Option('--until <time>', 'show entries until this timestamp or relative time'),
     new Option('--user <name>', 'only this user; socket stands for the clients of the sockets'),
   ];
   program.command(

@@ -31,7 +31,7 @@ describe('cluster backup', () => {
     expect(out.replace(KEY, 'SWMBKP-1-…').replace(/\d[\d.]* (?:KiB|B)/, 'N KiB')).toMatchInlineSnapshot(`
       "File         : /home/today
       Size         : N KiB
-      Checked      : every byte read back and good
+      Checked      : every byte read back and verified
       Cluster      : cluster-1
       Root CA      : sha256:01
       Created      : 2020-01-01T00:00:00Z (just now)
@@ -51,7 +51,7 @@ describe('cluster backup', () => {
         resources  : 1
         tasks      : 1
 
-      Keep this key apart from the file. It is shown only now, and without it the backup cannot be opened:
+      Keep this key separate from the file. It is shown only now, and without it the backup cannot be opened:
 
           SWMBKP-1-…
       "
@@ -60,7 +60,7 @@ describe('cluster backup', () => {
     world.terminal.input = `${key}\n`;
     const checked = await world.run('cluster backup --check today');
     expect(checked.code).toBe(0);
-    expect(checked.out).toContain('every byte read back and good');
+    expect(checked.out).toContain('every byte read back and verified');
     expect(checked.out).not.toContain('SWMBKP');
   });
 
@@ -109,7 +109,7 @@ describe('cluster backup', () => {
   it.each([
     ['cluster backup today --key-file missing', 2, 'cannot read missing: no such file'],
     ['cluster backup today --key-file short', 2, '--key-file short: must have at least 8 characters'],
-    ['cluster backup today --key-file key --passphrase', 2, 'only one of them'],
+    ['cluster backup today --key-file key --passphrase', 2, 'cannot be used together'],
     ['cluster backup', 2, 'name a file for the backup'],
     ['cluster backup --check nothing --key-file key', 1, 'could not find /home/nothing'],
     ['cluster backup /nowhere/today --key-file key', 1, '/nowhere'],

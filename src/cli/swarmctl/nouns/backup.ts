@@ -55,7 +55,7 @@ export function addBackup(noun: Noun, files: BackupFiles): void {
         new Option('--key-file <file>', 'encrypt with the key in this file'),
         new Option(
           '--passphrase',
-          'encrypt with a passphrase: asked for on the terminal, else read from standard input',
+          'encrypt with a passphrase: prompted for on a terminal, otherwise read from standard input',
         ),
         new Option('--check', 'verify the file instead, and show its contents; without a file, check all repositories'),
       ],
@@ -70,7 +70,7 @@ export function addBackup(noun: Noun, files: BackupFiles): void {
         throw new UsageError(`${given}: name either a file for one backup, or the repository with --to`);
       }
       if (flags.keyFile !== undefined && flags.passphrase === true) {
-        throw new UsageError('--key-file and --passphrase: only one of them');
+        throw new UsageError('--key-file and --passphrase: cannot be used together');
       }
       const path = files.absolute(given);
       if (flags.check === true) await check(session, path, files, flags);
@@ -91,7 +91,7 @@ async function save(session: Session, path: string, files: BackupFiles, flags: B
   }
   if (secret.generated === undefined || session.flags.json) return;
   await session.print(
-    `\nKeep this key apart from the file. It is shown only now, and without it the backup cannot be opened:\n\n    ${secret.generated}`,
+    `\nKeep this key separate from the file. It is shown only now, and without it the backup cannot be opened:\n\n    ${secret.generated}`,
   );
 }
 
@@ -110,8 +110,8 @@ async function newSecret(session: Session, files: BackupFiles, flags: BackupFlag
   }
   const first = await session.terminal.readHidden('Passphrase: ', session.signal);
   const bytes = asUsage(() => backupSecret(first, 'passphrase'));
-  const second = await session.terminal.readHidden('The same again: ', session.signal);
-  if (first !== second) throw new UsageError('passphrase: the two are not the same');
+  const second = await session.terminal.readHidden('Repeat the passphrase: ', session.signal);
+  if (first !== second) throw new UsageError('passphrase: the two entries do not match');
   return { bytes, generated: undefined };
 }
 
@@ -162,7 +162,7 @@ async function show(session: Session, path: string, backup: ReadBackup, key: str
   const lines: readonly PageLine[] = [
     ...entry(0, 'File', path),
     ...entry(0, 'Size', humanSize(BigInt(fileBytes))),
-    ...entry(0, 'Checked', 'every byte read back and good'),
+    ...entry(0, 'Checked', 'every byte read back and verified'),
     ...entry(0, 'Cluster', header.clusterId),
     ...entry(0, 'Root CA', header.rootCaDigest),
     ...entry(0, 'Created', created),

@@ -41,7 +41,7 @@ export function addCertificateCommands(program: Program): void {
     list,
   );
   noun.command(
-    { usage: 'renew <name...>', description: 'Order certificates now, before their time' },
+    { usage: 'renew <name...>', description: 'Renew certificates now, before they are due' },
     (session, names) =>
       forEach(session, names, async (name) => {
         await report(session, await session.certificates.renewCertificate({ name }, session.call).catch(explain));

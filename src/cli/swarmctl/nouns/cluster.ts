@@ -77,11 +77,11 @@ export function addClusterCommands(program: Program, files: BackupFiles): void {
       usage: 'update [cluster]',
       description: 'Change settings of the cluster',
       options: [
-        new Option('--taskhistory <count>', 'ended tasks kept for each slot or node'),
-        new Option('--keep-images <duration>', 'how long nodes keep images that nothing needs: 168h, 7d or forever'),
+        new Option('--taskhistory <count>', 'task history retention limit per slot or node'),
+        new Option('--keep-images <duration>', 'how long nodes keep unused images: 168h, 7d or forever'),
         new Option('--certexpiry <duration>', 'validity of node certificates (stock default 2160h)'),
         repeatedOption('--external-ca <ca>', 'signing service: protocol=cfssl,url=https://…; may be repeated'),
-        new Option('--heartbeatperiod <duration>', 'time between two heartbeats of an agent'),
+        new Option('--heartbeatperiod <duration>', 'agent heartbeat interval'),
         new Option('--log-driver <name>', 'log driver for services that set none'),
         listOption('--log-opt <list>', 'options of the log driver (key=value)'),
         repeatedOption(
@@ -135,7 +135,7 @@ function addKeys(noun: Noun): void {
   noun.command<{ readonly rotate?: boolean; readonly quiet?: boolean }>(
     {
       usage: 'join-token <role>',
-      description: 'Show how a worker or a manager joins',
+      description: 'Show the join command for a worker or a manager',
       options: [
         new Option('--rotate', 'rotate the token; the current one becomes invalid'),
         new Option('-q, --quiet', 'show the token only'),
@@ -147,7 +147,7 @@ function addKeys(noun: Noun): void {
     {
       usage: 'unlock-key [cluster]',
       description: 'Show the key that unlocks managers',
-      options: [new Option('--rotate', 'make a new key'), new Option('-q, --quiet', 'show the key only')],
+      options: [new Option('--rotate', 'rotate the unlock key'), new Option('-q, --quiet', 'show the key only')],
     },
     async (session, [given], flags) => {
       const cluster = await find(session, given);
@@ -164,7 +164,7 @@ function addKeys(noun: Noun): void {
 
 async function update(session: Session, given: string | undefined, flags: UpdateFlags): Promise<void> {
   if (Object.keys(flags).every((flag) => !Object.hasOwn(FLAG_NAMES, flag))) {
-    throw new UsageError(`cluster update: nothing to change; write ${Object.values(FLAG_NAMES).join(', ')}`);
+    throw new UsageError(`cluster update: nothing to change; use ${Object.values(FLAG_NAMES).join(', ')}`);
   }
   withSettings(create(ClusterSpecSchema), flags);
   const externalCas = await externalCasOf(session, flags.externalCa);

@@ -13,7 +13,7 @@ export function addRunCommand(noun: Noun): void {
   noun.command<WaitFlags>(
     {
       usage: 'run <service>',
-      description: 'Start a run of a cron job now, and wait for its end',
+      description: 'Start a run of a cron job now, and wait for it to finish',
       options: WAIT_OPTIONS(),
     },
     (session, [given = ''], flags) => runNow(session, given, flags),

@@ -30,7 +30,7 @@ export function addDashboardCommands(program: Program, web: World['web']): void 
     {
       usage: 'open',
       isDefault: true,
-      description: 'Serve the dashboard to this machine until Ctrl-C; also without the word open',
+      description: 'Serve the dashboard to this machine until Ctrl-C (the default command)',
       options: [new Option('--port <port>', 'port on 127.0.0.1 (default: any free one)')],
     },
     (session, _args, flags) => serve(session, web, flags),
@@ -47,7 +47,7 @@ export function addDashboardCommands(program: Program, web: World['web']): void 
           .choices(['view', 'operate', 'admin'])
           .default('view')
           .implies({ isRoleGiven: true }),
-        new Option('--for <duration>', 'how long they stay logged in').default('12h'),
+        new Option('--for <duration>', 'how long the login lasts').default('12h'),
       ],
     },
     async (session, [name = ''], flags) => {

@@ -54,10 +54,10 @@ export function addBackupCommand(noun: Noun): void {
           '--schedule <cron>',
           "create or replace the job of a volume that is in no Compose project: '0 3 * * *'",
         ),
-        new Option('--keep <counts>', `the snapshots that stay (default ${KEEP_DEFAULT})`),
+        new Option('--keep <counts>', `snapshot retention policy (default ${KEEP_DEFAULT})`),
         new Option(
           '--pause <duration>',
-          `the longest pause of the volume's containers, or off (default ${PAUSE_DEFAULT_MS / 1_000}s)`,
+          `maximum pause of the volume's containers, or off (default ${PAUSE_DEFAULT_MS / 1_000}s)`,
         ),
         new Option('--test-schedule <cron>', 'when the swarm tests the backup, or off (default: weekly)'),
         new Option('--allow-changes', 'accept snapshots during which files kept changing'),
@@ -71,7 +71,7 @@ export function addBackupCommand(noun: Noun): void {
 
 export function repositoryOptions(): readonly Option[] {
   return [
-    new Option('--secret <name>', "the secret with the repository, in place of the job's settings"),
+    new Option('--secret <name>', "the secret with the repository, instead of the job's settings"),
     new Option('--image <image>', `with --secret: an image with restic and BusyBox (default ${RESTIC_IMAGE})`),
     new Option('--network <network>', 'with --secret: the network of the repository'),
     repeatedOption('--bind <mount>', 'with --secret: a directory of the node (source:target); may be repeated'),
@@ -115,14 +115,16 @@ async function jobFor(session: Session, volume: string, flags: BackupFlags): Pro
   if (schedule === undefined) {
     if (!describesJob(flags)) return backupJobOf(session, volume);
     throw new UsageError(
-      "--schedule: the other flags describe a job, so add its times, such as --schedule '0 3 * * *'",
+      "--schedule: the other flags describe a job, so add its schedule, such as --schedule '0 3 * * *'",
     );
   }
   const repository = secret === undefined ? undefined : await repositoryIn(session, flags);
   const allowsChanges = allowChanges === true;
   const job = await scheduleBackups(session, { volume, schedule, keep, pause, allowsChanges, test, repository });
   const name = nameOf(job);
-  await session.note(`job ${name} backs up ${volume} at ${schedule} (UTC); swarmctl service rm ${name} ends that`);
+  await session.note(
+    `job ${name} backs up ${volume} at ${schedule} (UTC); swarmctl service rm ${name} removes the job`,
+  );
   return job;
 }
 
@@ -131,7 +133,7 @@ async function repositoryIn(session: Session, flags: RepositoryFlags): Promise<R
   if (name === undefined) {
     const lonely = (['image', 'network', 'bind'] as const).find((flag) => flags[flag] !== undefined);
     if (lonely === undefined) return undefined;
-    throw new UsageError(`--${lonely}: add --secret; without it, the backup job's settings count`);
+    throw new UsageError(`--${lonely}: add --secret; without it, the backup job's settings apply`);
   }
   const mounts = bind.map((text) => parseBind('--bind', text));
   const secret = await resolve(session, 'secret', name).catch(ignoreMissing);

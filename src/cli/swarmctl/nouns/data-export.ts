@@ -23,7 +23,7 @@ export function addExportCommand(noun: Noun): void {
       description: "Write the dump in a volume's backup to standard output",
       options: [
         new Option('--snapshot <id>', 'the snapshot (default: the newest that is finished)'),
-        new Option('--from <stack>', 'take the snapshot of another stack, or of STACK@SWARM in another swarm'),
+        new Option('--from <stack>', 'use the snapshot of another stack, or of STACK@SWARM in another swarm'),
         new Option('--node <node>', 'the node that reads the repository'),
         ...repositoryOptions(),
       ],
@@ -34,7 +34,7 @@ export function addExportCommand(noun: Noun): void {
 
 async function writeDump(session: Session, volume: string, flags: ExportFlags): Promise<void> {
   const { snapshot, from, node } = flags;
-  if (snapshot !== undefined && from !== undefined) throw new UsageError('--snapshot: does not go with --from');
+  if (snapshot !== undefined && from !== undefined) throw new UsageError('--snapshot: cannot be used with --from');
   if (session.terminal.columns !== undefined)
     throw new UsageError('the output is a terminal: redirect it to a file, as with >dump.sql');
   const nodeId = node === undefined ? '' : (await resolveReadyNode(session, node)).id;

@@ -76,7 +76,7 @@ export function addRestoreCommand(noun: Noun): void {
     {
       usage: 'restore [volumes...]',
       synopsis: '[options] <volume>...\n       swarmctl data restore [options] --stack STACK | --all',
-      description: 'Restore volumes from backups, and switch their services over; the old files stay',
+      description: 'Restore volumes from backups, and switch their services over; the old files are kept',
       options: [
         new Option('--stack <stack>', 'all lost volumes of a stack; with --from or --test, all that have backups'),
         new Option('--all', 'like --stack, for one stack after the other'),
@@ -86,14 +86,14 @@ export function addRestoreCommand(noun: Noun): void {
           '--method <method>',
           'for a backup that has both (default: the files, if they fit the service)',
         ).choices(Object.keys(METHODS)),
-        new Option('--from <stack>', 'take the snapshots of another stack, or of STACK@SWARM in another swarm'),
-        new Option('--as <name>', 'only fill a new volume of this name'),
-        new Option('--test', 'only fill a scratch volume, report, and remove it'),
+        new Option('--from <stack>', 'use the snapshots of another stack, or of STACK@SWARM in another swarm'),
+        new Option('--as <name>', 'only restore into a new volume of this name'),
+        new Option('--test', 'only restore into a scratch volume, report, and remove it'),
         new Option('--undo', 'go back to the files that the last restore has replaced'),
-        new Option('--cancel', 'end a restore that is under way'),
-        new Option('-y, --yes', 'do not ask'),
+        new Option('--cancel', 'cancel a restore in progress'),
+        new Option('-y, --yes', 'do not prompt for confirmation'),
         new Option('--allow-empty', 'with --yes: let lost volumes without a backup start empty'),
-        new Option('-d, --detach', 'do not wait; the leader carries the restore through'),
+        new Option('-d, --detach', 'do not wait; the leader completes the restore'),
         new Option('--timeout <duration>', 'after the switch, stop waiting for the tasks after this time'),
         ...repositoryOptions(),
       ],
@@ -164,8 +164,8 @@ async function carryOut(session: Session, restore: Restore, flags: RestoreFlags)
     await startRestore(session, restore);
   } else {
     const endedAt = new Date(msFromTimestamp(restore.endedAt)).toISOString();
-    const ended = `this restore has ended at ${endedAt}, while no command followed it; to restore anew, repeat the command`;
-    await session.note(restore.state === Restore_State.DONE ? ended : 'following the restore that is under way');
+    const ended = `this restore has ended at ${endedAt}, while no command followed it; to restore again, repeat the command`;
+    await session.note(restore.state === Restore_State.DONE ? ended : 'following the restore that is in progress');
   }
   if (flags.detach === true && restore.state !== Restore_State.DONE) {
     await session.note('repeat the command to follow it');
@@ -203,7 +203,7 @@ function checkFlags(volumes: readonly string[], flags: RestoreFlags): void {
   }
   for (const [flag, others] of Object.entries(EXCLUDED)) {
     const other = others.find((name) => flags[name] !== undefined);
-    if (flag in flags && other !== undefined) throw new UsageError(`--${flag}: does not go with --${other}`);
+    if (flag in flags && other !== undefined) throw new UsageError(`--${flag}: cannot be used with --${other}`);
   }
   const single = (['as', 'snapshot'] as const).find((flag) => flags[flag] !== undefined);
   if (single !== undefined && volumes.length > 1) throw new UsageError(`--${single}: name only one volume`);
@@ -230,7 +230,9 @@ async function agree(session: Session, plan: PlanRestoreResponse, { volumes }: R
   if (flags.yes !== true) return confirm(session, mode === RestoreMode.UNDO ? 'Go back?' : 'Restore, and switch over?');
   const lacking = volumes.filter(losesData).flatMap(({ place }) => place?.volume ?? []);
   if (lacking.length === 0 || flags.allowEmpty === true) return;
-  throw refusal(`nothing was changed: to go on without the files of ${listOf(lacking, Infinity)}, add --allow-empty`);
+  throw refusal(
+    `nothing was changed: to continue without the files of ${listOf(lacking, Infinity)}, add --allow-empty`,
+  );
 }
 
 function nothingToDo(session: Session, { stack, mode, from }: RestoreRequest): Promise<void> {
@@ -240,7 +242,7 @@ function nothingToDo(session: Session, { stack, mode, from }: RestoreRequest): P
       `no volume of stack ${stack} has a backup job: see swarmctl data ls, or add --secret`,
     );
   }
-  return session.print(`stack ${stack} has lost no volume; to restore one all the same, name it in place of --stack`);
+  return session.print(`stack ${stack} has lost no volume; to restore one anyway, name it instead of --stack`);
 }
 
 /** Prints how the restore has ended. */
@@ -260,7 +262,9 @@ async function report(session: Session, restore: Restore): Promise<void> {
   for (const line of restore.volumes.flatMap(keptLines)) await session.note(line);
   if (kept.length > 0) {
     const undo = commandLine(argv`swarmctl data restore ${kept.flatMap(({ place }) => place?.volume ?? [])} --undo`);
-    await session.note(`to go back to those files: ${undo}; to free their room, run docker volume rm on their node`);
+    await session.note(
+      `to go back to those files: ${undo}; to free their disk space, run docker volume rm on their node`,
+    );
   }
 }
 
@@ -272,7 +276,7 @@ async function awaitEnd(session: Session, id: string): ReturnType<typeof awaitRe
     shown = step;
   }).catch(async (error: unknown) => {
     await session.note(
-      'swarmctl: stopped waiting; the restore goes on: repeat the command to follow it, or add --cancel',
+      'swarmctl: stopped waiting; the restore continues: repeat the command to follow it, or add --cancel',
     );
     throw error;
   });
@@ -287,13 +291,13 @@ async function cancel(session: Session, volumes: readonly string[], stack: strin
     .cancelRestore({ volumes: [...volumes], stack }, session.call)
     .catch(unlessUnknown);
   if (answer === undefined)
-    throw refusal('the leader runs stock Docker or an older swarmd, so no restore is under way');
+    throw refusal('the leader runs stock Docker or an older swarmd, so no restore is in progress');
   if (answer.ids.length === 0)
-    throw new SwarmError(Code.NOT_FOUND, `no restore of ${stack || listOf(volumes)} is under way`);
+    throw new SwarmError(Code.NOT_FOUND, `no restore of ${stack || listOf(volumes)} is in progress`);
   for (const id of answer.ids) {
     const { restore } = await awaitRestore(session, id, () => undefined);
     if (restore.state === Restore_State.DONE)
-      throw refusal('it is too late: the restore has succeeded; --undo goes back');
+      throw refusal('it is too late: the restore has succeeded; --undo reverts it');
     await session.print(restore.error);
   }
 }

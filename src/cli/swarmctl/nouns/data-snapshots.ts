@@ -75,7 +75,7 @@ export function addSnapshotsCommand(noun: Noun): void {
       if (note !== '') await session.note(note);
       for (const line of session.flags.json ? [] : tests.flatMap(testLines)) await session.note(line);
       if (session.flags.json || objects.every(({ isOfThisSwarm }) => isOfThisSwarm)) return;
-      await session.note('STACK@SWARM is of another swarm: a restore takes that only with --from or --snapshot');
+      await session.note('STACK@SWARM belongs to another swarm: a restore uses it only with --from or --snapshot');
     },
   );
 }

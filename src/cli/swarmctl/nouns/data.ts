@@ -60,7 +60,7 @@ interface AssignFlags {
 }
 
 export function addDataCommands(program: Program): void {
-  const noun = program.noun('data', 'Find, move and back up the local volumes that tasks stay with');
+  const noun = program.noun('data', 'Find, move and back up the local volumes that tasks are pinned to');
   const quiet = new Option('-q, --quiet', 'only print names');
   noun.command(
     {
@@ -92,8 +92,11 @@ export function addDataCommands(program: Program): void {
   noun.command(
     {
       usage: 'assign <volumes...>',
-      description: 'Say which node has volumes, after a loss or a rejoin; copies nothing',
-      options: [new Option('--node <node>', 'the node whose files count'), new Option('-y, --yes', 'do not ask')],
+      description: 'Assign volumes to a node, after a node was lost or has rejoined; copies nothing',
+      options: [
+        new Option('--node <node>', 'the node whose files to use'),
+        new Option('-y, --yes', 'do not prompt for confirmation'),
+      ],
     },
     assign,
   );

@@ -83,7 +83,7 @@ describe('cluster doctor', () => {
       You asked node1, so round trips and clocks are measured from there.
 
       Paths between nodes are not checked: the leader or this manager runs stock Docker or an older swarmd; upgrade it.
-      Ways into and out of nodes are not checked: the same reason.
+      Inbound and outbound paths of nodes are not checked: the same reason.
 
       WARNING: 3 managers, 2 reachable: losing one more stops the swarm, since 2020-01-01T00:00:00.000Z (0 s ago)
         why: 2 of 3 must work for anything to be changed
@@ -94,16 +94,16 @@ describe('cluster doctor', () => {
 
       WARNING: manager node3 (10.0.0.3:2377) does not answer: connection refused, since 2020-01-01T00:00:00.000Z (0 s ago)
         why: it does not count towards the quorum
-        do:  start it, or check the way to its port
+        do:  start it, or check the network path to its port
              if its log reports damage, run there:
                swarmd recover
-             if it is lost for good:
+             if it is permanently lost:
                swarmctl node demote node3
              then:
                swarmctl node rm --force node3
 
       WARNING: the clock of manager beta (10.0.0.2:2377) is 2.4 s behind, since 2020-01-01T00:00:00.000Z (0 s ago)
-        why: times of tasks and logs mislead, and by an hour or more certificates are refused
+        why: timestamps of tasks and logs are wrong, and with a skew of an hour or more certificates are refused
         do:  on that machine:
                timedatectl set-ntp true
 
@@ -131,7 +131,7 @@ describe('cluster doctor', () => {
     const { code, out } = await world.run('cluster doctor');
     expect(code).toBe(0);
     expect(out).toContain('Note: 1 manager: losing it stops the swarm');
-    expect(out).toContain('The swarm is well.');
+    expect(out).toContain('The swarm is healthy.');
   });
 
   it('fits a terminal', async () => {

@@ -56,8 +56,7 @@ export function addDoctor(noun: Noun): void {
   noun.command(
     {
       usage: 'doctor',
-      description:
-        'Say what is wrong with managers, nodes, their paths and services, and what to do; works without a leader',
+      description: 'Diagnose managers, nodes, network paths and services, and suggest fixes; works without a leader',
       failureCode: CANNOT_ASK,
     },
     async (session) => {
@@ -136,7 +135,7 @@ function renderDiagnosis(
   const worries = findings.filter(({ severity }) => severity !== 'note').length;
   const parts = [paths, paths.ways];
   const hasGaps = parts.some(({ unchecked }) => unchecked.length > 0);
-  const well = `The swarm is well.${hasGaps ? ' Some paths were not checked: see above.' : ''}`;
+  const well = `The swarm is healthy.${hasGaps ? ' Some paths were not checked: see above.' : ''}`;
   const summary = worries === 0 ? well : `${counted(worries, 'finding')}.`;
   const caller = { command: commandOf(session), hinted: (text: string) => session.hinted(text) };
   const coverage = parts

@@ -64,8 +64,8 @@ async function follow(session: Session, given: string, timeoutMs: number | undef
     if (stateText(state) !== shown) await session.note(`node ${given}: ${(shown = stateText(state))}`);
   });
   if (kind === 'drained') return;
-  if (kind === 'cancelled') throw new SwarmError(Code.ABORTED, `node ${given}: the drain was taken back`);
-  const remedy = `it goes on; ${commandLine(argv`swarmctl node activate ${given}`)} takes it back, ${commandLine(argv`swarmctl node drain ${given}`)} ends it at once`;
+  if (kind === 'cancelled') throw new SwarmError(Code.ABORTED, `node ${given}: the drain was cancelled`);
+  const remedy = `it continues; ${commandLine(argv`swarmctl node activate ${given}`)} cancels it, ${commandLine(argv`swarmctl node drain ${given}`)} ends it at once`;
   throw new SwarmError(Code.DEADLINE_EXCEEDED, `node ${given}: gave up waiting: ${shown}; ${remedy}`);
 }
 

@@ -3,9 +3,9 @@ import type { Noun } from '../program.js';
 
 /** Adds `cluster hold` and `cluster release`. */
 export function addHold(noun: Noun): void {
-  noun.command({ usage: 'hold', description: 'Pause all automation, until release' }, async (session) => {
+  noun.command({ usage: 'hold', description: 'Pause all automation until cluster release' }, async (session) => {
     const before = await setHold(session, true);
-    await session.note(before ? 'It was on hold already.' : 'On hold. To go on: swarmctl cluster release');
+    await session.note(before ? 'It was already on hold.' : 'On hold. To resume: swarmctl cluster release');
   });
   noun.command({ usage: 'release', description: 'Resume automation' }, async (session) => {
     const before = await setHold(session, false);

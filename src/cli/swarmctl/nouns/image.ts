@@ -14,7 +14,7 @@ import type { Session } from '../session.js';
 const DEFAULT_ENGINE = 'unix:///var/run/docker.sock';
 
 export function addImageCommands(program: Program, openEngine: World['openEngine']): void {
-  const noun = program.noun('image', 'Images of this machine’s engine');
+  const noun = program.noun('image', 'Distribute images from this machine’s engine');
   noun.command<{ readonly node?: readonly string[]; readonly engine?: string }>(
     {
       usage: 'push <image>',

@@ -163,7 +163,7 @@ describe('the ingress network', () => {
 
   it('stays while a service publishes a port, until the command is repeated', async () => {
     await ok('service create --name web --image nginx --ports 8080:80 --publish-mode ingress --detach');
-    expect(await ok(ENCRYPT)).toMatch(/published ports of web\..*\nStill in clear text: mesh\./);
+    expect(await ok(ENCRYPT)).toMatch(/published ports of web\..*\nStill unencrypted: mesh\./);
     expect(ingress().id).toBe('first');
     await ok('service rm web');
     await ok('cluster update --taskhistory 3');

@@ -61,7 +61,7 @@ async function changeLines(
   }
   if (!encryptsByDefault(cluster)) return [...lines, ...kept];
   const clear = clearTextNetworks(networks).map(nameOf);
-  if (clear.length > 0) lines.push(`Still in clear text: ${listOf(clear)}. For the steps: swarmctl cluster doctor`);
+  if (clear.length > 0) lines.push(`Still unencrypted: ${listOf(clear)}. For the steps: swarmctl cluster doctor`);
   return [
     ...lines,
     'Each node needs ESP (IP protocol 50) in its kernel and firewall. To check: swarmctl cluster doctor',

@@ -71,8 +71,8 @@ export function addNetworkCommands(program: Program): void {
         listOption('--ip-range <list>', 'ranges to allocate from, each inside one of the subnets (CIDR)'),
         listOption('--opts <list>', 'options of the driver (key=value)'),
         new Option('--attachable', 'let standalone containers attach to it'),
-        new Option('--internal', 'no connections out of the network'),
-        new Option('--ingress', 'make it the network for ports published in ingress mode'),
+        new Option('--internal', 'restrict external access to the network'),
+        new Option('--ingress', 'create the routing mesh (ingress) network'),
       ],
     },
     async (session, _args, flags) => {

@@ -44,9 +44,13 @@ const COLUMNS: readonly Column[] = [
 /** Commands that set one property. */
 const SETTERS: readonly (readonly [command: string, description: string, change: (spec: NodeSpec) => NodeSpec])[] = [
   ['activate', 'Make nodes available for tasks; cancels a drain in progress', activatedNode],
-  ['pause', 'Let nodes keep their tasks but take no new ones', setting({ availability: NodeSpec_Availability.PAUSE })],
-  ['promote', 'Make nodes managers', setting({ desiredRole: NodeRole.MANAGER })],
-  ['demote', 'Make nodes workers', setting({ desiredRole: NodeRole.WORKER })],
+  [
+    'pause',
+    'Stop scheduling new tasks on nodes; running tasks stay',
+    setting({ availability: NodeSpec_Availability.PAUSE }),
+  ],
+  ['promote', 'Promote nodes to managers', setting({ desiredRole: NodeRole.MANAGER })],
+  ['demote', 'Demote managers to workers', setting({ desiredRole: NodeRole.WORKER })],
 ];
 
 function setting(change: Partial<NodeSpec>): (spec: NodeSpec) => NodeSpec {
@@ -70,14 +74,14 @@ export function addNodeCommands(program: Program, world: World): void {
       usage: 'update <node>',
       description: 'Change the labels of a node',
       options: [
-        listOption('--label <list>', 'all labels (key=value)'),
+        listOption('--label <list>', 'replace all labels (key=value)'),
         listOption('--add-label <list>', 'add or change labels (key=value)'),
         listOption('--rm-label <list>', 'remove labels by key'),
       ],
     },
     async (session, [given = ''], flags) => {
       if (flags.label === undefined && flags.addLabel === undefined && flags.rmLabel === undefined) {
-        throw new UsageError('node update: nothing to change; write --label, --add-label or --rm-label');
+        throw new UsageError('node update: nothing to change; use --label, --add-label or --rm-label');
       }
       changeLabels({}, flags);
       await changeNode(session, given, (spec) => withLabels(spec, flags));
@@ -88,7 +92,7 @@ export function addNodeCommands(program: Program, world: World): void {
       usage: 'remove <nodes...>',
       aliases: ['rm'],
       description: 'Remove nodes from the cluster',
-      options: [new Option('-f, --force', 'even if the node is up')],
+      options: [new Option('-f, --force', 'remove even if the node is up')],
     },
     (session, nodes, flags) => forEach(session, nodes, (given) => remove(session, given, flags.force === true)),
   );

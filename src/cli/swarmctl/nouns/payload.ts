@@ -169,7 +169,7 @@ function add<T extends Secret | Config>(
       description: `Change the labels of a ${noun}, or its data if it has the label com.swarmkit.versions`,
       options: [
         new Option('-f, --file <file>', 'new data from this file (-: standard input)'),
-        listOption('--label <list>', 'all labels (key=value)'),
+        listOption('--label <list>', 'replace all labels (key=value)'),
         listOption('--add-label <list>', 'add or change labels (key=value)'),
         listOption('--rm-label <list>', 'remove labels by key'),
       ],
@@ -204,7 +204,7 @@ async function warn(session: Session, warning: string | undefined): Promise<void
 
 async function readData({ terminal }: Session, noun: string, { file, driver }: CreateFlags): Promise<Uint8Array> {
   if (driver !== undefined) {
-    if (file !== undefined) throw new UsageError('--file and --driver exclude each other');
+    if (file !== undefined) throw new UsageError('--file and --driver cannot be used together');
     return new Uint8Array();
   }
   if (file !== undefined && file !== '-') return terminal.readFile(file, DATA_BYTES_MAX);
@@ -220,7 +220,7 @@ async function updatePayload<T extends Secret | Config>(
 ): Promise<void> {
   const { file, label, addLabel, rmLabel } = flags;
   if ([file, label, addLabel, rmLabel].every((flag) => flag === undefined)) {
-    throw new UsageError(`${kind.noun} update: nothing to change; write --file, --label, --add-label or --rm-label`);
+    throw new UsageError(`${kind.noun} update: nothing to change; use --file, --label, --add-label or --rm-label`);
   }
   changeLabels({}, flags);
   const data = file === undefined ? undefined : await readData(session, kind.noun, { file });

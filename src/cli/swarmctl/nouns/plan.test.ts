@@ -27,7 +27,7 @@ describe('a plan', () => {
         '+ image: nginx',
         'slot 1: start on alpha',
         'slot 2: wait for a node: no suitable node (insufficient resources on 1 node)',
-        '1 task finds no node',
+        '1 task cannot be scheduled',
         '  alpha: needs 3072 MiB of memory, has 1024 MiB free',
       ]),
     });
@@ -101,7 +101,7 @@ describe('a plan', () => {
     world.terminal.files.set('/latin1.json', Buffer.from('{"annotations": {\n"name": "größe"}}', 'latin1'));
     expect(await world.run('service plan --file /latin1.json')).toMatchObject({
       code: 2,
-      err: expect.stringContaining('--file /latin1.json, line 2: is not text in UTF-8'),
+      err: expect.stringContaining('--file /latin1.json, line 2: is not UTF-8 text'),
     });
     expect(await world.run('service plan --rollback')).toMatchObject({ code: 2 });
     expect(await world.run('service plan nothing')).toMatchObject({
@@ -127,7 +127,7 @@ describe('task why', () => {
     await world.putTasks(TaskState.PREPARING);
     expect(await world.run('task why task1')).toEqual({
       code: 0,
-      out: 'The task is PREPARING: node alpha has been preparing it (image nginx) for 1 min 0 s.\nIt is meant to be RUNNING.\n',
+      out: 'The task is PREPARING: node alpha has been preparing it (image nginx) for 1 min 0 s.\nIts desired state is RUNNING.\n',
       err: '',
     });
     expect(await world.run('task why web.1')).toEqual(await world.run('task why task1'));
@@ -192,7 +192,7 @@ describe('a drain that waits', () => {
     const { code, err } = await world.runInTime('node drain alpha --wait --timeout 3s');
     expect(code).toBe(1);
     expect(err).toContain('node alpha: 1 task left, 1 being replaced, no suitable node\n');
-    expect(err).toContain('swarmctl node activate alpha takes it back');
+    expect(err).toContain('swarmctl node activate alpha cancels it');
   });
 
   test('ends when somebody takes it back with activate', async () => {
@@ -204,7 +204,7 @@ describe('a drain that waits', () => {
       availability: NodeSpec_Availability.ACTIVE,
       annotations: { ...node().spec!.annotations!, labels: {} },
     });
-    expect(await drained).toMatchObject({ code: 1, err: expect.stringContaining('the drain was taken back') });
+    expect(await drained).toMatchObject({ code: 1, err: expect.stringContaining('the drain was cancelled') });
     await world.run('node drain alpha');
     expect(node().spec?.availability).toBe(NodeSpec_Availability.DRAIN);
     await world.run('node activate alpha');

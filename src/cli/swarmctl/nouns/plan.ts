@@ -54,7 +54,7 @@ export function addPlanCommands(noun: Noun): void {
       description: 'Move tasks until they are spread evenly over the nodes',
       options: [
         new Option('--all', 'all replicated services'),
-        new Option('--budget <count>', 'moves of one service at a time (default: its update parallelism)'),
+        new Option('--budget <count>', 'tasks of one service to move at a time (default: its update parallelism)'),
         new Option('--dry-run', 'only show the moves'),
       ],
     },
@@ -84,8 +84,7 @@ async function plan(session: Session, given: string | undefined, changes: PlanFl
 }
 
 async function rebalance(session: Session, given: readonly string[], flags: RebalanceFlags): Promise<void> {
-  if ((flags.all === true) === given.length > 0)
-    throw new UsageError('service rebalance: name services, or write --all');
+  if ((flags.all === true) === given.length > 0) throw new UsageError('service rebalance: name services, or use --all');
   const budget = flags.budget === undefined ? 0n : parseCount('--budget', flags.budget);
   const serviceIds: string[] = [];
   for (const name of given) serviceIds.push((await resolveService(session, name)).id);

@@ -38,8 +38,11 @@ const explain = explainOlderLeader('run a proxy');
 export function addProxyCommands(program: Program, files: BackupFiles): void {
   const noun = program.noun('proxy', `Serve the host names of the label ${HOST_LABEL}, with HTTPS, on every node`);
   const options = [
-    new Option('--email <address>', 'for the account at the CA; none removes it'),
-    new Option('--acme-directory <url>', "the CA; none disables ACME (default: Let's Encrypt, whose terms you accept)"),
+    new Option('--email <address>', 'email address of the ACME account; none removes it'),
+    new Option(
+      '--acme-directory <url>',
+      "ACME directory URL of ACME directory URL of the CA; none disables ACME (default: Let's Encrypt, whose terms you accept)",
+    ),
     new Option('--acme-root <file>', "root certificate of a private CA's directory; none removes it"),
     listOption(
       '--trusted-proxies <list>',
@@ -70,7 +73,7 @@ export function addProxyCommands(program: Program, files: BackupFiles): void {
       await session.printObject(ReadProxyResponseSchema, status, async () => statusPage(session, status));
     },
   );
-  const force = new Option('-f, --force', 'also if host names then stop answering');
+  const force = new Option('-f, --force', 'even if host names then stop answering');
   noun.command<{ readonly force?: boolean }>(
     { usage: 'disable', description: 'Stop the proxy; its settings and certificates stay', options: [force] },
     async (session, _args, flags) => {

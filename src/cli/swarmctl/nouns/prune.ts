@@ -11,10 +11,10 @@ export function addNodePrune(noun: Noun): void {
   noun.command<PruneOptions>(
     {
       usage: 'prune [nodes...]',
-      description: 'Remove images that nothing needs, and old containers of ended tasks (default: on all nodes)',
+      description: 'Remove unused images, and old containers of stopped tasks (default: on all nodes)',
       options: [
         new Option('--dry-run', 'only show what would be removed'),
-        new Option('--foreign', 'also images that swarmd did not fetch, such as those that people built'),
+        new Option('--foreign', 'also remove images that swarmd did not pull, such as local builds'),
       ],
     },
     prune,
@@ -51,7 +51,7 @@ async function show(session: Session, name: string, result: PruneResult, { dryRu
   const lines = [
     `${name}: ${dryRun === true ? 'would remove' : 'removed'} ${images} and ${counted(containers, 'container')}`,
     ...removed.map(({ id, names, sizeBytes }) => `  ${oneLine(names[0] ?? id)}  ${humanSize(sizeBytes)}`),
-    ...(recent > 0 ? [`  kept ${counted(recent, 'image')} fetched or used within the last hour`] : []),
+    ...(recent > 0 ? [`  kept ${counted(recent, 'image')} pulled or used within the last hour`] : []),
     ...(foreign > 0 ? [`  kept ${counted(foreign, 'image')} that only --foreign removes`] : []),
   ];
   if (errors.length === 0 || removed.length + containers > 0) await session.print(lines.join('\n'));

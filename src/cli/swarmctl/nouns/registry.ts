@@ -32,9 +32,9 @@ interface LoginFlags {
 const explain = explainOlderLeader('keep registry logins');
 
 export function addRegistryCommands(program: Program): void {
-  const noun = program.noun('registry', 'Keep the logins with which nodes pull images');
+  const noun = program.noun('registry', 'Manage the registry logins that nodes use to pull images');
   const options = [
-    new Option('-u, --username <name>', 'account at the registry; asks for its password'),
+    new Option('-u, --username <name>', 'registry username; prompts for the password'),
     new Option('--password-stdin', 'read the password from standard input'),
     new Option('--identity-token', 'the password is an identity token, which has no account').conflicts('username'),
     new Option('--helper <name>', 'get and renew tokens with docker-credential-NAME on the managers').conflicts([

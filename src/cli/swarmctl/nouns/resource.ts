@@ -49,13 +49,13 @@ const PAYLOAD_OPTIONS: readonly Option[] = [
  * cannot list them.
  */
 export function addExtensionCommands(program: Program): void {
-  const noun = program.noun('extension', 'Kinds of resources that users declare');
+  const noun = program.noun('extension', 'Manage custom resource kinds');
   noun.command<CreateExtensionFlags>(
     {
       usage: 'create <name>',
       description: 'Declare a kind of resource',
       options: [
-        new Option('--description <text>', 'what it is for'),
+        new Option('--description <text>', 'description of the extension'),
         listOption('--label <list>', 'labels (key=value)'),
       ],
     },
@@ -88,7 +88,7 @@ export function addExtensionCommands(program: Program): void {
 }
 
 export function addResourceCommands(program: Program): void {
-  const noun = program.noun('resource', 'Objects of the kinds that extensions declare');
+  const noun = program.noun('resource', 'Manage custom resources');
   noun.command<CreateFlags>(
     {
       usage: 'create <name>',
@@ -138,7 +138,7 @@ function addResourceChanges(noun: Noun): void {
       description: 'Change the payload or the labels of a resource',
       options: [
         ...PAYLOAD_OPTIONS,
-        listOption('--label <list>', 'all labels (key=value)'),
+        listOption('--label <list>', 'replace all labels (key=value)'),
         listOption('--add-label <list>', 'add or change labels (key=value)'),
         listOption('--rm-label <list>', 'remove labels by key'),
       ],
@@ -158,7 +158,7 @@ async function update(session: Session, given: string, flags: PayloadFlags & Lab
   const changesLabels = flags.label !== undefined || flags.addLabel !== undefined || flags.rmLabel !== undefined;
   const payload = await readPayload(session, flags);
   if (!changesLabels && payload === undefined) {
-    throw new UsageError('resource update: nothing to change; write --file, --label, --add-label or --rm-label');
+    throw new UsageError('resource update: nothing to change; use --file, --label, --add-label or --rm-label');
   }
   const { id: resourceId, meta, annotations: old } = await resolve(session, 'resource', given);
   const present = old ?? create(AnnotationsSchema);
@@ -176,7 +176,7 @@ async function update(session: Session, given: string, flags: PayloadFlags & Lab
 
 async function readPayload({ terminal }: Session, { file, payloadType = '' }: PayloadFlags): Promise<Any | undefined> {
   if (file === undefined) {
-    if (payloadType !== '') throw new UsageError('--payload-type: of use only with --file');
+    if (payloadType !== '') throw new UsageError('--payload-type: only valid with --file');
     return undefined;
   }
   const value =

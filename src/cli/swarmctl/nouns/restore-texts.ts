@@ -31,7 +31,7 @@ export function snapshotLines({ snapshot, isForeign, skipsUnfinished }: Choice):
   const [id, origin] = [shortId(snapshot as Snapshot), originOf(snapshot as Snapshot)];
   return [
     `snapshot ${id} of ${volume}, taken at ${time}: ${size}`,
-    ...(isForeign ? [`note: this snapshot is of another stack or swarm: ${origin}`] : []),
+    ...(isForeign ? [`note: this snapshot is from another stack or swarm: ${origin}`] : []),
     ...(state in CAUTIONS ? [`warning: ${CAUTIONS[state]}`] : []),
     ...(skipsUnfinished ? ['note: later snapshots are unfinished'] : []),
   ];
@@ -50,14 +50,14 @@ export function planLines(one: RestoredVolume, mode: RestoreMode): readonly stri
   return [first, ...[...cautions, ...keptLines(one)].map((line) => `  ${line}`)];
 }
 
-/** Whether the user has to agree to go on without the volume's files. */
+/** Whether the user has to agree to continue without the volume's files. */
 export function losesData({ lack, refill }: RestoredVolume): boolean {
   return lack !== '' && refill !== RestoredVolume_Refill.SETTING;
 }
 
 function withoutSnapshot(one: RestoredVolume): string {
   const { nodeName, hasFiles, lack, refill } = one;
-  const kept = `goes on with the files that ${nodeName} has under that name`;
+  const kept = `continues with the files that ${nodeName} has under that name`;
   if (!losesData(one)) {
     return `${hasFiles ? kept : `gets the deployed file again on ${nodeName}`}; what a service has changed in it has no backup`;
   }

@@ -101,7 +101,7 @@ function addChanges(noun: Noun): void {
   noun.command<WaitFlags>(
     {
       usage: 'scale <service=replicas...>',
-      description: 'Set how many tasks replicated services have',
+      description: 'Scale replicated services',
       options: WAIT_OPTIONS(),
     },
     scale,
@@ -113,7 +113,7 @@ function addChanges(noun: Noun): void {
   noun.command<WaitFlags>(
     {
       usage: 'restart <services...>',
-      description: 'Replace the tasks of services as an update would, one service after the other',
+      description: 'Restart services with a rolling update, one service after the other',
       options: WAIT_OPTIONS(),
     },
     (session, services, flags) => {
@@ -177,7 +177,7 @@ async function restart(session: Session, given: string, flags: WaitFlags): Promi
   }
   const wait = updateWait(service);
   if (wait !== undefined) {
-    await session.note(oneLine(`note: the update of ${given} ${wait.text}; until it goes on, no task is restarted`));
+    await session.note(oneLine(`note: the update of ${given} ${wait.text}; until it resumes, no task is restarted`));
   }
   await update(session, service.id, { ...flags, force: true });
 }

@@ -69,8 +69,11 @@ export function addDailyCommands(noun: Noun, world: DeployWorld): void {
       aliases: ['rm'],
       description: 'Remove the services, networks, secrets and configs of stacks, and by default keep their volumes',
       options: [
-        new Option('--volumes', "also delete the stacks' own volumes on all nodes; lists them, and asks"),
-        new Option('-y, --yes', 'with --volumes: do not ask'),
+        new Option(
+          '--volumes',
+          "also delete the stacks' own volumes on all nodes; lists them, and prompts for confirmation",
+        ),
+        new Option('-y, --yes', 'with --volumes: do not prompt for confirmation'),
         new Option('--timeout <duration>', 'give up if the tasks have not ended by then (default: no limit)'),
       ],
     },
@@ -93,16 +96,19 @@ function addRunCommand(noun: Noun, world: DeployWorld): void {
       description: "Run a command once with a service's image, networks, secrets and volumes, and exit with its code",
       endsWithCommand: true,
       options: [
-        new Option('-t, --tty', 'give the command a terminal (default: if input and output are one)'),
-        new Option('-T, --no-tty', 'give it no terminal'),
+        new Option('-t, --tty', 'allocate a pseudo-TTY (default: if input and output are a terminal)'),
+        new Option('-T, --no-tty', 'do not allocate a pseudo-TTY'),
         new Option('-i, --interactive').hideHelp(),
         new Option('--rm').hideHelp(),
         new Option('-u, --user <user>', "name or id, with an optional :group (default: the service's)"),
-        repeatedOption('-e, --env <NAME=value>', 'set a variable; NAME alone passes on yours'),
+        repeatedOption(
+          '-e, --env <NAME=value>',
+          'set an environment variable; NAME alone takes the value from your shell',
+        ),
         new Option('-w, --workdir <path>', "working directory (default: the service's)"),
-        new Option('--entrypoint <program>', "the program that gets the command as arguments (default: the service's)"),
+        new Option('--entrypoint <program>', "override the entrypoint (default: the service's)"),
         repeatedOption('-f, --file <path>', 'Compose file for a service that is not deployed; may be repeated'),
-        repeatedOption('--env-file <path>', 'with it: file of variables in place of .env; may be repeated'),
+        repeatedOption('--env-file <path>', 'with --file: environment file instead of .env; may be repeated'),
       ],
     },
     async (session, [stack = '', name = '', ...words], flags) => {

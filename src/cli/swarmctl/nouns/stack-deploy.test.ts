@@ -108,7 +108,7 @@ service shop_api: new
   slot 1: start on alpha
 service shop_web: new
   slot 1: wait for a node: no suitable node (insufficient resources on 1 node)
-  1 task finds no node
+  1 task cannot be scheduled
     alpha: needs 1.5 CPUs, has 0.5 free
 the nodes are a forecast: if several fit equally well, a task may start on any of them
 `);
@@ -248,7 +248,7 @@ describe('beside a database that writes to a recorded volume', () => {
   });
 });
 
-describe('a replacement that finds no node', () => {
+describe('a replacement that cannot be scheduled', () => {
   /** Gives a service more or fewer of the node's two CPUs. */
   const resize = async (engine: Engine, name: string, cpus: number, more = {}): Promise<void> => {
     const { ID, Version } = await ask(engine, 'GET', `/services/${name}`);
@@ -334,7 +334,7 @@ describe.each([false, true])('a password in a stack file (older leader: %s)', (i
     // Only the planner that stands in for an older leader checks templates in this world.
     world.isOlder = true;
     const { code, out, err } = await plan(deploy('new{{word456}}'));
-    expect([code, err]).toEqual([1, expect.stringContaining('"PW=(hidden)": it is no valid template')]);
+    expect([code, err]).toEqual([1, expect.stringContaining('"PW=(hidden)": it is not a valid template')]);
     expect(out + err).not.toContain('word456');
   });
 

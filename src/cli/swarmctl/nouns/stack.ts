@@ -72,12 +72,15 @@ export function addStackCommands(program: Program, world: DeployWorld): void {
       options: [
         new Option(
           '--to <revision>',
-          'number of the revision; a new one that has run counts as good (default: the newest good one before the present)',
+          'number of the revision; a new one that has run counts as good (default: the newest good one before the current one)',
         ),
         new Option('--dry-run', 'only show what would change'),
         showValuesOption(),
-        new Option('--prune', 'remove services that the revision lacks'),
-        new Option('-y, --yes', 'do not ask when a service changes to another volume; only a terminal is asked'),
+        new Option('--prune', 'remove services that are not in the revision'),
+        new Option(
+          '-y, --yes',
+          'do not prompt when a service changes to another volume (prompts appear only on a terminal)',
+        ),
         ...WAIT_OPTIONS(),
       ],
     },

@@ -34,14 +34,14 @@ export interface RepositoryFlags {
   readonly check?: boolean;
 }
 
-const older = explainOlderLeader('back the swarm up by itself', 'name a file for the backup');
+const older = explainOlderLeader('back up the swarm automatically', 'name a file for the backup');
 
 /** `swarmctl cluster backup` without a file. */
 export async function useRepository(session: Session, files: BackupFiles, flags: RepositoryFlags): Promise<void> {
   const { to, recoveryFile, schedule, image, off, check } = flags;
   const isSetting = [to, recoveryFile, schedule, image].some((given) => given !== undefined);
   if ([isSetting, off, check].filter(Boolean).length > 1) {
-    throw new UsageError('--check and --off: each goes without other flags');
+    throw new UsageError('--check and --off: each must be used without other flags');
   }
   if (off === true) {
     await session.swarmBackups.removeRepository({}, session.stream).catch(older);
@@ -83,7 +83,7 @@ async function setRepository(session: Session, files: BackupFiles, flags: Reposi
   });
   await session.note(
     `Volumes with a backup label use this repository too, unless their project has a restic.env.\n` +
-      `Keep ${recoveryFile} in a safe place outside the swarm and outside your projects. Whoever has it can read all secrets and data.\n` +
+      `Keep ${recoveryFile} in a safe place outside the swarm and outside your projects. Anyone who has it can read all secrets and data.\n` +
       `Without it, nothing can be restored. After the loss of all servers, run:\n` +
       `  ${commandLine(argv`swarmctl --context NEW node add HOST --restore ${recoveryFile}`)}`,
   );
@@ -107,7 +107,7 @@ async function checkWritable(session: Session, files: BackupFiles, name: string)
   } catch (error) {
     if (!isSwarmError(error, Code.INVALID_ARGUMENT)) throw error;
   }
-  throw new UsageError(`--recovery-file: ${name} exists, and is not that of this swarm: choose another name`);
+  throw new UsageError(`--recovery-file: ${name} exists, and does not belong to this swarm: choose another name`);
 }
 
 async function checkAll(session: Session): Promise<void> {
@@ -116,7 +116,7 @@ async function checkAll(session: Session): Promise<void> {
   const rows = checks.map(({ repository, share, error }) => ({ repository, share, error }));
   const lines = rows.map(({ repository, share, error }) =>
     oneLine(
-      `${repository}: ${error === '' ? `its structure and part ${share} of its data are sound` : `FAILED: ${error}`}`,
+      `${repository}: ${error === '' ? `its structure and part ${share} of its data are intact` : `FAILED: ${error}`}`,
     ),
   );
   await session.print(session.flags.json ? renderJson(rows) : lines.join('\n'));

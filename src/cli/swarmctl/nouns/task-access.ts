@@ -22,12 +22,15 @@ export function addAccessCommands(noun: Noun): void {
       description: 'Run a command (default: sh) in a task on any node, and exit with its code',
       endsWithCommand: true,
       options: [
-        new Option('-t, --tty', 'give the command a terminal (default: if input and output are one)'),
-        new Option('-T, --no-tty', 'give it no terminal'),
+        new Option('-t, --tty', 'allocate a pseudo-TTY (default: if input and output are a terminal)'),
+        new Option('-T, --no-tty', 'do not allocate a pseudo-TTY'),
         new Option('-i, --interactive').hideHelp(),
         new Option('-d, --detach', 'start the command, and do not wait for it'),
         new Option('-u, --user <user>', "name or id, with an optional :group (default: the task's)"),
-        repeatedOption('-e, --env <NAME=value>', 'set a variable; NAME alone passes on yours'),
+        repeatedOption(
+          '-e, --env <NAME=value>',
+          'set an environment variable; NAME alone takes the value from your shell',
+        ),
         new Option('-w, --workdir <path>', "working directory (default: the task's)"),
       ],
     },
@@ -36,8 +39,8 @@ export function addAccessCommands(noun: Noun): void {
   noun.command<{ readonly stdin: boolean }>(
     {
       usage: 'attach <task>',
-      description: "Connect to the input and output of a task's own process; Ctrl-C only detaches",
-      options: [new Option('--no-stdin', 'send no input')],
+      description: "Attach to the input and output of a task's main process; Ctrl-C only detaches",
+      options: [new Option('--no-stdin', 'do not attach standard input')],
     },
     async (session, [given = ''], { stdin }) => {
       const task = await resolveTask(session, given);
@@ -53,7 +56,7 @@ export function addAccessCommands(noun: Noun): void {
       description: 'Copy a file or folder from or to TASK:PATH; - is a tar archive on standard input or output',
       options: [
         new Option('-L, --follow-link', 'if the source is a link, copy what it points to'),
-        new Option('--as-task-user', "give copies in the task to the task's user (default: root)"),
+        new Option('--as-task-user', "make the task's user the owner of the copies (default: root)"),
         new Option('-q, --quiet', 'show no progress'),
       ],
     },

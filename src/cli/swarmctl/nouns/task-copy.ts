@@ -37,7 +37,7 @@ export async function copy(session: Session, operands: readonly string[], flags:
     report: (event) =>
       event.kind === 'transfer'
         ? showBytes?.(event)
-        : session.note(`skipped ${oneLine(event.path)}: it is no file, folder or link`),
+        : session.note(`skipped ${oneLine(event.path)}: it is not a file, folder or link`),
   };
   if (from.task === undefined) {
     if (from.path !== '-') return copyToTask(job, from.path, to.path);

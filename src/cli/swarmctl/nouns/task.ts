@@ -43,7 +43,7 @@ export function addTaskCommands(program: Program): void {
   );
   addWhyCommand(noun);
   addAccessCommands(noun);
-  noun.command({ usage: 'inspect <task>', description: 'Show a task and those before it' }, inspect);
+  noun.command({ usage: 'inspect <task>', description: 'Show a task and its predecessors' }, inspect);
   noun.command(
     { usage: 'remove <tasks...>', aliases: ['rm'], description: 'Delete tasks; their services replace them' },
     (session, tasks) =>

@@ -93,7 +93,7 @@ async function firstReports(session: Session): Promise<ReadUsageResponse> {
 }
 
 async function readUsage({ usage, call }: Session): Promise<ReadUsageResponse> {
-  return await usage.readUsage({}, call).catch(explainOlderLeader('collect what nodes use'));
+  return await usage.readUsage({}, call).catch(explainOlderLeader('collect resource usage'));
 }
 
 async function nodeRows({ control, call }: Session, usage: ReadUsageResponse): Promise<readonly (readonly string[])[]> {
@@ -105,7 +105,7 @@ async function nodeRows({ control, call }: Session, usage: ReadUsageResponse): P
     .map(({ name, report }) => {
       const machine = report?.machine;
       if (report === undefined)
-        return [name, '', '', '', '', '', '', '', 'its agent does not report: stock, old or away'];
+        return [name, '', '', '', '', '', '', '', 'its agent does not report: stock, old or unreachable'];
       const tasks = String(report.tasks.length);
       if (report.age === undefined) return [name, '', '', '', '', '', '', '', 'measuring'];
       const note = oldness(msFromDuration(report.age));

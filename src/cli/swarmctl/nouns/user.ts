@@ -18,8 +18,8 @@ import { UsageError } from '../usage-error.js';
 import { writeUserFiles } from '../user-files.js';
 
 const MEANINGS: Readonly<Record<GrantList, string>> = {
-  stacks: 'stacks that it may change',
-  ports: 'ports that it may publish, such as 80,8000-8099',
+  stacks: 'stacks that the user may change',
+  ports: 'ports that the user may publish, such as 80,8000-8099',
   networks: 'networks outside its stacks that it may join',
   secrets: 'secrets outside its stacks that it may use',
   configs: 'configs outside its stacks that it may use',
@@ -48,11 +48,12 @@ export function addUserCommands(program: Program, files: BackupFiles): void {
     new Option('--role <role>', 'view reads; deploy also changes its stacks; admin may do everything').choices(
       USER_ROLES,
     );
-  const out = (): Option => new Option('--out <directory>', 'for ca.pem, cert.pem and key.pem').makeOptionMandatory();
+  const out = (): Option =>
+    new Option('--out <directory>', 'output directory for ca.pem, cert.pem and key.pem').makeOptionMandatory();
   noun.command<Flags>(
     {
       usage: 'add <name>',
-      description: 'Add a user, with a certificate for a year',
+      description: 'Add a user, with a certificate valid for one year',
       options: [role().makeOptionMandatory(), out(), ...grantOptions('', 'for deploy:')],
     },
     (session, [name = ''], flags) =>
@@ -62,7 +63,7 @@ export function addUserCommands(program: Program, files: BackupFiles): void {
   );
   const options = [role(), ...grantOptions('-add', 'add'), ...grantOptions('-rm', 'remove')];
   noun.command(
-    { usage: 'update <name>', description: 'Change the rights of a user; its certificate stays', options },
+    { usage: 'update <name>', description: 'Change the permissions of a user; its certificate stays', options },
     update,
   );
   noun.command<Flags>(

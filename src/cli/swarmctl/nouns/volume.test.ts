@@ -60,7 +60,7 @@ describe('volumes', () => {
   test.each([
     ['volume create data', '--driver must be given'],
     ['volume create data -d csi --type tape', '--type'],
-    ['volume create data -d csi --type block --fs-type ext4', 'of use only with --type mount'],
+    ['volume create data -d csi --type block --fs-type ext4', 'only valid with --type mount'],
     ['volume create data -d csi --scope all', '--scope'],
     ['volume create data -d csi --sharing some', '--sharing'],
     ['volume create data -d csi --availability off', '--availability'],

@@ -56,9 +56,9 @@ const COLUMNS: readonly Column[] = [
 ];
 
 const SETTERS: readonly (readonly [command: string, description: string, to: VolumeSpec_VolumeAvailability])[] = [
-  ['activate', 'Let tasks use volumes', VolumeSpec_VolumeAvailability.ACTIVE],
-  ['pause', 'Let tasks keep volumes, but give them to no new ones', VolumeSpec_VolumeAvailability.PAUSE],
-  ['drain', 'Take volumes from their tasks, which are replaced', VolumeSpec_VolumeAvailability.DRAIN],
+  ['activate', 'Make volumes available to tasks', VolumeSpec_VolumeAvailability.ACTIVE],
+  ['pause', 'Stop assigning volumes to new tasks; running tasks keep them', VolumeSpec_VolumeAvailability.PAUSE],
+  ['drain', 'Detach volumes, and replace the tasks that use them', VolumeSpec_VolumeAvailability.DRAIN],
 ];
 
 export function addVolumeCommands(program: Program): void {
@@ -76,7 +76,12 @@ export function addVolumeCommands(program: Program): void {
       usage: 'remove <volumes...>',
       aliases: ['rm'],
       description: 'Delete volumes and their data',
-      options: [new Option('-f, --force', 'forget them at once, even in use; their storage stays as it is')],
+      options: [
+        new Option(
+          '-f, --force',
+          'remove them from the swarm immediately, even if in use; their storage stays as it is',
+        ),
+      ],
     },
     (session, volumes, flags) =>
       forEach(session, volumes, async (given) => {
@@ -93,15 +98,15 @@ function addCreate(noun: Noun): void {
       usage: 'create <name>',
       description: 'Create a volume',
       options: [
-        new Option('-d, --driver <name>', 'CSI plugin that makes it'),
+        new Option('-d, --driver <name>', 'CSI plugin that provisions the volume'),
         listOption('-o, --opt <list>', 'options of the driver (key=value)'),
         listOption('--label <list>', 'labels (key=value)'),
         new Option('--group <name>', 'tasks can ask for any volume of a group'),
         new Option('--type <type>', 'mount (a directory) or block (a device)').default('mount'),
         new Option('--fs-type <name>', 'file system to mount'),
-        listOption('--mount-flag <list>', 'flags of the mount'),
+        listOption('--mount-flag <list>', 'mount flags'),
         new Option('--scope <scope>', 'how many nodes may use it at a time: single or multi').default('single'),
-        new Option('--sharing <sharing>', 'who shares it: none, readonly, onewriter or all').default('none'),
+        new Option('--sharing <sharing>', 'sharing mode: none, readonly, onewriter or all').default('none'),
         new Option('--availability <word>', 'active, pause or drain').default('active'),
         new Option('--required-bytes <size>', 'minimum capacity, such as 10g'),
         new Option('--limit-bytes <size>', 'maximum capacity'),
@@ -127,7 +132,7 @@ function addUpdate(noun: Noun): void {
       description: 'Change the labels or the availability of a volume',
       options: [
         new Option('--availability <word>', 'active, pause or drain'),
-        listOption('--label <list>', 'all labels (key=value)'),
+        listOption('--label <list>', 'replace all labels (key=value)'),
         listOption('--add-label <list>', 'add or change labels (key=value)'),
         listOption('--rm-label <list>', 'remove labels by key'),
       ],
@@ -136,7 +141,7 @@ function addUpdate(noun: Noun): void {
       const { availability: word, label, addLabel, rmLabel } = flags;
       if ([word, label, addLabel, rmLabel].every((value) => value === undefined)) {
         throw new UsageError(
-          'volume update: nothing to change; write --availability, --label, --add-label or --rm-label',
+          'volume update: nothing to change; use --availability, --label, --add-label or --rm-label',
         );
       }
       changeLabels({}, flags);

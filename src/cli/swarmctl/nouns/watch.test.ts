@@ -103,7 +103,7 @@ describe('watch', () => {
     failure = new SwarmError(Code.UNAVAILABLE, 'transport is closing');
     expect(await world.run('watch')).toMatchObject({
       code: 1,
-      err: 'to go on: swarmctl watch --resume-from 9\nswarmctl: transport is closing\n',
+      err: 'to continue: swarmctl watch --resume-from 9\nswarmctl: transport is closing\n',
     });
     failure = new SwarmError(Code.OUT_OF_RANGE, 'compacted');
     expect(await world.run('watch')).toMatchObject({ code: 1, err: 'swarmctl: compacted\n' });
@@ -153,7 +153,7 @@ describe('extensions and resources', () => {
   test.each([
     ['resource create x', "required option '--kind <extension>' not specified"],
     ['resource create x --kind nope', 'Kind nope is not registered'],
-    ['resource create x --kind gadget --payload-type t', '--payload-type: of use only with --file'],
+    ['resource create x --kind gadget --payload-type t', '--payload-type: only valid with --file'],
     ['resource update x', 'nothing to change'],
     ['resource inspect x', 'resource x not found'],
     ['extension create node', 'extension node already exists'],

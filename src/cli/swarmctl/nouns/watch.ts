@@ -79,7 +79,7 @@ async function watch(session: Session, _args: readonly string[], flags: WatchFla
   const ofTasks = flags.service !== undefined || flags.node !== undefined;
   const kinds = flags.kind?.map(kindOf) ?? (ofTasks ? ['task'] : KINDS);
   if (ofTasks && kinds.some((kind) => kind !== 'task')) {
-    throw new UsageError('watch: --service and --node select tasks: leave out --kind, or write --kind task');
+    throw new UsageError('watch: --service and --node select tasks: leave out --kind, or use --kind task');
   }
   const filters = await filtersOf(session, flags);
   const request = {
@@ -95,7 +95,7 @@ async function watch(session: Session, _args: readonly string[], flags: WatchFla
     }
   } catch (error) {
     const isGone = isSwarmError(error, Code.OUT_OF_RANGE);
-    if (last !== undefined && !isGone) await session.note(`to go on: swarmctl watch --resume-from ${last}`);
+    if (last !== undefined && !isGone) await session.note(`to continue: swarmctl watch --resume-from ${last}`);
     throw error;
   }
 }

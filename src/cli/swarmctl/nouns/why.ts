@@ -26,7 +26,7 @@ function text(session: Session, { summary, reasons, nodes, desiredState }: Expla
   const lines = [
     summary,
     ...others.map((reason) => `Also: ${reason.text}.`),
-    `It is meant to be ${TaskState[desiredState] ?? 'in an unknown state'}.`,
+    `Its desired state is ${TaskState[desiredState] ?? 'in an unknown state'}.`,
   ];
   const rows = nodes.map(({ nodeId, hostname, fits, filter, reason }) => [
     hostname === '' || !session.flags.resolve ? nodeId : hostname,

@@ -46,7 +46,7 @@ export function clusterPage(
         entry(1, 'External CA', `${(ExternalCA_CAProtocol[protocol] ?? '').toLowerCase()} ${url}`),
       ),
       ...entry(1, 'Root digest', rootCa?.caCertHash),
-      ...entry(1, 'Root rotation', rootCa?.rootRotation === undefined ? '' : 'under way: see swarmctl cluster ca'),
+      ...entry(1, 'Root rotation', rootCa?.rootRotation === undefined ? '' : 'in progress: see swarmctl cluster ca'),
     ]),
     ...section(0, 'Join tokens', [
       ...entry(1, 'Worker', rootCa?.joinTokens?.worker),

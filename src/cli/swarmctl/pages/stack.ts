@@ -17,7 +17,7 @@ export function restoreText(
       `${nameOf(now)}:`,
       ...serviceChanges(names, now, earlier, showValues).map((change) => `  ${changeLine(change)}`),
     ]),
-    ...created.map((service) => `${nameOf(service)}: is made again`),
+    ...created.map((service) => `${nameOf(service)}: is recreated`),
     ...kept.map((service) => `${nameOf(service)}: ${prune ? 'is removed' : 'stays'}, as the revision lacks it`),
   ];
   const head = `revision ${target.number} (${target.state})`;

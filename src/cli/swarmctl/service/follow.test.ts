@@ -127,7 +127,7 @@ describe('waiting for a service', () => {
       async () => world.interrupt.abort(new SwarmError(Code.CANCELED, 'swarmctl was stopped')),
     ]);
     expect(code).toBe(130);
-    expect(err).toContain('the swarm goes on: see swarmctl service ps');
+    expect(err).toContain('the swarm continues: see swarmctl service ps');
   });
 });
 

@@ -9,7 +9,7 @@ export async function followService(session: Session, serviceId: string, options
     await awaitService(session, serviceId, options, (progress) => view.show(progress));
   } catch (error) {
     if (session.signal.aborted)
-      await session.note(`swarmctl: stopped waiting; the swarm goes on: see swarmctl service ps ${serviceId}`);
+      await session.note(`swarmctl: stopped waiting; the swarm continues: see swarmctl service ps ${serviceId}`);
     throw error;
   }
 }

@@ -58,10 +58,10 @@ function process(): readonly Option[] {
     listOption('--command <list>', 'command instead of the image’s entry point'),
     listOption('--args <list>', 'arguments of the command'),
     listOption('--env <list>', 'environment (NAME=value)'),
-    repeatedOption('--env-file <file>', 'read environment from a file, one NAME=value a line'),
+    repeatedOption('--env-file <file>', 'read environment from a file, one NAME=value per line'),
     new Option('--dir <path>', 'working directory'),
     new Option('--user <user[:group]>', 'user that runs the command'),
-    ...switchOptions('tty', 'open a terminal on standard input and output'),
+    ...switchOptions('tty', 'allocate a pseudo-TTY'),
     ...switchOptions('open-stdin', 'keep standard input open'),
     ...switchOptions('read-only', 'mount the container’s root file system read-only'),
     ...switchOptions('init', 'run an init process that forwards signals and reaps processes'),
@@ -86,16 +86,16 @@ function updates(): readonly Option[] {
   return [
     ...(['update', 'rollback'] as const).flatMap((kind) => [
       new Option(`--${kind}-parallelism <count>`, `tasks replaced at once in ${an(kind)} (default 0: all)`),
-      new Option(`--${kind}-delay <duration>`, 'pause between tasks (default 0s)'),
+      new Option(`--${kind}-delay <duration>`, 'delay between tasks (default 0s)'),
       new Option(`--${kind}-on-failure <action>`, `${failure[kind]} (default pause)`),
       new Option(`--${kind}-order <order>`, 'stop-first or start-first (default stop-first)'),
       new Option(`--${kind}-monitor <duration>`, 'how long to monitor a new task for failure (default 5s)'),
-      new Option(`--${kind}-max-failure-ratio <ratio>`, 'share of tasks that may fail (default 0)'),
+      new Option(`--${kind}-max-failure-ratio <ratio>`, 'fraction of tasks that may fail (default 0)'),
     ]),
     new Option('--restart-condition <condition>', 'when to restart a task: any, failure or none (default any)'),
-    new Option('--restart-delay <duration>', 'pause before a restart (default 5s)'),
+    new Option('--restart-delay <duration>', 'delay between restart attempts (default 5s)'),
     new Option('--restart-max-attempts <count>', 'maximum number of restarts (default 0: unlimited)'),
-    new Option('--restart-window <duration>', 'time in which restarts are counted (default 0s: all)'),
+    new Option('--restart-window <duration>', 'window in which restarts are counted (default 0s: all)'),
   ];
 }
 

@@ -18,7 +18,7 @@ const WORDS = {
     name: "the service's version",
     happened: "was replaced by the project's version",
     cause: 'although its content came from a service',
-    take: "to bring the service's version back",
+    take: "to restore the service's version",
   },
   project: {
     name: "the project's version",
@@ -86,14 +86,14 @@ export async function conflictNotes(session: Session, stack: string): Promise<re
       ...problems.map((problem) => `warning: ${problem}: see ${command(stack)}`),
       ...lines,
       ...(open.length > 0
-        ? ['note: to leave a file as it is and end its warning, use --discard in place of --take']
+        ? ['note: to leave a file as it is and end its warning, use --discard instead of --take']
         : []),
     ];
   } catch (error) {
     if (!isSwarmError(error) || session.signal.aborted) throw error;
     // The role view may follow a deployment.
     if (error.code === Code.UNIMPLEMENTED || error.code === Code.PERMISSION_DENIED) return [];
-    return [`note: cannot look for conflicts (${errorText(error)}): see ${command(stack)}`];
+    return [`note: cannot check for conflicts (${errorText(error)}): see ${command(stack)}`];
   }
 }
 

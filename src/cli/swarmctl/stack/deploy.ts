@@ -26,7 +26,9 @@ export async function deployProject(
   timeoutOf(flags);
   const asks = !isOnlyShown(flags) && flags.yes !== true;
   if (asks && !session.terminal.isInputTyped) {
-    throw new UsageError('stack deploy: there is no terminal to ask at: add --yes, or --plan to see what would change');
+    throw new UsageError(
+      'stack deploy: there is no terminal for a prompt: add --yes, or --plan to see what would change',
+    );
   }
   const review: Review = async (plan, messages, view, isFirst) => {
     await showPlan(session, plan, messages, view);

@@ -35,7 +35,9 @@ async function untilVerdict(session: Session, following: Following, printsRecord
       return view.show(...deployment.services.filter(({ summary }) => summary !== '').map(progressOf));
     });
   } catch (error) {
-    const stopped = session.signal.aborted ? ['swarmctl: stopped waiting; the swarm goes on with the deployment'] : [];
+    const stopped = session.signal.aborted
+      ? ['swarmctl: stopped waiting; the swarm continues with the deployment']
+      : [];
     await session.note([...stopped, ...waysOn(session, deployment)].join('\n'));
     throw error;
   }

@@ -53,7 +53,7 @@ export async function removeAndTell(
   } catch (error) {
     if (begun.keptLines === undefined) throw error;
     const again = `${session.command} stack rm ${listed ? '--volumes ' : ''}${shellWord(stack)}`;
-    await session.note(`swarmctl: stack ${stack} is not removed yet: to go on, correct any refusal, and run ${again}`);
+    await session.note(`swarmctl: stack ${stack} is not removed yet: to continue, fix any errors, and run ${again}`);
     throw error instanceof RemovalsRefused ? new ReportedFailure() : error;
   } finally {
     for (const line of begun.keptLines ?? []) await session.print(oneLine(line));

@@ -54,7 +54,7 @@ export function submitNotes(session: Session, stack: string): Report<SubmitEvent
       case 'stopped-waiting':
         return 'swarmctl: stopped waiting; no service was changed';
       case 'answer-lost':
-        return `swarmctl: the swarm may have got the deployment, and then goes on: see ${session.command} stack follow ${shellWord(stack)}`;
+        return `swarmctl: the swarm may have received the deployment, and will then continue: see ${session.command} stack follow ${shellWord(stack)}`;
       case 'volume-stays-assigned':
         return `swarmctl: volume ${event.volume} was assigned to ${event.node}, and stays so`;
     }

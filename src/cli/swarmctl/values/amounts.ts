@@ -18,7 +18,7 @@ const CPU_DECIMALS = 9;
 /** A non-negative integer. */
 export function parseCount(flag: string, text: string): bigint {
   const count = /^\d{1,19}$/.test(text) ? BigInt(text) : undefined;
-  if (count === undefined || count > INT64_MAX) throw badValue(flag, text, 'write a whole number from 0');
+  if (count === undefined || count > INT64_MAX) throw badValue(flag, text, 'write a whole number of 0 or more');
   return count;
 }
 

@@ -19,7 +19,7 @@ export function parseEnvironmentFile(
     if (line === '' || line.startsWith('#')) return [];
     const [, name, value] = /^([^\s=]+)(?:=(.*)|\s*)$/s.exec(line) ?? [];
     if (name === undefined) {
-      throw new UsageError(`${where}, line ${at + 1}: write NAME=value, without "export" and blanks before the =`);
+      throw new UsageError(`${where}, line ${at + 1}: write NAME=value, without "export" and spaces before the =`);
     }
     const given = value ?? environment[name];
     return given === undefined ? [] : [`${name}=${given}`];

@@ -70,7 +70,7 @@ export function volumeDriver({ driver, opt = [] }: VolumeFlags): Driver {
 export function volumeAccessMode(flags: VolumeFlags): VolumeAccessMode {
   const kind = parseChoice('--type', flags.type, { mount: 'mount', block: 'block' } as const);
   if (kind === 'block' && (flags.fsType !== undefined || flags.mountFlag !== undefined)) {
-    throw new UsageError('--fs-type and --mount-flag: of use only with --type mount');
+    throw new UsageError('--fs-type and --mount-flag: only valid with --type mount');
   }
   const { fsType = '', mountFlag = [] } = flags;
   return create(VolumeAccessModeSchema, {

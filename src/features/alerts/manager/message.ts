@@ -57,7 +57,7 @@ function textOf(notices: readonly Notice[], cluster: string, escape: (text: stri
   const whole = fitting(notices.map((notice) => escape(headline(notice) + details(notice))));
   const lines = whole.length === notices.length ? whole : fitting(notices.map((notice) => escape(headline(notice))));
   if (lines.length < notices.length) lines.push('… and more');
-  if (lines !== whole) lines.push('For all that is wrong now: swarmctl cluster doctor');
+  if (lines !== whole) lines.push('For all current problems: swarmctl cluster doctor');
   return [...lines, `(swarm ${cluster})`].join('\n');
 }
 

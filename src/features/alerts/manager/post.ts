@@ -42,8 +42,8 @@ export async function post(
 /** The receiver's own words are not shown: they often repeat the URL. */
 function meaningOf(status: number, format: string): string {
   if (status < 400) return 'redirects are not followed; give the final URL';
-  if (status === 401 || status === 403) return 'the receiver wants another password or token in the URL';
-  if (status === 404 || status === 405 || status === 410) return 'the receiver takes no messages at this URL';
-  if (status === 429) return 'the receiver gets too many messages';
+  if (status === 401 || status === 403) return 'the receiver requires a different password or token in the URL';
+  if (status === 404 || status === 405 || status === 410) return 'the receiver does not accept messages at this URL';
+  if (status === 429) return 'the receiver is rate limiting messages';
   return status < 500 ? `the receiver refuses the message; is ${format} its format?` : 'the receiver has failed';
 }

@@ -58,7 +58,7 @@ export function leaderlessFinding(tx: ReadTransaction, nodeId: string, sinceMs: 
     code: 'no-leader',
     subject: name,
     what: `manager ${name} finds no leader`,
-    why: 'too few managers run, or this one is cut off; without a leader tasks go on, but none is replaced',
+    why: 'too few managers run, or this one is cut off; without a leader tasks keep running, but none is replaced',
     ...remedy(`on ${name}:`, argv`swarmctl cluster doctor`),
     sinceMs,
   };

@@ -53,7 +53,7 @@ function parseUrl(text: string): URL {
   if (text === '') throw invalid('url: a new target needs one; name a file that holds it with --url-file');
   if (text.length > URL_LENGTH_MAX) throw invalid(`url: must have at most ${URL_LENGTH_MAX} characters`);
   if (!/^https?:\/\//i.test(text)) throw invalid('url: must begin with https:// or http://');
-  if (/[\s\p{C}]/u.test(text)) throw invalid('url: must be one line without blanks or invisible characters');
+  if (/[\s\p{C}]/u.test(text)) throw invalid('url: must be one line without spaces or invisible characters');
   const url = URL.parse(text);
   if (url === null || url.port === '0' || url.hash !== '') {
     throw invalid(

@@ -110,7 +110,7 @@ export class AuditLog {
     if (failure === undefined) return;
     throw new SwarmError(
       Code.UNAVAILABLE,
-      `this manager cannot write its audit log, and takes no changes from users: ${failure}; use another manager, or free its disk`,
+      `this manager cannot write its audit log, and accepts no changes from users: ${failure}; use another manager, or free its disk`,
     );
   }
 

@@ -10,7 +10,7 @@ export function planRestore(connection: Connection, request: RestoreRequest): Pr
   return withRetries(connection, () => connection.restores.planRestore(request, connection.stream));
 }
 
-/** From here on, the leader carries the restore through. */
+/** From here on, the leader completes the restore. */
 export async function startRestore(connection: Connection, plan: Restore): Promise<void> {
   const volumes = plan.volumes.flatMap(({ place }) => place?.volume ?? []);
   await withRetries(connection, () => connection.restores.startRestore({ plan, volumes }, connection.call));

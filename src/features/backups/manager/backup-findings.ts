@@ -117,7 +117,7 @@ function overdue(tx: ReadTransaction, job: Job, nowMs: number): BackupFinding | 
 function obstacle(tx: ReadTransaction, job: Job, run: CronRun | undefined): Pick<BackupFinding, 'why' | keyof Remedy> {
   const now = argv`swarmctl data backup ${job.volume}`;
   if (run?.unplaced !== undefined) {
-    const why = `its run finds no node: ${taskReason(run.unplaced)}`;
+    const why = `its run cannot be scheduled: ${taskReason(run.unplaced)}`;
     const restore = argv`swarmctl data restore ${job.volume}`;
     return { why, ...remedy('see', argv`swarmctl task why ${run.unplaced.id}`, 'if the node is lost:', restore) };
   }
@@ -162,5 +162,5 @@ function stateOf(tx: ReadTransaction, run: Service): CronRun {
 
 function lastSuccess({ succeeded }: Job): string {
   if (succeeded === undefined) return 'this job has not backed it up yet';
-  return `the last good one is of ${new Date(succeeded.endedMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+  return `the last good one is from ${new Date(succeeded.endedMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
 }

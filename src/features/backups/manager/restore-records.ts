@@ -14,7 +14,7 @@ import { by, putResource, removeResource, type ReadTransaction, type WriteTransa
 import { beingRestored } from '../../data/manager/index.js';
 import { recordResults } from './test-results.js';
 
-export const RESTORE_KIND = { name: 'com.swarmkit.restore', description: 'Restores of volumes that are under way' };
+export const RESTORE_KIND = { name: 'com.swarmkit.restore', description: 'Restores of volumes that are in progress' };
 
 const { resourceOf, recordIn } = recordKind(RESTORE_KIND.name, RestoreSchema, ({ id }) => ({ name: nameFor(id) }));
 
@@ -59,7 +59,7 @@ export function settingsFor({ settings }: Restore, one: RestoredVolume): readonl
   return one.neededBy === '' ? settings.filter(({ neededBy }) => neededBy === placeOf(one).volume) : [];
 }
 
-/** Refuses a plan that would write to a volume to which a restore under way writes. */
+/** Refuses a plan that would write to a volume to which a restore in progress writes. */
 export function checkAlone(tx: ReadTransaction, plan: Restore): void {
   const taken = restores(tx).filter(isUnderWay).flatMap(writtenBy);
   const volume = writtenBy(plan).find((name) => taken.includes(name));

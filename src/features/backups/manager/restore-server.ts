@@ -132,7 +132,7 @@ export class RestoreServer implements Component {
   }
 }
 
-/** The very same request, or one that names only volumes of a restore that is under way. */
+/** The very same request, or one that names only volumes of a restore that is in progress. */
 function isSameRequest(request: RestoreRequest, restore: Restore): boolean {
   if (restore.request !== undefined && equals(RestoreRequestSchema, request, restore.request)) return true;
   const { volumes, mode, nodeId, snapshot, from } = request;

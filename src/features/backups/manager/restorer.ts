@@ -85,7 +85,7 @@ export class Restorer implements Component {
       const obstacle = await this.#step(restore, signal).then(() => '', errorText);
       if (signal.aborted) return;
       if (obstacle !== restore.obstacle) {
-        if (obstacle !== '') log.warn({ 'restore.id': id, error: obstacle }, 'a restore is held up, will retry');
+        if (obstacle !== '') log.warn({ 'restore.id': id, error: obstacle }, 'a restore is blocked, will retry');
         await this.#change(id, () => ({ obstacle })).catch(() => undefined);
       }
       if (obstacle === '' && store.view((tx) => restoreOf(tx, id))?.state !== restore.state) continue;
@@ -301,5 +301,5 @@ function outcomeOf(restore: Restore, mayHaveFiles: boolean): string {
   const swapped = restore.volumes.map(placeOf).filter((one) => one.homeId === one.nodeId && one.incoming !== '');
   if (restore.state === Restore_State.FILLING || swapped.length === 0) return '; no volume was changed';
   const others = swapped.flatMap(({ aside, incoming: from }) => (isScratchName(from) ? aside : [aside, from]));
-  return `; if the files had begun to change places, no task starts on them, and the rest are in ${listOf(others, Infinity)}`;
+  return `; if the files had begun to be swapped, no task starts on them, and the rest are in ${listOf(others, Infinity)}`;
 }

@@ -146,5 +146,5 @@ function unprotected({ volume, database, content }: DataRecord): Pick<Finding, '
 function lastGood({ lastSuccess }: BackupAttempts): string {
   return lastSuccess === undefined
     ? 'none has succeeded yet'
-    : `the last good one is of ${minuteText(msFromTimestamp(lastSuccess))}`;
+    : `the last good one is from ${minuteText(msFromTimestamp(lastSuccess))}`;
 }

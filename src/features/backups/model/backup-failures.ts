@@ -8,7 +8,7 @@ const COMMANDS = `the volume's labels ${BACKUP_DUMP_LABEL} and ${BACKUP_LOAD_LAB
 
 const ALLOW_PAUSE = `fix what has prevented a pause, which the job's log names (the volume's label ${BACKUP_PAUSE_LABEL} sets the limit)`;
 
-const IN_SETTINGS = 'in restic.env, and deploy again (if you made a secret of that file, make it anew)';
+const IN_SETTINGS = 'in restic.env, and deploy again (if you made a secret of that file, recreate it)';
 
 export interface BackupFailure {
   /** Above those of restic and below those of a shell. Stored jobs use them, so they never change. */
@@ -71,8 +71,8 @@ export const BACKUP_FAILURES = {
   },
   notStored: {
     exitCode: 111,
-    why: 'the repository did not take the snapshot',
-    remedy: 'check its room, and that the keys may write and delete',
+    why: 'the repository did not accept the snapshot',
+    remedy: 'check its free space, and that the keys may write and delete',
   },
   notExpired: {
     exitCode: 112,
@@ -87,7 +87,7 @@ export const BACKUP_FAILURES = {
   notRestored: {
     exitCode: 114,
     why: 'the files could not be written or verified',
-    remedy: "check the node's room, or try another snapshot",
+    remedy: "check the node's free space, or try another snapshot",
   },
   image: {
     exitCode: 115,
@@ -111,13 +111,13 @@ export const BACKUP_FAILURES = {
   },
   notLoaded: {
     exitCode: 119,
-    why: 'the database did not take the dump',
+    why: 'the database could not load the dump',
     remedy: `fix what its error names, or load it with your own command in the volume's label ${BACKUP_LOAD_LABEL}, or save it with swarmctl data export`,
   },
   noRoom: {
     exitCode: 120,
-    why: 'the node has too little room for the snapshot',
-    remedy: 'make room there, or choose another node with --node',
+    why: 'the node has too little free space for the snapshot',
+    remedy: 'free up disk space there, or choose another node with --node',
   },
   sqlite: {
     exitCode: 121,

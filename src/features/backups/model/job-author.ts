@@ -28,7 +28,7 @@ export function entryOf(
 ): Entry {
   const [server, author] = [serverOf(tx, volume, stackOf(job?.spec)), authorOf(job?.spec)];
   if (server === undefined || job === undefined || author === undefined) return { server };
-  if (judge === undefined) return { server, refusal: `the rights of user ${author} are not known` };
+  if (judge === undefined) return { server, refusal: `the permissions of user ${author} are not known` };
   try {
     return { server, specVersions: judge(tx, author, server.service) };
   } catch (error) {

@@ -27,7 +27,7 @@ export const PAUSE_DEFAULT_MS = 3_000;
 
 const PAUSE_MS = { min: 1, max: 5 * 60_000 };
 
-export const PAUSE_RULE = 'write the longest pause, such as 500ms or 10s and at most 5m, or off';
+export const PAUSE_RULE = 'write the maximum pause, such as 500ms or 10s and at most 5m, or off';
 
 /** A run that hangs must not block those of the next days. */
 const DEADLINE = '12h';

@@ -36,7 +36,7 @@ it('never chooses an unfinished snapshot by itself', () => {
 });
 
 it('takes no part of a list for the whole', () => {
-  expect(() => parseSnapshots('[{"id":')).toThrow('did not arrive whole');
+  expect(() => parseSnapshots('[{"id":')).toThrow('is incomplete');
 });
 
 describe('in a repository of several swarms', () => {

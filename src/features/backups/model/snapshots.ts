@@ -100,7 +100,7 @@ export function parseSnapshots(log: string): readonly Snapshot[] {
     // Engines break long lines.
     printed = JSON.parse(log.replaceAll('\n', '')) as readonly ResticSnapshot[];
   } catch (cause) {
-    throw new SwarmError(Code.DATA_LOSS, 'the list of snapshots did not arrive whole: try again', { cause });
+    throw new SwarmError(Code.DATA_LOSS, 'the list of snapshots is incomplete: try again', { cause });
   }
   const changes = new Map(
     printed.filter(({ tags }) => tags?.includes(TAGS.changes)).map((one) => [tagValue(one, TAGS.run), one]),

@@ -15,8 +15,8 @@ export function noteDifferences(member: NamedService, site: DeployTarget, remark
   for (const [other, { required, restart }] of Object.entries(service.depends_on ?? {})) {
     if (!(other in project.services)) continue;
     if (required === false && awaitedBy(member).includes(other)) {
-      const text = 'the service waits for this one also if it fails';
-      const remedy = 'to go on without it, use condition: service_started';
+      const text = 'the service waits for this one even if it fails';
+      const remedy = 'to continue without it, use condition: service_started';
       remarks.note('optional-dependency', `${key}.depends_on.${other}.required`, text, { remedy });
     }
     // Compose sets it by itself for links, whose names need no restart in a swarm, and for sidecars, which get one.
@@ -28,7 +28,7 @@ export function noteDifferences(member: NamedService, site: DeployTarget, remark
     }
   }
   if (service.mem_reservation !== undefined && service.deploy?.resources?.reservations?.memory === undefined) {
-    const text = 'it is no soft limit here: a task waits for a node with that much unreserved';
+    const text = 'it is not a soft limit here: a task waits for a node with that much unreserved';
     remarks.note('memory-reservation', `${key}.mem_reservation`, text);
   }
   for (const [at, { type, bind }] of (service.volumes ?? []).entries()) {

@@ -111,7 +111,7 @@ export class FolderArchives {
       kind !== 'folder' && !docker.before.kept.has(posix.join(root.source, path));
     if ([...settings, ...data].some(isLocal)) {
       const remedy = `deploy from a checkout with git installed, or if it holds no data, write ${settingText(writtenPath(root.path), 'send', 'always')}`;
-      this.#refuse(root, `git has told which files are settings, and does not know this folder: ${remedy}`);
+      this.#refuse(root, `git determined which files are settings, and does not know this folder: ${remedy}`);
     }
     return true;
   }

@@ -158,7 +158,7 @@ export function noteUnsent(all: readonly Unsent[], remarks: Remarks): void {
     'once',
   );
   const sending = `; if ${listOf(texts)} should be sent as settings, write "send: always" for them instead`;
-  const remedy = `to hear no more of them, add ${silencing}${texts.length > 0 ? sending : ''}`;
+  const remedy = `to silence this note, add ${silencing}${texts.length > 0 ? sending : ''}`;
   for (const path of all.flatMap(({ paths }) => paths))
     remarks.note('unsent-files', path, 'not sent, because they count as data, which only fill a new volume', {
       remedy,

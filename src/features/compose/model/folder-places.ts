@@ -37,7 +37,7 @@ export function placeOf(project: Project, root: Root, facts: FolderFacts, remark
   const trace = earlier === undefined && from === undefined && !isComplete ? traceOf(project, root, facts) : undefined;
   if (trace !== undefined) {
     const path = writtenPath(root.path);
-    const remedy = `to go on with them, write ${settingText(path, 'from', trace.directory)}; to leave them, write "from: ${HERE}"`;
+    const remedy = `to continue with them, write ${settingText(path, 'from', trace.directory)}; to leave them, write "from: ${HERE}"`;
     remarks.refuse(root.binds[0]?.key ?? path, `${trace.cause}, so that node may have the data of ${path}: ${remedy}`);
   }
   return earlier;

@@ -25,7 +25,7 @@ const RULES: Named<readonly [(value: unknown) => boolean, string]> = {
   send: [(value) => isText(value) && ['always', 'once', 'never'].includes(value), 'write always, once or never'],
   from: [(value) => isText(value) && (value === HERE || value.startsWith('/')), `write an absolute path, or ${HERE}`],
   name: [(value) => isText(value) && /^[a-z\d][\w.-]+$/i.test(value), 'write the name of a volume'],
-  labels: [(value) => isMapping(value) && Object.values(value).every(isText), 'write a mapping of names to texts'],
+  labels: [(value) => isMapping(value) && Object.values(value).every(isText), 'write a mapping of names to strings'],
 };
 
 /** Where the project's paths are on this machine. */

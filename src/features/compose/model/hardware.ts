@@ -33,7 +33,7 @@ function gpusOf({ name, service }: NamedService, remarks: Remarks): string | und
     list.map(({ driver = 'nvidia', capabilities = [], count = -1 }, at) => {
       if (driver !== 'nvidia' || capabilities.some((one) => !['gpu', 'compute', 'utility'].includes(one))) {
         const remedy = 'use capabilities: [gpu], or name the card under devices';
-        remarks.refuse(`services.${name}.${key}.${at}`, `a swarm assigns only NVIDIA cards for computing: ${remedy}`);
+        remarks.refuse(`services.${name}.${key}.${at}`, `a swarm assigns only NVIDIA GPUs for computing: ${remedy}`);
       }
       return count;
     }),

@@ -39,7 +39,7 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
     /^(mac_address|link_local_ips)$/,
     'the swarm chooses it: remove it, and use the name of the service, or ipv4_address',
   ],
-  [/^cpu/, 'a swarm limits only the number of processors: use cpus'],
+  [/^cpu/, 'a swarm limits only the number of CPUs: use cpus'],
   [/^mem|^oom/, 'a stack limits only the amount of memory: use mem_limit'],
   [
     /^(pid|ipc|uts|cgroup|userns_mode)$/,
@@ -49,7 +49,7 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
   [/^external_links$/, 'tasks do not see other containers: join both to an external overlay network'],
   [/^runtime$/, "tasks use the engine's default runtime: remove it, and set default-runtime on the nodes, or use gpus"],
   [/^pre_stop$/, 'tasks run no hook before they stop: let the entrypoint run the command on the stop signal'],
-  [/^device_ids$/, 'the swarm chooses the cards: use count'],
+  [/^device_ids$/, 'the swarm chooses the GPUs: use count'],
 ];
 
 /** Refuses every key that a deployment would drop. */

@@ -24,7 +24,7 @@ export function checkLeader(project: Project, file: StackFile, nodes: readonly N
   for (const { users } of localImagesOf(project).filter(({ repository }) => isSwarmImage(repository))) {
     const remedy = 'upgrade or demote it, or name a registry in image';
     for (const { name } of users)
-      remarks.refuse(`services.${name}.image`, `${cause}, and hands out no images: ${remedy}`);
+      remarks.refuse(`services.${name}.image`, `${cause}, and does not distribute images: ${remedy}`);
   }
 }
 

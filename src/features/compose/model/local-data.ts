@@ -114,7 +114,7 @@ function checkAbsent(
       remarks.note(
         'renamed-stack',
         `volumes.${key}`,
-        `${name} begins empty; if the stack was renamed, give it "name: ${left}"`,
+        `${name} starts empty; if the stack was renamed, give it "name: ${left}"`,
       );
     }
   }

@@ -110,7 +110,7 @@ function tmpfsMount(text: string, key: string, remarks: Remarks): Mount {
     else if (option === 'exec') mount = { ...mount, tmpfs: { ...mount.tmpfs, exec: true } };
     else if (option === 'ro') mount = { ...mount, read_only: true };
     else if (!TMPFS_DEFAULTS.includes(option))
-      remarks.refuse(key, `tasks take only size, mode, exec and ro: remove ${option}`);
+      remarks.refuse(key, `tasks support only size, mode, exec and ro: remove ${option}`);
   }
   return mount;
 }

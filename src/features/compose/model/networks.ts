@@ -22,7 +22,7 @@ const MODE_NETWORKS: Named<object> = {
 const CLOSING_OPTION =
   /\.(host_binding_ipv4=(?!0\.0\.0\.0$)|enable_icc=(?!true$|1$)|inhibit_ipv4=(?!false$|0$)|gateway_mode_ipv4=isolated)/i;
 
-const LEFT_OUT = 'left out, because overlay networks take the place of bridges, with IPv4 only';
+const LEFT_OUT = 'left out, because overlay networks replace bridges, with IPv4 only';
 
 export function translateNetworks(project: Project, site: DeployTarget, remarks: Remarks): Named<object> {
   const { networks, services } = project;

@@ -30,7 +30,7 @@ export function hostnameOf(member: NamedService, site: DeployTarget, remarks: Re
       ![hostname, hostname?.split('.')[0]].includes(host) && [name, service.container_name, ...aliases].includes(host),
   );
   if (late !== undefined) {
-    const remedy = `ask localhost, or set hostname: ${late}.task`;
+    const remedy = `use localhost, or set hostname: ${late}.task`;
     remarks.note('late-name', `services.${name}.healthcheck`, `${late} has no address until a task is healthy`, {
       remedy,
     });

@@ -64,7 +64,7 @@ export async function noteStoredPayloads(session: Connection, project: Project, 
     if (!secrets.some(({ spec }) => spec?.annotations?.name === name)) continue;
     const text =
       key in mounted
-        ? `an older swarmctl misread the name ${environment}: if the plan changes ${name}, its services get the true value for the first time`
+        ? `an older swarmctl misread the name ${environment}: if the plan changes ${name}, its services get the correct value for the first time`
         : `no service here mounts it, but the swarm has it from an earlier deployment: run swarmctl secret rm ${name}`;
     remarks.note('stored-secret', `secrets.${key}`, text);
   }

@@ -59,7 +59,7 @@ export function securityOf(
       privileges.apparmor = create(Privileges_AppArmorOptsSchema, {
         mode: Privileges_AppArmorOpts_AppArmorMode.DISABLED,
       });
-    } else if (!DEFAULTS.includes(option)) values.at(at).refuse(`tasks take only ${ALLOWED}: remove ${option}`);
+    } else if (!DEFAULTS.includes(option)) values.at(at).refuse(`tasks support only ${ALLOWED}: remove ${option}`);
   }
   return privileges;
 }

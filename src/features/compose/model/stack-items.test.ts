@@ -45,13 +45,13 @@ it.each([
 });
 
 it.each<[object, string]>([
-  [{ security_opt: ['apparmor=mine'] }, 'security_opt.0: tasks take only no-new-privileges, '],
+  [{ security_opt: ['apparmor=mine'] }, 'security_opt.0: tasks support only no-new-privileges, '],
   [{ security_opt: ['seccomp=bad'] }, 'security_opt.0: /p/bad is not JSON'],
-  [{ tmpfs: ['/run:suid'] }, 'tmpfs.0: tasks take only size, mode, exec and ro: remove suid'],
+  [{ tmpfs: ['/run:suid'] }, 'tmpfs.0: tasks support only size, mode, exec and ro: remove suid'],
   [{ deploy: { mode: 'daemon' } }, 'deploy.mode: a swarm has no "daemon": write one of replicated, global, '],
   [{ deploy: { update_config: { order: 'constructor' } } }, 'deploy.update_config.order: a swarm has no "constructor"'],
-  [{ deploy: { restart_policy: { delay: '-1s' } } }, 'deploy.restart_policy.delay: write a duration from 0s'],
-  [{ mem_limit: '-1' }, 'deploy.resources.limits.memory: a swarm does not take -1'],
+  [{ deploy: { restart_policy: { delay: '-1s' } } }, 'deploy.restart_policy.delay: write a duration of 0s or more'],
+  [{ mem_limit: '-1' }, 'deploy.resources.limits.memory: a swarm does not accept -1'],
   [{ volumes: [{ type: 'image', source: 'i', target: '/i' }] }, 'volumes.0.type: a swarm has no "image"'],
 ])('refuses %j by its key', (web, text) => {
   expect(specsOf({ web }).obstacles).toEqual([expect.stringContaining(`services.web.${text}`)]);

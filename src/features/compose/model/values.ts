@@ -31,7 +31,7 @@ export class Values {
   duration(key: string, given: string | undefined): Duration | undefined {
     if (given === undefined) return undefined;
     const ns = readDurationNs(given);
-    return ns === undefined ? this.at(key).refuse('write a duration from 0s, such as 1m30s') : durationFromNs(ns);
+    return ns === undefined ? this.at(key).refuse('write a duration of 0s or more, such as 1m30s') : durationFromNs(ns);
   }
 
   /** For the fields in which a duration of 0 is stored as absent. */
@@ -43,7 +43,7 @@ export class Values {
   amount(key: string, given: Amount | undefined, scale = 1): bigint {
     const amount = Math.round(Number(given ?? 0) * scale);
     if (Number.isFinite(amount) && amount >= 0) return BigInt(amount);
-    return this.at(key).refuse(`a swarm does not take ${given}: write a number from 0, or remove it`) ?? 0n;
+    return this.at(key).refuse(`a swarm does not accept ${given}: write a number of 0 or more, or remove it`) ?? 0n;
   }
 }
 

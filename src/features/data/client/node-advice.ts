@@ -11,7 +11,7 @@ export function drainAdvice(volumes: NodeVolumes): readonly string[] {
       ? `note: volume ${volume} stays on ${name}, and no service uses it`
       : `warning: volume ${volume} stays on ${name}, so ${listOf(services)} cannot run while the node is drained`,
   );
-  const remedy = `to go on elsewhere: ${moveCommand(recorded)}; to go on there: ${commandLine(argv`swarmctl node activate ${name}`)}`;
+  const remedy = `to run elsewhere: ${moveCommand(recorded)}; to run there again: ${commandLine(argv`swarmctl node activate ${name}`)}`;
   return [...unrecordedLines(volumes), ...lines, ...(recorded.length > 0 ? [remedy] : [])];
 }
 

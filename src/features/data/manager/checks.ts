@@ -123,7 +123,7 @@ function holderText(tx: ReadTransaction, next: Task, { volume, runningTasks }: V
   for (const name of runningTasks) {
     const holder = tx.get('task', taskIdIn(name));
     if (holder?.nodeId !== next.nodeId) {
-      return `container ${name}, which is no task of this node, still uses volume ${volume}: if it stays, stop it with docker stop`;
+      return `container ${name}, which is not a task of this node, still uses volume ${volume}: if it stays, stop it with docker stop`;
     }
     if (mustHandOver(holder, tx.get('service', holder.serviceId), volume, next)) {
       return `an earlier task is still stopping, and has volume ${volume}`;

@@ -5,7 +5,7 @@ export class VolumeClaims {
   /** Notified when a claim ends. */
   readonly released = new WakeUp();
   readonly #claimed = new Set<string>();
-  /** The volume of each piece of work that is under way. */
+  /** The volume of each piece of work that is in progress. */
   readonly #working = new Map<LinkedController, string>();
 
   has(volume: string): boolean {

@@ -80,8 +80,8 @@ function elsewhere(tx: ReadTransaction, service: Service, tasks: readonly Task[]
       severity: 'critical',
       code: 'data-elsewhere',
       what: `service ${nameOf(service)} runs on ${nodeName(tx, task.nodeId)}, but its volume ${record.volume} is on ${home}`,
-      why: `a stock or older leader started it there, with other files; its next task starts on ${home}`,
-      ...remedy('say which files count:', argv`swarmctl data assign ${record.volume} --node NODE`),
+      why: `a stock or older leader started it there, with different files; its next task starts on ${home}`,
+      ...remedy('choose which files to use:', argv`swarmctl data assign ${record.volume} --node NODE`),
       sinceMs: createdMs(task),
     };
   }

@@ -126,8 +126,9 @@ function reasonOf({ record, server, service, successor }: Leaving): string {
   if (mount !== undefined && mount.target !== server.target) {
     return `it now mounts the volume at ${mount.target}, and its server used ${server.target}`;
   }
-  if (mount !== undefined) return `it now looks into ${mount.directory} of the volume, not ${server.serverDirectory}`;
-  if (successor !== undefined && successor !== record.volume) return `it now uses ${successor}, which has other files`;
+  if (mount !== undefined) return `it now uses ${mount.directory} of the volume, not ${server.serverDirectory}`;
+  if (successor !== undefined && successor !== record.volume)
+    return `it now uses ${successor}, which has different files`;
   return mountsVolume(service, record.volume)
     ? 'it can no longer write to the volume'
     : 'it no longer mounts the volume, and what it writes now may end with its task';

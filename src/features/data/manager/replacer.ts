@@ -118,7 +118,8 @@ export class Replacer {
     for (const { volume, homeId, nodeId } of replacements) {
       const record = dataRecord(tx, volume);
       if (record !== undefined && isMoving(record)) throw beingChanged(record);
-      if ((record?.nodeId ?? '') !== homeId) throw finalRefusal(`volume ${volume} has got another node meanwhile`);
+      if ((record?.nodeId ?? '') !== homeId)
+        throw finalRefusal(`volume ${volume} has been assigned to another node meanwhile`);
       const present = record ?? create(DataRecordSchema, { volume, nodeId, isNew: true });
       putDataRecord(tx, this.deps.random, { ...present, restoreId, arriving: true });
     }

@@ -254,7 +254,7 @@ function checkSource(tx: ReadTransaction, record: DataRecord, to: string): void 
   if (trouble !== 'down' && trouble !== 'removed') return;
   throw refusal(
     `volume ${record.volume} is on ${homeName(record, node)}, which is ${trouble}, so it cannot be copied. ` +
-      `To go on with what ${to} has: ${commandLine(argv`swarmctl data assign ${record.volume} --node ${to}`)}`,
+      `To continue with what ${to} has: ${commandLine(argv`swarmctl data assign ${record.volume} --node ${to}`)}`,
   );
 }
 

@@ -76,7 +76,7 @@ function waitingFinding(tx: ReadTransaction, service: Service, task: Task): Find
     severity: isDown ? 'critical' : 'warning',
     code: 'data-second-server',
     subject: name,
-    what: `a task of service ${name} waits, because ${filesText(wait)} have a server already`,
+    what: `a task of service ${name} waits, because ${filesText(wait)} already have a server`,
     why: `that server is ${wait.holder}, and ${TWO_SERVERS}`,
     ...(first === undefined
       ? remedy("stop it on the task's node:", argv`docker stop CONTAINER`, `or give ${name} a volume of its own`)

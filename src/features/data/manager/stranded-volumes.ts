@@ -32,7 +32,7 @@ export function strandedFindings(
       code: 'data-stranded',
       subject: home,
       what: `${home} is ${trouble}, and has ${volumes.length === 1 ? 'volume' : 'the volumes'} ${listOf(volumes)}`,
-      why: isNeeded ? 'no task that needs those files can run elsewhere' : 'no service uses those files at present',
+      why: isNeeded ? 'no task that needs those files can run elsewhere' : 'no service currently uses those files',
       ...(trouble === 'drained'
         ? remedy(
             argv`swarmctl node activate ${home}`,

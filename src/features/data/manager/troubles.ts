@@ -66,7 +66,7 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: Backup
       what: `volume ${volume} on ${home} is outdated, because its data have moved to ${movedTo}`,
       why: 'the swarm does not know of that move, as after a restore of its backup; no task starts on the old files',
       ...remedy(
-        'to go on with the newer files:',
+        'to continue with the newer files:',
         assignment(tx, volume, movedTo),
         'to go back to the old ones:',
         accept,
@@ -74,10 +74,10 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: Backup
     };
   }
   const isMissing = trouble === VolumeTrouble.MISSING;
-  const own = isMissing ? 'to begin with an empty volume:' : 'to go on with the files that it has now:';
+  const own = isMissing ? 'to start with an empty volume:' : 'to continue with the files that it has now:';
   return {
     code: isMissing ? 'data-missing' : 'data-made-anew',
-    what: `volume ${volume} was removed from ${home}${isMissing ? '' : ' and made anew'}`,
+    what: `volume ${volume} was removed from ${home}${isMissing ? '' : ' and recreated'}`,
     why: 'its files are not there any more, and no task starts without them unless you say so',
     ...remedy(backup(volume, backupOf(volume)), otherCopy(tx, record, home), own, accept),
   };
@@ -108,8 +108,8 @@ function rejoined(tx: ReadTransaction, record: DataRecord): Trouble | undefined 
   return {
     code: 'data-node-rejoined',
     what: `volume ${record.volume} is on an earlier node named ${name}`,
-    why: `${name} has joined the swarm anew, and may be another machine; the volume's tasks wait for the earlier node`,
-    ...remedy(`to go on with what ${name} has:`, assignment(tx, record.volume, name)),
+    why: `${name} has rejoined the swarm, and may be another machine; the volume's tasks wait for the earlier node`,
+    ...remedy(`to continue with what ${name} has:`, assignment(tx, record.volume, name)),
   };
 }
 
@@ -119,7 +119,7 @@ function nodeRemedy(tx: ReadTransaction, record: DataRecord, backupOf: BackupOf)
   if (trouble === 'drained' || trouble === 'paused') {
     return remedy(
       argv`swarmctl node activate ${home}`,
-      'or take the data elsewhere:',
+      'or move the data elsewhere:',
       argv`swarmctl data move ${record.volume} --to NODE`,
     );
   }
@@ -131,7 +131,7 @@ function nodeRemedy(tx: ReadTransaction, record: DataRecord, backupOf: BackupOf)
   return remedy(
     state,
     restore,
-    'this goes on without a restore, and starts EMPTY unless NODE has the files:',
+    'this continues without a restore, and starts EMPTY unless NODE has the files:',
     assignment(tx, volume, 'NODE'),
   );
 }

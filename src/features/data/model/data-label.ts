@@ -23,7 +23,7 @@ export function checkDataLabel(value: string, spec: ServiceSpec): void {
 
 export function checkFoldersLabel(value: string): void {
   if (value.split(',').every(isVolumeName)) return;
-  throw wrongLabel(FOLDERS_LABEL, value, 'must be names of volumes, with commas between them', 'shop_folder.data');
+  throw wrongLabel(FOLDERS_LABEL, value, 'must be a comma-separated list of volume names', 'shop_folder.data');
 }
 
 /** The way out of {@link overlapOf}. */
@@ -48,7 +48,7 @@ export function dataWarning(spec: ServiceSpec | undefined): string | undefined {
   const startsFirst = [spec?.update?.order, spec?.rollback?.order].includes(UpdateConfig_UpdateOrder.START_FIRST);
   const served = startsFirst ? servedFiles(spec)?.database : undefined;
   if (served !== undefined)
-    return `old tasks stop first, as the files of ${served.name} take one server: remove start-first`;
+    return `old tasks stop first, as the files of ${served.name} allow only one server: remove start-first`;
   const overlap = overlapOf(spec);
   return overlap && `${overlap}: ${OVERLAP_REMEDY}`;
 }
@@ -60,11 +60,11 @@ function problemOf({ mode, task, annotations }: ServiceSpec): string | undefined
   const plain = sourcesWith(task, 'plain');
   const sources = plain.length > 0 ? plain : localVolumeSources(task);
   if (sources.length === 0) {
-    return 'the service mounts no named volume that lies on its node: add one such as pg:/data, or remove the label';
+    return 'the service mounts no named volume that is local to its node: add one such as pg:/data, or remove the label';
   }
   const changing = sources.find((source) => volumePattern(source, 'id', annotations) === undefined);
   if (changing !== undefined) {
-    return `volume ${JSON.stringify(changing)} needs a name that stays: letters, digits, _ . - {{.Service.Name}} and {{.Task.Slot}}`;
+    return `volume ${JSON.stringify(changing)} needs a stable name: letters, digits, _ . - {{.Service.Name}} and {{.Task.Slot}}`;
   }
   if (mode.case !== 'replicatedJob' || !sources.some(isPerSlot)) return undefined;
   return "in a job, {{.Task.Slot}} can be the node's id: take it out of the volume's name";

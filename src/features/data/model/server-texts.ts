@@ -3,7 +3,7 @@ import { argv, remedy, type Remedy } from '../../../base/index.js';
 import { DATA_SHARED_LABEL } from './labels.js';
 import type { DeclaredService } from './servers.js';
 
-export const TWO_SERVERS = 'two servers on the same files destroy them';
+export const TWO_SERVERS = 'two servers on the same files corrupt them';
 
 /** Such as "the PostgreSQL files in volume shop_pg". */
 export function filesText({
@@ -44,5 +44,5 @@ export function secondServerRemedy(
 /** The last step of a remedy. There is none for a known server, whose files the label would destroy. */
 export function unlessNoServer(service: DeclaredService, rivalry: Rivalry): string | undefined {
   if (rivalry === Rivalry.SERVERS) return undefined;
-  return `only if ${nameOf(service)} is no database server, give it the label ${DATA_SHARED_LABEL}=true`;
+  return `only if ${nameOf(service)} is not a database server, give it the label ${DATA_SHARED_LABEL}=true`;
 }

@@ -6,9 +6,9 @@ import { localVolumesOf, slotOfVolume, sourcesWith, volumePattern } from './loca
 
 const STATES = {
   new: 'which is new to the swarm: it starts EMPTY, unless its node already has a volume of that name',
-  used: 'which has other files',
-  unrecorded: 'which has other files, or starts EMPTY if it was removed from its node',
-  down: 'which has other files, and whose node is down',
+  used: 'which has different files',
+  unrecorded: 'which has different files, or starts EMPTY if it was removed from its node',
+  down: 'which has different files, and whose node is down',
   removed: 'whose node was removed',
 };
 

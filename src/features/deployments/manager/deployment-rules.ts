@@ -131,7 +131,7 @@ interface Story {
   readonly first: Cause;
   readonly others: readonly Cause[];
   readonly held: readonly Finding[];
-  /** Tells why the stack cannot go back by itself. */
+  /** Tells why the stack cannot roll back automatically. */
   readonly stuck: Finding | undefined;
 }
 
@@ -156,7 +156,7 @@ function failure(deployment: Deployment, story: Story, { tx, shortages }: Judged
     waiting.length > 0 && `${are(waiting)} held back`,
     down.length === 0 && 'no service is down',
     whoDeployed(deployment),
-    stuck && `the stack cannot go back by itself: ${stuck.why}`,
+    stuck && `the stack cannot roll back automatically: ${stuck.why}`,
   ];
   const isOnlyDown = down.length === 1 && down[0] === member.name;
   return {
@@ -181,7 +181,7 @@ function writtenInPart(deployment: Deployment): Finding {
     severity: 'warning',
     code: 'deployment-failed',
     subject: stack,
-    what: `the deployment of ${stack} was written only in part`,
+    what: `the deployment of ${stack} was only partly applied`,
     why: `the swarm has changed since its check; ${whoDeployed(deployment)}`,
     ...remedy('see', argv`swarmctl stack follow ${stack}`, 'and deploy again'),
     sinceMs: msFromTimestamp(endedAt),

@@ -147,7 +147,7 @@ async function gathered<T extends { readonly declared?: DeclaredStack | undefine
 
 function checkOrder(order: DeploymentOrder | undefined): void {
   if (!/^[a-z0-9]{1,64}$/.test(order?.id ?? '')) {
-    throw invalid('order.id: must be 1 to 64 small letters and digits');
+    throw invalid('order.id: must be 1 to 64 lowercase letters and digits');
   }
   for (const field of ['account', 'commit'] as const) {
     const text = order?.[field] ?? '';

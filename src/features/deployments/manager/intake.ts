@@ -115,11 +115,13 @@ export class Intake {
       return await this.#acceptInParts({ ...request, takeOver: true }, ROLLBACK, signal, { now, later });
     } catch (error) {
       if (error instanceof CannotGoBack && later.length > 0) {
-        const remedy = 'so large a rollback removes services last: remove that one first, with swarmctl service rm';
+        const remedy = 'a rollback of this size removes services last: remove that one first, with swarmctl service rm';
         throw refusal(`${error.message}. But ${remedy}`);
       }
       if (!isTooLarge(error)) throw error;
-      throw refusal(`stack ${stack} cannot go back to revision ${revision}: ${errorText(error)}: ${TOO_LARGE_REMEDY}`);
+      throw refusal(
+        `stack ${stack} cannot roll back to revision ${revision}: ${errorText(error)}: ${TOO_LARGE_REMEDY}`,
+      );
     }
   }
 

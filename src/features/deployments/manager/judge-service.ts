@@ -228,6 +228,6 @@ function verdictOf(
 function loopFailure({ spec }: Service, last: Task | undefined): string | undefined {
   if ((spec?.task?.restart?.maxAttempts ?? 0n) > 0n) return undefined;
   return last !== undefined && isComplete(last)
-    ? 'it ends and is restarted again and again: give it restart: "no" if it should run once'
-    : 'its tasks fail again and again';
+    ? 'it keeps exiting and restarting: give it restart: "no" if it should run once'
+    : 'its tasks fail repeatedly';
 }

@@ -139,7 +139,7 @@ export class DeploymentWatch implements Reconciler {
       // Without the leadership the next change fails too, and the next leader goes on.
       if (!isSwarmError(error) || error.code === Code.UNAVAILABLE || error.code === Code.RESOURCE_EXHAUSTED)
         throw error;
-      const reason = `it is only written in part, because the swarm has changed since its check: ${errorText(error)}`;
+      const reason = `it is only partly applied, because the swarm has changed since its check: ${errorText(error)}`;
       const endedAt = timestampFromMs(clock.nowMs());
       await whileWriting((tx, one) =>
         putDeployment(tx, random, { ...one, state: Deployment_State.FAILED, reason, endedAt }),

@@ -72,7 +72,7 @@ export function writeService(tx: WriteTransaction, declared: ServiceSpec, writer
   const action = PlannedStep_Action.NONE;
   if (isJob(before)) return { action, detail: 'the job runs again', member: store(REPEATED) };
   if (needsForce || isPaused(before))
-    return { action, detail: 'it has failed, and is tried again', member: store(REPEATED) };
+    return { action, detail: 'it has failed, and is retried', member: store(REPEATED) };
   // Its last update has failed, which holds back those who start after it.
   if (hasRolledItselfBack(before)) return { action, member: store(UNCHANGED) };
   checkService(tx, context, draft);

@@ -51,7 +51,8 @@ function parseDevice(entry: string, refuse: (problem: string) => never): Device 
   // Names under /dev/serial/by-id and by-path hold colons, so one separates only before a path or a last word.
   const [, paths = entry, word] = /^(.*):\s*([a-z]*)\s*$/is.exec(entry) ?? [];
   const permissions = word?.toLowerCase() ?? 'rwm';
-  if (!PERMISSIONS.test(permissions)) refuse('after a colon must come a path, or some of the permissions r, w and m');
+  if (!PERMISSIONS.test(permissions))
+    refuse('a colon must be followed by a path, or some of the permissions r, w and m');
   const [hostPath = '', containerPath = hostPath, ...more] = paths
     .split(/:(?=\s*\/)/)
     .map(

@@ -213,7 +213,7 @@ export class Cleaner implements RequestTaker {
       await storage.removeImage(image, signal);
       this.#ledger.forget(image.id);
       this.#removedImages++;
-      log.info({ image: image.names[0] ?? image.id, bytes: image.sizeBytes }, 'removed an image that nothing needs');
+      log.info({ image: image.names[0] ?? image.id, bytes: image.sizeBytes }, 'removed an unused image');
     }
     result.removed.push(messageOf(image));
   }

@@ -30,7 +30,7 @@ export function diskDiagnoses(tx: ReadTransaction, disks: ReadonlyMap<string, Di
     if (buildCacheBytes <= LARGE_CACHE * totalBytes) return { ...found, ...remedyFor(node, found.subject, keepsAll) };
     return {
       ...found,
-      why: `${found.why}; the cache of builds takes ${humanSize(BigInt(buildCacheBytes))}`,
+      why: `${found.why}; the build cache uses ${humanSize(BigInt(buildCacheBytes))}`,
       ...remedy('on that node:', argv`docker builder prune --all --force`),
     };
   });
@@ -44,12 +44,12 @@ function closedNode(node: Node): Omit<Diagnosis, keyof Remedy> {
 
 function remedyFor(node: Node, name: string, keepsAll: boolean): Remedy {
   if (isStockOrOlder(node)) return BY_HAND;
-  if (!hasAbility(node, CONTAINERS_ABILITY)) return remedy('make room on that node');
+  if (!hasAbility(node, CONTAINERS_ABILITY)) return remedy('free up disk space on that node');
   const later = remedy(
     'to remove old images from now on:',
     argv`swarmctl cluster update --keep-images ${KEEP_IMAGES_DEFAULT}`,
   );
-  return remedy('see what could go:', argv`swarmctl node prune ${name} --foreign --dry-run`, keepsAll && later);
+  return remedy('see what can be removed:', argv`swarmctl node prune ${name} --foreign --dry-run`, keepsAll && later);
 }
 
 /** @param nameOf undefined for a node that was removed. */
@@ -65,7 +65,7 @@ export function fullDisks(
       code: 'node-disk-full',
       subject,
       what: `the disk of node ${subject} is nearly full`,
-      why: 'without room, images cannot be pulled and tasks fail',
+      why: 'without free space, images cannot be pulled and tasks fail',
       ...BY_HAND,
       nodeId,
     };

@@ -60,11 +60,7 @@ function clearText(networks: readonly Network[]): readonly Fact[] {
     stacks.length > 0 &&
       remedy(`for stack ${listOf(stacks)}:`, argv`docker stack rm STACK`, 'and deploy it again', 'its volumes stay'),
     single.length > 0 &&
-      remedy(
-        `for ${listOf(single)}: take its services off it,`,
-        argv`docker network rm NETWORK`,
-        'and create it as before',
-      ),
+      remedy(`for ${listOf(single)}: detach its services,`, argv`docker network rm NETWORK`, 'and create it as before'),
     others.length < clear.length &&
       remedy(
         'while no service publishes a port through the routing mesh:',

@@ -44,7 +44,7 @@ function endReason(facts: TaskFacts): Reason {
 }
 
 function completedWords({ task, service }: TaskFacts, where: string): string {
-  if (service === undefined || isJob(service)) return `it ran to its end${where}`;
+  if (service === undefined || isJob(service)) return `it ran to completion${where}`;
   const although = staysComplete(service, task) ? '' : ', although the service is meant to keep running';
   return `its program ended with exit code 0${where}${although}; see swarmctl task logs ${task.id}`;
 }
@@ -64,7 +64,7 @@ function afterwards(facts: TaskFacts): readonly Reason[] {
     .sort((a, b) => createdMs(a) - createdMs(b))[0];
   if (replacement !== undefined) {
     return [
-      { kind: 'replaced', text: `task ${replacement.id} took its place and is ${TaskState[taskState(replacement)]}` },
+      { kind: 'replaced', text: `task ${replacement.id} replaced it and is ${TaskState[taskState(replacement)]}` },
     ];
   }
   if (service === undefined) return [{ kind: 'service-removed', text: 'its service was removed' }];
@@ -109,7 +109,7 @@ function policyReason({ task, mates }: TaskFacts, service: Service): Reason | un
   }
   if (staysComplete(service, task) && mayRunOnce(service)) {
     const why = `label ${RESTART_LABEL}, which Compose services without restart get`;
-    return { kind: 'restart-policy', text: `it ended by itself with 0, so it is not restarted (${why})` };
+    return { kind: 'restart-policy', text: `it exited with code 0, so it is not restarted (${why})` };
   }
   // There were at least this many restarts: older tasks may have been deleted.
   const attempts = mates.filter((mate) => mate.specVersion?.index === task.specVersion?.index).length;

@@ -334,7 +334,7 @@ it('a plan reads as text', () => {
     'slot 3: stop t3 on h3',
     '2 tasks are replaced',
     '1 task stays as it is',
-    '1 task finds no node',
+    '1 task cannot be scheduled',
     '  h1: needs 2 CPUs, has 1 free',
     'the nodes are a forecast: if several fit equally well, a task may start on any of them',
   ]);

@@ -121,7 +121,7 @@ const CASES: readonly Case[] = [
     what: 'ASSIGNED, not taken up',
     task: testTask('t', status(TaskState.ASSIGNED)),
     kinds: ['agent'],
-    text: 'the agent of node host-a has not taken it up for 12 s',
+    text: 'the agent of node host-a has not accepted it for 12 s',
   },
   {
     what: 'ASSIGNED to a node that is down',
@@ -196,7 +196,7 @@ const CASES: readonly Case[] = [
     task: held('t'),
     service: testService({ updateStatus: { state: UpdateStatus_UpdateState.UPDATING } }),
     kinds: ['update'],
-    text: 'an update of its service is under way',
+    text: 'an update of its service is in progress',
   },
   {
     what: 'READY, to take the place of another',
@@ -268,7 +268,7 @@ const CASES: readonly Case[] = [
     mates: [testTask('next', { nodeId: 'b', annotations: { labels: { [MOVE_LABEL]: 't' } } })],
     node: testNode('a', { status: { state: NodeStatus_State.DOWN } }),
     kinds: ['moved', 'agent-contact'],
-    text: 'task next has taken its place on another node',
+    text: 'task next has replaced it on another node',
   },
   {
     what: 'to be stopped before it had a node',
@@ -297,7 +297,7 @@ const CASES: readonly Case[] = [
       jobStatus: { jobIteration: { index: 1n } },
     }),
     kinds: ['completed', 'job'],
-    text: 'it ran to its end',
+    text: 'it ran to completion',
   },
   {
     what: 'FAILED and replaced',

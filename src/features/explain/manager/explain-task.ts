@@ -194,7 +194,7 @@ function agentReasons({ task, node, nowMs }: TaskFacts): readonly Reason[] {
   const state = taskState(task);
   if (state === TaskState.RUNNING) return [{ kind: 'running', text: `it has been running on ${where}${said}` }];
   if (state === TaskState.ASSIGNED) {
-    return [{ kind: 'agent', text: `the agent of ${where} has not taken it up${sinceWords(task, nowMs)}` }];
+    return [{ kind: 'agent', text: `the agent of ${where} has not accepted it${sinceWords(task, nowMs)}` }];
   }
   if (state === TaskState.ACCEPTED) return [{ kind: 'agent', text: `${where} has accepted it${said}` }];
   if (state === TaskState.PREPARING) {
@@ -213,7 +213,7 @@ function agentReasons({ task, node, nowMs }: TaskFacts): readonly Reason[] {
 
 function updateReasons({ task, service }: TaskFacts): readonly Reason[] {
   const from = movedFrom(task);
-  const move = from === undefined ? [] : [{ kind: 'move', text: `it takes the place of task ${from}` }];
+  const move = from === undefined ? [] : [{ kind: 'move', text: `it replaces task ${from}` }];
   const wait = service && updateWait(service);
   if (wait !== undefined)
     return [...move, { kind: 'start-order', text: `it keeps the old spec: the update ${wait.text}` }];

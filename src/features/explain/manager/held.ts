@@ -43,7 +43,7 @@ export function heldReasons(facts: TaskFacts): readonly Reason[] {
   }
   const status = service && updateWait(service) === undefined ? service.updateStatus?.state : undefined;
   if (status === UpdateStatus_UpdateState.UPDATING || status === UpdateStatus_UpdateState.ROLLBACK_STARTED) {
-    reasons.push({ kind: 'update', text: 'an update of its service is under way and lets it start in its turn' });
+    reasons.push({ kind: 'update', text: 'an update of its service is in progress and lets it start in its turn' });
   }
   return reasons.length > 0 ? reasons : [{ kind: 'held', text: 'its orchestrator has not let it start yet' }];
 }

@@ -24,7 +24,7 @@ export function loginAdvice(tx: ReadTransaction, task: Task): readonly Reason[] 
   );
   const text =
     login === undefined
-      ? `if its registry wants a login: ${command}`
+      ? `if its registry requires a login: ${command}`
       : `it is pulled with the login for ${prefix}; ${login.error || `if that is wrong or has expired: ${command}`}`;
   return [{ kind: 'registry-login', text }];
 }

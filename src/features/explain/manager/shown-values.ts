@@ -54,7 +54,7 @@ export function withoutSettings(text: string): string {
 
 /** SwarmKit's error for an invalid template quotes the value, and a random password may contain `{{`. */
 export function withoutTemplate(error: string): string {
-  const remedy = 'it is no valid template; if {{ is part of the value, write {{"{{"}} in its place';
+  const remedy = 'it is not a valid template; if {{ is part of the value, write {{"{{"}} in its place';
   return error.replace(/(expanding (?:env "[^=]*=|map entry "[^=]*=")).*/s, `$1${HIDDEN}": ${remedy}`);
 }
 

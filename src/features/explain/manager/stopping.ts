@@ -15,7 +15,7 @@ export function unwantedReason({ task, service, node, mates }: TaskFacts): Reaso
   }
   const replacement = mates.find((mate) => movedFrom(mate) === task.id);
   if (replacement !== undefined)
-    return { kind: 'moved', text: `task ${replacement.id} has taken its place on another node` };
+    return { kind: 'moved', text: `task ${replacement.id} has replaced it on another node` };
   if (task.desiredState === TaskState.REMOVE) {
     return { kind: 'scaled-down', text: `its service was scaled down${replicasWords(service)}` };
   }
@@ -33,7 +33,7 @@ function endReason({ task, node, nowMs }: TaskFacts): Reason {
   }
   const lost = contactWords(node, task.nodeId, nowMs);
   if (lost !== undefined) {
-    return { kind: 'agent-contact', text: `${lost}, so nobody knows whether it has stopped` };
+    return { kind: 'agent-contact', text: `${lost}, so it is unknown whether it has stopped` };
   }
   const periodMs = stopGraceMs(task);
   const limit =

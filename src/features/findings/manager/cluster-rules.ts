@@ -81,8 +81,8 @@ export function nodeFindings(tx: ReadTransaction, node: Node, nowMs: number): re
       what: `node ${subject} is ${state === NodeStatus_State.DOWN ? 'down' : 'not ready'}`,
       why: whereTasksWent(tx, node),
       ...remedy(
-        'see that its daemon runs and reaches its engine and a manager',
-        'if it is gone for good:',
+        'check that its daemon runs and reaches its engine and a manager',
+        'if it is permanently gone:',
         ...(node.managerStatus === undefined ? [] : [argv`swarmctl node demote ${node.id}`, 'then']),
         argv`swarmctl node rm --force ${node.id}`,
       ),

@@ -196,7 +196,8 @@ function waitingUpdate(facts: ServiceFacts): Trouble | undefined {
   const task = unplaced(facts);
   if (task === undefined) return undefined;
   const name = nameOf(facts.service);
-  const what = taskWait(task) === undefined ? `the update of ${name} finds no node` : `${name} finds no node`;
+  const what =
+    taskWait(task) === undefined ? `the update of ${name} cannot be scheduled` : `${name} cannot be scheduled`;
   return { code: 'update-waits', what, sinceMs: createdMs(task), ...causeIn(task, facts) };
 }
 
@@ -270,7 +271,12 @@ function waitingJob(facts: ServiceFacts): Trouble | undefined {
   const isBusy = (other: Task): boolean => isLive(other) && taskState(other) >= TaskState.ASSIGNED;
   if (task === undefined || facts.tasks.some(isBusy)) return undefined;
   const name = nameOf(facts.service);
-  return { code: 'job-waits', what: `job ${name} finds no node`, sinceMs: createdMs(task), ...causeIn(task, facts) };
+  return {
+    code: 'job-waits',
+    what: `job ${name} cannot be scheduled`,
+    sinceMs: createdMs(task),
+    ...causeIn(task, facts),
+  };
 }
 
 function unplaced({ tasks, nowMs }: ServiceFacts): Task | undefined {
@@ -290,7 +296,7 @@ function withUpdate(cause: Cause, { tx, service }: ServiceFacts): Cause {
     ...cause,
     why: joinReasons(
       cause.why,
-      `its update ${reason ? `(${reason}) ` : ''}is ${state === PAUSED ? 'paused' : 'under way'}`,
+      `its update ${reason ? `(${reason}) ` : ''}is ${state === PAUSED ? 'paused' : 'in progress'}`,
     ),
     ...remedy(cause, 'or go back:', wayBackOf(tx, service)),
   };

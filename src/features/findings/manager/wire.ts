@@ -28,7 +28,7 @@ function shortened(findings: readonly Finding[]): readonly Finding[] {
     subject: '',
     what: `there are ${findings.length} findings in all`,
     why: `only ${LISTED_MAX} of them are listed`,
-    ...remedy('solve those first'),
+    ...remedy('fix those first'),
     sinceMs: next.sinceMs,
   };
   return [...findings.slice(0, LISTED_MAX), more];

@@ -28,7 +28,9 @@ export async function listConflicts(connection: Connection, stack: string): Prom
         folder,
       })),
     ),
-    problems: folders.flatMap(({ volume, error }) => (error ? `cannot look for conflicts in ${volume}: ${error}` : [])),
+    problems: folders.flatMap(({ volume, error }) =>
+      error ? `cannot check for conflicts in ${volume}: ${error}` : [],
+    ),
   };
 }
 

@@ -34,7 +34,7 @@ export class FolderKeeper implements Component {
       laneOf: (id) => store.view((tx) => tx.get('task', id))?.nodeId ?? '',
       work: (id, inner) => this.#renew(id, inner),
       onFailure: (id, _attempts, error) =>
-        log.warn({ 'task.id': id, error: errorText(error) }, 'cannot bring the settings of a task back, will retry'),
+        log.warn({ 'task.id': id, error: errorText(error) }, 'cannot restore the settings of a task, will retry'),
     });
     return runTogether(signal, [
       (inner) => runReconciler(() => this.#begin(tasks), this.deps, inner),

@@ -68,7 +68,7 @@ export function imageRemarks(use: ImageUse, facts: ImageFacts, command: string):
         : [`warning: ${name} does not exist in its registry, so ${effect}: correct the name, or push it`];
     case 'denied': {
       const remedy = `correct the name, or run ${command} registry login`;
-      return isKnown ? [] : [`warning: the registry lacks ${name} or wants a login for it, so ${effect}: ${remedy}`];
+      return isKnown ? [] : [`warning: the registry lacks ${name} or requires a login for it, so ${effect}: ${remedy}`];
     }
     case 'failed':
       return hasNewUser && digest === undefined

@@ -107,7 +107,7 @@ it('leaves services that all lack a digest, and names the remedy', async () => {
 
 it.each<[ImageFacts['answer'], RegExp, boolean]>([
   [{ kind: 'missing' }, /^warning: m:1 does not exist in its registry.*correct the name/, true],
-  [{ kind: 'denied' }, /^warning: the registry lacks m:1 or wants a login.*swarmctl registry login$/, true],
+  [{ kind: 'denied' }, /^warning: the registry lacks m:1 or requires a login.*swarmctl registry login$/, true],
   [FAILED.answer, /^warning: no registry gave the digest of m:1.*no route to host$/, false],
 ])('says what the registry has answered, and refuses nothing: %j', async (answer, warning, isRepeated) => {
   const first = await deploy({ web: 'm:1' }, [], { answer });

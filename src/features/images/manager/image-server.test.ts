@@ -125,7 +125,7 @@ describe('an image', () => {
     await clock.advance(1);
     await people.offerImage(IMAGE, CALL);
     await clock.advance(11 * 60_000);
-    expect(node.failures).toEqual(['the sender is silent']);
+    expect(node.failures).toEqual(['the sender has stopped sending']);
   });
 
   it('is refused by nodes that cannot receive any', async () => {

@@ -80,7 +80,8 @@ export class ImageServer {
     this.#offers.set(offerId, offer);
     for (const nodeId of offer.nodeIds) {
       const listener = agents.listener(nodeId, 'takesImages');
-      if (listener === undefined) offer.report(nodeId, 'its agent cannot receive images: it is stock, old or away');
+      if (listener === undefined)
+        offer.report(nodeId, 'its agent cannot receive images: it is stock, old or unreachable');
       else listener.requests.push({ request: { case: 'imageOffer', value: message } });
     }
     const nodes = await offer.answers(clock.monotonicMs() + ANSWER_MS, signal);

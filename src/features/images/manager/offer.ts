@@ -91,7 +91,8 @@ export class Offer {
     const untilMs = this.clock.monotonicMs() + SILENCE_MS;
     await changed.waitUntil(this.clock, untilMs, signal);
     this.#life.signal.throwIfAborted();
-    if (this.clock.monotonicMs() >= untilMs) throw new SwarmError(Code.DEADLINE_EXCEEDED, 'the sender is silent');
+    if (this.clock.monotonicMs() >= untilMs)
+      throw new SwarmError(Code.DEADLINE_EXCEEDED, 'the sender has stopped sending');
   }
 
   /** Ends the transfer early, so that engines do not wait for the rest of the archive. */
@@ -105,14 +106,16 @@ export class Offer {
     for (const [nodeId, receiver] of this.#present()) {
       const untilMs = this.clock.monotonicMs() + stallMs;
       while (receiver.parts.length >= PARTS_WAITING_MAX && !this.#outcomes.has(nodeId)) {
-        if (this.clock.monotonicMs() >= untilMs) this.report(nodeId, `the node took nothing for ${stallMs / 1_000} s`);
+        if (this.clock.monotonicMs() >= untilMs)
+          this.report(nodeId, `the node accepted no data for ${stallMs / 1_000} s`);
         else await this.#changed.waitUntil(this.clock, untilMs, signal);
       }
       if (this.#outcomes.has(nodeId)) continue;
       receiver.parts.push(part);
       receiver.changed.notify();
     }
-    if (this.#present().length === 0) throw new SwarmError(Code.ABORTED, `no node takes the image: ${this.#errors()}`);
+    if (this.#present().length === 0)
+      throw new SwarmError(Code.ABORTED, `no node accepts the image: ${this.#errors()}`);
   }
 
   /** Ends the archive, and waits until every node has loaded it or has failed. */

@@ -15,7 +15,7 @@ export async function startRun(connection: Connection, job: Service): Promise<Se
     { label: CRON_RUN_LABEL, value: 'now' },
     (service) => {
       if (isCronJob(service)) return;
-      const text = `service ${name} is no cron job: give it the label com.swarmkit.cron, such as com.swarmkit.cron="0 3 * * *"`;
+      const text = `service ${name} is not a cron job: give it the label com.swarmkit.cron, such as com.swarmkit.cron="0 3 * * *"`;
       throw refusal(text);
     },
   );

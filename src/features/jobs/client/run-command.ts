@@ -72,7 +72,8 @@ async function untilStarting(connection: Connection, jobId: string, { report }: 
   let told = '';
   return awaitTask(connection, jobId, async (task) => {
     if (hasBegun(task) && taskReason(task) === '') return true;
-    const why = oneLine(taskReason(task)) || (task.nodeId === '' ? 'it has no node yet' : 'its node gets the image');
+    const why =
+      oneLine(taskReason(task)) || (task.nodeId === '' ? 'it has no node yet' : 'its node is pulling the image');
     if (why !== told && connection.clock.monotonicMs() - startMs >= SLOW_START_MS) {
       await report({ kind: 'waiting', reason: why });
       told = why;

@@ -48,10 +48,10 @@ function unplacedRun(job: string, runs: readonly ComparedRun[], nowMs: number): 
     return {
       severity: 'warning',
       code: 'cron-no-node',
-      what: `run ${name} of cron job ${job} finds no node`,
+      what: `run ${name} of cron job ${job} cannot be scheduled`,
       why: taskReason(unplaced),
       ...(isOutdated
-        ? remedy('the job has changed since: wait for its next time, or try it now:', argv`swarmctl service run ${job}`)
+        ? remedy('the job has changed since: wait for its next run, or try it now:', argv`swarmctl service run ${job}`)
         : remedy('correct the job or the nodes', 'see', argv`swarmctl task why ${unplaced.id}`)),
       sinceMs,
       taskId: unplaced.id,
@@ -91,7 +91,7 @@ function skipping(job: string, times: SkippedTimes, runs: readonly CronRun[], no
     why: cause?.failure === undefined ? text : `${text}: ${taskReason(cause.failure)}`,
     ...(isBlocked
       ? remedy(`if the run is stuck, correct the job, or limit its runs with the label ${CRON_DEADLINE_LABEL}`)
-      : remedy('to make up for it:', argv`swarmctl service run ${job}`)),
+      : remedy('to run it now:', argv`swarmctl service run ${job}`)),
     sinceMs: firstMs,
     event: `skipped-${firstMs}`,
   };

@@ -58,7 +58,7 @@ describe('a cron job', () => {
     expect(planCron(at(6, { runs: [run('a', 5)] })).start).toBe(NOON + 6 * HOUR_MS);
   });
 
-  it('skips a time at which an earlier run was still under way', () => {
+  it('skips a time at which an earlier run was still in progress', () => {
     const long = run('a', -1, { endedMs: NOON + 60_000 });
     expect(planCron(at(0.1, { runs: [long] })).start).toBeUndefined();
     expect(planCron(at(0.1, { runs: [long], overlap: 'allow' })).start).toBe(NOON);

@@ -110,7 +110,7 @@ export function runInTheWay(view: JobView, timeMs: number): CronRun | undefined 
   return left.length < capacity ? undefined : left[0];
 }
 
-/** Whether the run was already under way at the scheduled time before this one. */
+/** Whether the run was already in progress at the scheduled time before this one. */
 export function hasOutlastedTime({ schedule, zone, sinceMs }: JobView, run: CronRun, timeMs: number): boolean {
   return (latestTime(schedule, zone, timeMs - 1) ?? 0) > Math.max(sinceMs, run.createdMs);
 }

@@ -40,7 +40,7 @@ export function cronSettings(spec: ServiceSpec | undefined): CronSettings | unde
   if (spec === undefined || expression === undefined) {
     const lonely = COMPANIONS.find((label) => labels[label] !== undefined);
     if (lonely === undefined) return undefined;
-    throw wrongLabel(CRON_LABEL, '', `${lonely} needs it, to say when`);
+    throw wrongLabel(CRON_LABEL, '', `${lonely} needs it as its schedule`);
   }
   const schedule = scheduleOf(expression);
   const zone = zoneOf(labels[CRON_ZONE_LABEL] ?? 'UTC');

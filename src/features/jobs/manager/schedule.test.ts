@@ -36,7 +36,7 @@ describe('a schedule', () => {
   });
 
   it.each([
-    ['* * * *', 'five columns'],
+    ['* * * *', 'five fields'],
     ['60 * * * *', 'minute: "60" is not a number from 0 to 59'],
     ['* * 0 * *', 'day of the month: "0"'],
     ['* * * foo *', 'or jan, feb'],

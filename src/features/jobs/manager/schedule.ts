@@ -48,7 +48,7 @@ export function parseSchedule(text: string): Schedule {
     throw new Error(`known words are ${Object.keys(SHORTHANDS).join(', ')}`);
   }
   if (columns.length !== 5) {
-    throw new Error('must have five columns: minute, hour, day of the month, month, day of the week');
+    throw new Error('must have five fields: minute, hour, day of the month, month, day of the week');
   }
   const weekdays = valuesOf(weekday, WEEKDAY);
   return {

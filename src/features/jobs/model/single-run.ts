@@ -36,7 +36,7 @@ export function whyNotComplete(task: Task): string {
   if (wait !== undefined) {
     return `it would start a second server on ${filesText(wait)}: name a client as the command, or stop ${wait.holder} first`;
   }
-  if (task.nodeId === '') return `its task finds no node: ${taskReason(task)}`;
+  if (task.nodeId === '') return `its task cannot be scheduled: ${taskReason(task)}`;
   return taskReason(task) || 'its task was stopped, or lost its node';
 }
 

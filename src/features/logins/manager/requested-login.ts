@@ -31,7 +31,7 @@ export function helperName(text: string): string {
   const name = text.trim().replace(/^docker-credential-(?=.)/, '');
   if (/^[a-z0-9-]{0,64}$/.test(name)) return name;
   throw invalid(
-    'helper: must have at most 64 small letters, digits and dashes, such as ecr-login for the program ' +
+    'helper: must have at most 64 lowercase letters, digits and dashes, such as ecr-login for the program ' +
       'docker-credential-ecr-login in the PATH of swarmd',
   );
 }

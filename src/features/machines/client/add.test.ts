@@ -44,7 +44,7 @@ describe('node add --init', () => {
   });
 
   it('makes an encrypted swarm with limited logs and a context, and ends with the doctor', async () => {
-    expect(await ok(INIT)).toMatch(/swarmctl --context prod node add HOST.*The swarm is well/s);
+    expect(await ok(INIT)).toMatch(/swarmctl --context prod node add HOST.*The swarm is healthy/s);
     expect(fleet.changes).toEqual(INIT_CHANGES);
     expect([...fleet.contexts]).toEqual([['prod', 'ssh://root@m1']]);
     expect(JSON.parse(m1.engineConfig)).toEqual({ 'log-opts': { 'max-size': '10m', 'max-file': '3' } });
@@ -60,7 +60,7 @@ describe('node add --init', () => {
 
   it.each(INIT_CHANGES.map((change, at) => [change, at + 1] as const))('goes on after "%s"', async (_change, count) => {
     fleet.changesMax = count;
-    expect((await fleet.run(INIT)).err).toContain('The same command goes on from here');
+    expect((await fleet.run(INIT)).err).toContain('The same command resumes from here');
     fleet.changesMax = Infinity;
     await ok(INIT);
     expect(fleet.changes).toEqual(INIT_CHANGES);
@@ -82,7 +82,7 @@ describe('node add --init', () => {
 
   it('never overwrites a context that leads elsewhere', async () => {
     fleet.contexts.set('prod', 'ssh://root@other');
-    expect(await refused(INIT)).toContain('the docker context prod leads to ssh://root@other: choose another name');
+    expect(await refused(INIT)).toContain('the docker context prod points to ssh://root@other: choose another name');
   });
 
   it('refuses a user with whom the context would not work', async () => {
@@ -140,9 +140,9 @@ describe('node add', () => {
     [{ docker: { ...engine, state: 'locked' } }, 'docker swarm unlock'],
     [{ docker: undefined, hasSocketUnit: true, savedNodeId: 'm1' }, 'its swarmd does not answer'],
     [{ savedNodeId: 'x' }, '/var/lib/swarmd holds a node of an earlier swarm'],
-    [{ hasSystemd: false }, 'systemd does not run it'],
+    [{ hasSystemd: false }, 'it does not run systemd'],
     [{ missingPrograms: ['nft'] }, 'apt-get install nftables'],
-    [{ processor: 'riscv64' }, 'its processor is riscv64'],
+    [{ processor: 'riscv64' }, 'its architecture is riscv64'],
     [{ processor: 'aarch64' }, 'it needs a package for arm64'],
     [{ nowMs: 0 }, 'behind that of the manager'],
   ])('refuses %j in one line', async (facts, words) => {

@@ -60,7 +60,7 @@ export async function addMachine(
   } catch (error) {
     if (!isChanged) throw error;
     if (connection.signal.aborted) await report({ kind: 'interrupted' });
-    throw refusal(`${errorText(error).replace(/\.$/, '')}. The same command goes on from here`);
+    throw refusal(`${errorText(error).replace(/\.$/, '')}. The same command resumes from here`);
   }
 }
 
@@ -69,7 +69,7 @@ async function swarmOf(
   workstation: Workstation,
   { context, socket }: AddRequest,
 ): Promise<SwarmView> {
-  const begin = 'to begin a swarm with this machine, add --init';
+  const begin = 'to initialize a swarm with this machine, add --init';
   const host = context === undefined ? undefined : await workstation.contextHost(context, connection.signal);
   if (context !== undefined && host === undefined) {
     throw new ArgumentError(`there is no docker context ${context}: "docker context ls" lists them; ${begin}`);
@@ -136,7 +136,7 @@ function contextProblems({ machine }: AddContext, name: string, host: string | u
     ...(isContextName(name) && name.length > 1 ? [] : [`a docker context cannot be named ${name}: ${remedy}`]),
     ...((host ?? sshUrl(machine.target)) === sshUrl(machine.target)
       ? []
-      : [`the docker context ${name} leads to ${host}: ${remedy}, or leave out --init to join that swarm`]),
+      : [`the docker context ${name} points to ${host}: ${remedy}, or leave out --init to join that swarm`]),
     ...(machine.mayUseDocker ? [] : [group]),
   ];
 }

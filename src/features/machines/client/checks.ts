@@ -15,7 +15,7 @@ export function machineProblems(facts: Facts): readonly string[] {
   const tools = facts.missingPrograms.filter((name) => name !== 'docker').map((name) => PACKAGES_OF[name] ?? name);
   const command = `${facts.hasDpkg ? 'apt-get' : 'dnf'} install ${tools.join(' ')}`;
   return [
-    ...(facts.hasSystemd ? [] : ['systemd does not run it: choose a Linux with systemd, or start swarmd by hand']),
+    ...(facts.hasSystemd ? [] : ['it does not run systemd: choose a Linux with systemd, or start swarmd by hand']),
     ...dockerProblems(facts),
     ...(tools.length === 0 ? [] : [`programs for its networks are missing: install them, such as with "${command}"`]),
   ];
@@ -29,7 +29,7 @@ function dockerProblems({ missingPrograms, docker, hasSocketUnit, savedNodeId }:
     const isOld = Number.parseInt(docker.version, 10) < ENGINE_MAJOR_MIN;
     return isOld ? [`Docker ${docker.version} is too old: upgrade it to 20.10 or later`] : [];
   }
-  if (!hasSocketUnit) return ['Docker does not run: start it with "systemctl enable --now docker"'];
+  if (!hasSocketUnit) return ['Docker is not running: start it with "systemctl enable --now docker"'];
   // A setup was cut off, and the next one completes it. A node must not be restarted without a look at the quorum.
   return savedNodeId === undefined ? [] : ['its swarmd does not answer: see "journalctl --unit swarmd --unit docker"'];
 }
@@ -49,7 +49,7 @@ export function swarmProblems(facts: Facts, nodeIds: readonly string[] | undefin
   if (docker === undefined || !isInSwarm(facts)) {
     if (savedNodeId === undefined || hasSocketUnit || nodeIds?.includes(savedNodeId) === true) return [];
     return [
-      `${STATE_DIRECTORY} holds a node of an earlier swarm: move that folder away, or run "swarmd setup" there to go on with it`,
+      `${STATE_DIRECTORY} holds a node of an earlier swarm: move that folder away, or run "swarmd setup" there to continue with it`,
     ];
   }
   if (docker.state === 'locked') return ['it is a locked manager: run "docker swarm unlock" there'];

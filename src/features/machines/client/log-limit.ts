@@ -25,7 +25,7 @@ export function logLimit({ docker, engineConfig, engineCommand }: Facts): LogLim
     return { kind: 'chosen already' };
   }
   if (config === undefined || /--(log-opt|config-file)/.test(engineCommand)) {
-    return { kind: 'impossible', advice: 'see that the log option max-size is among the settings of dockerd' };
+    return { kind: 'impossible', advice: 'check that the log option max-size is among the settings of dockerd' };
   }
   // Only the first setup restarts the engine.
   if (docker?.swarmdVersion !== undefined) {

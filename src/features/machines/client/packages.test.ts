@@ -26,7 +26,7 @@ it.each([
   [{}, ['a_amd64.tar.gz'], 'a_amd64.tar.gz'],
   [{}, ['renamed.deb'], 'renamed.deb'],
   [{ isInDpkg: true }, ['a_amd64.tar.gz'], 'it needs a package for amd64 (.deb), and there is only a_amd64.tar.gz'],
-  [{}, ['a_amd64.deb', 'b_amd64.deb'], 'several packages fit'],
+  [{}, ['a_amd64.deb', 'b_amd64.deb'], 'several packages match'],
   [{}, [], 'none was found: make it with "npm run package"'],
 ])('chooses for %j among %j', async (facts, names, wanted) => {
   const chosen = choosePackage(names.map(packageNamed), { ...(await new Fleet().add('m1').gatherFacts()), ...facts });

@@ -17,12 +17,13 @@ export function architectureOf({ processor }: Pick<Facts, 'processor'>): string 
 /** The package for a machine, or why there is none. A machine keeps the kind that it has, if that is among them. */
 export function choosePackage(files: readonly PackageFile[], facts: Facts): PackageFile | string {
   const architecture = architectureOf(facts);
-  if (architecture === undefined) return `its processor is ${facts.processor}: packages exist for amd64 and arm64 only`;
+  if (architecture === undefined)
+    return `its architecture is ${facts.processor}: packages exist for amd64 and arm64 only`;
   const fitting = files.filter((file) => (file.architecture ?? architecture) === architecture);
   const kinds = kindsFor(facts);
   for (const kind of kinds) {
     const found = fitting.filter((file) => file.kind === kind);
-    if (found.length > 1) return `several packages fit (${namesOf(found)}): name one with --package`;
+    if (found.length > 1) return `several packages match (${namesOf(found)}): name one with --package`;
     if (found[0] !== undefined) return found[0];
   }
   const wanted = kinds.map((kind) => (kind === 'deb' ? '.deb' : '.tar.gz')).join(' or ');

@@ -97,7 +97,7 @@ function judge(
       .filter(([ports]) => ports !== '')
       .map(([ports, all]) => [ports, all.map(({ name, host }) => `${name} (${host})`).join(', ')]);
   return [
-    ...(busy.length === 0 ? [] : [`another program listens at ${busy.join(', ')}: stop it (ss -lntup names it)`]),
+    ...(busy.length === 0 ? [] : [`another program is listening on ${busy.join(', ')}: stop it (ss -lntup names it)`]),
     ...grouped(closedIn).map(
       ([ports, names]) =>
         `${names} cannot reach ${ports} at ${own.address}: open that in the firewalls, or choose another address with --advertise-addr`,

@@ -49,7 +49,7 @@ describe('node add --restore', () => {
     'goes on after it was cut off at %s',
     async (_, count) => {
       fleet.changesMax = count;
-      expect((await fleet.run(RESTORE)).err).toContain('The same command goes on from here');
+      expect((await fleet.run(RESTORE)).err).toContain('The same command resumes from here');
       fleet.changesMax = Infinity;
       const { code, err } = await fleet.run(RESTORE);
       expect([code, fleet.changes], err).toEqual([0, CHANGES]);

@@ -133,7 +133,7 @@ class Upgrade {
       else if (kind !== 'ours') refuse(kind.problem);
       else if (typeof file === 'string') refuse(file);
       else if (id !== undefined && nodes?.some((node) => node.id === id) === false) {
-        refuse('it is no node of the same swarm: upgrade it with a command of its own');
+        refuse('it is not a node of the same swarm: upgrade it with a command of its own');
       } else {
         // A swarmd that does not answer is a reason for an upgrade, or for the way back.
         if (facts.docker !== undefined) machineProblems(facts).forEach(refuse);

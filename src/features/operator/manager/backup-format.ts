@@ -101,7 +101,7 @@ export function parseFileHeader(start: Uint8Array, path: string, crypto: BackupC
   if (length > HEADER_MESSAGE_BYTES_MAX || start.length < end) throw damagedBackup(path, 0, 'its header is incomplete');
   const digest = start.slice(messageEnd, end);
   if (Buffer.compare(crypto.sha256(start.subarray(0, messageEnd)), digest) !== 0) {
-    throw damagedBackup(path, 0, 'its header does not have its checksum');
+    throw damagedBackup(path, 0, 'its header does not match its checksum');
   }
   if (format > FORMAT) {
     const text = `${path} has format ${format}; this program reads up to ${FORMAT}: use the newer program that wrote it`;

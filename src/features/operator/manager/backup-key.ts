@@ -35,7 +35,7 @@ export function backupSecret(given: string | Uint8Array, where: string): Uint8Ar
   if (generated !== undefined) return new TextEncoder().encode(generated);
   if (text?.includes(PREFIX) === true) {
     const length = Math.ceil((KEY_BYTES * 4) / 3);
-    throw invalid(`${where}: not a whole key, or several: ${PREFIX} and ${length} characters are expected`);
+    throw invalid(`${where}: not a complete key, or several: ${PREFIX} and ${length} characters are expected`);
   }
   const secret = withoutLineEnds(text === undefined ? bytes : new TextEncoder().encode(text));
   if (secret.length < SECRET_CHARACTERS_MIN) {

@@ -117,5 +117,5 @@ function checkCluster({ clusterId, rootCaDigest }: BackupHeader, { clusters }: S
 }
 
 function outOfPlace(why: string): SwarmError {
-  return new SwarmError(Code.DATA_LOSS, `the backup is not whole: ${why}`);
+  return new SwarmError(Code.DATA_LOSS, `the backup is incomplete: ${why}`);
 }

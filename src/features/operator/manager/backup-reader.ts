@@ -83,7 +83,7 @@ async function readPieces(
       throw damagedBackup(
         path,
         position,
-        isCut ? 'the file is cut off after this piece' : `piece ${number} was changed`,
+        isCut ? 'the file is truncated after this piece' : `piece ${number} was changed`,
       );
     }
     collect(collector, plain, path, position, fileHeader, number);
@@ -118,14 +118,14 @@ function collect(
 
 async function readSealed(file: DiskFile, path: string, position: number, size: number): Promise<Uint8Array> {
   const frame = await file.read(position, PIECE_FRAME_BYTES);
-  if (frame.length < PIECE_FRAME_BYTES) throw damagedBackup(path, position, 'the file is cut off here');
+  if (frame.length < PIECE_FRAME_BYTES) throw damagedBackup(path, position, 'the file is truncated here');
   const length = new DataView(frame.buffer, frame.byteOffset).getUint32(0, true);
   if (length < TAG_BYTES || length > SEALED_BYTES_MAX) {
     throw damagedBackup(path, position, `a piece of ${length} bytes cannot be`);
   }
-  if (position + PIECE_FRAME_BYTES + length > size) throw damagedBackup(path, position, 'the file is cut off here');
+  if (position + PIECE_FRAME_BYTES + length > size) throw damagedBackup(path, position, 'the file is truncated here');
   const sealed = await file.read(position + PIECE_FRAME_BYTES, length);
-  if (sealed.length < length) throw damagedBackup(path, position, 'the file is cut off here');
+  if (sealed.length < length) throw damagedBackup(path, position, 'the file is truncated here');
   return sealed;
 }
 

@@ -239,7 +239,7 @@ describe('a backup file', () => {
     const good = await world.disk.readFile(FILE);
     for (const end of (await boundaries()).slice(1, -1)) {
       await replace(good.subarray(0, end));
-      await expect(read()).rejects.toMatchObject({ message: expect.stringContaining('cut off after this piece') });
+      await expect(read()).rejects.toMatchObject({ message: expect.stringContaining('truncated after this piece') });
     }
   });
 
@@ -378,19 +378,19 @@ describe('a backup key', () => {
     expect(key).toMatch(/^SWMBKP-1-[A-Za-z0-9+/]{43}$/);
     expect(generateBackupKey(world.random)).not.toBe(key);
     expect(backupSecret(`${key}\r\n`, 'the key')).toEqual(new TextEncoder().encode(key));
-    expect(() => backupSecret(key.slice(0, -1), 'the key')).toThrow('the key: not a whole key');
+    expect(() => backupSecret(key.slice(0, -1), 'the key')).toThrow('the key: not a complete key');
   });
 
   it('is found in what people paste and save', () => {
     const key = generateBackupKey(world.random);
     const bytes = new TextEncoder().encode(key);
-    const printed = `Keep this key apart from the file.\n\n    ${key}\n`;
+    const printed = `Keep this key separate from the file.\n\n    ${key}\n`;
     const saved = Buffer.from(`\uFEFF${key}\r\n`, 'utf16le');
     for (const given of [printed, `"${key}" `, `\uFEFF${key}`, saved]) {
       expect(backupSecret(new Uint8Array(Buffer.from(given)), 'the key')).toEqual(bytes);
     }
     const both = `${key} ${generateBackupKey(world.random)}`;
-    expect(() => backupSecret(both, 'the key')).toThrow('the key: not a whole key, or several');
+    expect(() => backupSecret(both, 'the key')).toThrow('the key: not a complete key, or several');
   });
 
   it('or a passphrase is the same whether it is typed or saved in a text file', () => {

@@ -122,10 +122,10 @@ function quorumLost(headcount: string, missing: number, reports: readonly Manage
     code: 'quorum-lost',
     subject: '',
     what: `${headcount}: ${missing} more must come back before anything can be changed`,
-    why: 'running tasks go on, but nothing is replaced, updated or scheduled',
+    why: 'running tasks keep running, but nothing is replaced, updated or scheduled',
     ...remedy(
       `start swarmd or docker on ${gone.join(', ')}`,
-      'if they are lost for good, save what is here with',
+      'if they are permanently lost, save what is here with',
       argv`swarmctl cluster backup FILE`,
       'then make this manager the only one: stop its swarmd and start it again, this once, with --force-new-cluster added',
     ),
@@ -154,7 +154,7 @@ function number(reports: readonly ManagerReport[]): readonly Diagnosis[] {
       subject: '',
       what: `${counted(total, 'manager')}, an even number`,
       why: `${Math.floor((total - 2) / 2)} may fail, just as with ${counted(total - 1, 'manager')}, and the more there are the likelier one does`,
-      ...remedy(addManager('add one:'), 'or take one away:', argv`swarmctl node demote NODE`),
+      ...remedy(addManager('add one:'), 'or remove one:', argv`swarmctl node demote NODE`),
     },
   ];
 }
@@ -167,7 +167,7 @@ function unreachable(
   const others = reports.filter((report) => report.answers && report.raftId !== raftId).length;
   const remain = others > Math.floor(reports.length / 2);
   const removal = remedy(
-    'if it is lost for good:',
+    'if it is permanently lost:',
     argv`swarmctl node demote ${nodeId}`,
     'then',
     argv`swarmctl node rm --force ${nodeId}`,
@@ -179,7 +179,7 @@ function unreachable(
     what: `manager ${name} does not answer: ${error}`,
     why: 'it does not count towards the quorum',
     ...remedy(
-      'start it, or check the way to its port',
+      'start it, or check the network path to its port',
       'if its log reports damage, run there:',
       argv`swarmd recover`,
       autolock && remedy('if it runs, it may wait for its unlock key, so run there:', argv`docker swarm unlock`),
@@ -196,7 +196,7 @@ function locked({ autolock }: Examination): readonly Diagnosis[] {
       severity: 'note',
       code: 'locked',
       subject: '',
-      what: 'managers are locked at rest',
+      what: 'managers have autolock enabled',
       why: 'after a restart each waits for the unlock key',
       ...remedy('keep the key where you find it when no manager runs:', argv`swarmctl cluster unlock-key`),
     },
@@ -233,7 +233,7 @@ function leaderless(response: ExamineResponse, reports: readonly ManagerReport[]
         severity: 'warning',
         code: 'hears-no-leader',
         subject: name,
-        what: `manager ${name} hears of no leader (${examination.role} in term ${examination.term})`,
+        what: `manager ${name} sees no leader (${examination.role} in term ${examination.term})`,
         why: 'it does not count towards the quorum, and its attempts at an election may disturb the others',
         ...remedy(
           'check firewalls and routes between it and the leader, in both directions, for the port of the remote API',
@@ -260,7 +260,7 @@ function disagreement(response: ExamineResponse, reports: readonly ManagerReport
       ...remedy(
         'ask again in ten seconds:',
         argv`swarmctl cluster doctor`,
-        'if it stays, check the network between the managers',
+        'if it persists, check the network between the managers',
       ),
     },
   ];
@@ -280,7 +280,7 @@ function lag(response: ExamineResponse, reports: readonly ManagerReport[]): read
         subject: name,
         what: `manager ${name} is ${committed - examination.appliedIndex} entries behind`,
         why: 'a quorum that needs it is as slow as it is, and it would lead only after it has caught up',
-        ...remedy('check its disk, its CPU and the way to it; if the number does not fall, restart it'),
+        ...remedy('check its disk, its CPU and the network path to it; if the number does not fall, restart it'),
       }),
     );
 }
@@ -295,8 +295,8 @@ function mixture(response: ExamineResponse, reports: readonly ManagerReport[]): 
       code: 'stock-managers',
       subject: '',
       what: `stock managers: ${stock.map(({ name }) => name).join(', ')}`,
-      why: 'they report few details, and elections keep to their slower timing',
-      ...remedy('none; when all managers are of this program, elections take about a second'),
+      why: 'they report few details, and elections use their slower timing',
+      ...remedy('none; when all managers run swarmd, elections take about a second'),
     });
   }
   if (versions.size > 1) {

@@ -108,7 +108,7 @@ function clock({ clockDifference, name }: ManagerContext): readonly Draft[] {
       severity: 'warning',
       code: 'clock-difference',
       what: `the clock of manager ${name} is ${text}`,
-      why: 'times of tasks and logs mislead, and by an hour or more certificates are refused',
+      why: 'timestamps of tasks and logs are wrong, and with a skew of an hour or more certificates are refused',
       ...remedy('on that machine:', argv`timedatectl set-ntp true`),
     },
   ];
@@ -123,7 +123,7 @@ function disk(said: Examination, { name }: ManagerContext): readonly Draft[] {
       severity: 'warning',
       code: 'slow-disk',
       what: `the disk of manager ${name} is slow: a sync takes ${milliseconds(medianMs)}, the worst ${milliseconds(maxMs)}`,
-      why: 'every change waits for it, and followers may take a waiting leader for dead',
+      why: 'every change waits for it, and followers may treat a blocked leader as down',
       ...remedy('give the state directory a disk of its own', 'watch it with', argv`iostat -x 1`),
     });
   }
@@ -133,7 +133,7 @@ function disk(said: Examination, { name }: ManagerContext): readonly Draft[] {
       code: 'disk-full',
       what: `manager ${name} has ${said.diskFreeBytes / 2n ** 20n} MiB of disk left`,
       why: 'a manager that cannot write stops',
-      ...remedy('make room where its state directory is:', argv`docker system prune`, 'or a larger disk'),
+      ...remedy('free up disk space where its state directory is:', argv`docker system prune`, 'or a larger disk'),
     });
   }
   return drafts;
@@ -146,9 +146,9 @@ function loop(said: Examination, { name }: ManagerContext): readonly Draft[] {
     {
       severity: 'warning',
       code: 'held-up',
-      what: `manager ${name} was held up for ${milliseconds(maxMs)}`,
+      what: `manager ${name} was stalled for ${milliseconds(maxMs)}`,
       why: 'it answers no calls meanwhile, and other managers may start an election',
-      ...remedy('look for what takes its CPU or memory:', argv`top`, 'or', argv`vmstat 1`),
+      ...remedy('check what uses its CPU or memory:', argv`top`, 'or', argv`vmstat 1`),
     },
   ];
 }
@@ -161,9 +161,9 @@ function lock(said: Examination, { name }: ManagerContext): readonly Draft[] {
       code: 'lock-differs',
       what: `the swarm wants its managers ${said.autolock ? 'locked' : 'unlocked'}, and the keys of ${name} are ${said.lockedAtRest ? 'locked' : 'not'}`,
       why: said.autolock
-        ? 'whoever reads its disk reads every secret'
+        ? 'anyone who can read its disk can read every secret'
         : 'its next start asks for a key that may be lost',
-      ...remedy('it follows within seconds; if it does not, look for "encrypted anew" in its log'),
+      ...remedy('it follows within seconds; if it does not, look for "re-encrypted" in its log'),
     },
   ];
 }

@@ -16,7 +16,7 @@ export function diagnoseNodes({ self }: ExamineResponse): readonly Diagnosis[] {
       why: 'nothing is scheduled there, and what ran there is replaced elsewhere',
       ...remedy(
         argv`swarmctl node ls`,
-        'on the node: see that its daemon runs and reaches its engine and a manager',
+        'on the node: check that its daemon runs and reaches its engine and a manager',
         'for one that is gone:',
         argv`swarmctl node rm --force NODE`,
       ),
@@ -28,11 +28,11 @@ export function diagnoseNodes({ self }: ExamineResponse): readonly Diagnosis[] {
       code: 'certificates-not-signed',
       subject: '',
       what: `${nodes.awaitingCertificate} of ${nodes.total} nodes wait for a certificate: ${named(nodes.awaitingCertificateNames, nodes.awaitingCertificate)}`,
-      why: 'no new node gets in meanwhile, and one whose certificate ends is shut out',
+      why: 'no new node can join meanwhile, and one whose certificate expires is locked out',
       ...remedy(
         'ask again in ten seconds:',
         argv`swarmctl cluster doctor`,
-        'if they still wait, check that the external CA runs and is reached; it is named by',
+        'if they still wait, check that the external CA runs and is reachable; it is named by',
         argv`swarmctl cluster inspect`,
         'and look for "sign" in the log of the leader',
       ),
@@ -54,7 +54,7 @@ export function diagnoseNodes({ self }: ExamineResponse): readonly Diagnosis[] {
       code: 'root-rotation-waits',
       subject: '',
       what: `a root rotation waits for ${nodes.awaitingRotation} of ${nodes.total} nodes: ${named(nodes.awaitingRotationNames, nodes.awaitingRotation)}`,
-      why: 'both roots count until every node has a certificate of the new one',
+      why: 'both roots are trusted until every node has a certificate of the new one',
       ...remedy('start these nodes', 'for one that is gone:', argv`swarmctl node rm --force NODE`),
     });
   }

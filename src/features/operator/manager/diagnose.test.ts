@@ -137,7 +137,7 @@ describe('a diagnosis', () => {
       three({ seen: [{ raftId: 2n }, { raftId: 1n, reachable: true }, { raftId: 3n, reachable: false }] }),
       ['warning one-sided n2'],
     ],
-    ['one that hears of no leader', three({ leaderId: 0n, role: 'candidate' }), ['warning hears-no-leader n2']],
+    ['one that sees no leader', three({ leaderId: 0n, role: 'candidate' }), ['warning hears-no-leader n2']],
     ['different leaders', three({ leaderId: 3n, term: 5n }), ['warning different-leaders']],
     ['one that lags', three({ appliedIndex: 3_999n }), ['warning behind n2']],
     ['one that lags a little', three({ appliedIndex: 4_000n }), []],

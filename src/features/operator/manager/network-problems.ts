@@ -42,7 +42,7 @@ export function diagnoseNetworks(leader: Examination | undefined): readonly Diag
       subject: '',
       what: `${nodes === 1 ? '1 node has' : `${nodes} nodes have`} ${total} network problems in all`,
       why: `only ${listed.length} of them are listed`,
-      ...remedy("solve those first; the leader's metric swarm_node_network_problems names every node"),
+      ...remedy("fix those first; the leader's metric swarm_node_network_problems names every node"),
     });
   }
   return findings;

@@ -122,7 +122,7 @@ it('keeps a finding while its node connects again', async () => {
 
 it('takes 250 of 3,000 nodes at a time', async () => {
   const { check, orders } = swarmOf(3_000, (to) => to === '0300');
-  const unchecked = [expect.stringContaining('and 2730 more: one check takes 250 nodes')];
+  const unchecked = [expect.stringContaining('and 2730 more: one check covers 250 nodes')];
   expect(await check()).toMatchObject({ findings: [], checked: 4_000, unchecked });
   expect(orders).toHaveLength(5_500 + 3_000);
   expect(Math.max(...orders.map((order) => toBinary(ProbeOrderSchema, order).length))).toBeLessThan(1_000);
@@ -135,7 +135,7 @@ it('counts no way as checked that a node has not decided', async () => {
   old.add('0002');
   expect((await check()).ways).toEqual({
     checked: 1,
-    summary: 'Ways into and out of nodes: 1 of 6 checked.',
+    summary: 'Inbound and outbound paths of nodes: 1 of 6 checked.',
     unchecked: [
       '0000: the way out: no route',
       '0001: stock Docker, or a swarmd that is old or not connected',

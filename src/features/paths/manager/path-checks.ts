@@ -133,7 +133,7 @@ export class PathChecks implements Component {
     const gaps = nodes.map((node) => ({
       name: node.name,
       reason: later.has(node)
-        ? `one check takes ${NODES_MAX} nodes; if it finds nothing, the next takes others`
+        ? `one check covers ${NODES_MAX} nodes; if it finds nothing, the next covers others`
         : (node.obstacle ?? unchecked.get(node.id) ?? ''),
     }));
     return { nodes: nodes.length, checked, unchecked: byReason(gaps.filter(({ reason }) => reason !== '')) };

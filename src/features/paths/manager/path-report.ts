@@ -4,10 +4,10 @@ import type { RpcClient } from '../../../rpc/index.js';
 import { findingFrom } from '../../findings/manager/index.js';
 import { named } from '../../operator/manager/index.js';
 
-/** Enough for a check that is under way and for the next, if both lose packets. */
+/** Enough for a check that is in progress and for the next, if both lose packets. */
 const CHECK_TIMEOUT_MS = 30_000;
 
-const WAYS = 'Ways into and out of nodes';
+const WAYS = 'Inbound and outbound paths of nodes';
 
 interface Coverage {
   /** The number that were checked in full. Two nodes have two paths, and four ways. */

@@ -132,9 +132,9 @@ function narrowPaths(faults: readonly Fault[], networks: readonly Network[]): re
       code: 'path-mtu',
       subject: '',
       what: `only packets of up to ${passes} bytes pass ${pathWords(worst)}`,
-      why: `overlay networks send up to ${worst.bytes}, so large requests and answers hang${more.length === 0 ? '' : `; also ${some(more)}`}`,
+      why: `overlay networks send up to ${worst.bytes}, so large requests and responses hang${more.length === 0 ? '' : `; also ${some(more)}`}`,
       ...remedy(
-        'on all nodes, stock ones too, lower the MTU of the interface for good',
+        'on all nodes, stock ones too, lower the MTU of the interface permanently',
         'to try it:',
         argv`ip link set DEVICE mtu ${passes}`,
         anew,

@@ -76,7 +76,7 @@ function bypassedFirewall({ id, name }: WayAnswer): Diagnosis {
     subject: name,
     nodeId: id,
     what: `published ports on node ${name} are open in spite of its rules in FORWARD`,
-    why: 'its engine does not use iptables, but swarmd lets published ports pass there all the same',
+    why: 'its engine does not use iptables, but swarmd lets published ports pass there anyway',
     ...remedy(
       `to filter them, run on ${name}:`,
       argv`iptables -N DOCKER-USER`,

@@ -68,7 +68,7 @@ function parseEntry(entry: string): Parsed {
   const targets = rangeOf(inner);
   const published = outer === '' || outer === '0' ? targets?.map(() => 0) : rangeOf(outer);
   if (targets === undefined || published === undefined) {
-    return { problem: `must have ports from 1 to ${PORT_MAX}, or rising ranges of them` };
+    return { problem: `must have ports from 1 to ${PORT_MAX}, or ascending ranges of them` };
   }
   if (published.length !== targets.length) return { problem: 'must have as many published ports as target ports' };
   return {

@@ -154,7 +154,7 @@ export class AcmeClient {
   async #register(signal: AbortSignal) {
     const { directory: url, email, keyPem } = this.#options;
     const { json: directory, status } = await this.#send({ url, method: 'GET' }, signal);
-    if (directory['newAccount'] === undefined) throw new Error(`the answer (HTTP ${status}) is no ACME directory`);
+    if (directory['newAccount'] === undefined) throw new Error(`the answer (HTTP ${status}) is not an ACME directory`);
     const key = await parsePrivateKey(this.#deps.crypto, keyPem, "the account's key");
     const contact = email === '' ? [] : [`mailto:${email}`];
     const signer = { directory, key, jwk: await jwkOf(this.#deps.crypto, key) };

@@ -90,7 +90,7 @@ function isOldRoot(der: Uint8Array): boolean {
 function chainFor(key: PrivateKey, given: readonly Certificate[]): readonly [Certificate, ...Certificate[]] {
   const [leaf] = given.filter((each) => isMadeFor(each, key)).sort((a, b) => b.notAfterMs - a.notAfterMs);
   if (leaf === undefined)
-    throw invalid('the key does not fit the certificate; give the key with which it was requested');
+    throw invalid('the key does not match the certificate; give the key with which it was requested');
   const chain: [Certificate, ...Certificate[]] = [leaf];
   for (const last of chain) {
     const issuer = given.find((each) => !chain.includes(each) && isIssuedBy(last, each));

@@ -115,8 +115,8 @@ function elsewhereProblem(site: RoutedHost, { elsewhere, ordered }: HostRecord, 
     what: (names) => `DNS for ${names} does not ${partly ? 'always ' : ''}point to this swarm`,
     why: isAtStake ? `${seen}, and ${loss}` : seen,
     ...remedy(
-      'point every A and AAAA record at a node that is up, and let ports 80 and 443 through to it; the swarm notices that by itself',
-      addresses.length > 0 && 'a proxy in front must pass on /.well-known/acme-challenge/',
+      'point every A and AAAA record at a node that is up, and let ports 80 and 443 through to it; the swarm notices that automatically',
+      addresses.length > 0 && 'a proxy in front must forward /.well-known/acme-challenge/',
       isAtStake && remedy('to see what the CA says:', argv`swarmctl certificate ls`),
     ),
     sinceMs,
@@ -152,7 +152,7 @@ function orderProblem(
     code: certificate === undefined ? 'certificate-missing' : 'certificate-expires',
     what: (names) =>
       certificate === undefined
-        ? `there is no certificate ${ordered === undefined ? '' : 'from the present CA '}for ${names}`
+        ? `there is no certificate ${ordered === undefined ? '' : 'from the current CA '}for ${names}`
         : `the certificate for ${names} is not renewed, and ${expiryOf(certificate, nowMs)}`,
     why:
       failure === undefined
@@ -164,7 +164,7 @@ function orderProblem(
           argv`swarmctl proxy enable --help`,
         )
       : remedy(
-          'remove the cause; the swarm tries again by itself, or at once after',
+          'remove the cause; the swarm retries automatically, or at once after',
           argv`swarmctl certificate renew ${site.name}`,
           'or give the name a certificate of your own:',
           ADD,
@@ -214,7 +214,7 @@ function ownProblem(
   const isOrdering = nowMs < notAfterMs && nowMs - Math.max(sinceMs, record?.sinceMs ?? 0) < MISSING_MS;
   if (site.isOrdered && (hasSuccessor || isOrdering)) return undefined;
   const unordered = isWildcard ? 'the swarm orders no wildcard certificates' : 'the proxy is set to use no CA';
-  const why = site.isOrdered ? `the CA has issued no successor${failure ? `: ${failure.error}` : ' yet'}` : unordered;
+  const why = site.isOrdered ? `the CA has issued no replacement${failure ? `: ${failure.error}` : ' yet'}` : unordered;
   return {
     site,
     id: `certificate:${id}`,

@@ -54,13 +54,13 @@ describe('certificate add', () => {
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const PEM = { type: 'pkcs8', format: 'pem' } as const;
   it.each<[string, (files: Bought) => Files, [number, number]?]>([
-    ['the key does not fit the certificate', ({ chain }) => [chain, privateKey.export(PEM)]],
+    ['the key does not match the certificate', ({ chain }) => [chain, privateKey.export(PEM)]],
     [
-      '--key is encrypted: take its passphrase off',
+      '--key is encrypted: remove its passphrase',
       ({ chain }) => [chain, privateKey.export({ ...PEM, cipher: 'aes-128-cbc', passphrase: 'word' })],
     ],
-    ['--cert (no --key was given) holds no private key', ({ chain }) => [chain]],
-    ['--cert holds no certificate', ({ chain, key }) => [key, chain]],
+    ['--cert (no --key was given) contains no private key', ({ chain }) => [chain]],
+    ['--cert contains no certificate', ({ chain, key }) => [key, chain]],
     ['--cert is not in PEM', ({ leaf, key }) => [Buffer.from(leaf.replace(/-.*-/g, ''), 'base64'), key]],
     ['--key key: the file is empty', ({ chain }) => [chain, '']],
     [`the certificate for ${SHOP} expired at`, ({ chain, key }) => [chain, key], [-9, -1]],
@@ -120,7 +120,7 @@ describe('an own certificate', () => {
     const world = await withShop((each) => buy(each, [SHOP], [0, 3]));
     world.ca.dns = new Map();
     expect(await world.pass(2.1 * DAY_MS)).toEqual(['warning certificate-expires']);
-    expect(world.findings()[0]?.why).toContain('the CA has issued no successor: no address');
+    expect(world.findings()[0]?.why).toContain('the CA has issued no replacement: no address');
     expect(await world.pass(DAY_MS)).toEqual(['critical certificate-expires']);
     const nowMs = world.clock.nowMs();
     expect(

@@ -86,13 +86,15 @@ export function disableProxy(tx: WriteTransaction, force: boolean, context: Chan
   const service = tx.get('service', enabledProxy(tx)?.serviceId ?? '');
   if (service === undefined) return;
   const names = [...new Set(routesOf(tx).map(({ name }) => name))];
-  if (names.length > 0 && !force) throw refusal(`${listOf(names)} would no longer answer: add --force if you mean it`);
+  if (names.length > 0 && !force)
+    throw refusal(`${listOf(names)} would no longer answer: add --force to disable it anyway`);
   removeService(tx, context, service);
 }
 
 function requestedSettings(stored: ProxySettings | undefined, { settings, fields }: EnableProxyRequest): ProxySettings {
   const unknown = fields.find((field) => !Object.hasOwn(DEFAULT_SETTINGS, field));
-  if (unknown !== undefined) throw invalid(`fields: ${unknown} is none of ${Object.keys(DEFAULT_SETTINGS).join(', ')}`);
+  if (unknown !== undefined)
+    throw invalid(`fields: ${unknown} is not one of ${Object.keys(DEFAULT_SETTINGS).join(', ')}`);
   const given = Object.entries(settings ?? {}).filter(([field]) => fields.includes(field));
   const wanted = { ...(stored ?? create(ProxySettingsSchema, DEFAULT_SETTINGS)), ...Object.fromEntries(given) };
   const problem = problemIn(wanted);
@@ -208,7 +210,7 @@ function writeProxy(
     if (!isSwarmError(error) || error.details['port'] === undefined) throw error;
     throw refusal(
       `${error.message}: free it, or choose other ports with --http-port and --https-port. To move that service ` +
-        `behind the proxy, begin on other ports, give it the label ${HOST_LABEL} in place of its port, and then ` +
+        `behind the proxy, begin on other ports, give it the label ${HOST_LABEL} instead of its port, and then ` +
         'repeat this command with --http-port 80 --https-port 443',
     );
   }

@@ -72,7 +72,7 @@ function locked(service: Service, route: string, problem: string): Finding {
 }
 
 function notRouted(service: Service, route: string, why: string, sinceMs: number) {
-  const what = `${route} does not lead to ${nameOf(service)}`;
+  const what = `${route} does not route to ${nameOf(service)}`;
   return { ...about(service, `host-unrouted:${nameOf(service)}`), code: 'host-unrouted', what, why, sinceMs } as const;
 }
 
@@ -94,7 +94,7 @@ function proxyBehind(name: string, nodeId: string, sinceMs: number): Finding {
     code: 'proxy-behind',
     subject: name,
     nodeId,
-    what: `the proxy on ${name} has not taken the present routes and certificates`,
+    what: `the proxy on ${name} has not loaded the current routes and certificates`,
     why: 'its agent cannot write them, or Traefik does not read them; requests that reach it may get old answers',
     ...remedy(
       `see the log of swarmd on ${name}, and`,

@@ -8,7 +8,7 @@ import type { WatchedSite } from './watched-site.js';
 /** Each order starts a process in a proxy's container, which sends its requests at the same time. */
 const TARGETS_PER_ORDER_MAX = 25;
 
-/** Orders under way. Deployments have their own, so that sites which time out do not delay them. */
+/** Orders in progress. Deployments have their own, so that sites which time out do not delay them. */
 const ORDERS_MAX = { awaited: 4, background: 2 };
 
 const REPORT_TIMEOUT_MS = ANSWER_TIMEOUT_MS + 5_000;

@@ -72,7 +72,7 @@ export class Claims {
       const [stack, service] = [stackOf(spec), `service ${nameOf({ spec })}`];
       if (stack !== stackOf(wanting))
         return `${host.name} belongs to ${stack ? `stack ${stack} (${service})` : service}`;
-      if (routeKey(host) === routeKey(wanted)) return `${routeKey(host)} already leads to ${service}`;
+      if (routeKey(host) === routeKey(wanted)) return `${routeKey(host)} already routes to ${service}`;
     }
     return undefined;
   }

@@ -200,7 +200,7 @@ describe('spreading', () => {
     expect(world.tasks().length).toBe(before);
   });
 
-  it('has no more moves under way than its budget', async () => {
+  it('has no more moves in progress than its budget', async () => {
     await using world = new World();
     await world.node('a');
     await world.service('s', { replicas: 8, startFirst: true });

@@ -98,7 +98,7 @@ function notArrived(tx: ReadTransaction, { table, name, payload }: About, nowMs:
       const what = `the new data of ${table} ${name} have not reached ${nameOf(service)}`;
       const common = { what, sinceMs, serviceId: service.id };
       if (fallback?.triedId === payload.id) {
-        const why = 'an update of this service or its stack failed, and it went back to the old data';
+        const why = 'an update of this service or its stack failed, and it was rolled back to the old data';
         const fix = remedy('deploy again, or correct the data:', argv`swarmctl ${table} update ${name} --file FILE`);
         return { ...common, code: 'data-taken-back', why, ...fix, event: payload.id };
       }

@@ -40,7 +40,7 @@ it('refuses new data that do not fit into one transaction with the old, and says
   expect(await changed(800_000, 800_000)).toEqual({
     code: Code.INVALID_ARGUMENT,
     message:
-      'the old and new data of config db have 1600000 bytes; both must fit into one transaction, which has room for 1540096: create a config with another name for the new data',
+      'the old and new data of config db have 1600000 bytes; both must fit into one transaction, which is limited to 1540096: create a config with another name for the new data',
   });
 });
 
@@ -50,6 +50,6 @@ it('refuses versions of a secret whose data a driver provides', async () => {
   expect(await failure(control.createSecret({ spec: { annotations, driver: { name: 'vault' } } }, CALL))).toEqual({
     code: Code.INVALID_ARGUMENT,
     message:
-      'label com.swarmkit.versions="3": the driver vault decides about the data of this secret; for example com.swarmkit.versions="3"',
+      'label com.swarmkit.versions="3": the driver vault provides the data of this secret; for example com.swarmkit.versions="3"',
   });
 });

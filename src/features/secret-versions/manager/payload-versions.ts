@@ -49,7 +49,7 @@ export function versionsKept(spec: PayloadSpec | undefined): number | undefined 
   if (spec === undefined || value === undefined) return undefined;
   const kept = countOf(VERSIONS_LABEL, value, 1, VERSIONS_MAX);
   if (spec.$typeName === 'docker.swarmkit.v1.SecretSpec' && spec.driver !== undefined) {
-    throw wrongLabel(VERSIONS_LABEL, value, `the driver ${spec.driver.name} decides about the data of this secret`);
+    throw wrongLabel(VERSIONS_LABEL, value, `the driver ${spec.driver.name} provides the data of this secret`);
   }
   checkLength(value, `${spec.annotations?.name ?? ''}.v1`);
   return kept;
@@ -57,7 +57,7 @@ export function versionsKept(spec: PayloadSpec | undefined): number | undefined 
 
 function checkLength(value: string, name: string): void {
   if (name.length <= NAME_LENGTH_MAX) return;
-  const problem = `the name leaves no room for that of old data, ${name}, which may have ${NAME_LENGTH_MAX} characters`;
+  const problem = `the name is too long to derive the name of the old data, ${name}, which may have ${NAME_LENGTH_MAX} characters`;
   throw wrongLabel(VERSIONS_LABEL, value, problem);
 }
 
@@ -132,7 +132,7 @@ export function storeNewVersion(
   const bytes = data.length + spec.data.length;
   if (bytes > TRANSACTION_BYTES_MAX - OVERHEAD_BYTES) {
     const most = TRANSACTION_BYTES_MAX - OVERHEAD_BYTES;
-    const text = `the old and new data of ${table} ${name} have ${bytes} bytes; both must fit into one transaction, which has room for ${most}`;
+    const text = `the old and new data of ${table} ${name} have ${bytes} bytes; both must fit into one transaction, which is limited to ${most}`;
     throw invalid(`${text}: create a ${table} with another name for the new data`);
   }
   if (old.meta?.version?.index !== version.index) throw new SwarmError(Code.UNKNOWN, 'update out of sequence');

@@ -74,7 +74,10 @@ export function standingOf(member: DeployedService): string | undefined {
   const { isJob, change, state, wanted, running, runningOld } = member;
   if (isJob || wanted === 0 || (state === DONE && running === 0)) return undefined;
   if (state === DONE) return change === UNCHANGED ? 'runs unchanged' : 'runs the new version';
-  const future = { [WORKING]: '; its tasks go on starting', [WAITING]: '; it goes on when what it waits for is ready' };
+  const future = {
+    [WORKING]: '; its tasks continue starting',
+    [WAITING]: '; it continues when its dependencies are ready',
+  };
   const next = state === WORKING || state === WAITING ? future[state] : '';
   if (runsNothing(member)) return `${change === CREATED ? 'does not run' : 'is DOWN: no task runs'}${next}`;
   if (running === 0 && state === HELD_BACK) return 'keeps its old version';

@@ -21,7 +21,7 @@ export function waitingInOrder(
     severity: Math.max(0, nowMs - sinceMs) >= GRACE_MS[wait.state] ? 'warning' : 'note',
     what: updateWait(service) === undefined ? `${name} has not started` : `${name} keeps its old tasks`,
     why: `it ${wait.text}`,
-    ...remedy(remedyFor(wait, name), `${name} then goes on by itself`),
+    ...remedy(remedyFor(wait, name), `${name} then continues automatically`),
     sinceMs,
   };
 }

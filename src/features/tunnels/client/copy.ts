@@ -20,7 +20,7 @@ interface PathStat {
 
 type Bytes = AsyncIterable<Uint8Array>;
 
-/** `skipped`: it is no file, folder or link. */
+/** `skipped`: it is not a file, folder or link. */
 export type CopyEvent = TransferEvent | { readonly kind: 'skipped'; readonly path: string };
 
 export interface UnpackTarget {
@@ -84,7 +84,8 @@ export async function copyToTask(job: Copy, source: string, target: string): Pro
   if (files.kindOf(source) === undefined) {
     throw new SwarmError(Code.NOT_FOUND, `no such file or directory on this machine: ${source}`);
   }
-  if (job.followsLink && !files.exists(source)) throw new SwarmError(Code.NOT_FOUND, `${source} is a link to nothing`);
+  if (job.followsLink && !files.exists(source))
+    throw new SwarmError(Code.NOT_FOUND, `${source} is a broken symbolic link`);
   const path = job.followsLink ? files.realPath(source) : source;
   const root = rootOf({ source, target }, files.kindOf(path) === 'folder', there);
   // A folder that only gets content keeps its own mode and owner.
@@ -146,5 +147,5 @@ function statIn({ ready }: Tunnel): PathStat {
 }
 
 function noFolder(path: string): SwarmError {
-  return new SwarmError(Code.NOT_FOUND, `the target has no folder ${path}: make it first`);
+  return new SwarmError(Code.NOT_FOUND, `the target has no folder ${path}: create it first`);
 }

@@ -114,7 +114,7 @@ export class TunnelServer {
     const to = destinationOf(part.value, this.#deps);
     const open = [...this.#pairs.values()].filter((pair) => pair.to.nodeId === to.nodeId).length;
     if (open < TUNNELS_PER_NODE_MAX) return to;
-    const text = `node ${to.name} has ${open} open commands and copies, which is the most: end one, and try again`;
+    const text = `node ${to.name} has ${open} open commands and copies, which is the maximum: end one, and try again`;
     throw new SwarmError(Code.RESOURCE_EXHAUSTED, text);
   }
 

@@ -15,7 +15,7 @@ export function usageReadings(reports: ReadonlyMap<string, NodeReport | undefine
         const node = tx.get('node', nodeId);
         const labels = { node_id: nodeId, node: node?.description?.hostname ?? '' };
         readings.push(
-          gauge('swarm_node_cpus_used', 'Processors in use on a node.', Number(machine.nanoCpus) / NANO, labels),
+          gauge('swarm_node_cpus_used', 'CPUs in use on a node.', Number(machine.nanoCpus) / NANO, labels),
           gauge('swarm_node_memory_used_bytes', 'Memory in use on a node.', Number(machine.memoryBytes), labels),
           gauge(
             'swarm_node_disk_used_bytes',
@@ -39,7 +39,7 @@ export function usageReadings(reports: ReadonlyMap<string, NodeReport | undefine
   });
   for (const [service, { cpus, memoryBytes }] of services) {
     readings.push(
-      gauge('swarm_service_cpus_used', 'Processors that the tasks of a service use.', cpus, { service }),
+      gauge('swarm_service_cpus_used', 'CPUs that the tasks of a service use.', cpus, { service }),
       gauge('swarm_service_memory_used_bytes', 'Memory that the tasks of a service use.', memoryBytes, { service }),
     );
   }

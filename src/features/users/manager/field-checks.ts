@@ -147,7 +147,7 @@ function ownerProblem(value: string | undefined, scope: Scope): Objection {
   const mode = value === undefined ? undefined : unlessWrong(() => parseNetworkMode(value));
   if (mode?.kind !== 'sidecar') return undefined;
   const { spec } = scope.facts.named('service', mode.owner) ?? {};
-  if (!isOwn(scope.user, spec?.annotations)) return `${mode.owner} is no service of the user's stacks`;
+  if (!isOwn(scope.user, spec?.annotations)) return `${mode.owner} is not a service of the user's stacks`;
   if (networkModeOf(spec?.task)?.kind === 'sidecar') return `${mode.owner} is a sidecar itself: name its owner`;
   return serviceNetworks(spec)
     .map((network) => networkProblem(network, scope))

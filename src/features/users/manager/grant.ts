@@ -63,7 +63,7 @@ function itemOf(list: GrantList, given: string): string {
     if (name !== undefined) return name;
     throw invalid(`${where}: must be a host name without port and path, or all below one, such as *.example.org`);
   }
-  if (!OBJECT_NAME.test(text)) throw invalid(`${where}: must be a whole name, of letters, digits and . _ -`);
+  if (!OBJECT_NAME.test(text)) throw invalid(`${where}: must be a full name, of letters, digits and . _ -`);
   if (list === 'networks' && ['host', 'bridge'].includes(text)) {
     throw invalid(`${where}: the networks of the machines are for the role admin; name an overlay network`);
   }
@@ -92,7 +92,7 @@ export function checkApart(stacks: readonly string[], others: readonly string[])
     const other = others.find((each) => each.startsWith(`${stack}_`) || stack.startsWith(`${each}_`));
     if (other === undefined) continue;
     throw invalid(
-      `--stack ${stack}: its volumes cannot be told from those of stack ${other}; use - instead of _ in the longer name`,
+      `--stack ${stack}: its volumes cannot be distinguished from those of stack ${other}; use - instead of _ in the longer name`,
     );
   }
 }

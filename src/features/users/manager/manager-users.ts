@@ -185,7 +185,7 @@ export class ManagerUsers implements Component {
       this.#deps,
       {
         timeoutMs: SPREAD_TIMEOUT_MS,
-        ifSilent: 'it may go by the earlier rights for a minute',
+        ifSilent: 'it may apply the previous permissions for a minute',
         ask: async (channel, call, { addr }) => {
           const { address } = await createClient(UserAccess, channel).checkUser(change, call);
           if (address === '') return [];

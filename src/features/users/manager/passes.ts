@@ -85,7 +85,7 @@ export class Passes implements Disposable {
     if (pass === undefined || pass.user === user) return user;
     if (user instanceof SwarmError) this.#end(name, user);
     else if (keepsRights(pass.user, user)) pass.user = user;
-    else this.#end(name, refusal(user, 'the rights or the certificate have changed'));
+    else this.#end(name, refusal(user, 'the permissions or the certificate have changed'));
     return user;
   }
 

@@ -51,7 +51,7 @@ export class StartedCommands {
       } catch (error) {
         signal.throwIfAborted();
         const fields = { 'task.id': taskId, error: errorText(error) };
-        log.warn(fields, 'cannot kill a command of a user who has lost the right: if the task still runs, restart it');
+        log.warn(fields, 'cannot kill a command of a user who has lost permission: if the task still runs, restart it');
       }
     }
   }

@@ -32,7 +32,7 @@ export function addUser({ name, role, grant, csr }: AddUserRequest, deps: Change
   return storeCertified(csr, deps, (tx) => {
     checkUserName(name);
     if (userNamed(tx, name) === undefined) return checked(tx, create(UserSchema, { name }), { role, add: grant });
-    const text = `user ${name} already exists: swarmctl user update changes its rights, and user renew its certificate`;
+    const text = `user ${name} already exists: swarmctl user update changes its permissions, and user renew its certificate`;
     throw new SwarmError(Code.ALREADY_EXISTS, text);
   });
 }

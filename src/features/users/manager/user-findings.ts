@@ -39,7 +39,7 @@ export function unservedUsers(tx: ReadTransaction, { self, members }: ExamineRes
       code: 'users-unserved',
       subject: '',
       what: `no manager serves the swarm's users (${named(names.slice(0, NAMED_MAX), names.length)})`,
-      why: 'none was started with --listen-users, so their certificates open nothing',
+      why: 'none was started with --listen-users, so their certificates cannot be used',
       ...remedy('on a manager, with the flags that it has now:', argv`swarmd setup -- --listen-users :2376`),
     },
   ];

@@ -58,7 +58,7 @@ export class UsersOneOffs implements Component {
         tx.remove('service', id);
         return { 'service.name': nameOf(job), user: markIn(job) };
       });
-      if (removed !== undefined) log.info(removed, 'stopped the one-off command of a user who has lost the right');
+      if (removed !== undefined) log.info(removed, 'stopped the one-off command of a user who has lost permission');
     }
     return undefined;
   }

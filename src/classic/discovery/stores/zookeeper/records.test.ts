@@ -42,6 +42,6 @@ describe('records of ZooKeeper', () => {
   it('are refused when they are cut short, or of another protocol', async () => {
     expect(() => new RecordReader(Buffer.from([0, 0, 0, 9, 1])).text()).toThrow('cut short');
     const reading = frames(cut(Buffer.from('HTTP/1.1 400 Bad Request'), [])).next();
-    await expect(reading).rejects.toThrow('does not speak the protocol of zookeeper');
+    await expect(reading).rejects.toThrow('does not speak the ZooKeeper protocol');
   });
 });

@@ -105,7 +105,7 @@ export async function* frames(received: AsyncIterable<Uint8Array>): AsyncGenerat
       const head = start.length >= 4 ? Buffer.from(start.subarray(0, 4)) : Buffer.concat(chunks).subarray(0, 4);
       const size = head.readInt32BE();
       if (size < 0 || size > FRAME_BYTES_MAX)
-        throw new SwarmError(Code.UNAVAILABLE, 'what answers does not speak the protocol of zookeeper');
+        throw new SwarmError(Code.UNAVAILABLE, 'the server does not speak the ZooKeeper protocol');
       if (length < 4 + size) break;
       const all = Buffer.concat(chunks);
       yield all.subarray(4, 4 + size);

@@ -74,7 +74,7 @@ function leftFolder(plan: RestorePlan, facts: VolumeFacts): string | undefined {
 }
 
 function lostVolume({ text, volume }: { readonly text: string; readonly volume: string }): string {
-  const remedy = `choose another revision, or deploy the earlier version with the present volumes. If a node has the files: ${commandLine(argv`swarmctl data assign ${volume} --node NODE`)}`;
+  const remedy = `choose another revision, or deploy the earlier version with the current volumes. If a node has the files: ${commandLine(argv`swarmctl data assign ${volume} --node NODE`)}`;
   return `${text}, so its running tasks would stop and none could start: ${remedy}`;
 }
 

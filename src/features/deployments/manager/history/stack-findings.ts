@@ -28,7 +28,7 @@ function cannotGoBack(tx: ReadTransaction, stack: string, { name, failure }: Tra
   if (service === undefined || failedUpdateMs(service) !== failure.startedMs) return undefined;
   return {
     code: 'stack-cannot-go-back',
-    what: `the update of ${name} failed, and stack ${stack} cannot go back`,
+    what: `the update of ${name} failed, and stack ${stack} cannot roll back`,
     why: failure.refusal,
     ...remedy(`correct ${name} and deploy again, or choose a revision from:`, argv`swarmctl stack history ${stack}`),
     sinceMs: failure.startedMs,
@@ -40,7 +40,7 @@ function wentBack(stack: string, back: WentBack | undefined): StackFinding | und
   if (back === undefined) return undefined;
   return {
     code: 'stack-went-back',
-    what: `a deployment of stack ${stack} was taken back to revision ${back.revision}`,
+    what: `a deployment of stack ${stack} was rolled back to revision ${back.revision}`,
     why: back.why,
     ...remedy('correct it and deploy again', 'see what was undone:', argv`swarmctl stack history ${stack}`),
     sinceMs: back.atMs,

@@ -91,7 +91,7 @@ it('takes back as many services as one transaction holds, and changes nothing if
   expect(await goBack(197)).toEqual({ error: undefined, images: new Set(['web:1']) });
   expect(await goBack(198)).toEqual({
     error: expect.stringContaining(
-      'stack shop cannot go back to revision 1: 198 services would change, and 197 may: deploy',
+      'stack shop cannot roll back to revision 1: 198 services would change, and 197 may: deploy',
     ),
     images: new Set(['web:2']),
   });

@@ -54,7 +54,7 @@ export function remedyFor(view: StackView, failed: TrackedService): Remedy {
   const services = view.services.filter((each) => names.has(nameOf(each)));
   const service = services.find((each) => nameOf(each) === failed.name);
   if (service?.spec === undefined) return { kind: 'none' };
-  if (isRollback(failed.changedBy)) return { kind: 'refuse', why: 'that update was a rollback of the stack already' };
+  if (isRollback(failed.changedBy)) return { kind: 'refuse', why: 'that update was already a rollback of the stack' };
   // Somebody has chosen a revision since.
   if (view.present?.from !== undefined && isRollback(latest.origin)) return { kind: 'none' };
   if (withDueData(tx, service.spec) !== service.spec) return { kind: 'wait' };

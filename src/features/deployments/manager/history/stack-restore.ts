@@ -141,7 +141,7 @@ export function restoreStack(tx: WriteTransaction, wanted: Restore, deps: Restor
         });
   const updates = changed.map(({ earlier, now }) => {
     if (earlier.spec?.mode.case !== now.spec?.mode.case) {
-      throw cannotGoBack(stack, target, `service ${nameOf(now)} has another mode now: remove it first`);
+      throw cannotGoBack(stack, target, `service ${nameOf(now)} has a different mode now: remove it first`);
     }
     const prepared = deps.prepare(withProxyNetwork(tx, withPullOptions(specOf(earlier, now), credentialsOf(now))), now);
     const spec = withStoredRequests(prepared, now);
@@ -219,7 +219,7 @@ function checkNoTwins(
 }
 
 export function cannotGoBack(stack: string, { number }: StackRevision, why: string): SwarmError {
-  return new CannotGoBack(`stack ${stack} cannot go back to revision ${number}: ${why}`);
+  return new CannotGoBack(`stack ${stack} cannot roll back to revision ${number}: ${why}`);
 }
 
 /**

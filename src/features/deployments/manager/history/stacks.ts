@@ -147,7 +147,7 @@ class StackWork implements Reconciler {
     if (wentBack) return soonMs;
     const recorded = await store.update((tx) => remember(tx, pass));
     if (recorded === 'too large') {
-      log.warn({ stack }, 'a stack has no revisions: even one needs too much room');
+      log.warn({ stack }, 'a stack has no revisions: even one is too large');
       return noted.failed.length === 0 ? Infinity : soonMs;
     }
     if (recorded === 'new') this.acts.done('stack-revision', { stack });
@@ -179,7 +179,7 @@ class StackWork implements Reconciler {
       if (!(error instanceof CannotGoBack) && !isTooLarge(error)) throw error;
       const reason = errorText(error);
       await store.update((tx) => giveUp(tx, pass, name, reason));
-      log.warn({ stack: pass.stack, reason }, 'a failed stack cannot go back by itself');
+      log.warn({ stack: pass.stack, reason }, 'a failed stack cannot roll back automatically');
       return false;
     }
   }

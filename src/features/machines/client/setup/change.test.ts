@@ -90,21 +90,23 @@ describe('a setup', () => {
   it('is taken back if the engine does not answer at its new socket', async () => {
     const host = new FakeHost();
     host.silentSocket = ENGINE_SOCKET;
-    expect(await host.change()).toMatch(/engine\.sock does not answer.*journalctl --unit docker\. The setup was taken/);
+    expect(await host.change()).toMatch(
+      /engine\.sock does not answer.*journalctl --unit docker\. The setup was rolled/,
+    );
     expect(host.state()).toEqual(new FakeHost().state());
   });
 
   it('keeps the socket of an engine that cannot be stopped', async () => {
     const host = new FakeHost();
     host.beforeChange = (change) => fail(change === STOP);
-    expect(await host.change()).toContain('Taking it back failed too');
+    expect(await host.change()).toContain('The rollback failed too');
     expect(host.state()).toMatchObject({ api: 'docker.socket', isProxyServed: true });
   });
 
   it('does not restart the engine if it cannot write a file', async () => {
     const host = new FakeHost();
     host.beforeChange = (change) => fail(change.endsWith('swarmd.conf'));
-    expect(await host.change()).toContain('The setup was taken back');
+    expect(await host.change()).toContain('The setup was rolled back');
     expect(host.said).not.toContain(STOP);
   });
 });
@@ -114,7 +116,7 @@ describe.each(SETUPS)('%s leaves the machine as it was', (_name, from, to) => {
     for await (const [host, step] of atEachStep(from, to, fail)) {
       host.hasLiveRestore = hasLiveRestore;
       const before = host.state();
-      expect(await host.change(to), step).toMatch(/failed: broken\. The setup was taken back$/);
+      expect(await host.change(to), step).toMatch(/failed: broken\. The setup was rolled back$/);
       expect(host.state(), step).toEqual(before);
     }
   });
@@ -124,7 +126,7 @@ describe.each(SETUPS)('%s leaves the machine as it was', (_name, from, to) => {
     for await (const [host, step] of atEachStep(from, to, () => user.abort(new Error('interrupted')))) {
       user = new AbortController();
       const before = host.state();
-      expect(await host.change(to, user.signal), step).toMatch(/interrupted\. The setup was taken back$/);
+      expect(await host.change(to, user.signal), step).toMatch(/interrupted\. The setup was rolled back$/);
       expect(host.state(), step).toEqual(before);
     }
   });

@@ -38,9 +38,9 @@ export async function setUp(change: Change, host: Host, signal: AbortSignal): Pr
     const reason = errorText(signal.aborted ? signal.reason : error);
     host.report({ kind: 'taking back', error: reason });
     const outcome = await takeBack(change, begun, host).then(
-      () => 'The setup was taken back',
+      () => 'The setup was rolled back',
       (failure: unknown) =>
-        `Taking it back failed too: ${errorText(failure)}. Mend that, and run the setup again or with --undo`,
+        `The rollback failed too: ${errorText(failure)}. Fix that, and run the setup again or with --undo`,
     );
     throw refused(`${reason.replace(/\.$/, '')}. ${outcome}`);
   }
@@ -54,7 +54,7 @@ export async function undo(change: Change, host: Host): Promise<void> {
   try {
     await performAll(steps, change.to, host);
   } catch (error) {
-    throw refused(`${errorText(error)}: mend that, and run "swarmd setup --undo" again`);
+    throw refused(`${errorText(error)}: fix that, and run "swarmd setup --undo" again`);
   } finally {
     await resume(change, steps, 'name', host);
   }

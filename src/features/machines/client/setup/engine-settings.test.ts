@@ -53,7 +53,7 @@ describe('an engine', () => {
     [
       '--config-file=/other.json',
       { '/other.json': '{"hosts": ["fd://", "unix://"]}' },
-      '/other.json names unix://: take that out',
+      '/other.json names unix://: remove that',
     ],
     ['-H fd:// --host unix:////run/engine.sock', {}, 'names unix:////run/engine.sock'],
     ['-H fd:// $OWN', {}, 'names unix://:'],
@@ -95,7 +95,7 @@ it.each([
   ['override.conf', 'ListenStream=127.0.0.1:2375', /no longer listen at 127.0.0.1:2375: move .*with-swarmd.conf/],
   ['with-swarmd.conf', 'ListenStream=127.0.0.1:2375', /^$/],
   ['tcp.conf', 'ListenStream=%t/docker.sock', /tcp.conf has the line/],
-  ['tcp.conf', 'ListenStream=\nListenStream=2375', /"ListenStream=": take it out/],
+  ['tcp.conf', 'ListenStream=\nListenStream=2375', /"ListenStream=": remove it/],
 ])('judges a drop-in %s of docker.socket with %j', (name, text, verdict) => {
   const files: Files = { '/lib/docker.socket': 'ListenStream=/run/docker.sock', [`/etc/${name}`]: text };
   const socket = parseProperties(`LoadState=loaded\nFragmentPath=/lib/docker.socket\nDropInPaths=/etc/${name}`);

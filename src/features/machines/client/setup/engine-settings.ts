@@ -82,7 +82,7 @@ export function socketObstacle(socket: Properties, read: Read): string | undefin
     const other = addresses.find((address) => address !== '' && !isOurSocket(address));
     if (path.endsWith('.conf') && basename(path) > ours) {
       const clash = addresses.find((address) => address === '' || isOurSocket(address));
-      if (clash !== undefined) return `${path} has the line "ListenStream=${clash}": take it out, ${MOVE}`;
+      if (clash !== undefined) return `${path} has the line "ListenStream=${clash}": remove it, ${MOVE}`;
     } else if (other !== undefined && !isSetUp) {
       const later = UNIT_FILES.engineSocket.replace(ours, 'with-swarmd.conf');
       return `the engine would no longer listen at ${other}: move that ListenStream from ${path} to ${later}`;
@@ -108,7 +108,7 @@ function hostsObstacle({ hosts, sources, configFile }: EngineStart, configured: 
   // Without a path, the engine takes the usual one.
   const taken = all.find((host) => isOurSocket(host.replace(/^unix:\/\//, '') || API_SOCKET));
   if (taken !== undefined) {
-    return `${where} names ${taken}: ${hasInherited ? 'take that out' : 'write fd:// in its place'}, ${MOVE}`;
+    return `${where} names ${taken}: ${hasInherited ? 'remove that' : 'write fd:// in its place'}, ${MOVE}`;
   }
   return hasInherited ? undefined : `${where} has no "${wanted}": put that there, ${MOVE}`;
 }

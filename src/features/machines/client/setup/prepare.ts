@@ -43,15 +43,15 @@ async function unitsFor(options: SetupOptions | undefined, program: string, host
 export function checkMachine(host: Host): void {
   if (!host.hasSystemd) {
     throw refused(
-      'systemd does not run this machine: start the engine with "dockerd -H unix:///run/engine.sock", and "swarmd ' +
+      'this machine does not run systemd: start the engine with "dockerd -H unix:///run/engine.sock", and "swarmd ' +
         '--executor docker --engine-addr unix:///run/engine.sock --engine-api unix:///run/docker.sock"',
     );
   }
-  if (!host.isRoot) throw refused('this needs root: put sudo in front, or look first with --dry-run');
+  if (!host.isRoot) throw refused('this needs root: use sudo, or preview with --dry-run');
 }
 
 /** Refuses a program in npx's cache, because npx may delete it at any time. */
 function lastingPath(program: string): string {
   if (!program.includes('/_npx/')) return program;
-  throw refused('npx installs for a moment only: run "npm install --global" with the same package first');
+  throw refused('npx installs only temporarily: run "npm install --global" with the same package first');
 }
