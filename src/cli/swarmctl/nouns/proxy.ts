@@ -41,7 +41,7 @@ export function addProxyCommands(program: Program, files: BackupFiles): void {
     new Option('--email <address>', 'email address of the ACME account; none removes it'),
     new Option(
       '--acme-directory <url>',
-      "ACME directory URL of ACME directory URL of the CA; none disables ACME (default: Let's Encrypt, whose terms you accept)",
+      "ACME directory URL of the CA; none disables ACME (default: Let's Encrypt, whose terms you accept)",
     ),
     new Option('--acme-root <file>', "root certificate of a private CA's directory; none removes it"),
     listOption(
