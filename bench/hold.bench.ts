@@ -2,6 +2,7 @@ import { create } from '@bufbuild/protobuf';
 
 import { NodeSchema, NodeStatus_State, ServiceSchema, taskState, TaskState, type Node } from '../src/api/index.js';
 import { SILENT_LOGGER, type Component, type Random } from '../src/base/index.js';
+import { startGate } from '../src/features/start-order/manager/start-order.js';
 import { Allocator } from '../src/manager/allocator/index.js';
 import { createOrchestrators } from '../src/manager/orchestrator/index.js';
 import { createPlanning } from '../src/manager/planning.js';
@@ -65,7 +66,7 @@ async function measure(): Promise<{ readonly holdMs: number; readonly totalMs: n
   const store = new MemoryStore({}, { clock: wallClock, proposer: new GroupCommit() });
   const deps = { store, clock: wallClock, random: mathRandom, log: SILENT_LOGGER };
   const components: readonly Component[] = [
-    ...createOrchestrators(deps),
+    ...createOrchestrators({ ...deps, startGate }),
     new Allocator({ store, clock: wallClock, log: SILENT_LOGGER }),
     ...createPlanning(deps).components,
   ];

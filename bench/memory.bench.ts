@@ -10,6 +10,7 @@ import {
   timestampFromMs,
 } from '../src/api/index.js';
 import { SILENT_LOGGER, type Component, type Random } from '../src/base/index.js';
+import { startGate } from '../src/features/start-order/manager/start-order.js';
 import { Allocator } from '../src/manager/allocator/index.js';
 import { createOrchestrators } from '../src/manager/orchestrator/index.js';
 import { createPlanning } from '../src/manager/planning.js';
@@ -47,7 +48,7 @@ async function measure(tasks: number): Promise<number> {
   const store = new MemoryStore({}, { clock });
   const deps = { store, clock, random, log: SILENT_LOGGER };
   const components: readonly Component[] = [
-    ...createOrchestrators(deps),
+    ...createOrchestrators({ ...deps, startGate }),
     new Allocator({ store, clock, log: SILENT_LOGGER }),
     ...createPlanning(deps).components,
   ];

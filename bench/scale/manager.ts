@@ -12,6 +12,7 @@ import { SILENT_LOGGER, type Component } from '../../src/base/index.js';
 import { AuthenticatedCipher } from '../../src/consensus/log/index.js';
 import { RaftNode } from '../../src/consensus/member/index.js';
 import { SingleMemberTransport } from '../../src/consensus/member/single-member-transport.test-helper.js';
+import { startGate } from '../../src/features/start-order/manager/start-order.js';
 import { Allocator } from '../../src/manager/allocator/index.js';
 import { Dispatcher } from '../../src/manager/dispatcher/index.js';
 import { createOrchestrators } from '../../src/manager/orchestrator/index.js';
@@ -66,7 +67,7 @@ export class ScaleManager {
     );
     this.#services.push(dispatcher.service());
     const components: readonly Component[] = [
-      ...createOrchestrators(deps),
+      ...createOrchestrators({ ...deps, startGate }),
       new Allocator({ store, clock, log: SILENT_LOGGER }),
       ...createPlanning(deps).components,
       dispatcher,

@@ -22,32 +22,14 @@ import {
   sleep,
   SwarmError,
   WakeUp,
-  type Clock,
   type Component,
-  type Logger,
-  type Random,
-  supervised,
-  type Supervisor,
 } from '../base/index.js';
-import { volumeAccess } from '../features/data/agent/volume-access.js';
-import { VolumeGate } from '../features/data/agent/volume-gate.js';
-import { VolumeInspector } from '../features/data/agent/volume-inspector.js';
-import { Cleaner, DiskWatch, PruneQuestions, type CleanerDeps } from '../features/disks/agent/index.js';
-import { FailureLabel } from '../features/findings/agent/failure-label.js';
-import { HOOKS_ABILITY } from '../features/hooks/model/index.js';
-import { imageTaker } from '../features/images/agent/image-offers.js';
-import { SwarmImages } from '../features/images/agent/swarm-images.js';
-import { probeTaker } from '../features/paths/agent/probe-orders.js';
-import { RouteKeeper } from '../features/proxy/agent/route-keeper.js';
-import { urlTaker } from '../features/proxy/agent/url-orders.js';
-import { taskAccess } from '../features/tunnels/agent/task-access.js';
-import { AgentTunnels } from '../features/tunnels/agent/tunnels.js';
-import { UsageReports } from '../features/usage/agent/usage-reports.js';
-import type { CsiPlugins, RpcChannel } from '../rpc/index.js';
+import type { CsiPlugins } from '../rpc/index.js';
 import {
   abilityLabels,
   COMPOSE_ABILITY,
   FOLDERS_ABILITY,
+  HOOKS_ABILITY,
   LABELS_ABILITY,
   RUN_ONCE_ABILITY,
 } from '../specs/abilities.js';
@@ -55,20 +37,19 @@ import { NetworkAttachments } from './attachments.js';
 import { CopyMark, saysCopy, type CopyMarkDeps } from './copy-mark.js';
 import type { AgentDatabase } from './database.js';
 import { RPC_TIMEOUT_MS, callWithin } from './deadline.js';
-import { TemporaryError, type Executor } from './exec/index.js';
+import { TemporaryError } from './exec/index.js';
+import { createFeatures, type FeatureDeps, type FeatureOptions } from './feature-parts.js';
 import { GossipSeeds } from './gossip-seeds.js';
 import { Journal } from './journal.js';
 import { Leftovers } from './leftovers.js';
 import { LogSubscriptions } from './log-publisher.js';
-import { answerRequests } from './manager-requests.js';
 import { ProblemReporter } from './problem-reporter.js';
 import { OBSERVATION_WEIGHT } from './remotes.js';
 import { Reporter } from './reporter.js';
-import type { RequestTaker } from './request-taker.js';
 import { DispatcherSession, type ManagerConnection, type SessionHandlers } from './session.js';
 import { sameNode } from './task-equality.js';
 import { statusOf } from './task-manager.js';
-import { Worker } from './worker.js';
+import { Worker, type TaskSteps } from './worker.js';
 
 /** Wait between sessions after failures: up to 100, 300, 700 ms and so on. Source: SwarmKit. */
 const SESSION_BACK_OFF = { baseMs: -100, factorMs: 200, maxMs: 8_000 };
@@ -82,30 +63,20 @@ const ABSENCES_MAX = 2;
 /** Time-out for the executor's answer, in milliseconds. */
 const DESCRIBE_TIMEOUT_MS = 20_000;
 
-export interface AgentOptions {
+export interface AgentOptions extends FeatureOptions {
   /** Name shown instead of the executor's. Empty or absent: the executor's name. */
   readonly hostname?: string;
   /** Fail when the very first session meets an untrusted certificate: the node is joining the wrong cluster. */
   readonly certificateErrorsAreFatal?: boolean;
-  /** Refuses exec, attach and cp through managers. */
-  readonly noExec?: boolean;
 }
 
 /** The agent closes none of these, except the channels of its connections. */
-export interface AgentDeps extends Pick<CopyMarkDeps, 'copyFile' | 'onCopy'> {
+export interface AgentDeps extends FeatureDeps, Pick<CopyMarkDeps, 'copyFile' | 'onCopy'> {
   /**
    * Opens a connection to a manager, with a fresh channel for each session. The signal aborts when that takes too long.
    */
   readonly connect: (signal: AbortSignal) => Promise<ManagerConnection> | ManagerConnection;
-  readonly executor: Executor;
   readonly database: AgentDatabase;
-  /** Where to note the images that this node fetches. Absent: it removes none. */
-  readonly imageFile?: CleanerDeps['file'];
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
-  /** Absent: an unexpected error in a feature ends the node. */
-  readonly supervisor?: Supervisor | undefined;
   /** Receives each session message in order: managers, node, network keys and root CA. */
   readonly onSessionMessage: (message: SessionMessage) => void;
   /** CSI plugins of this machine, for cluster volumes. Absent: none. */
@@ -139,7 +110,7 @@ export class Agent implements Component {
   readonly ready: Promise<void>;
   /** Attaches containers without a service to networks of the swarm. */
   readonly attachments: NetworkAttachments;
-  readonly prunes = new PruneQuestions();
+  readonly features: ReturnType<typeof createFeatures>;
   #resolveReady!: () => void;
   #rejectReady!: (reason: unknown) => void;
   #wasReady = false;
@@ -147,8 +118,6 @@ export class Agent implements Component {
   /** Failed attempts in a row to reach the executor. */
   #absences = 0;
   #session: LinkedController | undefined;
-  /** The tunnels of the present session. */
-  #open: AgentTunnels | undefined;
   #registered = false;
   #sessionId = '';
   #node: Node | undefined;
@@ -163,19 +132,12 @@ export class Agent implements Component {
   readonly #options: AgentOptions;
   readonly #deps: AgentDeps;
   readonly #worker: Worker;
-  readonly #volumeAccess: ReturnType<typeof volumeAccess>;
-  readonly #volumeGate: VolumeGate;
   readonly #journal: Journal;
   readonly #reporter: Reporter;
   readonly #problems: ProblemReporter;
   readonly #copy: CopyMark;
   readonly #logs: LogSubscriptions;
   readonly #leftovers: Leftovers;
-  readonly #cleaner: Cleaner | undefined;
-  readonly #disk: DiskWatch;
-  readonly #failureLabel: FailureLabel;
-  readonly #swarmImages: SwarmImages;
-  readonly #routes: RouteKeeper;
 
   constructor(options: AgentOptions, deps: AgentDeps) {
     this.#options = options;
@@ -185,8 +147,7 @@ export class Agent implements Component {
       this.#rejectReady = reject;
     });
     this.ready.catch(() => undefined);
-    const { clock, executor, database, csiPlugins } = deps;
-    const { log } = this.#deps;
+    const { clock, executor, database, log } = this.#deps;
     this.#reporter = new Reporter({ clock, log });
     this.#problems = new ProblemReporter(this.#deps);
     this.#copy = new CopyMark(this.#deps);
@@ -197,17 +158,17 @@ export class Agent implements Component {
       onStatus: (taskId, status) => this.#reporter.report(taskId, status, this.#worker.isPassing(taskId, status)),
       onTask: (taskId) => this.#worker.stored(taskId),
     });
-    this.#swarmImages = new SwarmImages({ executor, clock });
-    const inspector = executor.localVolumes && new VolumeInspector(executor.localVolumes.stamps, this.#deps);
-    this.#volumeAccess = volumeAccess(
-      executor,
-      inspector,
-      (name, fetch, signal) => this.#cleaner?.fetching(name, fetch, signal) ?? fetch(),
-    );
-    this.#volumeGate = new VolumeGate({ inspector, files: executor.localVolumes?.files, clock });
-    this.#worker = new Worker({
-      swarmImages: this.#swarmImages,
-      volumeGate: this.#volumeGate,
+    this.features = createFeatures(options, this.#deps, (steps) => this.#createWorker(steps));
+    this.#worker = this.features.worker;
+    this.attachments = new NetworkAttachments({ worker: this.#worker, clock, log });
+    this.#logs = new LogSubscriptions({ worker: this.#worker, log });
+    this.#leftovers = new Leftovers({ executor, worker: this.#worker, clock, log });
+  }
+
+  #createWorker(steps: TaskSteps): Worker {
+    const { clock, executor, csiPlugins, log } = this.#deps;
+    return new Worker({
+      steps,
       executor,
       journal: this.#journal,
       clock,
@@ -219,18 +180,6 @@ export class Agent implements Component {
       onTaskEnded: (task) => this.attachments.release(task),
       onTaskRemoved: (taskId) => this.#reporter.forget(taskId),
     });
-    this.attachments = new NetworkAttachments({ worker: this.#worker, clock, log });
-    this.#logs = new LogSubscriptions({ worker: this.#worker, log });
-    this.#routes = new RouteKeeper({ worker: this.#worker, clock, log });
-    this.#leftovers = new Leftovers({ executor, worker: this.#worker, clock, log });
-    const [storage, file] = [executor.storage, deps.imageFile];
-    this.#cleaner = storage && file && new Cleaner({ executor, storage, file, worker: this.#worker, clock, log });
-    this.#disk = new DiskWatch(deps, () => this.#labelDelayMs());
-    this.#failureLabel = new FailureLabel(deps);
-  }
-
-  #labelDelayMs(): number {
-    return this.#cleaner?.isPruning ? Infinity : (this.#open?.graceMs ?? 0);
   }
 
   figures(): AgentFigures {
@@ -240,7 +189,7 @@ export class Agent implements Component {
       isRegistered: this.#registered,
       reportsWaiting: this.#reporter.waiting,
       networkProblems,
-      removedImages: this.#cleaner?.removedImages,
+      removedImages: this.features.cleaner?.removedImages,
       states,
     };
   }
@@ -252,7 +201,7 @@ export class Agent implements Component {
   async run(signal: AbortSignal): Promise<void> {
     try {
       await this.#describeAtLast(signal);
-      await this.#cleaner?.open();
+      await this.features.cleaner?.open();
       await this.#copy.load();
       const stored = await this.#deps.database.load();
       await this.#worker.init(this.#copy.isSet ? stored.map((one) => ({ ...one, assigned: false })) : stored, signal);
@@ -263,14 +212,14 @@ export class Agent implements Component {
         (inner) => this.#watchDescription(inner),
         (inner) => this.#takeNews(inner),
         (inner) => this.#leftovers.run(inner),
-        supervised(this.#deps.supervisor, 'disks', (inner) => this.#disk.run(() => this.checkDescription(), inner)),
+        this.features.watchLabels(() => this.checkDescription()),
       ]);
     } catch (error) {
       this.#rejectReady(error);
       if (!signal.aborted) throw error;
     } finally {
       await this.#worker.close();
-      await this.#cleaner?.close();
+      await this.features.cleaner?.close();
     }
     this.#rejectReady(canceled('the agent'));
   }
@@ -334,12 +283,6 @@ export class Agent implements Component {
       this.#deps.connect(limited.signal),
     );
     const { channel } = connection;
-    const takers = this.#takers(connection);
-    const { supervisor } = this.#deps;
-    const feature =
-      (name: string, part: { run(channel: RpcChannel, signal: AbortSignal): Promise<void> }) =>
-      (_sessionId: string, inner: AbortSignal) =>
-        supervised(supervisor, name, (attempt) => part.run(channel, attempt))(inner);
     const handlers: SessionHandlers = {
       onRegistered: (sessionId) => this.#onRegistered(sessionId, connection),
       onMessage: (message) => this.#onMessage(message),
@@ -348,11 +291,7 @@ export class Agent implements Component {
         (sessionId, inner) => this.#reporter.run({ channel, sessionId }, inner),
         (_sessionId, inner) => this.#logs.run(channel, inner),
         (_sessionId, inner) => this.attachments.run(channel, inner),
-        feature('disks', this.prunes),
-        feature('images', this.#swarmImages),
-        feature('data', this.#volumeGate),
-        feature('proxy', this.#routes),
-        (_sessionId, inner) => answerRequests(channel, takers, inner, supervisor),
+        ...this.features.inSession(connection),
         (sessionId, inner) => this.#problems.run(channel, sessionId, inner),
       ],
     };
@@ -364,25 +303,6 @@ export class Agent implements Component {
     } finally {
       channel.close();
     }
-  }
-
-  /** One for each feature that takes requests of the leader, for one session. */
-  #takers(connection: ManagerConnection): readonly RequestTaker[] {
-    const { executor, clock, log } = this.#deps;
-    const handlers = {
-      image: (name: string, _input: unknown, signal: AbortSignal) => this.#swarmImages.send(name, signal),
-      task: taskAccess(this.#options, { worker: this.#worker, log }),
-      volume: this.#volumeAccess,
-    };
-    this.#open = new AgentTunnels({ connection, handlers, clock, log });
-    return [
-      executor.usage && new UsageReports(this.#deps),
-      executor.images && imageTaker(connection.channel, { ...this.#deps, cleaner: this.#cleaner }),
-      probeTaker(connection.channel, this.#deps),
-      urlTaker(connection.channel, { worker: this.#worker, clock, log }),
-      this.#open,
-      this.#cleaner,
-    ].filter((taker) => taker !== undefined);
   }
 
   #onRegistered(sessionId: string, connection: ManagerConnection): void {
@@ -407,10 +327,10 @@ export class Agent implements Component {
       case AssignmentsMessage_Type.COMPLETE:
         await this.#worker.assign(message.changes, signal);
         this.#leftovers.check(this.#news?.node?.id ?? '');
-        return this.#routes.reconcile();
+        return this.features.onAssignments();
       case AssignmentsMessage_Type.INCREMENTAL:
         await this.#worker.update(message.changes, signal);
-        return this.#routes.reconcile();
+        return this.features.onAssignments();
       default:
         this.#deps.log.warn({ type: message.type }, 'ignored assignments of a kind that this version does not know');
     }
@@ -483,8 +403,7 @@ export class Agent implements Component {
       const { engine } = described;
       const own = {
         ...abilityLabels([LABELS_ABILITY, RUN_ONCE_ABILITY, COMPOSE_ABILITY, FOLDERS_ABILITY, HOOKS_ABILITY]),
-        ...(await this.#disk.labels(signal)),
-        ...this.#failureLabel.labels(this.#labelDelayMs()),
+        ...(await this.features.labels(signal)),
       };
       return {
         ...described,

@@ -9,7 +9,7 @@ import { MemoryAgentDatabase } from './database.js';
 import { TemporaryError } from './exec/index.js';
 import { change, taskItem } from './fake-dispatcher.test-helper.js';
 import { Journal } from './journal.js';
-import { Worker } from './worker.js';
+import { Worker, type TaskSteps } from './worker.js';
 
 const NEVER = new AbortController().signal;
 
@@ -25,7 +25,7 @@ function newTask(id: string, desiredState = TaskState.RUNNING, fields: object = 
   });
 }
 
-function setUp(script: (task: Task) => SimScript = () => ({})) {
+function setUp(script: (task: Task) => SimScript = () => ({}), steps?: TaskSteps) {
   const clock = new SimClock();
   const executor = new SimExecutor({ hostname: 'sim', script }, { clock });
   executor.trace = [];
@@ -47,6 +47,7 @@ function setUp(script: (task: Task) => SimScript = () => ({})) {
   const controller = new AbortController();
   const running = journal.run(controller.signal);
   const worker = new Worker({
+    ...(steps && { steps }),
     executor,
     journal,
     clock,
@@ -74,6 +75,22 @@ function setUp(script: (task: Task) => SimScript = () => ({})) {
 }
 
 describe('a worker', () => {
+  it("fails only the task for which a feature's step throws, and never starts it", async () => {
+    const bug = () => Promise.reject(new TypeError('a bug'));
+    const { clock, executor, update, state, stop } = setUp(undefined, {
+      before: ({ id }) => ({ prepare: id === 'early' ? [bug] : [], start: id === 'late' ? [bug] : [] }),
+      controller: (task, make) => make(task, {}),
+      ownerOf: (id) => id,
+      release: () => undefined,
+    });
+    const ids = ['early', 'late', 'good'];
+    await update(...ids.map((id) => newTask(id)));
+    await clock.advance(1000);
+    expect(ids.map(state)).toEqual(['REJECTED', 'FAILED', 'RUNNING']);
+    expect([...executor.running()]).toEqual(['good']);
+    await stop();
+  });
+
   it('starts a task only after the task is stored', async () => {
     const { clock, database, executor, update, state, stop } = setUp();
     const commit = database.commit.bind(database);

@@ -20,16 +20,12 @@ import {
   type Clock,
   type Logger,
 } from '../base/index.js';
-import { withBackupPipe } from '../features/backups/agent/piped-controller.js';
-import { owningTaskId } from '../features/backups/agent/scratch-server.js';
-import type { VolumeGate } from '../features/data/agent/volume-gate.js';
-import type { SwarmImages } from '../features/images/agent/swarm-images.js';
 import { NO_CSI_PLUGINS, type CsiPlugins } from '../rpc/index.js';
 import { itemsOf, volumeIdsOf, type Items } from './assignment-items.js';
 import { NodeVolumes } from './csi/index.js';
 import type { StoredTask } from './database.js';
 import { DependencyStore } from './dependencies.js';
-import { volumeMounts, type Controller, type Executor } from './exec/index.js';
+import { volumeMounts, type Controller, type Dependencies, type Executor } from './exec/index.js';
 import type { Journal } from './journal.js';
 import { RetryQueue, RunQueue } from './run-queue.js';
 import { TaskManager, statusOf } from './task-manager.js';
@@ -50,8 +46,7 @@ export interface WorkerDeps {
   readonly log: Logger;
   /** The last description of this node, for templates. */
   readonly describe: () => NodeDescription | undefined;
-  readonly swarmImages?: Pick<SwarmImages, 'stepFor'>;
-  readonly volumeGate?: Pick<VolumeGate, 'stepFor' | 'serverStepFor' | 'checkFolder' | 'release'>;
+  readonly steps?: TaskSteps;
   /** CSI plugins of this machine. Absent: none. */
   readonly csiPlugins?: CsiPlugins;
   /** Called when a volume is no longer published or used on this node. */
@@ -61,6 +56,21 @@ export interface WorkerDeps {
   /** Called when a task has ended and will not run again. */
   readonly onTaskEnded: (task: Task) => void;
   readonly onTaskRemoved: (taskId: string) => void;
+}
+
+type Step = (signal: AbortSignal) => Promise<unknown>;
+type Steps = readonly (Step | undefined)[];
+
+/** Extension point: what features add to each task. An error in a step or a controller fails only that task. */
+export interface TaskSteps {
+  /** The steps before two operations of the controller, in order. Those before the start include `mountVolumes`. */
+  before(task: Task, expanded: Task, mountVolumes: Step | undefined): Record<'prepare' | 'start', Steps>;
+  /** Wraps the executor's controller, and may create helper tasks. */
+  controller(task: Task, create: (task: Task, more: Partial<Dependencies>) => Controller): Controller;
+  /** The id of the task that a helper task belongs to; otherwise the same id. */
+  ownerOf(taskId: string): string;
+  /** Called when the task has ended or was removed. */
+  release(taskId: string): void;
 }
 
 /** A task of this worker, with its controller. */
@@ -172,8 +182,8 @@ export class Worker {
   removeUnknown(present: readonly Task[]): Promise<void> {
     return this.#inTurn(async () => {
       for (const task of present) {
-        if (this.#life.signal.aborted || this.#tasks.has(owningTaskId(task.id)) || this.#removals.has(task.id))
-          continue;
+        const ownerId = this.#deps.steps?.ownerOf(task.id) ?? task.id;
+        if (this.#life.signal.aborted || this.#tasks.has(ownerId) || this.#removals.has(task.id)) continue;
         this.#deps.log.warn({ 'task.id': task.id }, 'removing what is left of a task that this node does not have');
         this.#removeLeftover(task);
       }
@@ -260,7 +270,7 @@ export class Worker {
 
   #letGoOfVolumes(task: Task): void {
     for (const { id } of task.volumes) this.volumes.released(id, task.id);
-    this.#deps.volumeGate?.release(task.id);
+    this.#deps.steps?.release(task.id);
   }
 
   async #applyTasks(items: Items, signal: AbortSignal): Promise<ReadonlySet<string>> {
@@ -305,24 +315,17 @@ export class Worker {
       const dependencies = this.#dependencies.restrict(task, this.#deps.describe);
       const controller = this.#controllerOf(task);
       resolved = this.#withStatus(task, accepted(statusOf(task)));
-      const checkVolumes = this.#deps.volumeGate?.stepFor(task);
-      const checkServers = this.#deps.volumeGate?.serverStepFor(expanded);
-      const fetchImage = this.#deps.swarmImages?.stepFor(task);
-      const mountVolumes: Step = (signal) => volumeMounts(expanded, dependencies, signal);
+      const mount: Step = (signal) => volumeMounts(expanded, dependencies, signal);
+      const mountVolumes = task.volumes.length === 0 ? undefined : mount;
+      const { prepare = [], start = [mountVolumes] } = this.#deps.steps?.before(task, expanded, mountVolumes) ?? {};
       manager = new TaskManager(resolved, controller, {
         clock: this.#deps.clock,
         log: this.#deps.log,
         runQueue: this.#runQueue,
         retries: this.#retries,
         onStatus: this.#onStatus,
-        beforePrepare: inOrder(fetchImage, checkVolumes),
-        // A prune may have removed the container of a waiting task, and then its image.
-        beforeStart: inOrder(
-          fetchImage,
-          task.volumes.length === 0 ? undefined : mountVolumes,
-          checkVolumes,
-          checkServers,
-        ),
+        beforePrepare: inOrder(prepare),
+        beforeStart: inOrder(start),
         ...(isRestored ? { beforeCompletion: (signal) => orAborted(this.#assigned.promise, signal) } : {}),
       });
     } catch (error) {
@@ -339,20 +342,10 @@ export class Worker {
   }
 
   #controllerOf(task: Task): Controller {
-    const { executor, clock, log, describe, swarmImages, volumeGate } = this.#deps;
-    return withBackupPipe(task, {
-      clock,
-      log,
-      controllerOf: (one) =>
-        executor.controller(expandTaskSpec(one, describe()), {
-          ...this.#dependencies.restrict(one, describe),
-          checkFolder: async (volume, archiveId, signal) =>
-            volumeGate?.checkFolder({ taskId: one.id, volume, archiveId }, signal),
-        }),
-      fetchImage: (one, signal) => swarmImages?.stepFor(one)?.(signal),
-      tasks: () => [...this.tasks()],
-      changes: executor.volumeChanges,
-    });
+    const { executor, describe, steps } = this.#deps;
+    const create = (one: Task, more?: Partial<Dependencies>): Controller =>
+      executor.controller(expandTaskSpec(one, describe()), { ...this.#dependencies.restrict(one, describe), ...more });
+    return steps?.controller(task, create) ?? create(task);
   }
 
   #withStatus(task: Task, status: TaskStatus): Task {
@@ -480,9 +473,7 @@ export class Worker {
   }
 }
 
-type Step = (signal: AbortSignal) => Promise<unknown>;
-
-function inOrder(...some: readonly (Step | undefined)[]): Step | undefined {
+function inOrder(some: Steps): Step | undefined {
   const steps = some.filter((step) => step !== undefined);
   if (steps.length < 2) return steps[0];
   return async (signal) => {

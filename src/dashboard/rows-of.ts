@@ -23,9 +23,9 @@ import {
 } from '../api/index.js';
 import { joinHostPort } from '../base/index.js';
 import { privateAddressOf, privatePortsOf } from '../features/ports/model/index.js';
-import { taskWait, updateWait } from '../features/start-order/model/index.js';
 import { isCronJob, runOf } from '../specs/job-kinds.js';
 import { isDrainingSafely } from '../specs/labels.js';
+import { taskWait, updateWait } from '../specs/waits.js';
 import type { Kind, NetworkRow, NodeRow, Rows, ServiceMode, ServiceRow, TaskRow, UpdateState } from './model/rows.js';
 import { asksTheSame, standingFor } from './real-specs.js';
 

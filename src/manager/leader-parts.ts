@@ -1,7 +1,17 @@
 import type { ExternalCA, NodeSpec_Availability, RootCA } from '../api/index.js';
-import { Code, runTogether, SwarmError, type Clock, type Component, type Logger, type Random } from '../base/index.js';
+import {
+  Code,
+  runTogether,
+  SwarmError,
+  type Clock,
+  type Component,
+  type Logger,
+  type Random,
+  type Supervisor,
+} from '../base/index.js';
 import { generateUnlockKey, type SecurityConfig } from '../ca/index.js';
 import type { RaftGroup } from '../consensus/group/index.js';
+import { startGate } from '../features/start-order/manager/start-order.js';
 import { NO_CSI_PLUGINS, type CsiPlugins } from '../rpc/index.js';
 import type { MemoryStore } from '../store/index.js';
 import { ensureOwnNode, ensurePredefinedNetworks, newCluster, newIngressNetwork } from './cluster-objects.js';
@@ -28,6 +38,7 @@ export interface LeaderDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
+  readonly supervisor?: Supervisor | undefined;
   readonly group: RaftGroup;
   readonly security: SecurityConfig;
   /** Address at which other managers reach this one. */
@@ -50,7 +61,7 @@ export async function runLeader(deps: LeaderDeps, signal: AbortSignal): Promise<
   const { store, clock, random, log, group } = deps;
   const base = { store, clock, random, log };
   const components: readonly Component[] = [
-    ...createOrchestrators(base),
+    ...createOrchestrators({ ...base, supervisor: deps.supervisor, startGate }),
     new KeyManager(base),
     new RoleManager({ ...base, group }),
     new CsiManager({ store, clock, log, plugins: deps.csiPlugins ?? NO_CSI_PLUGINS }),

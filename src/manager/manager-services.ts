@@ -14,7 +14,9 @@ import type { RaftNode } from '../consensus/member/index.js';
 import { membershipService, raftServices, withSecondMember, type PeerTransport } from '../consensus/transport/index.js';
 import { auditedService } from '../features/audit/manager/index.js';
 import type { ActKind } from '../features/automation/manager/index.js';
+import { holdsSwarmKeys } from '../features/backups/model/index.js';
 import { runsOf } from '../features/jobs/manager/index.js';
+import { PullLogins } from '../features/logins/model/index.js';
 import type { BoundService, RpcNetwork } from '../rpc/index.js';
 import { runOf } from '../specs/job-kinds.js';
 import { AgentRequests } from './agent-requests/index.js';
@@ -81,7 +83,8 @@ export function createServices(deps: ServicesDeps): ManagerServices {
       ...base,
       managers: managersOf(group),
       securityRoot: () => security.rootCa.bundle,
-      logins: features.logins,
+      taskEditor: (recheck) => new PullLogins(features.logins, recheck, deps.supervisor),
+      isForTasks: holdsSwarmKeys,
       selfAddr: deps.advertiseAddr,
       ...secretDriversOf(deps),
       observeSchedulingDelay: (delayMs) => metrics.schedulingDelay.observe(delayMs),

@@ -301,6 +301,7 @@ export class Manager implements Component {
           availability,
           newCluster,
           csiPlugins,
+          supervisor: this.#deps.supervisor,
           services: services.components,
           onStarted: () => readiness.leads(),
         },

@@ -206,7 +206,7 @@ export class Node implements SwarmNode {
   }
 
   async listSpared(request: ListSparedRequest, signal: AbortSignal): Promise<ListSparedResponse | undefined> {
-    return await this.#life?.agent.prunes.listSpared(request, signal);
+    return await this.#life?.agent.features.prunes.listSpared(request, signal);
   }
 
   users(): ManagerUsers | undefined {

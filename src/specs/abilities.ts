@@ -8,6 +8,8 @@ export const RUN_ONCE_ABILITY = 'run-once';
 export const COMPOSE_ABILITY = 'compose';
 /** What every agent after 0.11.0 announces: its program keeps what services have written to a project's folders. */
 export const FOLDERS_ABILITY = 'folders';
+/** What every agent after 0.11.0 announces: its program knows hooks. */
+export const HOOKS_ABILITY = 'hooks';
 /** What every agent announces that runs tasks on a Docker Engine. */
 export const CONTAINERS_ABILITY = 'containers';
 /** What a node announces whose agent starts a one-off command only when its client has attached. */

@@ -1,9 +1,11 @@
 // Labels that are also read by code below the feature that declares them.
-import { containerLabelsOf, NodeSpec_Availability, type Node, type TaskSpec } from '../api/index.js';
+import { containerLabelsOf, NodeSpec_Availability, type Node, type Task, type TaskSpec } from '../api/index.js';
 
 export const CRON_LABEL = 'com.swarmkit.cron';
 export const CRON_OF_LABEL = 'com.swarmkit.cron.of';
 export const ONE_OFF_OF_LABEL = 'com.swarmkit.one-off.of';
+export const RESTART_LABEL = 'com.swarmkit.restart';
+export const WAITS_LABEL = 'com.swarmkit.waits';
 export const DRAIN_LABEL = 'com.swarmkit.drain';
 export const MOVE_LABEL = 'com.swarmkit.move.from';
 export const MOVE_REASON_LABEL = 'com.swarmkit.move.reason';
@@ -27,4 +29,14 @@ export function isDrainingSafely(node: Node | undefined): boolean {
   return (
     node?.spec?.availability === NodeSpec_Availability.PAUSE && node.spec.annotations?.labels[DRAIN_LABEL] !== undefined
   );
+}
+
+/** Id of the task that this one replaces; undefined if it was not created by a move. */
+export function movedFrom(task: Task): string | undefined {
+  return task.annotations?.labels[MOVE_LABEL];
+}
+
+/** Whether the task replaces one that was stopped because its volume changes the node. That is no restart. */
+export function followsData(task: Task): boolean {
+  return task.annotations?.labels[MOVE_REASON_LABEL] === 'data';
 }

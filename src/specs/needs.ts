@@ -1,6 +1,6 @@
 import { containerLabelsOf, type Node, type TaskSpec } from '../api/index.js';
 import { rightsOf } from '../features/devices/model/index.js';
-import { allowsPrivilegedHooks, HOOKS_ABILITY, POST_START_LABEL } from '../features/hooks/model/index.js';
+import { allowsPrivilegedHooks, POST_START_LABEL } from '../features/hooks/model/index.js';
 import { needsClientIp, privatePortsOf } from '../features/ports/model/index.js';
 import {
   COMPOSE_ABILITY,
@@ -8,6 +8,7 @@ import {
   deviceAbility,
   GPUS_ABILITY,
   hasAbility,
+  HOOKS_ABILITY,
   LABELS_ABILITY,
   PRIVILEGED_ABILITY,
 } from './abilities.js';

@@ -17,17 +17,11 @@ import {
   type Task,
 } from '../api/index.js';
 import { counted } from '../base/index.js';
-import {
-  failedWait,
-  isOverdue,
-  staysComplete,
-  taskWait,
-  updateWait,
-  waitOf,
-} from '../features/start-order/model/index.js';
+import { staysComplete } from './completion.js';
 import { meetsNeeds, needsOf } from './needs.js';
 import { hasEndedItself, isLive, replicasOf } from './replicas.js';
 import { DirtyCheck } from './task-dirty.js';
+import { failedWait, isOverdue, taskWait, updateWait, waitOf } from './waits.js';
 
 /** The objects that determine the progress of a service. */
 export interface ServiceView {

@@ -4,7 +4,7 @@ import { TaskState, type Service, type Task } from '../../src/api/index.js';
 import { NEVER, SILENT_LOGGER } from '../../src/base/index.js';
 import { serviceRow, taskRow } from '../../src/dashboard/rows-of.js';
 import { FindingsWatch } from '../../src/features/findings/manager/index.js';
-import { WAITS_LABEL } from '../../src/features/start-order/model/index.js';
+import { WAITS_LABEL } from '../../src/specs/labels.js';
 import { judgeProgress } from '../../src/specs/service-progress.js';
 import { by } from '../../src/store/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';

@@ -10,8 +10,8 @@ import {
   type Task,
 } from '../../src/api/index.js';
 import type { Clock } from '../../src/base/index.js';
-import { withWaitShown } from '../../src/features/start-order/model/index.js';
 import type { StoreWatcher } from '../../src/sim/observer.js';
+import { withWaitShown } from '../../src/specs/waits.js';
 import type { StoreEvent } from '../../src/store/index.js';
 
 /** The last printed state of an object, and its current state. */

@@ -15,9 +15,9 @@ import {
   type UpdateConfig,
 } from '../../src/api/index.js';
 import { DATA_KIND, dataRecordIn, localVolumesOf } from '../../src/features/data/model/index.js';
-import { WAITS_LABEL } from '../../src/features/start-order/model/index.js';
 import { byLastChange, isUnschedulable } from '../../src/manager/orchestrator/task.js';
 import type { StoreWatcher } from '../../src/sim/observer.js';
+import { WAITS_LABEL } from '../../src/specs/labels.js';
 import { by, type ReadTransaction, type StoreEvent } from '../../src/store/index.js';
 import { DATA_PATH } from './careless/project.js';
 import { TaskIndex } from './task-index.js';

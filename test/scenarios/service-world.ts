@@ -16,6 +16,7 @@ import { SILENT_LOGGER, type Component, type Random } from '../../src/base/index
 import { LONE_LEADER_STATUS } from '../../src/consensus/group/index.js';
 import { lastBackups } from '../../src/features/backups/model/index.js';
 import { DataServer } from '../../src/features/data/manager/index.js';
+import { startGate } from '../../src/features/start-order/manager/start-order.js';
 import { AgentRequests } from '../../src/manager/agent-requests/index.js';
 import { Allocator } from '../../src/manager/allocator/index.js';
 import { Automation } from '../../src/manager/automation.js';
@@ -137,7 +138,7 @@ export class ServiceWorld {
       dispatcher.service(),
     ];
     const components = [
-      ...createOrchestrators(base),
+      ...createOrchestrators({ ...base, startGate }),
       new Allocator(base),
       ...planning.components,
       ...automation.components,

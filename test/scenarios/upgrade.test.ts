@@ -2,10 +2,11 @@ import { describe, expect, it } from 'vitest';
 
 import { create, ServiceSpecSchema, withLabels, type Service, type ServiceSpec } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
-import { AFTER_LABEL, isCleared, updateWait } from '../../src/features/start-order/model/index.js';
+import { AFTER_LABEL, isCleared } from '../../src/features/start-order/model/index.js';
 import { Node } from '../../src/node/index.js';
 import { SimCluster } from '../../src/sim/cluster.js';
 import { PRESENT, type Program } from '../../src/sim/machine.js';
+import { updateWait } from '../../src/specs/waits.js';
 import { recordedReleases } from '../support/releases/releases.js';
 import { earlierProgram } from './earlier-program.js';
 import { runQuorumScenario } from './quorum-scenario.js';

@@ -1,6 +1,6 @@
 import { PortConfig_PublishMode, taskName, type ContainerSpec, type PortConfig, type Task } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
-import { WAITS_LABEL } from '../../features/start-order/model/index.js';
+import { WAITS_LABEL } from '../../specs/labels.js';
 
 /** Prefix of the labels that mark containers of the swarm. Source: Docker Engine. */
 const SYSTEM_LABEL_PREFIX = 'com.docker.swarm';

@@ -149,7 +149,12 @@ describe('expanding a payload', () => {
   const secret = create(SecretSchema, { id: 's1', spec: { data: new Uint8Array([0xff, 0x41]) } });
   const config = create(ConfigSchema, { id: 'c1', spec: { data: new TextEncoder().encode('plain {{.Kept}}') } });
   const sources = {
-    secret: (id: string): Secret | undefined => (id === 's1' ? secret : undefined),
+    secret: (id: string): Secret | undefined =>
+      ({
+        s1: secret,
+        own: { ...secret, internal: true },
+        driven: create(SecretSchema, { internal: true, spec: { driver: { name: 'vault' }, data: Buffer.from('v') } }),
+      })[id],
     config: (id: string): Config | undefined => (id === 'c1' ? config : undefined),
   };
   const task = taskWith({
@@ -157,11 +162,8 @@ describe('expanding a payload', () => {
     secrets: [
       { secretId: 's1', target: { case: 'file', value: { name: 'file' } } },
       { secretId: 's2', target: { case: 'file', value: { name: 'gone' } } },
-      {
-        secretId: 's1',
-        secretName: 'com.swarmkit.backup/keys-1',
-        target: { case: 'file', value: { name: 'restic.env' } },
-      },
+      { secretId: 'own', target: { case: 'file', value: { name: 'restic.env' } } },
+      { secretId: 'driven', target: { case: 'file', value: { name: 'driven' } } },
     ],
     configs: [
       { configId: 'c1', target: { case: 'file', value: { name: '/etc/x' } } },
@@ -174,6 +176,10 @@ describe('expanding a payload', () => {
     const { data, sensitive } = expandPayload('config c', templating, payload, task, NODE, sources);
     return [Buffer.from(data).toString('latin1'), sensitive] as const;
   };
+
+  it("reads a driver's value that a stock leader has marked as internal", () => {
+    expect(expand('{{secret "driven"}}')).toEqual(['v', true]);
+  });
 
   it('knows the task, its environment, its secrets and its configs', () => {
     expect(expand('{{.Service.Name}} {{env "FOO"}}|{{env "EMPTY"}}|{{env "HOME"}}')).toEqual(['web bar=baz||', false]);

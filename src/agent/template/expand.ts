@@ -1,7 +1,6 @@
 import { create, NodeDescriptionSchema, TaskSchema, clashOfMounts, taskName } from '../../api/index.js';
 import type { Config, ContainerSpec, Driver, Mount, NodeDescription, Secret, Task, TaskSpec } from '../../api/index.js';
 import { Code, SwarmError, errorText, isSwarmError } from '../../base/index.js';
-import { SWARM_KEYS_PREFIX } from '../../features/backups/model/swarm-repository.js';
 import { Template, type FunctionMap } from './evaluator.js';
 import { FunctionError, type TemplateFunction } from './functions.js';
 import { bytesToGoString, fromGoString, goStringToBytes, toGoString } from './go-string.js';
@@ -220,9 +219,10 @@ function containerOf(task: Task): ContainerSpec {
 function secretPayload(task: Task, sources: PayloadSources, target: string): string {
   const reference = containerOf(task).secrets.find((r) => r.target.case === 'file' && r.target.value.name === target);
   if (reference === undefined) throw new FunctionError(`secret target ${target} not found`);
-  // The task that loads a dump has both the swarm's keys and the templates of a user's database.
-  const secret = reference.secretName.startsWith(SWARM_KEYS_PREFIX) ? undefined : sources.secret(reference.secretId);
-  if (secret?.spec === undefined) throw new FunctionError(`secret ${reference.secretId} is not available`);
+  const secret = sources.secret(reference.secretId);
+  // A user's template must not read the managers' own secrets. Stock leaders also mark a driver's values as internal.
+  if (secret?.spec === undefined || (secret.internal && secret.spec.driver === undefined))
+    throw new FunctionError(`secret ${reference.secretId} is not available`);
   return bytesToGoString(secret.spec.data);
 }
 

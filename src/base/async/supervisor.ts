@@ -80,3 +80,12 @@ export function supervised(
 ): Part {
   return supervisor === undefined ? part : (signal) => supervisor.run(feature, part, isExpected, signal);
 }
+
+/**
+ * For a `catch` around a feature's code that SwarmKit's components call. Rethrows expected errors, such as those of
+ * the store, and every error if there is no supervisor.
+ */
+export function containBug(supervisor: Supervisor | undefined, feature: string, error: unknown): void {
+  if (supervisor === undefined || isSwarmError(error)) throw error;
+  supervisor.report(feature, error);
+}

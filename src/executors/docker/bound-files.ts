@@ -6,11 +6,11 @@ import type { Dependencies } from '../../agent/exec/index.js';
 import { containerSpec } from '../../agent/exec/index.js';
 import type { Task } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
-import { isPartTarget } from '../../features/data/model/sent-files.js';
 import { dependencyFiles, writeDependencyFiles } from '../dependency-files.js';
 import { checkKept } from '../kept-in-memory.js';
 import { makeDirectories } from '../../platform/make-directory.js';
 import type { BoundFile } from './container-config.js';
+import { containerOptions } from './container-options.js';
 import type { Engine } from './engine.js';
 import { hasSecurityOption, rootOfContainers } from './engine-traits.js';
 
@@ -28,8 +28,8 @@ export async function writeBoundFiles(
   engine: Engine,
   signal: AbortSignal,
 ): Promise<readonly BoundFile[]> {
-  const container = containerSpec(task);
-  const mounted = dependencyFiles(container, dependencies).filter(({ target }) => !isPartTarget(container, target));
+  const { mountsFile } = containerOptions(task);
+  const mounted = dependencyFiles(containerSpec(task), dependencies).filter(({ target }) => mountsFile(target));
   // Numbered, because two targets such as `key` and `/key` would share one path here.
   const files = mounted.map((file, index) => ({ ...file, path: `${index}` }));
   if (files.length === 0) return [];

@@ -12,19 +12,15 @@ import {
   stopGraceMs,
   parseImageReference,
   PortConfig_Protocol,
-  unlessWrong,
   type ContainerSpec,
   type HealthConfig,
   type Mount,
   type PortConfig,
   type Task,
 } from '../../api/index.js';
-import { EXPOSE_LABEL, parseExposedPorts } from '../../features/groups/model/labels.js';
-import { isHookVariable } from '../../features/hooks/model/index.js';
-import type { PrivatePort } from '../../features/ports/model/index.js';
-import { isPatient } from '../../features/start-order/model/index.js';
 import type { HealthSettings } from '../../platform/docker-client/index.js';
 import { oneOffOf } from '../../specs/job-kinds.js';
+import { containerOptions } from './container-options.js';
 import { withEarlyProbes } from './first-start.js';
 import type { PortBinding } from '../../platform/docker-client/index.js';
 import { rightsConfig } from './grants.js';
@@ -62,7 +58,7 @@ export interface ContainerSurroundings {
   /** Absent: only those that every engine has. */
   readonly networks?: readonly NetworkUse[];
   /** With addresses of the engine's machine. Absent: none. */
-  readonly privatePorts?: readonly PrivatePort[];
+  readonly privatePorts?: readonly NodePort[];
   /** Set for a task without networks of its own. */
   readonly sharedMode?: string | undefined;
 }
@@ -80,9 +76,8 @@ export function createRequest(task: Task, surroundings: ContainerSurroundings): 
 function configOf(task: Task, container: ContainerSpec, surroundings: ContainerSurroundings): object {
   const ports = nodePorts(task, surroundings);
   const written = container.healthcheck && healthcheckOf(container.healthcheck);
-  const check = isPatient(task.spec) ? withEarlyProbes(written ?? {}) : written;
-  const listed = container.labels[EXPOSE_LABEL];
-  const exposed = listed === undefined ? [] : (unlessWrong(() => parseExposedPorts(listed)) ?? []);
+  const options = containerOptions(task);
+  const check = options.waitsForFirstHealth ? withEarlyProbes(written ?? {}) : written;
   return {
     Image: imageName(container.image),
     Labels: containerLabels(task),
@@ -94,10 +89,10 @@ function configOf(task: Task, container: ContainerSpec, surroundings: ContainerS
     // The end of the client's input is the end of a one-off command's.
     ...(oneOffOf(task.serviceAnnotations) === undefined ? {} : { OpenStdin: true, StdinOnce: true }),
     User: container.user,
-    Env: [...container.env.filter((entry) => !isHookVariable(entry)), ...genericResourceEnv(task)],
+    Env: [...options.env, ...genericResourceEnv(task)],
     Hostname: container.hostname,
     WorkingDir: container.dir,
-    ExposedPorts: Object.fromEntries([...exposed, ...ports.map(portKey)].map((key) => [key, {}])),
+    ExposedPorts: Object.fromEntries([...options.exposedPorts(), ...ports.map(portKey)].map((key) => [key, {}])),
     ...(check && { Healthcheck: check }),
     ...invocation(container),
   };
@@ -225,7 +220,8 @@ function extraHost(entry: string): string[] {
   return address === undefined || name === undefined ? [] : [`${name}:${address}`];
 }
 
-type NodePort = PortConfig | PrivatePort;
+/** Without an address, it is published on all of the node's. */
+export type NodePort = Pick<PortConfig, 'protocol' | 'targetPort' | 'publishedPort'> & { readonly address?: string };
 
 function nodePorts(task: Task, { privatePorts = [] }: ContainerSurroundings): readonly NodePort[] {
   return [...hostPorts(task), ...privatePorts];

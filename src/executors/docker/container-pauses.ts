@@ -2,8 +2,8 @@ import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 
 import { errorText, NEVER, OneAtATime, refusal } from '../../base/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
+import { unlessMissing } from '../../platform/project-folders/open-folder.js';
 import { containerPath, type Engine } from './engine.js';
-import { unlessMissing } from './open-folder.js';
 
 /** Pauses containers for a moment. A file names them meanwhile, so that they resume after a crash too. */
 export class ContainerPauses {

@@ -1,8 +1,8 @@
 import { buffer } from 'node:stream/consumers';
 
 import { Code, isSwarmError, NEVER } from '../../base/index.js';
+import type { Owner } from '../../platform/project-folders/open-folder.js';
 import { containerPath, type Engine } from './engine.js';
-import type { Owner } from './open-folder.js';
 
 /** The header of a file in a tar archive. */
 const HEADER_BYTES = 512;

@@ -38,11 +38,6 @@ import {
   sleep,
   NEVER,
 } from '../../base/index.js';
-import { hooksOf, type Hook } from '../../features/hooks/model/index.js';
-import { keepsAddress } from '../../features/ports/model/index.js';
-import { hasHostLabel } from '../../features/proxy/model/labels.js';
-import { UNPOOL_MS } from '../../features/proxy/model/traefik.js';
-import { isPatient } from '../../features/start-order/model/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
 import { makeDirectories } from '../../platform/make-directory.js';
 import type { SentPart, TunnelPart } from '../../rpc/index.js';
@@ -51,6 +46,7 @@ import { hasBoundFiles, removeBoundFiles, writeBoundFiles } from './bound-files.
 import { ContainerAccess, errorOutput } from './container-access.js';
 import { createRequest, imageName, stopSeconds, type BoundFile, type ClusterVolume } from './container-config.js';
 import { ContainerLog } from './container-logs.js';
+import { containerOptions, type ContainerOptions } from './container-options.js';
 import type { EngineNetworks } from './engine-networks.js';
 import { containerPath, type Engine } from './engine.js';
 import { FirstStart } from './first-start.js';
@@ -98,7 +94,7 @@ export class DockerController implements Controller {
   readonly #dependencies: Dependencies;
   readonly #engine: Engine;
   readonly #grants: Grants;
-  readonly #hooks: readonly Hook[];
+  readonly #hooks: ReturnType<ContainerOptions['postStartHooks']>;
   readonly #networks: TaskNetworks;
   readonly #shared: SharedNetwork;
   /** Only for a one-off command. */
@@ -108,7 +104,7 @@ export class DockerController implements Controller {
     const container = containerSpec(task);
     if (container.image === '') throw new SwarmError(Code.INVALID_ARGUMENT, 'dockerexec: image required');
     checkMounts(container.mounts);
-    this.#hooks = hooksOf(container);
+    this.#hooks = containerOptions(task).postStartHooks();
     this.#task = task;
     this.#mayHaveRun = taskState(task) >= TaskState.STARTING;
     this.#name = taskName(task);
@@ -130,7 +126,8 @@ export class DockerController implements Controller {
   }
 
   async start(signal: AbortSignal, report?: ReportHealthWait): Promise<'ended' | void> {
-    using firstStart = isPatient(this.#task.spec) ? new FirstStart(this.#task, this.#engine, report) : undefined;
+    const { waitsForFirstHealth } = containerOptions(this.#task);
+    using firstStart = waitsForFirstHealth ? new FirstStart(this.#task, this.#engine, report) : undefined;
     const result = await this.#step(this.#run(signal, firstStart), signal);
     this.#client?.endWait();
     return result;
@@ -151,9 +148,9 @@ export class DockerController implements Controller {
   async shutdown(signal: AbortSignal): Promise<void> {
     this.#life.abort(canceled('the pull of an image'));
     await orAborted(this.#making, signal);
-    const isRouted = hasHostLabel({ annotations: this.#task.serviceAnnotations });
-    if (isRouted && (await this.#find(signal))?.State.Status === 'running')
-      await sleep(this.#engine.clock, UNPOOL_MS, signal);
+    const { stopDelayMs } = containerOptions(this.#task);
+    if (stopDelayMs > 0 && (await this.#find(signal))?.State.Status === 'running')
+      await sleep(this.#engine.clock, stopDelayMs, signal);
     await this.#networks.disable(signal);
     if (this.#networks.reachOthers && !this.#networks.isMade) {
       // A container of the previous run needs its networks until the end of its grace period.
@@ -323,7 +320,7 @@ export class DockerController implements Controller {
     const test = container.Config.Healthcheck?.Test ?? [];
     const isChecked = test.length > 0 && test[0] !== 'NONE';
     const isReadyLater = isChecked || this.#hooks.length > 0;
-    if (isReadyLater && this.#networks.reachOthers && keepsAddress(this.#task.spec))
+    if (isReadyLater && this.#networks.reachOthers && containerOptions(this.#task).isReachableBeforeHealthy)
       await this.#announce(signal, 'early');
     if (this.#hooks.length > 0) await this.#runHooks(container, signal);
     if (isChecked && (await this.#watch('health', signal, firstStart)) === 'ended') return 'ended';

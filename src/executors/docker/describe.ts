@@ -5,14 +5,12 @@ import {
   discreteResource,
   namedResource,
   NodeDescriptionSchema,
-  resourceKind,
   type GenericResource,
   type NodeDescription,
 } from '../../api/index.js';
-import { GPU_RESOURCE } from '../../features/devices/model/index.js';
 import type { EngineGenericResource, EngineInfo, EnginePlugin } from '../../platform/docker-client/index.js';
 import { abilityLabels, CONTAINERS_ABILITY, ONE_OFF_ABILITY } from '../../specs/abilities.js';
-import type { Granted } from './grants.js';
+import { withCards, type Granted } from './grants.js';
 import type { DockerExecutorOptions } from './options.js';
 
 /** The multi-host network driver that every engine has. Source: Docker Engine. */
@@ -42,10 +40,7 @@ export function describeEngine(
     resources: {
       nanoCpus: BigInt(info.NCPU) * 1_000_000_000n,
       memoryBytes: BigInt(info.MemTotal),
-      generic: [
-        ...configured.filter((each) => cards.length === 0 || resourceKind(each) !== GPU_RESOURCE),
-        ...cards.map((card) => namedResource(GPU_RESOURCE, card)),
-      ],
+      generic: withCards(configured, cards),
     },
     engine: {
       engineVersion: info.ServerVersion,

@@ -7,14 +7,14 @@ import { errorText, refusal } from '../../base/index.js';
 import { COPY_LABEL, DATA_MOVE_LABEL, DIRECTORY_LABEL } from '../../features/data/model/index.js';
 import { folderVolumesOf, partsOf, unpacked, type Sending } from '../../features/data/model/sent-files.js';
 import { NodeDisk } from '../../platform/disk.js';
+import { giveToUser, type Filling } from '../../platform/project-folders/folder-owners.js';
+import { OpenFolder, unlessMissing, type Owner } from '../../platform/project-folders/open-folder.js';
+import { renewFiles } from '../../platform/project-folders/renew-files.js';
 import { imageName } from './container-config.js';
 import { userOfContainer } from './container-user.js';
 import { rootOfContainers } from './engine-traits.js';
 import type { Engine } from './engine.js';
-import { giveToUser, type Filling } from './folder-owners.js';
 import { directoryOf, type EngineVolume } from './local-volumes.js';
-import { OpenFolder, unlessMissing, type Owner } from './open-folder.js';
-import { renewFiles } from './renew-files.js';
 
 /** It lies beside the `_data` of a volume, where no container sees it. */
 const STATE_FILE = 'swarmkit-folder.json';

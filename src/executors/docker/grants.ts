@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { promisify } from 'node:util';
 
-import type { Task } from '../../api/index.js';
+import { namedResource, resourceKind, type GenericResource, type Task } from '../../api/index.js';
 import { errorText, within, type Clock, type Logger } from '../../base/index.js';
 import { GPU_RESOURCE, GPUS_LABEL, rightsOf } from '../../features/devices/model/index.js';
 import { deviceAbility, GPUS_ABILITY, PRIVILEGED_ABILITY } from '../../specs/abilities.js';
@@ -109,6 +109,12 @@ export function rightsConfig(task: Task, otherDevices: readonly object[]): objec
     ...(gpus === 0 ? {} : { DeviceRequests: [{ Driver: 'nvidia', Capabilities: [['gpu']], ...cards }] }),
     ...(privileged ? { Privileged: true } : {}),
   };
+}
+
+/** The cards that were found replace those that were configured. */
+export function withCards(configured: readonly GenericResource[], cards: readonly string[]): GenericResource[] {
+  const others = configured.filter((each) => cards.length === 0 || resourceKind(each) !== GPU_RESOURCE);
+  return [...others, ...cards.map((card) => namedResource(GPU_RESOURCE, card))];
 }
 
 function cardsOf(task: Task): readonly string[] {

@@ -20,10 +20,10 @@ import { DATA_MOVE_LABEL, DIRECTORY_LABEL } from '../../features/data/model/inde
 import { PRUNE_LABEL } from '../../features/disks/model/index.js';
 import { jsonMessages, type EngineEvent } from '../../platform/docker-client/index.js';
 import { measureDisk } from '../../platform/machine-usage.js';
+import { conflictsIn } from '../../platform/project-folders/kept-versions.js';
 import { CheckedArchives } from './checked-archives.js';
 import { hasSecurityOption } from './engine-traits.js';
 import { containerPath, type Engine } from './engine.js';
-import { conflictsIn } from './kept-versions.js';
 import { EngineFiles } from './mounted-files.js';
 import { clearFiles, transferFiles } from './transfer-files.js';
 import { classifyFiles } from './volume-content.js';

@@ -1,7 +1,7 @@
 import { NAME_SERVERS_LABEL, type Task } from '../../api/index.js';
-import { privatePortsOf } from '../../features/ports/model/index.js';
 import { cableOf, MACVLAN_CABLE, overlaysOf, planOf, type SeenContainer } from '../../overlay/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
+import { containerOptions } from './container-options.js';
 import { copyName, endpointIn } from './overlay-copy.js';
 
 /** What the network process must know about a task's container. */
@@ -23,7 +23,7 @@ export function seenContainer(task: Task, container: ContainerInspect): SeenCont
   return {
     name,
     ...nameServersOf(task, container),
-    ...(privatePortsOf(task.spec).length > 0 ? { localAddresses: localAddressesOf(task, container) } : {}),
+    ...(containerOptions(task).privatePorts.length > 0 ? { localAddresses: localAddressesOf(task, container) } : {}),
     endpoints: Object.fromEntries(endpoints),
     ...(runs ? { container: { sandbox, process: { pid: State.Pid, containerId: Id } } } : {}),
   };

@@ -1,9 +1,10 @@
 import { TemporaryError } from '../../agent/exec/index.js';
 import { isIngressNetwork, type Task } from '../../api/index.js';
 import { errorText, type WakeUp } from '../../base/index.js';
-import { listensOnHostname, privatePortsOf, type PrivatePort } from '../../features/ports/model/index.js';
 import type { OverlayNetworks } from '../../overlay/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
+import type { NodePort } from './container-config.js';
+import { containerOptions } from './container-options.js';
 import type { EngineNetworks } from './engine-networks.js';
 import type { Engine } from './engine.js';
 import { networkUses, type NetworkUse } from './networks.js';
@@ -26,7 +27,7 @@ export class TaskNetworks {
     private readonly engine: Engine,
   ) {
     this.#uses = networkUses(task, networks.overlay !== undefined);
-    const needsRules = this.#uses.some(({ isOverlay }) => isOverlay) || privatePortsOf(task.spec).length > 0;
+    const needsRules = this.#uses.some(({ isOverlay }) => isOverlay) || containerOptions(task).privatePorts.length > 0;
     this.#overlay = needsRules ? networks.overlay : undefined;
   }
 
@@ -44,7 +45,7 @@ export class TaskNetworks {
   }
 
   /** Throws if this machine lacks an address. */
-  privatePorts(): readonly PrivatePort[] {
+  privatePorts(): readonly NodePort[] {
     return boundPrivatePorts(this.task, this.engine.sharedFiles ? machineAddresses : undefined);
   }
 
@@ -131,7 +132,7 @@ export class TaskNetworks {
   }
 
   #findHostnameAddress({ Id, State, Config }: ContainerInspect): string | undefined {
-    if (!listensOnHostname(this.task.spec) || State.Pid === 0) return undefined;
+    if (!containerOptions(this.task).listensOnHostname || State.Pid === 0) return undefined;
     const own = this.#uses.filter(({ isOverlay, network }) => isOverlay && !isIngressNetwork(network));
     const addresses = own.map(({ endpoint }) => configuredAddress(endpoint));
     return hostnameAddressIn(this.#hostsFile(Id), Config.Hostname ?? '', addresses);

@@ -12,8 +12,8 @@ import {
   type Task,
 } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
-import { POST_START_LABEL } from '../../features/hooks/model/index.js';
-import { rightsNeeds } from '../../specs/needs.js';
+import { HOOKS_ABILITY } from '../../specs/abilities.js';
+import { needsOf, rightsNeeds } from '../../specs/needs.js';
 
 /** Supported log drivers. */
 const LOG_DRIVERS: readonly string[] = ['', 'json-file', 'none'];
@@ -87,7 +87,7 @@ function isSet({ disable, user, role, type, level }: Privileges_SELinuxContext):
 
 function unsupportedOfTask(task: Task): string | undefined {
   const { resources } = task.spec ?? {};
-  if (POST_START_LABEL in containerSpec(task).labels) return 'labels (post_start hooks)';
+  if (needsOf(task.spec).some(({ ability }) => ability === HOOKS_ABILITY)) return 'labels (post_start hooks)';
   if (rightsNeeds(task.spec).length > 0) return 'labels (devices, GPUs and privileged)';
   if (resources?.swapBytes !== undefined) return 'resources.swap_bytes';
   if (resources?.memorySwappiness !== undefined) return 'resources.memory_swappiness';

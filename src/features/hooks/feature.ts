@@ -1,6 +1,7 @@
 import { containerOfSpec } from '../../api/index.js';
+import { HOOKS_ABILITY } from '../../specs/abilities.js';
 import type { Feature } from '../feature.js';
-import { HOOKS_ABILITY, hooksOf, POST_START_LABEL } from './model/index.js';
+import { hooksOf, POST_START_LABEL } from './model/index.js';
 
 export const hooks: Feature = {
   labels: {

@@ -1,15 +1,8 @@
 import { COMPOSE_ABILITY, RUN_ONCE_ABILITY } from '../../specs/abilities.js';
+import { checkRestartLabel } from '../../specs/completion.js';
+import { RESTART_LABEL, WAITS_LABEL } from '../../specs/labels.js';
 import type { Feature } from '../feature.js';
-import {
-  AFTER_LABEL,
-  AFTER_START_LABEL,
-  checkFirstStartLabel,
-  checkRestartLabel,
-  FIRST_START_LABEL,
-  parseAfter,
-  RESTART_LABEL,
-  WAITS_LABEL,
-} from './model/index.js';
+import { AFTER_LABEL, AFTER_START_LABEL, checkFirstStartLabel, FIRST_START_LABEL, parseAfter } from './model/index.js';
 
 export const startOrder: Feature = {
   labels: {

@@ -7,8 +7,6 @@ import {
   noteRead,
   RootCASchema,
   seenAt,
-  withLabels,
-  wrongLabel,
   type Cluster,
   type ClusterSpec,
   type EncryptionKey,
@@ -17,13 +15,14 @@ import {
   type Version,
 } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
-import { KEEP_IMAGES_ALLOWED, KEEP_IMAGES_LABEL, parseKeepImages } from '../../features/disks/model/index.js';
+import { withKeepImages } from '../../features/disks/model/index.js';
+import { changeIngress, withNetworkOptions } from '../../features/encryption/model/cluster-options.js';
 import { unexpired } from './blacklist.js';
 import { redactedCluster } from './cluster-view.js';
 import { commit, required, written, type ControlContext, type Handlers } from './deps.js';
 import { missing } from './errors.js';
 import { commonChecks, commonChoices, firstChoice, passing } from './filters.js';
-import { changeIngress, withNetworkOptions } from './network-options.js';
+import { createNetwork } from './network.js';
 import { validateClusterSpec } from './validate-cluster.js';
 
 /** Subsystem of the key that locks managers. Source: SwarmKit. */
@@ -59,7 +58,8 @@ export function clusterHandlers(control: ControlContext): Handlers<'getCluster' 
           tx.update('cluster', updatedCluster(control, { ...old, rootCa }, wanted, clusterVersion, rotation));
           const cluster = redactedCluster(written(tx, 'cluster', clusterId));
           if (networkOptions === undefined) return { cluster };
-          return { cluster, ingress: changeIngress(tx, control, cluster, networkOptions) };
+          const ingress = changeIngress(tx, cluster, networkOptions, (next) => createNetwork(tx, control, next));
+          return { cluster, ingress };
         });
         if (reply !== undefined) return reply;
         if (tries === TRIES_MAX) {
@@ -85,15 +85,6 @@ function updatedCluster(
     unlockKeys: unlockKeys(control, old.unlockKeys, spec, rotation),
     blacklistedCertificates: unexpired(old.blacklistedCertificates, nowMs),
   };
-}
-
-/** Clients that write all labels know nothing of this one, so leaving it out keeps it. */
-function withKeepImages(spec: ClusterSpec, old: ClusterSpec | undefined): ClusterSpec {
-  const [given, stored] = [spec, old].map((each) => each?.annotations?.labels[KEEP_IMAGES_LABEL]);
-  if (given === stored) return spec;
-  if (given === undefined) return withLabels(spec, { [KEEP_IMAGES_LABEL]: stored });
-  if (parseKeepImages(given) === undefined) throw wrongLabel(KEEP_IMAGES_LABEL, given, KEEP_IMAGES_ALLOWED, '');
-  return spec;
 }
 
 /** The root CA with new join tokens, where requested. The old tokens are invalid from then on. */

@@ -1,7 +1,5 @@
 import type { Config } from '../../api/index.js';
 import { invalid } from '../../base/index.js';
-import { usersOf } from '../../features/start-order/model/service-order.js';
-import { by } from '../../store/index.js';
 import { commit, required, type ControlContext, type Handlers } from './deps.js';
 import { missing, notFound } from './errors.js';
 import { anyChoice, commonChoices, hasLabels, passing } from './filters.js';
@@ -44,9 +42,7 @@ function changingHandlers(control: ControlContext): Handlers<'updateConfig' | 'c
       await commit(control, call, (tx) => {
         const config = tx.get('config', configId);
         if (config === undefined) throw notFound(`could not find config ${configId}`);
-        const users = usersOf(tx, by.referencedConfig(configId));
-        const needing = users.filter((service) => control.automation?.isHistory(tx, service) !== true);
-        checkUnused('config', config, needing);
+        checkUnused(tx, control, 'config', config);
         tx.remove('config', configId);
       });
       return {};

@@ -112,6 +112,20 @@ export interface ServiceReview {
   readonly after: Service;
 }
 
+/** A change of a service that has not been checked against the rest of the swarm yet. */
+export interface ServiceDraft extends ServiceReview {
+  /** The spec whose references are checked. For the rollback of one service, SwarmKit checks the one in the request. */
+  readonly spec: ServiceSpec;
+  /** The spec as the user sent it. Its labels may ask for more, such as a run of a cron job. */
+  readonly requested?: ServiceSpec;
+  readonly isRollback: boolean;
+}
+
+export interface WriteContext extends Pick<ChangeContext, 'automation' | 'successorOf'> {
+  /** The services of the stack before this transaction, if it changes several. */
+  readonly stackBefore?: readonly Service[];
+}
+
 /** Handlers for the methods `K` of the Control service. */
 export type Handlers<K extends keyof ServiceHandlers<typeof Control>> = Required<
   Pick<ServiceHandlers<typeof Control>, K>

@@ -1,8 +1,16 @@
 export { controlService } from './control-service.js';
-export type { Automation, ChangeContext, ClusterSecurity, ControlContext, GroupView, ServiceReview } from './deps.js';
+export type {
+  Automation,
+  ChangeContext,
+  ClusterSecurity,
+  ControlContext,
+  GroupView,
+  ServiceDraft,
+  ServiceReview,
+} from './deps.js';
 export { createNetwork, relabelNetwork } from './network.js';
 export { createPayload, updatePayload } from './payload.js';
 export { checkSecretDriver } from './secret.js';
 export { asksForPlan, draftService, removeService, reviewService } from './service.js';
-export { checkService, storeService, type ServiceDraft } from './service-write.js';
+export { checkService, storeService } from './service-write.js';
 export { PAYLOAD_BYTES_LIMITS } from './validate-payload.js';

@@ -4,22 +4,19 @@ import {
   create,
   addressUsageExtra,
   asksForAddressUsage,
-  DriverSchema,
   hasEnded,
   isIngressNetwork,
   isPredefinedNetwork,
   needsIngress,
-  networkDriverScope,
   NetworkSchema,
-  OVERLAY_DRIVER,
   TaskState,
   refersToNetwork,
   type Network,
   type NetworkSpec,
 } from '../../api/index.js';
 import { Code, newId, refusal, SwarmError } from '../../base/index.js';
-import { defaultNetworkOptions, type NetworkOptions } from '../../features/encryption/model/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
+import { admitNetworkSpec } from './admission.js';
 import { commit, required, written, type ChangeContext, type ControlContext, type Handlers } from './deps.js';
 import { alreadyExists, missing } from './errors.js';
 import { commonChecks, commonChoices, firstChoice, passing } from './filters.js';
@@ -82,8 +79,7 @@ function changingHandlers(control: ControlContext): Handlers<'createNetwork' | '
 
 export function createNetwork(tx: WriteTransaction, { random }: ChangeContext, spec: NetworkSpec | undefined): Network {
   validateNetworkSpec(spec);
-  const defaults = defaultNetworkOptions(tx.find('cluster', by.all())[0]);
-  const network = create(NetworkSchema, { id: newId(random), spec: withDefaultOptions(spec, defaults) });
+  const network = create(NetworkSchema, { id: newId(random), spec: admitNetworkSpec(tx, spec) });
   const present = spec.ingress ? tx.find('network', by.all()).find(isIngressNetwork) : undefined;
   if (present !== undefined) throw alreadyExists(`ingress network (${present.id}) is already present`);
   checkName(tx, spec.annotations?.name ?? '');
@@ -96,13 +92,6 @@ export function relabelNetwork(tx: WriteTransaction, old: Network, spec: Network
   validateNetworkSpec(spec);
   const annotations = old.spec?.annotations && { ...old.spec.annotations, labels: spec.annotations?.labels ?? {} };
   tx.update('network', { ...old, spec: old.spec && { ...old.spec, annotations } });
-}
-
-/** The network's own values win. None of them turns encryption off. */
-function withDefaultOptions(spec: NetworkSpec, defaults: NetworkOptions): NetworkSpec {
-  if (Object.keys(defaults).length === 0 || networkDriverScope(spec.driverConfig) !== 'global') return spec;
-  const driver = spec.driverConfig ?? create(DriverSchema, { name: OVERLAY_DRIVER });
-  return { ...spec, driverConfig: { ...driver, options: { ...defaults, ...driver.options } } };
 }
 
 /** Same code and text as SwarmKit, which passes on the error of its store. */

@@ -19,8 +19,8 @@ import {
 } from '../../api/index.js';
 import { Code, Pace, refusal, SwarmError } from '../../base/index.js';
 import { managerStatusOf, type GroupMember } from '../../consensus/group/index.js';
-import { checkSafeDrain } from '../../features/data/model/local-data.js';
 import { by, isTooLarge, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
+import { admitNode } from './admission.js';
 import { withRemoved } from './blacklist.js';
 import { commit, required, written, type ControlContext, type Handlers } from './deps.js';
 import { missing, notFound } from './errors.js';
@@ -62,7 +62,7 @@ export function nodeHandlers(control: ControlContext): Handlers<'getNode' | 'lis
         if (old.spec?.desiredRole === NodeRole.MANAGER && spec.desiredRole === NodeRole.WORKER) {
           checkDemotion(control, tx, old);
         }
-        checkSafeDrain(tx, old, { ...old, spec });
+        admitNode(tx, old, { ...old, spec });
         tx.update('node', withSpec(old, spec, nodeVersion));
         return { node: written(tx, 'node', nodeId) };
       });

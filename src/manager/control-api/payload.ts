@@ -5,15 +5,16 @@ import {
   nameOf,
   SecretSchema,
   SecretSpecSchema,
+  TaskState,
   type Config,
   type ConfigSpec,
   type Secret,
   type SecretSpec,
-  type Service,
   type Version,
   seenAt,
 } from '../../api/index.js';
 import { invalid, newId } from '../../base/index.js';
+import { updateWait } from '../../specs/waits.js';
 import { by, type Objects, type WriteTransaction } from '../../store/index.js';
 import { written, type ChangeContext } from './deps.js';
 import { alreadyExists, counted } from './errors.js';
@@ -74,8 +75,16 @@ function relabelled<T extends Secret | Config>(old: T, spec: SecretSpec | Config
   return { ...old, meta: seenAt(old, version), spec: { ...present, annotations: { ...annotations, labels } } };
 }
 
-/** Refuses to remove a secret or config that services refer to. */
-export function checkUnused(kind: 'secret' | 'config', payload: Secret | Config, users: readonly Service[]): void {
+/** Refuses to remove a secret or config that services refer to, or that old tasks need for restarts during a wait. */
+export function checkUnused(tx: WriteTransaction, context: ChangeContext, kind: Table, payload: Secret | Config): void {
+  const reference = kind === 'secret' ? by.referencedSecret(payload.id) : by.referencedConfig(payload.id);
+  const waiting = tx
+    .find('task', reference)
+    .filter(({ desiredState }) => desiredState <= TaskState.RUNNING)
+    .flatMap(({ serviceId }) => tx.get('service', serviceId) ?? [])
+    .filter((service) => updateWait(service) !== undefined);
+  const referring = new Set([...tx.find('service', reference), ...waiting]);
+  const users = [...referring].filter((service) => context.automation?.isHistory(tx, service) !== true);
   if (users.length === 0) return;
   const names = users.map(nameOf).join(', ');
   const name = payload.spec?.annotations?.name ?? '';

@@ -1,7 +1,6 @@
 import { unlessInternal, type Secret, type SecretSpec } from '../../api/index.js';
 import { invalid } from '../../base/index.js';
-import { usersOf } from '../../features/start-order/model/service-order.js';
-import { by, type ReadTransaction } from '../../store/index.js';
+import type { ReadTransaction } from '../../store/index.js';
 import { commit, type ControlContext, type Handlers } from './deps.js';
 import { missing, notFound } from './errors.js';
 import { anyChoice, commonChoices, hasLabels, passing } from './filters.js';
@@ -57,9 +56,7 @@ function changingHandlers(control: ControlContext): Handlers<'updateSecret' | 'c
       await commit(control, call, (tx) => {
         const secret = unlessInternal(tx.get('secret', secretId));
         if (secret === undefined) throw notFound(`could not find secret ${secretId}`);
-        const users = usersOf(tx, by.referencedSecret(secretId));
-        const needing = users.filter((service) => control.automation?.isHistory(tx, service) !== true);
-        checkUnused('secret', secret, needing);
+        checkUnused(tx, control, 'secret', secret);
         tx.remove('secret', secretId);
       });
       return {};

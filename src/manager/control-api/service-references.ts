@@ -12,18 +12,20 @@ import {
   type ServiceSpec,
 } from '../../api/index.js';
 import { Code, invalid, refusal, SwarmError } from '../../base/index.js';
+import { checkFixedAddresses } from '../../features/ports/model/fixed-addresses.js';
 import {
   fixedKeys,
+  holdsPrivatePort,
   portKey,
   privatePortsOf,
   publishedPorts,
   PUBLISH_LABEL,
   type PrivatePort,
 } from '../../features/ports/model/index.js';
+import { sameEndpointSpec } from '../../specs/task-dirty.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import type { ChangeContext } from './deps.js';
 import { counted } from './errors.js';
-import { checkFixedAddresses } from './fixed-addresses.js';
 
 /** Refuses networks that do not exist, the ingress network, and addresses that the service cannot have. */
 export function checkNetworks(tx: ReadTransaction, spec: ServiceSpec, successorOf: ChangeContext['successorOf']): void {
@@ -96,14 +98,15 @@ function refuseMissing(kind: string, names: readonly string[]): void {
 export function checkPorts(
   tx: ReadTransaction,
   spec: ServiceSpec,
-  ownId: string,
+  before: Service | undefined,
   successorOf?: ChangeContext['successorOf'],
 ): void {
+  if (sameEndpointSpec(spec.endpoint, before?.spec?.endpoint) && !holdsPrivatePort(spec.task)) return;
   const ingress = publishedPorts(spec, PortConfig_PublishMode.INGRESS);
   const host = new Set([...publishedPorts(spec, PortConfig_PublishMode.HOST), ...fixedKeys(privatePortsOf(spec.task))]);
   if (ingress.size === 0 && host.size === 0) return;
   for (const service of tx.find('service', by.all())) {
-    if (service.id === ownId) continue;
+    if (service.id === before?.id) continue;
     const successor = successorOf?.(service);
     const { task, endpoint } = successor ?? service.spec ?? {};
     const allocated = (service.endpoint?.ports ?? []).filter(

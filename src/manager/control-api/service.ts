@@ -14,13 +14,11 @@ import {
   noteRead,
 } from '../../api/index.js';
 import { newId, refusal } from '../../base/index.js';
-import { asByPerson } from '../../features/automation/model/index.js';
-import { withDataPin } from '../../features/data/model/local-data.js';
 import { PLAN_LABEL } from '../../features/labels/model/labels.js';
-import { withProxyNetwork } from '../../features/proxy/model/index.js';
 import { keepingWayBack } from '../../features/start-order/model/index.js';
 import type { CallContext } from '../../rpc/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
+import { admitServiceSpec } from './admission.js';
 import {
   commit,
   required,
@@ -28,13 +26,14 @@ import {
   type ControlContext,
   type Handlers,
   type ServiceChange,
+  type ServiceDraft,
   type ServiceReview,
 } from './deps.js';
 import { missing } from './errors.js';
 import { choice, commonChecks, commonChoices, firstChoice, oneOf, passing, type Check } from './filters.js';
 import { serviceStatusHandlers } from './service-status.js';
 import { checkUnchangeable, metaFor, rolledBack, updated } from './service-update.js';
-import { checkService, storeService, type ServiceDraft } from './service-write.js';
+import { checkService, storeService } from './service-write.js';
 import { isJob, validateServiceSpec } from './validate-service.js';
 
 export function serviceHandlers(
@@ -154,7 +153,7 @@ function prepared(
   spec: ServiceSpec,
   old: Service | undefined,
 ): ServiceSpec {
-  const byPerson = withDataPin(tx, withProxyNetwork(tx, asByPerson(spec)), old);
+  const byPerson = admitServiceSpec(tx, spec, old);
   return automation === undefined ? byPerson : automation.prepared(tx, byPerson, old);
 }
 
@@ -164,7 +163,7 @@ function restored(
   previous: ServiceSpec,
   old: Service,
 ): ServiceSpec {
-  const byPerson = withDataPin(tx, withProxyNetwork(tx, asByPerson(previous)), old);
+  const byPerson = admitServiceSpec(tx, previous, old);
   return automation === undefined ? byPerson : automation.restored(tx, byPerson, old);
 }
 

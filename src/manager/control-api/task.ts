@@ -6,8 +6,8 @@ import {
   type Service,
   type Task,
 } from '../../api/index.js';
-import { withWaitShown } from '../../features/start-order/model/index.js';
 import { DirtyCheck } from '../../specs/task-dirty.js';
+import { withWaitShown } from '../../specs/waits.js';
 import { by, type By } from '../../store/index.js';
 import { commit, required, type ControlContext, type Handlers } from './deps.js';
 import { missing, notFound } from './errors.js';

@@ -11,7 +11,6 @@ import {
   type Volume,
   type VolumePublishStatus,
 } from '../../api/index.js';
-import type { PullLogins } from '../../features/logins/model/index.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import {
   removeDependency,
@@ -23,6 +22,7 @@ import {
 } from './assignment-change.js';
 import { findDependency, type Dependency, type DependencyIndex } from './dependencies.js';
 import { DriverSecrets, type SecretRequest } from './driver-secrets.js';
+import type { TaskEditor } from './options.js';
 import { forAgent, isEcho } from './task-equality.js';
 
 /** Limits of one message. Remaining changes go into the next one. */
@@ -68,7 +68,8 @@ export class AssignmentSet {
   constructor(
     readonly nodeId: string,
     readonly index: DependencyIndex,
-    private readonly logins?: PullLogins,
+    private readonly editor?: TaskEditor,
+    private readonly isForTasks?: (secret: Secret) => boolean,
   ) {}
 
   /** Records a new version of a task that is or was on this node. Returns whether there may be something to send. */
@@ -128,8 +129,8 @@ export class AssignmentSet {
   }
 
   /** What {@link complete} has to wait for. It cannot leave a task for later: the agent would drop it. */
-  awaitedLogin(view: ReadTransaction): Promise<void> | undefined {
-    return this.logins?.awaited(view, view.find('task', by.node(this.nodeId)));
+  awaited(view: ReadTransaction): Promise<void> | undefined {
+    return this.editor?.awaited(view, view.find('task', by.node(this.nodeId)));
   }
 
   /** Everything that the node should have: the first message of a stream. */
@@ -198,7 +199,7 @@ export class AssignmentSet {
 
   #find(view: ReadTransaction, dependency: Dependency): Secret | Config | undefined {
     const given = dependency.kind === 'secret' ? this.#drivers.value(dependency.id) : undefined;
-    return given ?? findDependency(view, dependency);
+    return given ?? findDependency(view, dependency, this.isForTasks);
   }
 
   #reconcileTask(taskId: string, view: ReadTransaction, draft: Draft): void {
@@ -207,7 +208,7 @@ export class AssignmentSet {
     if (task === undefined) {
       this.#hold(taskId, [], view, draft);
       this.#drivers.forgetTask(taskId);
-      this.logins?.forget(taskId);
+      this.editor?.forget(taskId);
       if (this.#sentTasks.delete(taskId)) draft.items.push(removeTask(taskId));
       return;
     }
@@ -216,7 +217,7 @@ export class AssignmentSet {
     if (ended) this.#drivers.forgetTask(taskId);
     this.#hold(taskId, needed, view, draft);
     if (sent === undefined || !this.#isEcho(sent, task)) {
-      const copy = this.logins === undefined ? task : this.logins.toSend(view, task, sent !== undefined);
+      const copy = this.editor === undefined ? task : this.editor.toSend(view, task, sent !== undefined);
       if (copy === undefined) return;
       draft.items.push(updateTask(forAgent(copy)));
     }
@@ -224,7 +225,7 @@ export class AssignmentSet {
   }
 
   #isEcho(sent: Task, task: Task): boolean {
-    return isEcho(sent, task) && this.logins?.isOver(task) !== true;
+    return isEcho(sent, task) && this.editor?.isOver(task) !== true;
   }
 
   #reconcileVolume(volumeId: string, view: ReadTransaction, draft: Draft): void {

@@ -1,5 +1,4 @@
 import { ResourceType, unlessInternal, type Config, type Secret, type TaskSpec, type Volume } from '../../api/index.js';
-import { SWARM_KEYS_PREFIX } from '../../features/backups/model/index.js';
 import type { ReadTransaction } from '../../store/index.js';
 
 /** A secret or config that a task or volume needs on its node. */
@@ -40,11 +39,15 @@ export class DependencyIndex {
  * The object to send for a dependency; undefined if the store has none. Also undefined for a secret whose value only
  * its driver has: the task is sent without it and fails on the node for that reason.
  */
-export function findDependency(view: ReadTransaction, { kind, id }: Dependency): Secret | Config | undefined {
+export function findDependency(
+  view: ReadTransaction,
+  { kind, id }: Dependency,
+  isForTasks?: (secret: Secret) => boolean,
+): Secret | Config | undefined {
   if (kind === 'config') return view.get('config', id);
   const stored = view.get('secret', id);
-  // The Control service refuses specs with an internal secret, so only tasks that the leader has made ask for this one.
-  const secret = stored?.spec?.annotations?.name.startsWith(SWARM_KEYS_PREFIX) ? stored : unlessInternal(stored);
+  // The Control service refuses specs with an internal secret, so only tasks that the leader has made ask for one.
+  const secret = stored !== undefined && isForTasks?.(stored) === true ? stored : unlessInternal(stored);
   return secret?.spec?.driver === undefined ? secret : undefined;
 }
 

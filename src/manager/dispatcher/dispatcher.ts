@@ -27,7 +27,6 @@ import {
   type UpdateVolumeStatusResponse,
 } from '../../api/index.js';
 import { Code, orAborted, relay, SwarmError, untilAborted, within, type Component } from '../../base/index.js';
-import { PullLogins } from '../../features/logins/model/index.js';
 import { bindService, callingNode, type BoundService, type CallContext } from '../../rpc/index.js';
 import { AssignmentSet } from './assignment-set.js';
 import { DependencyIndex } from './dependencies.js';
@@ -264,8 +263,8 @@ export class Dispatcher implements Component {
       set.touchTask(taskId);
       stream.wakeUp.notify();
     };
-    const logins = this.#deps.logins && new PullLogins(this.#deps.logins, recheck);
-    const set = new AssignmentSet(session.nodeId, this.#dependencyIndex, logins);
+    const { taskEditor, isForTasks } = this.#deps;
+    const set = new AssignmentSet(session.nodeId, this.#dependencyIndex, taskEditor?.(recheck), isForTasks);
     using _route = term.router.add({ set, stream });
     const { messageChangesMax: changesMax, messageBytesMax: bytesMax } = this.#settings;
     yield* assignmentMessages(set, stream, this.#deps, { changesMax, bytesMax });

@@ -1,7 +1,6 @@
-import type { SecretDrivers } from '../../api/index.js';
+import type { Secret, SecretDrivers, Task } from '../../api/index.js';
 import type { Clock, Logger, Random } from '../../base/index.js';
-import type { CredentialSource } from '../../features/logins/model/index.js';
-import type { Store } from '../../store/index.js';
+import type { ReadTransaction, Store } from '../../store/index.js';
 import type { ManagersSource } from './session-facts.js';
 
 /** The values up to `orphanAfterMs` are those of SwarmKit. */
@@ -44,8 +43,21 @@ export interface DispatcherDependencies {
   readonly selfAddr?: () => string;
   /** Provides the values of secrets with a driver. If absent, these secrets have no value. */
   readonly secretDrivers?: SecretDrivers;
-  /** If absent, tasks have only the credentials in their specs. */
-  readonly logins?: CredentialSource;
+  /** Called for each stream. `recheck` takes a task that had to wait. If absent, tasks are sent as they are stored. */
+  readonly taskEditor?: (recheck: (taskId: string) => void) => TaskEditor;
+  /** Whether a task that refers to this internal secret gets it. If absent, no internal secret leaves the managers. */
+  readonly isForTasks?: (secret: Secret) => boolean;
   /** Receives the milliseconds from a task's creation until it runs. */
   readonly observeSchedulingDelay?: (delayMs: number) => void;
+}
+
+/** Extension point: sends a node a changed copy of a task for a while. */
+export interface TaskEditor {
+  /** What to send for a task; undefined for nothing now. */
+  toSend(tx: ReadTransaction, task: Task, isKnown: boolean): Task | undefined;
+  /** Whether the node must now get the stored task in place of the copy. */
+  isOver(task: Task): boolean;
+  /** Something that one of these tasks would have to wait for. */
+  awaited(tx: ReadTransaction, tasks: readonly Task[]): Promise<void> | undefined;
+  forget(taskId: string): void;
 }

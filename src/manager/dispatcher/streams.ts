@@ -74,9 +74,9 @@ export async function* assignmentMessages(
   let sequence = 1;
   for (;;) {
     await askDrivers(set, stream, deps);
-    const login = store.view((tx) => set.awaitedLogin(tx));
-    if (login === undefined) break;
-    await orAborted(login, stream.signal);
+    const awaited = store.view((tx) => set.awaited(tx));
+    if (awaited === undefined) break;
+    await orAborted(awaited, stream.signal);
   }
   yield assignmentsMessage(
     MessageType.COMPLETE,

@@ -1,9 +1,37 @@
-import type { Clock, Logger, Random } from '../../base/index.js';
-import type { Store } from '../../store/index.js';
+import type { Service, Task } from '../../api/index.js';
+import type { Clock, Instant, Logger, Pace, Random, Supervisor } from '../../base/index.js';
+import type { DirtyCheck } from '../../specs/task-dirty.js';
+import type { Batch, ObjectEvent, ReadTransaction, Store } from '../../store/index.js';
+import type { DelayedStarts } from './delayed-starts.js';
 
 export interface OrchestratorDeps {
   readonly store: Store;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
+  readonly supervisor?: Supervisor | undefined;
+  /** Absent: no service waits for another. */
+  readonly startGate?: (deps: StartGateDeps) => StartGate;
+}
+
+/** Extension point: holds back the update and the new tasks of a service. Each orchestrator has its own gate. */
+export interface StartGate {
+  load(tx: ReadTransaction, services: Iterable<Service>, tasks: readonly Task[]): void;
+  observe(event: ObjectEvent & { readonly table: 'service' }, monotonicMs: number): void;
+  /** Whether tasks of the service's spec may not start yet. */
+  holds(tx: ReadTransaction, service: Service): boolean;
+  /** The task to create in the place of `made`: during the wait a copy of an old one, or else one that waits. */
+  admitted(tx: ReadTransaction, service: Service, made: Task, replaced?: Task): Task;
+  /** Begins, describes and ends waits. Called in each pass before any task is made. */
+  act(batch: Batch, now: Instant, pace: Pace): Promise<void>;
+  /** Whether {@link act} may have something to do. Then changes of services in other modes matter, too. */
+  readonly isBusy: boolean;
+  readonly wakeAtMs: number | undefined;
+}
+
+export interface StartGateDeps extends OrchestratorDeps {
+  readonly check: DirtyCheck;
+  readonly delays: DelayedStarts;
+  readonly concerns: (service: Service) => boolean;
+  readonly reconcile: (serviceId: string) => void;
 }

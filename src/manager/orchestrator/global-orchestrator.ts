@@ -177,7 +177,7 @@ class GlobalRules implements ServiceRules {
   #applyNodePlan(batch: Batch, service: Service, node: Node, { own, plan, context }: NodeDecision): void {
     const eligible = !isInvalidNode(node) && mayGetTask(node) && this.work.check.fits(service, node);
     const outOfDate = eligible && (plan.shutdown.length > 0 || plan.incumbent !== undefined);
-    if (outOfDate && (isPaused(service) || batch.update((tx) => this.work.order.holds(tx, service)))) return;
+    if (outOfDate && (isPaused(service) || batch.update((tx) => this.work.gate?.holds(tx, service)))) return;
     if (outOfDate && this.work.updates.isTakingTurns(service.id)) {
       // The update will get to this node. Afterwards, the service is checked again for what the update missed.
       this.#putOff.add(service.id);

@@ -1,8 +1,8 @@
 import { hasEnded, isRunnable, isStandingBy, TaskState, taskState, type Service, type Task } from '../../api/index.js';
 import { SetMap, type Pace } from '../../base/index.js';
-import { taskWait } from '../../features/start-order/model/index.js';
 import type { DirtyCheck } from '../../specs/task-dirty.js';
 import { startsFirst } from '../../specs/update-order.js';
+import { taskWait } from '../../specs/waits.js';
 import type { Batch, ObjectEvent, ReadTransaction, WriteTransaction } from '../../store/index.js';
 import type { DelayedStarts } from './delayed-starts.js';
 import { isLost, stoppingOf, tasksIn } from './restart-supervisor.js';

@@ -13,7 +13,7 @@ import {
   type Task,
 } from '../../api/index.js';
 import type { Component, Pace } from '../../base/index.js';
-import { taskWait } from '../../features/start-order/model/index.js';
+import { taskWait } from '../../specs/waits.js';
 import {
   type Batch,
   by,

@@ -1,5 +1,5 @@
 import { hasEnded, isRunnable, TaskState, taskState, type Service, type Task } from '../../api/index.js';
-import { staysComplete } from '../../features/start-order/model/index.js';
+import { staysComplete } from '../../specs/completion.js';
 import { jobIteration } from './mode.js';
 import { lastTask } from './slot.js';
 import { byLastChange } from './task.js';

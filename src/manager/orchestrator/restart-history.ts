@@ -5,7 +5,7 @@ import {
   type Service,
   type Task,
 } from '../../api/index.js';
-import { staysComplete } from '../../features/start-order/model/index.js';
+import { staysComplete } from '../../specs/completion.js';
 import { createdAtMs, slotKey, statusTimestampMs } from './task.js';
 
 /** Restarts of one slot with one version of its service. */

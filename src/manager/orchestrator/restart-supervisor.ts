@@ -21,17 +21,26 @@ import {
   type Task,
 } from '../../api/index.js';
 import type { Instant, Random } from '../../base/index.js';
-import { asCopyOf, taskWait } from '../../features/start-order/model/index.js';
 import { hasLostOwner } from '../../specs/groups.js';
 import type { DirtyCheck } from '../../specs/task-dirty.js';
+import { taskWait } from '../../specs/waits.js';
 import { by, type Batch, type ObjectEvent, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
 import { DelayedStarts, type StoppingTask } from './delayed-starts.js';
+import type { StartGate } from './deps.js';
 import { isPerNode, jobIteration } from './mode.js';
-import type { StartOrder } from './order/start-order.js';
 import { RestartBackOff } from './restart-back-off.js';
 import { RestartHistory } from './restart-history.js';
 import { incumbentFor, isUnprepared, standbyFor, standingBy, standingByAgain } from './standby.js';
-import { createdAtMs, isInvalidNode, placeOf, slotKey, startedState, TaskFactory, type TaskPlace } from './task.js';
+import {
+  asCopyOf,
+  createdAtMs,
+  isInvalidNode,
+  placeOf,
+  slotKey,
+  startedState,
+  TaskFactory,
+  type TaskPlace,
+} from './task.js';
 
 export interface RestartContext extends Instant {
   readonly cluster: Cluster | undefined;
@@ -40,7 +49,6 @@ export interface RestartContext extends Instant {
 /** Replaces tasks that ended or lost their node, as their service's restart policy says. */
 export class RestartSupervisor {
   readonly history = new RestartHistory();
-  readonly delays = new DelayedStarts();
   readonly #backOff = new RestartBackOff();
   /** By service, for one pass: a lost node may restart thousands of tasks. */
   readonly #unprepared = new WeakMap<RestartContext, Map<Service, boolean>>();
@@ -48,7 +56,8 @@ export class RestartSupervisor {
   constructor(
     private readonly random: Random,
     private readonly check: DirtyCheck,
-    private readonly admitted: StartOrder['admitted'] = (_tx, _service, made) => made,
+    readonly delays = new DelayedStarts(),
+    private readonly gate?: StartGate,
   ) {}
 
   /** Updates the delayed starts. Only changes that may let a task start matter. */
@@ -134,7 +143,8 @@ export class RestartSupervisor {
 
   #replacement(tx: ReadTransaction, service: Service, task: Task, context: RestartContext): Task {
     const factory = new TaskFactory(service, context.cluster, context.nowMs, this.random);
-    return this.admitted(tx, service, factory.make(placeOf(service, task), TaskState.READY), task);
+    const made = factory.make(placeOf(service, task), TaskState.READY);
+    return this.gate?.admitted(tx, service, made, task) ?? made;
   }
 
   /** Forgets the restarts of a service: it is gone, or a new run of a job begins. */

@@ -1,5 +1,5 @@
 import { containerOfSpec, createdMs, TaskState, taskState, type Service, type Task } from '../../api/index.js';
-import { mayRunOnce } from '../../features/start-order/model/index.js';
+import { mayRunOnce } from '../../specs/completion.js';
 import { asksToStartFirst } from '../../specs/update-order.js';
 
 /**

@@ -1,7 +1,6 @@
 import { hasEnded, isPaused, isRunnable, TaskState, type Cluster, type Service, type Task } from '../../api/index.js';
 import { groupedBy, instantOf, type Pace } from '../../base/index.js';
-import { followsData } from '../../features/data/model/index.js';
-import { Quiet, QUIET_MS } from '../../features/stacks/model/index.js';
+import { followsData } from '../../specs/labels.js';
 import { DirtyCheck } from '../../specs/task-dirty.js';
 import {
   by,
@@ -12,9 +11,9 @@ import {
   type TableName,
   type WriteTransaction,
 } from '../../store/index.js';
-import type { OrchestratorDeps } from './deps.js';
+import { DelayedStarts } from './delayed-starts.js';
+import type { OrchestratorDeps, StartGate } from './deps.js';
 import { Handovers } from './handovers.js';
-import { StartOrder } from './order/start-order.js';
 import { RestartSupervisor, stoppingOf, tasksIn, type RestartContext } from './restart-supervisor.js';
 import type { Slot } from './slot.js';
 import { standingBy } from './standby.js';
@@ -57,7 +56,7 @@ export class ServiceWork implements Reconciler {
   readonly check = new DirtyCheck();
   readonly restarts: RestartSupervisor;
   readonly updates: UpdateSupervisor;
-  readonly order: StartOrder;
+  readonly gate: StartGate | undefined;
   readonly #handovers: Handovers;
   readonly #dirtyServices = new Set<string>();
   /** Services that were never reconciled, as they were created. */
@@ -73,21 +72,15 @@ export class ServiceWork implements Reconciler {
     tx: ReadTransaction,
     rulesFor: (work: ServiceWork) => ServiceRules,
   ) {
-    this.restarts = new RestartSupervisor(deps.random, this.check, (...task) => this.order.admitted(...task));
-    this.order = new StartOrder({
-      random: deps.random,
-      quiet: new Quiet(deps.clock.monotonicMs(), QUIET_MS.startOrder),
+    const shared = {
       check: this.check,
-      delays: this.restarts.delays,
-      concerns: (service) => this.#rules.concerns(service),
-      reconcile: (serviceId) => this.serviceDirty(serviceId),
-    });
+      delays: new DelayedStarts(),
+      concerns: (service: Service) => this.#rules.concerns(service),
+    };
+    this.gate = deps.startGate?.({ ...deps, ...shared, reconcile: (serviceId) => this.serviceDirty(serviceId) });
+    this.restarts = new RestartSupervisor(deps.random, this.check, shared.delays, this.gate);
     this.updates = new UpdateSupervisor(deps.random, this.check, this.restarts);
-    this.#handovers = new Handovers({
-      check: this.check,
-      delays: this.restarts.delays,
-      concerns: (service) => this.#rules.concerns(service),
-    });
+    this.#handovers = new Handovers(shared);
     this.#rules = rulesFor(this);
     this.#load(tx);
   }
@@ -123,7 +116,7 @@ export class ServiceWork implements Reconciler {
 
   /** Makes the slots match the service, unless that waits for others. */
   update(batch: Batch, service: Service, slots: readonly Slot[], context: RestartContext, pace: Pace): Promise<void> {
-    if (!batch.update((tx) => this.order.holds(tx, service)))
+    if (!batch.update((tx) => this.gate?.holds(tx, service)))
       return this.updates.start(batch, service, slots, context, pace);
     this.updates.suspend(service, slots);
     return Promise.resolve();
@@ -144,7 +137,8 @@ export class ServiceWork implements Reconciler {
     batch.update((tx) => {
       if (tx.get('service', service.id) === undefined) return;
       const waitsFor = stoppingOf(before, (nodeId) => tx.get('node', nodeId));
-      const task = this.order.admitted(tx, service, factory.makeStarted(place));
+      const made = factory.makeStarted(place);
+      const task = this.gate?.admitted(tx, service, made) ?? made;
       this.restarts.createHeld(tx, task, { delayMs: 0, waitsFor }, this.deps.clock.monotonicMs());
     });
   }
@@ -179,7 +173,7 @@ export class ServiceWork implements Reconciler {
     const orphans: Task[] = [];
     const initial: InitialTask[] = [];
     const tasks = tx.find('task', by.all());
-    this.order.load(tx, services.values(), tasks);
+    this.gate?.load(tx, services.values(), tasks);
     this.#handovers.load(tasks);
     for (const task of tasks) {
       if (task.serviceId === '') continue;
@@ -193,7 +187,7 @@ export class ServiceWork implements Reconciler {
 
   /** Skips services of other modes, and tasks on their way to RUNNING, unless they belong to an update or a job. */
   readonly filter = (event: ObjectEvent): boolean => {
-    if (event.table === 'service') return this.#rules.concerns(event.object) || this.order.isBusy;
+    if (event.table === 'service') return this.#rules.concerns(event.object) || this.gate?.isBusy === true;
     if (event.table !== 'task' || event.kind === 'remove') return true;
     const task = event.object;
     if (hasEnded(task) || task.jobIteration !== undefined || this.updates.isRunning(task.serviceId)) return true;
@@ -226,7 +220,7 @@ export class ServiceWork implements Reconciler {
   // React to changes of the spec, and to an update being paused; ignore other status changes.
   #observeService(event: ObjectEvent & { readonly table: 'service' }): void {
     const service = event.object;
-    this.order.observe(event, this.deps.clock.monotonicMs());
+    this.gate?.observe(event, this.deps.clock.monotonicMs());
     if (!this.#rules.concerns(service)) return;
     if (event.kind === 'remove' || service.pendingDelete) {
       this.#removedServices.add(service.id);
@@ -246,7 +240,7 @@ export class ServiceWork implements Reconciler {
     await this.deps.store.batch(async (batch) => {
       await this.#initialize(batch, context, pace);
       await this.#removeServices(batch, pace);
-      if (this.order.isBusy) await this.order.act(batch, context, pace);
+      if (this.gate?.isBusy === true) await this.gate.act(batch, context, pace);
       if (this.#handovers.isBusy) await this.#handovers.act(batch, context.monotonicMs, pace);
       for (const taskId of this.restarts.startDue(batch, context.monotonicMs)) this.#restartTasks.add(taskId);
       await this.#restartFailed(batch, context, pace);
@@ -262,7 +256,7 @@ export class ServiceWork implements Reconciler {
   #wakeAtMs(): number | undefined {
     if (this.#dirtyServices.size + this.#removedServices.size + this.#restartTasks.size > 0)
       return this.deps.clock.monotonicMs();
-    const times = [this.restarts.delays.wakeAtMs, this.updates.wakeAtMs, this.order.wakeAtMs].filter(
+    const times = [this.restarts.delays.wakeAtMs, this.updates.wakeAtMs, this.gate?.wakeAtMs].filter(
       (time) => time !== undefined,
     );
     return times.length === 0 ? undefined : Math.min(...times);

@@ -8,7 +8,7 @@ import {
   type Service,
   type Task,
 } from '../../api/index.js';
-import { staysComplete } from '../../features/start-order/model/index.js';
+import { staysComplete } from '../../specs/completion.js';
 import type { RestartHistory } from './restart-history.js';
 import { byLastChange } from './task.js';
 

@@ -1,9 +1,8 @@
 import { isRunnable, TaskState, type Service, type Task } from '../../api/index.js';
 import { monotonicAt, type Instant, type Pace } from '../../base/index.js';
-import { followsData } from '../../features/data/model/index.js';
-import { movedFrom } from '../../features/rebalance/model/index.js';
+import { followsData, movedFrom } from '../../specs/labels.js';
+import { hasWaitLabel } from '../../specs/waits.js';
 import type { Batch } from '../../store/index.js';
-import { hasWaitLabel } from './order/waiting.js';
 import { restartDelayMs, startNow, stoppingOf, type RestartSupervisor } from './restart-supervisor.js';
 import { groupTasks, type Slot } from './slot.js';
 import { createdAtMs, slotKey, statusTimestampMs } from './task.js';

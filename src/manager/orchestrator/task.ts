@@ -18,6 +18,7 @@ import {
 } from '../../api/index.js';
 import { newId, type Random } from '../../base/index.js';
 import { hasWayBack, isPatient } from '../../features/start-order/model/index.js';
+import { bindingSpec, sameConstraints, sameProgram } from '../../specs/task-dirty.js';
 import { isPerNode, jobIteration } from './mode.js';
 
 /**
@@ -65,6 +66,25 @@ export class TaskFactory {
       desiredState,
     };
   }
+}
+
+/** The new task with the code of an old one. */
+export function asCopyOf(old: Task, made: Task, service: Service): Task {
+  const { previousSpec, previousSpecVersion } = service;
+  const own = bindingSpec(old);
+  // The old task may have outlived changes of its placement and of registry passwords.
+  const isPrevious = sameProgram(previousSpec?.task, own) && sameConstraints(previousSpec?.task, own);
+  const [spec, specVersion] = isPrevious ? [previousSpec?.task, previousSpecVersion] : [own, old.specVersion];
+  return {
+    ...made,
+    // The present constraints have chosen the node of a global service.
+    spec: spec && service.spec?.mode.case === 'global' ? { ...spec, placement: made.spec?.placement } : spec,
+    specVersion,
+    ...(old.adoptedPlacement && !isPrevious && { adoptedPlacement: old.adoptedPlacement }),
+    serviceAnnotations: old.serviceAnnotations,
+    logDriver: old.logDriver,
+    endpoint: { ...create(EndpointSchema), spec: old.endpoint?.spec },
+  };
 }
 
 /** Where a task belongs: a slot of a replicated service, or a node of a global one. */

@@ -8,7 +8,7 @@ import {
   type Task,
 } from '../../api/index.js';
 import { monotonicAt, type Instant } from '../../base/index.js';
-import { staysComplete } from '../../features/start-order/model/index.js';
+import { staysComplete } from '../../specs/completion.js';
 import { hasLostOwner } from '../../specs/groups.js';
 import type { ObjectEvent } from '../../store/index.js';
 import type { Slot } from './slot.js';

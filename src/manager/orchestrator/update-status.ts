@@ -6,7 +6,7 @@ import {
   type Service,
   type UpdateStatus,
 } from '../../api/index.js';
-import { waitedWords, waitInVain, withMessage, type Wait } from '../../features/start-order/model/index.js';
+import { waitedWords, waitInVain, withMessage, type Wait } from '../../specs/waits.js';
 
 /** How an update ended, or why it stopped. */
 export type UpdateVerdict =

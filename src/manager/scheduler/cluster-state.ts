@@ -8,12 +8,10 @@ import {
   type Task,
   type Volume,
 } from '../../api/index.js';
-import { SetMap } from '../../base/index.js';
-import { DataPlaces } from '../../features/data/model/data-places.js';
-import { DATA_KIND } from '../../features/data/model/index.js';
+import { SetMap, type Supervisor } from '../../base/index.js';
 import type { ObjectEvent } from '../../store/index.js';
+import { Affinities } from './affinities.js';
 import { Pipeline } from './filters.js';
-import { GroupPlaces } from './group-places.js';
 import { NodeInfo } from './node-info.js';
 import { NodesByLoad } from './nodes-by-load.js';
 import { RefusedTasks, type RefusedGroup } from './refused-tasks.js';
@@ -33,22 +31,13 @@ export interface FailureNote {
  */
 export class ClusterState {
   readonly volumes = new VolumeSet();
-  readonly data = new DataPlaces(
-    (id) => this.node(id),
-    () => this.nodes,
-  );
+  readonly affinities: Affinities;
   readonly byLoad = new NodesByLoad();
   readonly homes = new SlotHomes();
   readonly #nodes = new Map<string, NodeInfo>();
   #nodeList: readonly NodeInfo[] | undefined;
   /** Tasks in the states from PENDING to RUNNING. */
   readonly #tasks = new Map<string, Task>();
-  readonly groups = new GroupPlaces({
-    tasks: this.#tasks,
-    record: (volume) => this.data.record(volume),
-    node: (id) => this.node(id)?.node,
-    nodes: () => this.nodes.map(({ node }) => node),
-  });
   /** Tasks that wait for a decision. Some of them were created with a node. */
   readonly #queue = new Map<string, Task>();
   /** Refused tasks, which wait for more room. */
@@ -68,6 +57,10 @@ export class ClusterState {
   /** A failed assignment has freed its resources. That starts no new round, but the next round can use them. */
   #capacityReturned = false;
 
+  constructor(supervisor?: Supervisor) {
+    this.affinities = new Affinities(this, this.#tasks, supervisor);
+  }
+
   /** All nodes. The list stays the same until a node is added or removed. */
   get nodes(): readonly NodeInfo[] {
     this.#nodeList ??= [...this.#nodes.values()];
@@ -78,14 +71,10 @@ export class ClusterState {
     return this.#nodes.get(id);
   }
 
-  /**
-   * The filters for a task. Published ports need a node that serves them only if the cluster has one. A task's own
-   * volumes come before its group.
-   */
-  pipeline(task: Task, data = this.data.of(task)): Pipeline {
+  /** The filters for a task. Published ports need a node that serves them only if the cluster has one. */
+  pipeline(task: Task, affinity = this.affinities.of(task)): Pipeline {
     const required = requirementsOf(task, this.#mesh.size > 0);
-    const place = data === undefined ? this.groups.requirementsOf(task) : { data };
-    return new Pipeline(place === undefined ? required : { ...required, ...place }, this.volumes);
+    return new Pipeline(affinity === undefined ? required : { ...required, ...affinity }, this.volumes);
   }
 
   task(id: string): Task | undefined {
@@ -156,15 +145,9 @@ export class ClusterState {
         this.#updateVolume(event.object, event.kind === 'remove');
         return undefined;
       case 'resource':
-        this.data.update(event.object, event.kind === 'remove');
-        if (this.groups.updateDeployment(event.object, event.kind === 'remove') || event.object.kind === DATA_KIND)
-          this.#capacityGrew = true;
-        return undefined;
       case 'service':
-        if (this.groups.updateService(event.object, event.kind === 'remove')) this.#capacityGrew = true;
-        if (this.data.updateService(event.object, event.kind === 'remove') && !this.data.isEmpty)
-          this.#capacityGrew = true;
-        if (event.kind !== 'remove') return undefined;
+        if (this.affinities.observe(event)) this.#capacityGrew = true;
+        if (event.table !== 'service' || event.kind !== 'remove') return undefined;
         for (const info of this.nodes) info.forgetFailures(event.object.id);
         this.homes.forget(event.object.id);
         return undefined;
@@ -199,7 +182,7 @@ export class ClusterState {
     this.#preassigned.delete(taskId);
     if (task === undefined) return;
     this.#tasks.delete(taskId);
-    this.groups.forgetTask(task);
+    this.affinities.groups.forgetTask(task);
     this.#noteStandby(task, undefined);
     this.#homeless.delete(task.nodeId, task.id);
     this.volumes.release(task);
@@ -275,7 +258,7 @@ export class ClusterState {
     this.#queue.delete(task.id);
     this.#refused.delete(task.id);
     this.#tasks.set(task.id, task);
-    this.groups.noteTask(task);
+    this.affinities.groups.noteTask(task);
     this.volumes.reserve(task);
     const info = this.#nodes.get(task.nodeId);
     if (info === undefined) this.#homeless.add(task.nodeId, task.id);

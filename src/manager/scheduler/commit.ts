@@ -1,7 +1,6 @@
 import {
   acceptsTasks,
   create,
-  isOnNode,
   isRunnable,
   needingCapacity,
   taskState,
@@ -11,21 +10,13 @@ import {
   VolumePublishStatus_State,
   VolumePublishStatusSchema,
   VolumeSpec_VolumeAvailability,
-  type DataRecord,
   type Task,
   type TaskStatus,
   type Volume,
 } from '../../api/index.js';
 import type { Random } from '../../base/index.js';
-import {
-  dataOfTask,
-  isMoving,
-  localVolumesOf,
-  mustHandOver,
-  recordVolume,
-  staysWithData,
-} from '../../features/data/model/index.js';
-import { by, type WriteTransaction } from '../../store/index.js';
+import type { WriteTransaction } from '../../store/index.js';
+import { claimNode } from './affinities.js';
 import type { Assignment, Decision } from './place-tasks.js';
 
 /**
@@ -88,7 +79,7 @@ function commitAssignment(
   if (!isRunnable(task)) return 'stale';
   const node = tx.get('node', decision.nodeId);
   if (node === undefined || !acceptsTasks(node)) return 'stale';
-  if (!claimData(tx, task, node.id, random)) return 'stale';
+  if (!claimNode(tx, task, node.id, random)) return 'stale';
   if (decision.volumes.length > 0) {
     const volumes = decision.volumes.map((attachment) => tx.get('volume', attachment.id));
     if (!volumes.every(isUsable)) return 'stale';
@@ -102,27 +93,6 @@ function commitAssignment(
     status: statuses.at(nowMs, decision.message),
   });
   return 'written';
-}
-
-/** Records the volumes of a task that stays with its data. Returns whether the records allow it on this node. */
-function claimData(tx: WriteTransaction, task: Task, nodeId: string, random: Random): boolean {
-  const volumes = localVolumesOf(task);
-  if (volumes.length === 0) return true;
-  const toRecord = staysWithData(tx.get('service', task.serviceId)?.spec) ? volumes : [];
-  // Those with a history come first: a new volume must not get another node than they have.
-  for (const volume of toRecord) recordVolume(tx, random, volume);
-  const records = dataOfTask(tx, task);
-  if (records.some((record) => record.nodeId !== nodeId || isMoving(record) || isHeld(tx, record, task))) return false;
-  for (const volume of toRecord) recordVolume(tx, random, volume, nodeId);
-  return true;
-}
-
-/** The task of a service that was just removed may not have been told to stop yet. */
-function isHeld(tx: WriteTransaction, { volume, nodeId }: DataRecord, next: Task): boolean {
-  return tx
-    .find('task', by.node(nodeId))
-    .filter((holder) => isOnNode(holder) && localVolumesOf(holder).includes(volume))
-    .some((holder) => mustHandOver(holder, tx.get('service', holder.serviceId), volume, next));
 }
 
 function isUsable(volume: Volume | undefined): volume is Volume {

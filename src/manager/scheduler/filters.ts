@@ -1,6 +1,5 @@
 import { acceptsTasks, constraintMatches, nodeName, type EngineDescription, type Platform } from '../../api/index.js';
 import { counted } from '../../base/index.js';
-import { diskFullWords } from '../../features/disks/model/index.js';
 import { lackWords, meetsNeeds } from '../../specs/needs.js';
 import type { NodeInfo } from './node-info.js';
 import {
@@ -158,7 +157,7 @@ const disk: Filter = {
   applies: () => true,
   passes: (_required, info) => !info.isFull,
   explain: (nodes) => `disk full on ${counted(nodes, 'node')}`,
-  detail: (_required, info) => `${diskFullWords(info.node)}; free up disk space, for example with swarmctl node prune`,
+  detail: (_required, info) => `${info.diskState}; free up disk space, for example with swarmctl node prune`,
 };
 
 /** In the order of evaluation. The first filter that refuses a node is the one that errors name. */

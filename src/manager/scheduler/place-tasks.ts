@@ -72,7 +72,7 @@ export function* placeTasks(state: ClusterState, context: PlacingContext): Gener
     // Assignments that fail during the loop return to this group if it has no error, so the loop needs a copy.
     yield* placeGroup(state, error === '' ? [...group.values()] : group, context, error);
   }
-  const groups = Map.groupBy(others, (task) => requestKey(task, !state.data.isEmpty));
+  const groups = Map.groupBy(others, (task) => requestKey(task, !state.affinities.data.isEmpty));
   for (const group of groups.values()) yield* placeGroup(state, group, context);
 }
 

@@ -1,5 +1,6 @@
-import type { Service, Task } from '../../api/index.js';
+import type { Task } from '../../api/index.js';
 import {
+  containBug,
   groupedBy,
   Pace,
   toSwarmError,
@@ -8,10 +9,8 @@ import {
   type Component,
   type Logger,
   type Random,
+  type Supervisor,
 } from '../../base/index.js';
-import { DATA_KIND, mountsLocalVolumes } from '../../features/data/model/index.js';
-import { DEPLOYMENT_KIND } from '../../features/stacks/model/deployment.js';
-import { groupKeyOf } from '../../specs/groups.js';
 import {
   by,
   isTooLarge,
@@ -22,6 +21,7 @@ import {
   type Reconciler,
   type Store,
 } from '../../store/index.js';
+import { isTied, RECORD_KINDS } from './affinities.js';
 import { ClusterState } from './cluster-state.js';
 import { ComingTasks } from './coming-tasks.js';
 import { AssignedStatuses, commitDecision, type CommitOutcome } from './commit.js';
@@ -39,13 +39,12 @@ const WRITTEN_TOGETHER = 2_500;
 /** Pause after a failed commit, so that the scheduler does not keep calling a log that refuses writes. */
 const RETRY_MS = 1000;
 
-const RECORD_KINDS = [DATA_KIND, DEPLOYMENT_KIND];
-
 export interface SchedulerDeps {
   readonly store: Store;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
+  readonly supervisor?: Supervisor | undefined;
 }
 
 /**
@@ -91,7 +90,7 @@ export class Scheduler implements Component {
   /** Why the node would refuse the task even if it had the task's local volumes; undefined if it would not. */
   obstacleOn(nodeId: string, task: Task): string | undefined {
     const info = this.#state.node(nodeId);
-    return info && this.#state.pipeline(task, { nodeId, why: '' }).refusal(info)?.detail;
+    return info && this.#state.pipeline(task, { data: { nodeId, why: '' } }).refusal(info)?.detail;
   }
 
   /** A scheduler on a copy of the cluster's current state. */
@@ -108,7 +107,7 @@ export class Scheduler implements Component {
   }
 
   #begin(tx: ReadTransaction): Reconciler {
-    const state = new ClusterState();
+    const state = new ClusterState(this.#deps.supervisor);
     this.#state = state;
     this.#coming = new ComingTasks();
     let unread = objectsOf(tx);
@@ -229,7 +228,10 @@ export class Scheduler implements Component {
       }
       return outcome;
     } catch (error) {
-      if (!isTooLarge(error)) throw error;
+      if (!isTooLarge(error)) {
+        containBug(this.#deps.supervisor, 'placement', error);
+        return 'stale';
+      }
       this.#log.warn({ 'task.id': decision.task.id }, 'the task is too large to be stored with its node');
       return 'too-large';
     }
@@ -269,11 +271,6 @@ function concerns(event: ObjectEvent): boolean {
   if (event.table === 'resource') return RECORD_KINDS.includes(event.object.kind);
   if (event.table !== 'service' || event.kind === 'remove') return true;
   return isTied(event.object) || (event.kind === 'update' && isTied(event.oldObject));
-}
-
-/** Whether more than a task's own spec decides about its node. */
-function isTied(service: Service): boolean {
-  return mountsLocalVolumes(service) || groupKeyOf(service) !== undefined;
 }
 
 /** All existing objects, as if they had just been created. */

@@ -58,7 +58,7 @@ export class PlacementTrial {
   constructor(deps: { readonly random: Random; readonly nowMs: number }) {
     this.#random = deps.random;
     this.#nowMs = deps.nowMs;
-    this.#state.data.ignoresStoppingTasks = true;
+    this.#state.affinities.data.ignoresStoppingTasks = true;
   }
 
   /** Adds an object of the cluster. */
@@ -78,17 +78,17 @@ export class PlacementTrial {
 
   /** Binds the tasks of a local volume to a node, unless the volume has one already. */
   keepVolume(volume: string, nodeId: string): void {
-    this.#state.data.assume(volume, nodeId);
+    this.#state.affinities.data.assume(volume, nodeId);
   }
 
   /** Tells which group the service will be in, and what it will need, before any of its tasks is placed. */
   foresee(service: Service, isGone = false): void {
-    this.#state.groups.updateService(service, isGone);
+    this.#state.affinities.groups.updateService(service, isGone);
   }
 
   /** The node of the service's group, if it has one. */
   groupNodeOf(serviceName: string): string | undefined {
-    return this.#state.groups.nodeOf(serviceName);
+    return this.#state.affinities.groups.nodeOf(serviceName);
   }
 
   /** Changes the task, for example its desired state. */

@@ -30,14 +30,14 @@ import { Session } from '../../../src/cli/swarmctl/session.js';
 import { conflictNotes } from '../../../src/cli/swarmctl/stack/conflicts.js';
 import { TestWorld } from '../../../src/cli/swarmctl/world.test-helper.js';
 import { prepareFolders } from '../../../src/executors/docker/folder-volumes.js';
-import { conflictsIn } from '../../../src/executors/docker/kept-versions.js';
-import { OpenFolder } from '../../../src/executors/docker/open-folder.js';
 import { isWithin } from '../../../src/features/compose/model/mounts.js';
 import { DATA_MOVE_LABEL, dataRecords, localVolumesOf, putDataRecord } from '../../../src/features/data/model/index.js';
-import { revisionsOf } from '../../../src/features/stacks/model/index.js';
 import { folderServices } from '../../../src/features/folders/manager/index.js';
+import { revisionsOf } from '../../../src/features/stacks/model/index.js';
 import { SystemClock } from '../../../src/platform/clock.js';
 import { treeAt } from '../../../src/platform/local-files/tree.js';
+import { conflictsIn } from '../../../src/platform/project-folders/kept-versions.js';
+import { OpenFolder } from '../../../src/platform/project-folders/open-folder.js';
 import { bindService, createClient, LocalChannel, type PeerIdentity } from '../../../src/rpc/index.js';
 import { SeededRandom } from '../../../src/sim/index.js';
 import {

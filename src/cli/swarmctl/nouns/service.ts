@@ -21,9 +21,9 @@ import { rollbackWarnings } from '../../../features/deployments/manager/index.js
 import { surroundingsOf, tasksWithRuns } from '../../../features/jobs/manager/index.js';
 import { checkLeaderKnowsAuth } from '../../../features/proxy/client/auth-leader.js';
 import { hasHostLabel } from '../../../features/proxy/model/index.js';
-import { updateWait } from '../../../features/start-order/model/index.js';
 import { isCronJob, runOf } from '../../../specs/job-kinds.js';
 import type { Aim } from '../../../specs/service-progress.js';
+import { updateWait } from '../../../specs/waits.js';
 import { forEach } from '../each.js';
 import { printWithoutRuns, type ListFlags } from '../hidden-runs.js';
 import { endingWithLeftDatabases, tellLeftDatabases } from '../left-databases.js';

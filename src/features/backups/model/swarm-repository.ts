@@ -2,9 +2,11 @@ import {
   containerOfSpec,
   create,
   Mount_Type,
+  nameOf,
   recordKind,
   SwarmRepositorySchema,
   TaskSpecSchema,
+  type Secret,
   type Service,
   type ServiceSpec,
   type SwarmRepository,
@@ -67,6 +69,10 @@ export function hasOwnRepository(spec: ServiceSpec | undefined): boolean {
   const paths = [SECRET_FILE, `/run/secrets/${SECRET_FILE}`];
   const secrets = containerOfSpec(spec?.task)?.secrets ?? [];
   return secrets.some(({ target }) => target.case === 'file' && paths.includes(target.value.name));
+}
+
+export function holdsSwarmKeys(secret: Secret): boolean {
+  return nameOf(secret).startsWith(SWARM_KEYS_PREFIX);
 }
 
 export function usesSwarmKeys(task: TaskSpec | undefined): boolean {

@@ -1,6 +1,8 @@
+import { UNLESS_COMPLETED } from '../../../specs/completion.js';
+import { RESTART_LABEL } from '../../../specs/labels.js';
 import { DATA_LABEL } from '../../data/model/index.js';
 import { DEFAULTS_LABEL } from '../../labels/model/labels.js';
-import { AFTER_LABEL, AFTER_START_LABEL, RESTART_LABEL, UNLESS_COMPLETED } from '../../start-order/model/index.js';
+import { AFTER_LABEL, AFTER_START_LABEL } from '../../start-order/model/index.js';
 import { RUN_ONCE_ABILITY } from '../../../specs/abilities.js';
 import { hasComposeDefaults, managersHave } from './defaults.js';
 import { staysWithData, type DeployTarget } from './placement.js';

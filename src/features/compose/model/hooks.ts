@@ -1,5 +1,6 @@
 import { ABILITY_LABEL_PREFIX } from '../../../api/index.js';
-import { HOOK_KEYS, HOOKS_ABILITY, hookSettings, type Hook } from '../../hooks/model/index.js';
+import { HOOKS_ABILITY } from '../../../specs/abilities.js';
+import { HOOK_KEYS, hookSettings, type Hook } from '../../hooks/model/index.js';
 import type { NamedService } from './project.js';
 import type { Remarks } from './remarks.js';
 

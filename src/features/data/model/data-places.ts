@@ -1,6 +1,7 @@
 import {
   create,
   DataRecordSchema,
+  isOnNode,
   TaskState,
   type DataRecord,
   type Node,
@@ -8,9 +9,11 @@ import {
   type Service,
   type Task,
 } from '../../../api/index.js';
-import { argv, commandLine } from '../../../base/index.js';
+import { argv, commandLine, type Random } from '../../../base/index.js';
+import { by, type WriteTransaction } from '../../../store/index.js';
 import { DATA_KIND, dataRecordIn, homeName, isMoving, movingWord, nodeTrouble, rejoinedAs } from './data-record.js';
-import { localVolumesOf, mountsLocalVolumes } from './local-volumes.js';
+import { dataOfTask, recordVolume } from './data-records.js';
+import { localVolumesOf, mountsLocalVolumes, staysWithData } from './local-volumes.js';
 import { mustHandOver } from './volume-handover.js';
 
 /** Where its local volumes allow a task to run. */
@@ -112,4 +115,25 @@ export class DataPlaces {
   #where(record: DataRecord): string {
     return `its volume ${record.volume} is on ${homeName(record, this.nodeOf(record.nodeId)?.node)}`;
   }
+}
+
+/** Records the volumes of a task that stays with its data. Returns whether the records allow it on this node. */
+export function claimData(tx: WriteTransaction, task: Task, nodeId: string, random: Random): boolean {
+  const volumes = localVolumesOf(task);
+  if (volumes.length === 0) return true;
+  const toRecord = staysWithData(tx.get('service', task.serviceId)?.spec) ? volumes : [];
+  // Those with a history come first: a new volume must not get another node than they have.
+  for (const volume of toRecord) recordVolume(tx, random, volume);
+  const records = dataOfTask(tx, task);
+  if (records.some((record) => record.nodeId !== nodeId || isMoving(record) || isHeld(tx, record, task))) return false;
+  for (const volume of toRecord) recordVolume(tx, random, volume, nodeId);
+  return true;
+}
+
+/** The task of a service that was just removed may not have been told to stop yet. */
+function isHeld(tx: WriteTransaction, { volume, nodeId }: DataRecord, next: Task): boolean {
+  return tx
+    .find('task', by.node(nodeId))
+    .filter((holder) => isOnNode(holder) && localVolumesOf(holder).includes(volume))
+    .some((holder) => mustHandOver(holder, tx.get('service', holder.serviceId), volume, next));
 }

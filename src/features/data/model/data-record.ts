@@ -11,10 +11,8 @@ import {
   type DataRecord,
   type Node,
   type Resource,
-  type Task,
   type VolumeCheck,
 } from '../../../api/index.js';
-import { MOVE_REASON_LABEL } from '../../../specs/labels.js';
 
 /** Kind of the resources that say on which node a local volume is. */
 export const DATA_KIND = 'com.swarmkit.data';
@@ -77,9 +75,4 @@ export function nodeTrouble(
   if (node.status?.state !== NodeStatus_State.READY) return 'not connected';
   if (isDrained(node)) return 'drained';
   return node.spec?.availability === NodeSpec_Availability.PAUSE ? 'paused' : undefined;
-}
-
-/** Whether the task replaces one that was stopped because its volume changes the node. That is no restart. */
-export function followsData(task: Task): boolean {
-  return task.annotations?.labels[MOVE_REASON_LABEL] === 'data';
 }

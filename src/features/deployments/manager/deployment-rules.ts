@@ -17,10 +17,10 @@ import {
   type Service,
 } from '../../../api/index.js';
 import { argv, listOf, remedy, type Remedy } from '../../../base/index.js';
+import { waitInVain } from '../../../specs/waits.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { ALERTS_LABEL, wantsAlerts } from '../../alerts/model/index.js';
 import { digestOf } from './history/stack-deployments.js';
-import { waitInVain } from '../../start-order/model/index.js';
 import {
   allDeployments,
   cameWhole,

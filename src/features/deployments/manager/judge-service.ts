@@ -25,8 +25,8 @@ import {
 import { hasEndedItself, isLive, replicasOf, THRESHOLDS, uptimeMs, type Replica } from '../../../specs/replicas.js';
 import { desiredTasks, isStopping, judgeProgress, type Aim, type Progress } from '../../../specs/service-progress.js';
 import { DirtyCheck, isOfPresentVersion } from '../../../specs/task-dirty.js';
+import { isOverdue, waitOf } from '../../../specs/waits.js';
 import { digestOf } from './history/stack-deployments.js';
-import { isOverdue, waitOf } from '../../start-order/model/index.js';
 
 const { WORKING, WAITING, STALLED, DONE, FAILED, HELD_BACK, OVERTAKEN } = DeployedService_State;
 

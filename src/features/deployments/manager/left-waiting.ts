@@ -9,8 +9,9 @@ import {
   type StoreSnapshot,
 } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
+import { waitOf } from '../../../specs/waits.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { upstreamOf, waitOf } from '../../start-order/model/index.js';
+import { upstreamOf } from '../../start-order/model/index.js';
 import { deploymentsOf, isInTheWay } from '../../stacks/model/index.js';
 import { itemName, itemsToWrite, undeclared } from './items.js';
 

@@ -1,4 +1,4 @@
-import type { Cluster, Node } from '../../../api/index.js';
+import { withLabels, wrongLabel, type Cluster, type ClusterSpec, type Node } from '../../../api/index.js';
 import { readDurationMs } from '../../../base/index.js';
 import { DISK_FREE_LABEL, DISK_LABEL, KEEP_IMAGES_LABEL } from './labels.js';
 
@@ -30,4 +30,13 @@ export function isDiskFull(node: Node): boolean {
 export function diskFullWords(node: Node): string {
   const free = node.description?.engine?.labels[DISK_FREE_LABEL];
   return free === undefined ? 'disk full' : `disk full: ${free} free`;
+}
+
+/** Clients that write all labels know nothing of this one, so leaving it out keeps it. */
+export function withKeepImages(spec: ClusterSpec, old: ClusterSpec | undefined): ClusterSpec {
+  const [given, stored] = [spec, old].map((each) => each?.annotations?.labels[KEEP_IMAGES_LABEL]);
+  if (given === stored) return spec;
+  if (given === undefined) return withLabels(spec, { [KEEP_IMAGES_LABEL]: stored });
+  if (parseKeepImages(given) === undefined) throw wrongLabel(KEEP_IMAGES_LABEL, given, KEEP_IMAGES_ALLOWED, '');
+  return spec;
 }

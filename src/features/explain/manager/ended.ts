@@ -11,8 +11,9 @@ import {
   type Service,
   type Task,
 } from '../../../api/index.js';
+import { mayRunOnce, staysComplete } from '../../../specs/completion.js';
+import { RESTART_LABEL } from '../../../specs/labels.js';
 import { by } from '../../../store/index.js';
-import { mayRunOnce, RESTART_LABEL, staysComplete } from '../../start-order/model/index.js';
 import type { Reason, TaskFacts } from './facts.js';
 import { missingImage } from './failures.js';
 import { unwantedReason } from './stopping.js';

@@ -13,10 +13,10 @@ import {
   type Service,
   type Task,
 } from '../../../api/index.js';
+import { movedFrom } from '../../../specs/labels.js';
+import { updateWait } from '../../../specs/waits.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { automaticChange } from '../../automation/model/index.js';
-import { movedFrom } from '../../rebalance/model/index.js';
-import { updateWait } from '../../start-order/model/index.js';
 import { endedReasons } from './ended.js';
 import type { Reason, TaskFacts } from './facts.js';
 import { earlierFailures } from './failures.js';

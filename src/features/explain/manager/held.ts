@@ -10,8 +10,8 @@ import {
   UpdateStatus_UpdateState,
   type Task,
 } from '../../../api/index.js';
-import { movedFrom } from '../../rebalance/model/index.js';
-import { taskWait, updateWait } from '../../start-order/model/index.js';
+import { movedFrom } from '../../../specs/labels.js';
+import { taskWait, updateWait } from '../../../specs/waits.js';
 import type { Reason, TaskFacts } from './facts.js';
 import { momentWords, nodeWords } from './words.js';
 

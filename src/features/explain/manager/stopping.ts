@@ -1,5 +1,5 @@
 import { isDrained, stopGraceMs, taskState, TaskState, type Service, type Task } from '../../../api/index.js';
-import { movedFrom } from '../../rebalance/model/index.js';
+import { movedFrom } from '../../../specs/labels.js';
 import type { Reason, TaskFacts } from './facts.js';
 import { contactWords, durationWords, nodeWords, sinceWords, statusWords } from './words.js';
 

@@ -25,22 +25,13 @@ import { isPerNode } from '../../../manager/orchestrator/index.js';
 import { lackWords, needsOf } from '../../../specs/needs.js';
 import { isLive, replicaKey, THRESHOLDS, type Replica } from '../../../specs/replicas.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
+import { failedWait, isOverdue, taskWait, updateWait, waitInVain, waitOf } from '../../../specs/waits.js';
 import { by } from '../../../store/index.js';
 import { automaticChange } from '../../automation/model/index.js';
 import { lastBackups } from '../../backups/model/index.js';
 import { dataRemedy } from '../../data/manager/index.js';
 import { ownWayBack, wayBackOf } from '../../deployments/manager/way-back.js';
-import {
-  failedWait,
-  incumbents,
-  isOverdue,
-  taskWait,
-  updateWait,
-  upstreamOf,
-  waitingInOrder,
-  waitInVain,
-  waitOf,
-} from '../../start-order/model/index.js';
+import { incumbents, upstreamOf, waitingInOrder } from '../../start-order/model/index.js';
 import { isNeeded, isRecent, shortageOf, type ServiceFacts, type Shortage } from './shortage.js';
 
 /** How long a service may lack replicas, because starting takes time. */

@@ -1,9 +1,6 @@
 import { wrongLabel, type ContainerSpec } from '../../../api/index.js';
 import { POST_START_LABEL } from './labels.js';
 
-/** What every agent after 0.11.0 announces: its program knows hooks. */
-export const HOOKS_ABILITY = 'hooks';
-
 /** A variable holds the hooks, because they may contain passwords, and every role sees labels. */
 const VARIABLE = 'SWARM_POST_START';
 

@@ -13,8 +13,8 @@ import {
 import { canceled, Code, LinkedController, newId, oneLine, SwarmError, type Random } from '../../../base/index.js';
 import { openTask } from '../../../rpc/index.js';
 import { hasAbility, ONE_OFF_ABILITY } from '../../../specs/abilities.js';
+import { updateWait } from '../../../specs/waits.js';
 import type { Connection, Report } from '../../connection.js';
-import { updateWait } from '../../start-order/model/index.js';
 import { pipeStdio } from '../../tunnels/client/exec.js';
 import type { Stdio } from '../../tunnels/client/stdio.js';
 import { tasksWithRuns } from '../manager/index.js';

@@ -7,9 +7,9 @@ import {
   UpdateStatus_UpdateState as UpdateState,
   type Service,
 } from '../../../api/index.js';
+import { withMessage } from '../../../specs/waits.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isHeld } from '../../automation/model/index.js';
-import { withMessage } from '../../start-order/model/index.js';
 import { loginForImage } from '../model/index.js';
 
 /** The services whose update paused for want of a login that has come since, with the update going on. */

@@ -9,6 +9,7 @@ import {
   type Task,
   type TaskSpec,
 } from '../../../api/index.js';
+import { containBug, type Supervisor } from '../../../base/index.js';
 import { CONTAINERS_ABILITY, hasAbility, LABELS_ABILITY } from '../../../specs/abilities.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { scratchIn, withScratch } from '../../backups/model/pipe.js';
@@ -39,14 +40,13 @@ export class PullLogins {
   constructor(
     private readonly source: CredentialSource,
     private readonly recheck: (taskId: string) => void,
+    private readonly supervisor?: Supervisor,
   ) {}
 
-  /** Whether the node must now get the stored task in place of the copy. */
   isOver(task: Task): boolean {
     return this.#lent.has(task.id) && !mayPull(task);
   }
 
-  /** What to send for a task; undefined for nothing now. */
   toSend(tx: ReadTransaction, task: Task, isKnown: boolean): Task | undefined {
     if (this.isOver(task)) this.forget(task.id);
     if (isKnown) return this.#lent.has(task.id) ? undefined : task;
@@ -60,7 +60,6 @@ export class PullLogins {
     return { ...task, desiredState: TaskState.READY, spec };
   }
 
-  /** Something that one of these tasks would have to wait for. */
   awaited(tx: ReadTransaction, tasks: readonly Task[]): Promise<void> | undefined {
     return tasks.map((task) => this.#withLogins(tx, task)).find((answer) => answer instanceof Promise);
   }
@@ -72,10 +71,16 @@ export class PullLogins {
   /** Undefined if it needs none. A task that loads a dump also pulls the image of its database. */
   #withLogins(tx: ReadTransaction, task: Task): TaskSpec | Promise<void> | undefined {
     if (!mayPull(task)) return undefined;
-    const own = this.#withLogin(tx, task.spec, task.nodeId);
-    const scratch = this.#withLogin(tx, scratchIn(task.spec), task.nodeId);
-    if (own instanceof Promise || scratch === undefined) return own;
-    return scratch instanceof Promise ? scratch : withScratch(own ?? task.spec, scratch);
+    try {
+      const own = this.#withLogin(tx, task.spec, task.nodeId);
+      const scratch = this.#withLogin(tx, scratchIn(task.spec), task.nodeId);
+      if (own instanceof Promise || scratch === undefined) return own;
+      return scratch instanceof Promise ? scratch : withScratch(own ?? task.spec, scratch);
+    } catch (error) {
+      // Without a login, only this task can fail. An error would end the assignments of the whole node.
+      containBug(this.supervisor, 'logins', error);
+      return undefined;
+    }
   }
 
   #withLogin(tx: ReadTransaction, spec: TaskSpec | undefined, nodeId: string): TaskSpec | Promise<void> | undefined {

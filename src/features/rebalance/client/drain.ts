@@ -1,8 +1,8 @@
 import { isDown, isRunnable, NodeSpec_Availability, TaskState, taskState, type Task } from '../../../api/index.js';
 import { pollUntil } from '../../../base/index.js';
-import { DRAIN_LABEL } from '../../../specs/labels.js';
+import { DRAIN_LABEL, movedFrom } from '../../../specs/labels.js';
 import { pollBy, type Connection, type Report } from '../../connection.js';
-import { movedFrom, whyTasksWait } from '../model/index.js';
+import { whyTasksWait } from '../model/index.js';
 
 /** Poll interval while a drain is in progress. */
 const POLL_PERIOD_MS = 500;

@@ -14,12 +14,13 @@ import {
   type Service,
   type Task,
 } from '../../../api/index.js';
-import { MOVE_LABEL, MOVE_REASON_LABEL } from '../../../specs/labels.js';
+import { asCopyOf } from '../../../manager/orchestrator/task.js';
+import { MOVE_LABEL, MOVE_REASON_LABEL, movedFrom } from '../../../specs/labels.js';
+import { updateWait } from '../../../specs/waits.js';
 import { isHeld } from '../../automation/model/index.js';
 import { staysWithData } from '../../data/model/index.js';
 import { keepsAddress } from '../../ports/model/index.js';
-import { asCopyOf, updateWait } from '../../start-order/model/index.js';
-import { movedFrom, REBALANCE_LABEL, MOVE_ORDER_LABEL, whyTasksWait } from '../model/index.js';
+import { REBALANCE_LABEL, MOVE_ORDER_LABEL, whyTasksWait } from '../model/index.js';
 
 /** Maximum number of moves in progress in the whole cluster. */
 export const MOVES_MAX = 100;

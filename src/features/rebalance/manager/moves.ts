@@ -11,13 +11,12 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { monotonicAt, newId, type Instant, type Logger, type Pace, type Random } from '../../../base/index.js';
-import { DRAIN_LABEL, isDrainingSafely } from '../../../specs/labels.js';
+import { DRAIN_LABEL, isDrainingSafely, movedFrom } from '../../../specs/labels.js';
 import { isLive } from '../../../specs/replicas.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
+import { taskWait, updateWait } from '../../../specs/waits.js';
 import { by, type Batch, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { dataOfTask } from '../../data/model/index.js';
-import { taskWait, updateWait } from '../../start-order/model/index.js';
-import { movedFrom } from '../model/index.js';
 import {
   replacementOf,
   immovableReason,

@@ -9,7 +9,7 @@ import {
   type Pace,
   type Random,
 } from '../../../base/index.js';
-import { GROUP_LABEL } from '../../../specs/labels.js';
+import { GROUP_LABEL, movedFrom } from '../../../specs/labels.js';
 import { isLive } from '../../../specs/replicas.js';
 import {
   by,
@@ -19,7 +19,6 @@ import {
   type Reconciler,
   type Store,
 } from '../../../store/index.js';
-import { movedFrom } from '../model/index.js';
 import { immovableReason, isReplacement, movesOnJoin } from './move-rules.js';
 import { Moves } from './moves.js';
 import { planSpread, type SpreadMove } from './spread.js';

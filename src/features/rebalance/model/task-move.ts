@@ -5,16 +5,10 @@ import {
   UpdateStatus_UpdateState,
   type NodeSpec,
   type Service,
-  type Task,
 } from '../../../api/index.js';
-import { DRAIN_LABEL, MOVE_LABEL } from '../../../specs/labels.js';
-import { updateWait } from '../../start-order/model/index.js';
+import { DRAIN_LABEL } from '../../../specs/labels.js';
+import { updateWait } from '../../../specs/waits.js';
 import { MOVE_ORDER_LABEL } from './labels.js';
-
-/** Id of the task that this one replaces; undefined if it was not created by a move. */
-export function movedFrom(task: Task): string | undefined {
-  return task.annotations?.labels[MOVE_LABEL];
-}
 
 /** Why drains and rebalances leave the tasks of a replicated service where they are for now, if they do. */
 export function whyTasksWait(service: Service): string | undefined {

@@ -20,9 +20,9 @@ import {
   type Task,
   type TaskSpec,
 } from '../../../api/index.js';
+import { staysComplete } from '../../../specs/completion.js';
 import { replicasOf, THRESHOLDS, uptimeMs } from '../../../specs/replicas.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { staysComplete } from '../../start-order/model/index.js';
 
 const { steadyMs, earlyMs, earlyAgainMs } = THRESHOLDS.revision;
 

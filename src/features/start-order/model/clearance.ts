@@ -1,9 +1,9 @@
-import { create, createdMs, EndpointSchema, isJob, TaskState, type Service, type Task } from '../../../api/index.js';
-import { bindingSpec, isOfPresentVersion, sameConstraints, sameProgram } from '../../../specs/task-dirty.js';
+import { createdMs, isJob, TaskState, type Service, type Task } from '../../../api/index.js';
+import { WAITS_LABEL } from '../../../specs/labels.js';
+import { isOfPresentVersion, sameProgram } from '../../../specs/task-dirty.js';
+import { updateWait } from '../../../specs/waits.js';
 import { automaticChange } from '../../automation/model/index.js';
 import { afterNames } from './after.js';
-import { WAITS_LABEL } from './labels.js';
-import { updateWait } from './wait.js';
 
 /** Part of the reason that every rollback of a stack gives. A leader of 0.9.0 goes by these words. */
 export const STACK_ROLLBACK_REASON = 'back to revision';
@@ -31,25 +31,6 @@ export function incumbents(tasks: readonly Task[]): readonly Task[] {
 export function keepingWayBack(old: Service, next: Service, tasksOf: () => readonly Task[]): Service {
   if (isCleared(old, tasksOf)) return next;
   return { ...next, previousSpec: old.previousSpec, previousSpecVersion: old.previousSpecVersion };
-}
-
-/** The new task with the code of an old one. */
-export function asCopyOf(old: Task, made: Task, service: Service): Task {
-  const { previousSpec, previousSpecVersion } = service;
-  const own = bindingSpec(old);
-  // The old task may have outlived changes of its placement and of registry passwords.
-  const isPrevious = sameProgram(previousSpec?.task, own) && sameConstraints(previousSpec?.task, own);
-  const [spec, specVersion] = isPrevious ? [previousSpec?.task, previousSpecVersion] : [own, old.specVersion];
-  return {
-    ...made,
-    // The present constraints have chosen the node of a global service.
-    spec: spec && service.spec?.mode.case === 'global' ? { ...spec, placement: made.spec?.placement } : spec,
-    specVersion,
-    ...(old.adoptedPlacement && !isPrevious && { adoptedPlacement: old.adoptedPlacement }),
-    serviceAnnotations: old.serviceAnnotations,
-    logDriver: old.logDriver,
-    endpoint: { ...create(EndpointSchema), spec: old.endpoint?.spec },
-  };
 }
 
 function wasCleared({ annotations, desiredState }: Task): boolean {

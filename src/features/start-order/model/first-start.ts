@@ -1,16 +1,11 @@
 import {
   containerLabelsOf,
   effectiveUpdate,
-  HealthWait,
-  isRunnable,
-  TaskState,
-  taskState,
   UpdateConfig_FailureAction,
   UpdateConfig_UpdateOrder,
   UpdateStatus_UpdateState,
   wrongLabel,
   type Service,
-  type Task,
   type TaskSpec,
 } from '../../../api/index.js';
 import { FIRST_START_LABEL } from './labels.js';
@@ -35,18 +30,4 @@ export function hasWayBack({ spec, previousSpec, updateStatus }: Service): boole
   const returns =
     failureAction === UpdateConfig_FailureAction.ROLLBACK || order === UpdateConfig_UpdateOrder.START_FIRST;
   return previousSpec !== undefined && isUpdated && returns;
-}
-
-/** Its container runs, and has never been healthy. */
-export function awaitsHealth(task: Task): boolean {
-  return healthWaitOf(task) !== HealthWait.NONE;
-}
-
-/** It awaits its health for longer than its health check allows. */
-export function isOverdue(task: Task): boolean {
-  return healthWaitOf(task) === HealthWait.OVERDUE;
-}
-
-function healthWaitOf(task: Task): HealthWait {
-  return (isRunnable(task) && taskState(task) === TaskState.STARTING && task.status?.healthWait) || HealthWait.NONE;
 }

@@ -1,5 +1,3 @@
 export const AFTER_LABEL = 'com.swarmkit.after';
 export const AFTER_START_LABEL = 'com.swarmkit.after.start-only';
 export const FIRST_START_LABEL = 'com.swarmkit.first-start';
-export const RESTART_LABEL = 'com.swarmkit.restart';
-export const WAITS_LABEL = 'com.swarmkit.waits';

@@ -1,7 +1,7 @@
 import { createdMs, msFromTimestamp, nameOf, type Finding, type Service, type Task } from '../../../api/index.js';
 import { argv, remedy, type Remedy } from '../../../base/index.js';
+import { taskWait, updateWait, waitOf, type Wait } from '../../../specs/waits.js';
 import { AFTER_LABEL } from './labels.js';
-import { taskWait, updateWait, waitOf, type Wait } from './wait.js';
 
 /** When a wait becomes a warning. A slow deployment may still bring what is missing, and migrations may be long. */
 const GRACE_MS = { failed: 0, blocked: 60_000, waiting: 15 * 60_000 } as const;

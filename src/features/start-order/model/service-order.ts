@@ -1,26 +1,15 @@
-import { TaskState, wrongLabel, type Service } from '../../../api/index.js';
+import { wrongLabel, type Service } from '../../../api/index.js';
 import { CRON_LABEL } from '../../../specs/labels.js';
-import { by, type By, type ReadTransaction } from '../../../store/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
 import { afterNames } from './after.js';
 import { AFTER_LABEL } from './labels.js';
 import { upstreamOf, type Upstream } from './upstream.js';
-import { updateWait } from './wait.js';
 
 /** Refuses a start order that could never be kept. One that a stock manager has let in stays accepted. */
 export function checkOrder(tx: ReadTransaction, service: Service, old?: Service): void {
   const problem = problemOf(tx, service);
   if (problem === undefined || (old !== undefined && problem === problemOf(tx, old))) return;
   throw wrongLabel(AFTER_LABEL, service.spec?.annotations?.labels[AFTER_LABEL] ?? '', problem, '');
-}
-
-/** The services that refer to a secret or config, and those whose old tasks need it for restarts during a wait. */
-export function usersOf(tx: ReadTransaction, reference: By): readonly Service[] {
-  const waiting = tx
-    .find('task', reference)
-    .filter(({ desiredState }) => desiredState <= TaskState.RUNNING)
-    .flatMap(({ serviceId }) => tx.get('service', serviceId) ?? [])
-    .filter((service) => updateWait(service) !== undefined);
-  return [...new Set([...tx.find('service', reference), ...waiting])];
 }
 
 function problemOf(tx: ReadTransaction, service: Service): string | undefined {

@@ -1,4 +1,5 @@
 import { isJob, stackOf, type Service, type ServiceSpec } from '../../../api/index.js';
+import { OBSTACLES, type Obstacle, type Wait } from '../../../specs/waits.js';
 import { afterNames } from './after.js';
 import { AFTER_LABEL, AFTER_START_LABEL } from './labels.js';
 
@@ -52,4 +53,9 @@ export function unknownNameWarnings(spec: ServiceSpec | undefined, find: Service
     .map((name) => namesMeant(spec, name))
     .filter((meant) => meant.every((name) => find(name) === undefined))
     .map((meant) => `label ${AFTER_LABEL}: there is no service ${meant.join(' or ')} yet; new tasks wait for it`);
+}
+
+export function waitFor(upstream: Upstream, obstacle: Obstacle): Wait {
+  const { state, ending } = OBSTACLES[obstacle];
+  return { state, obstacle, service: upstream.name, text: `waits for ${upstreamWords(upstream)}${ending}` };
 }

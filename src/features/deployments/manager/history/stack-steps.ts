@@ -1,8 +1,9 @@
 import { create, Deployment_Origin, hasFailed, nameOf, taskReason, WentBackSchema } from '../../../../api/index.js';
+import { failedWait } from '../../../../specs/waits.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
 import { deploymentsOf, revisionsOf, servicesOfStack, type StackSettings } from '../../../stacks/model/index.js';
 import { answerText, failedUrls } from '../../../proxy/model/url-checks.js';
-import { failedWait, STACK_ROLLBACK_REASON } from '../../../start-order/model/index.js';
+import { STACK_ROLLBACK_REASON } from '../../../start-order/model/index.js';
 import type { RestoreDeps } from '../deps.js';
 import { latestOf, storeLatest, trimDeployments } from './deployment-records.js';
 import { followed, handled, isOpen, nextDeployment } from './stack-deployments.js';

@@ -1,7 +1,10 @@
 import {
   create,
   hasEnded,
+  HealthWait,
+  isRunnable,
   TaskState,
+  taskState,
   UpdateStatus_UpdateState,
   waitInOldLabel,
   waitInOldMessage,
@@ -12,9 +15,8 @@ import {
   type Task,
   type UpdateStatus,
   type WaitNote,
-} from '../../../api/index.js';
+} from '../api/index.js';
 import { WAITS_LABEL } from './labels.js';
-import { upstreamWords, type Upstream } from './upstream.js';
 
 /** What a service waits for. The leader stores it with the status of the update, or with the first tasks. */
 export interface Wait {
@@ -36,7 +38,7 @@ const STATES = {
 } as const;
 
 /** A leader of 0.9.0 goes by the words, so they must stay while such a manager can be in the swarm. */
-const OBSTACLES = {
+export const OBSTACLES = {
   busy: { stored: WaitNote_Obstacle.BUSY, state: 'waiting', ending: '' },
   deployment: { stored: WaitNote_Obstacle.DEPLOYMENT, state: 'waiting', ending: '' },
   missing: { stored: WaitNote_Obstacle.MISSING, state: 'blocked', ending: ', which does not exist' },
@@ -56,11 +58,6 @@ export const DEPLOYMENT_WAIT: Wait = {
   service: '',
   text: 'waits for the rest of the deployment',
 };
-
-export function waitFor(upstream: Upstream, obstacle: Obstacle): Wait {
-  const { state, ending } = OBSTACLES[obstacle];
-  return { state, obstacle, service: upstream.name, text: `waits for ${upstreamWords(upstream)}${ending}` };
-}
 
 export function isSameWait(one: Wait, other: Wait | undefined): boolean {
   return one.obstacle === other?.obstacle && one.service === other.service;
@@ -130,4 +127,22 @@ function noted({ state, obstacle, service, text }: WaitNote): Wait {
     service,
     text,
   };
+}
+
+export function hasWaitLabel({ annotations }: Task): boolean {
+  return annotations?.labels[WAITS_LABEL] !== undefined;
+}
+
+/** Its container runs, and has never been healthy. */
+export function awaitsHealth(task: Task): boolean {
+  return healthWaitOf(task) !== HealthWait.NONE;
+}
+
+/** It awaits its health for longer than its health check allows. */
+export function isOverdue(task: Task): boolean {
+  return healthWaitOf(task) === HealthWait.OVERDUE;
+}
+
+function healthWaitOf(task: Task): HealthWait {
+  return (isRunnable(task) && taskState(task) === TaskState.STARTING && task.status?.healthWait) || HealthWait.NONE;
 }

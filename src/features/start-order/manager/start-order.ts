@@ -7,30 +7,25 @@ import {
   type ServiceSpec,
   type Task,
 } from '../../../api/index.js';
-import type { Instant, Pace, Random } from '../../../base/index.js';
-import type { Quiet } from '../../../features/stacks/model/index.js';
+import { containBug, type Instant, type Pace } from '../../../base/index.js';
+import type { StartGate, StartGateDeps } from '../../../manager/orchestrator/deps.js';
+import { jobIteration } from '../../../manager/orchestrator/mode.js';
+import { asCopyOf, startedState } from '../../../manager/orchestrator/task.js';
+import { isOfPresentVersion, sameEndpointSpec, sameTaskSpec } from '../../../specs/task-dirty.js';
 import {
-  afterNames,
-  asCopyOf,
   DEPLOYMENT_WAIT,
-  forgetImages,
-  isCleared,
+  hasWaitLabel,
   isSameWait,
-  leftImages,
-  noteImage,
-  servicesWithImages,
   taskWait,
   updateWait,
   waitOf,
   type Wait,
-} from '../../../features/start-order/model/index.js';
-import { isOfPresentVersion, sameEndpointSpec, sameTaskSpec, type DirtyCheck } from '../../../specs/task-dirty.js';
+} from '../../../specs/waits.js';
 import { by, type Batch, type ObjectEvent, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import type { DelayedStarts } from '../delayed-starts.js';
-import { jobIteration } from '../mode.js';
-import { startedState } from '../task.js';
+import { Quiet, QUIET_MS } from '../../stacks/model/index.js';
+import { afterNames, forgetImages, isCleared, leftImages, noteImage, servicesWithImages } from '../model/index.js';
 import { nextWait } from './readiness.js';
-import { asWaiting, hasWaitLabel, modelTask, withoutWait, withoutWaitLabel, withWait } from './waiting.js';
+import { asWaiting, modelTask, withoutWait, withoutWaitLabel, withWait } from './waiting.js';
 
 /** Time between two looks at a waiting service. Following events would cost a look for each task of a large job. */
 const POLL_MS = 1_000;
@@ -38,6 +33,9 @@ const POLL_MS = 1_000;
 /** The same at the start of a whole deployment, whose client waits. It grows with the wait. */
 const FIRST_POLL_MS = 100;
 const POLL_MS_PER_MS = 0.05;
+
+const RETRY_MS_MAX = 60_000;
+const AFTER_ERROR: Wait = { ...DEPLOYMENT_WAIT, obstacle: 'busy', text: 'waits after an internal error' };
 
 /** A service whose present spec may not run yet. */
 interface Gate {
@@ -47,25 +45,21 @@ interface Gate {
   wait: Wait;
 }
 
-export interface StartOrderDeps {
-  readonly random: Random;
-  readonly quiet: Quiet;
-  readonly check: DirtyCheck;
-  readonly delays: DelayedStarts;
-  readonly concerns: (service: Service) => boolean;
-  readonly reconcile: (serviceId: string) => void;
-}
+export const startGate = (deps: StartGateDeps): StartGate => new StartOrder(deps);
 
 /** Keeps new code from starting until what its service names is ready. A new leader only waits for quiet again. */
-export class StartOrder {
+class StartOrder implements StartGate {
   readonly #gates = new Map<string, Gate>();
   readonly #due = new Set<string>();
   /** Specs that may run. The store shows that only once their first task exists. */
   readonly #cleared = new WeakSet<ServiceSpec>();
   /** The specs that wait, each with the task to copy. Valid for one pass. */
   readonly #models = new Map<ServiceSpec | undefined, Task | undefined>();
+  readonly #quiet: Quiet;
 
-  constructor(private readonly deps: StartOrderDeps) {}
+  constructor(private readonly deps: StartGateDeps) {
+    this.#quiet = new Quiet(deps.clock.monotonicMs(), QUIET_MS.startOrder);
+  }
 
   load(tx: ReadTransaction, services: Iterable<Service>, tasks: readonly Task[]): void {
     for (const { id, spec } of services) if (afterNames(spec).length > 0) this.#due.add(id);
@@ -73,7 +67,6 @@ export class StartOrder {
     for (const id of servicesWithImages(tx)) this.#due.add(id);
   }
 
-  /** Whether {@link act} may have something to do. Then changes of services in other modes matter, too. */
   get isBusy(): boolean {
     return this.#gates.size + this.#due.size + this.#models.size > 0;
   }
@@ -82,15 +75,23 @@ export class StartOrder {
     const { id, spec } = event.object;
     const before = event.kind === 'update' ? event.oldObject.spec : undefined;
     if (spec === before) return;
-    this.deps.quiet.observe(event, monotonicMs);
+    this.#quiet.observe(event, monotonicMs);
     if (afterNames(spec).length + afterNames(before).length > 0) this.#due.add(id);
     const stack = stackOf(spec);
     if (stack === undefined) return;
     for (const gate of this.#gates.values()) if (stackOf(gate.spec) === stack) gate.reconcileAtMs = monotonicMs;
   }
 
-  /** Whether tasks of the service's spec may not start yet. */
   holds(tx: ReadTransaction, service: Service): boolean {
+    try {
+      return this.#holds(tx, service);
+    } catch (error) {
+      this.#fail(service.id, error);
+      return true;
+    }
+  }
+
+  #holds(tx: ReadTransaction, service: Service): boolean {
     const { spec } = service;
     if (spec === undefined || this.#cleared.has(spec) || afterNames(spec).length === 0) return false;
     if (this.#models.has(spec)) return true;
@@ -100,7 +101,6 @@ export class StartOrder {
     return this.#models.has(spec);
   }
 
-  /** The task to create in the place of `made`: during the wait a copy of an old one, or else one that waits. */
   admitted(tx: ReadTransaction, service: Service, made: Task, replaced?: Task): Task {
     if (!this.holds(tx, service)) return made;
     const old = replaced === undefined || hasWaitLabel(replaced) ? this.#models.get(service.spec) : replaced;
@@ -109,14 +109,17 @@ export class StartOrder {
     return asWaiting(made, this.#gates.get(service.id)?.wait ?? DEPLOYMENT_WAIT);
   }
 
-  /** Begins, describes and ends waits. Call it in each pass before any task is made. */
   async act(batch: Batch, now: Instant, pace: Pace): Promise<void> {
     this.#models.clear();
     for (const [id, { reconcileAtMs }] of this.#gates) if (reconcileAtMs <= now.monotonicMs) this.#due.add(id);
     for (const id of this.#due) {
       this.#due.delete(id);
-      const service = batch.update((tx) => this.#reconcile(tx, id, now));
-      if (service !== undefined) await this.#tellTasks(batch, service, pace);
+      try {
+        const service = batch.update((tx) => this.#reconcile(tx, id, now));
+        if (service !== undefined) await this.#tellTasks(batch, service, pace);
+      } catch (error) {
+        this.#fail(id, error);
+      }
       if (pace.isDue()) await pace.rest();
     }
   }
@@ -132,8 +135,11 @@ export class StartOrder {
     const service = tx.get('service', id);
     if (afterNames(service?.spec).length === 0) forgetImages(tx, id);
     const isOwn = service !== undefined && !service.pendingDelete && this.deps.concerns(service);
-    if (isOwn && this.holds(tx, service)) this.#judge(tx, service, now);
-    else this.#gates.delete(id);
+    if (isOwn && this.#holds(tx, service)) this.#judge(tx, service, now);
+    else {
+      if (isOwn && this.#gates.get(id)?.wait === AFTER_ERROR) this.deps.reconcile(id);
+      this.#gates.delete(id);
+    }
     return isOwn ? service : undefined;
   }
 
@@ -141,7 +147,7 @@ export class StartOrder {
     const { id, spec } = service;
     const known = this.#gates.get(id);
     const sinceMs = known !== undefined && known.spec === spec ? known.sinceMs : monotonicMs;
-    const quietAtMs = this.deps.quiet.untilDeployedMs(tx, service);
+    const quietAtMs = this.#quiet.untilDeployedMs(tx, service);
     const tasks = tx.find('task', by.service(id));
     const found = nextWait({ tx, check: this.deps.check, service, leftImages: leftImages(tx, service, tasks) });
     // In the middle of a deployment, success and failure may be those of the last one.
@@ -155,6 +161,15 @@ export class StartOrder {
     if (this.#models.get(spec) === undefined && updateWait(service) === undefined) return;
     const told = withWait(service, wait, nowMs);
     if (told !== service) tx.update('service', told);
+  }
+
+  /** After an unexpected error, only this service waits. */
+  #fail(id: string, error: unknown): void {
+    containBug(this.deps.supervisor, 'start-order', error);
+    const [known, nowMs] = [this.#gates.get(id), this.deps.clock.monotonicMs()];
+    const sinceMs = known?.wait === AFTER_ERROR ? known.sinceMs : nowMs;
+    const reconcileAtMs = nowMs + Math.min(RETRY_MS_MAX, POLL_MS + nowMs - sinceMs);
+    this.#gates.set(id, { spec: undefined, sinceMs, reconcileAtMs, wait: AFTER_ERROR });
   }
 
   #clear(tx: WriteTransaction, service: Service): void {

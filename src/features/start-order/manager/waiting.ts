@@ -9,19 +9,12 @@ import {
   type Service,
   type Task,
 } from '../../../api/index.js';
-import {
-  incumbents,
-  isSameWait,
-  updateWait,
-  waitedWords,
-  waitNote,
-  WAITS_LABEL,
-  withMessage,
-  type Wait,
-} from '../../../features/start-order/model/index.js';
+import { isUp } from '../../../manager/orchestrator/task.js';
+import { IN_PROGRESS, rolledBack, startedStatus } from '../../../manager/orchestrator/update-status.js';
+import { WAITS_LABEL } from '../../../specs/labels.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
-import { isUp } from '../task.js';
-import { IN_PROGRESS, rolledBack, startedStatus } from '../update-status.js';
+import { isSameWait, updateWait, waitedWords, waitNote, withMessage, type Wait } from '../../../specs/waits.js';
+import { incumbents } from '../model/index.js';
 
 const { UPDATING, PAUSED } = UpdateStatus_UpdateState;
 
@@ -61,8 +54,4 @@ export function withoutWaitLabel(task: Task): Task {
   const { [WAITS_LABEL]: _, ...labels } = task.annotations?.labels ?? {};
   const annotations = Object.keys(labels).length === 0 ? undefined : create(AnnotationsSchema, { labels });
   return { ...task, annotations, wait: undefined };
-}
-
-export function hasWaitLabel({ annotations }: Task): boolean {
-  return annotations?.labels[WAITS_LABEL] !== undefined;
 }

@@ -12,22 +12,10 @@ import {
   type ServiceSpec,
   type UpdateStatus,
 } from '../../../api/index.js';
-import {
-  automaticChange,
-  changedByItself,
-  madeByItself,
-  type AutomaticCause,
-} from '../../../features/automation/model/index.js';
-import {
-  AFTER_LABEL,
-  DEPLOYMENT_WAIT,
-  isCleared,
-  taskWait,
-  updateWait,
-  waitFor,
-  waitInVain,
-} from '../../../features/start-order/model/index.js';
-import { withVerdict } from '../update-status.js';
+import { withVerdict } from '../../../manager/orchestrator/update-status.js';
+import { DEPLOYMENT_WAIT, taskWait, updateWait, waitInVain } from '../../../specs/waits.js';
+import { automaticChange, changedByItself, madeByItself, type AutomaticCause } from '../../automation/model/index.js';
+import { AFTER_LABEL, isCleared, waitFor } from '../model/index.js';
 import { asWaiting, withoutWait, withWait } from './waiting.js';
 
 const { PAUSE, ROLLBACK } = UpdateConfig_FailureAction;

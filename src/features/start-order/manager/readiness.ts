@@ -15,25 +15,16 @@ import {
   type Service,
   type Task,
 } from '../../../api/index.js';
-import {
-  awaitsHealth,
-  isPatient,
-  isSameImage,
-  staysComplete,
-  updateWait,
-  upstreamOf,
-  waitFor,
-  type Obstacle,
-  type Upstream,
-  type Wait,
-} from '../../../features/start-order/model/index.js';
+import { jobSlotState } from '../../../manager/orchestrator/job-progress.js';
+import { isPerNode, jobIteration, replicas } from '../../../manager/orchestrator/mode.js';
+import { groupTasks, lastTask, type Slot } from '../../../manager/orchestrator/slot.js';
+import { isInvalidNode, isUp, slotKey } from '../../../manager/orchestrator/task.js';
+import { staysComplete } from '../../../specs/completion.js';
 import { CRON_LABEL } from '../../../specs/labels.js';
 import type { DirtyCheck } from '../../../specs/task-dirty.js';
+import { awaitsHealth, updateWait, type Obstacle, type Wait } from '../../../specs/waits.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { jobSlotState } from '../job-progress.js';
-import { isPerNode, jobIteration, replicas } from '../mode.js';
-import { groupTasks, lastTask, type Slot } from '../slot.js';
-import { isInvalidNode, isUp, slotKey } from '../task.js';
+import { isPatient, isSameImage, upstreamOf, waitFor, type Upstream } from '../model/index.js';
 
 export interface Waiter {
   readonly tx: ReadTransaction;

@@ -7,19 +7,18 @@ import {
   serviceNetworks,
   type Network,
   type NetworkAttachment,
+  type Service,
   type ServiceSpec,
-} from '../../api/index.js';
-import { formatIp, invalid, parseSubnet, withoutPrefixLength } from '../../base/index.js';
-import { ADDRESS_LABEL, fixedAddressesOf, isInSubnet } from '../../features/ports/model/index.js';
-import { by, type ReadTransaction } from '../../store/index.js';
-import type { ChangeContext } from './deps.js';
+} from '../../../api/index.js';
+import { formatIp, invalid, parseSubnet, withoutPrefixLength } from '../../../base/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { ADDRESS_LABEL } from './labels.js';
+import { fixedAddressesOf, isInSubnet } from './own-address.js';
+
+type SuccessorOf = ((service: Service) => ServiceSpec | undefined) | undefined;
 
 /** Refuses a fixed address that the allocator could not give the service, whose tasks would then wait for ever. */
-export function checkFixedAddresses(
-  tx: ReadTransaction,
-  spec: ServiceSpec,
-  successorOf: ChangeContext['successorOf'],
-): void {
+export function checkFixedAddresses(tx: ReadTransaction, spec: ServiceSpec, successorOf: SuccessorOf): void {
   const addresses = fixedAddressesOf(spec.task);
   if (addresses.length === 0) return;
   const networks = serviceNetworks(spec).flatMap(({ target }) => tx.get('network', target) ?? []);
@@ -64,7 +63,7 @@ function holderOf(
   { id }: Network,
   address: string,
   ownName: string,
-  successorOf: ChangeContext['successorOf'],
+  successorOf: SuccessorOf,
 ): string | undefined {
   const isIt = (text: string): boolean => withoutPrefixLength(text) === address;
   const hasIt = (attachments: readonly NetworkAttachment[]): boolean =>

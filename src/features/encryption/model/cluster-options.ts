@@ -9,6 +9,7 @@ import {
   isIngressNetwork,
   mtuOf,
   needsIngress,
+  networkDriverScope,
   NetworkSchema,
   NetworkSpecSchema,
   NodeStatus_State,
@@ -21,20 +22,18 @@ import {
   type Network,
   type NetworkOptionsChange,
   type NetworkSpec,
-} from '../../api/index.js';
-import { invalid, refusal } from '../../base/index.js';
+} from '../../../api/index.js';
+import { invalid, refusal } from '../../../base/index.js';
+import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { NETWORK_OPTIONS_LABEL } from './labels.js';
 import {
   defaultNetworkOptions,
   INCOMPATIBLE_ENGINE_REMEDY,
-  NETWORK_OPTIONS_LABEL,
   networkOptionsProblem,
   nodesWithIncompatibleEngine,
   optionTexts,
   type NetworkOptions,
-} from '../../features/encryption/model/index.js';
-import { by, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
-import type { ChangeContext } from './deps.js';
-import { createNetwork } from './network.js';
+} from './network-options.js';
 
 /** The requested spec with the default options of networks: the stored ones, after the change if there is one. */
 export function withNetworkOptions(
@@ -59,9 +58,9 @@ export function withNetworkOptions(
  */
 export function changeIngress(
   tx: WriteTransaction,
-  context: ChangeContext,
   cluster: Cluster,
   change: NetworkOptionsChange,
+  createNetwork: (spec: NetworkSpec | undefined) => void,
 ): IngressChange {
   const old = tx.find('network', by.all()).find(isIngressNetwork);
   if (old === undefined) return create(IngressChangeSchema);
@@ -78,9 +77,17 @@ export function changeIngress(
   const replaced = services.length === 0 && tasks === 0;
   if (replaced) {
     tx.remove('network', old.id);
-    createNetwork(tx, context, next.spec);
+    createNetwork(next.spec);
   }
   return create(IngressChangeSchema, { name: old.spec?.annotations?.name ?? '', replaced, services, tasks });
+}
+
+/** The network's own values win. None of them turns encryption off. */
+export function withDefaultOptions(tx: ReadTransaction, spec: NetworkSpec): NetworkSpec {
+  const defaults = defaultNetworkOptions(tx.find('cluster', by.all())[0]);
+  if (Object.keys(defaults).length === 0 || networkDriverScope(spec.driverConfig) !== 'global') return spec;
+  const driver = spec.driverConfig ?? create(DriverSchema, { name: OVERLAY_DRIVER });
+  return { ...spec, driverConfig: { ...driver, options: { ...defaults, ...driver.options } } };
 }
 
 function checkChange(tx: ReadTransaction, change: NetworkOptionsChange): void {

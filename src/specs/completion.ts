@@ -6,7 +6,7 @@ import {
   wrongLabel,
   type Service,
   type Task,
-} from '../../../api/index.js';
+} from '../api/index.js';
 import { RESTART_LABEL } from './labels.js';
 
 /** The value of {@link RESTART_LABEL} for a service that runs once if it ends by itself with 0. */

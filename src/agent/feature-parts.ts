@@ -1,0 +1,110 @@
+import { supervised, type Clock, type Logger, type Random, type Supervisor } from '../base/index.js';
+import { withBackupPipe } from '../features/backups/agent/piped-controller.js';
+import { owningTaskId } from '../features/backups/agent/scratch-server.js';
+import { volumeAccess } from '../features/data/agent/volume-access.js';
+import { VolumeGate } from '../features/data/agent/volume-gate.js';
+import { VolumeInspector } from '../features/data/agent/volume-inspector.js';
+import { Cleaner, DiskWatch, PruneQuestions, type CleanerDeps } from '../features/disks/agent/index.js';
+import { FailureLabel } from '../features/findings/agent/failure-label.js';
+import { imageTaker } from '../features/images/agent/image-offers.js';
+import { SwarmImages } from '../features/images/agent/swarm-images.js';
+import { probeTaker } from '../features/paths/agent/probe-orders.js';
+import { RouteKeeper } from '../features/proxy/agent/route-keeper.js';
+import { urlTaker } from '../features/proxy/agent/url-orders.js';
+import { taskAccess } from '../features/tunnels/agent/task-access.js';
+import { AgentTunnels } from '../features/tunnels/agent/tunnels.js';
+import { UsageReports } from '../features/usage/agent/usage-reports.js';
+import type { Executor } from './exec/index.js';
+import { answerRequests } from './manager-requests.js';
+import type { ManagerConnection, SessionHandlers } from './session.js';
+import type { TaskSteps, Worker, WorkerTask } from './worker.js';
+
+export interface FeatureOptions {
+  /** Refuses exec, attach and cp through managers. */
+  readonly noExec?: boolean;
+}
+
+export interface FeatureDeps {
+  readonly executor: Executor;
+  /** Where to note the images that this node fetches. Absent: it removes none. */
+  readonly imageFile?: CleanerDeps['file'];
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  /** Absent: an unexpected error in a feature ends the node. */
+  readonly supervisor?: Supervisor | undefined;
+}
+
+/** Builds the features' parts on a node. The worker needs some of them, and the others need the worker. */
+export function createFeatures(options: FeatureOptions, deps: FeatureDeps, workerWith: (steps: TaskSteps) => Worker) {
+  const { executor, clock, log, supervisor } = deps;
+  const images = new SwarmImages({ executor, clock });
+  const inspector = executor.localVolumes && new VolumeInspector(executor.localVolumes.stamps, deps);
+  const gate = new VolumeGate({ inspector, files: executor.localVolumes?.files, clock });
+  const worker: Worker = workerWith(taskSteps(deps, images, gate, () => [...worker.tasks()]));
+  const routes = new RouteKeeper({ worker, clock, log });
+  const [storage, file] = [executor.storage, deps.imageFile];
+  const cleaner = storage && file && new Cleaner({ executor, storage, file, worker, clock, log });
+  const prunes = new PruneQuestions();
+  const handlers = {
+    image: (name: string, _input: unknown, signal: AbortSignal) => images.send(name, signal),
+    task: taskAccess(options, { worker, log }),
+    volume: volumeAccess(executor, inspector, (name, pull, signal) => cleaner?.fetching(name, pull, signal) ?? pull()),
+  };
+  let tunnels: AgentTunnels | undefined;
+  const labelDelayMs = (): number => (cleaner?.isPruning ? Infinity : (tunnels?.graceMs ?? 0));
+  const disk = new DiskWatch(deps, labelDelayMs);
+  const failure = new FailureLabel(deps);
+  return {
+    worker,
+    cleaner,
+    prunes,
+    /** Engine labels for the node's description. */
+    labels: async (signal: AbortSignal) => ({ ...(await disk.labels(signal)), ...failure.labels(labelDelayMs()) }),
+    watchLabels: (onChange: () => void) => supervised(supervisor, 'disks', (signal) => disk.run(onChange, signal)),
+    onAssignments: () => routes.reconcile(),
+    /** The parts that run as long as one session. */
+    inSession: (connection: ManagerConnection): SessionHandlers['beside'] => {
+      const { channel } = connection;
+      tunnels = new AgentTunnels({ connection, handlers, clock, log });
+      const takers = [
+        executor.usage && new UsageReports(deps),
+        executor.images && imageTaker(channel, { ...deps, cleaner }),
+        probeTaker(channel, deps),
+        urlTaker(channel, { worker, clock, log }),
+        tunnels,
+        cleaner,
+      ].filter((taker) => taker !== undefined);
+      const parts = Object.entries({ disks: prunes, images, data: gate, proxy: routes }).map(([name, part]) =>
+        supervised(supervisor, name, (signal) => part.run(channel, signal)),
+      );
+      parts.push((signal) => answerRequests(channel, takers, signal, supervisor));
+      return parts.map((run) => (_sessionId, signal) => run(signal));
+    },
+  };
+}
+
+function taskSteps(deps: FeatureDeps, images: SwarmImages, gate: VolumeGate, tasks: () => WorkerTask[]): TaskSteps {
+  return {
+    before: (task, expanded, mountVolumes) => {
+      const [checkVolumes, checkServers] = [gate.stepFor(task), gate.serverStepFor(expanded)];
+      const fetchImage = images.stepFor(task);
+      // A prune may have removed the container of a waiting task, and then its image.
+      return { prepare: [fetchImage, checkVolumes], start: [fetchImage, mountVolumes, checkVolumes, checkServers] };
+    },
+    controller: (task, create) =>
+      withBackupPipe(task, {
+        clock: deps.clock,
+        log: deps.log,
+        controllerOf: (one) =>
+          create(one, {
+            checkFolder: (volume, archiveId, signal) => gate.checkFolder({ taskId: one.id, volume, archiveId }, signal),
+          }),
+        fetchImage: (one, signal) => images.stepFor(one)?.(signal),
+        tasks,
+        changes: deps.executor.volumeChanges,
+      }),
+    ownerOf: owningTaskId,
+    release: (taskId) => gate.release(taskId),
+  };
+}

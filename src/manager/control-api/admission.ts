@@ -1,0 +1,38 @@
+// Extension point: features complete and check objects in the transaction of a request, so any error refuses it.
+import type { NetworkSpec, Node, Service, ServiceSpec } from '../../api/index.js';
+import { asByPerson } from '../../features/automation/model/index.js';
+import { checkVolumeOwners } from '../../features/data/model/index.js';
+import { checkOneNodePerVolume, checkSafeDrain, withDataPin } from '../../features/data/model/local-data.js';
+import { withDefaultOptions } from '../../features/encryption/model/cluster-options.js';
+import { checkHosts } from '../../features/proxy/model/checks.js';
+import { withProxyNetwork } from '../../features/proxy/model/index.js';
+import { checkOrder } from '../../features/start-order/model/service-order.js';
+import type { ReadTransaction } from '../../store/index.js';
+import type { ServiceDraft, WriteContext } from './deps.js';
+
+/** The spec to store for one that a user has sent or rolls back to. */
+export function admitServiceSpec(tx: ReadTransaction, spec: ServiceSpec, old: Service | undefined): ServiceSpec {
+  return withDataPin(tx, withProxyNetwork(tx, asByPerson(spec)), old);
+}
+
+export function admitService(
+  tx: ReadTransaction,
+  { successorOf, stackBefore }: WriteContext,
+  { before, after, spec, isRollback }: ServiceDraft,
+): void {
+  checkHosts(tx, after, before?.spec, successorOf);
+  checkVolumeOwners(tx, after, stackBefore);
+  // The user cannot correct the labels of an earlier spec.
+  if (!isRollback) {
+    checkOneNodePerVolume(tx, spec, before);
+    checkOrder(tx, after, before);
+  }
+}
+
+export function admitNetworkSpec(tx: ReadTransaction, spec: NetworkSpec): NetworkSpec {
+  return withDefaultOptions(tx, spec);
+}
+
+export function admitNode(tx: ReadTransaction, before: Node, after: Node): void {
+  checkSafeDrain(tx, before, after);
+}

@@ -1,0 +1,136 @@
+import {
+  create,
+  Deployment_State,
+  EndpointSchema,
+  nameOf,
+  stackOf,
+  TaskSchema,
+  type Resource,
+  type Service,
+  type Task,
+} from '../../api/index.js';
+import { containBug, type Random, type Supervisor } from '../../base/index.js';
+import { claimData, DataPlaces } from '../../features/data/model/data-places.js';
+import { DATA_KIND, localVolumesOf, mountsLocalVolumes } from '../../features/data/model/index.js';
+import { GroupPlaces } from '../../features/groups/model/group-places.js';
+import type { Group } from '../../features/groups/model/group.js';
+import { DEPLOYMENT_KIND, deploymentIn } from '../../features/stacks/model/deployment.js';
+import { groupKeyOf } from '../../specs/groups.js';
+import type { ObjectEvent, WriteTransaction } from '../../store/index.js';
+import type { NodeInfo } from './node-info.js';
+import { requirementsOf, type Mate, type Requirements } from './requirements.js';
+
+/** The kinds of resources that {@link Affinities} reads. */
+export const RECORD_KINDS = [DATA_KIND, DEPLOYMENT_KIND];
+
+type Affinity = Pick<Requirements, 'data' | 'group' | 'mates'>;
+
+const UNKNOWN: Affinity = { data: { nodeId: undefined, why: 'an internal error: see swarmctl cluster doctor' } };
+
+/** Extension point: what ties a task to a node besides its own spec. Its local volumes come before its group. */
+export class Affinities {
+  readonly data: DataPlaces;
+  readonly groups: GroupPlaces;
+  /** The stacks of the deployments that are being written, by the id of the record. Members may be missing there. */
+  readonly #unfinished = new Map<string, string>();
+  readonly #mates = new WeakMap<Group, readonly Mate[]>();
+  /** Ids of the objects whose last change caused an error. While there are any, no task that may be tied is placed. */
+  readonly #unread = new Set<string>();
+
+  constructor(
+    cluster: { node(id: string): NodeInfo | undefined; readonly nodes: readonly NodeInfo[] },
+    tasks: ReadonlyMap<string, Task>,
+    private readonly supervisor?: Supervisor,
+  ) {
+    this.data = new DataPlaces(cluster.node.bind(cluster), () => cluster.nodes);
+    this.groups = new GroupPlaces({
+      tasks,
+      record: (volume) => this.data.record(volume),
+      node: (id) => cluster.node(id)?.node,
+      nodes: () => cluster.nodes.map(({ node }) => node),
+    });
+  }
+
+  /** Returns whether a refused task may fit now. */
+  observe({ table, kind, object }: ObjectEvent & { readonly table: 'service' | 'resource' }): boolean {
+    const [isGone, wasUnread] = [kind === 'remove', this.#unread.delete(object.id)];
+    try {
+      if (table === 'resource') {
+        this.data.update(object, isGone);
+        return this.#updateDeployment(object, isGone) || object.kind === DATA_KIND || wasUnread;
+      }
+      const isMember = this.groups.updateService(object, isGone);
+      return (this.data.updateService(object, isGone) && !this.data.isEmpty) || isMember || wasUnread;
+    } catch (error) {
+      containBug(this.supervisor, 'placement', error);
+      if (!isGone) this.#unread.add(object.id);
+      return wasUnread;
+    }
+  }
+
+  /** What the filters must add to the task's own requirements. After an error, the task stays pending. */
+  of(task: Task): Affinity | undefined {
+    try {
+      if (this.#unread.size > 0 && this.#mayBeTied(task)) return UNKNOWN;
+      const data = this.data.of(task);
+      return data === undefined ? this.#ofGroup(task) : { data };
+    } catch (error) {
+      containBug(this.supervisor, 'placement', error);
+      return UNKNOWN;
+    }
+  }
+
+  #mayBeTied(task: Task): boolean {
+    return this.#unread.has(task.serviceId) || localVolumesOf(task).length > 0 || !!this.groups.groupOf(task);
+  }
+
+  #ofGroup(task: Task): Affinity | undefined {
+    const group = this.groups.groupOf(task);
+    if (group === undefined) return undefined;
+    const place = this.groups.placeOf(group);
+    if (place !== undefined) return { group: place };
+    if ([...this.#unfinished.values()].includes(stackOf(group.members[0]?.spec) ?? '')) {
+      return { group: { nodeId: undefined, why: `its group ${group.name} waits for the rest of the deployment` } };
+    }
+    const mates = this.#mates.get(group) ?? matesOf(group);
+    this.#mates.set(group, mates);
+    return { mates };
+  }
+
+  /** Returns whether a deployment has now been written. */
+  #updateDeployment(resource: Resource, isGone: boolean): boolean {
+    const deployment = isGone || resource.kind !== DEPLOYMENT_KIND ? undefined : deploymentIn(resource);
+    if (deployment?.state !== Deployment_State.WRITING) return this.#unfinished.delete(resource.id);
+    this.#unfinished.set(resource.id, deployment.stack);
+    return false;
+  }
+}
+
+/** Runs in the transaction that assigns the task. Returns whether the stored records still allow the node. */
+export function claimNode(tx: WriteTransaction, task: Task, nodeId: string, random: Random): boolean {
+  return claimData(tx, task, nodeId, random);
+}
+
+/** Whether more than a task's own spec decides about its node. */
+export function isTied(service: Service): boolean {
+  return mountsLocalVolumes(service) || groupKeyOf(service) !== undefined;
+}
+
+/** What each member needs of a node, and then the room for all. Cluster volumes follow a task, so they do not count. */
+function matesOf({ name, members }: Group): readonly Mate[] {
+  const blank = create(TaskSchema);
+  const mates = members.map((member) => {
+    const endpoint = { ...create(EndpointSchema), ports: member.spec?.endpoint?.ports ?? [] };
+    const required = requirementsOf({ ...blank, serviceId: member.id, spec: member.spec?.task, endpoint });
+    return { who: `service ${nameOf(member)}`, required: { ...required, clusterMounts: [] }, member };
+  });
+  const total = (kind: 'nanoCpus' | 'memoryBytes'): number =>
+    mates.reduce((sum, { required, member }) => sum + required[kind] * tasksAtOnce(member), 0);
+  const combined = { ...requirementsOf(blank), nanoCpus: total('nanoCpus'), memoryBytes: total('memoryBytes') };
+  return [...mates, { who: `the whole group ${name}`, required: combined }];
+}
+
+/** A job leaves its room when it has completed. */
+function tasksAtOnce({ spec }: Service): number {
+  return spec?.mode.case === 'replicated' ? Number(spec.mode.value.replicas) : 0;
+}
