@@ -23,7 +23,7 @@ const TASKS = Number(process.env['BENCH_TASKS'] ?? 10_000);
 /** Number of pages that are open while the manager's processor time is measured. */
 const OPEN = 10;
 
-/** How often the page is opened anew. */
+/** How often the page is opened again. */
 const OPENED = 3;
 
 /** Tasks that are replaced in a measurement, some at a time, as an update does. */

@@ -1,6 +1,6 @@
 import { Agent, request } from 'node:http';
 
-/** Time-out of a request, in milliseconds. */
+/** Timeout of a request, in milliseconds. */
 const TIMEOUT_MS = 120_000;
 
 /** A client of a Docker Engine API on a Unix socket. */

@@ -7,7 +7,7 @@ import type { Surroundings } from './surroundings.js';
 /** Number of runs. A Docker swarm needs 11 to 37 seconds for each. */
 const RUNS: Readonly<Record<ManagerKind, number>> = { ours: 10, stock: 3 };
 const AGENTS = 20;
-/** Time-out of an attempt to write. Afterwards, the write is repeated. */
+/** Timeout of an attempt to write. Afterwards, the write is repeated. */
 const ATTEMPT_MS = 1_000;
 const POLL_MS = 5;
 const FAILOVER_MS_MAX = 120_000;

@@ -23,7 +23,7 @@ export function withStockProtocol(channel: RpcChannel): RpcChannel {
 }
 
 /**
- * Sends the newest status of each task in the background, because the agent's time-out is meant for one call. A failure
+ * Sends the newest status of each task in the background, because the agent's timeout is meant for one call. A failure
  * ends the session, and the next one reports everything again.
  */
 function reporterOn(channel: RpcChannel): (request: UpdateTaskStatusRequest) => void {

@@ -1,7 +1,7 @@
 // Checks the documentation: all relative links, anchors and named files must exist, and so must all commands and flags
 // of our programs that appear in code, and all pages that the sources name. The list of labels, variables and flags
 // must be complete and up to date; --write generates it first. The page of the findings must have the codes that the
-// sources have.
+// sources have. Pages must use the standard terms.
 import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
 import { registerHooks } from 'node:module';
 import { dirname, join, relative } from 'node:path/posix';
@@ -24,6 +24,18 @@ const PAGE = /(?<![\w/.-])(?:docs|bench)\/[\w/-]+\.md(?:#[\w-]+)?/g;
 /** Neither a part of an address, nor the tag of an image. */
 const RELEASE = /(?<![\d.:])0\.\d+\.\d+(?!\.?\d)/g;
 const FILE = /(?<![\w/.$@-])(?:bench|bin|docs|examples|proto|scripts|src|test|testdata)\/[\w/.*{},-]*/g;
+/** Phrases that nobody searches for, each with what to write instead. */
+const BANNED_PHRASES = [
+  [/\bmend(?:s|ed|ing)?\b/gi, '"fix"'],
+  [/(?<!-)\broom\b/gi, '"free space" or "capacity"'],
+  [/\bwish(?:es)?\b/gi, '"request"'],
+  [/\b(?:patience|time-outs?)\b/gi, '"timeout"'],
+  [/\b(?:the|its|their|your) present\b/gi, '"current"'],
+  [/\bat first\b/gi, '"by default" or "initially"'],
+  [/\bfor good\b/gi, '"permanently"'],
+  [/(?<!-)\banew\b/gi, '"again"'],
+  [/\bstays? dark\b/gi, '"serves nothing"'],
+];
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const isWriting = process.argv.includes('--write');
@@ -61,6 +73,7 @@ export function problemsOf(page, text, known) {
       .filter((file) => !exists(file))
       .map((file) => `there is no ${file}`),
     ...strayReleases(page, text),
+    ...bannedPhrases(prose.replace(/`[^`\n]+`/g, '')),
     ...blocks.flatMap(([, , , code]) => problemsOfCompose(code)),
     ...spans.flatMap((span) => strangeFlags(span, known.programs)),
     ...[...spans, ...lines].flatMap((line) => commandsIn(line).flatMap((words) => problemsOfCommand(words, known))),
@@ -110,6 +123,12 @@ function strayReleases(page, text) {
   const isManual = page === 'README.md' || page.startsWith('docs/');
   const releases = isManual && page !== UPGRADING ? (text.match(RELEASE) ?? []) : [];
   return releases.map((release) => `the release number ${release} belongs in ${UPGRADING}: write "an older release"`);
+}
+
+function bannedPhrases(prose) {
+  return BANNED_PHRASES.flatMap(([pattern, term]) =>
+    (prose.match(pattern) ?? []).map((phrase) => `write ${term} instead of "${phrase}"`),
+  );
 }
 
 function problemsOfCompose(code) {

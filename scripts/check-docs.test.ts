@@ -21,6 +21,12 @@ swarmctl prints this
   expect(check(page)).toEqual([]);
 });
 
+it('finds banned phrases in prose, but not in code or within other words', () => {
+  expect(check('Mend it. We recommend headroom, and the state is `made anew`.')).toEqual([
+    'docs/internals/testing.md: write "fix" instead of "Mend"',
+  ]);
+});
+
 it.each([
   ['a link', '[a](gone.md)', 'the link gone.md leads nowhere'],
   ['an anchor', '[a](testing.md#gone)', 'the link testing.md#gone leads nowhere'],

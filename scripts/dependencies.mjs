@@ -8,7 +8,7 @@ const INSTALL = ['ci', '--include=dev', '--include=optional', '--no-audit', '--n
 /** Runs `npm ci`, unless node_modules matches the lock file, whoever installed it. */
 export async function installDependencies() {
   const lock = hashOf(['package-lock.json']);
-  // A registry may lack an optional package for good. The stamp says that it was tried.
+  // A registry may lack an optional package permanently. The stamp says that it was tried.
   const wasTried = readStamp('dependencies') === lock;
   // npm writes this file last.
   const isFinished = existsSync(`${root}node_modules/.package-lock.json`);

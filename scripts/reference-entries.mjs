@@ -120,12 +120,12 @@ export const LABELS = {
   ipv6: [
     'container',
     USER,
-    "`true`, or a list such as `443,53/udp`: these ports of the routing mesh also [answer over IPv6](ports.md#ipv6). With `proxy-protocol`, all do, and a header tells the client's address",
+    "`true`, or a list such as `443,53/udp`: these ports of the routing mesh also [answer over IPv6](ports.md#ipv6). With `proxy-protocol`, all do, and a header carries the client's address",
   ],
   listen: [
     'container',
     USER,
-    "`hostname`: published TCP ports lead to [the hostname's address](ports.md#a-server-on-its-hostnames-address)",
+    "`hostname`: published TCP ports are forwarded to [the hostname's address](ports.md#a-server-on-its-hostnames-address)",
   ],
   address: [
     'container',
@@ -189,7 +189,7 @@ export const LABELS = {
     USER,
     'which snapshots of its backups to keep; default `last=10,daily=7,weekly=4,monthly=6`',
   ],
-  'backup.pause': ['volume', USER, 'the longest pause of its containers for a backup (default `3s`), or `off`'],
+  'backup.pause': ['volume', USER, 'the maximum pause of its containers for a backup (default `3s`), or `off`'],
   'backup.changing': [
     'volume',
     USER,

@@ -182,7 +182,7 @@ requires(NEEDS)('classic Swarm with two engines', () => {
       await follower.stop();
       await docker.ok(['rm', `brief-${version}`]);
       const past = ['events', '--since', '10m', '--until', '0s', '--filter', `container=brief-${version}`];
-      // The CLI sends the time in whole seconds, so the last event may be missing at first.
+      // The CLI sends the time in whole seconds, so the last event may be missing initially.
       const actions = await waitFor('the last event', async () => {
         const seen = await docker.lines([...past, '--format', '{{.Action}}']);
         return seen.includes('destroy') && seen;

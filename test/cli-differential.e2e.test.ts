@@ -19,7 +19,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a stock engine 
   describe.each(everyCli())('with CLI $version', (cli) => comparison(cli));
 });
 
-/** A stock engine takes start-first with a host port in silence, and then waits for ever. */
+/** A stock engine takes start-first with a host port in silence, and then waits forever. */
 const PORT_ORDER_WARNING =
   'with a port in host mode, old tasks stop first, as new ones need their ports: remove start-first';
 

@@ -148,7 +148,7 @@ function outputOf({ code, stdout, stderr }: CommandResult, wanted: number): stri
   return stdout + stderr;
 }
 
-/** Waits until all sights of the case are as wanted in the same attempt. */
+/** Waits until all observations of the case are as wanted in the same attempt. */
 function shows(project: TriedProject, tried: Case, wanted: (observation: Observation) => string): Promise<void> {
   return eventually(async () =>
     expect(await project.look(tried), `under ${project.setting.runner}`).toEqual(

@@ -76,7 +76,7 @@ requires({ root: true, dockerd: true, browser: true })('the dashboard', () => {
     ]);
   });
 
-  // Open pages would go on drawing.
+  // Open pages would keep drawing.
   afterEach(() => Promise.all(browser.contexts().map((context) => context.close())));
 
   afterAll(() => browser.close());

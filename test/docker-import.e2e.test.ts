@@ -13,7 +13,7 @@ import { Swarmd } from './support/swarmd.js';
 import { join, shows, SLOW, TestSwarm, type Member } from './support/test-swarm.js';
 import { waitFor } from './support/wait.js';
 
-/** Time for a node to return. It counts as down at first, and its agent waits before a new session. */
+/** Time for a node to return. It counts as down initially, and its agent waits before a new session. */
 const RETURN = { timeoutMs: 120_000 };
 
 /** Small interval, so that there are snapshots, and entries after the last one. */

@@ -25,7 +25,7 @@ const KINDS = ['node', 'service', 'network', 'secret', 'config', 'volume', 'exte
 const SHOWN = /^node |^swarmctl (?!cluster)/;
 
 /**
- * Changes that lose nothing. The state of a stack's present revision follows its new tasks, and a volume's node is out
+ * Changes that lose nothing. The state of a stack's current revision follows its new tasks, and a volume's node is out
  * of reach until it has connected again.
  */
 const NOT_STORED = /^(.*com\.swarmkit\.stack\.(state|unproven)|data \S+\.(isUnavailable|sizeNote)):/;

@@ -153,7 +153,7 @@ requires({ root: true, dockerd: true, netns: true, volumeCli: true })('a stack w
     expect(await listed()).toEqual([expect.stringMatching(/^shop:1 ?$/), expect.stringMatching(/^shop:1 ?$/)]);
   });
 
-  it('answers with the old version until a mended migration has completed', { timeout: TIMEOUT_MS }, async ({
+  it('answers with the old version until a fixed migration has completed', { timeout: TIMEOUT_MS }, async ({
     onTestFailed,
   }) => {
     onTestFailed(() => lab.showLogs());

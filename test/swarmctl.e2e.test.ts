@@ -14,7 +14,7 @@ import { swarmctlInside } from './support/swarmctl.js';
 
 const BIN = fileURLToPath(new URL('../bin/', import.meta.url));
 
-/** Time-out for each wait in these tests. */
+/** Timeout for each wait in these tests. */
 const TIMEOUT_MS = 60_000;
 const PERIOD_MS = 200;
 

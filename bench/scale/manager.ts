@@ -119,7 +119,7 @@ export class ScaleManager {
 }
 
 function cluster() {
-  // Use a long heartbeat period: on a busy machine, this process may be paused for longer than the usual time-out.
+  // Use a long heartbeat period: on a busy machine, this process may be paused for longer than the usual timeout.
   const dispatcher = { heartbeatPeriod: { seconds: HEARTBEAT_SECONDS } };
   return create(ClusterSchema, { id: 'cluster', spec: { annotations: { name: 'default' }, dispatcher } });
 }

@@ -140,7 +140,7 @@ describe('a session', () => {
     expect(dispatcher.seen.sessions).toHaveLength(settled);
   });
 
-  it('goes on without log subscriptions where the manager has none', async () => {
+  it('continues without log subscriptions where the manager has none', async () => {
     const { dispatcher, start, clock } = world();
     dispatcher.fail.subscriptions = new SwarmError(Code.UNIMPLEMENTED, 'unknown service');
     await start().agent.ready;
@@ -148,7 +148,7 @@ describe('a session', () => {
     expect(dispatcher.seen.sessions).toHaveLength(1);
   });
 
-  it('fails for good on an untrusted certificate if certificateErrorsAreFatal is set', async () => {
+  it('fails permanently on an untrusted certificate if certificateErrorsAreFatal is set', async () => {
     const untrusted = new SwarmError(Code.UNAVAILABLE, 'self-signed certificate', {
       details: { reason: 'certificate' },
     });
@@ -224,7 +224,7 @@ describe('a session', () => {
     expect(dispatcher.seen.sessions).toHaveLength(2);
   });
 
-  it('registers anew when the description changed while it was registering', async () => {
+  it('registers again when the description changed while it was registering', async () => {
     const { dispatcher, executor, start, clock } = world();
     dispatcher.hang.session = true;
     const { agent } = start();

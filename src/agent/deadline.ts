@@ -1,11 +1,11 @@
 import { within, type Clock } from '../base/index.js';
 import type { CallOptions } from '../rpc/index.js';
 
-/** Time-out for every unary call to a manager, in milliseconds. Source: SwarmKit. */
+/** Timeout for every unary call to a manager, in milliseconds. Source: SwarmKit. */
 export const RPC_TIMEOUT_MS = 5000;
 
 /**
- * Makes a call with a signal and a time-out. Throws DeadlineExceeded when it takes longer, even if the call ignores
+ * Makes a call with a signal and a timeout. Throws DeadlineExceeded when it takes longer, even if the call ignores
  * both.
  */
 export function callWithin<T>(

@@ -3,7 +3,7 @@ import type { Clock, Component, Logger } from '../base/index.js';
 import type { Executor } from './exec/index.js';
 import type { Worker } from './worker.js';
 
-/** Period between two looks, and the wait after one that failed. */
+/** Polling interval, and the wait after one that failed. */
 const PERIOD_MS = 600_000;
 const RETRY_MS = 10_000;
 

@@ -35,7 +35,7 @@ export interface TaskManagerDeps {
    */
   readonly beforeStart?: ((signal: AbortSignal) => Promise<unknown>) | undefined;
   readonly beforePrepare?: ((signal: AbortSignal) => Promise<unknown>) | undefined;
-  /** For a task of an earlier run: resolves once its present desired state is known. */
+  /** For a task of an earlier run: resolves once its current desired state is known. */
   readonly beforeCompletion?: (signal: AbortSignal) => Promise<unknown>;
 }
 

@@ -51,7 +51,7 @@ export type StepResult =
   | { readonly kind: 'done' }
   /** Aborted in favour of another step. */
   | { readonly kind: 'canceled' }
-  /** Retry. `error` is shown in the status; undefined if it explains nothing, as with a time-out. */
+  /** Retry. `error` is shown in the status; undefined if it explains nothing, as with a timeout. */
   | { readonly kind: 'temporary'; readonly error: string | undefined; readonly serverWait?: ServerWait }
   | { readonly kind: 'displaced'; readonly reason: string }
   | { readonly kind: 'fatal'; readonly error: string; readonly exitCode: number | undefined };

@@ -243,7 +243,7 @@ describe('a worker', () => {
     expect(executor.trace?.slice(-1)).toEqual(['close t']);
   });
 
-  it('does not wait for ever for a controller that does not let go', async () => {
+  it('does not wait forever for a controller that does not let go', async () => {
     const { clock, executor, worker, stop } = setUp();
     executor.intercept = (made) => {
       made.prepare = () => new Promise(() => undefined);

@@ -36,7 +36,7 @@ import { expandTaskSpec } from './template/index.js';
 const RETRY_MS = 1000;
 /** Wait between two attempts to remove a task. */
 const REMOVE_BACK_OFF = { factorMs: RETRY_MS, maxMs: 60_000 };
-/** Time-out for controllers to close when the worker closes, in milliseconds. */
+/** Timeout for controllers to close when the worker closes, in milliseconds. */
 const CLOSE_TIMEOUT_MS = 10_000;
 
 export interface WorkerDeps {

@@ -8,7 +8,7 @@ import {
   type VolumeSecret,
 } from './messages.js';
 
-/** Time-out of one call to a plugin, in milliseconds. Source: SwarmKit. */
+/** Timeout of one call to a plugin, in milliseconds. Source: SwarmKit. */
 export const CSI_CALL_TIMEOUT_MS = 15_000;
 
 /** Retry delays for failed work on a volume, and how many volumes of a plugin are processed at once. */

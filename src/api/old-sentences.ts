@@ -1,5 +1,5 @@
 // Reads state that has no note: releases up to 0.9.0 store only these sentences, and stock managers drop notes.
-// The sentences here never change, whatever the present ones say.
+// The sentences here never change, whatever the current ones say.
 
 interface OldWait {
   readonly state: 'waiting' | 'blocked' | 'failed';

@@ -26,7 +26,7 @@ export function inheritReads(old: object, spec: object): void {
   if (since !== undefined) READ_SINCE.set(spec, since);
 }
 
-/** The version from which on callers have read the present spec; undefined if none has. */
+/** The version from which on callers have read the current spec; undefined if none has. */
 export function readSince({ spec }: Specified): bigint | undefined {
   return spec && READ_SINCE.get(spec);
 }

@@ -7,7 +7,7 @@ import {
 
 const { UPDATING, PAUSED, ROLLBACK_STARTED, ROLLBACK_PAUSED, ROLLBACK_COMPLETED } = UpdateStatus_UpdateState;
 
-/** Whether the service's tasks run to completion instead of for ever. */
+/** Whether the service's tasks run to completion instead of forever. */
 export function isJob({ spec }: Pick<Service, 'spec'>): boolean {
   return spec?.mode.case === 'replicatedJob' || spec?.mode.case === 'globalJob';
 }

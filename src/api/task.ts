@@ -80,7 +80,7 @@ export function isStandingBy(task: Task): boolean {
   return task.standby !== undefined && task.desiredState === TaskState.READY;
 }
 
-/** The task with the note that the one which it stands by for has to stop at once, to make room. */
+/** The task with the note that the one which it stands by for has to stop at once, to free capacity. */
 export function needingCapacity(task: Task): Task {
   return task.standby === undefined ? task : { ...task, standby: { ...task.standby, needsRoom: true } };
 }

@@ -436,7 +436,7 @@ describe('signing', () => {
     await world.stop();
   });
 
-  it('goes on with the old root when the cluster holds one that cannot be used', async () => {
+  it('continues with the old root when the cluster holds one that cannot be used', async () => {
     const world = await testCa();
     await world.start();
     await world.updateCluster((cluster) => ({ ...cluster, rootCa: { ...world.rootCa, caKey: bytes('garbage') } }));

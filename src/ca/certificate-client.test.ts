@@ -450,7 +450,7 @@ describe('renewing', () => {
     await ca.stop();
   });
 
-  it('does not switch to a root that did not sign the present certificate', async () => {
+  it('does not switch to a root that did not sign the current certificate', async () => {
     const ca = await testCa();
     await ca.start();
     const node = newNode(ca);

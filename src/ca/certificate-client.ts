@@ -51,7 +51,7 @@ const TRIES_MAX = 5;
 /** Wait between two attempts. Source: SwarmKit. */
 const TRY_PAUSE_MS = 2_000;
 
-/** Time-out of one call. Source: SwarmKit. */
+/** Timeout of one call. Source: SwarmKit. */
 const CALL_TIMEOUT_MS = 5_000;
 
 /** Back-off between two status requests for a certificate. Source: SwarmKit. */

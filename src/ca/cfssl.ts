@@ -10,7 +10,7 @@ const CROSS_SIGN_PROFILE = 'CA';
 // Source: RFC 5280 4.2.1.9.
 const BASIC_CONSTRAINTS = '2.5.29.19';
 
-/** Status codes that allow a retry: time-out, too many requests. */
+/** Status codes that allow a retry: timeout, too many requests. */
 const PASSING_STATUSES: ReadonlySet<number> = new Set([408, 429]);
 
 /**

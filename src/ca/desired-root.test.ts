@@ -138,7 +138,7 @@ describe('the desired root CA', () => {
     expect(third.rootRotation?.caCert).not.toEqual(next.root.bundle);
   });
 
-  it('cancels a running rotation when the present root is requested', async () => {
+  it('cancels a running rotation when the current root is requested', async () => {
     const { decide, old, oldKey } = await worldOfRoots();
     const rotating = await decide({ forceRotate: 4n });
     const padded = bytes(`\n${text(old.root.bundle)}`);
@@ -262,7 +262,7 @@ describe('a desired root CA is refused', () => {
 });
 
 describe('an external CA for a root without a key', () => {
-  it('is required for the present root, the desired root and the next root', async () => {
+  it('is required for the current root, the desired root and the next root', async () => {
     const { decide, root, next, nextKey, services, old } = await worldOfRoots();
     const keyless = root({ caKey: NONE });
     await expect(decide({}, keyless)).rejects.toMatchObject(noExternal('current'));
@@ -302,7 +302,7 @@ describe('an external CA for a root without a key', () => {
     expect(await decide({ externalCas: [{ url }] }, keyless)).toBe(keyless);
   });
 
-  it('is no longer required once the key of the present root is given', async () => {
+  it('is no longer required once the key of the current root is given', async () => {
     const { decide, root, old, oldKey } = await worldOfRoots();
     const decided = await decide({ signingCaCert: old.root.bundle, signingCaKey: oldKey }, root({ caKey: NONE }));
     expect(decided.caKey).toEqual(oldKey);

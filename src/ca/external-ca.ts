@@ -9,7 +9,7 @@ import { parseCsr } from './csr.js';
 import { normalizePem } from './pem.js';
 import type { CertificateSigner, RootCa, SigningRequest } from './root-ca.js';
 
-/** Time-out for each URL. Source: SwarmKit. */
+/** Timeout for each URL. Source: SwarmKit. */
 const REQUEST_TIMEOUT_MS = 5_000;
 
 /** Size limit of a response. Source: SwarmKit. */
@@ -23,7 +23,7 @@ export interface HttpsTarget {
   /** The client certificate, in PEM. */
   readonly certificatePem: string;
   readonly privateKeyPem: string;
-  /** Time-out for the whole exchange, including the connection. */
+  /** Timeout for the whole exchange, including the connection. */
   readonly timeoutMs: number;
 }
 

@@ -188,7 +188,7 @@ describe('TlsRenewer', () => {
     await stop();
   });
 
-  it('goes on after a forced renewal that failed', async () => {
+  it('continues after a forced renewal that failed', async () => {
     const { clock, renewer, updates, state, stop } = await renewing();
     state.failures = 3;
     renewer.renewNow();

@@ -4,9 +4,9 @@
 export interface ConnectOptions {
   /** The path of a manager's control socket. */
   readonly socket?: string | undefined;
-  /** The docker context that leads to a manager. */
+  /** The docker context that points to a manager. */
   readonly context?: string | undefined;
-  /** Stops all waiting. The swarm goes on with a deployment that it has accepted. */
+  /** Stops all waiting. The swarm continues with a deployment that it has accepted. */
   readonly signal?: AbortSignal | undefined;
   /** Takes the notes and warnings for people that swarmctl would print. */
   readonly onNote?: ((text: string) => void) | undefined;
@@ -127,7 +127,7 @@ export interface Finding {
  * - `denied`: the user's role does not allow it.
  * - `refused`: an option, a file, a build or the plan is wrong, or the leader is too old.
  * - `declined`: `confirm` has returned false.
- * - `timeout`: the time is up. The swarm goes on with a deployment that it has accepted.
+ * - `timeout`: the time is up. The swarm continues with a deployment that it has accepted.
  * - `failed`, `overtaken`: so the deployment has ended.
  */
 export type ErrorCode =

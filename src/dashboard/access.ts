@@ -133,7 +133,7 @@ export class Access {
   }
 }
 
-/** Returns the entry that had to make room. */
+/** Returns the entry that had to free space. */
 function add<T>(entries: Map<string, T>, key: string, value: T): T | undefined {
   const [oldest] = entries.set(key, value);
   if (entries.size <= ENTRIES_MAX || oldest === undefined) return undefined;

@@ -33,7 +33,7 @@ const PASSING: readonly Code[] = [Code.UNAVAILABLE, Code.CANCELED, Code.ABORTED]
 
 /**
  * The output of tasks as server-sent events. The last event is `end`, with the reason if it is an error, or `pause` if
- * the page should go on later.
+ * the page should continue later.
  */
 export async function* logEvents({ logs }: Manager, query: LogQuery, signal: AbortSignal): AsyncGenerator<string> {
   const { selector, tail, sinceMs, follow } = query;

@@ -5,7 +5,7 @@ import type { Changes } from './model/rows.js';
 /** Tasks that are encoded at once. */
 const TASKS_AT_ONCE = 4_000;
 
-/** The whole swarm as JSON for browsers. The manager goes on with its other work meanwhile. */
+/** The whole swarm as JSON for browsers. The manager continues with its other work meanwhile. */
 export async function pictureText(whole: Changes, pace: Pace): Promise<string> {
   const { task: tasks = [], ...put } = whole.put ?? {};
   const others = JSON.stringify({ ...whole, put });

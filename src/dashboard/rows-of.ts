@@ -132,7 +132,7 @@ export function serviceRow(service: Service, before?: ServiceRow): ServiceRow {
   });
 }
 
-/** `docker stack deploy` writes every service anew. The service then no longer tells when it really changed. */
+/** `docker stack deploy` writes every service again. The service then no longer tells when it really changed. */
 function lastChange(service: Service, before?: ServiceRow): Pick<ServiceRow, 'version' | 'changedMs' | 'isRewritten'> {
   const version = Number(service.specVersion?.index ?? 0n);
   const isKnown = before?.version === version;

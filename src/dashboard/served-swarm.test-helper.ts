@@ -81,7 +81,7 @@ export class ServedSwarm implements AsyncDisposable {
     return headers?.['Set-Cookie']?.split(';')[0] ?? '';
   }
 
-  /** The text of a stream goes on growing. */
+  /** The text of a stream keeps growing. */
   async visit(target: string, cookie: string, sent: object = {}): Promise<Received> {
     const { status, body = '' } = await callDashboard(this, target, { cookie, body: sent, signal: this.#stop.signal });
     if (typeof body === 'string' || body instanceof Uint8Array) return { status, text: String(body), hasEnded: true };

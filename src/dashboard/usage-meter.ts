@@ -28,8 +28,8 @@ const TAIL_MAX = 400;
 const ENDED_MS = 10 * 60_000;
 
 /**
- * Disks fill slowly, and each look reads the logs of all nodes for a minute. So it comes later, and less often, the more
- * nodes there are: at 1,000 nodes after ten minutes, and then every hour.
+ * Disks fill slowly, and each check reads the logs of all nodes for a minute. So it comes later, and less often, the
+ * more nodes there are: at 1,000 nodes after ten minutes, and then every hour.
  */
 const FIRST_MS = 3_000;
 const FIRST_MS_PER_NODE = 600;

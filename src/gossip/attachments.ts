@@ -20,7 +20,7 @@ export interface AttachmentsDeps {
   /** Called when another node has joined or left a network. */
   readonly onParticipants: () => void;
   readonly onLeft: (node: string, networkId: string) => void;
-  /** Called when another node leaves for good. */
+  /** Called when another node leaves permanently. */
   readonly onDeparted: (node: string) => void;
 }
 

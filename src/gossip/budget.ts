@@ -23,7 +23,7 @@ const BYTES_PER_PACKET = 16_384;
 
 /**
  * How much this node may send, whatever the number of members. Everything that it sends counts. Answers and the probe
- * of each period always go out; all else waits for room.
+ * of each period always go out; all else waits for capacity.
  *
  * A node that is late itself, or sees several others late, slows down: its waits get longer, and its packets cost more.
  * This is the local health of "Lifeguard: Local Health Awareness for More Accurate Failure Detection" (Dadgar, Phillips
@@ -57,7 +57,7 @@ export class Budget {
     return this.#fill() > RESERVE;
   }
 
-  /** Whether there is room for messages about who is alive. */
+  /** Whether there is capacity for messages about who is alive. */
   get hasReserve(): boolean {
     return this.#fill() > 0;
   }

@@ -16,7 +16,7 @@ import type { Teller } from './teller.js';
 const REPEAT_MS = 100;
 const REPEAT_GROWTH = 0.25;
 const REPEAT_EACH_MS = 25;
-/** When the callers have given up, a calm node goes on asking, but with this as its least wait. Others rely on that. */
+/** When the callers have given up, a calm node keeps asking, but with this as its least wait. Others rely on that. */
 const UNAWAITED_MS = 3_000;
 /** After this time, a few that have not confirmed are checked. Their watchers may reach them, and this node not. */
 const CHECK_MS = 300;

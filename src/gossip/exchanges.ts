@@ -53,7 +53,7 @@ export class Exchanges {
     }
   }
 
-  /** Whether a member answers on a connection before the time-out. */
+  /** Whether a member answers on a connection before the timeout. */
   async contact(to: PeerAddress, node: string, timeoutMs: number, signal: AbortSignal): Promise<boolean> {
     try {
       return (await this.#exchange(to, { kind: 'ping', sequence: 0, node }, true, timeoutMs, signal)).kind === 'ack';

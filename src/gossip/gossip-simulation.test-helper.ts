@@ -195,7 +195,7 @@ class GossipRun {
     home.resume = isHandover && member !== undefined ? snapshotOf(member.gossip) : undefined;
   }
 
-  /** Stops a member. Some leave for good: they announce it, and their containers have ended. */
+  /** Stops a member. Some leave permanently: they announce it, and their containers have ended. */
   async #end(home: Home): Promise<void> {
     if (home.member === undefined) return;
     const isDeparture = this.#chance(0.3);

@@ -39,7 +39,7 @@ export interface GossipOptions {
   readonly address: string;
   /** Default 7946. */
   readonly port?: number;
-  /** Goes on as the member that made this snapshot. One of another format or address only counts as `isRestart`. */
+  /** Continues as the member that made this snapshot. One of another format or address only counts as `isRestart`. */
   readonly resume?: GossipSnapshot | undefined;
   /** An earlier run at this address may have known other members, so {@link Gossip.isSynced} waits for their pings. */
   readonly isRestart?: boolean;
@@ -63,7 +63,7 @@ export interface GossipDeps {
    * has written under a new key, so all that was known before still holds.
    */
   readonly onChanged: (networkId: string, isAddition?: boolean) => void;
-  /** Resolves when this node acts on the present entries of a network. */
+  /** Resolves when this node acts on the current entries of a network. */
   readonly applied: (networkId: string, signal: AbortSignal) => Promise<void>;
 }
 
@@ -241,7 +241,7 @@ export class Gossip implements Component, GossipReceiver {
     return this.#tables.entries(networkId, table);
   }
 
-  /** Tells some other members that this node leaves for good. Do not call it for a mere stop. */
+  /** Tells some other members that this node leaves permanently. Do not call it for a mere stop. */
   depart(): void {
     this.#teller.depart();
   }

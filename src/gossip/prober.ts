@@ -5,7 +5,7 @@ import { compound, encodeMessage, type MemberMessage, type Origin } from './mess
 import type { PeerAddress } from './transport.js';
 
 /**
- * Time-out for an answer to a ping, and the number of members asked to ping indirectly after it. Source: memberlist.
+ * Timeout for an answer to a ping, and the number of members asked to ping indirectly after it. Source: memberlist.
  */
 const ACK_TIMEOUT_MS = 500;
 const INDIRECT_PINGS = 3;
@@ -20,7 +20,7 @@ export interface ProberDeps {
   /** Whether a member has just answered the pings to this node's neighbours, so that a probe would tell nothing new. */
   readonly hasJustAnswered: (name: string) => boolean;
   readonly send: (to: PeerAddress, message: Uint8Array) => void;
-  /** Whether a member answers on a connection before the time-out. */
+  /** Whether a member answers on a connection before the timeout. */
   readonly contact: (to: PeerAddress, node: string, timeoutMs: number, signal: AbortSignal) => Promise<boolean>;
 }
 
@@ -116,7 +116,7 @@ export class Prober {
     this.deps.send(asker, encodeMessage({ kind: isAnswered ? 'ack' : 'nack', sequence: request.sequence }));
   }
 
-  /** Whether the answer to a ping arrives before the time-out. */
+  /** Whether the answer to a ping arrives before the timeout. */
   async #answer(sequence: number, timeoutMs: number, signal: AbortSignal): Promise<boolean> {
     const answered = new Promise<void>((resolve) => this.#awaited.set(sequence, resolve));
     try {

@@ -72,7 +72,7 @@ describe('a handover', () => {
     expect(hadGap).toBe(ms > 5_000);
   });
 
-  it('starts anew from a snapshot of another format', async () => {
+  it('starts over from a snapshot of another format', async () => {
     const cluster = await TestCluster.of(1);
     const saved = snapshotOf(await cluster.stop(0));
     const gossip = cluster.start(0, { resume: { ...saved, format: 2 } });

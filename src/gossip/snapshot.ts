@@ -4,7 +4,7 @@ import type { PeerAddress } from './transport.js';
 /** Raise it when an earlier build would misread a snapshot. */
 export const SNAPSHOT_FORMAT = 1;
 
-/** What another process needs to go on as the same member. Plain JSON data, without the keys and the seeds. */
+/** What another process needs to continue as the same member. Plain JSON data, without the keys and the seeds. */
 export interface GossipSnapshot {
   readonly format: number;
   readonly name: string;

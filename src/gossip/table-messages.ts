@@ -6,7 +6,7 @@ import { COMPOUND_BYTES, COMPOUND_BYTES_EACH } from './messages.js';
 
 const { MessageType, TableEventType } = gossip;
 
-/** Room for messages in a datagram of 1,400 bytes. Source: libnetwork. */
+/** Space for messages in a datagram of 1,400 bytes. Source: libnetwork. */
 export const DATAGRAM_PAYLOAD_BYTES = 1_400 - SEAL_BYTES - COMPOUND_BYTES;
 /** Longest message about networks that fits a datagram. */
 export const PAYLOAD_BYTES_MAX = DATAGRAM_PAYLOAD_BYTES - COMPOUND_BYTES_EACH - 1;

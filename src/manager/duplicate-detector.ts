@@ -3,7 +3,7 @@ import { Code, isSwarmError, newId, refusal, type Random, type SwarmError } from
 import { createClient, dialManager, type DialDeps, type RpcChannel } from '../rpc/index.js';
 import type { HealthServer } from './health/index.js';
 
-/** Time-out of one health check. If no process answers at the address, the start is delayed by this much. */
+/** Timeout of one health check. If no process answers at the address, the start is delayed by this much. */
 const ASK_TIMEOUT_MS = 2_000;
 
 export interface DuplicateDetectorDeps extends DialDeps {

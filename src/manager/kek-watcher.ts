@@ -53,7 +53,7 @@ export class KekWatcher implements Component {
     }
   }
 
-  /** A manager can go on without space on its disk, until it has to write to its log. */
+  /** A manager can continue without space on its disk, until it has to write to its log. */
   async #rotate(cluster: Cluster, signal: AbortSignal): Promise<void> {
     const { keyFiles, clock, log, rekeyed } = this.#deps;
     for (;;) {

@@ -40,7 +40,7 @@ describe('a manager without a leader', () => {
     },
   );
 
-  it('goes on when nobody says so, and passes nothing on to the Raft core', async () => {
+  it('continues when nobody says so, and passes nothing on to the Raft core', async () => {
     await newcomer.listen();
     check();
     await world.clock.advance(30_000);

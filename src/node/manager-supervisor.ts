@@ -32,7 +32,7 @@ export interface SupervisorDeps {
   readonly createManager: () => Manager;
   /** Called with the manager when it starts, and with undefined when it has ended. */
   readonly onManager: (manager: Manager | undefined) => void;
-  /** Waits until an operator has mended what ended the manager. Rejects if the node must end instead. */
+  /** Waits until an operator has fixed what ended the manager. Rejects if the node must end instead. */
   readonly awaitRecovery: (error: unknown, signal: AbortSignal) => Promise<void>;
   /** Erases this node's membership in the Raft group. */
   readonly forgetMembership: () => Promise<void>;
@@ -175,7 +175,7 @@ export class ManagerSupervisor implements Component {
     this.#deps.log.warn({}, 'the certificate still has the role of a manager: joining the Raft group again');
   }
 
-  /** Waits for a condition. False if the time-out came first. */
+  /** Waits for a condition. False if the timeout came first. */
   async #wait(condition: () => boolean, timeoutMs: number | undefined, signal: AbortSignal): Promise<boolean> {
     const { clock } = this.#deps;
     const untilMs = timeoutMs === undefined ? undefined : clock.monotonicMs() + timeoutMs;

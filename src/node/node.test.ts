@@ -159,7 +159,7 @@ describe('a node that joins', () => {
     expect(worker.nodeId).toBe(nodeId);
   });
 
-  it('goes on while the list of managers cannot be written, and writes it when it can', async () => {
+  it('continues while the list of managers cannot be written, and writes it when it can', async () => {
     const worker = cluster.addWorker();
     await ready(worker.life);
     await cluster.step(100);

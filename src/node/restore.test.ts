@@ -204,7 +204,7 @@ describe('a restored manager', () => {
     await manager.disk.remove(FILE);
     const again = await backup(manager.disk);
     expect(again.store.services).toHaveLength(2);
-    // The member in the backup has been removed for good.
+    // The member in the backup has been removed permanently.
     expect(again.membership.removed).toHaveLength(1);
   });
 

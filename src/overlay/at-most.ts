@@ -1,6 +1,6 @@
 import { Code, isSwarmError, within, type Clock } from '../base/index.js';
 
-/** Like `within`, where a time-out is no failure. Resolves to whether the work has ended in time. */
+/** Like `within`, where a timeout is no failure. Resolves to whether the work has ended in time. */
 export async function atMost(
   clock: Clock,
   timeoutMs: number,

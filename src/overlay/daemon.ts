@@ -49,7 +49,7 @@ export interface Connection {
   readonly routes: readonly { readonly subnet: string; readonly gateway: string }[];
 }
 
-/** The network process: serves swarmd and the engine, and goes on while they are away. */
+/** The network process: serves swarmd and the engine, and continues while they are away. */
 export class NetworkDaemon implements NetworkService {
   readonly #deps: NetworkDaemonDeps;
   readonly #life = new AbortController();
@@ -100,7 +100,7 @@ export class NetworkDaemon implements NetworkService {
 
   /**
    * Runs until the signal aborts or the networks are cleared. Then it saves all that a successor needs. The machine
-   * stays as it is, and its name servers go on with what they know.
+   * stays as it is, and its name servers continue with what they know.
    */
   async run(signal: AbortSignal): Promise<void> {
     // The gossip of the process before can be resumed only once.
@@ -109,7 +109,7 @@ export class NetworkDaemon implements NetworkService {
     signal.addEventListener('abort', stop);
     if (signal.aborted) stop();
     try {
-      // The gossip goes on until the last command has ended, or other nodes would give this one up meanwhile.
+      // The gossip continues until the last command has ended, or other nodes would give this one up meanwhile.
       await runTogether(NEVER, [(inner) => this.#gossip.run(inner), () => this.#reconciler.run()]);
     } catch (error) {
       if (error !== this.#life.signal.reason) throw error;

@@ -10,7 +10,7 @@ import { encryptionKeysOf } from './spec-changes.js';
 import { viewOf, type NetworkView } from './view.js';
 import type { Announcement } from './wanted-announcements.js';
 
-/** Wait before the gossip is started again after a failure. It counts as mended when it has run for as long. */
+/** Wait before the gossip is started again after a failure. It counts as fixed when it has run for as long. */
 const RETRY_MS = 1_000;
 /** The longest wait for the entries of the other nodes in a network. */
 const SYNC_MAX_MS = 3_000;
@@ -37,7 +37,7 @@ export interface SavedGossip {
   readonly snapshot: GossipSnapshot;
 }
 
-/** Runs the gossip once the node's address and the keys are known, and starts anew when the node changes. */
+/** Runs the gossip once the node's address and the keys are known, and starts over when the node changes. */
 export class GossipClient implements Component {
   readonly views = new Map<string, NetworkView>();
   /** Why the gossip cannot run. */
@@ -120,7 +120,7 @@ export class GossipClient implements Component {
     return this.#gossip?.participants(networkId) ?? [];
   }
 
-  /** Tells the other nodes that this one leaves for good. */
+  /** Tells the other nodes that this one leaves permanently. */
   depart(): void {
     this.#gossip?.depart();
   }

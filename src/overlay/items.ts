@@ -26,7 +26,7 @@ type NetworkItem =
   | Named<'address'>
   /** A VXLAN device. `source`: the address that it sends from; empty if the machine's routes decide. */
   | Named<'tunnel', { vni: number; port: number; source: string; mtu: number; isEncrypted: boolean }>
-  /** Fits TCP through the tunnels to a link that is narrower than the network. `mtu`: what the link has room for. */
+  /** Fits TCP through the tunnels to a link that is narrower than the network. `mtu`: what the link has space for. */
   | Named<'clamp', { mtu: number }>
   /** A tunnel answers ARP requests for an endpoint on another node. Named `ADDRESS dev TUNNEL`. */
   | Named<'neighbour', { tunnel: string; mac: string }>

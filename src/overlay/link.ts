@@ -116,7 +116,7 @@ export class Link implements NetworkProblems {
     }
   }
 
-  /** Ends the connection. The process goes on. */
+  /** Ends the connection. The process continues. */
   async close(): Promise<void> {
     this.#running?.life.abort(canceled('the connection to the network process'));
     await this.#running?.ended;

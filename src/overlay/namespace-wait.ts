@@ -1,7 +1,7 @@
 import { sleep, type Clock } from '../base/index.js';
 
 /**
- * The namespace is looked for this often, or after this share of the wait so far: on a slow machine, the looks would
+ * The namespace is looked for this often, or after this share of the wait so far: on a slow machine, the checks would
  * take the time that the engine needs.
  */
 const PERIOD = { leastMs: 4, share: 0.02 };

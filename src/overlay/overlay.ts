@@ -138,7 +138,7 @@ export class OverlayNetworks {
     return this.#link.call((service) => service.probe(step, probes), signal);
   }
 
-  /** Leaves all networks for good, because the node leaves its swarm. */
+  /** Leaves all networks permanently, because the node leaves its swarm. */
   async clear(signal: AbortSignal): Promise<void> {
     this.#restored?.cancel();
     [this.#restored, this.#ingress] = [undefined, []];
@@ -146,7 +146,7 @@ export class OverlayNetworks {
     await this.#link.clear(signal);
   }
 
-  /** The networks go on without this process. */
+  /** The networks continue without this process. */
   async close(): Promise<void> {
     this.#restored?.cancel();
     await this.#link.close();

@@ -22,7 +22,7 @@ export const MACVLAN_CABLE = 'containers';
 /** The start of MAC addresses that end with an IPv4 address. Source: Docker Engine. */
 export const MAC_PREFIX = '02:42:';
 
-/** Prefix of the devices that lead to other nodes. */
+/** Prefix of the devices that route to other nodes. */
 export const TUNNEL_PREFIX = 'vx-';
 
 /** An IPv4 subnet of an overlay network. */
@@ -34,7 +34,7 @@ export interface PlannedSubnet {
   readonly gateway: string;
   /** Its VXLAN number. */
   readonly vni: number;
-  /** Device that leads to the subnet's containers on other nodes. */
+  /** Device that routes to the subnet's containers on other nodes. */
   readonly tunnel: string;
 }
 

@@ -8,7 +8,7 @@ import type { NodeSpec } from './node-spec.js';
 import type { OverlayPlan } from './plan.js';
 import { unpluggedId } from './service.js';
 
-/** A failure counts as a problem when it has lasted this long. Most are mended by the next attempt. */
+/** A failure counts as a problem when it has lasted this long. Most are fixed by the next attempt. */
 const LASTING_MS = 5_000;
 
 const RETRIED = 'correct this on the node; it retries automatically';

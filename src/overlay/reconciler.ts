@@ -33,7 +33,7 @@ export class Reconciler {
   #source: string | undefined;
   #linkMtu: number | undefined;
   #listed: EndpointList = { endpoints: [], expiryMs: Infinity };
-  /** Containers that existed at the last look. Looking at all of them for each decision would take too long. */
+  /** Containers that existed at the last check. Looking at all of them for each decision would take too long. */
   readonly #present = new Set<string>();
   #isSwept = false;
   /** Whether a fact has changed since the last decision. */

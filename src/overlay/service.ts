@@ -13,7 +13,7 @@ export interface NetworkService {
   untilConnected(taskId: string): Promise<void>;
   /** Call it before a task stops. After a partition, that order may arrive before the news of its replacement. */
   catchUp(taskId: string): Promise<void>;
-  /** Resolves when all nodes act on the task's present state, or after {@link SPREAD_MAX_MS}. */
+  /** Resolves when all nodes act on the task's current state, or after {@link SPREAD_MAX_MS}. */
   untilAnnounced(taskId: string): Promise<void>;
   /** Resolves as soon as the problems differ from the known ones. */
   problems(known: readonly NetworkProblem[]): Promise<readonly NetworkProblem[]>;

@@ -29,7 +29,7 @@ export class Upkeep {
   #periodMs = CHECK_PERIOD_MS;
   /** When the place was last read, and after which share of the period it is read again. */
   #reading = { lastMs: -Infinity, share: 1 };
-  /** When the commands of the present change began, and the duration and end of those before. */
+  /** When the commands of the current change began, and the duration and end of those before. */
   #applyingSinceMs: number | undefined;
   #lastChange = { tookMs: 0, endMs: -Infinity };
   readonly #wakeUp = new WakeUp();

@@ -72,7 +72,7 @@ describe('the wanted state', () => {
     expect([unpluggedBy(1), unpluggedBy(3)]).toEqual([[], [old]]);
   });
 
-  it('keeps unknown cables until all tasks are listed, and that of a macvlan for good', () => {
+  it('keeps unknown cables until all tasks are listed, and that of a macvlan permanently', () => {
     const facts = withCables('unknown', MACVLAN_CABLE);
     const early = { ...facts, spec: { ...facts.spec, isComplete: false } };
     expect(namesOf(itemsAt(early), 'cable')).toEqual(['unknown', MACVLAN_CABLE]);

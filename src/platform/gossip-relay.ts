@@ -19,7 +19,7 @@ import { by } from '../store/index.js';
 /** Maximum number of parallel connections. Each carries one exchange of state and takes well below a second. */
 const CONNECTIONS_MAX = 64;
 
-/** Time-out for an engine's answer and for idle connections. Source: memberlist waits 10 s. */
+/** Timeout for an engine's answer and for idle connections. Source: memberlist waits 10 s. */
 const SILENCE_MAX_MS = 10_000;
 
 /** Number of engines to try for one connection. */

@@ -28,7 +28,7 @@ const HEADER_BYTES_MAX = 2 ** 20;
 
 const IDLE_CONNECTION_MS = 60_000;
 
-/** How long a closing server lets calls go on that have no answer yet. Most need milliseconds. */
+/** How long a closing server lets calls continue that have no answer yet. Most need milliseconds. */
 const CALL_GRACE_MS = 500;
 /** How long it then waits for the ends of answers before it cuts the connections. */
 const CLOSE_GRACE_MS = 2_000;
@@ -77,7 +77,7 @@ export interface Gateway {
 interface Call {
   readonly controller: LinkedController;
   readonly response: ServerResponse;
-  /** Whether its answer may go on for ever. */
+  /** Whether its answer may continue forever. */
   isStreamed: boolean;
 }
 
@@ -99,7 +99,7 @@ export class HttpServer {
   ) {
     this.#router = router;
     this.#gateway = gateway;
-    // A request may carry an archive of any size or an interactive session, so there is no time-out.
+    // A request may carry an archive of any size or an interactive session, so there is no timeout.
     const requestTimeout = hasSessions ? { requestTimeout: 0 } : {};
     // The kernel closes the connections of a local client that is gone, so these need no timer.
     const keepAliveTimeout = address.kind === 'unix' ? 0 : IDLE_CONNECTION_MS;

@@ -12,7 +12,7 @@ const SOCKET_DIR = '/run/docker/plugins';
 const SPEC_DIRS: readonly string[] = ['/etc/docker/plugins', '/usr/lib/docker/plugins'];
 /** Version of the plugin API. Source: Docker Engine. */
 const MEDIA_TYPE = 'application/vnd.docker.plugins.v1.2+json';
-/** Time-out for a plugin's answer, in milliseconds. */
+/** Timeout for a plugin's answer, in milliseconds. */
 const CALL_TIMEOUT_MS = 10_000;
 /** Maximum size of an answer, in bytes: twice the largest secret in base64. */
 const ANSWER_BYTES_MAX = 2 * 1024 * 1024;

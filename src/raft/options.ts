@@ -34,7 +34,7 @@ export interface RaftOptions {
   readonly inflightMessagesMax?: number;
   /** Maximum size of unacknowledged appends to one follower, in bytes; at least `messageBytesMax`; default no limit. */
   readonly inflightBytesMax?: number;
-  /** Whether a leader without contact to a quorum for an election time-out steps down; default false. */
+  /** Whether a leader without contact to a quorum for an election timeout steps down; default false. */
   readonly checkQuorum?: boolean;
   /** Whether to ask first if an election could be won, to avoid disruption (thesis, section 9.6); default false. */
   readonly preVote?: boolean;

@@ -11,7 +11,7 @@ import { NONE, type HardState, type Message, type RaftId, type ReadState, type R
 export interface RaftDeps {
   readonly storage: RaftStorage;
   readonly logger: RaftLogger;
-  /** Randomizes the election time-outs. */
+  /** Randomizes the election timeouts. */
   readonly random: Random;
   /** Receives each step, for the TLA+ specification of etcd-io/raft. Slows down every step. */
   readonly tracer?: Tracer | undefined;

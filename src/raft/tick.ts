@@ -14,7 +14,7 @@ function tickElection(raft: RaftState): void {
   step(raft, message(MessageType.MsgHup, { from: raft.id }));
 }
 
-/** Aborts a leadership transfer that takes longer than an election time-out. */
+/** Aborts a leadership transfer that takes longer than an election timeout. */
 function tickLeader(raft: RaftState): void {
   const { electionTicks, heartbeatTicks, checkQuorum } = raft.options;
   raft.heartbeatElapsed += 1;

@@ -32,7 +32,7 @@ export interface RpcServer {
   /** The actual address (`host:port` or the socket's path). */
   readonly addr: string;
   /**
-   * Ends the present connections, so that every caller reconnects and is checked against the current roots. An accepted
+   * Ends the current connections, so that every caller reconnects and is checked against the current roots. An accepted
    * certificate is never checked again on the same connection.
    */
   closeConnections(): void;

@@ -45,7 +45,7 @@ export class SimDisk implements Disk {
   readonly #failures: { readonly kind: DiskOperation['kind']; readonly failure: DiskFailure }[] = [];
 
   /**
-   * Called before every operation. It can count operations, delay one with a promise (or block it for ever, like a
+   * Called before every operation. It can count operations, delay one with a promise (or block it forever, like a
    * killed process), or throw to make it fail. A failed write writes half of its data.
    */
   intercept: ((operation: DiskOperation) => void | Promise<void>) | undefined;

@@ -167,7 +167,7 @@ describe.each(NETWORKS)('calls over the $name network', ({ make }) => {
     await createClient(LogBroker, channel).publishLogs(logs(0), { signal: NEVER });
   });
 
-  it('takes requests up to 4 MiB and replies of any size, and goes on after one that is too large', async () => {
+  it('takes requests up to 4 MiB and replies of any size, and continues after one that is too large', async () => {
     const channel = await serve({
       heartbeat: () => Promise.resolve({}),
       session: async function* () {

@@ -12,10 +12,10 @@ export interface Weather {
 
 export type End = 'client' | 'server';
 
-/** Keepalive time-out of clients. Source: `platform/rpc`. */
+/** Keepalive timeout of clients. Source: `platform/rpc`. */
 const CLIENT_SILENCE_MS_MAX = 15_000;
 
-/** Keepalive time-out of servers. It is longer, because only the kernel's keepalive detects the loss. */
+/** Keepalive timeout of servers. It is longer, because only the kernel's keepalive detects the loss. */
 const SERVER_SILENCE_MS_MAX = 25_000;
 
 interface Parcel {
@@ -26,7 +26,7 @@ interface Parcel {
 /**
  * A connection between two hosts, with one ordered queue per direction. Messages can be delayed or blocked, and the
  * connection can break. Blocked messages arrive after the block ends, like TCP retransmissions, unless a keepalive
- * time-out comes first.
+ * timeout comes first.
  */
 export class SimConnection {
   readonly hosts: Readonly<Record<End, string>>;
@@ -88,7 +88,7 @@ export class SimConnection {
     this.check();
   }
 
-  /** Checks for deliverable messages and time-outs after the network conditions have changed. */
+  /** Checks for deliverable messages and timeouts after the network conditions have changed. */
   check(): void {
     for (const end of ['client', 'server'] as const) this.#pump(end);
     const isSilent = (end: End): boolean =>

@@ -22,7 +22,7 @@ import type { End, SimConnection } from './network-connection.js';
 import { SimServer, roleGate, type Gate } from './network-server.js';
 import { isTrusted } from './trust.js';
 
-/** Time-out for establishing a connection. Source: `platform/rpc`. */
+/** Timeout for establishing a connection. Source: `platform/rpc`. */
 const DIAL_TIMEOUT_MS = 10_000;
 
 /** First port for listeners that do not request one. */

@@ -157,7 +157,7 @@ function withPullOptionsOf(actual: TaskSpec, wanted: TaskSpec): TaskSpec {
   return { ...wanted, runtime: { case: 'container', value } };
 }
 
-/** Whether the task was created for the service's present spec. */
+/** Whether the task was created for the service's current spec. */
 export function isOfPresentVersion(service: Service, task: Task): boolean {
   return (
     service.specVersion !== undefined &&

@@ -32,7 +32,7 @@ function servesDatabase(tx: ReadTransaction, { id, spec }: Service, slot: readon
   return servedFiles(spec) !== undefined || (!sharesData(spec?.annotations) && slot.some(isSoleWriter));
 }
 
-/** Whether the order of the service's present update, which may be a rollback, is `start-first`. */
+/** Whether the order of the service's current update, which may be a rollback, is `start-first`. */
 export function asksToStartFirst({ spec, updateStatus }: Service): boolean {
   const isRollback = updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_STARTED;
   return (isRollback ? spec?.rollback : spec?.update)?.order === UpdateConfig_UpdateOrder.START_FIRST;

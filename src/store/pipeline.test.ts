@@ -168,7 +168,7 @@ describe('batches', () => {
     expect(await done).toBe(302);
   });
 
-  it('refuse an item that is too large alone, and go on with the others', async () => {
+  it('refuse an item that is too large alone, and continue with the others', async () => {
     const { store, log } = replicated();
     const done = store.batch((batch) => {
       batch.update((tx) => tx.create('node', sampleObject.node('n1', 'a')));

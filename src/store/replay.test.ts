@@ -230,7 +230,7 @@ describe('shared parts of objects', () => {
     },
   );
 
-  it('encodes objects of every table, and goes on after one that cannot be encoded', () => {
+  it('encodes objects of every table, and continues after one that cannot be encoded', () => {
     for (const table of TABLE_NAMES) {
       const object = sampleObject[table]('x', 'a');
       const schema = StoreActionSchema.field[table].message!;

@@ -12,14 +12,14 @@ const OBJECTS_PER_STEP = 16;
 
 /** The content of a snapshot in new tables. */
 export interface Restoration {
-  /** Only the tables that differ from the present ones. */
+  /** Only the tables that differ from the current ones. */
   readonly tables: readonly Table<StoredObject>[];
   /** The differences: for each table the new and changed objects, then the removed ones. */
   readonly events: readonly ObjectEvent[];
 }
 
 /**
- * Builds new tables from a snapshot in small steps. The present tables stay as they are, and replacing them afterwards
+ * Builds new tables from a snapshot in small steps. The current tables stay as they are, and replacing them afterwards
  * takes no time. Nothing may be written until they are replaced.
  */
 export function* restoration(

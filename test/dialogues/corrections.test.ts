@@ -133,7 +133,7 @@ describe('a revision', () => {
     expect(states()).toBe('good');
   });
 
-  it('that an earlier release took for good is passed over if its tasks crashed', async () => {
+  it('that an earlier release took permanently is passed over if its tasks crashed', async () => {
     await run('api=crash8; 1m; api=crash1');
     await dialogue.world.store.update((tx) => {
       for (const revision of revisionsOf(tx, 'shop')) markRevision(tx, revision, 'good');

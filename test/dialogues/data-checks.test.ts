@@ -126,7 +126,7 @@ it('offers the older copy of a volume that was removed after a move', async () =
   expect([runningOn(), findings()]).toEqual([['w1'], []]);
 });
 
-it('lists a volume that was made anew as such, while no task needs it', async () => {
+it('lists a volume that was recreated as such, while no task needs it', async () => {
   await run('advance 5s', 'service scale db=0', 'advance 5s', 'wipe w1 pg', 'plain w1 pg', 'plain w1');
   expect(await dialogue.answer('data ls')).toMatch(/pg +w1 +made anew/);
   expect(findings()).toMatchObject([{ code: 'data-made-anew' }]);
@@ -139,7 +139,7 @@ it('notices a volume that is removed while the image of its task is pulled', asy
   expect([runningOn(), findings()]).toMatchObject([[], [{ code: 'data-made-anew' }]]);
 });
 
-it('starts a task on a disk that has no room for a stamp', async () => {
+it('starts a task on a disk that has no space for a stamp', async () => {
   volumesOn('w2').stamps.write = () => Promise.reject(new SwarmError(Code.RESOURCE_EXHAUSTED, 'no space left'));
   await run('service rm db', 'advance 5s', 'data assign pg --node w2 --yes', creation('db'), 'advance 10s');
   expect([runningOn(), findings()]).toEqual([['w2'], []]);

@@ -90,7 +90,7 @@ it('tells volumes apart whose names differ in case, and brings those of one task
   expect(runningOn()).toEqual(['w1']);
 });
 
-it('reports a volume that a service without the label leaves behind, with a command that mends it', async () => {
+it('reports a volume that a service without the label leaves behind, with a command that fixes it', async () => {
   await run(CREATE, 'nodes w2');
   expect(findings()).toEqual([]);
   await run('node drain w1', 'advance 10s', 'node activate w1');
@@ -123,7 +123,7 @@ it('reports what a stock leader has done, and restores the pin', async () => {
   expect(await dialogue.answer('data move pg --to w1 --replace')).toContain('first say which one counts');
 });
 
-it('assigns a volume to a machine that has joined anew, once its earlier task has stopped', async () => {
+it('assigns a volume to a machine that has joined again, once its earlier task has stopped', async () => {
   await run(`${CREATE} ${STAY}`, 'advance 10s', 'nodes w2', 'lose w1', 'advance 1m');
   const { store } = dialogue.world;
   await store.update((tx) => {

@@ -107,7 +107,7 @@ it('keeps the rest of the reason where the report of a health check is left out,
 
 it.each([
   ['a deployment', () => deploy({ web: 'web:2' }), []],
-  ['a mended job', () => run('service update shop_migrate --image good', 'advance 1m'), []],
+  ['a fixed job', () => run('service update shop_migrate --image good', 'advance 1m'), []],
   ['a rollback', () => run('stack rollback shop --to 1'), ['note job-failed shop_migrate']],
 ])('ends the finding with %s', async (_name, repair, left) => {
   await deploy({});

@@ -24,7 +24,7 @@ const ORDINARY: SimScript = { startMs: 1_000, shutdownMs: 1_000 };
 /** Commands of `swarmctl service` that wait for the service by default. */
 const WAITING = /^service (create|update|scale|rollback|run) /;
 
-/** Time-out of a command, in virtual time. */
+/** Timeout of a command, in virtual time. */
 const COMMAND_MS_MAX = 3_600_000;
 
 /** Runs the commands of a service dialogue. Each answer has everything that happens until the command is over. */

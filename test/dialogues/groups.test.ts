@@ -64,7 +64,7 @@ it('keeps groups of the same name in two stacks apart', async () => {
   expect(running().map(({ nodeId }) => nodeId)).toEqual(['w1', 'w2']);
 });
 
-it('needs room for all members, and says so', async () => {
+it('needs space for all members, and says so', async () => {
   await run('node pause w1 w2 w3');
   for (const name of ['a', 'b'])
     await run(`service create --name ${name} --image a:1 --cpu-reservation 1.5 --label ${GROUP}`);

@@ -103,7 +103,7 @@ it('plans again for a deployment that has waited while another took its turn', a
   ]);
 });
 
-it('shows a rollback anew and asks again, for the revision that it chose first', async () => {
+it('shows a rollback again and asks again, for the revision that it chose first', async () => {
   await run('declare db db:1 volume=pg; deploy; advance 1m; declare db db:1 volume=pg2; deploy; advance 1m');
   const answers = [Promise.withResolvers<string>(), Promise.withResolvers<string>()];
   const unasked = [...answers];

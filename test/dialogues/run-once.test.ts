@@ -74,7 +74,7 @@ it.for([
   });
 });
 
-it('completes an update that mends a hanging task', async () => {
+it('completes an update that fixes a hanging task', async () => {
   await run(SEED, 'advance 1m', 'image seed:2 ends=1s', 'service update seed --image seed:2', 'advance 3m');
   expect(await verdicts()).toEqual(COMPLETE);
 });

@@ -17,7 +17,7 @@ const LIFETIME_SECONDS_MAX = 3_600;
 
 const MACHINE = words('-accel tcg -cpu Westmere -smp 1 -m 3G -nodefaults -nic none -display none -no-reboot');
 /**
- * The guest's clock advances by a nanosecond for each instruction, and as usual while it is idle. So the time-outs of
+ * The guest's clock advances by a nanosecond for each instruction, and as usual while it is idle. So the timeouts of
  * its programs hold, however slow the emulation is.
  */
 const CLOCK = words('-icount shift=0,sleep=on');

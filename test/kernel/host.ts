@@ -9,7 +9,7 @@ import { SWARMD } from '../support/swarmd.js';
 import { waitFor } from '../support/wait.js';
 import type { Guest } from './guest.js';
 
-/** The time-out for one step under emulation, on a busy machine. */
+/** The timeout for one step under emulation, on a busy machine. */
 export const SLOW = { timeoutMs: 480_000 };
 /** Nodes try to pull a task's image. With this name they ask only their own loopback. */
 export const IMAGE = 'localhost/busybox';
@@ -63,7 +63,7 @@ export class Host {
     return this.member.ok([...words(line), ...args], SLOW);
   }
 
-  /** Runs swarmctl in the guest, where its time-outs hold. The line may end with more of a shell command. */
+  /** Runs swarmctl in the guest, where its timeouts hold. The line may end with more of a shell command. */
   swarmctl(line: string): Promise<string> {
     return this.guest.run(`'${SWARMCTL}' --socket ${this.#directory}/control.sock ${line}`);
   }

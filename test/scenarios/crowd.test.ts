@@ -13,7 +13,7 @@ const NODES = Number(process.env['SIM_NODES'] ?? 100);
 const traced = TAIL === undefined ? {} : { tailLines: Number(TAIL) };
 const seeds = REPLAYED === undefined ? Array.from({ length: SEEDS }, (_, at) => FIRST + at) : [Number(REPLAYED)];
 
-describe('many tasks that compete for room, under faults', () => {
+describe('many tasks that compete for resources, under faults', () => {
   const seen = { filled: 0, taken: 0, jobTasks: 0 };
 
   it.each(seeds)('keep every rule and run where there is room (seed %i)', async (seed) => {

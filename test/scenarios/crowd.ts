@@ -70,8 +70,8 @@ export interface CrowdResult {
 
 /**
  * Runs many nodes and tasks that compete for CPUs, generic resources, ports and slots, with random updates, lost nodes,
- * failing tasks and leader changes. Then it waits until all tasks run for which there is room. It checks the rules for
- * tasks, placement and rollouts at every commit.
+ * failing tasks and leader changes. Then it waits until all tasks run for which there is capacity. It checks the rules
+ * for tasks, placement and rollouts at every commit.
  * @throws violations of the rules, with the seed.
  */
 export async function runCrowd(options: CrowdOptions): Promise<CrowdResult> {
@@ -267,7 +267,7 @@ class Crowd {
     }
   }
 
-  /** Checks that tasks are only pending if no node has room for them. */
+  /** Checks that tasks are only pending if no node has capacity for them. */
   async #checkWaiting(): Promise<void> {
     const channel = this.#world.channel();
     const explain = createClient(Explain, channel);

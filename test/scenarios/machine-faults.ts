@@ -23,7 +23,7 @@ const FATES: readonly ContainerFate[] = ['kept', 'kept', 'ended', 'removed'];
  */
 export class MachineFaults {
   readonly #random: SeededRandom;
-  /** Ends the present faults, by machine. */
+  /** Ends the current faults, by machine. */
   readonly #ends = new Map<SimMachine, () => void>();
 
   /** @param start starts a machine's node after a reboot. */

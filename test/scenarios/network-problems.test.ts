@@ -18,7 +18,7 @@ function problemsOf(machine: SimMachine): FakeProblems {
   return problems;
 }
 
-/** A worker of the present release with one problem. */
+/** A worker of the current release with one problem. */
 async function troubled(managers: number, program = PRESENT) {
   const world = await new QuorumWorld(1, program).begin(managers, 0);
   const { cluster } = world;

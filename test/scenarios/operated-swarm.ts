@@ -50,7 +50,7 @@ export function operated(cluster: SimCluster) {
     const { code, err } = await run(`service ${args} --detach`);
     expect(code, err).toBe(0);
   };
-  /** The manager comes back with the present release. */
+  /** The manager comes back with the current release. */
   const reboot = async (): Promise<void> => {
     const { manager } = cluster;
     cluster.crash(manager, 'machine');

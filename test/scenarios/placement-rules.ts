@@ -84,7 +84,10 @@ function holds(task: Task): boolean {
   return taskState(task) >= TaskState.ASSIGNED && !isTerminal(taskState(task));
 }
 
-/** Whether the node has no room for another task like the latest one. @throws if it had no room for the latest one. */
+/**
+ * Whether the node has no capacity for another task like the latest one. @throws if it had no capacity for the latest
+ * one.
+ */
 function isFilled(node: Node, here: readonly Task[], latest: Task): boolean {
   const offered = node.description?.resources;
   const reserved = (what: 'nanoCpus' | 'memoryBytes'): bigint =>

@@ -13,7 +13,7 @@ import type { SimCluster } from '../../src/sim/cluster.js';
 import type { SimMachine } from '../../src/sim/machine.js';
 import { isRefusal } from './operator.js';
 
-/** Time-out of a call. */
+/** Timeout of a call. */
 const CALL_MS = 30_000;
 
 /** Maximum number of attempts, and the wait between them. */

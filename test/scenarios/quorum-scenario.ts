@@ -43,7 +43,7 @@ export interface QuorumOptions extends ScenarioOptions {
   readonly managers?: number;
   /** Name of a machine whose complete log goes into the trace. */
   readonly verbose?: string;
-  /** The program with which all machines begin. They are upgraded one at a time. Default: the present program. */
+  /** The program with which all machines begin. They are upgraded one at a time. Default: the current program. */
   readonly earlier?: Program;
 }
 
@@ -79,7 +79,7 @@ class QuorumScenario {
   #failure: { readonly error: unknown } | undefined;
   /** The last machine that changed its address. */
   #moved: SimMachine | undefined;
-  /** Nodes that were lost for good and are not removed from the cluster yet. */
+  /** Nodes that were lost permanently and are not removed from the cluster yet. */
   readonly #lost = new Set<string>();
 
   constructor(options: QuorumOptions) {
@@ -322,7 +322,7 @@ class QuorumScenario {
     this.cluster.forget(machine);
   }
 
-  /** Loses a manager for good without notice, but only if the others keep a quorum. */
+  /** Loses a manager permanently without notice, but only if the others keep a quorum. */
   #loseManager(): void {
     const managers = this.#nodes().filter(({ role, spec }) => role + (spec?.desiredRole ?? 0) > 0);
     const machine = this.cluster.machineOf(this.#pick(managers)?.id ?? '');

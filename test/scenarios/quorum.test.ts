@@ -83,7 +83,7 @@ describe('a cluster of several managers', () => {
     far.holdDisk(4_000);
     world.cluster.network.heal();
     await world.step(5_000);
-    // A member that is about to forget its log would cost the leader its majority for good.
+    // A member that is about to forget its log would cost the leader its majority permanently.
     expect(members()).toEqual([leader.nodeId]);
     await world.settle();
     expect(far.life?.node.view()).toMatchObject({ role: 'swarm-worker', hasManager: false });

@@ -17,7 +17,7 @@ import type { SeededRandom } from '../../src/sim/random.js';
 /** Number of objects that all clients share. */
 const KEYS = 3;
 
-/** Time-out of a call. */
+/** Timeout of a call. */
 const ANSWER_MS = 4_000;
 
 /** The label that holds a register's value. */

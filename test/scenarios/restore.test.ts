@@ -139,7 +139,7 @@ describe('a restore after the loss of a node', () => {
     await swarm.deploy({ log: { volumes: ['logs'] } });
     expect((await swarm.succeed('data restore --stack shop --yes')).out).toContain('has lost no volume');
     const [logs, old] = [swarm.files('shop_logs'), ['shop_pg', 'shop_cache'].map((volume) => swarm.files(volume))];
-    // Its tasks go on running.
+    // Its tasks keep running.
     swarm.cluster.crash(swarm.home, 'process');
     // The node does not count as down yet.
     const refused = await swarm.run('data restore --stack shop --yes');

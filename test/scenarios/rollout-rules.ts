@@ -154,7 +154,7 @@ export class RolloutRules implements StoreWatcher {
     return node !== undefined && !isDown && node.spec?.availability === NodeSpec_Availability.ACTIVE;
   }
 
-  /** A job slot that has completed or failed for good must not get another task. */
+  /** A job slot that has completed or failed permanently must not get another task. */
   #checkJobSlot(task: Task): void {
     const service = this.#services.get(task.serviceId);
     if (task.jobIteration === undefined || service?.spec?.mode.case !== 'replicatedJob') return;

@@ -300,7 +300,7 @@ function problemOf(service: Service, tasks: readonly Task[], nodes: number): str
   const isGood = STEADY.includes(
     service.spec?.task?.runtime.case === 'container' ? service.spec.task.runtime.value.image : '',
   );
-  // A service that can never run may update for ever: depending on the failure ratio and action, it is never paused.
+  // A service that can never run may update forever: depending on the failure ratio and action, it is never paused.
   if (!isGood) return undefined;
   if (state === UPDATING || state === ROLLBACK_STARTED) return `${name} is still being updated`;
   const wanted = mode?.case === 'replicated' ? Number(mode.value.replicas) : nodes;

@@ -84,7 +84,7 @@ function itemsOf({ image = 'web:1', env = 'POSTGRES_PASSWORD=right', volume = 's
   ];
 }
 
-/** The site answers 500 while the database has another password than at first. */
+/** The site answers 500 while the database has another password than initially. */
 async function begin(managers = 1) {
   const site = simulateTraefik();
   const cluster = new SimCluster({ seed: 1, script: () => ({ logs: ['cannot log in with very-secret-token'] }) });

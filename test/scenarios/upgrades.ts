@@ -18,7 +18,7 @@ const BACK = 0.2;
  */
 const EARLIER_AHEAD_MS_MAX = 13 * 3_600_000;
 
-/** Replaces the earlier program of machines by the current one, one machine at a time, while the scenario goes on. */
+/** Replaces the earlier program of machines by the current one, one machine at a time, while the scenario continues. */
 export class Upgrades {
   readonly #cluster: SimCluster;
   readonly #starts: StartOfNodes;
@@ -33,7 +33,7 @@ export class Upgrades {
     cluster.program = earlier;
   }
 
-  /** Whether every machine has the present program. */
+  /** Whether every machine has the current program. */
   get areDone(): boolean {
     return this.#outdated().length === 0;
   }
@@ -83,7 +83,7 @@ export class Upgrades {
   }
 
   /**
-   * Upgrades the managers that do not know where another one has moved. In release 0.1.0, such a manager goes on
+   * Upgrades the managers that do not know where another one has moved. In release 0.1.0, such a manager continues
    * answering to the old address, even after a restart. Two managers then never have a leader.
    */
   afterMoveOf(moved: SimMachine): void {

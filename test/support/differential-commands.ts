@@ -54,7 +54,7 @@ export const SERVICE_COMMANDS: readonly string[] = [
   'service inspect all',
   `${UPDATE} --no-healthcheck --sysctl-rm net.core.somaxconn --network-add back --network-rm front --force all`,
   'service inspect all',
-  // Apart from start-first: with a fixed host port, stock would wait for ever, and we stop the old task first.
+  // Apart from start-first: with a fixed host port, stock would wait forever, and we stop the old task first.
   `${CREATE} --name fixed --publish mode=host,target=80,published=18080 busybox`,
   `${UPDATE} --publish-add mode=host,target=81,published=18081 --publish-rm 80 fixed`,
   'service inspect fixed',

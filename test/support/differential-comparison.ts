@@ -32,7 +32,7 @@ export function useComparison(lab: Lab): Comparison {
     const signal = testSignal;
     for (const row of rows) {
       found.push(...(await compare(row, ...pair)));
-      // After a time-out, further rows would change the swarm of the next test.
+      // After a timeout, further rows would change the swarm of the next test.
       signal.throwIfAborted();
     }
     expect(found.join('\n')).toBe('');

@@ -6,7 +6,7 @@ import { cleanEnvironment, Program } from './program.js';
 import { HEAVY, TimeLimit } from './time-limits.js';
 
 export interface CommandResult {
-  /** -1 if a signal ended it, for instance after the time-out. */
+  /** -1 if a signal ended it, for instance after the timeout. */
   readonly code: number;
   readonly stdout: string;
   readonly stderr: string;
@@ -34,7 +34,7 @@ export interface TerminalResult {
   readonly left: readonly TerminalStep[];
 }
 
-/** Runs a command until it ends, or until the time-out. */
+/** Runs a command until it ends, or until the timeout. */
 export async function runCommand(
   command: string,
   args: readonly string[],

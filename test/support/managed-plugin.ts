@@ -82,7 +82,7 @@ export async function installPlugins(
   for (const name of Object.keys(plugins)) await engine.ok(['plugin', 'enable', name]);
 }
 
-/** Creates plugins without a registry. They are disabled at first. */
+/** Creates plugins without a registry. They are disabled initially. */
 export async function createPlugins(
   lab: Lab,
   engine: DockerCli,

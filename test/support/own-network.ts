@@ -44,7 +44,7 @@ class OwnNetworkWorker extends ForksPoolWorker {
     this.on('exit', () => this.#end('stopping'));
   }
 
-  /** Starts a test file once there is room for it. */
+  /** Starts a test file once there is space for it. */
   override send(message: Request): void {
     if (message.type === 'stop' || message.type === 'cancel') this.#end('stopping');
     if (message.type !== 'run') return super.send(message);

@@ -6,7 +6,7 @@ import { runCommand } from './docker-cli.js';
 /** Root directory of this repository. */
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
-/** Time-out for npm, which reads and writes many files while other tests run. */
+/** Timeout for npm, which reads and writes many files while other tests run. */
 const TIMEOUT_MS = 120_000;
 
 /** The Node.js program that npm installed for this machine. */

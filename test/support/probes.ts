@@ -67,7 +67,7 @@ export class Viewpoint {
 /** The network namespace of the test, which is outside all hosts. */
 export const OUTSIDE = new Viewpoint(`/proc/${process.pid}/ns/net`);
 
-/** Repeats assertions until they hold. After the time-out, it throws their last error. */
+/** Repeats assertions until they hold. After the timeout, it throws their last error. */
 export async function eventually(assert: () => Promise<void>, options?: WaitOptions): Promise<void> {
   await waitFor('assertions to hold', () => assert().then(() => true), options).catch((error: unknown) => {
     throw (error as Error).cause ?? error;

@@ -6,7 +6,7 @@ import { waitFor, within, type WaitOptions } from './wait.js';
 
 /** Maximum length of a program's output. Older output is dropped. */
 const OUTPUT_CHARS_MAX = 400_000;
-/** Time-out for stopping a program. */
+/** Timeout for stopping a program. */
 const STOP_TIMEOUT_MS = 20_000;
 
 export interface ProgramOptions {

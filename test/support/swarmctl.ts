@@ -5,7 +5,7 @@ import type { Swarmd } from './swarmd.js';
 
 export const SWARMCTL = `${REPOSITORY}/bin/swarmctl`;
 
-/** Generous time-out, because the machine may be busy. */
+/** Generous timeout, because the machine may be busy. */
 const TIMEOUT_MS = 120_000;
 
 /** Runs a swarmctl command that must succeed. Returns its standard output. */

@@ -1,7 +1,7 @@
 /** Time for a step that has no limit of its own. */
 export const TIMEOUT_MS = 30_000;
 
-/** For a step that needs much processor time, or waits for one of the product's own time-outs. */
+/** For a step that needs much processor time, or waits for one of the product's own timeouts. */
 export const HEAVY = { timeoutMs: 90_000 };
 
 /**

@@ -13,7 +13,7 @@ export function periodAfter(waitedMs: number): number {
 
 /**
  * Calls the probe until it returns a value other than undefined or false. Errors of the probe count as "not yet". After
- * the time-out, it throws an error with the last result.
+ * the timeout, it throws an error with the last result.
  */
 export async function waitFor<T>(
   what: string,
@@ -41,7 +41,7 @@ export async function waitFor<T>(
   }
 }
 
-/** Waits for a promise. After the time-out, it throws an error that says what took too long. */
+/** Waits for a promise. After the timeout, it throws an error that says what took too long. */
 export async function within<T>(timeoutMs: number, what: string, promise: Promise<T>): Promise<T> {
   const late = new AbortController();
   try {

@@ -7,7 +7,7 @@ import { ROOT } from '../support/package.js';
 import { NEWEST_CLI, NEWEST_PLUGINS } from '../support/requirements.js';
 import { waitFor } from '../support/wait.js';
 
-/** The time-out of one step under emulation. */
+/** The timeout of one step under emulation. */
 export const SLOW = { timeoutMs: 600_000 };
 const PAUSE_MS = 5_000;
 

@@ -13,7 +13,7 @@ import {
 import type { CsiPlugin, CsiPlugins } from '../../rpc/index.js';
 import { NodePlugin } from './node-plugin.js';
 
-/** Time-out for a plugin's facts about this node, in milliseconds. The agent's description waits for them. */
+/** Timeout for a plugin's facts about this node, in milliseconds. The agent's description waits for them. */
 const INFO_TIMEOUT_MS = 3_000;
 /** Failed descriptions in a row before a plugin counts as gone. A mere restart is shorter. */
 const SILENCES_MAX = 3;

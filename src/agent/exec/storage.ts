@@ -47,7 +47,7 @@ export interface EngineStorage {
   listImages(signal: AbortSignal): Promise<readonly NamedImage[]>;
   findImage(nameOrId: string, signal: AbortSignal): Promise<StoredImage | undefined>;
   listContainers(signal: AbortSignal): Promise<readonly StoredContainer[]>;
-  /** The room that removing the build cache would make. It takes the engine some work. */
+  /** The space that removing the build cache would make. It takes the engine some work. */
   buildCacheBytes?(signal: AbortSignal): Promise<number>;
   /** Neither forces: they throw if the object is in use. */
   removeImage(image: NamedImage, signal: AbortSignal): Promise<void>;

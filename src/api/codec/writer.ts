@@ -189,7 +189,7 @@ export class Writer {
     this.#number(value);
   }
 
-  /** Writes a varint of at most 32 bits. There must be room for it. */
+  /** Writes a varint of at most 32 bits. There must be space for it. */
   #number(value: number): void {
     const buffer = this.#buffer;
     let rest = value;

@@ -49,7 +49,7 @@ export class WakeUp {
     }).then(this.#woken);
   }
 
-  /** Notifications until the waiter goes on belong to the same wait. */
+  /** Notifications until the waiter continues belong to the same wait. */
   readonly #woken = (): void => {
     this.#notified = false;
   };

@@ -30,7 +30,7 @@ function world() {
 }
 
 describe('discovery through a store', () => {
-  it('reports the present addresses, and soon each change', async () => {
+  it('reports the current addresses, and soon each change', async () => {
     const { clock, told, register, stop, watching } = world();
     await clock.advance(10);
     await register('a:1');

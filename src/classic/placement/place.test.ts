@@ -43,7 +43,7 @@ describe('strategies', () => {
     expect(count(placeInTurn('spread', sizes, times(60, [0, 0])))).toEqual({ n1: 30, n2: 30 });
   });
 
-  it('packs the fullest engine that has room', () => {
+  it('packs the fullest engine that has capacity', () => {
     const [first, second, third, fourth] = placeInTurn('binpack', small, [
       [2, 0],
       [3, 0],

@@ -11,7 +11,7 @@ interface Ranked {
 }
 
 /**
- * The engines that have room for a container, best first; equal ones are in random order. `random` ignores what the
+ * The engines that have capacity for a container, best first; equal ones are in random order. `random` ignores what the
  * container asks for.
  */
 export function rank(

@@ -12,7 +12,7 @@ it.each([
   'stack follow shop',
   'stack rm shop',
   'node drain n1 --wait',
-])('%s gives up soon after its time-out if the link goes silent', async (command) => {
+])('%s gives up soon after its timeout if the link goes silent', async (command) => {
   const world = new TestWorld();
   await world.putCluster();
   await world.put('node', workerNode('n1', 'alpha'));

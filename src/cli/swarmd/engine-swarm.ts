@@ -2,7 +2,7 @@ import { refusal, within, type Clock, type Disk, type Logger } from '../../base/
 import { DockerClient, type EngineInfo, type EngineTls } from '../../platform/index.js';
 import type { DaemonFlags } from './flags.js';
 
-/** Time-out for asking the engine. If the engine is down, the node waits for it later. */
+/** Timeout for asking the engine. If the engine is down, the node waits for it later. */
 const ANSWER_TIMEOUT_MS = 5_000;
 
 /**

@@ -41,7 +41,7 @@ export interface GroupStatus {
   readonly appliedIndex: bigint;
   readonly lastIndex: bigint;
   readonly snapshotIndex: bigint;
-  /** Whether no leader has been known for longer than an election time-out. */
+  /** Whether no leader has been known for longer than an election timeout. */
   readonly hasLostQuorum: boolean;
   /** Whether a change of the members waits or is in progress. Only the leader knows. */
   readonly isChanging: boolean;
@@ -77,7 +77,7 @@ export interface RaftGroup {
   /** Whether a quorum of reachable members remains without this one. Source: SwarmKit. */
   canRemoveMember(raftId: bigint): boolean;
   /**
-   * Removes a member for good. A leader that is to remove itself transfers its leadership first. The call then fails
+   * Removes a member permanently. A leader that is to remove itself transfers its leadership first. The call then fails
    * with FailedPrecondition and must be repeated at the next leader.
    * @throws SwarmError FailedPrecondition when not leading or when the quorum would be lost; NotFound.
    */

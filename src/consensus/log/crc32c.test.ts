@@ -12,7 +12,7 @@ describe('crc32c', () => {
     expect(crc32c(ascii(''))).toBe(0);
   });
 
-  it('goes on from the checksum of what went before, at any place', () => {
+  it('continues from the checksum of what went before, at any place', () => {
     const bytes = ascii('any place will do, before or after eight');
     for (let at = 0; at <= bytes.length; at++) {
       expect(crc32c(bytes.subarray(at), crc32c(bytes.subarray(0, at)))).toBe(crc32c(bytes));

@@ -62,7 +62,7 @@ describe('a log whose file is not whole', () => {
     file = Buffer.from(await disk.readFile(PATH));
   });
 
-  it('has every batch that is whole, wherever it is cut, and goes on after them', async () => {
+  it('has every batch that is whole, wherever it is cut, and continues after them', async () => {
     for (let length = ends[0] ?? 0; length <= file.length; length++) {
       const disk = await diskOf(file.subarray(0, length));
       const log = await opened(disk);

@@ -80,7 +80,7 @@ describe('SegmentLog', () => {
     expect(file.includes('membership')).toBe(true);
   });
 
-  it('goes on in a new segment, without a gap', async () => {
+  it('continues in a new segment, without a gap', async () => {
     await filled(40);
     expect((await segments()).length).toBeGreaterThan(3);
     const again = await opened(disk.crash());
@@ -124,7 +124,7 @@ describe('SegmentLog', () => {
     expect((await again.read(36n, 41n)).map(textOf)).toEqual(['n36', 'n37', 'n38', 'n39', 'n40']);
   });
 
-  it('starts anew after a snapshot from elsewhere', async () => {
+  it('starts over after a snapshot from elsewhere', async () => {
     const log = await filled(10);
     await log.reset(500n, 7n, hardState(7, 500));
     expect(log).toMatchObject({ firstIndex: 501n, lastIndex: 500n });

@@ -112,7 +112,7 @@ export function scanSegment(
   return { nextBatch, lastStart, end, torn };
 }
 
-/** The error for a file that must not be used in its present state, with the remedy. */
+/** The error for a file that must not be used in its current state, with the remedy. */
 export function damaged(path: string, offset: number, what: string): SwarmError {
   const damage = `${path} is damaged at offset ${offset}: ${what}`;
   return new SwarmError(

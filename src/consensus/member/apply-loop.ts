@@ -55,7 +55,7 @@ export class ApplyLoop {
     }
   }
 
-  /** Stops for good and drops the queue. */
+  /** Stops permanently and drops the queue. */
   halt(): void {
     this.#isHalted = true;
     this.#queue = [];

@@ -37,7 +37,7 @@ export class GroupChanges {
     }, signal);
   }
 
-  /** Removes a member for good. */
+  /** Removes a member permanently. */
   remove(raftId: RaftId, signal: AbortSignal): Promise<void> {
     return this.#member.changes.inTurn(async () => {
       this.#assertLeading();

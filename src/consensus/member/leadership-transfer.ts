@@ -83,7 +83,7 @@ export class LeadershipTransfer {
     return best?.id;
   }
 
-  /** The core aborts an attempt after an election time-out. */
+  /** The core aborts an attempt after an election timeout. */
   async #untilFollowing(signal: AbortSignal): Promise<void> {
     if (this.#member.core.view.role !== 'leader') return;
     const { promise, resolve, reject } = Promise.withResolvers<void>();

@@ -32,7 +32,7 @@ export interface CoreOwner {
   broken(error: SwarmError): void;
 }
 
-/** The present state of the core. */
+/** The current state of the core. */
 export interface CoreView {
   readonly role: Role;
   readonly leaderId: RaftId;

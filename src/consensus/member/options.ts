@@ -40,7 +40,8 @@ export interface RaftNodeOptions extends TimingOptions {
    */
   readonly leaveAddress?: (recorded: string, signal: AbortSignal) => Promise<void>;
   /**
-   * Continues alone with this member's state, and removes all other members. For use when the quorum is permanently lost.
+   * Continues alone with this member's state, and removes all other members. For use when the quorum is permanently
+   * lost.
    */
   readonly forceNewCluster?: boolean;
   /** Entries between snapshots until the cluster object sets it; 0 = never. Default 10,000. */

@@ -11,7 +11,7 @@ const PENDING_BYTES_MAX = 256 * 2 ** 20;
 /** The list is shortened once this many positions at its start are free. */
 const MOVE_TOGETHER_AT = 1_024;
 
-/** Room for tag and id. */
+/** Space for tag and id. */
 const HEAD = new Uint8Array(11);
 
 /** Entries leave the memory in the order in which they were made. */

@@ -233,8 +233,8 @@ describe('reads', () => {
     group.network.isolate('a:2377', othersOf('a'));
     const controller = new AbortController();
     const read = group.node('a').readBarrier(controller.signal);
-    controller.abort(new Error('no patience'));
-    await expect(read).rejects.toThrow('no patience');
+    controller.abort(new Error('timed out'));
+    await expect(read).rejects.toThrow('timed out');
   });
 
   it('fail when leadership goes to another', async () => {

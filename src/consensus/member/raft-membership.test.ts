@@ -157,8 +157,8 @@ describe('adding a member', () => {
     const controller = new AbortController();
     const adding = node.addMember({ nodeId: 'n', addr: 'n:1' }, controller.signal);
     await group.clock.advance(10);
-    controller.abort(new Error('no more patience'));
-    await expect(adding).rejects.toThrow('no more patience');
+    controller.abort(new Error('timed out'));
+    await expect(adding).rejects.toThrow('timed out');
   });
 });
 
@@ -180,7 +180,7 @@ describe('removing a member', () => {
     expect(node.status().members).toHaveLength(2);
   });
 
-  it('lets reads go on that waited for it alone', async () => {
+  it('lets reads continue that waited for it alone', async () => {
     await groupOf(['a', 'b']);
     const node = group.node('a');
     group.network.filter = ({ type }) => type !== MessageType.MsgHeartbeatResp;

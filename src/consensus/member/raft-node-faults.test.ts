@@ -107,7 +107,7 @@ describe('a quiet RaftNode', () => {
 describe('snapshots of a RaftNode', () => {
   const small = { snapshotIntervalEntries: 20, keptEntries: 5, segmentBytesMax: 400, growthBytes: 0 };
 
-  it('are made at the interval, and make room', async () => {
+  it('are made at the interval, and free space', async () => {
     const running = await start(small);
     await proposeEach(running, ids(1, 100));
     await clock.settle();

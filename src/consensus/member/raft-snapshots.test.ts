@@ -147,7 +147,7 @@ describe('a snapshot from another member', () => {
 });
 
 describe('a new group by force', () => {
-  it('goes on alone with everything that the member had, at its new address', async () => {
+  it('continues alone with everything that the member had, at its new address', async () => {
     await groupOf(ABC);
     for (const id of ids(1, 20)) await group.propose(id);
     await group.agree(ABC, ids(1, 20));

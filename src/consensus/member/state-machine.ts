@@ -136,7 +136,7 @@ export class StateMachine {
     };
   }
 
-  /** The present state, to be written or sent. Cheap: it shares the objects. */
+  /** The current state, to be written or sent. Cheap: it shares the objects. */
   save(): AppliedState {
     return {
       index: this.#applied,

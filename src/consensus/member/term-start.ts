@@ -32,7 +32,7 @@ export function bootstrap(self: RaftMember): TermStart {
 }
 
 /**
- * Turns a member's state into a group of one. First records the member at its present address, or adds it if the log
+ * Turns a member's state into a group of one. First records the member at its current address, or adds it if the log
  * does not know it yet. Then removes all others. Everything counts as committed.
  */
 export function forcedStart(

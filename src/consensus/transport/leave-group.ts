@@ -8,7 +8,7 @@ import { saysRemoved } from './removed-member.js';
 /** No new round of questions begins after this time. An election among stock managers takes up to 20 s. */
 const LEAVE_TIMEOUT_MS = 25_000;
 
-/** Time-out of one call, and the pause between two rounds. */
+/** Timeout of one call, and the pause between two rounds. */
 const ASK_MS = 5_000;
 const RETRY_PAUSE_MS = 1_000;
 

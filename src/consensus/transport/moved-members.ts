@@ -5,7 +5,7 @@ import type { Peer } from './peer.js';
 /** Pause between two searches for one member, and how long it must be away before the first one. */
 const SEARCH_PERIOD_MS = 1_000;
 
-/** Time-out of a request to one member. */
+/** Timeout of a request to one member. */
 const ASK_TIMEOUT_MS = 2_000;
 
 export interface MovedMembersDeps {

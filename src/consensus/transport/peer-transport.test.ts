@@ -164,7 +164,7 @@ describe('the stream between managers of ours', () => {
     await world.until(() => two.receiver.received.length === 10);
   });
 
-  it('is opened anew when the member ends it', async () => {
+  it('is opened again when the member ends it', async () => {
     let opened = 0;
     const quitter = bindService(RaftStream, {
       hello: () => Promise.resolve({ raftId: 2n, protocol: 1 }),
@@ -396,7 +396,7 @@ describe('snapshots', () => {
     expect(one.listener.count('snapshot 2 failure')).toBe(2);
   });
 
-  it('fail alone when the member refuses them, and the other messages go on', async () => {
+  it('fail alone when the member refuses them, and the other messages continue', async () => {
     await two.listen(two.services('ours', { snapshotBytesMax: 1_000_000 }));
     one.meet(two);
     one.transport.send([snapshotOf(1n, 2n, new Uint8Array(3_000_000)), ...appends(1)]);

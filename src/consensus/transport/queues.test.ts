@@ -79,7 +79,7 @@ describe('the send queue', () => {
   });
 });
 
-it('pauses between tries double up to the longest, and begin anew after a good connection', () => {
+it('pauses between tries double up to the longest, and start over after a good connection', () => {
   const backOff = new BackOff(100, 500);
   expect([0, 0, 10, 0, 0].map((connectedMs) => backOff.pauseMs(connectedMs))).toEqual([100, 200, 400, 500, 500]);
   expect(backOff.pauseMs(1_000)).toBe(0);

@@ -5,7 +5,7 @@ import { createClient, type RpcChannel } from '../../rpc/index.js';
 import { RAFT_TEXTS, type Removed } from '../group/index.js';
 import { toWireMessage } from './message-codec.js';
 
-/** Time-out for asking a manager. */
+/** Timeout for asking a manager. */
 const ASK_MS = 2_000;
 
 /** The error for a member that was removed. Stock members recognise its text. */

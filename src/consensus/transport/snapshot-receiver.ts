@@ -3,7 +3,7 @@ import type { Message, RaftId } from '../../raft/index.js';
 /**
  * Adds the receiver to the configuration of a snapshot that lacks it: the core ignores a snapshot of a group that it is
  * not in. Docker 20.10 sends new members the newest snapshot as it was taken, possibly before they joined. Later
- * SwarmKit has the same effect by sending the present configuration. The log's own change that adds the member then
+ * SwarmKit has the same effect by sending the current configuration. The log's own change that adds the member then
  * changes nothing.
  */
 export function includeReceiver(message: Message, id: RaftId): Message {

@@ -5,13 +5,13 @@ import type { RpcNetwork, TlsIdentitySource } from '../../rpc/index.js';
 export const TRANSPORT_DEFAULTS = {
   /** Messages that may wait for one member; further ones are dropped. Source: SwarmKit. */
   queueMessagesMax: 4_096,
-  /** Time-out of one batch, message or piece of a snapshot. Source: SwarmKit. */
+  /** Timeout of one batch, message or piece of a snapshot. Source: SwarmKit. */
   sendTimeoutMs: 2_000,
-  /** Time-out of the answer to a complete snapshot. */
+  /** Timeout of the answer to a complete snapshot. */
   snapshotReplyTimeoutMs: 10_000,
   /** Approximate size of a batch between our managers, which takes some milliseconds to encode. */
   batchBytesMax: 512 * 1024,
-  /** Size of a snapshot's pieces. At this size, 2 Mbit/s suffice to meet the send time-out. Servers accept 4 MiB. */
+  /** Size of a snapshot's pieces. At this size, 2 Mbit/s suffice to meet the send timeout. Servers accept 4 MiB. */
   snapshotChunkBytes: 512 * 1024,
   /** Maximum number of snapshot bytes in flight, to all members together. */
   snapshotBytesInFlight: 2 * 1024 * 1024,
@@ -35,6 +35,6 @@ export interface TransportDeps {
   readonly log: Logger;
   /** Id of this member, sent to our managers; 0 before it is known. */
   readonly memberId: () => RaftId;
-  /** This member's present address, sent to our managers. Not sent if absent. */
+  /** This member's current address, sent to our managers. Not sent if absent. */
   readonly addr?: () => string;
 }

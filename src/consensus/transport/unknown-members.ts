@@ -5,7 +5,7 @@ import type { Peer } from './peer.js';
 /** Pause between two requests for the address of one member. */
 const ASK_PERIOD_MS = 1_000;
 
-/** Time-out of a request to one member. */
+/** Timeout of a request to one member. */
 const ASK_TIMEOUT_MS = 2_000;
 
 /** Time after which an unused connection to an unknown member is closed. */

@@ -59,7 +59,7 @@ export class VoteGate {
 
   async #ask(id: RaftId): Promise<boolean> {
     try {
-      // Health checks have a time-out of their own.
+      // Health checks have a timeout of their own.
       await this.#checkHealth(id, NEVER);
       return true;
     } catch (error) {

@@ -106,7 +106,7 @@ export interface PayloadRow {
   readonly name: string;
   /** Absent if its data cannot change. */
   readonly version?: number;
-  /** For old data: the name of the present ones. */
+  /** For old data: the name of the current ones. */
   readonly versionOf?: string;
   readonly driver?: string;
   readonly createdMs: number;

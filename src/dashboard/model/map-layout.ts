@@ -58,7 +58,7 @@ export function layoutMap(swarm: Swarm, filter: Filter, width: number, nowMs: nu
   const size = sizeFor(groups.length, tasks);
   const { tile, cellWidth, cellHeight } = SIZES[size];
   const columnsMax = Math.floor((width + GAP) / (tile + GAP));
-  // A few nodes share the whole width, so that names have room.
+  // A few nodes share the whole width, so that names have space.
   const across = Math.max(1, size === 'named' ? Math.min(columnsMax, groups.length) : columnsMax);
   const tileWidth = Math.min(Math.floor((width - GAP * (across - 1)) / across), TILE_MAX);
   const columns = Math.max(1, Math.floor((tileWidth - 2 * PAD + 2) / cellWidth));

@@ -3,7 +3,7 @@ import type { JSX } from 'preact';
 import { Empty } from './parts.js';
 import { usePolled } from './use-polled.js';
 
-/** The leader answers anew for each browser. */
+/** The leader answers again for each browser. */
 const PERIOD_MS = 10_000;
 
 /** Shows the answer to a repeated query, or why there is none. A new `stamp` has it asked at once. */

@@ -4,7 +4,7 @@ import { repeated, send } from './api.js';
 /** Keys that may wait, as after a long paste. */
 const WAITING_BYTES_MAX = 1024 * 1024;
 
-/** Sends keys one request at a time, so that they arrive in order. Each request also tells the present size. */
+/** Sends keys one request at a time, so that they arrive in order. Each request also tells the current size. */
 export class KeySender {
   /** One character for each byte. */
   #waiting = '';

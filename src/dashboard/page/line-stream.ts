@@ -15,7 +15,7 @@ export class LineStream {
   readonly #onEnd: (reason: string | undefined) => void;
   #stream: EventSource | undefined;
   #timer: number | undefined;
-  /** The newest line, from which a new connection goes on. */
+  /** The newest line, from which a new connection continues. */
   #lastMs = 0;
   /** The lines of that time. */
   #known = new Set<string>();

@@ -41,7 +41,7 @@ export class Live {
   #hiddenTimer: number | undefined;
   #heardMs = 0;
   #frame: number | undefined;
-  /** When the present drawing began. */
+  /** When the current drawing began. */
   #drawnMs: number | undefined;
   /** When the next one may begin. */
   #nextMs = 0;
@@ -84,7 +84,7 @@ export class Live {
   }
 
   #follow(): void {
-    // A tab that was opened in the background goes on when it is seen. Browsers limit the connections to one server.
+    // A tab that was opened in the background continues when it is seen. Browsers limit the connections to one server.
     if (document.hidden) return;
     const stream = new EventSource(`/live?after=${this.#seq}`);
     this.#stream = stream;

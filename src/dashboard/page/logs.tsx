@@ -48,7 +48,7 @@ export function Logs({
           </select>
         </label>
         <button type="button" aria-pressed={isPaused} onClick={() => setPaused(!isPaused)}>
-          {isPaused ? 'Go on' : 'Pause'}
+          {isPaused ? 'Resume' : 'Pause'}
         </button>
         <button type="button" aria-pressed={isWrapped} onClick={() => setWrapped(!isWrapped)}>
           Wrap lines
@@ -64,7 +64,7 @@ export function Logs({
   );
 }
 
-/** The name of a task. That of its service is left out if it would take the room of the line. */
+/** The name of a task. That of its service is left out if it would take the space of the line. */
 function shortLabel(swarm: ViewProps['swarm'], id: string, service: string): string {
   const task = swarm.tasks.get(id);
   if (task === undefined) return id.slice(0, 8);

@@ -31,7 +31,7 @@ export function MapView(props: ViewProps & { readonly filter: string }): JSX.Ele
     () => (width === 0 ? UNMEASURED : layoutMap(swarm, parseFilter(filter), width, nowMs)),
     [swarm, filter, width, nowMs],
   );
-  // Larger maps have no room for it, and measuring costs every node a little.
+  // Larger maps have no space for it, and measuring costs every node a little.
   const usage = useUsage(layout.size === 'named' ? '' : undefined);
   const canvas = useCanvas(box, layout, swarm, usage);
   const at = (event: MouseEvent): Place | undefined => {

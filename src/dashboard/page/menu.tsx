@@ -7,7 +7,7 @@ import type { Verdict } from '../model/verdict.js';
 import { errorText, send } from './api.js';
 import { Icon } from './icons.js';
 
-/** A phone has room for these. The button "More" shows the others. */
+/** A phone has space for these. The button "More" shows the others. */
 const FIRST_VIEWS: readonly View[] = ['now', 'services', 'nodes', 'logs'];
 
 export function Menu(props: {

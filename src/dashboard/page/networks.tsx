@@ -10,7 +10,7 @@ import { breakable, Nothing, ServiceLinks, type ViewProps } from './parts.js';
 import { Table, type Column } from './table.js';
 import { usePolled } from './use-polled.js';
 
-/** How often the free addresses are counted, which the leader does anew for each browser. */
+/** How often the free addresses are counted, which the leader does again for each browser. */
 const PERIOD_MS = 10_000;
 
 /** Networks, the services on them, and the number of free addresses. */

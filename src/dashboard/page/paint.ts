@@ -23,7 +23,7 @@ export function paint(
   view: { readonly top: number; readonly height: number; readonly width: number },
   labels: {
     readonly ofTile: (tile: Tile) => string;
-    /** What the node uses; shown where there is room. */
+    /** What the node uses; shown where there is space. */
     readonly ofUse: (tile: Tile) => string;
     readonly ofTask: (tile: Tile, at: number) => string;
   },

@@ -92,7 +92,7 @@ function diskUsage({ machine, request }: Prune, type: 'image' | 'volume'): Promi
   return machine.json({ method: 'GET', path: '/system/df', query: new URLSearchParams({ type }) }, request.signal);
 }
 
-/** Undefined if the engine refuses. Its own prune goes on then too. */
+/** Undefined if the engine refuses. Its own prune continues then too. */
 async function remove({ machine, request }: Prune, path: string): Promise<readonly ImageDeletion[] | undefined> {
   try {
     return (await machine.json<ImageDeletion[] | undefined>({ method: 'DELETE', path }, request.signal)) ?? [];

@@ -68,7 +68,7 @@ async function inspectNetwork(context: RouteContext, request: HttpRequest): Prom
   });
 }
 
-/** Only the leader knows how many addresses are in use. Without its answer the network is shown all the same. */
+/** Only the leader knows how many addresses are in use. Without its answer the network is shown anyway. */
 async function addressStatus(context: RouteContext, request: HttpRequest, networkId: string): Promise<object> {
   if (request.version.lessThan('1.52') || !context.node.status().isManager) return {};
   const { control, options } = managerCall(context, request);

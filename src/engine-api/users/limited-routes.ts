@@ -16,7 +16,7 @@ import { engineRoutes, type EventLog, type RouteContext } from '../routes/index.
 import { remoteTask } from '../routes/task-containers.js';
 import { roleOfRoute, WITH_MACHINE } from './route-roles.js';
 
-/** `docker inspect` tries these before services, and goes on only after a 404. */
+/** `docker inspect` tries these before services, and continues only after a 404. */
 const TRIED_BY_INSPECT = /^\/(images|plugins)\/.+\/json$/;
 
 /** The routes for a user with the role view or deploy: the usual handlers, with guarded clients and no machine. */

@@ -25,7 +25,7 @@ import type { DockerController } from './controller.js';
 import { DockerExecutor } from './executor.js';
 import { FakeEngine, type Container, type Mishap } from './fake-engine.test-helper.js';
 
-/** Time-out for steps that depend on other processes. */
+/** Timeout for steps that depend on other processes. */
 const BUSY_MACHINE_MS = 60_000;
 
 const NEVER = new AbortController().signal;

@@ -441,7 +441,7 @@ export class DockerController implements Controller {
     }
   }
 
-  /** Returns why the pull failed: the engine may have the image all the same. Throws if the engine was away. */
+  /** Returns why the pull failed: the engine may have the image anyway. Throws if the engine was away. */
   async #tryPull(): Promise<string | undefined> {
     const container = containerSpec(this.#task);
     try {
@@ -458,7 +458,7 @@ export class DockerController implements Controller {
     }
   }
 
-  /** Releases the task when a step fails for good. A temporary failure says nothing about the container. */
+  /** Releases the task when a step fails permanently. A temporary failure says nothing about the container. */
   async #step<T>(step: Promise<T>, signal: AbortSignal): Promise<T> {
     try {
       return await step;

@@ -19,7 +19,7 @@ const ROOTS = ['', '/proc/1/root'];
 /** The first API version at which `/info` names the firewall backend. Source: Docker Engine. */
 const INFO_VERSION = '1.49';
 
-/** Time-out for a container's last events. The engine waits for more if its clock was set back. */
+/** Timeout for a container's last events. The engine waits for more if its clock was set back. */
 const LAST_EVENTS_MS = 20_000;
 
 /** The engine, shared by the controllers of one executor. */

@@ -42,7 +42,7 @@ it('does not have an image that lacks layers, and reports its load as failed', a
   await expect(brokenStore({ runs: true, lines }).load(noBytes(), NEVER)).rejects.toThrow('no space left');
 });
 
-it('has such an image if it runs all the same, but does not send it', async () => {
+it('has such an image if it runs anyway, but does not send it', async () => {
   const store = brokenStore({ runs: true });
   expect([await store.present(OFFERED, NEVER), await store.canSave('web:2', NEVER)]).toEqual(['all', false]);
   await expect(buffer(store.save('web:2', NEVER))).rejects.toThrow('lacks layers of image web:2');

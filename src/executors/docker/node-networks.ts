@@ -58,7 +58,7 @@ export class NodeNetworks {
     }
   }
 
-  /** The networks go on. */
+  /** The networks continue. */
   async close(): Promise<void> {
     await this.#stop();
     await this.overlay?.close();

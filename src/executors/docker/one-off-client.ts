@@ -24,7 +24,7 @@ export class OneOffClient {
     private readonly clock: Clock,
   ) {}
 
-  /** Why the running container must stop; undefined if it goes on. An agent that has restarted has no client. */
+  /** Why the running container must stop; undefined if it continues. An agent that has restarted has no client. */
   get loss(): string | undefined {
     const isThere = this.#state === 'attached' || this.#state === 'served';
     return this.hasTerminal && !isThere ? 'the command was stopped, as its terminal is gone' : undefined;

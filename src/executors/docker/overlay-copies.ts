@@ -85,7 +85,7 @@ export class OverlayCopies {
     return (await runningIn(this.deps.engine, copy, signal)).length === 0;
   }
 
-  /** Once it has taken a container out, it goes on to the end. */
+  /** Once it has taken a container out, it continues to the end. */
   async #replace(copy: NetworkCopy, network: Network, signal: AbortSignal): Promise<void> {
     const { engine, overlay, driver } = this.deps;
     await overlay.untilServed(signal);

@@ -5,7 +5,7 @@ import type { EnginePlugin, EngineRequest } from '../../platform/docker-client/i
 import type { Engine } from './engine.js';
 import type { PluginClaims } from './plugin-claims.js';
 
-/** Time-out for a plugin's start, in seconds. Source: Docker Engine. */
+/** Timeout for a plugin's start, in seconds. Source: Docker Engine. */
 const ENABLE_TIMEOUT_S = 30;
 
 /**

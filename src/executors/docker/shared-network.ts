@@ -37,7 +37,7 @@ export class SharedNetwork {
   }
 
   /**
-   * Whether the container was made for the owner's present one. Otherwise it must be made again.
+   * Whether the container was made for the owner's current one. Otherwise it must be made again.
    * @throws TemporaryError while the owner is not ready.
    */
   async fits(container: ContainerInspect, signal: AbortSignal): Promise<boolean> {

@@ -25,7 +25,7 @@ import { LinkedController, canceled } from '../../base/index.js';
 import { HostPorts } from './host-ports.js';
 import { NEVER, NO_DEPENDENCIES, World, linesOf, shell, taskOf, textOf } from './process.test-helper.js';
 
-/** Time-out for steps that depend on other processes. */
+/** Timeout for steps that depend on other processes. */
 const BUSY_MACHINE_MS = 60_000;
 
 const AS_ROOT = process.getuid?.() === 0;

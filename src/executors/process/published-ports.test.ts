@@ -43,7 +43,7 @@ async function ask(port: number): Promise<string> {
   return text(socket);
 }
 
-it('published ports lead to the newest task on this node', async () => {
+it('published ports forward to the newest task on this node', async () => {
   const ports = new PublishedPorts(SILENT_LOGGER);
   const published = await freePort();
   const old = ports.serve(task(published, await listen('old')));

@@ -26,7 +26,7 @@ export function withRemoved(cluster: Cluster, node: Node, nowMs: number): Cluste
   return { ...cluster, blacklistedCertificates: unexpired(blacklistedCertificates, nowMs) };
 }
 
-/** Drops the entries that no longer matter. Entries without an expiry stay for ever. */
+/** Drops the entries that no longer matter. Entries without an expiry stay forever. */
 export function unexpired(blacklist: Readonly<Record<string, BlacklistedCertificate>>, nowMs: number): Blacklist {
   return Object.fromEntries(
     Object.entries(blacklist).filter(

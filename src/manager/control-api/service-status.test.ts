@@ -72,7 +72,7 @@ describe('listServiceStatuses', () => {
     expect(await counts(f)).toEqual([2n, 2n, 0n]);
   });
 
-  it('counts only the present iteration of a replicated job', async () => {
+  it('counts only the current iteration of a replicated job', async () => {
     const f = await withService({ case: 'replicatedJob', value: { maxConcurrent: 3n, totalCompletions: 9n } }, 2n);
     await addTasks(f, [
       [COMPLETE, COMPLETE, 2n],

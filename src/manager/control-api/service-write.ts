@@ -13,7 +13,7 @@ import { alreadyExists } from './errors.js';
 import { checkIngress, checkNetworks, checkPorts, checkReferences } from './service-references.js';
 
 /**
- * Maximum size of a service. It must fit into one transaction, and so must each of its tasks, with room left for
+ * Maximum size of a service. It must fit into one transaction, and so must each of its tasks, with space left for
  * status, networks and addresses.
  */
 const SERVICE_BYTES_MAX = TRANSACTION_BYTES_MAX - 64 * 2 ** 10;

@@ -70,7 +70,7 @@ it('waits again when the node gets the same address anew', async () => {
   expect(await assign(reader, attachment('b'))).toBe(100);
 });
 
-it('does not wait for ever for an address that the node does not get', async () => {
+it('does not wait forever for an address that the node does not get', async () => {
   expect(await assign(assignments(), attachment('a'))).toBe(100);
 });
 

@@ -8,7 +8,7 @@ const PROVING_BEATS = 2;
 /** A machine that has not called for this long is gone. Agents call every ten seconds, or more often. */
 const GONE_MS = 30_000;
 
-/** Machines that are remembered for one node. Further ones are refused all the same, but never named. */
+/** Machines that are remembered for one node. Further ones are refused anyway, but never named. */
 const CLAIMS_MAX = 32;
 
 /** A machine that asks for the place of the one that has the node's session. */
@@ -35,7 +35,7 @@ export interface Denial {
 
 /**
  * Tells the copy of a machine from a node that has come back at another address. Both present the node's certificate
- * while its session looks alive, but only beside a copy do the heartbeats of that session go on.
+ * while its session looks alive, but only beside a copy do the heartbeats of that session continue.
  */
 export class Copies {
   /** By node id. */

@@ -328,7 +328,7 @@ describe('an assignments stream', () => {
     expect(reader.messages.map(({ resultsIn }) => resultsIn)).toEqual(Array.from({ length: 13 }, (_, i) => `${i + 1}`));
   });
 
-  it('begins anew when it is opened anew, and the earlier one ends', async () => {
+  it('starts over when it is opened again, and the earlier one ends', async () => {
     await fixture.put('task', taskOn('n1', 'a'));
     const first = open().start();
     await fixture.clock.settle();

@@ -26,7 +26,7 @@ export class DriverSecrets {
   readonly #asked = new Map<string, { secret: Secret; task: Task; waiting: string[] }>();
 
   /**
-   * Whether the driver has answered for this task or need not be asked. Otherwise, queues a request if there is room.
+   * Whether the driver has answered for this task or need not be asked. Otherwise, queues a request if there is space.
    */
   settled(secret: Secret, task: Task): boolean {
     const { id } = secret;

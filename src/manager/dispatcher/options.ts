@@ -19,7 +19,7 @@ export const DISPATCHER_DEFAULTS = {
   messageChangesMax: 1_000,
   /** An incremental message is full after this many bytes of secrets and configs. */
   messageBytesMax: 4 * 2 ** 20,
-  /** Time-out for writing the last statuses when the dispatcher stops. */
+  /** Timeout for writing the last statuses when the dispatcher stops. */
   stopTimeoutMs: 2_000,
 };
 

@@ -232,7 +232,7 @@ describe('secrets and configs', () => {
 });
 
 describe('a secret of a driver', () => {
-  it('is asked for once while tasks of a node use it, and anew after the last has gone', async () => {
+  it('is asked for once while tasks of a node use it, and again after the last has gone', async () => {
     const world = new World();
     await world.start();
     for (const id of ['a', 'b']) await world.fixture.put('task', world.task('n1', id, ['shared']));

@@ -47,7 +47,7 @@ describe('completeKeys', () => {
     expect(completeKeys(ring, new SeededRandom(2))).toBe(ring);
   });
 
-  it('mends a ring with missing, surplus or repeated keys, keeping the newest and foreign ones', () => {
+  it('fixes a ring with missing, surplus or repeated keys, keeping the newest and foreign ones', () => {
     const ring = completeKeys(EMPTY, new SeededRandom(1));
     const [first, ...rest] = ring.networkBootstrapKeys;
     expectSound(completeKeys({ ...ring, networkBootstrapKeys: rest }, new SeededRandom(2)));

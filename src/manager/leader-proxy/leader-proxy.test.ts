@@ -232,7 +232,7 @@ describe('when the connection to the leader fails', () => {
     expect(world.clock.monotonicMs()).toBeLessThan(2_500);
   });
 
-  it('a stream without an answer yet begins anew with the next leader that serves', async () => {
+  it('a stream without an answer yet starts over with the next leader that serves', async () => {
     world.network.crash(world.one.host, 'process');
     world.clock.setTimer(800, () => world.two.group.follow(3n));
     world.clock.setTimer(700, () => world.three.group.follow(3n));

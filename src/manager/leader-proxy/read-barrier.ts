@@ -4,7 +4,7 @@ import { lostLeadership, type RaftGroup } from '../../consensus/group/index.js';
 import { mapHandlers, type AnyHandler, type BoundService } from '../../rpc/index.js';
 import { LINEARIZABLE } from './served-services.js';
 
-/** Codes of refusals that may be due to the present objects, such as "update out of sequence". */
+/** Codes of refusals that may be due to the current objects, such as "update out of sequence". */
 const REFUSALS: readonly Code[] = [
   Code.ALREADY_EXISTS,
   Code.FAILED_PRECONDITION,

@@ -3,7 +3,7 @@ import type { SubscriptionMessage } from '../../api/index.js';
 import type { LogSubscription } from './subscription.js';
 
 /**
- * A connected node, with the subscriptions that it knows. Only the difference to the present ones is sent, so a slow
+ * A connected node, with the subscriptions that it knows. Only the difference to the current ones is sent, so a slow
  * node costs no memory.
  */
 export class NodeListener implements Disposable {

@@ -30,7 +30,7 @@ export function checkSelector(selector: LogSelector | undefined): LogSelector {
   return selector;
 }
 
-/** Accepts lines of one stream of a node, in order, once there is room. Returns false when the reader is gone. */
+/** Accepts lines of one stream of a node, in order, once there is space. Returns false when the reader is gone. */
 export type LineDelivery = (messages: readonly LogMessage[], signal: AbortSignal) => Promise<boolean>;
 
 /** One reader of logs: which nodes have logs for it, which of them have finished, and why lines are missing. */

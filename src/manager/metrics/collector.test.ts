@@ -43,7 +43,7 @@ function world(options: { subscriberQueueMax?: number } = {}) {
 }
 
 describe('MetricsCollector', () => {
-  it('has a series of value 0 for every state at first, with the names of stock managers', () => {
+  it('has a series of value 0 for every state initially, with the names of stock managers', () => {
     const readings = world().collector.readings();
     expect(readings.every(({ value }) => value === 0)).toBe(true);
     const states = (name: string): (string | undefined)[] =>

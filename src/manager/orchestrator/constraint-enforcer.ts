@@ -129,7 +129,7 @@ function findViolators(
   const live = tasks.filter(mayBeRejected).sort(byAge);
   const ids = new Set(live.map(({ id }) => id));
   for (const task of live) {
-    // It takes nothing before the task that it replaces has left its room.
+    // It takes nothing before the task that it replaces has released its resources.
     if (isStandingBy(task) && ids.has(task.standby?.taskId ?? '')) continue;
     const reserved = task.spec?.resources?.reservations;
     const fits =

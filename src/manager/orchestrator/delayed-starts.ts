@@ -37,7 +37,7 @@ export interface DelayOptions {
 
 /**
  * Tasks held at READY until their restart delay is over and the old task has stopped. The wait for the old task also
- * ends when its node is lost, or at a time-out long after its grace period. Each event costs one look-up.
+ * ends when its node is lost, or at a timeout long after its grace period. Each event costs one look-up.
  */
 export class DelayedStarts {
   readonly #starts = new Map<string, DelayedStart>();

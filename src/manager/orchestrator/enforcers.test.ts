@@ -155,7 +155,7 @@ describe('constraint enforcer', () => {
     expect(rejected()).toEqual([]);
   });
 
-  it('goes on to the other tasks after one whose generic resource is gone', async () => {
+  it('continues to the other tasks after one whose generic resource is gone', async () => {
     await cluster.node('n1', node({ gpus: ['b'] }));
     await task('1', { assignedGenericResources: [namedResource('gpu', 'a')] });
     await task('2', { assignedGenericResources: [namedResource('gpu', 'b')] });

@@ -329,7 +329,7 @@ describe('updates', () => {
   it.each([
     ['stop-first', UpdateConfig_UpdateOrder.STOP_FIRST],
     ['start-first', UpdateConfig_UpdateOrder.START_FIRST],
-  ])('goes on with the other nodes when one is paused before its new task could begin: %s', async (_name, order) => {
+  ])('continues with the other nodes when one is paused before its new task could begin: %s', async (_name, order) => {
     await running();
     await cluster.setImage('s', 'agent:2', { ...update(), order });
     await cluster.clock.settle();

@@ -259,14 +259,14 @@ describe('a replicated job and its nodes', () => {
     await cluster.settle();
     expect(nodesOf(cluster.running('s'))).toEqual(['n1', 'n2', 'n3']);
     await lose();
-    // A removed node cannot report that the old task has stopped, so the replacement waits for the time-out.
+    // A removed node cannot report that the old task has stopped, so the replacement waits for the timeout.
     await cluster.pass(61_000, 1_000);
     expect(slots(cluster.running('s'))).toEqual([0, 1, 2]);
     expect(nodesOf(cluster.running('s'))).not.toContain('n1');
   });
 
   it.each([NodeStatus_State.DISCONNECTED, NodeStatus_State.UNKNOWN])(
-    'goes on where a node is in state %i',
+    'continues where a node is in state %i',
     async (state) => {
       start();
       await cluster.service('s', job(jobMode(3)));
@@ -435,7 +435,7 @@ describe('a global job', () => {
 describe('a new leader', () => {
   const takeOver = (): Promise<void> => cluster.takeOver(new JobOrchestrator(cluster.deps));
 
-  it('goes on with a replicated job where it stands', async () => {
+  it('continues with a replicated job where it stands', async () => {
     start();
     await cluster.service('s', job(jobMode(7, 3)));
     await cluster.settle();

@@ -310,7 +310,7 @@ describe('restarts', () => {
     expect(cluster.tasks('s')).toHaveLength(3);
   });
 
-  it('gives up after the greatest number of attempts, and begins anew with a new version', async () => {
+  it('gives up after the greatest number of attempts, and starts over with a new version', async () => {
     start();
     await cluster.service('s', withRestart({ maxAttempts: 3n }));
     cluster.behaviour = () => 'fail';
@@ -511,7 +511,7 @@ describe('a new leader', () => {
     expect(cluster.running('s').map((task) => task.id)).toEqual(['held']);
   });
 
-  it('goes on waiting for a predecessor that is still stopping', async () => {
+  it('keeps waiting for a predecessor that is still stopping', async () => {
     cluster.stops = false;
     await cluster.service('s', withRestart({}));
     await cluster.store.update((tx) => tx.create('task', storedTask('old', { desiredState: TaskState.SHUTDOWN })));

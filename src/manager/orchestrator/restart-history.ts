@@ -88,7 +88,7 @@ export class RestartHistory {
 
 /**
  * The restarts in the window that ends now. Restart delays do not count towards the window. Otherwise the allowed
- * restarts could take longer than the window, and the service would restart for ever.
+ * restarts could take longer than the window, and the service would restart forever.
  */
 function restartsWithin(restarts: readonly Restart[], windowMs: number, nowMs: number): readonly Restart[] {
   // Restarts with a future time were recorded before a clock was set back.

@@ -3,8 +3,8 @@ import { mayRunOnce } from '../../specs/completion.js';
 import { asksToStartFirst } from '../../specs/update-order.js';
 
 /**
- * Whether an update puts the task in the place of one that was meant to go on. Then an end with 0 is a failure, such as
- * a wrong command that prints its usage.
+ * Whether an update puts the task in the place of one that was meant to continue. Then an end with 0 is a failure, such
+ * as a wrong command that prints its usage.
  */
 export function replacesServer(service: Service, slot: readonly Task[], taskId: string): boolean {
   const others = slot.filter(({ id }) => id !== taskId).sort((a, b) => createdMs(a) - createdMs(b));

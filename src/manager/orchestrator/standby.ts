@@ -13,7 +13,7 @@ import type { ReadTransaction } from '../../store/index.js';
 import { isUp } from './task.js';
 
 /**
- * The outdated task of a slot that has to run until its replacement is prepared. There is none if a task of the present
+ * The outdated task of a slot that has to run until its replacement is prepared. There is none if a task of the current
  * version has started, and none for plugins, as preparing the new one would replace the old one.
  */
 export function incumbentIn(slot: readonly Task[], isDirty: (task: Task) => boolean): Task | undefined {
@@ -39,7 +39,7 @@ export function standbyFor(task: Task, slot: readonly Task[]): Task | undefined 
   return slot.find((mate) => isStandingBy(mate) && mate.standby?.taskId === task.id);
 }
 
-/** The task that stood by for one that has ended, and now does so for its restart. Its pull goes on. */
+/** The task that stood by for one that has ended, and now does so for its restart. Its pull continues. */
 export function standingByAgain(task: Task, ended: Task, restarted: Task): Task {
   return { ...task, standby: task.standby && { ...task.standby, taskId: restarted.id, lastNodeId: ended.nodeId } };
 }

@@ -61,7 +61,7 @@ async function updating(mode: ServiceSpec['mode'], update: object = {}): Promise
 }
 
 describe.each(MODES)('a new leader, %s', (_name, mode) => {
-  it('goes on with an update, one slot at a time, and completes it', async () => {
+  it('continues with an update, one slot at a time, and completes it', async () => {
     await updating(mode, { delay: durationFromMs(2_000) });
     await cluster.settle();
     expect(images()).toEqual(['web:1', 'web:1', 'web:2']);
@@ -178,7 +178,7 @@ describe.each(MODES)('a new leader, %s', (_name, mode) => {
     expect(images().filter((each) => each === 'web:1')).toHaveLength(2);
   });
 
-  it('goes on with a rollback', async () => {
+  it('continues with a rollback', async () => {
     cluster.behaviour = (task) => (image(task) === 'web:2' ? 'fail' : 'run');
     await updating(mode, { failureAction: UpdateConfig_FailureAction.ROLLBACK, parallelism: 2n });
     await cluster.settle();

@@ -77,7 +77,7 @@ export function asCopyOf(old: Task, made: Task, service: Service): Task {
   const [spec, specVersion] = isPrevious ? [previousSpec?.task, previousSpecVersion] : [own, old.specVersion];
   return {
     ...made,
-    // The present constraints have chosen the node of a global service.
+    // The current constraints have chosen the node of a global service.
     spec: spec && service.spec?.mode.case === 'global' ? { ...spec, placement: made.spec?.placement } : spec,
     specVersion,
     ...(old.adoptedPlacement && !isPrevious && { adoptedPlacement: old.adoptedPlacement }),

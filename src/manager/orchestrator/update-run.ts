@@ -24,7 +24,7 @@ export type SlotOutcome =
   | { readonly kind: 'replaced'; readonly taskId: string; readonly startsFirst: boolean; readonly wasVacant?: boolean }
   /** A matching task exists but does not run yet. The slot is done when it runs or has ended. */
   | { readonly kind: 'kept'; readonly taskId: string }
-  /** The same, but the restart policy has made the task. The slot is also done when no node has room for it. */
+  /** The same, but the restart policy has made the task. The slot is also done when no node has capacity for it. */
   | { readonly kind: 'restarted'; readonly taskId: string }
   /** Start-first: the new task has failed. The old ones stay until a replacement runs. */
   | { readonly kind: 'unrelieved' };
@@ -68,7 +68,7 @@ export class UpdateRun {
   readonly #works = new Map<string, SlotWork>();
   /** The ids of the same tasks, by slot. */
   readonly #awaited = new Map<string, string>();
-  /** Those of these slots that no node has room for. They are down anyway, so they hold up no other slot. */
+  /** Those of these slots that no node has capacity for. They are down anyway, so they hold up no other slot. */
   readonly #vacant = new Set<string>();
   /** Slots that have changed since {@link findVacant}. */
   readonly #changed = new Set<string>();

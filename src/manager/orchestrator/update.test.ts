@@ -186,7 +186,7 @@ describe('stop-first', () => {
     expect(runningImages()).toEqual(['web:2', 'web:3', 'web:3']);
   });
 
-  it('goes on after a minute when an old task does not stop', async () => {
+  it('continues after a minute when an old task does not stop', async () => {
     await running(1);
     cluster.stops = false;
     await update('web:2', config({}));
@@ -314,7 +314,7 @@ describe('failures', () => {
     expect(runningImages()).toEqual(['web:1', 'web:1', 'web:1', 'web:1']);
   });
 
-  it('goes on once the user updates a paused service', async () => {
+  it('continues once the user updates a paused service', async () => {
     await running(2);
     cluster.behaviour = () => 'reject';
     await update('web:2', config({}));

@@ -4,7 +4,7 @@ import { isLost } from './restart-supervisor.js';
 import { byLastChange, isUnschedulable } from './task.js';
 
 /**
- * Whether no node has room for the slot, and not because an update has stopped its task.
+ * Whether no node has capacity for the slot, and not because an update has stopped its task.
  * @param wasVacant whether it is known that the slot had no node when its turn came.
  */
 export function isVacant(tx: ReadTransaction, slot: readonly Task[], wasVacant: boolean): boolean {

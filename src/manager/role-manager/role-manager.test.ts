@@ -117,7 +117,7 @@ describe('promotion', () => {
     expect(world.group.calls).toEqual([]);
   });
 
-  it('goes on while a removal takes its time', async () => {
+  it('continues while a removal takes its time', async () => {
     await threeManagers();
     world.group.gate = () => new Promise<void>(() => undefined);
     await world.want('m2', WORKER);
@@ -174,7 +174,7 @@ describe('demotion', () => {
     expect(world.group.calls).toEqual(['transfer to m3', 'transfer to m3']);
   });
 
-  it('waits where the quorum would be lost, and goes on as soon as members are back', async () => {
+  it('waits where the quorum would be lost, and continues as soon as members are back', async () => {
     await threeManagers();
     world.group.change('m3', { reachable: false });
     await world.want('m2', WORKER);

@@ -18,10 +18,10 @@ import { leavingMembers, nextMembershipStep, reconciledNode, type MembershipStep
 /** Wait before a failed or postponed change is retried, in ms. Source: SwarmKit. */
 const RETRY_MS = 5_000;
 
-/** Time-out for a removal, in ms. Source: SwarmKit. */
+/** Timeout for a removal, in ms. Source: SwarmKit. */
 const REMOVAL_TIMEOUT_MS = 5_000;
 
-/** Time-out for a transfer of leadership, in ms. A stock member may need its whole election time-out for it. */
+/** Timeout for a transfer of leadership, in ms. A stock member may need its whole election timeout for it. */
 const TRANSFER_TIMEOUT_MS = 15_000;
 
 /** Nodes written in one transaction: half of what one may contain. */

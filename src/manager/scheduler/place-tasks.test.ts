@@ -354,7 +354,7 @@ describe('groups', () => {
 });
 
 describe('assignments in flight', () => {
-  it('hold their room, are not decided again, and give it back when they fail', () => {
+  it('hold their capacity, are not decided again, and give it back when they fail', () => {
     const spec: TaskInit = { spec: { resources: { reservations: { nanoCpus: 1n } } } };
     const state = stateOf([nodeWith('a', { nanoCpus: 1n })], [task('t0', spec)]);
     decisions(state);

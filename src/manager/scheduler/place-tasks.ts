@@ -96,7 +96,7 @@ function endUnwanted(state: ClusterState, task: Task): readonly Decision[] {
   return task.desiredState === TaskState.SHUTDOWN ? [{ kind: 'shut-down', task }] : [];
 }
 
-/** Confirms the node that the task was created with. While that node is unknown or has no room, the task waits. */
+/** Confirms the node that the task was created with. While that node is unknown or has no capacity, the task waits. */
 function confirm(state: ClusterState, task: Task): readonly Decision[] {
   const info = state.node(task.nodeId);
   const pipeline = state.pipeline(task);
@@ -152,7 +152,7 @@ function* placeGroup(
         if (inPlace !== undefined) return [inPlace];
         const home = fullHome(state, each, pipeline);
         if (home !== undefined) return [assign(state, each, home, pipeline.required, CHOSEN)];
-        // One answer holds for the group, and the room that one old task leaves may be enough.
+        // One answer holds for the group, and the capacity that one old task leaves may be enough.
         const needsRoom = !hasAsked && mustFreeCapacity(state, each);
         hasAsked ||= isStandingBy(each);
         return error === told && !needsRoom ? [] : refuse(state, each, { error, needsRoom }, context);
@@ -177,7 +177,10 @@ function assignAsBefore(state: ClusterState, task: Task): Assignment | undefined
   return nodeId === undefined ? undefined : assignInPlace(state, task, state.pipeline(task), CHOSEN, nodeId);
 }
 
-/** An old task and the one that stands by for it never run together, so each may have the other's ports, room and volumes. */
+/**
+ * An old task and the one that stands by for it never run together, so each may have the other's ports, capacity and
+ * volumes.
+ */
 function assignInPlace(
   state: ClusterState,
   task: Task,
@@ -195,7 +198,7 @@ function assignInPlace(
 }
 
 /**
- * Whether the old task has to stop first, because its replacement would wait for ever. That one may need a cluster
+ * Whether the old task has to stop first, because its replacement would wait forever. That one may need a cluster
  * volume on another node. Or it and replacements of other services each need what the old task of another one holds, as
  * when two services exchange their ports.
  */
@@ -224,9 +227,9 @@ function noSuitableNode(pipeline: Pipeline, nodes: readonly NodeInfo[]): string 
 }
 
 /**
- * Lets the task wait for room, unless its service is gone, as it will then soon be removed. A task of an older version
- * waits too: scaling also creates a new version, and then no update replaces the task. (SwarmKit forgets it, and it
- * stays PENDING for ever.)
+ * Lets the task wait for capacity, unless its service is gone, as it will then soon be removed. A task of an older
+ * version waits too: scaling also creates a new version, and then no update replaces the task. (SwarmKit forgets it,
+ * and it stays PENDING forever.)
  */
 function refuse(
   state: ClusterState,

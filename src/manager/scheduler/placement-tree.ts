@@ -74,7 +74,7 @@ export class PlacementTree {
     return placed;
   }
 
-  /** Removes branches without room: room never grows while a group is placed. */
+  /** Removes branches without capacity: capacity never grows while a group is placed. */
   #placeInBranches(branches: Heap<Branch>, take: (info: NodeInfo) => void): boolean {
     for (let branch = branches.top(); branch !== undefined; branch = branches.top()) {
       if (this.#placeIn(branch, take)) {

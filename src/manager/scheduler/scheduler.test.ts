@@ -237,7 +237,7 @@ describe('rounds', () => {
     expect(world.task('t').status?.state).toBe(TaskState.SHUTDOWN);
   });
 
-  /** Makes room for the waiting task `t`. When the scheduler tries it again, `change` is not committed yet. */
+  /** Frees capacity for the waiting task `t`. When the scheduler tries it again, `change` is not committed yet. */
   async function overtaken(world: World, change: (tx: WriteTransaction) => void): Promise<void> {
     world.log.automatic = false;
     const made = world.store.update((tx) => tx.remove('task', 'r'));

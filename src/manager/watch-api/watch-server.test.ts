@@ -230,7 +230,7 @@ describe('watching', () => {
 });
 
 describe('resuming', () => {
-  it('tells the changes after the version, and goes on with what happens', async () => {
+  it('tells the changes after the version, and continues with what happens', async () => {
     const cluster = new Cluster();
     const replica = cluster.replica();
     const versions = ['a', 'b', 'c'].map((id) => cluster.create('secret', id));

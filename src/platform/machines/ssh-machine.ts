@@ -40,7 +40,7 @@ const PACKAGE_LOCK = { waitMs: 15 * 60_000, retryMs: 3_000 };
 /** dpkg has the same exit code for all its errors. Old versions name no process. */
 const PACKAGES_LOCKED = /dpkg: error: .{0,40}locked by .{0,80}?process(?: with pid (\d+))?/;
 
-/** A change goes on when its connection is lost. The next command waits for it. */
+/** A change continues when its connection is lost. The next command waits for it. */
 const LOCK = `exec 9>/run/swarmkit-ts.lock
 flock -w 900 9 || { echo 'another command has been changing this machine for 15 minutes' >&2; exit 1; }
 `;

@@ -11,7 +11,7 @@ const HEAD_BYTES = { ip: 40, ip6: 60 } as const;
  */
 export class Clamp {
   readonly #table = new Table('clamp', 'bridge swarmkit-ts-clamp', clampRules);
-  /** Most networks never have this table, and each look starts a process. */
+  /** Most networks never have this table, and each check starts a process. */
   #mayExist = true;
   #hasWarned = false;
 

@@ -23,7 +23,7 @@ export class ContainerRules {
   readonly #delivery = new Table('delivery', `${TABLE}-delivery`, deliveryRules);
   readonly #returnRoutes = new ReturnRoutes();
   #routesLoopback = false;
-  /** Most containers never have such rules, and each look starts a process. */
+  /** Most containers never have such rules, and each check starts a process. */
   #hasDelivery = false;
 
   async read(namespace: string): Promise<readonly FoundItem[]> {
@@ -97,7 +97,7 @@ function deliveryRules({ address, from, ports }: ItemOf<'delivery'>): Rules {
 /** Only the name server may reach the engine's resolver from outside, and nothing else on the loopback device. */
 function nameRules({ address, gateway }: ItemOf<'names'>): Rules {
   const dns = 'meta l4proto { udp, tcp } th dport 53';
-  // In a zone of their own, resolvers that keep their port start anew, and do not stay with the server before.
+  // In a zone of their own, resolvers that keep their port start over, and do not stay with the server before.
   const zone = 1 + (Number(parseIp(address)?.value ?? 0n) % ZONES);
   // The kernel picks a destination once for each flow, so the excess of a flow needs another zone.
   const excessZone = 1 + ((zone + (ZONES >> 1)) % ZONES);

@@ -36,7 +36,7 @@ async function removeTunnels(vni: number): Promise<void> {
   }
 }
 
-/** Creates an uplink, or mends it without ending its connections. */
+/** Creates an uplink, or fixes it without ending its connections. */
 export async function putUplink(key: string, { bridge, address, gateway }: ItemOf<'uplink'>): Promise<void> {
   const [outer, namespace] = [uplinkName(key), namespacePath(key)];
   const inner = (await listLinks(namespace)).find(({ ifname }) => ifname === OUT);

@@ -19,7 +19,7 @@ function fenceRules({ bridge, containers }: ItemOf<'fence'>): Rules {
   for (const { addresses, ports } of containers) {
     const toPorts = `meta l4proto . th dport { ${ports.map(({ protocol, port }) => `${protocol} . ${port}`).join(', ')} }`;
     for (const address of addresses) {
-      // Containers of the same network send through the device that leads to the address.
+      // Containers of the same network send through the device that routes to the address.
       direct.add(
         `${versionOf(address) === 4 ? 'ip' : 'ip6'} daddr ${address} ${toPorts} fib daddr . iif oif missing drop`,
       );

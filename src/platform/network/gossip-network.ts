@@ -11,7 +11,7 @@ const HEAD_BYTES = 5;
 const FRAME_BYTES_MAX = 20 * 1024 * 1024;
 /** Maximum number of parallel connections. Source: memberlist. */
 const CONNECTIONS_MAX = 128;
-/** Time-out for idle connections, in milliseconds. Source: memberlist. */
+/** Timeout for idle connections, in milliseconds. Source: memberlist. */
 const SILENCE_MAX_MS = 10_000;
 
 /** Carries the gossip over UDP and TCP, on one port of all addresses of this machine. */

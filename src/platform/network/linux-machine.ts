@@ -99,7 +99,7 @@ export class LinuxMachine implements NetworkMachine {
     return (way === 'udp' ? askByDatagram : askOnConnection)(host, DNS_PORT, message);
   }
 
-  /** Lets go of all that a successor cannot share. The name servers and relays go on. */
+  /** Lets go of all that a successor cannot share. The name servers and relays continue. */
   release(): void {
     this.#watching.abort();
     this.#fixed.host.close();

@@ -8,7 +8,7 @@ import type { NameSockets } from './name-sockets.js';
 /** The engine's resolver asks up to three servers, for 4 s each. Source: Docker Engine. */
 const ANSWER_TIMEOUT_MS = 13_000;
 const CONNECTIONS_MAX = 1_024;
-/** Room for some thousand datagrams in the sockets that all containers share. The kernel may grant less. */
+/** Space for some thousand datagrams in the sockets that all containers share. The kernel may grant less. */
 const BUFFER_BYTES = 1024 * 1024;
 
 /** Passes the queries that arrive at a name server's sockets on, and sends the answers. */

@@ -8,7 +8,7 @@ import { errorText } from '../../base/index.js';
 import type { NativeSockets } from './native-sockets.js';
 import { inNamespace, OWN_NODE, TOOL_ENVIRONMENT, type Namespace } from './tools.js';
 
-/** Time-out for opening the sockets, in milliseconds. */
+/** Timeout for opening the sockets, in milliseconds. */
 const TIMEOUT_MS = 20_000;
 
 /** The sockets of a name server in a network. */

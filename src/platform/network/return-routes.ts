@@ -44,7 +44,7 @@ export class ReturnRoutes {
   readonly #table = new Table('return-routes', `${TABLE}-clients`, (item) => markRules(item, this.#routing));
 
   async read(namespace: string): Promise<readonly FoundItem[]> {
-    // Most containers never have such routes, and each look starts a process.
+    // Most containers never have such routes, and each check starts a process.
     if (this.#routing.links.length === 0) return [];
     const found = await this.#table.read(namespace);
     const [item] = itemsOf(found, 'return-routes');

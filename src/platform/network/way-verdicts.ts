@@ -104,7 +104,7 @@ function exception(way: Way, { table, chain }: Dropped, bridge: string): Remedy 
   );
 }
 
-/** Whether a rule lets packets go on by their address, port, mark or a device that is not the engine's. */
+/** Whether a rule lets packets continue by their address, port, mark or a device that is not the engine's. */
 function admitsSome(line: string, bridge: string): boolean {
   const rule = plain(line)
     .replace(`ct mark ${MARK}`, '')

@@ -93,7 +93,7 @@ it('changes a file in place if it is mounted by its name', async () => {
   expect([read('file'), statSync(`${base}/volume/file`).ino]).toEqual(['service', ino]);
 });
 
-it('goes on from the list of release 0.11.0, which does not say what git tracked', async () => {
+it('continues from the list of release 0.11.0, which does not say what git tracked', async () => {
   const files = ['same', 'written', 'missing'].map((name) => {
     write(name, name === 'written' ? 'service' : '1');
     return [digestOfContent(name), `${digestOfContent('1')} 420`];

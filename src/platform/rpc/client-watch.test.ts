@@ -112,7 +112,7 @@ describe.each(WAYS)('the calls of a client at %s', (way) => {
     expect(calls.open).toBe(0);
   });
 
-  it('go on while both sides have nothing to say', async () => {
+  it('continue while both sides have nothing to say', async () => {
     const { calls, open, pass } = await begin(way);
     await open('quiet');
     await pass(200);

@@ -4,7 +4,7 @@ import type { Socket } from 'node:net';
 
 import type { Clock, Timer } from '../../base/index.js';
 
-/** Period between looks at the clients of the control socket. They are few, and may hold the lock of a container. */
+/** Polling interval for the clients of the control socket. They are few, and may hold the lock of a container. */
 const LOCAL_PERIOD_MS = 1_000;
 
 /** The same for other nodes, which may be thousands. */
@@ -16,7 +16,7 @@ const SILENT_POLLS_MAX = 12;
 
 const NOTHING = new Uint8Array(0);
 
-/** How much a connection had received at the last look, and at how many looks in a row that was so. */
+/** How much a connection had received at the last check, and at how many checks in a row that was so. */
 interface Silence {
   readonly bytesRead: number;
   checks: number;
@@ -36,7 +36,7 @@ export interface Clients {
  * - A machine that vanishes while data flow to it. The kernel's keep-alive covers only idle connections, and it repeats
  *   data for a quarter of an hour.
  *
- * A local client may stay silent for ever: it may be suspended, or wait for the reader of its output.
+ * A local client may stay silent forever: it may be suspended, or wait for the reader of its output.
  */
 export class ClientWatch {
   readonly #silences = new WeakMap<Socket | ServerHttp2Session, Silence>();

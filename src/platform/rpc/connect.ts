@@ -12,7 +12,7 @@ import { certificateError, dialError, type Credentials } from '../../rpc/index.j
 import { isVouchedFor } from './cross-signed.js';
 import { certificateProblem, systemCause } from './system-error.js';
 
-/** Time-out for a new connection, including TLS. */
+/** Timeout for a new connection, including TLS. */
 const DIAL_TIMEOUT_MS = 10_000;
 
 /** Idle time before the kernel sends a keep-alive probe. Source: Go's default. */

@@ -6,7 +6,7 @@ import type { Clock, Timer } from '../../base/index.js';
 /** Idle time before a peer that owes an answer is pinged. */
 export const KEEPALIVE_PERIOD_MS = 10_000;
 
-/** Time-out for the answer to a ping. */
+/** Timeout for the answer to a ping. */
 const KEEPALIVE_TIMEOUT_MS = 5_000;
 
 /**

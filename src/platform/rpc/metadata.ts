@@ -69,7 +69,7 @@ export function readEncoding(headers: IncomingHttpHeaders): string {
   return typeof encoding === 'string' && encoding !== 'identity' ? encoding : '';
 }
 
-/** The caller's time-out, in milliseconds. */
+/** The caller's timeout, in milliseconds. */
 export function readTimeout(headers: IncomingHttpHeaders): number | undefined {
   const text = headers['grpc-timeout'];
   if (typeof text !== 'string') return undefined;
@@ -81,7 +81,7 @@ export function readTimeout(headers: IncomingHttpHeaders): number | undefined {
   return Number(match[1]) * unit[1];
 }
 
-/** Formats a time-out in the smallest unit that fits, from milliseconds up. Never shortens it. */
+/** Formats a timeout in the smallest unit that fits, from milliseconds up. Never shortens it. */
 export function encodeTimeout(timeoutMs: number): string {
   for (const [unit, ms] of TIMEOUT_UNITS) {
     const count = Math.max(0, Math.ceil(timeoutMs / ms));

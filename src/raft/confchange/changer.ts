@@ -32,7 +32,7 @@ export class Changer {
     return checked(draft.finish(false));
   }
 
-  /** Keeps the present voters as the outgoing half and changes the incoming half (thesis, section 4.3). */
+  /** Keeps the current voters as the outgoing half and changes the incoming half (thesis, section 4.3). */
   enterJoint(autoLeave: boolean, changes: readonly ConfChangeSingle[]): ChangeResult {
     const draft = this.#draft();
     if (!(draft instanceof Draft)) return draft;

@@ -13,7 +13,7 @@ import {
   type Snapshot,
 } from '../../../src/raft/types.js';
 
-/** Makes election time-outs deterministic: always the shortest. */
+/** Makes election timeouts deterministic: always the shortest. */
 const NO_CHANCE = { bytes: (count: number): Uint8Array => new Uint8Array(count), float: () => 0 };
 
 const TEXTS = {

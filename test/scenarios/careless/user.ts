@@ -142,7 +142,7 @@ export class CarelessUser {
     this.#mustRedeploy = true;
   }
 
-  /** Starts a command of swarmctl as a script would: it agrees to all, and does not wait for ever. */
+  /** Starts a command of swarmctl as a script would: it agrees to all, and does not wait forever. */
   start(line: string): Running {
     const [args, command] = [line.trim().split(/ +/), commandIn(line.split(' '))];
     const lacks = (flag: string): boolean => command?.flags.includes(flag) === true && !args.includes(flag);

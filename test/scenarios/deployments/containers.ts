@@ -9,7 +9,7 @@ export const MIGRATION = 'shop_migrate';
 /** The exit code of containers whose node loses its power. */
 const KILLED = 137;
 
-/** Until the leader counts a node as down, it cannot know that its containers have ended. A new leader waits anew. */
+/** Until the leader counts a node as down, it cannot know that its containers have ended. A new leader waits again. */
 const UNNOTICED_MS = 90_000;
 
 const PROGRAMS: Readonly<Record<Program, SimScript>> = {
@@ -56,7 +56,7 @@ export function versionOf(spec: TaskSpec | undefined, dataOf: (secretId: string)
 export class Containers {
   /** Oldest first. */
   readonly all: Container[] = [];
-  /** By task id. A restarted agent has no secrets at first, but its containers keep theirs. */
+  /** By task id. A restarted agent has no secrets initially, but its containers keep theirs. */
   readonly #given = new Map<string, string>();
 
   constructor(private readonly log: Log) {}

@@ -19,7 +19,7 @@ export const FULL_EVERY = 20;
 
 const ACTIONS = 10;
 
-/** Every so many seeds go on long enough for old records and revisions to be removed. */
+/** Every so many seeds continue long enough for old records and revisions to be removed. */
 const LONG_EVERY = 49;
 const LONG_ROUNDS = 6;
 

@@ -14,7 +14,7 @@ export interface Container {
 export class Containers {
   /** By the name of their service or run. */
   readonly #all = new Map<string, Container[]>();
-  /** By task id. A restarted agent has no secrets at first, but its containers keep theirs. */
+  /** By task id. A restarted agent has no secrets initially, but its containers keep theirs. */
   readonly #given = new Map<string, Version>();
 
   constructor(private readonly journal: Journal) {}

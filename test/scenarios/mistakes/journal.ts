@@ -36,7 +36,7 @@ export const ORDER_CHECKS = [
   'order: new code follows its migration',
   'order: old code keeps its replicas',
   'order: a finding names the migration',
-  'order: a mended migration is enough',
+  'order: a fixed migration is enough',
   'order: another deployment is enough',
 ] as const;
 

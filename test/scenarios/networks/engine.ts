@@ -62,7 +62,7 @@ export class Engine {
     this.changes.notify();
   }
 
-  /** It writes its firewall rules anew, and cleans up after containers without telling the driver. */
+  /** It writes its firewall rules again, and cleans up after containers without telling the driver. */
   restart(): void {
     if (this.#clock.isAlive) return;
     const { kernel } = this.host;

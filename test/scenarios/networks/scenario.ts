@@ -27,7 +27,7 @@ const TIDY_MS_MAX = 45_000;
 const IDLE_PER_SECOND_MAX = 13;
 const COUNTED_MS = 2_000;
 
-/** The name of a network that fails for good on one node, and of its service. */
+/** The name of a network that fails permanently on one node, and of its service. */
 const DOOMED = 'doomed';
 
 /**

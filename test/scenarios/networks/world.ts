@@ -70,7 +70,7 @@ export class World {
     await cluster.wait(machine.life?.node.ready ?? Promise.resolve());
   }
 
-  /** Has the present or the next step throw. */
+  /** Has the current or the next step throw. */
   fail(error: unknown): void {
     if (this.#failures.push(error) === 1) this.cluster.trace.note('a rule is broken');
   }

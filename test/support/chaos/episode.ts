@@ -18,7 +18,7 @@ import { listObjects, Workload, type ObjectHistory } from './workload.js';
 const BEFORE_MS = 700;
 /** How long the clients run after the fault, at least. */
 const AFTER_MS = 700;
-/** The clients go on until they have this many answers: on a busy machine that takes longer. */
+/** The clients continue until they have this many answers: on a busy machine that takes longer. */
 const ANSWERS_MIN = 60;
 /** Time limit for writes to succeed again. A Docker swarm may take this long to elect a leader. */
 const PROGRESS_MS = 90_000;

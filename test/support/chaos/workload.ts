@@ -10,7 +10,7 @@ import {
 import { SeededRandom } from '../../../src/sim/index.js';
 import type { EngineClient } from '../engine-client.js';
 
-/** Time-out of a request. */
+/** Timeout of a request. */
 const ANSWER_MS = 4_000;
 /** Wait of a client between two operations. */
 const PAUSE_MS = 15;

@@ -78,7 +78,7 @@ export class TriedProject {
     return this.#run(SWARMCTL, `stack deploy ${this.setting.name} ${flags}`);
   }
 
-  /** What each sight of the case shows now. */
+  /** What each observation of the case shows now. */
   async look({ services, observations = [] }: Case): Promise<readonly string[]> {
     const { host } = this.setting;
     if (observations.length === 0) return [];

@@ -138,7 +138,7 @@ export class StackHost implements Disposable {
       objects[command] = await this.#shown(command);
     for (const command of ['stack history shop', 'stack history plain', ...ofBlog('stack history blog')]) {
       const revisions = (await this.#shown(command)) as readonly { readonly present: boolean }[];
-      // The state of the present revision follows its tasks.
+      // The state of the current revision follows its tasks.
       objects[command] = revisions.map((revision) => (revision.present ? { ...revision, state: undefined } : revision));
     }
     type Listed = { readonly name?: string; readonly spec?: { readonly annotations: { readonly name: string } } };
@@ -163,7 +163,7 @@ export class StackHost implements Disposable {
     execFileSync('tar', ['-czf', file, ...flags, ...parts]);
   }
 
-  /** Starts the present programs on the disk of a release. Returns what that release has shown. */
+  /** Starts the current programs on the disk of a release. Returns what that release has shown. */
   async open(release: string): Promise<StoredObjects> {
     const { swarmd, dockerd } = this.host;
     execFileSync('tar', ['-xzpf', `${RELEASES}${release}/stacks.tar.gz`, '-C', this.directory]);

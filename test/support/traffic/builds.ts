@@ -11,7 +11,7 @@ export const LAST_RELEASE = Object.keys(COMMITS).at(-1) as keyof typeof COMMITS;
 const CACHE = '/var/cache/swarmkit-ts';
 const COPY_PROGRAMS = 'cp --archive --parents bin package.json dist/programs "$to"';
 
-/** Installs a copy of the present programs, which they take for another build. Returns the path of swarmd. */
+/** Installs a copy of the current programs, which they take for another build. Returns the path of swarmd. */
 export function installPresent(lab: Lab): Promise<string> {
   return install(lab, REPOSITORY);
 }

@@ -6,7 +6,7 @@ import { Application } from './application.js';
 import { Host } from './host.js';
 
 export const PUBLISHED_PORT = 8080;
-/** Time-out for convergence. It only ends the wait for something that never happens. */
+/** Timeout for convergence. It only ends the wait for something that never happens. */
 export const WAIT_LIMIT = { timeoutMs: 90_000 };
 export const CREATE_NETWORK = words('network create --driver overlay --attachable --subnet 10.77.0.0/24 blue');
 export const CREATE_SERVICE = words('service create --detach --no-resolve-image --network blue');

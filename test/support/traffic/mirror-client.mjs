@@ -1,6 +1,7 @@
 // Asks mirror.mjs at each `PROTOCOL HOST PORT`, and prints the different answers as JSON.
 // `once` asks all from one source port, and keeps the connections open. A number repeats until SIGTERM, with UDP
-// source ports that rise from it: a port that is used again continues its flow, which loses a datagram if its task ends.
+// source ports that rise from it: a port that is used again continues its flow, which loses a datagram if its task
+// ends.
 import { createSocket } from 'node:dgram';
 import { connect } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';

@@ -31,7 +31,7 @@ export const PROGRAM_SCENARIOS: readonly Scenario[] = [
       await endSwarmd(traffic, stopped, 'stop');
       await endSwarmd(traffic, killed, 'kill');
       traffic.note('start swarmd on the workers');
-      // In the benchmark this is 45 s, which outlasts the time-outs of a starting worker.
+      // In the benchmark this is 45 s, which outlasts the timeouts of a starting worker.
       await Promise.all([stopped.swarmd.start(), killed.swarmd.start(), delay(1.5 * traffic.conditions.absenceMs)]);
       await traffic.reach(traffic.hosts, tasks);
       await startSwarmd(traffic, manager);

@@ -12,7 +12,7 @@ const SETTLED_MS = 5 * 60_000;
 /** Actions of users, and failures of machines and networks. */
 type Step =
   | { readonly kind: 'run' | 'remove'; readonly name: (typeof NAMES)[number] }
-  | { readonly kind: 'stop' | 'cut' | 'mend'; readonly engine: (typeof ENGINES)[number] }
+  | { readonly kind: 'stop' | 'cut' | 'repair'; readonly engine: (typeof ENGINES)[number] }
   | { readonly kind: 'wait'; readonly ms: number };
 
 const step: fc.Arbitrary<Step> = fc.oneof(
@@ -20,7 +20,10 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('remove' as const), name: fc.constantFrom(...NAMES) }) },
   {
     weight: 5,
-    arbitrary: fc.record({ kind: fc.constantFrom('stop', 'cut', 'mend', 'mend'), engine: fc.constantFrom(...ENGINES) }),
+    arbitrary: fc.record({
+      kind: fc.constantFrom('stop', 'cut', 'repair', 'repair'),
+      engine: fc.constantFrom(...ENGINES),
+    }),
   },
   {
     weight: 3,
@@ -38,7 +41,7 @@ it('after any events, each container runs exactly once, and keeps its name and i
         await perform(world, one, wanted);
         expectNamesOnce(world);
       }
-      for (const engine of ENGINES) await perform(world, { kind: 'mend', engine }, wanted);
+      for (const engine of ENGINES) await perform(world, { kind: 'repair', engine }, wanted);
       await world.clock.advance(SETTLED_MS);
       expect(world.running.map((at) => at.replace(/.*\//, '')).toSorted()).toEqual([...wanted].toSorted());
       expect([...world.fakes.values()].reduce((sum, { containers }) => sum + containers.all.size, 0)).toBe(wanted.size);
@@ -77,7 +80,7 @@ async function perform(world: ClusterWorld, one: Step, wanted: Set<string>): Pro
       return;
     case 'cut':
       return world.cut(one.engine);
-    case 'mend':
+    case 'repair':
       // An engine that returns before anybody notices has not failed.
       await world.clock.advance(KNOWN_DEAD_MS);
       world.cut(one.engine, false);

@@ -62,7 +62,7 @@ describe('when an engine dies', () => {
     expect(world.running).toHaveLength(2);
   });
 
-  it('a container that fits nowhere is retried until there is room', async () => {
+  it('a container that fits nowhere is retried until there is capacity', async () => {
     await using world = await ClusterWorld.begin({ engines: { n1: {}, n2: {} } });
     world.lead();
     const home = await world.run('web', { HostConfig: { PortBindings: { '80/tcp': [{ HostPort: '80' }] } } });

@@ -44,7 +44,7 @@ export interface WatchdogDeps {
 export class Watchdog implements Component {
   readonly #deps: WatchdogDeps;
   readonly #retries: RetryByKey;
-  /** Engines that left discovery: at first being probed, then known to be dead. */
+  /** Engines that left discovery: initially being probed, then known to be dead. */
   readonly #departed = new Map<string, { readonly engine: Engine; failures: number }>();
   readonly #owed = new Set<string>();
   readonly #told = new Set<string>();
@@ -99,7 +99,9 @@ export class Watchdog implements Component {
     }
   }
 
-  /** Finds what there is to do. @param isUrgent also retries failed actions at once, because there may be room now. */
+  /**
+   * Finds what there is to do. @param isUrgent also retries failed actions at once, because there may be capacity now.
+   */
   #reconcile(isUrgent: boolean): void {
     for (const engine of this.#all()) this.#reconcileOne(engine, isUrgent);
   }

@@ -81,7 +81,7 @@ export class FanOut {
     }
   }
 
-  /** Continues to read the source while there is room. */
+  /** Continues to read the source while there is capacity. */
   #read(): void {
     if (this.#isReading || this.#end !== undefined) return;
     if (this.#bytes >= this.#options.aheadBytesMax) {

@@ -17,7 +17,7 @@ import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { parseDuration } from '../values/duration.js';
 
-/** Room for the longest URL in UTF-16. */
+/** Space for the longest URL in UTF-16. */
 const URL_FILE_BYTES_MAX = 32 * 1024;
 
 /** The leader is stock or an earlier release, or there is none. */

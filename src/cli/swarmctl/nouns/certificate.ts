@@ -14,7 +14,7 @@ import type { Column } from '../render/table.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 
-/** Room for a long chain in UTF-16. */
+/** Space for a long chain in UTF-16. */
 const FILE_BYTES_MAX = 256 * 1024;
 
 const COLUMNS: readonly Column[] = [

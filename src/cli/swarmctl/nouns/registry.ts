@@ -10,7 +10,7 @@ import type { Column } from '../render/table.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 
-/** Room for the longest password in UTF-16. */
+/** Space for the longest password in UTF-16. */
 const INPUT_BYTES_MAX = 64 * 1024;
 
 const COLUMNS: readonly Column[] = [

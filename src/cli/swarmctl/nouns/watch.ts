@@ -158,7 +158,7 @@ function actionName(action: WatchActionKind): string {
 
 /**
  * Accepts any name, as it may be an extension. But a misspelt built-in kind, such as a plural, is refused: otherwise
- * the command would wait for ever.
+ * the command would wait forever.
  */
 function kindOf(given: string): string {
   const meant = KINDS.find((kind) => [kind, `${kind}s`].includes(given.toLowerCase()));

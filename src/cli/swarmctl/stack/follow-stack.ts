@@ -46,7 +46,7 @@ async function untilVerdict(session: Session, following: Following, printsRecord
   await conclude(session, deployment);
 }
 
-/** What the user can do about a deployment that goes on. One under a stock or older leader has no record. */
+/** What the user can do about a deployment that continues. One under a stock or older leader has no record. */
 function waysOn(session: Session, deployment: Deployment): readonly string[] {
   const { stack, number } = deployment;
   const back = wayBackCommand(deployment);

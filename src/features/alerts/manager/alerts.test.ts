@@ -166,7 +166,7 @@ describe('messages', () => {
     const world = await withTarget('--format slack');
     const begun = await world.bodies(240, [{ ...WEB, why: '<!channel> &\r\nco', sinceMs: world.clock.nowMs() }]);
     expect([...begun, ...(await world.bodies(70, []))].map((body): unknown => JSON.parse(body))).toMatchObject([
-      { text: 'critical: web does not run: &lt;!channel&gt; &amp; co\n→ mend it\n(swarm cluster1)', mrkdwn: false },
+      { text: 'critical: web does not run: &lt;!channel&gt; &amp; co\n→ fix it\n(swarm cluster1)', mrkdwn: false },
       { text: 'cleared after 4 min: web does not run\n(swarm cluster1)' },
     ]);
   });

@@ -30,7 +30,7 @@ import { checkName, hostOf, requestedTarget, type Target } from './target.js';
 /** Each has a ledger, which every manager reads every few seconds. */
 const TARGETS_MAX = 16;
 
-/** A silence must not be forgotten for good. */
+/** A silence must not be forgotten permanently. */
 const MUTE_HOURS_MAX = 720;
 
 interface ServicesDeps {

@@ -12,7 +12,7 @@ import { Alerts, type AlertsDeps } from './alerts.js';
 export const HOOK = 'https://ann:MARKER@hooks.example.org/MARKER?key=MARKER';
 
 export function problem(id: string, fields: Partial<Finding> = {}): Finding {
-  const texts = { what: `${id} does not run`, why: 'exit code 1', ...remedy('mend it') };
+  const texts = { what: `${id} does not run`, why: 'exit code 1', ...remedy('fix it') };
   return { id, severity: 'critical', code: 'service-down', subject: id, ...texts, sinceMs: 0, ...fields };
 }
 

@@ -28,10 +28,10 @@ interface LabelRequest {
 }
 
 /**
- * Asks the leader to fulfil a wish. Returns the service after that.
- * @param check throws if the service cannot have the wish.
+ * Asks the leader to fulfil a request. Returns the service after that.
+ * @param check throws if the service does not allow the request.
  * @throws SwarmError if the leader is a stock manager. If it has stored the label, that is removed again,
- * because a stored wish means nothing in later requests.
+ * because a stored request means nothing in later requests.
  */
 export async function askByLabel(
   { control, explain, call }: Access,

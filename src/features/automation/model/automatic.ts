@@ -67,7 +67,7 @@ export function changedByItself(
   const before = old.specVersion ?? create(VersionSchema);
   const specVersion = create(VersionSchema, { index: old.meta?.version?.index ?? 0n });
   const present = labelled(spec, { ...cause, knownFrom, specVersion: specVersion.index });
-  // The caller may keep the previous spec all the same.
+  // The caller may keep the previous spec anyway.
   const changes = [
     noteOn(present, cause),
     ...old.changes.filter(({ sentence }) => sentence === labelOf(old.previousSpec)),

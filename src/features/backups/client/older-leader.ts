@@ -35,7 +35,7 @@ import { resticTask } from '../model/restic-task.js';
 import { explainFailure, type ScriptEvent } from './backup.js';
 import { backupJobs, usesOf } from './repository.js';
 
-/** Leaves room for the purpose in the 63 characters of a service's name. */
+/** Leaves space for the purpose in the 63 characters of a service's name. */
 const NAME_PART_MAX = 48;
 
 export type CopyEvent =

@@ -2,7 +2,7 @@ import { Restore_State, type PlanRestoreResponse, type Restore, type RestoreRequ
 import { Code, sleep, SwarmError } from '../../../base/index.js';
 import { withRetries, type Connection, type Report } from '../../connection.js';
 
-/** Time between two looks at a restore. */
+/** Polling interval for a restore. */
 const POLL_MS = 250;
 
 /** What the leader would do, or the restore that it is doing already. It reads the repository, which takes its time. */

@@ -41,10 +41,10 @@ import {
   type Resources,
 } from './test-rules.js';
 
-/** Time between two looks for a test that is due, and at one that runs. */
+/** Polling interval for a test that is due, and at one that runs. */
 const POLL_MS = { idle: 30_000, testing: 1_000 };
 
-/** A test may take as long as a backup. `preparation` includes the pull of an image, or a look at every file. */
+/** A test may take as long as a backup. `preparation` includes the pull of an image, or a check of every file. */
 const TIMEOUT_MS = { test: 12 * 3_600_000, preparation: 15 * 60_000, report: 15_000, cleanUp: 60_000 };
 
 /** No test starts for this long after a user has begun a restore or a move, which is only stored after its checks. */

@@ -90,7 +90,7 @@ function fill(kind: Snapshot['kind'], ...services: Service[]): TaskSpec {
   return resticTask({ task }, { kind: 'fill', snapshot, mount, server });
 }
 
-it("gives the run of an earlier release's job the present program, the swarm's id and the dump", () => {
+it("gives the run of an earlier release's job the current program, the swarm's id and the dump", () => {
   const task = taskOfRun(swarmWith(database()), job());
   expect(containerOfSpec(task)).toMatchObject({
     command: ENTRYPOINT,

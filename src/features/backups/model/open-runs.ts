@@ -4,7 +4,7 @@ import { runsBackup } from './job-settings.js';
 import { isSession } from './swarm-repository.js';
 
 /**
- * The state of a swarm that is being restored, without the backups that were in progress. They would go on with the
+ * The state of a swarm that is being restored, without the backups that were in progress. They would continue with the
  * restored, older files, and store them as the newest of the original swarm.
  */
 export function withoutOpenRuns(store: StoreSnapshot): StoreSnapshot {

@@ -122,7 +122,7 @@ export function isOfSwarm({ swarm }: Snapshot, lineage: Lineage): boolean {
   return swarm === '' || lineage.includes(swarm);
 }
 
-/** Takes a snapshot of another stack or swarm only if the wish names it. */
+/** Takes a snapshot of another stack or swarm only if the request names it. */
 export function chooseSnapshot(all: readonly Snapshot[], selector: SnapshotSelector): ChosenSnapshot {
   const chosen = chooseBackup(all, selector);
   const { snapshot } = chosen;
@@ -216,7 +216,7 @@ function snapshotIn(printed: ResticSnapshot, changesOfRun: ResticSnapshot | unde
   };
 }
 
-/** Whether the snapshot is of the wished volume, or of its counterpart in another stack. */
+/** Whether the snapshot is of the requested volume, or of its counterpart in another stack. */
 function isOfSameKey(one: Snapshot, related: readonly Snapshot[], { volume, series }: SnapshotSelector): boolean {
   if (series === undefined && volume.endsWith(usualName({ ...one, host: '' }))) return true;
   return [series, ...related].some((known) => known?.path === one.path);

@@ -136,8 +136,8 @@ export function withCopied(project: Project, names: readonly string[]): Project 
 }
 
 /**
- * A name such as shop/web is not taken as a wish to publish the image on Docker Hub. A copy in place of a push keeps the
- * registry in its name, which tells later deployments of it.
+ * A name such as shop/web is not taken as a request to publish the image on Docker Hub. A copy in place of a push keeps
+ * the registry in its name, which tells later deployments of it.
  */
 export function repositoryOf(source: NamedService, isCopied = source.service.build?.isCopied === true): string {
   const name = localNameOf(source);

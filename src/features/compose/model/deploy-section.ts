@@ -57,7 +57,7 @@ function mayRunOnce(member: NamedService, site: DeployTarget): boolean {
   return managersHave(RUN_ONCE_ABILITY, site);
 }
 
-/** Without `restart` a service keeps the default of the swarm, or a lost node would end it for good. */
+/** Without `restart` a service keeps the default of the swarm, or a lost node would end it permanently. */
 function restartPolicyOf(member: NamedService): object | undefined {
   const [kind, attempts] = member.service.restart?.split(':') ?? [];
   if (kind === 'no' || (kind === undefined && isJob(member))) return { condition: 'none' };

@@ -28,7 +28,7 @@ export function placeOf(project: Project, root: Root, facts: FolderFacts, remark
   if (from !== undefined && from !== HERE) return { directory: from, nodeId: site.nodeId };
   const earlier = from === HERE ? undefined : earlierPlace(project, root, facts);
   if (site.isRemote !== true) {
-    // The project may have been moved with its data, or checked out anew without them.
+    // The project may have been moved with its data, or checked out again without them.
     const isEmpty =
       docker.filesAt(root.source, 3)?.every(({ path }) => PLACEHOLDER.test(path)) ?? !docker.exists(root.source);
     return earlier !== undefined && isEmpty ? earlier : { nodeId: site.nodeId, ...earlier, directory: root.source };

@@ -69,7 +69,7 @@ export function knownFolders(
 }
 
 /**
- * What services may write to. A volume keeps its path for good, whatever is mounted later, so that no files get hidden.
+ * What services may write to. A volume keeps its path forever, whatever is mounted later, so that no files get hidden.
  * Other paths belong to the outermost writable mount above them.
  */
 export function rootsOf(project: Project, binds: readonly Bind[], facts: FolderFacts): readonly Root[] {
@@ -79,7 +79,7 @@ export function rootsOf(project: Project, binds: readonly Bind[], facts: FolderF
   const roots = new Map<string, Omit<Root, 'binds'>>();
   for (const { kind, path } of knownFolders(project, facts)) {
     const source = sourceOfPath(path, facts);
-    // A file that was forgotten at first has been taken for a folder.
+    // A file that was forgotten initially has been taken for a folder.
     if (kind === 'copy' || (kindAt(source) ?? kind) !== kind) continue;
     if (kind === 'file' || !roots.has(source)) roots.set(source, { kind, path, source, isKnown: true });
   }

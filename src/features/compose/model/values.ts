@@ -5,7 +5,7 @@ import { readDurationNs } from '../../../base/index.js';
 import type { Amount, Named } from './project.js';
 import type { Remarks } from './remarks.js';
 
-/** Reads the values below one key of a stack file. It refuses a wrong one by its key, and goes on with a default. */
+/** Reads the values below one key of a stack file. It refuses a wrong one by its key, and continues with a default. */
 export class Values {
   constructor(
     private readonly key: string,

@@ -44,7 +44,7 @@ interface Known {
 
 /**
  * Lets only one server start on the files of a database. The node finds the files and the rivals, and one task after
- * the other gets its answer. The leader adds what only it knows: the present labels, and what was deployed together.
+ * the other gets its answer. The leader adds what only it knows: the current labels, and what was deployed together.
  */
 export class ServerGate {
   /** The tasks with a mount that they may write to, until they have ended. */

@@ -92,7 +92,7 @@ it.each([100, undefined])('does not take restored files for the copy (crash of t
   expect(target.engine.volumes.get('pg')?.labels[DATA_MOVE_LABEL]).not.toBe('m');
 });
 
-it('removes nothing if somebody has made the volume anew before the clean-up', async () => {
+it('removes nothing if somebody has recreated the volume before the clean-up', async () => {
   const target = new Target();
   await target.receive();
   target.put('restored');

@@ -5,7 +5,7 @@ import { isAsideName, isScratchName, isVolumeName } from '../model/index.js';
 
 /**
  * Gives a volume the files of another, and keeps its own in a third. Before each step, the volume's stamp notes that
- * step. So a repetition goes on where a crash has ended the swap, and no leader lets a task start on a half-swapped
+ * step. So a repetition continues where a crash has ended the swap, and no leader lets a task start on a half-swapped
  * volume. Returns whether files were put aside.
  */
 export async function swapFiles(

@@ -3,7 +3,7 @@ import { Code, isSwarmError, refusal } from '../../../base/index.js';
 import type { Connection } from '../../connection.js';
 import { foreseenSecondServer, serviceAsWriter } from '../model/index.js';
 
-/** Refuses a spec whose task would wait for good, because the files of its database have a server. */
+/** Refuses a spec whose task would wait forever, because the files of its database have a server. */
 export async function checkOneServer(connection: Connection, spec: ServiceSpec, before?: Service): Promise<void> {
   const service = { id: before?.id ?? '', spec };
   if (!serviceAsWriter(service).mounts.some(({ database }) => database !== undefined)) return;

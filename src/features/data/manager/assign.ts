@@ -42,7 +42,7 @@ export async function assign(request: AssignDataRequest, deps: DataDeps, signal:
   return consequences;
 }
 
-/** Also has the node remove a half copy. It may have one that no record knows of, if it has joined anew. */
+/** Also has the node remove a half copy. It may have one that no record knows of, if it has joined again. */
 async function consequenceOf(target: RemoteVolume, { store }: DataDeps): Promise<string> {
   const { volume, nodeId, nodeName } = target;
   const record = store.view((tx) => dataRecord(tx, volume));

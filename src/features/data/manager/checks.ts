@@ -89,7 +89,7 @@ export function wasRemoved(record: DataRecord): boolean {
   return trouble === VolumeTrouble.MISSING || trouble === VolumeTrouble.MADE_ANEW;
 }
 
-/** Returns the present record, or undefined if the volume has changed its node since `record` was read. */
+/** Returns the current record, or undefined if the volume has changed its node since `record` was read. */
 async function recordInspection(
   record: DataRecord,
   sight: VolumeSight,
@@ -99,7 +99,7 @@ async function recordInspection(
   await deps.store.update((tx) => {
     const present = dataRecord(tx, record.volume);
     if (present === undefined || !isSamePlace(present, record)) return;
-    // A sight from before the volume was made or accepted may arrive after a later one.
+    // An inspection from before the volume was made or accepted may arrive after a later one.
     next = isDeepStrictEqual(present.check, record.check) ? judged(present, sight) : present;
     if (!isDeepStrictEqual(next, present)) putDataRecord(tx, deps.random, next);
   });

@@ -40,7 +40,7 @@ import { evict, liveTasksOf, tasksTiedTo, withPresentPlacement } from './users.j
 const SILENCE = { codes: [Code.ABORTED, Code.DEADLINE_EXCEEDED, Code.UNAVAILABLE], pollMs: 1_000, waitMsMax: 60_000 };
 
 export interface Arrival extends Replacement {
-  /** A dump was loaded through the database's present mount. An undo brings back what the last restore has replaced. */
+  /** A dump was loaded through the database's current mount. An undo brings back what the last restore has replaced. */
   readonly origin: 'files' | 'dump' | 'undo';
 }
 

@@ -112,7 +112,7 @@ function seenRivalry(tx: ReadTransaction, { status }: Task, other: Service): Riv
   return status?.serverWait?.holderServiceId === other.id && !runsAgain ? status.serverWait.rivalry : Rivalry.NONE;
 }
 
-/** An update with start-first would wait for ever, if only the files have shown that this is a database. */
+/** An update with start-first would wait forever, if only the files have shown that this is a database. */
 function stopIfReplaced(tx: WriteTransaction, holder: Task | undefined, next: Task): void {
   if (holder === undefined || !isRunnable(holder) || !isRunnable(next) || next.jobIteration !== undefined) return;
   const isSameSlot = holder.serviceId === next.serviceId && holder.slot === next.slot && holder.nodeId === next.nodeId;

@@ -17,7 +17,7 @@ import type { DataDeps } from './deps.js';
 import { RemoteVolume } from './remote-volume.js';
 import { VolumeWorkQueue } from './volume-work-queue.js';
 
-/** Stock and older nodes refuse until they are upgraded, and then they connect anew. */
+/** Stock and older nodes refuse until they are upgraded, and then they connect again. */
 const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 600_000, perLaneMax: 4 };
 
 /**

@@ -14,7 +14,7 @@ export interface ForeseenSwarm extends Surroundings {
 }
 
 /**
- * Why a node would keep a task of this service waiting for good; undefined if the specs do not show that it would.
+ * Why a node would keep a task of this service waiting forever; undefined if the specs do not show that it would.
  * @param before the service as it is stored. One that has served the files so far is not the second server.
  */
 export function foreseenSecondServer(

@@ -1,4 +1,4 @@
-/** The volume that a restore fills, until its files take the place of the present ones, or its test has ended. */
+/** The volume that a restore fills, until its files take the place of the current ones, or its test has ended. */
 export function scratchName(volume: string, restoreId: string): string {
   return `${volume}.swarmkit-restore-${restoreId.slice(0, 8)}`;
 }

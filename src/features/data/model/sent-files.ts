@@ -32,7 +32,7 @@ export interface SentFile {
   readonly mode: number;
   /** For a link, what it points to. */
   readonly content: Uint8Array;
-  /** Without them, a file gets the owner of its folder and the present time. */
+  /** Without them, a file gets the owner of its folder and the current time. */
   readonly uid?: number;
   readonly gid?: number;
   readonly changedMs?: number;

@@ -5,7 +5,7 @@ import { mountsVolume, volumePatterns } from './local-volumes.js';
 export function mustHandOver(holder: Task, service: Service | undefined, volume: string, next: Task): boolean {
   if (service === undefined || isScaledAway(service)) return true;
   if (isOnNode(holder) && isRunnable(holder)) return false;
-  // Where its service goes on using the volume, the two services share it on purpose.
+  // Where its service keeps using the volume, the two services share it on purpose.
   if (!mountsVolume(service, volume)) return true;
   return service.id === next.serviceId && !sharesAmongTasks(service, volume);
 }

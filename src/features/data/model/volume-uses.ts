@@ -25,7 +25,7 @@ import type { VolumeUsers } from './volume-users.js';
 const USES_MAX = 64;
 
 /**
- * The record with the stack and the uses that the present services give it. The leader stores that, and those who read
+ * The record with the stack and the uses that the current services give it. The leader stores that, and those who read
  * a record right after a change of a service call this too.
  */
 export function withUses(tx: ReadTransaction, record: DataRecord, users: VolumeUsers): DataRecord {

@@ -18,8 +18,8 @@ export interface FollowOptions {
 
 /**
  * Reports the progress of a service until it is as declared.
- * @throws SwarmError if it cannot get there: the update was paused or rolled back, tasks failed for good, or the time
- * is up.
+ * @throws SwarmError if it cannot get there: the update was paused or rolled back, tasks failed permanently, or the
+ * time is up.
  */
 export async function awaitService(
   connection: Connection,

@@ -13,7 +13,7 @@ import { failedUrls } from '../../proxy/model/url-checks.js';
 import { isFinished, witnessOf } from '../../stacks/model/index.js';
 import { readRecord, readDeployments, type ReadDeployment } from './records.js';
 
-/** Time between two looks. It grows with the time that the deployment has taken. */
+/** Polling interval. It grows with the time that the deployment has taken. */
 const POLL_MS_MIN = 100;
 const POLL_MS_MAX = 1_000;
 const POLL_MS_PER_MS = 0.02;
@@ -45,7 +45,7 @@ export function followingRecord(connection: Connection, deployment: Deployment, 
   return { deployment, reread: readRecord, deadlineMs: connection.clock.monotonicMs() + timeoutMs };
 }
 
-/** Reports the record after each look, and returns it when the deployment has ended, well or not. */
+/** Reports the record after each check, and returns it when the deployment has ended, well or not. */
 export async function followDeployment(
   connection: Connection,
   { deployment, reread, deadlineMs }: Following,

@@ -129,7 +129,7 @@ function removalsOf(
     .sort(([a], [b]) => (a < b ? -1 : 1));
 }
 
-/** After a refusal, it goes on with the others. */
+/** After a refusal, it continues with the others. */
 async function perform({ signal }: Connection, removals: Removals, report: Report<RemovalEvent>): Promise<void> {
   let isRefused = false;
   for (const [what, { remove }] of removals) {

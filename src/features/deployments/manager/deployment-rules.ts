@@ -45,7 +45,7 @@ interface Judged {
   readonly shortages: ReadonlyMap<string, { readonly downSinceMs: number | undefined }>;
 }
 
-/** A service that made a deployment fail, and has not been mended. */
+/** A service that made a deployment fail, and has not been fixed. */
 interface Cause {
   readonly member: DeployedService;
   readonly service: Service;

@@ -178,7 +178,7 @@ describe('a volume that a service mounts', () => {
     ['a new name', share('password=two'), 'shop_files2'],
     ['the old options', share('password=one'), 'shop_files'],
     ['external', {}, 'shop_files'],
-  ])('cannot get other options while a task runs, but goes on with %s', async (_remedy, corrected, source) => {
+  ])('cannot get other options while a task runs, but continues with %s', async (_remedy, corrected, source) => {
     await declare(share('password=one'));
     await putTask(TaskState.RUNNING);
     const outcome = await declare(share('password=two'));

@@ -16,7 +16,7 @@ import { keepsAddress } from '../../ports/model/index.js';
 import { storedSettings } from '../../proxy/model/index.js';
 
 /**
- * The networks that the deployment would overfill, whose last tasks would wait for ever. It counts only the addresses
+ * The networks that the deployment would overfill, whose last tasks would wait forever. It counts only the addresses
  * that are certain to be needed.
  * @param tx the swarm after the deployment.
  */

@@ -17,7 +17,7 @@ const RECORDED_MAX = 100;
 /** Returns what the services' URLs have answered since the first call with this id. */
 export type CheckUrls = (tx: ReadTransaction, id: string, services: readonly Service[]) => readonly UrlCheck[];
 
-/** A deployment whose services are done goes on until its URLs have answered, and fails if one no longer works. */
+/** A deployment whose services are done continues until its URLs have answered, and fails if one no longer works. */
 export function judgeUrls(tx: ReadTransaction, judged: Deployment, check: CheckUrls | undefined): Deployment {
   if (judged.state !== Deployment_State.SUCCEEDED || check === undefined) return judged;
   const { stack, number, order, services: members } = judged;

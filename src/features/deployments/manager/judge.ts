@@ -12,7 +12,7 @@ import { judgeService, type SwarmSnapshot } from './judge-service.js';
 
 const { WORKING, WAITING, DONE, FAILED, HELD_BACK, OVERTAKEN } = DeployedService_State;
 
-/** How long a deployment goes on after a failure, so that its record tells what became of the other services. */
+/** How long a deployment continues after a failure, so that its record tells what became of the other services. */
 const AFTERMATH_MS = 5_000;
 
 /** The record of a running deployment as it should be now. It has succeeded if all its services are done at once. */

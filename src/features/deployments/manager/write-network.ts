@@ -120,7 +120,7 @@ function subnetDifferences(old: Network, spec: NetworkSpec): readonly string[] {
   return isSame ? [] : difference('ipam.config', text(given, hasGateways), text(actual, hasGateways) || undefined);
 }
 
-/** The allocator would give such a network no addresses, and its tasks would wait for ever. */
+/** The allocator would give such a network no addresses, and its tasks would wait forever. */
 function checkSubnetsFree(tx: ReadTransaction, { id, spec }: Network): void {
   if (spec?.ipam === undefined || networkDriverScope(spec.driverConfig) !== 'global') return;
   for (const other of tx.find('network', by.all())) {

@@ -13,7 +13,7 @@ export interface Survey {
   readonly recordsSinceMs: number;
   /** Ids of the images that the leader wants kept. */
   readonly kept: ReadonlySet<string>;
-  /** 0: for ever. */
+  /** 0: forever. */
   readonly keepMs: number;
   readonly nowMs: number;
 }
@@ -22,7 +22,7 @@ export interface Survey {
 export interface Removal {
   readonly image?: StoredImage;
   readonly containers: readonly StoredContainer[];
-  /** Whether its time is up. The others go only for room, or by order. */
+  /** Whether its time is up. The others go only for space, or by order. */
   readonly isDue: boolean;
 }
 

@@ -5,7 +5,7 @@ import { DISK_FREE_LABEL, DISK_LABEL } from '../model/index.js';
 const MIB = 2 ** 20;
 const GIB = 2 ** 30;
 
-/** Period between two looks, and the time-out of one. */
+/** Polling interval, and the timeout of one. */
 export const DISK_PERIOD_MS = 5_000;
 
 /** A disk is full with less than this share and less than this amount free. It stays so until twice that is free. */
@@ -20,12 +20,12 @@ export interface DiskWatchDeps {
 
 /** Keeps the engine labels that tell managers of a full disk. */
 export class DiskWatch {
-  /** What the labels show; undefined while there is room. */
+  /** What the labels show; undefined while there is space. */
   #full: DiskSpace | undefined;
   /** Since when the labels are outdated. */
   #outdatedSinceMs: number | undefined;
 
-  /** @param graceMs how long new labels may wait at present. They need a new session, which ends all tunnels. */
+  /** @param graceMs how long new labels may wait now. They need a new session, which ends all tunnels. */
   constructor(
     private readonly deps: DiskWatchDeps,
     private readonly graceMs: () => number,
@@ -55,7 +55,7 @@ export class DiskWatch {
   }
 }
 
-/** The disk on which the removal of images makes room. */
+/** The disk on which the removal of images frees space. */
 export async function measureImages(
   { executor, clock }: DiskWatchDeps,
   signal: AbortSignal,

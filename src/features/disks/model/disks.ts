@@ -17,7 +17,7 @@ export function parseKeepImages(value: string): number | undefined {
   return ms >= 1_000 && ms <= Number.MAX_SAFE_INTEGER ? Math.round(ms) : undefined;
 }
 
-/** How long nodes keep unneeded images. 0: for ever. */
+/** How long nodes keep unneeded images. 0: forever. */
 export function keepImagesMs(cluster: Cluster | undefined): number {
   return parseKeepImages(cluster?.spec?.annotations?.labels[KEEP_IMAGES_LABEL] ?? '') ?? 0;
 }

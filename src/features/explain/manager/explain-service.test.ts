@@ -114,7 +114,7 @@ describe('PlanService', () => {
     expect(answer.order).toBe('2 tasks are replaced, 1 at a time; each old task stops before the new one starts');
   });
 
-  it('knows that start-first needs room for both, and stop-first does not', async () => {
+  it('knows that start-first needs capacity for both, and stop-first does not', async () => {
     await using world = new ExplainWorld();
     await world.put('node', testNode('a'));
     const task = (name: string) => taskSpec(name, reserving(3n));
@@ -230,7 +230,7 @@ describe('Rebalance', () => {
     expect(world.store.view((tx) => tx.count('task'))).toBe(5);
   });
 
-  it('lists no move into room that another move has yet to free', async () => {
+  it('lists no move into capacity that another move has yet to free', async () => {
     await using world = new ExplainWorld();
     await world.put('node', testNode('a'), testNode('b'));
     const service = (id: string, cpus: bigint) =>

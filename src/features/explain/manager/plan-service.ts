@@ -137,7 +137,9 @@ interface Wave {
   readonly unplaced: readonly UnplacedVolume[];
 }
 
-/** As in a real update, a replacement gets its node while the old task runs, so no waiting task can take that room. */
+/**
+ * As in a real update, a replacement gets its node while the old task runs, so no waiting task can take that capacity.
+ */
 async function placeWave(trial: Trial, { wave, tasks, first, unplaced }: Wave, pace: Pace) {
   const starts = new Map<PlanStep, Awaited<ReturnType<Trial['place']>>[number] | undefined>();
   const place = async (some: readonly (readonly [PlanStep, Task])[]): Promise<void> => {

@@ -28,7 +28,9 @@ export function superseded(earlier: readonly Finding[], later: readonly Finding[
   return [...new Map(all.map((finding) => [finding.id, finding])).values()];
 }
 
-/** The worst first, then the oldest, but no consequence before its cause. A finding that goes on keeps its start time. */
+/**
+ * The worst first, then the oldest, but no consequence before its cause. A finding that continues keeps its start time.
+ */
 export function listed(found: readonly Finding[], before: readonly Finding[]): readonly Finding[] {
   const known = new Map(before.map(({ id, sinceMs }) => [id, sinceMs]));
   const all = found.map((finding) => ({ ...finding, sinceMs: known.get(finding.id) ?? Math.floor(finding.sinceMs) }));

@@ -182,7 +182,7 @@ function pausedUpdate(facts: ServiceFacts): Trouble | undefined {
   return { code: state === PAUSED ? 'update-paused' : 'rollback-paused', what, ...fix, ...updateFailure(facts) };
 }
 
-/** With `start-first` the old tasks go on, so no replica lacks. */
+/** With `start-first` the old tasks continue, so no replica lacks. */
 function waitingUpdate(facts: ServiceFacts): Trouble | undefined {
   const task = unplaced(facts);
   if (task === undefined) return undefined;
@@ -258,7 +258,7 @@ function failedJob(facts: ServiceFacts): Trouble | undefined {
 
 function waitingJob(facts: ServiceFacts): Trouble | undefined {
   const task = unplaced(facts);
-  // It may wait for the room that the job's other tasks take.
+  // It may wait for the space that the job's other tasks take.
   const isBusy = (other: Task): boolean => isLive(other) && taskState(other) >= TaskState.ASSIGNED;
   if (task === undefined || facts.tasks.some(isBusy)) return undefined;
   const name = nameOf(facts.service);

@@ -30,7 +30,7 @@ const MISSING = '';
 export interface ServiceFacts {
   readonly tx: ReadTransaction;
   readonly service: Service;
-  /** Of a job: only those of its present run. */
+  /** Of a job: only those of its current run. */
   readonly tasks: readonly Task[];
   readonly replicas: ReadonlyMap<string, Replica>;
   readonly check: DirtyCheck;
@@ -95,7 +95,7 @@ export function isRecent(end: Task, nowMs: number): boolean {
 }
 
 /**
- * Whether the last task ended well, and the restart policy wants no other one yet. An end for good is not well if it
+ * Whether the last task ended well, and the restart policy wants no other one yet. A permanent end is not well if it
  * leaves a published port without an answer, or has made an update fail.
  */
 function isResting(slot: readonly Task[], service: Service): boolean {

@@ -27,7 +27,7 @@ export interface ImageFacts {
 }
 
 /**
- * The one image that all services with this name run. A name keeps what the stack has. It gets the registry's present
+ * The one image that all services with this name run. A name keeps what the stack has. It gets the registry's current
  * image if it is new or followed, if its services differ, or if a service joins others that have no digest.
  */
 export function chooseImage(use: ImageUse, { policy, answer }: ImageFacts): ExactImage {

@@ -26,7 +26,7 @@ import { receiversOf, type MismatchEvent } from './receivers.js';
 /** Chunk size of the upload. */
 const PART_BYTES = 256 * 1024;
 
-/** Time-out for asking the nodes which layers they already have. */
+/** Timeout for asking the nodes which layers they already have. */
 const OFFER_TIMEOUT_MS = 30_000;
 
 export type PushEvent =

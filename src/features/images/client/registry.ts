@@ -2,7 +2,9 @@ import { create, PlatformSchema, type Platform } from '../../../api/index.js';
 import { Code, errorText, isSwarmError } from '../../../base/index.js';
 import type { ImageSource } from './image-source.js';
 
-/** Time for an answer without which a deployment can go on. A swarm without a way to the registry waits no longer. */
+/**
+ * Time for an answer without which a deployment can continue. A swarm without a way to the registry waits no longer.
+ */
 export const ADVICE_MS = 10_000;
 
 export type RegistryAnswer =

@@ -104,7 +104,7 @@ function withImage(spec: ServiceSpec, chosen: ExactImage, old: ServiceSpec | und
 
 /**
  * Without a digest, each new task runs what its node has under the name. So the other tasks are replaced when that
- * changes. Two managers may have different images for good, so only what the same manager has seen is compared.
+ * changes. Two managers may have different images forever, so only what the same manager has seen is compared.
  */
 function withContent(spec: ServiceSpec, { local }: ImageFacts, old: ServiceSpec | undefined): ServiceSpec {
   const { annotations, task } = spec;

@@ -25,7 +25,7 @@ interface Repacking {
 }
 
 /**
- * Packs an archive of `docker save` anew, so that it holds one image and sets no tag but `image`. Archives name their
+ * Packs an archive of `docker save` again, so that it holds one image and sets no tag but `image`. Archives name their
  * tags in three files, which engines read in different ways. So only content passes, and the files with names
  * are written here.
  * @param image a name with a tag, or an id.

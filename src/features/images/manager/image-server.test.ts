@@ -119,7 +119,7 @@ describe('an image', () => {
     expect([node.loaded, node.failures]).toEqual([[], [expect.stringContaining('the transfer of the image')]]);
   });
 
-  it('is not awaited for ever by a node to which nobody sends', async () => {
+  it('is not awaited forever by a node to which nobody sends', async () => {
     const { clock, start, people } = world();
     const node = start('n1', 0);
     await clock.advance(1);

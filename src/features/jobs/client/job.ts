@@ -3,7 +3,7 @@ import { Code, isSwarmError, NEVER, sleep, SwarmError } from '../../../base/inde
 import { withRetries, type Connection, type Report } from '../../connection.js';
 import { endOfRun, UNPLACED_MS } from '../model/single-run.js';
 
-/** Pauses between two looks at the job: short at first, as most commands are. */
+/** Polling interval for the job: short initially, as most commands are. */
 const POLL_MS_MIN = 50;
 const POLL_MS_MAX = 500;
 

@@ -77,7 +77,7 @@ export function cronRun(run: Service, tasks: readonly Task[]): CronRun {
   };
 }
 
-/** The state of a run, and how it relates to the present spec of its job. */
+/** The state of a run, and how it relates to the current spec of its job. */
 export function comparedRun(
   job: Service,
   run: Service,

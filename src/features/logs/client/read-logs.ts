@@ -89,7 +89,7 @@ class History {
     }
   }
 
-  /** All lines; undefined if they are too many. For a tail it counts them all the same. */
+  /** All lines; undefined if they are too many. For a tail it counts them anyway. */
   async #collect(signal: AbortSignal): Promise<Lines | undefined> {
     const all: LogMessage[] = [];
     let bytes = 0;

@@ -57,7 +57,7 @@ async function refill(lane: Lane): Promise<boolean> {
   }
 }
 
-/** Remembers how far the log of each task was read, so that a second reading can go on from there. */
+/** Remembers how far the log of each task was read, so that a second reading can continue from there. */
 export class LogMarks {
   /** By task: its newest line, and how many lines have that time. */
   readonly #marks = new Map<string, { line: LogMessage; count: number }>();

@@ -58,15 +58,18 @@ describe('node add --init', () => {
     expect([...fleet.contexts]).toEqual([['m1', 'ssh://root@m1:2222']]);
   });
 
-  it.each(INIT_CHANGES.map((change, at) => [change, at + 1] as const))('goes on after "%s"', async (_change, count) => {
-    fleet.changesMax = count;
-    expect((await fleet.run(INIT)).err).toContain('The same command resumes from here');
-    fleet.changesMax = Infinity;
-    await ok(INIT);
-    expect(fleet.changes).toEqual(INIT_CHANGES);
-    expect([m1.staged, labelOf('m1')]).toEqual([undefined, 'root@m1']);
-    expect(await networkOptions()).toContain('encrypted');
-  });
+  it.each(INIT_CHANGES.map((change, at) => [change, at + 1] as const))(
+    'continues after "%s"',
+    async (_change, count) => {
+      fleet.changesMax = count;
+      expect((await fleet.run(INIT)).err).toContain('The same command resumes from here');
+      fleet.changesMax = Infinity;
+      await ok(INIT);
+      expect(fleet.changes).toEqual(INIT_CHANGES);
+      expect([m1.staged, labelOf('m1')]).toEqual([undefined, 'root@m1']);
+      expect(await networkOptions()).toContain('encrypted');
+    },
+  );
 
   it('says so if the traffic is in clear text', async () => {
     m1.hasEsp = false;
@@ -120,15 +123,18 @@ describe('node add', () => {
     expect(await ok('--context prod node add w1 --manager')).toMatch(/node promote w1.*nothing to do/s);
   });
 
-  it.each(JOIN_CHANGES.map((change, at) => [change, at + 1] as const))('goes on after "%s"', async (_change, count) => {
-    fleet.changesMax = count;
-    expect((await fleet.run(JOIN)).code).toBe(1);
-    fleet.changesMax = Infinity;
-    await ok(JOIN);
-    expect(await ok(JOIN)).toContain('nothing to do');
-    expect(fleet.changes).toEqual(JOIN_CHANGES);
-    expect([m2.staged, labelOf('m2')]).toEqual([undefined, 'root@m2']);
-  });
+  it.each(JOIN_CHANGES.map((change, at) => [change, at + 1] as const))(
+    'continues after "%s"',
+    async (_change, count) => {
+      fleet.changesMax = count;
+      expect((await fleet.run(JOIN)).code).toBe(1);
+      fleet.changesMax = Infinity;
+      await ok(JOIN);
+      expect(await ok(JOIN)).toContain('nothing to do');
+      expect(fleet.changes).toEqual(JOIN_CHANGES);
+      expect([m2.staged, labelOf('m2')]).toEqual([undefined, 'root@m2']);
+    },
+  );
 
   const engine = { version: '28.0.0', logDriver: 'json-file', swarmdVersion: undefined, nodeId: '', isManager: false };
   it.each([

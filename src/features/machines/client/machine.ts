@@ -7,7 +7,7 @@ export interface Machine extends AsyncDisposable {
   readonly target: SshTarget;
   /** Whether the user of the login may use Docker without sudo, as a docker context does. */
   readonly mayUseDocker: boolean;
-  /** Waits for the changes of an interrupted command, which go on without it. */
+  /** Waits for the changes of an interrupted command, which continue without it. */
   gatherFacts(): Promise<Facts>;
   /** The address from which the machine reaches this one. Undefined without a route. */
   sourceAddress(destination: string): Promise<string | undefined>;
@@ -27,7 +27,7 @@ export interface Machine extends AsyncDisposable {
   writeEngineConfig(text: string): Promise<void>;
   /** Runs `swarmd restore`: that of the staged package only reads the backup, and the installed one writes the state. */
   restore(source: RestoreSource, address: string, program: 'staged' | 'installed'): Promise<RestoredSwarm>;
-  /** Starts the installed swarmd, with its present flags or else with these. Returns the remarks of the setup. */
+  /** Starts the installed swarmd, with its current flags or else with these. Returns the remarks of the setup. */
   setUp(keepsFlags: boolean, flags?: readonly string[]): Promise<readonly string[]>;
   init(address: string): Promise<void>;
   join(address: string, managers: readonly string[], token: string): Promise<void>;

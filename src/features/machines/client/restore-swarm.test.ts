@@ -46,7 +46,7 @@ describe('node add --restore', () => {
   });
 
   it.each(CHANGES.map((change, at) => [change, at + 1] as const))(
-    'goes on after it was cut off at %s',
+    'continues after it was cut off at %s',
     async (_, count) => {
       fleet.changesMax = count;
       expect((await fleet.run(RESTORE)).err).toContain('The same command resumes from here');

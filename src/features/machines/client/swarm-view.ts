@@ -30,7 +30,7 @@ export interface SwarmView {
   readonly clockAheadMs: number;
 }
 
-/** @param contextHost leads to the manager that answers. */
+/** @param contextHost points to the manager that answers. */
 export async function viewSwarm(connection: Connection, contextHost: string | undefined): Promise<SwarmView> {
   const { control, operator, call, clock } = connection;
   const { nodes } = await control.listNodes({}, call);

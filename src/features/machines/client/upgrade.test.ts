@@ -33,7 +33,7 @@ describe('node upgrade', () => {
     expect(fleet.changes).toEqual(CHANGES);
   });
 
-  it.each(CHANGES.map((change, at) => [change, at + 1] as const))('goes on after "%s"', async (_change, count) => {
+  it.each(CHANGES.map((change, at) => [change, at + 1] as const))('continues after "%s"', async (_change, count) => {
     swarmOf('m1 m2 m3 w1');
     fleet.changesMax = count;
     expect(await run(ALL, 1)).toContain('run the same command again');

@@ -26,7 +26,7 @@ export interface UpgradeRequest {
   readonly package: string | undefined;
   /** Whether ssh may ask the user. */
   readonly mayAsk: boolean;
-  /** Whether the connection leads to these machines' swarm. It is asked only if no manager is among them. */
+  /** Whether the connection goes to these machines' swarm. It is asked only if no manager is among them. */
   readonly isConnected: boolean;
 }
 

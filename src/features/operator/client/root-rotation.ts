@@ -4,7 +4,7 @@ import { readCluster, type Connection, type Report } from '../../connection.js';
 
 const POLL_PERIOD_MS = 500;
 
-/** Waits until the root certificate is replaced. At each look, it reports the nodes that are still missing. */
+/** Waits until the root certificate is replaced. At each check, it reports the nodes that are still missing. */
 export async function awaitRotation(connection: Connection, report: Report<readonly Node[]>): Promise<void> {
   const poll = async (): Promise<true | undefined> => {
     const cluster = await readCluster(connection);

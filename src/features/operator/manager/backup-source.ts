@@ -15,10 +15,10 @@ import type { ReplicatedStore } from '../../../store/index.js';
 import { askMember } from './ask-members.js';
 import { encodePieces } from './backup-pieces.js';
 
-/** Time-out for asking the leader for its committed index. */
+/** Timeout for asking the leader for its committed index. */
 const ASK_TIMEOUT_MS = 2_000;
 
-/** Time-out for this member to apply that index, or for a quorum to confirm that this member leads. */
+/** Timeout for this member to apply that index, or for a quorum to confirm that this member leads. */
 const CATCH_UP_TIMEOUT_MS = 10_000;
 
 export interface BackupSourceDeps {

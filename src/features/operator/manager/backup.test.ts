@@ -37,7 +37,7 @@ const read = (secret: Uint8Array | readonly Uint8Array[] = SECRET) => readBackup
 const filesThere = async (): Promise<string[]> => (await world.disk.list('/backups')).map(({ name }) => name);
 
 describe('a backup', () => {
-  it('is the state at one index although writes go on meanwhile', async () => {
+  it('is the state at one index although writes continue meanwhile', async () => {
     const before = world.store.save();
     const { version } = world.store;
     let writes = 0;
@@ -373,7 +373,7 @@ describe('a backup file', () => {
 });
 
 describe('a backup key', () => {
-  it('is generated anew each time, and read back whole', () => {
+  it('is generated again each time, and read back whole', () => {
     const key = generateBackupKey(world.random);
     expect(key).toMatch(/^SWMBKP-1-[A-Za-z0-9+/]{43}$/);
     expect(generateBackupKey(world.random)).not.toBe(key);

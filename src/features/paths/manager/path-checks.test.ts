@@ -47,7 +47,7 @@ function swarmOf(length: number, loses: (nodeId: string, probe: PathProbe) => bo
     orders.push(part);
     if (part.hasMore) return clientOf(nodeId).reportProbes({ orderId: order.id }, { signal: NEVER });
     if (order.step === 'ways' && !old.has(nodeId)) {
-      const inward = { way: 'in', state: closed.has(nodeId) ? 'closed' : 'open', reason: 'why', remedy: 'mend it' };
+      const inward = { way: 'in', state: closed.has(nodeId) ? 'closed' : 'open', reason: 'why', remedy: 'fix it' };
       const ways = [inward, { way: 'out', state: 'unknown', reason: 'no route' }];
       return clientOf(nodeId).reportProbes({ orderId: order.id, ways }, { signal: NEVER });
     }
@@ -154,7 +154,7 @@ it('finds a closed way unasked, and then asks only that node until it says that 
   closed.clear();
   away.add('0001');
   await clock.advance(60_000);
-  expect(checks.findings).toMatchObject([{ id: 'way-closed:0001:in', why: 'why', action: 'on 0001, mend it' }]);
+  expect(checks.findings).toMatchObject([{ id: 'way-closed:0001:in', why: 'why', action: 'on 0001, fix it' }]);
   away.clear();
   await clock.advance(120_000);
   expect([checks.findings, orders.length]).toEqual([[], 5]);

@@ -45,7 +45,7 @@ interface PathChecksDeps extends Pick<ReconcilerDeps, 'store' | 'clock'> {
 }
 
 /**
- * Checks the paths between nodes and the ways through them on request, and again until they are mended. The ways are
+ * Checks the paths between nodes and the ways through them on request, and again until they are fixed. The ways are
  * also checked from time to time. Only the leader runs it.
  */
 export class PathChecks implements Component {
@@ -75,7 +75,7 @@ export class PathChecks implements Component {
     });
   }
 
-  /** A follower copies the findings of its leader. If it becomes the leader, it goes on with them. */
+  /** A follower copies the findings of its leader. If it becomes the leader, it continues with them. */
   follow({ self, members }: ExamineResponse): void {
     const leader = members.find(({ raftId }) => raftId === self?.leaderId);
     if (leader?.error !== '' || this.#isRunning) return;
@@ -194,7 +194,7 @@ export class PathChecks implements Component {
   }
 }
 
-/** Whether it is checked again until it ends. A firewall that is bypassed may stay so for good. */
+/** Whether it is checked again until it ends. A firewall that is bypassed may stay so forever. */
 function isRepeated({ code }: Finding): boolean {
   return code !== 'firewall-bypassed' && code !== 'ipv6-unfiltered';
 }

@@ -50,7 +50,7 @@ export interface Surveyed {
 
 /**
  * One check of the paths between nodes. A packet is lost only if its receiver was ready, its sender has sent it, and
- * the receiver says afterwards that it has not come. So a node that is slow, or starts anew, causes no fault.
+ * the receiver says afterwards that it has not come. So a node that is slow, or starts over, causes no fault.
  */
 export class PathSurvey {
   /** Why nodes have dropped out, by id. */

@@ -17,7 +17,7 @@ import { fixedAddressesOf, isInSubnet } from './own-address.js';
 
 type SuccessorOf = ((service: Service) => ServiceSpec | undefined) | undefined;
 
-/** Refuses a fixed address that the allocator could not give the service, whose tasks would then wait for ever. */
+/** Refuses a fixed address that the allocator could not give the service, whose tasks would then wait forever. */
 export function checkFixedAddresses(tx: ReadTransaction, spec: ServiceSpec, successorOf: SuccessorOf): void {
   const addresses = fixedAddressesOf(spec.task);
   if (addresses.length === 0) return;

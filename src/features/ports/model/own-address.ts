@@ -27,7 +27,7 @@ export function isInSubnet(address: string, subnet: string): boolean {
   return parsed !== undefined && range !== undefined && subnetContains(range, parsed);
 }
 
-/** Whether published TCP ports lead to the address that the container's hostname stands for. */
+/** Whether published TCP ports forward to the address that the container's hostname stands for. */
 export function listensOnHostname(spec: TaskSpec | undefined): boolean {
   return containerLabelsOf(spec)[LISTEN_LABEL] === 'hostname';
 }

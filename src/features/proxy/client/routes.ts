@@ -12,7 +12,7 @@ export interface AwaitedRoutes {
   readonly warnings: readonly string[];
 }
 
-/** Waits until every running proxy serves the present routes, or for 30 s. It does not wait for certificates. */
+/** Waits until every running proxy serves the current routes, or for 30 s. It does not wait for certificates. */
 export async function awaitRoutes(connection: Connection): Promise<AwaitedRoutes> {
   const { clock, signal, proxy, call } = connection;
   const endMs = clock.monotonicMs() + WAIT_MS_MAX;

@@ -20,7 +20,9 @@ type Answer = WebAnswer & { readonly json: Json };
 export class AcmeError extends Error {
   constructor(
     message: string,
-    /** `unusable`: the CA serves nobody in this swarm. `limited`: the order may go on later. `refused`: it is over. */
+    /**
+     * `unusable`: the CA serves nobody in this swarm. `limited`: the order may continue later. `refused`: it is over.
+     */
     readonly kind: 'unusable' | 'limited' | 'refused',
     /** From the CA's Retry-After. */
     readonly waitMs = 0,
@@ -58,7 +60,7 @@ export class AcmeClient {
 
   /**
    * Returns the URL of a new order.
-   * @param replaces the renewal id of the present certificate, or empty. It exempts the order from rate limits.
+   * @param replaces the renewal id of the current certificate, or empty. It exempts the order from rate limits.
    */
   async begin(name: string, replaces: string, signal: AbortSignal): Promise<string> {
     const { directory } = await this.#open(signal);

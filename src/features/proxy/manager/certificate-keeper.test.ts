@@ -46,7 +46,7 @@ describe('an order', () => {
   });
 
   it.each(['challenge', 'finalize', 'certificate'])(
-    'goes on after the CA has failed at the step %s',
+    'continues after the CA has failed at the step %s',
     async (failing) => {
       const world = await withShop(
         ({ ca }) => (ca.before = (step) => (step === failing ? problem(503, 'serverInternal') : undefined)),
@@ -78,7 +78,7 @@ describe('an order', () => {
     expect([world.issuers(), world.ca.issued.length]).toEqual([['ca.test'], 1]);
   });
 
-  it('goes on polling if the CA is already validating', async () => {
+  it('keeps polling if the CA is already validating', async () => {
     const world = await withShop(
       ({ ca }) => (ca.before = (step) => (step === 'challenge' ? problem(409, 'conflict') : undefined)),
     );
@@ -87,7 +87,7 @@ describe('an order', () => {
     expect([world.issuers(), world.ca.orders.length]).toEqual([['ca.test'], 1]);
   });
 
-  it('waits until the proxies answer its challenge, but not for ever', async () => {
+  it('waits until the proxies answer its challenge, but not forever', async () => {
     const world = await withShop((each) => (each.answersChallenges = false));
     expect(world.ca.orders).toMatchObject([{ status: 'pending' }]);
     await world.pass(10_000);

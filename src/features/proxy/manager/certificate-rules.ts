@@ -163,7 +163,7 @@ export function afterProbe(record: HostRecord, result: ProbeResult, nowMs: numbe
   if (before?.addresses.join() === addresses.join() && before.partly === partly) return record;
   const disproved = before?.disproved === true && !partly;
   const sinceMs = before?.disproved === disproved ? before.sinceMs : nowMs;
-  // Behind NAT, other addresses are the only sign of a correction. But some names change theirs for ever.
+  // Behind NAT, other addresses are the only sign of a correction. But some names change theirs forever.
   const mayBeCorrected = before !== undefined && failure !== undefined && nowMs - failure.sinceMs < DAY_MS;
   const elsewhere = create(HostElsewhereSchema, { addresses, partly, sinceMs, disproved });
   return { ...record, elsewhere, ...(mayBeCorrected && { failure: { ...failure, atMs: 0 } }) };

@@ -60,7 +60,7 @@ async function drainStateOf(connection: Connection, nodeId: string): Promise<Dra
   return { kind, tasks: staying.length, beingReplaced: inProgress.length, reasons: [...waiting, ...errors] };
 }
 
-/** Why the drain moves no task of some replicated services at present. */
+/** Why the drain moves no task of some replicated services now. */
 async function waitingServices({ control, call }: Connection, idPrefixes: string[]): Promise<readonly string[]> {
   if (idPrefixes.length === 0) return [];
   const { services } = await control.listServices({ filters: { idPrefixes } }, call);

@@ -145,7 +145,7 @@ export function moveStep({ replacement, old, isOldLost, isWanted, canSpareOne, i
   return canSpareOne ? 'relieve' : 'wait';
 }
 
-// Moving a task to spread it makes no sense when no node has room. A drain waits for room.
+// Moving a task to spread it makes no sense when no node has capacity. A drain waits for capacity.
 function isUnfit(replacement: Task): boolean {
   const refused = taskState(replacement) === TaskState.PENDING && (replacement.status?.err ?? '') !== '';
   return refused && reasonOf(replacement) === 'rebalance';
@@ -153,6 +153,6 @@ function isUnfit(replacement: Task): boolean {
 
 /** How long the new task of a move may stay in its state. */
 export function stateTimeoutMs(replacement: Task): number {
-  // If no other node has room, the new task waits for as long as the node should be drained.
+  // If no other node has capacity, the new task waits for as long as the node should be drained.
   return taskState(replacement) <= TaskState.PENDING && reasonOf(replacement) === 'drain' ? Infinity : MOVE_TIMEOUT_MS;
 }

@@ -73,7 +73,7 @@ describe('a safe drain', () => {
     expect(world.where('s')).toEqual(['b']);
   });
 
-  it('waits while there is no room elsewhere, and goes on when there is', async () => {
+  it('waits while there is no capacity elsewhere, and continues when there is', async () => {
     await using world = new World();
     await world.node('a');
     await world.service('s', { replicas: 2, memoryBytes: 50 });
@@ -101,7 +101,7 @@ describe('a safe drain', () => {
     expect(world.availability('a')).toBe('ACTIVE');
   });
 
-  it('goes on under another leader, without a second new task and without two of a slot', async () => {
+  it('continues under another leader, without a second new task and without two of a slot', async () => {
     await using world = new World();
     await world.node('a');
     await world.service('s', { replicas: 2 });
@@ -256,7 +256,7 @@ describe('spreading', () => {
     expect(world.tasks().filter(({ nodeId }) => nodeId === 'b').length).toBeLessThanOrEqual(4);
   });
 
-  it('gives up a move for which there is no room', async () => {
+  it('gives up a move for which there is no capacity', async () => {
     await using world = new World();
     await world.node('a', {}, 300);
     await world.service('s', { replicas: 4, startFirst: true, memoryBytes: 60 });

@@ -25,7 +25,7 @@ import {
   type PayloadTable,
 } from './payload-versions.js';
 
-/** New data are late after this time, which leaves room for a deployment and an ordinary update before them. */
+/** New data are late after this time, which leaves space for a deployment and an ordinary update before them. */
 const LATE_MS = 300_000;
 
 export const EMPTY_DATA_WARNING = 'the update had no data, as from an empty file, so the old data stay';

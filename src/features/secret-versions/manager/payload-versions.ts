@@ -80,7 +80,7 @@ export function preparedPayload<T extends PayloadSpec>(spec: T, old: Payload | u
   return { ...spec, annotations: { ...(spec.annotations ?? create(AnnotationsSchema)), labels } };
 }
 
-/** What has no effect in a request. Answers about secrets and configs have no room for a warning. */
+/** What has no effect in a request. Answers about secrets and configs have no space for a warning. */
 function ignoredIn(spec: PayloadSpec, old: Payload | undefined): string | undefined {
   const [given, before] = [labelsOf(spec), labelsOf(old?.spec)];
   if (given[VERSIONS_LABEL] === undefined) {

@@ -10,7 +10,7 @@ export const REVISION_KIND = 'com.swarmkit.stack.revision';
 /** Maximum unpacked size of a revision. A larger one is damaged, because no stack can be that large. */
 const UNPACKED_BYTES_MAX = 64 * 2 ** 20;
 
-/** `new` until every service has run steadily. Only the state of the present revision changes. */
+/** `new` until every service has run steadily. Only the state of the current revision changes. */
 export type RevisionState = 'new' | 'good' | 'failed';
 
 /** All services of a stack at one point in time. */

@@ -79,7 +79,7 @@ function jobObstacle(job: Service, tasks: readonly Task[], waiter: Waiter): Obst
 }
 
 function serviceObstacle(service: Service, tasks: readonly Task[], waiter: Waiter): Obstacle | undefined {
-  // What it waits for is judged directly, and may be mended already.
+  // What it waits for is judged directly, and may be fixed already.
   if (updateWait(service) !== undefined) return 'busy';
   if (isPaused(service) || hasRolledItselfBack(service)) return 'updateFailed';
   const kept = tasks.filter(({ desiredState }) => desiredState < TaskState.REMOVE);

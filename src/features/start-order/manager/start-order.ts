@@ -27,7 +27,7 @@ import { afterNames, forgetImages, isCleared, leftImages, noteImage, servicesWit
 import { nextWait } from './readiness.js';
 import { asWaiting, modelTask, withoutWait, withoutWaitLabel, withWait } from './waiting.js';
 
-/** Time between two looks at a waiting service. Following events would cost a look for each task of a large job. */
+/** Polling interval for a waiting service. Following events would cost a check for each task of a large job. */
 const POLL_MS = 1_000;
 
 /** The same at the start of a whole deployment, whose client waits. It grows with the wait. */

@@ -8,7 +8,7 @@ import { afterNames } from './after.js';
 /** Part of the reason that every rollback of a stack gives. A leader of 0.9.0 goes by these words. */
 export const STACK_ROLLBACK_REASON = 'back to revision';
 
-/** Whether tasks of the service's present spec may start without a wait: it has none, or has been through it. */
+/** Whether tasks of the service's current spec may start without a wait: it has none, or has been through it. */
 export function isCleared(service: Service, tasksOf: () => readonly Task[]): boolean {
   if (afterNames(service.spec).length === 0) return true;
   if (service.updateStatus !== undefined) return updateWait(service) === undefined;

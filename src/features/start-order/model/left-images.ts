@@ -9,7 +9,7 @@ const PREFIX = 'start-order-';
 /** As many as a stack keeps revisions by default. */
 const IMAGES_MAX = 10;
 
-/** The images that the service leaves for its present one: those of its tasks, and those that it had before. */
+/** The images that the service leaves for its current one: those of its tasks, and those that it had before. */
 export function leftImages(tx: ReadTransaction, service: Service, tasks: readonly Task[]): readonly string[] {
   const specs = incumbents(tasks).map(({ spec }) => spec);
   const running = [...new Set((specs.length > 0 ? specs : [service.previousSpec?.task]).map(imageOfSpec))];

@@ -30,7 +30,7 @@ export function destinationOf(
   return { nodeId, name: /^\w[\w.-]*$/.test(hostname) ? hostname : nodeId, task };
 }
 
-/** Why a tunnel to this node cannot go on. */
+/** Why a tunnel to this node cannot continue. */
 export function lossOf({ name }: Destination, node: Node | undefined): SwarmError | undefined {
   if (node === undefined) return new SwarmError(Code.ABORTED, `node ${name} is not in the swarm`);
   if (!isDown(node)) return undefined;

@@ -24,7 +24,7 @@ interface Reports {
   isCounted: boolean;
 }
 
-/** Adds up the reports of the present minute. */
+/** Adds up the reports of the current minute. */
 export class OpenMinute {
   readonly #nodes = new Map<string, Reports>();
 

@@ -37,7 +37,7 @@ interface UsageDeps extends KeepingDeps {
   readonly store: Pick<Store, 'view'>;
 }
 
-/** Asks agents to report: seldom for the history, and often while somebody requests the present usage. */
+/** Asks agents to report: seldom for the history, and often while somebody requests the current usage. */
 export class UsageServer {
   readonly #deps: UsageDeps;
   readonly #history: UsageHistory;

@@ -12,7 +12,7 @@ import { UsageServer } from './usage-server.js';
 
 const MACHINE = { processors: 2, memoryBytesTotal: 1_000, diskBytes: 10, diskBytesTotal: 100 };
 
-/** A leader, and the nodes `n1` and `n2` with a task of `web` each. At first, each uses half of one processor. */
+/** A leader, and the nodes `n1` and `n2` with a task of `web` each. Initially, each uses half of one processor. */
 export async function measuredSwarm() {
   const clock = new SimClock();
   const store = await filledStore(clock);

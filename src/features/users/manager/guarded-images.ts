@@ -17,7 +17,7 @@ const OFFERS_MAX = 16;
 
 /**
  * Lets a user with the role deploy send images under the names of its own stacks. Nodes load whatever they get, so the
- * archive is packed anew here, with the name of the offer as its only one.
+ * archive is repacked here, with the name of the offer as its only one.
  */
 export function guardedImages(client: Client, guard: Guard): Partial<Client> {
   /** The names that this connection has offered, by the id of the offer. */

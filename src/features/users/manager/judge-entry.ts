@@ -29,7 +29,7 @@ export function judgeEntry(tx: ReadTransaction, name: string, service: Service):
   return [...new Set([service, ...tasks].map(({ specVersion }) => specVersion?.index ?? 0n))];
 }
 
-/** The services of a user who has lost the stack go on running, and so do the backups of those that keep within it. */
+/** The services of a user who has lost the stack keep running, and so do the backups of those that keep within it. */
 function formerUser(name: string, { spec }: Service): User {
   const grant = { stacks: [stackOf(spec) ?? ''], ports: ['1-65535'], hosts: hostsOf(spec).map((host) => host.name) };
   return create(UserSchema, { name, role: 'deploy', grant });

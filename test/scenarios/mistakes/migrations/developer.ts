@@ -15,7 +15,7 @@ import { PARTS, specOf, type Part, type Shop } from './shop.js';
 
 const CALL = { signal: NEVER };
 
-/** A user who releases versions whose migrations may fail, and goes on working meanwhile. */
+/** A user who releases versions whose migrations may fail, and keeps working meanwhile. */
 export class Developer {
   #secrets = 0;
   #drained: string | undefined;

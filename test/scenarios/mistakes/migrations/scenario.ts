@@ -17,7 +17,7 @@ const WORKERS_MAX = 3;
 /** Time for the whole chain of updates, for new data, and for a stack to go back. */
 const SETTLE_MS = 150_000;
 
-/** A user deploys migrations that fail and mends them, while nodes are lost and the leader changes. */
+/** A user deploys migrations that fail and fixes them, while nodes are lost and the leader changes. */
 export async function runMigrations(options: SeedOptions): Promise<MistakesResult> {
   let judged: MistakesResult['judged'] = new Map();
   const { trace } = await runSeed(options, async (note) => {
@@ -110,7 +110,7 @@ class Scenario {
     const isWhole =
       web.length === (await this.#replicas()) && agents.length > 0 && rule.started('seed').includes(release);
     this.#journal.judge(
-      isOnlyMigration ? 'order: a mended migration is enough' : 'order: another deployment is enough',
+      isOnlyMigration ? 'order: a fixed migration is enough' : 'order: another deployment is enough',
       `release ${release}`,
       isWhole && [...web, ...agents].every((each) => each === release),
       `web runs ${web.join()}, agent runs ${agents.join()}, seed ran ${rule.started('seed').join()}`,

@@ -96,7 +96,7 @@ describe('a session with ZooKeeper', () => {
     expect(begun).toHaveLength(1);
   });
 
-  it('goes on over a new connection', async () => {
+  it('continues over a new connection', async () => {
     const { clock, server, session, ask, begun } = world();
     await ask();
     const waiting = session.changedSince(session.changes, signal);
@@ -108,7 +108,7 @@ describe('a session with ZooKeeper', () => {
     expect(begun).toHaveLength(1);
   });
 
-  it('begins anew where the servers have ended it', async () => {
+  it('starts over where the servers have ended it', async () => {
     const { clock, server, ask, begun } = world();
     await ask();
     server.ended.add(1n);
@@ -119,7 +119,7 @@ describe('a session with ZooKeeper', () => {
     expect(begun).toHaveLength(2);
   });
 
-  it('avoids a server that is behind, but after the time-out accepts that it has lost its data', async () => {
+  it('avoids a server that is behind, but after the timeout accepts that it has lost its data', async () => {
     const { clock, server, ask, begun } = world();
     await ask();
     server.lastChange = 1n;
@@ -132,7 +132,7 @@ describe('a session with ZooKeeper', () => {
     expect(begun).toHaveLength(2);
   });
 
-  it('goes on after a long outage if the servers have kept it', async () => {
+  it('continues after a long outage if the servers have kept it', async () => {
     const { clock, server, ask } = world();
     await ask();
     server.isRefusing = true;

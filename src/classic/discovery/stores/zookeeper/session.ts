@@ -143,7 +143,7 @@ export class ZooKeeperSession {
     const records = frames(stream.received)[Symbol.asyncIterator]();
     let begun: Promise<void> | undefined;
     try {
-      // Servers refuse a client that is ahead of them: for ever, if they have lost their data (ZOOKEEPER-832). The
+      // Servers refuse a client that is ahead of them: forever, if they have lost their data (ZOOKEEPER-832). The
       // session id stays, because servers that kept their data also keep the session and its place in a lock's queue.
       if (clock.monotonicMs() - this.#heardMs > this.#timeoutMs) this.#lastChange = 0n;
       stream.write(this.#greeting());

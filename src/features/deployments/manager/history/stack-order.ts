@@ -5,7 +5,7 @@ import { withDataOf } from '../../../secret-versions/manager/index.js';
 import { afterNames, isCleared } from '../../../start-order/model/index.js';
 import { madeByItself, type AutomaticCause } from '../../../automation/model/index.js';
 
-/** Ends the reason if the service has to wait all the same. A leader of 0.9.0 goes by these words. */
+/** Ends the reason if the service has to wait anyway. A leader of 0.9.0 goes by these words. */
 const NOT_EXEMPT = '; the start order applies';
 
 interface Rollback {

@@ -48,7 +48,7 @@ export async function setUp(change: Change, host: Host, signal: AbortSignal): Pr
   if (change.to.socket !== undefined) await warnOfLateStops(change.from.dependents, host);
 }
 
-/** Removes the units. It goes on after a step that fails, because the later ones start Docker. */
+/** Removes the units. It continues after a step that fails, because the later ones start Docker. */
 export async function undo(change: Change, host: Host): Promise<void> {
   const steps = stepsTo(change.to, change.from, change.program);
   try {

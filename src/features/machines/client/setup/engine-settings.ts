@@ -132,7 +132,7 @@ function flagValues(words: readonly string[], flag: RegExp): readonly string[] {
   return words.flatMap((word, at) => (flag.test(word) ? (flag.exec(word)?.[1] ?? words[at + 1] ?? []) : []));
 }
 
-/** In an environment file, a value goes on after a backslash and within quotes. */
+/** In an environment file, a value continues after a backslash and within quotes. */
 function joinLines(text: string): string {
   return text.replaceAll('\\\n', '').replaceAll(/^\w+=("[^"]*"|'[^']*')/gm, (line) => line.replaceAll('\n', ' '));
 }

@@ -26,7 +26,7 @@ export type Step =
   | {
       readonly kind: 'run';
       readonly command: readonly string[];
-      /** Whether the other steps go on if the command fails. */
+      /** Whether the other steps continue if the command fails. */
       readonly mayFail?: boolean;
       readonly timeoutMs?: number;
     };
@@ -135,7 +135,7 @@ function returnSocket(): readonly Step[] {
   return [...stopEngine(), { kind: 'remove', path: UNIT_FILES.engineSocket }, RELOAD, START_ENGINE];
 }
 
-/** Docker's unit allows three starts a minute. reset-failed begins that count anew. */
+/** Docker's unit allows three starts a minute. reset-failed begins that count again. */
 function stopEngine(): readonly Step[] {
   const reset = attempt('systemctl', 'reset-failed', 'docker.socket', 'docker.service');
   return [reset, STOP_ENGINE, clear(API_SOCKET, ENGINE_SOCKET)];
