@@ -23,6 +23,7 @@ import { requirementsOf, type Mate, type Requirements } from './requirements.js'
 /** The kinds of resources that {@link Affinities} reads. */
 export const RECORD_KINDS = [DATA_KIND, DEPLOYMENT_KIND];
 
+type Change = ObjectEvent & { readonly table: 'service' | 'resource' };
 type Affinity = Pick<Requirements, 'data' | 'group' | 'mates'>;
 
 const UNKNOWN: Affinity = { data: { nodeId: undefined, why: 'an internal error: see swarmctl cluster doctor' } };
@@ -34,8 +35,10 @@ export class Affinities {
   /** The stacks of the deployments that are being written, by the id of the record. Members may be missing there. */
   readonly #unfinished = new Map<string, string>();
   readonly #mates = new WeakMap<Group, readonly Mate[]>();
-  /** Ids of the objects whose last change caused an error. While there are any, no task that may be tied is placed. */
-  readonly #unread = new Set<string>();
+  /** The last change of each object, if it caused an error. While there are any, no task that may be tied is placed. */
+  readonly #unread = new Map<string, Change>();
+  /** Whether there was an error since the last {@link retry}. */
+  hasFailed = false;
 
   constructor(
     cluster: { node(id: string): NodeInfo | undefined; readonly nodes: readonly NodeInfo[] },
@@ -52,7 +55,8 @@ export class Affinities {
   }
 
   /** Returns whether a refused task may fit now. */
-  observe({ table, kind, object }: ObjectEvent & { readonly table: 'service' | 'resource' }): boolean {
+  observe(change: Change): boolean {
+    const { table, kind, object } = change;
     const [isGone, wasUnread] = [kind === 'remove', this.#unread.delete(object.id)];
     try {
       if (table === 'resource') {
@@ -62,8 +66,8 @@ export class Affinities {
       const isMember = this.groups.updateService(object, isGone);
       return (this.data.updateService(object, isGone) && !this.data.isEmpty) || isMember || wasUnread;
     } catch (error) {
-      containBug(this.supervisor, 'placement', error);
-      if (!isGone) this.#unread.add(object.id);
+      this.fail(error);
+      if (!isGone) this.#unread.set(object.id, change);
       return wasUnread;
     }
   }
@@ -75,9 +79,19 @@ export class Affinities {
       const data = this.data.of(task);
       return data === undefined ? this.#ofGroup(task) : { data };
     } catch (error) {
-      containBug(this.supervisor, 'placement', error);
+      this.fail(error);
       return UNKNOWN;
     }
+  }
+
+  fail(error: unknown): void {
+    containBug(this.supervisor, 'placement', error);
+    this.hasFailed = true;
+  }
+
+  retry(): void {
+    this.hasFailed = false;
+    for (const change of Array.from(this.#unread.values())) this.observe(change);
   }
 
   #mayBeTied(task: Task): boolean {

@@ -19,6 +19,9 @@ import { requirementsOf } from './requirements.js';
 import { SlotHomes } from './slot-homes.js';
 import { VolumeSet } from './volume-set.js';
 
+/** Shorter than the time for which a feature's error is reported. */
+const RETRY_AFTER_ERROR_MS = 60_000;
+
 /** A failed task, and how often its service version has failed on that node recently. For the log. */
 export interface FailureNote {
   readonly task: Task;
@@ -56,6 +59,7 @@ export class ClusterState {
   #capacityGrew = false;
   /** A failed assignment has freed its resources. That starts no new round, but the next round can use them. */
   #capacityReturned = false;
+  #retryAtMs: number | undefined;
 
   constructor(supervisor?: Supervisor) {
     this.affinities = new Affinities(this, this.#tasks, supervisor);
@@ -127,6 +131,16 @@ export class ClusterState {
   /** Whether {@link takeQueue} has something to try. */
   get hasWork(): boolean {
     return this.#queue.size > 0 || (this.#capacityGrew && this.#refused.size > 0);
+  }
+
+  /** Tries refused tasks again some time after a feature's error. Returns when to call it again. */
+  retryAfterError(nowMs: number): number | undefined {
+    if (!this.affinities.hasFailed) return undefined;
+    this.#retryAtMs ??= nowMs + RETRY_AFTER_ERROR_MS;
+    if (nowMs < this.#retryAtMs) return this.#retryAtMs;
+    [this.#retryAtMs, this.#capacityGrew] = [undefined, true];
+    this.affinities.retry();
+    return nowMs;
   }
 
   /** Applies an event of the store. Returns a note when a task failed on a node that was chosen for it. */

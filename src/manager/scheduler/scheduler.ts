@@ -1,6 +1,5 @@
 import type { Task } from '../../api/index.js';
 import {
-  containBug,
   groupedBy,
   Pace,
   toSwarmError,
@@ -133,13 +132,13 @@ export class Scheduler implements Component {
   /** Starts a round if there is something to decide. Returns when to check again even if nothing changes. */
   async #act(state: ClusterState, pace: Pace): Promise<number | undefined> {
     const hasWork = (): boolean => state.hasWork || state.volumes.hasMaybeIdle;
-    if (!hasWork()) return undefined;
     const nowMs = this.#deps.clock.monotonicMs();
+    if (!hasWork()) return state.retryAfterError(nowMs);
     if (this.#retryAtMs > nowMs) return this.#retryAtMs;
     const gatheredMs = this.#coming.waitUntil(nowMs, state.queued >= WRITTEN_TOGETHER);
     if (gatheredMs !== undefined) return gatheredMs;
     await this.#round(state, pace);
-    return hasWork() ? nowMs : undefined;
+    return hasWork() ? nowMs : state.retryAfterError(nowMs);
   }
 
   #apply(state: ClusterState, event: ObjectEvent): void {
@@ -229,7 +228,7 @@ export class Scheduler implements Component {
       return outcome;
     } catch (error) {
       if (!isTooLarge(error)) {
-        containBug(this.#deps.supervisor, 'placement', error);
+        this.#state.affinities.fail(error);
         return 'stale';
       }
       this.#log.warn({ 'task.id': decision.task.id }, 'the task is too large to be stored with its node');
