@@ -2,12 +2,12 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 
 import { NEVER } from '../base/index.js';
+import { PRODUCT_VERSION } from '../platform/product.js';
 import { commandTree } from './command-tree.js';
 import { manPage } from './man-page.js';
-import { PRODUCT_VERSION } from './product.js';
 import { program as rafttool } from './rafttool/program.js';
-import { swarmctlProgram } from './swarmctl/commands.js';
 import { swarmProgram } from './swarm/program.js';
+import { swarmctlProgram } from './swarmctl/commands.js';
 import { processWorld } from './swarmctl/process-world.js';
 import { swarmdProgram } from './swarmd/program.js';
 import { recoverCommand } from './swarmd/recover.js';

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 
 import { errorText } from '../base/index.js';
 import { NodeDisk } from '../platform/index.js';
-import { SWARMD_PATH } from './product.js';
+import { SWARMD_PATH } from '../platform/product.js';
 import { runDaemon } from './swarmd/daemon.js';
 import { checkEarlierState } from './swarmd/earlier-state.js';
 import { checkFlags } from './swarmd/flag-rules.js';

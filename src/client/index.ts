@@ -1,8 +1,8 @@
 /** What `swarmkit-ts/client` exports. docs/reference/client.md describes it. */
 import { errorText } from '../base/index.js';
-import { DEFAULT_SOCKET } from '../cli/swarmctl/program.js';
-import { socketProblem } from '../cli/swarmctl/process-terminal.js';
 import { isContextName } from '../features/machines/client/ssh-target.js';
+import { DEFAULT_SOCKET } from '../features/manager-address.js';
+import { socketProblem } from '../platform/user-paths.js';
 import { checkOptions } from './options.js';
 import { SwarmClient } from './swarm-client.js';
 import { ClientError, type Client, type ConnectOptions } from './types.js';

@@ -1,5 +1,6 @@
 import { isObject } from '../base/index.js';
 import { ClientError } from './types.js';
+
 import type * as types from './types.js';
 
 const KINDS = {

@@ -1,17 +1,10 @@
-import { create, DeclaredStackSchema, Deployment_State, STOCK_OR_OLDER } from '../api/index.js';
-import { errorText, isSwarmError, Code, LinkedController, NEVER, printable } from '../base/index.js';
-import { readyProject, type Review } from '../cli/swarmctl/compose/deploy-project.js';
-import { openToolchain } from '../cli/swarmctl/compose/toolchain.js';
-import { dialContext } from '../cli/swarmctl/dial-context.js';
-import { tellLeftDatabases } from '../cli/swarmctl/left-databases.js';
-import { deployWorld } from '../cli/swarmctl/process-deploy.js';
-import { readFileUpTo } from '../cli/swarmctl/process-terminal.js';
-import { Session } from '../cli/swarmctl/session.js';
-import { conflictNotes } from '../cli/swarmctl/stack/conflicts.js';
-import { readStackFile } from '../cli/swarmctl/stack/read-stack-file.js';
-import { followServices } from '../cli/swarmctl/stack/rollback.js';
-import { newOrder, submitNotes } from '../cli/swarmctl/stack/submit.js';
-import type { Terminal } from '../cli/swarmctl/terminal.js';
+import { create, DeclaredStackSchema, Deployment_State, shownNodeName, STOCK_OR_OLDER } from '../api/index.js';
+import { Code, errorText, isSwarmError, LinkedController, NEVER, oneLine, printable } from '../base/index.js';
+import { readyProject, type Review } from '../features/compose/client/deploy-project.js';
+import { openToolchain } from '../features/compose/client/toolchain.js';
+import { Connection } from '../features/connection.js';
+import { readLeftDatabaseNotes } from '../features/data/client/left-databases.js';
+import { awaitService } from '../features/deployments/client/follow-service.js';
 import {
   examineFailure,
   followDeployment,
@@ -24,12 +17,23 @@ import {
   type PlannedRollback,
   type Submission,
 } from '../features/deployments/client/index.js';
-import { readStack, rollbackTarget } from '../features/deployments/manager/index.js';
+import { restoredIds } from '../features/deployments/client/roll-back.js';
+import { newOrder } from '../features/deployments/client/submit.js';
+import { readStack, rollbackTarget, type RestorePlan } from '../features/deployments/manager/index.js';
 import { readFindings } from '../features/findings/manager/index.js';
+import { swarmctlFor, withContextFlag, type ManagerAddress } from '../features/manager-address.js';
 import { SystemClock } from '../platform/clock.js';
+import { deployTools } from '../platform/deploy-tools.js';
+import { dialContext } from '../platform/docker-command/dial-context.js';
 import { dialControlSocket } from '../platform/rpc/index.js';
+import { readFileUpTo } from '../platform/user-paths.js';
 import type { RpcChannel } from '../rpc/index.js';
 import { checkOptions } from './options.js';
+import { readStackFile } from './stack-file/read-stack-file.js';
+import { composeNotes } from './text/compose-notes.js';
+import { conflictNotes } from './text/conflicts.js';
+import { submitNotes, type NoteWriter } from './text/submit-notes.js';
+import { transferLines, type PushWriter } from './text/transfers.js';
 import {
   ClientError,
   type ChangeOptions,
@@ -48,12 +52,13 @@ import { clientErrorOf, deploymentOf, findingOf, planOf, rollbackPlanOf } from '
 
 type Ready = Pick<Submission, 'order' | 'agree'>;
 
-/** Connects the clients of features with the translator of Compose projects, which works on a session of swarmctl. */
 export class SwarmClient implements Client {
-  readonly #world = deployWorld();
+  readonly #machine = { ...deployTools(), environment: process.env, readFile: readFileUpTo, readInput };
   readonly #life: LinkedController;
   readonly #channel: RpcChannel;
-  readonly #session: Session;
+  readonly #connection: Connection;
+  readonly #manager: ManagerAddress;
+  readonly #writer: NoteWriter & PushWriter;
 
   constructor({
     socket,
@@ -65,12 +70,23 @@ export class SwarmClient implements Client {
     this.#life = new LinkedController(signal);
     this.#channel =
       context === undefined ? dialControlSocket(socket, { clock }) : dialContext(context, process.env, clock, onNote);
-    const flags = { socket, context, resolve: true, json: false };
-    this.#session = new Session(flags, this.#channel, notingTerminal(onNote), clock, this.#life.signal, process.env);
+    this.#connection = new Connection(this.#channel, clock, this.#life.signal);
+    this.#manager = { socket, context };
+    const note = async (text: string): Promise<void> => onNote(withContextFlag(text, this.#manager).trimEnd());
+    this.#writer = {
+      clock,
+      note,
+      command: swarmctlFor(this.#manager),
+      byteProgress: (what) => transferLines(clock, what, note),
+      nodeNames: async () => {
+        const { nodes } = await this.#connection.control.listNodes({}, this.#connection.call);
+        return new Map(nodes.map((node) => [node.id, shownNodeName(node) || node.id]));
+      },
+    };
   }
 
   check(): Promise<unknown> {
-    return this.#run((session) => session.health.check({}, session.call));
+    return this.#run((connection) => connection.health.check({}, connection.call));
   }
 
   plan(source: StackSource): Promise<Plan> {
@@ -84,7 +100,7 @@ export class SwarmClient implements Client {
   }
 
   deploy(source: StackSource, options: DeployOptions = {}): Promise<Deployment> {
-    return this.#run(async (session) => {
+    return this.#run(async (connection) => {
       checkOptions('source', source);
       checkOptions('deploy', options);
       const { stack } = source;
@@ -93,33 +109,37 @@ export class SwarmClient implements Client {
         source,
         (planned, messages, view) => this.#agree(planOf(planned, messages, view), options),
         (ready) =>
-          submitDeployment(session, { ...ready, ...how, timeoutMs: options.timeoutMs }, submitNotes(session, stack)),
+          submitDeployment(
+            connection,
+            { ...ready, ...how, timeoutMs: options.timeoutMs },
+            submitNotes(this.#writer, stack),
+          ),
       );
       return this.#follow(following as Following, options);
     });
   }
 
   follow(stack: string, options: FollowOptions = {}): Promise<Deployment> {
-    return this.#run(async (session) => {
+    return this.#run(async (connection) => {
       checkOptions('follow', options);
-      const last = (await readDeployments(session, stack)).at(-1);
+      const last = (await readDeployments(connection, stack)).at(-1);
       if (last === undefined) throw new ClientError('not-found', `stack ${stack} has no recorded deployment`);
-      return this.#follow(followingRecord(session, last, options.timeoutMs), options);
+      return this.#follow(followingRecord(connection, last, options.timeoutMs), options);
     });
   }
 
   rollBack(stack: string, options: RollbackOptions = {}): Promise<Deployment> {
-    return this.#run(async (session) => {
+    return this.#run(async (connection) => {
       checkOptions('rollBack', options);
       const { prune = false, detach = false, timeoutMs } = options;
-      const { number: revision } = rollbackTarget(await readStack(session, stack), options.revision);
+      const { number: revision } = rollbackTarget(await readStack(connection, stack), options.revision);
       const agree = (planned: PlannedRollback) => this.#agree(rollbackPlanOf(planned, prune), options);
-      const submission = { stack, revision, prune, agree, order: await newOrder(session, this.#world) };
-      const { deployment, changes } = await submitRollback(session, submission, submitNotes(session, stack));
-      if (deployment !== undefined) return this.#follow(followingRecord(session, deployment, timeoutMs), options);
+      const submission = { stack, revision, prune, agree, order: await newOrder(connection, this.#machine) };
+      const { deployment, changes } = await submitRollback(connection, submission, submitNotes(this.#writer, stack));
+      if (deployment !== undefined) return this.#follow(followingRecord(connection, deployment, timeoutMs), options);
       // An older leader keeps no record of it.
       if (!detach)
-        await followServices(session, changes, timeoutMs).catch((error: unknown) => {
+        await this.#followServices(changes, timeoutMs).catch((error: unknown) => {
           throw isSwarmError(error, Code.ABORTED) ? new ClientError('failed', errorText(error)) : error;
         });
       return {
@@ -150,11 +170,11 @@ export class SwarmClient implements Client {
     this.close();
   }
 
-  async #run<T>(work: (session: Session) => Promise<T>): Promise<T> {
+  async #run<T>(work: (connection: Connection) => Promise<T>): Promise<T> {
     const { signal } = this.#life;
     try {
       signal.throwIfAborted();
-      return await work(this.#session);
+      return await work(this.#connection);
     } catch (error) {
       throw signal.aborted ? signal.reason : clientErrorOf(error);
     }
@@ -166,40 +186,58 @@ export class SwarmClient implements Client {
     review: Review,
     submit?: (ready: Ready) => Promise<Following>,
   ): Promise<Following | undefined> {
-    const [session, world] = [this.#session, this.#world];
+    const [connection, machine] = [this.#connection, this.#machine];
     const { stack, prune = false } = source;
     if (!stack) throw new ClientError('refused', 'stack: give the name of the stack');
     if ('stackFiles' in source) {
       const agree = (isFirst: boolean) => this.#planFiles(source, review, isFirst);
-      return submit === undefined ? void (await agree(true)) : submit({ order: await newOrder(session, world), agree });
+      return submit === undefined
+        ? void (await agree(true))
+        : submit({ order: await newOrder(connection, machine), agree });
     }
     const { composeFiles: file = [], profiles: profile = [], envFiles: envFile = [] } = source;
     const flags = { file, profile, envFile, prune, plan: submit === undefined };
-    using toolchain = await openToolchain(session, world);
-    const ready = await readyProject({ ...toolchain, session }, { stack, flags, review }, world);
+    using toolchain = await openToolchain({
+      connection,
+      manager: this.#manager,
+      machine,
+      report: composeNotes(this.#writer),
+    });
+    const ready = await readyProject(toolchain, { stack, flags, review });
     return ready && (await submit?.(ready));
   }
 
   async #planFiles({ stack, stackFiles, prune = false }: StackFiles, review: Review, isFirst: boolean) {
-    const [session, world] = [this.#session, this.#world];
+    const [connection, machine] = [this.#connection, this.#machine];
     const flags = stackFiles.map((file) => `--compose-file=${file}`);
-    const { items, messages } = await readStackFile(session, { stack, flags, input: '' }, world);
+    const { items, messages } = await readStackFile(connection, { stack, flags, input: '' }, machine, this.#writer);
     const declared = create(DeclaredStackSchema, { items: [...items], prune });
-    const planned = await planDeployment(session, { stack, declared, claims: {} }, world.files.random);
+    const planned = await planDeployment(connection, { stack, declared, claims: {} }, machine.files.random);
     await review(planned.plan, messages, {}, isFirst);
     return { planned };
   }
 
   async #agree(plan: Plan, { confirm = () => true }: ChangeOptions): Promise<void> {
-    for (const warning of plan.warnings) await this.#session.note(printable(warning));
+    for (const warning of plan.warnings) await this.#writer.note(printable(warning));
     if (!(await confirm(plan))) throw new ClientError('declined', 'the plan was declined, so no service was changed');
   }
 
+  async #followServices(changes: RestorePlan, timeoutMs: number | undefined): Promise<void> {
+    let told = '';
+    for await (const id of restoredIds(this.#connection, changes)) {
+      await awaitService(this.#connection, id, { aim: 'forward', timeoutMs }, async ({ name, headline, reasons }) => {
+        const text = oneLine([`${name}: ${headline}`, ...reasons].join('; '));
+        if (text !== told) await this.#writer.note(text);
+        told = text;
+      });
+    }
+  }
+
   async #follow(following: Following, { onProgress, detach = false }: ChangeOptions): Promise<Deployment> {
-    const session = this.#session;
+    const connection = this.#connection;
     let [seen, told] = [deploymentOf(following.deployment), ''];
     if (detach) return seen;
-    const ended = await followDeployment(session, following, ({ deployment }) => {
+    const ended = await followDeployment(connection, following, ({ deployment }) => {
       seen = deploymentOf(deployment);
       const text = JSON.stringify(seen);
       if (text !== told) onProgress?.(seen);
@@ -207,34 +245,16 @@ export class SwarmClient implements Client {
     }).catch((error: unknown) => {
       throw clientErrorOf(error, seen);
     });
-    await session.notes(await conflictNotes(session, seen.stack));
-    await tellLeftDatabases(session, { stack: seen.stack });
+    const notes = [await conflictNotes(connection, seen.stack), await readLeftDatabaseNotes(connection, seen)];
+    for (const text of notes.flat()) await this.#writer.note(oneLine(text));
     if (ended.state === Deployment_State.SUCCEEDED) return seen;
     if (ended.state === Deployment_State.OVERTAKEN) throw new ClientError('overtaken', ended.reason, seen);
-    const { failedTasks } = await examineFailure(session, ended);
+    const { failedTasks } = await examineFailure(connection, ended);
     const logs = failedTasks.flatMap(({ service, lastLines }) => lastLines.map((line) => `${service} | ${line}`));
     throw new ClientError('failed', [ended.reason, ...logs].map(printable).join('\n'), seen);
   }
 }
 
-/** Passes on what is written, and leaves the input of the process alone. */
-function notingTerminal(onNote: (text: string) => void): Terminal {
-  const write = async (data: string | Uint8Array): Promise<void> => onNote(Buffer.from(data).toString().trimEnd());
-  const read = (): never => {
-    throw new ClientError('refused', 'the client does not read standard input: name a file');
-  };
-  return {
-    columns: undefined,
-    errorColumns: undefined,
-    size: undefined,
-    isInputTyped: false,
-    write,
-    writeError: write,
-    readFile: readFileUpTo,
-    onResize: read,
-    openInput: read,
-    readInput: read,
-    readHidden: read,
-    readLine: read,
-  };
+function readInput(): never {
+  throw new ClientError('refused', 'the client does not read standard input: name a file');
 }

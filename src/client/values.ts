@@ -10,13 +10,12 @@ import {
   type StackPlan,
 } from '../api/index.js';
 import { Code, errorText, isSwarmError } from '../base/index.js';
-import { deployPlanText } from '../cli/swarmctl/pages/deploy-plan.js';
-import { restoreText } from '../cli/swarmctl/pages/stack.js';
-import { ReportedFailure } from '../cli/swarmctl/program.js';
-import { shownSteps, type PlanView } from '../cli/swarmctl/stack/show-plan.js';
-import { UsageError } from '../cli/swarmctl/usage-error.js';
+import { ProjectRefused } from '../features/compose/client/deps.js';
 import type { PlannedRollback } from '../features/deployments/client/index.js';
+import { shownSteps, type PlanView } from '../features/deployments/client/plan-view.js';
 import { refusalOf } from '../features/deployments/manager/index.js';
+import { deployPlanText } from './text/deploy-plan.js';
+import { restoreText } from './text/rollback-plan.js';
 import { ClientError, type Deployment, type ErrorCode, type Finding, type Plan, type PlanStep } from './types.js';
 
 const DEPLOYMENT_STATES: Partial<Record<Deployment_State, Deployment['state']>> = {
@@ -100,6 +99,5 @@ export function findingOf({ id, severity, code, subject, what, why, sinceMs, act
 /** Other errors are faults of this program, and stay as they are. */
 export function clientErrorOf(error: unknown, deployment?: Deployment): unknown {
   if (isSwarmError(error)) return new ClientError(ERROR_CODES[error.code] ?? 'refused', errorText(error), deployment);
-  const isRefusal = error instanceof UsageError || error instanceof ReportedFailure;
-  return isRefusal ? new ClientError('refused', error.message) : error;
+  return error instanceof ProjectRefused ? new ClientError('refused', error.message) : error;
 }

@@ -13,13 +13,14 @@ import {
   type StackItem,
 } from '../../src/api/index.js';
 import { swarmctlProgram } from '../../src/cli/swarmctl/commands.js';
-import type { DeployFlags } from '../../src/cli/swarmctl/compose/deploy-project.js';
 import type { Program, World } from '../../src/cli/swarmctl/program.js';
 import { WAIT_OPTIONS } from '../../src/cli/swarmctl/service/options.js';
+import type { DeployFlags } from '../../src/cli/swarmctl/stack/deploy.js';
 import { followStack } from '../../src/cli/swarmctl/stack/follow-stack.js';
 import { showPlan } from '../../src/cli/swarmctl/stack/show-plan.js';
-import { newOrder, submitAgreed } from '../../src/cli/swarmctl/stack/submit.js';
+import { submitAgreed } from '../../src/cli/swarmctl/stack/submit.js';
 import { planDeployment } from '../../src/features/deployments/client/index.js';
+import { newOrder } from '../../src/features/deployments/client/submit.js';
 import { VERSIONS_LABEL } from '../../src/features/secret-versions/model/labels.js';
 import { AFTER_LABEL } from '../../src/features/start-order/model/index.js';
 

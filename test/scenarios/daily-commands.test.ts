@@ -1,7 +1,5 @@
 import { describe, expect, it } from 'vitest';
 
-// The command loads it on demand, which would take real time while virtual time runs.
-import '../../src/cli/swarmctl/stack/run-inactive.js';
 import { containerOfSpec, isOnNode, TaskState, taskState, unhealthyText } from '../../src/api/index.js';
 import { canceled } from '../../src/base/index.js';
 import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
@@ -10,6 +8,9 @@ import type { SimScript } from '../../src/sim/executor.js';
 import { CONTROL_SOCKET } from '../../src/sim/machine.js';
 import { by } from '../../src/store/index.js';
 import { operated } from './operated-swarm.js';
+
+// The command loads it on demand, which would take real time while virtual time runs.
+import '../../src/features/compose/client/run-inactive.js';
 
 const inStack = (stack: string): string => `--label com.docker.stack.namespace=${stack}`;
 const SHOP = inStack('shop');

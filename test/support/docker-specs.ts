@@ -6,9 +6,8 @@ import { expect } from 'vitest';
 import { networkName, StackItemSchema, type ServiceSpec, type StackItem } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
 import { Session } from '../../src/cli/swarmctl/session.js';
-import { readStackFile } from '../../src/cli/swarmctl/stack/read-stack-file.js';
-import { runDocker } from '../../src/cli/swarmctl/stack/run-docker.js';
 import { TestWorld } from '../../src/cli/swarmctl/world.test-helper.js';
+import { readStackFile } from '../../src/client/stack-file/read-stack-file.js';
 import { asDeployed } from '../../src/features/compose/model/as-deployed.js';
 import { withNamedVolumes } from '../../src/features/compose/model/mounts.js';
 import { mountedPayloads } from '../../src/features/compose/model/payloads.js';
@@ -27,6 +26,7 @@ import { translate } from '../../src/features/compose/model/translate.js';
 import { itemName } from '../../src/features/deployments/manager/items.js';
 import { withExactImages } from '../../src/features/images/client/stack-images.js';
 import { withReferences } from '../../src/features/secret-versions/manager/index.js';
+import { runDocker } from '../../src/platform/docker-command/run-docker.js';
 import { SystemClock } from '../../src/platform/index.js';
 import { SeededRandom } from '../../src/sim/index.js';
 import { by } from '../../src/store/index.js';
@@ -120,11 +120,8 @@ async function itemsOfDocker(stack: string, file: StackFile): Promise<readonly S
   for (const [, name] of externalsOf(file, 'configs'))
     await control.createConfig({ spec: { annotations: { name }, data } }, call);
   const source = { stack, flags: ['--compose-file', '-'], input: stackText(file, new Map()) };
-  const { items } = await readStackFile(session, source, {
-    docker: runDocker,
-    files: { random: new SeededRandom(9) },
-    version: '1',
-  });
+  const deps = { docker: runDocker, files: { random: new SeededRandom(9) }, version: '1' };
+  const { items } = await readStackFile(session, source, deps, session);
   const names = new Map(
     world.store.view((tx) => tx.find('network', by.all())).map((one) => [one.id, networkName(one)]),
   );

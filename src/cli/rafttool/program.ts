@@ -4,13 +4,13 @@ import { join, resolve } from 'node:path';
 
 import { Argument, Command, InvalidArgumentError, Option } from 'commander';
 
-import { SILENT_LOGGER, NEVER } from '../../base/index.js';
+import { NEVER, SILENT_LOGGER } from '../../base/index.js';
 import { parseUnlockKey } from '../../ca/index.js';
 import type { MemberState } from '../../consensus/member/index.js';
 import { readStoppedManager } from '../../node/stopped-manager.js';
 import { AesGcm, CryptoRandom, isFileLocked, NodeDisk, SystemClock, WEB_CRYPTO } from '../../platform/index.js';
+import { PRODUCT_VERSION } from '../../platform/product.js';
 import type { TableName } from '../../store/index.js';
-import { PRODUCT_VERSION } from '../product.js';
 import { ProcessTerminal } from '../swarmctl/process-terminal.js';
 import { withSecretFiles, type SecretFlags } from '../swarmd/secret-files.js';
 import { KINDS, logJson, objectsJson, redacted, snapshotJson, type Selection } from './dump.js';

@@ -6,7 +6,7 @@ import { withOvercommit } from '../../classic/placement/index.js';
 import { connectEngine, outOfServiceFile, resolveHost } from '../../platform/classic-engine.js';
 import { createClassicServer } from '../../platform/classic-server.js';
 import { cpuProfile, type HttpAddress } from '../../platform/index.js';
-import { PRODUCT_VERSION } from '../product.js';
+import { PRODUCT_VERSION } from '../../platform/product.js';
 import { DebugPages } from '../swarmd/debug-pages.js';
 import { withoutToken } from './discovery.js';
 import type { ManageOptions } from './manage-options.js';

@@ -1,6 +1,6 @@
 import { Argument, Command, Option } from 'commander';
 
-import { PRODUCT_VERSION } from '../product.js';
+import { PRODUCT_VERSION } from '../../platform/product.js';
 import { SHELLS } from '../swarmctl/completion.js';
 import type { CreateFlags } from './create.js';
 import type { EngineAction, EngineFlags } from './engine.js';

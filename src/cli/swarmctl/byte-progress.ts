@@ -1,11 +1,9 @@
-import { humanSize } from '../../base/index.js';
+import { transferLines } from '../../client/text/transfers.js';
 import type { Report } from '../../features/connection.js';
 import type { TransferEvent } from '../../features/transfer.js';
 import type { Session } from './session.js';
 
-/** Minimum time between two updates of the progress: on a terminal, and as lines of a log. */
 const TERMINAL_PERIOD_MS = 500;
-const LOG_PERIOD_MS = 10_000;
 
 const CLEAR_LINE = '\r\u001b[K';
 
@@ -14,15 +12,8 @@ export function byteProgress(
   { terminal, clock }: Pick<Session, 'terminal' | 'clock'>,
   what: string,
 ): Report<TransferEvent> {
-  const isTerminal = terminal.errorColumns !== undefined;
-  let [startMs, shownMs] = [0, 0];
-  return async ({ bytes, isOver }) => {
-    if (bytes === 0) startMs = shownMs = clock.monotonicMs();
-    if (isOver && isTerminal && shownMs !== startMs) await terminal.writeError(CLEAR_LINE);
-    if (isOver || clock.monotonicMs() - shownMs < (isTerminal ? TERMINAL_PERIOD_MS : LOG_PERIOD_MS)) return;
-    shownMs = clock.monotonicMs();
-    const rate = humanSize(BigInt(Math.round((bytes * 1_000) / (shownMs - startMs))));
-    const line = `${what}: ${humanSize(BigInt(bytes))}, ${rate}/s`;
-    await terminal.writeError(isTerminal ? `${CLEAR_LINE}${line}` : `${line}\n`);
-  };
+  if (terminal.errorColumns === undefined)
+    return transferLines(clock, what, (line) => terminal.writeError(`${line}\n`));
+  const draw = (line = ''): Promise<void> => terminal.writeError(CLEAR_LINE + line);
+  return transferLines(clock, what, draw, { periodMs: TERMINAL_PERIOD_MS, clear: draw });
 }

@@ -1,19 +1,14 @@
-import { Code, errorText, isSwarmError, oneLine } from '../../base/index.js';
-import { ManagerSilent, withRetries } from '../../features/connection.js';
-import { leftDatabaseNotes, type Subject } from '../../features/data/client/left-databases.js';
+import { Code, isSwarmError, oneLine } from '../../base/index.js';
+import { conflictNotes } from '../../client/text/conflicts.js';
+import { ManagerSilent } from '../../features/connection.js';
+import { leftDatabaseNotes, readLeftDatabaseNotes, type Subject } from '../../features/data/client/left-databases.js';
 import { recordedVolumes } from '../../features/data/client/node-volumes.js';
 import { errorLine, ReportedFailure } from './program.js';
 import type { Session } from './session.js';
-import { conflictNotes } from './stack/conflicts.js';
 
-/** Ends a command with the notes about left databases. A change that was made does not fail because this look does. */
+/** Ends a command with the notes about left databases. */
 export async function tellLeftDatabases(session: Session, subject: Subject): Promise<void> {
-  try {
-    await session.notes(leftDatabaseNotes(await withRetries(session, () => recordedVolumes(session)), subject));
-  } catch (error) {
-    if (!isSwarmError(error) || session.signal.aborted) throw error;
-    await session.notes([`note: cannot check the volumes (${errorText(error)}): see swarmctl data ls`]);
-  }
+  await session.notes(await readLeftDatabaseNotes(session, subject));
 }
 
 /**

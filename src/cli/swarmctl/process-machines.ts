@@ -1,13 +1,13 @@
 import { dirname } from 'node:path';
 
 import { Code, isSwarmError, refusal, type Clock } from '../../base/index.js';
+import { withoutEngine } from '../../features/compose/client/docker-command.js';
 import type { Workstation } from '../../features/machines/client/machine.js';
+import { spawnDocker } from '../../platform/docker-command/run-docker.js';
 import { ownPackages, packagesAt } from '../../platform/machines/package-files.js';
 import { logIn } from '../../platform/machines/ssh-machine.js';
 import { openSsh } from '../../platform/machines/ssh.js';
-import { SWARMD_PATH } from '../product.js';
-import { withoutEngine } from './docker-relay.js';
-import { spawnDocker } from './stack/run-docker.js';
+import { SWARMD_PATH } from '../../platform/product.js';
 import { badValue } from './usage-error.js';
 
 /** @param home the checkout or the package from which this program runs. */

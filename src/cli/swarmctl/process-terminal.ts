@@ -1,23 +1,10 @@
-import { createReadStream, writeSync } from 'node:fs';
-import { connect } from 'node:net';
+import { writeSync } from 'node:fs';
 import { createInterface } from 'node:readline/promises';
 import { Writable } from 'node:stream';
 
-import { errorText } from '../../base/index.js';
 import type { WindowSize } from '../../features/tunnels/client/stdio.js';
-import type { SocketProblem, Terminal } from './terminal.js';
-import { UsageError } from './usage-error.js';
-
-/** Plain words for error codes of the operating system. */
-const CAUSES: Readonly<Record<string, string>> = {
-  ENOENT: 'no such file',
-  ECONNREFUSED: 'nothing is listening on it',
-  EACCES: 'permission denied',
-  EISDIR: 'it is a directory',
-  ENOSPC: 'no space left on device',
-  ENOTDIR: 'no such file',
-  ENOTSOCK: 'it is not a socket',
-};
+import { causeOf, readFileUpTo, readUpTo } from '../../platform/user-paths.js';
+import type { Terminal } from './terminal.js';
 
 /** The terminal or pipes of this process. */
 export class ProcessTerminal implements Terminal {
@@ -77,7 +64,7 @@ export class ProcessTerminal implements Terminal {
   }
 
   readInput(bytesMax: number): Promise<Uint8Array> {
-    return bounded(process.stdin, 'standard input', bytesMax);
+    return readUpTo(process.stdin, 'standard input', bytesMax);
   }
 
   async readHidden(prompt: string, signal: AbortSignal): Promise<string> {
@@ -111,47 +98,8 @@ export class ProcessTerminal implements Terminal {
   readonly readFile = readFileUpTo;
 }
 
-export function readFileUpTo(path: string, bytesMax: number): Promise<Uint8Array> {
-  return bounded(createReadStream(path), path, bytesMax);
-}
-
-/** Why a connection to a socket fails; undefined if it succeeds. */
-export function socketProblem(path: string): Promise<SocketProblem | undefined> {
-  return new Promise((resolve) => {
-    const socket = connect({ path });
-    socket.once('connect', () => {
-      socket.destroy();
-      resolve(undefined);
-    });
-    socket.once('error', (error: NodeJS.ErrnoException) => {
-      resolve({ cause: causeOf(error), isDenied: error.code === 'EACCES' || error.code === 'EPERM' });
-    });
-  });
-}
-
 function written(stream: NodeJS.WriteStream, data: string | Uint8Array): Promise<void> {
   return new Promise((resolve) => {
     stream.write(data, () => resolve());
   });
-}
-
-async function bounded(stream: AsyncIterable<Uint8Array>, name: string, bytesMax: number): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  try {
-    for await (const chunk of stream) {
-      bytes += chunk.length;
-      if (bytes > bytesMax) break;
-      chunks.push(chunk);
-    }
-  } catch (error) {
-    throw new UsageError(`cannot read ${name}: ${causeOf(error)}`);
-  }
-  if (bytes > bytesMax) throw new UsageError(`${name} is longer than ${bytesMax} bytes`);
-  return Buffer.concat(chunks);
-}
-
-function causeOf(error: unknown): string {
-  const code = error instanceof Error && 'code' in error ? String(error.code) : '';
-  return CAUSES[code] ?? errorText(error);
 }

@@ -1,17 +1,22 @@
+import { BackupCipher } from '../../platform/backup-crypto.js';
 import { SystemClock } from '../../platform/clock.js';
+import { deployTools } from '../../platform/deploy-tools.js';
+import { NodeDisk } from '../../platform/disk.js';
+import { PRODUCT_VERSION } from '../../platform/product.js';
 import { CryptoRandom } from '../../platform/random.js';
 import { dialControlSocket } from '../../platform/rpc/index.js';
-import { PRODUCT_VERSION } from '../product.js';
-import { deployWorld } from './process-deploy.js';
-import { ProcessTerminal, socketProblem } from './process-terminal.js';
+import { socketProblem } from '../../platform/user-paths.js';
+import { ProcessTerminal } from './process-terminal.js';
 import type { World } from './program.js';
 
 export function processWorld(signal: AbortSignal): World {
   const clock = new SystemClock();
   const terminal = new ProcessTerminal();
   const note = (text: string): void => void terminal.writeError(`${text}\n`).catch(() => undefined);
+  const tools = deployTools();
   return {
-    ...deployWorld(),
+    ...tools,
+    files: { ...tools.files, disk: new NodeDisk(), crypto: new BackupCipher() },
     environment: process.env,
     terminal,
     clock,
@@ -25,7 +30,8 @@ export function processWorld(signal: AbortSignal): World {
     },
     openMachines: async () => (await import('./process-machines.js')).thisWorkstation(clock),
     dial: (path) => dialControlSocket(path, { clock }),
-    dialContext: async (name) => (await import('./dial-context.js')).dialContext(name, process.env, clock, note),
+    dialContext: async (name) =>
+      (await import('../../platform/docker-command/dial-context.js')).dialContext(name, process.env, clock, note),
     socketProblem,
   };
 }

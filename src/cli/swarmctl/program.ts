@@ -1,6 +1,5 @@
 import { Command, CommanderError, Option } from 'commander';
 
-import type { DeploymentOrder } from '../../api/index.js';
 import {
   Code,
   errorText,
@@ -11,28 +10,25 @@ import {
   type Random,
   type SwarmError,
 } from '../../base/index.js';
+import type { StackFileDeps } from '../../client/stack-file/read-stack-file.js';
 import type { Grant, Manager } from '../../dashboard/index.js';
+import { ProjectRefused, type DeployTools } from '../../features/compose/client/deps.js';
 import { ArgumentError } from '../../features/connection.js';
-import type { ImageSource } from '../../features/images/client/image-source.js';
-import type { CredentialHelpers } from '../../features/logins/model/index.js';
 import type { Workstation } from '../../features/machines/client/machine.js';
 import { isContextName } from '../../features/machines/client/ssh-target.js';
+import { DEFAULT_SOCKET } from '../../features/manager-address.js';
 import type { BackupCrypto, ScryptCost } from '../../features/operator/manager/index.js';
+import type { ContextChannel } from '../../platform/docker-command/dial-context.js';
+import type { SocketProblem } from '../../platform/user-paths.js';
 import { isConnectionError, type RpcChannel } from '../../rpc/index.js';
 import { commandTree, type CommandEntry } from '../command-tree.js';
 import { normalizeSwitches } from './arguments.js';
-import type { DockerCommand, RunDocker } from './compose/docker-command.js';
 import { dockerHint } from './docker-hint.js';
 import { timeoutOf } from './service/wait-flags.js';
 import { Session, type GlobalFlags } from './session.js';
-import type { SocketProblem, Terminal } from './terminal.js';
+import type { Terminal } from './terminal.js';
 import { UsageError } from './usage-error.js';
 import { splitList } from './values/csv.js';
-
-export type { ImageSource };
-
-/** Default control socket of swarmd. */
-export const DEFAULT_SOCKET = '/var/run/swarmd.sock';
 
 /** Descriptions in the help are wrapped if they have at least this many columns. */
 const WRAPPED_COLUMNS_MIN = 30;
@@ -40,14 +36,8 @@ const WRAPPED_COLUMNS_MIN = 30;
 /** Exit codes. 130 is what shells report after an interrupt. */
 export const EXIT = { ok: 0, failed: 1, usage: 2, interrupted: 130 } as const;
 
-export interface ContextChannel extends RpcChannel {
-  /** Notes the swarm's managers on this computer, if the channel is connected. */
-  readonly rememberManagers?: (signal: AbortSignal) => Promise<void>;
-}
-
 /** Everything outside the program. */
-export interface World {
-  readonly version: string;
+export interface World extends DeployTools, StackFileDeps {
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly terminal: Terminal;
   readonly clock: Clock;
@@ -63,13 +53,6 @@ export interface World {
      */
     openDashboard(port: number, manager: Manager, socket: string | undefined): Promise<OpenDashboard>;
   };
-  /** Connects to the Docker Engine at this address. */
-  openEngine(address: string): ImageSource;
-  readonly docker: RunDocker;
-  openDocker(): Promise<DockerCommand>;
-  readonly credentialHelpers?: CredentialHelpers;
-  /** Who runs this program, and the git commit of a directory. Absent where there is no machine. */
-  readonly describeClient?: (directory: string | undefined, signal: AbortSignal) => Promise<ClientFacts>;
   /** ssh, packages and docker contexts. Absent where there is no machine. */
   readonly openMachines?: () => Promise<Workstation>;
   dial(path: string): RpcChannel;
@@ -78,8 +61,6 @@ export interface World {
   /** Why a connection to a socket fails; undefined if it succeeds. */
   socketProblem(path: string): Promise<SocketProblem | undefined>;
 }
-
-export type ClientFacts = Pick<DeploymentOrder, 'account' | 'commit'>;
 
 /** A dashboard that is being served. */
 export interface OpenDashboard extends AsyncDisposable {
@@ -239,7 +220,7 @@ export class Program {
 
   async #report(error: unknown, args: readonly string[]): Promise<number> {
     if (error instanceof CommandExit) return error.exitCode;
-    if (error instanceof ReportedFailure) return EXIT.failed;
+    if (error instanceof ReportedFailure || error instanceof ProjectRefused) return EXIT.failed;
     if (error instanceof CommanderError && error.exitCode === 0) return EXIT.ok;
     if (this.#world.signal.aborted) return EXIT.interrupted;
     const isHelp = error instanceof CommanderError && error.code === 'commander.help';

@@ -3,22 +3,16 @@ import type { DescMessage } from '@bufbuild/protobuf';
 import type { Control } from '../../api/index.js';
 import { oneLine, type Clock } from '../../base/index.js';
 import { Connection } from '../../features/connection.js';
+import { swarmctlFor, withContextFlag, type ManagerAddress } from '../../features/manager-address.js';
 import type { RpcChannel, RpcClient } from '../../rpc/index.js';
 import { messageJson, renderJson } from './render/json.js';
 import { renderTable, type Column } from './render/table.js';
 import type { Terminal } from './terminal.js';
 
-/** The beginning of a command in a message. */
-const HINT =
-  /(?<![\w/-]|admin can run:? )swarmctl(?= (alert|audit|certificate|cluster|config|dashboard|data|image|network|node|proxy|registry|secret|service|stack|task|user|volume|watch)\b)/g;
-
 export type ControlClient = RpcClient<typeof Control>;
 
 /** Flags common to all commands. */
-export interface GlobalFlags {
-  readonly socket: string;
-  /** The docker context through which the manager is reached, instead of the socket. */
-  readonly context?: string | undefined;
+export interface GlobalFlags extends ManagerAddress {
   /** Show names instead of ids. */
   readonly resolve: boolean;
   readonly json: boolean;
@@ -38,15 +32,12 @@ export class Session extends Connection {
     super(channel, clock, signal);
   }
 
-  /** How a hint begins, so that the user can paste it: `swarmctl`, or `swarmctl --context NAME`. */
   get command(): string {
-    const { context } = this.flags;
-    return context === undefined ? 'swarmctl' : `swarmctl --context ${context}`;
+    return swarmctlFor(this.flags);
   }
 
-  /** Gives the commands in a text the context. Those for an admin stay, who has another one. */
   hinted(text: string): string {
-    return this.flags.context === undefined ? text : text.replaceAll(HINT, this.command);
+    return withContextFlag(text, this.flags);
   }
 
   /** Prints one or more lines on standard output. */

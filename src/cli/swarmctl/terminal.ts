@@ -1,13 +1,5 @@
 import type { Stdio } from '../../features/tunnels/client/stdio.js';
 
-/** Why a connection to a socket fails. */
-export interface SocketProblem {
-  /** In plain words for the user. */
-  readonly cause: string;
-  /** Whether the user lacks the permission to connect. */
-  readonly isDenied: boolean;
-}
-
 /** Input and output of a command. `process-terminal.ts` has the real one. */
 export interface Terminal extends Stdio {
   /** Width of standard output; undefined if it is no terminal. */
@@ -16,12 +8,12 @@ export interface Terminal extends Stdio {
   readonly errorColumns: number | undefined;
   /** Whether standard input is a terminal. */
   readonly isInputTyped: boolean;
-  /** Reads standard input to its end. Throws a UsageError if it exceeds `bytesMax`. */
+  /** Reads standard input to its end. Throws an ArgumentError if it exceeds `bytesMax`. */
   readInput(bytesMax: number): Promise<Uint8Array>;
   /** Prompts for a line without echo. Only if {@link isInputTyped}. */
   readHidden(prompt: string, signal: AbortSignal): Promise<string>;
   /** The same with echo. */
   readLine(prompt: string, signal: AbortSignal): Promise<string>;
-  /** Reads a file. Throws a UsageError if it is unreadable or exceeds `bytesMax`. */
+  /** Reads a file. Throws an ArgumentError if it is unreadable or exceeds `bytesMax`. */
   readFile(path: string, bytesMax: number): Promise<Uint8Array>;
 }

@@ -20,9 +20,10 @@ import { SILENT_LOGGER, type Clock } from '../../base/index.js';
 import { LONE_LEADER_STATUS, type GroupMember } from '../../consensus/group/index.js';
 import { Automation } from '../../manager/automation.js';
 import { controlService } from '../../manager/control-api/index.js';
-import { HealthServer } from '../../manager/health/index.js';
 import { createDeployments } from '../../manager/feature-parts.js';
+import { HealthServer } from '../../manager/health/index.js';
 import { createPlanning, type Planning } from '../../manager/planning.js';
+import type { SocketProblem } from '../../platform/user-paths.js';
 import { bindService, LocalChannel, type BoundService, type RpcChannel } from '../../rpc/index.js';
 import { SIM_BACKUP_CRYPTO } from '../../sim/backup-crypto.js';
 import { SeededRandom, SimClock, SimDisk } from '../../sim/index.js';
@@ -30,7 +31,6 @@ import { MemoryStore, type Objects, type TableName } from '../../store/index.js'
 import { FakeLog } from '../../store/test-log.js';
 import { runSwarmctl } from './commands.js';
 import type { World } from './program.js';
-import type { SocketProblem } from './terminal.js';
 import { FakeTerminal } from './terminal.test-helper.js';
 
 /** The outcome of one command. */

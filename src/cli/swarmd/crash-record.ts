@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 
 import { errorText, type Logger } from '../../base/index.js';
-import { PRODUCT_VERSION } from '../product.js';
+import { PRODUCT_VERSION } from '../../platform/product.js';
 
 const FILE = 'crash.json';
 

@@ -8,8 +8,8 @@ import type { DashboardLink } from '../../features/operator/manager/index.js';
 import type { Node, NodeDeps } from '../../node/index.js';
 import { askLink } from '../../platform/http-request.js';
 import { HttpServer, type ServerTls } from '../../platform/index.js';
+import { PRODUCT_VERSION } from '../../platform/product.js';
 import { openPage } from '../page-file.js';
-import { PRODUCT_VERSION } from '../product.js';
 import { blameOn } from './flag-error.js';
 
 /** Flags of the dashboard that a manager serves to others. */

@@ -4,8 +4,8 @@ import { newId, orAborted } from '../../base/index.js';
 import { rootIssuer } from '../../ca/index.js';
 import {
   auditedApi,
-  EventLog,
   engineRoutes,
+  EventLog,
   GuardedPrunes,
   LocalNode,
   offeredVersion,
@@ -14,6 +14,7 @@ import {
   type Resumption,
   type RouteContext,
 } from '../../engine-api/index.js';
+import { engineConnections } from '../../platform/engine-connections.js';
 import {
   hostInterfaces,
   HttpServer,
@@ -22,16 +23,15 @@ import {
   sourceAddress,
   systemInfo,
 } from '../../platform/index.js';
-import { engineConnections } from '../../platform/engine-connections.js';
-import { API_VERSION, BUILD, MIN_API_VERSION, PRODUCT_VERSION } from '../product.js';
+import { API_VERSION, BUILD, MIN_API_VERSION, PRODUCT_VERSION } from '../../platform/product.js';
 import { createNode } from './create-node.js';
 import { engineAccess } from './engine-access.js';
 import { blameOn } from './flag-error.js';
 import type { DaemonFlags } from './flags.js';
+import { listenersOf } from './listeners.js';
 import { openMachine } from './machine.js';
 import type { Observation } from './observation.js';
 import { raftTiming } from './raft-timing.js';
-import { listenersOf } from './listeners.js';
 import { serveUsers } from './users.js';
 import type { World } from './world.js';
 

@@ -5,7 +5,7 @@ import type { Allowed } from '../../executors/docker/grants.js';
 import type { GivenAddresses } from '../../overlay/index.js';
 import type { EngineTls } from '../../platform/index.js';
 import type { NetworkProcess } from '../../platform/network-process/client.js';
-import { COPY_PROGRAM, NETWORK_PROGRAM } from '../product.js';
+import { COPY_PROGRAM, NETWORK_PROGRAM } from '../../platform/product.js';
 
 export interface ExecutorChoice {
   readonly kind: 'process' | 'docker';

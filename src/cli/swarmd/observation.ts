@@ -9,7 +9,7 @@ import {
 } from '../../manager/metrics/index.js';
 import type { Node } from '../../node/index.js';
 import { collectProcessMetrics, cpuProfile, EventLoopDelay, HttpServer } from '../../platform/index.js';
-import { PRODUCT_VERSION } from '../product.js';
+import { PRODUCT_VERSION } from '../../platform/product.js';
 import { DebugPages } from './debug-pages.js';
 import { blameOn } from './flag-error.js';
 

@@ -6,7 +6,7 @@ import { parseGenericResources, type ExternalCA } from '../../api/index.js';
 import { errorText } from '../../base/index.js';
 import { completeAddress } from '../../engine-api/cluster/addresses.js';
 import { devicePath } from '../../features/devices/model/index.js';
-import { PRODUCT_VERSION } from '../product.js';
+import { PRODUCT_VERSION } from '../../platform/product.js';
 import { parseExternalCa } from '../swarmctl/values/external-ca.js';
 import { parseLabels } from '../swarmctl/values/pairs.js';
 

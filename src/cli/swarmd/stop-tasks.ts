@@ -5,7 +5,7 @@ import { Command } from 'commander';
 
 import { NEVER } from '../../base/index.js';
 import { CryptoRandom, PinoLogger, SystemClock } from '../../platform/index.js';
-import { PRODUCT_VERSION } from '../product.js';
+import { PRODUCT_VERSION } from '../../platform/product.js';
 
 /** `swarmd stop-tasks`. It shares a flag with `parent`. */
 export function stopTasksCommand(parent: Command): Command {

@@ -14,8 +14,8 @@ import {
   NodeCredentialHelpers,
   NodeDisk,
   NodeHttpPoster,
-  NodeOutsideWeb,
   NodeHttpsClient,
+  NodeOutsideWeb,
   PinoLogger,
   PluginSecretDrivers,
   SqliteAgentDatabase,
@@ -23,7 +23,7 @@ import {
   WEB_CRYPTO,
   type EngineTls,
 } from '../../platform/index.js';
-import { PRODUCT_VERSION, SWARMD_PATH } from '../product.js';
+import { PRODUCT_VERSION, SWARMD_PATH } from '../../platform/product.js';
 import { lastCrashMs } from './crash-record.js';
 import { flagRefusal, overlayRefusal } from './create-node.js';
 import { createExecutor } from './executor.js';

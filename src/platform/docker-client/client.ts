@@ -168,6 +168,10 @@ export class DockerClient {
     this.#others.destroy();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   async #call(
     call: EngineRequest,
     signal: AbortSignal,

@@ -1,10 +1,10 @@
 import { NAMESPACE_LABEL } from '../../../src/api/index.js';
 import { Code, SwarmError } from '../../../src/base/index.js';
-import type { DockerCommand, DockerResult } from '../../../src/cli/swarmctl/compose/docker-command.js';
-import type { Mount, Named } from '../../../src/features/compose/model/project.js';
-import type { ImageSource } from '../../../src/cli/swarmctl/program.js';
 import { parseMilliseconds } from '../../../src/cli/swarmctl/values/duration.js';
 import type { Router } from '../../../src/engine-api/index.js';
+import type { DockerCommand, DockerResult } from '../../../src/features/compose/client/docker-command.js';
+import type { Mount, Named } from '../../../src/features/compose/model/project.js';
+import type { ImageSource } from '../../../src/features/images/client/image-source.js';
 import type { Answer } from '../careless/stage.js';
 
 const IMAGE_LABEL = 'com.docker.stack.image';

@@ -1,11 +1,9 @@
 import { Control } from '../../../src/api/index.js';
 import type { Random } from '../../../src/base/index.js';
 import { runSwarmctl } from '../../../src/cli/swarmctl/commands.js';
-// swarmctl loads this on demand, and virtual time would not wait for that.
-import '../../../src/cli/swarmctl/stack/deploy.js';
 import type { World } from '../../../src/cli/swarmctl/program.js';
-import { translatorEngine } from '../../../src/cli/swarmctl/stack/translator-engine.js';
 import { FakeTerminal } from '../../../src/cli/swarmctl/terminal.test-helper.js';
+import { translatorEngine } from '../../../src/client/stack-file/translator-engine.js';
 import type { Router } from '../../../src/engine-api/index.js';
 import { createClient, type RpcChannel } from '../../../src/rpc/index.js';
 import { SIM_BACKUP_CRYPTO } from '../../../src/sim/backup-crypto.js';
@@ -14,6 +12,9 @@ import type { Running } from '../careless/stage.js';
 import type { ServiceWorld } from '../service-world.js';
 import { runDocker, simulatedTools } from './docker.js';
 import { NODES } from './rules.js';
+
+// swarmctl loads this on demand, and virtual time would not wait for that.
+import '../../../src/cli/swarmctl/stack/deploy.js';
 
 /** Time-out of a command, in virtual time. */
 const COMMAND_MS_MAX = 3_600_000;

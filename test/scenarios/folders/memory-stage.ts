@@ -24,8 +24,8 @@ import {
   type Task,
 } from '../../../src/api/index.js';
 import { NEVER } from '../../../src/base/index.js';
-import type { DockerCommand } from '../../../src/cli/swarmctl/compose/docker-command.js';
-import { processDocker } from '../../../src/cli/swarmctl/compose/process-docker.js';
+import type { DockerCommand } from '../../../src/features/compose/client/docker-command.js';
+import { processDocker } from '../../../src/platform/docker-command/process-docker.js';
 import { Session } from '../../../src/cli/swarmctl/session.js';
 import { conflictNotes } from '../../../src/cli/swarmctl/stack/conflicts.js';
 import { TestWorld } from '../../../src/cli/swarmctl/world.test-helper.js';

@@ -12,9 +12,10 @@ import {
 import { argv, captionOf, commandLine, counted, humanSize, oneLine, refusal, remedy } from '../../../base/index.js';
 import { momentWords } from '../../../features/explain/manager/index.js';
 import { dismiss, identified, listedWith, readFindings } from '../../../features/findings/manager/index.js';
+import { DEFAULT_SOCKET } from '../../../features/manager-address.js';
 import { diagnose, hostnameOf } from '../../../features/operator/manager/index.js';
 import { checkPaths, isPathFinding, noPathCheck, type PathReport } from '../../../features/paths/manager/index.js';
-import { DEFAULT_SOCKET, EXIT, ReportedFailure, type Noun } from '../program.js';
+import { EXIT, ReportedFailure, type Noun } from '../program.js';
 import { messageJson, renderJson } from '../render/json.js';
 import type { Column } from '../render/table.js';
 import type { Session } from '../session.js';

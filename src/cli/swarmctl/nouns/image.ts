@@ -1,14 +1,13 @@
 import { Option } from 'commander';
 
-import { nodeName, OfferedNode_Answer, type OfferedNode } from '../../../api/index.js';
+import { nodeName } from '../../../api/index.js';
 import { argv, commandLine, oneLine } from '../../../base/index.js';
-import type { Report } from '../../../features/connection.js';
-import { pushImage, type PushEvent } from '../../../features/images/client/push.js';
-import { architectureOf } from '../../../features/images/client/receivers.js';
+import { pushProgress, type PushWriter } from '../../../client/text/transfers.js';
+import { pushImage } from '../../../features/images/client/push.js';
+import { resolveNode } from '../../../features/resolve.js';
 import { byteProgress } from '../byte-progress.js';
 import { nodeNames } from '../names.js';
 import { listOption, ReportedFailure, type Program, type World } from '../program.js';
-import { resolveNode } from '../../../features/resolve.js';
 import type { Session } from '../session.js';
 
 const DEFAULT_ENGINE = 'unix:///var/run/docker.sock';
@@ -29,7 +28,7 @@ export function addImageCommands(program: Program, openEngine: World['openEngine
       const variable = session.flags.context === 'default' ? undefined : session.environment['DOCKER_HOST'];
       using source = openEngine(engine ?? (variable || DEFAULT_ENGINE));
       const nodes = await Promise.all(node.map((given) => resolveNode(session, given)));
-      const report = pushProgress(session, name, (line) => session.print(line));
+      const report = pushProgress(pushWriter(session), name, (line) => session.print(line));
       const { exact, asked, hasFailed } = await pushImage(session, { name, nodes }, source, report);
       if (nodes.length === 0) await noteLeftOut(session, exact, asked);
       if (hasFailed) throw new ReportedFailure();
@@ -37,37 +36,12 @@ export function addImageCommands(program: Program, openEngine: World['openEngine
   );
 }
 
-/** @param say gets a line for each node. */
-export function pushProgress(session: Session, name: string, say: Session['print']): Report<PushEvent> {
-  let showBytes = byteProgress(session, name);
-  return async (event) => {
-    if (event.kind === 'transfer') return showBytes(event);
-    if ('node' in event) {
-      const { kind, node, architectures } = event;
-      const mismatch = `it is ${architectureOf(node)}, and the image is for ${architectures.join(' and ')}`;
-      return kind === 'emulated'
-        ? session.note(oneLine(`warning: ${nodeName(node)} runs the image only with emulation: ${mismatch}`))
-        : say(oneLine(`${nodeName(node)}: skipped: ${mismatch}; if it emulates that, name it with --node`));
-    }
-    const names = await nodeNames(
-      session,
-      event.nodes.map(({ nodeId }) => nodeId),
-    );
-    const tell = (nodeId: string, text: string): Promise<void> => say(`${names.get(nodeId) ?? nodeId}: ${text}`);
-    if (event.kind === 'sent') {
-      for (const { nodeId, error } of event.nodes) await tell(nodeId, error || 'received');
-      return;
-    }
-    if (event.nodes.length === 0) await session.note('no node can receive images: that needs swarmd --executor docker');
-    const others = event.nodes.filter(({ answer }) => answer !== OfferedNode_Answer.READY);
-    for (const node of others) await tell(node.nodeId, answerText(node));
-    showBytes = byteProgress(session, `${name} to ${event.nodes.length - others.length} nodes`);
+export function pushWriter(session: Session): PushWriter {
+  return {
+    note: (text) => session.note(text),
+    nodeNames: (ids) => nodeNames(session, ids),
+    byteProgress: (what) => byteProgress(session, what),
   };
-}
-
-function answerText({ answer, error }: OfferedNode): string {
-  if (answer === OfferedNode_Answer.HAS_IMAGE) return 'has it already';
-  return answer === OfferedNode_Answer.REFUSED ? error : 'did not answer in time';
 }
 
 async function noteLeftOut(session: Session, image: string, asked: readonly string[]): Promise<void> {

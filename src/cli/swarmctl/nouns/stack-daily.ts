@@ -2,20 +2,20 @@ import { Option } from 'commander';
 
 import { createdMs, nameOf, shownNodeName, stackOf, type Service, type Task } from '../../../api/index.js';
 import { Code, errorText, oneLine, shellWord, SwarmError } from '../../../base/index.js';
+import type { ProjectFlags } from '../../../features/compose/client/compose-cli.js';
 import { swarmName } from '../../../features/compose/model/swarm-names.js';
-import { runCommand, type CommandEvent } from '../../../features/jobs/client/run-command.js';
 import { isOfStack } from '../../../features/deployments/client/index.js';
+import { runCommand, type CommandEvent } from '../../../features/jobs/client/run-command.js';
 import { cronRun } from '../../../features/jobs/manager/index.js';
 import { runOf } from '../../../specs/job-kinds.js';
 import { hasEndedItself, replicasOf } from '../../../specs/replicas.js';
-import type { ProjectFlags } from '../compose/compose-cli.js';
-import type { DeployWorld } from '../compose/deploy-project.js';
 import { forEach } from '../each.js';
 import { printWithoutRuns, type ListFlags } from '../hidden-runs.js';
-import { repeatedOption, type Noun } from '../program.js';
+import { repeatedOption, type Noun, type World } from '../program.js';
 import { eventText, type EventTexts } from '../render/events.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
+import { composeDeps } from '../stack/compose-deps.js';
 import { removeWithVolumes } from '../stack/remove-volumes.js';
 import { removeAndTell } from '../stack/remove.js';
 import { UsageError } from '../usage-error.js';
@@ -40,7 +40,7 @@ interface RunFlags extends Omit<ExecFlags, 'detach'>, ProjectFlags {
 }
 
 /** Adds `stack ps`, `logs`, `run` and `rm`. */
-export function addDailyCommands(noun: Noun, world: DeployWorld): void {
+export function addDailyCommands(noun: Noun, world: World): void {
   noun.command<ListFlags>(
     {
       usage: 'ps <stack>',
@@ -89,7 +89,7 @@ export function addDailyCommands(noun: Noun, world: DeployWorld): void {
   );
 }
 
-function addRunCommand(noun: Noun, world: DeployWorld): void {
+function addRunCommand(noun: Noun, world: World): void {
   noun.command<RunFlags>(
     {
       usage: 'run <stack> <service> [command...]',
@@ -125,7 +125,10 @@ function addRunCommand(noun: Noun, world: DeployWorld): void {
       const wanted = { ...flags, stack, name, deployed: services };
       await using inactive = isDeployed
         ? undefined
-        : await (await import('../stack/run-inactive.js')).openInactive(session, wanted, world);
+        : await (await import('../../../features/compose/client/run-inactive.js')).openInactive(
+            composeDeps(session, world),
+            wanted,
+          );
       const overrides = { args, env, user, dir, entrypoint, tty, owner: inactive && names[0] };
       const deps = { stdio: session.terminal, random: world.files.random, report };
       exitWith(await runCommand(session, inactive?.service ?? serviceIn(services, stack, name), overrides, deps));

@@ -1,16 +1,16 @@
 import { Option } from 'commander';
 
-import type { DeployFlags, DeployWorld } from '../compose/deploy-project.js';
-import { repeatedOption, type Noun } from '../program.js';
+import { repeatedOption, type Noun, type World } from '../program.js';
 import { showValuesOption, WAIT_OPTIONS } from '../service/options.js';
 import type { Session } from '../session.js';
+import type { DeployFlags } from '../stack/deploy.js';
 import { UsageError } from '../usage-error.js';
 
 interface Flags extends DeployFlags {
   readonly composeFile?: readonly string[];
 }
 
-export function addDeployCommand(noun: Noun, world: DeployWorld): void {
+export function addDeployCommand(noun: Noun, world: World): void {
   noun.command<Flags>(
     {
       usage: 'deploy <stack>',
@@ -47,7 +47,7 @@ export function addDeployCommand(noun: Noun, world: DeployWorld): void {
   );
 }
 
-async function planStackFiles(session: Session, stack: string, flags: Flags, world: DeployWorld): Promise<void> {
+async function planStackFiles(session: Session, stack: string, flags: Flags, world: World): Promise<void> {
   const { composeFile: files = [], prune = false, showValues = false } = flags;
   if (flags.plan !== true) {
     throw new UsageError(

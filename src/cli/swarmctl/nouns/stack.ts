@@ -19,9 +19,8 @@ import {
   type Stack,
 } from '../../../features/deployments/manager/index.js';
 import { deployedBy, isFinished } from '../../../features/stacks/model/index.js';
-import type { DeployWorld } from '../compose/deploy-project.js';
 import { historySummary, historyText } from '../pages/revision-changes.js';
-import { listOption, type Program } from '../program.js';
+import { listOption, type Program, type World } from '../program.js';
 import { ago } from '../render/human.js';
 import { renderJson } from '../render/json.js';
 import { showValuesOption, WAIT_OPTIONS } from '../service/options.js';
@@ -34,7 +33,7 @@ import { parseCount } from '../values/amounts.js';
 import { addDailyCommands } from './stack-daily.js';
 import { addDeployCommand } from './stack-deploy.js';
 
-export function addStackCommands(program: Program, world: DeployWorld): void {
+export function addStackCommands(program: Program, world: World): void {
   const noun = program.noun('stack', 'Stacks: deploy a Compose project, follow it, roll it back');
   noun.command({ usage: 'ls', aliases: ['list'], description: 'List stacks' }, list);
   noun.command(
@@ -181,7 +180,7 @@ async function follow(session: Session, name: string, flags: WaitFlags): Promise
   await followStack(session, followingRecord(session, last, timeoutMs), session.flags.json);
 }
 
-async function rollback(session: Session, name: string, flags: RollbackFlags, world: DeployWorld): Promise<void> {
+async function rollback(session: Session, name: string, flags: RollbackFlags, world: World): Promise<void> {
   // A wrong time-out must not be found only after the question.
   timeoutOf(flags);
   const number = flags.to === undefined ? undefined : Number(parseCount('--to', flags.to));

@@ -4,7 +4,7 @@ import { withServiceDefaults, type ServiceSpec } from '../../../api/index.js';
 import { carryOver } from '../../../engine-api/convert/carry-over.js';
 import { serviceSpecFromJson, serviceSpecToJson } from '../../../engine-api/convert/service.js';
 import { ApiVersion, JsonObject, parseJson, printJson } from '../../../engine-api/http/index.js';
-import { API_VERSION } from '../../product.js';
+import { API_VERSION } from '../../../platform/product.js';
 
 export { parseJson };
 

@@ -1,26 +1,29 @@
 import {
   isOnlyShown,
   readyProject,
-  type DeployFlags,
-  type DeployWorld,
+  type ProjectOptions,
   type Review,
-} from '../compose/deploy-project.js';
-import { openToolchain } from '../compose/toolchain.js';
+} from '../../../features/compose/client/deploy-project.js';
+import type { DeployTools } from '../../../features/compose/client/deps.js';
+import { openToolchain } from '../../../features/compose/client/toolchain.js';
 import { confirm } from '../confirm.js';
 import { tellLeftDatabases } from '../left-databases.js';
 import { timeoutOf } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
+import { composeDeps } from './compose-deps.js';
 import { followStack } from './follow-stack.js';
 import { showPlan } from './show-plan.js';
-import { submitAgreed } from './submit.js';
+import { submitAgreed, type SubmitFlags } from './submit.js';
+
+export type DeployFlags = ProjectOptions & SubmitFlags;
 
 /** Builds a Compose project, shows the plan, asks, deploys and waits. */
 export async function deployProject(
   session: Session,
   stack: string,
   flags: DeployFlags,
-  world: DeployWorld,
+  world: DeployTools,
 ): Promise<void> {
   // A wrong time-out must not be found only after the build.
   timeoutOf(flags);
@@ -39,8 +42,8 @@ export async function deployProject(
     throw error;
   };
   const send = async () => {
-    using toolchain = await openToolchain(session, world).catch(stopped);
-    const ready = await readyProject({ ...toolchain, session }, { stack, flags, review }, world).catch(stopped);
+    using toolchain = await openToolchain(composeDeps(session, world)).catch(stopped);
+    const ready = await readyProject(toolchain, { stack, flags, review }).catch(stopped);
     if (ready === undefined) return undefined;
     const agree = (isFirst: boolean) => ready.agree(isFirst).catch(stopped);
     return await submitAgreed(session, { stack, order: ready.order, flags, agree });

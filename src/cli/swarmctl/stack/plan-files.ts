@@ -5,17 +5,16 @@ import {
   PlannedStep_Kind,
   type PlannedStep,
 } from '../../../api/index.js';
+import { readStackFile, type StackFileDeps } from '../../../client/stack-file/read-stack-file.js';
 import {
   planDeployment,
   stackSurroundings,
   storeOf,
   unchangeableNetworks,
 } from '../../../features/deployments/client/index.js';
+import type { ShownStep } from '../../../features/deployments/client/plan-view.js';
 import { itemName } from '../../../features/deployments/manager/index.js';
-import type { ShownStep } from '../pages/deploy-plan.js';
-import type { World } from '../program.js';
 import type { Session } from '../session.js';
-import { readStackFile } from './read-stack-file.js';
 import { showPlan } from './show-plan.js';
 
 interface FilesToPlan {
@@ -29,10 +28,10 @@ interface FilesToPlan {
 export async function planFiles(
   session: Session,
   { stack, files, prune, showValues }: FilesToPlan,
-  world: Pick<World, 'docker' | 'files' | 'version'>,
+  world: StackFileDeps,
 ): Promise<void> {
   const flags = files.flatMap((file) => ['--compose-file', file]);
-  const { items, messages } = await readStackFile(session, { stack, flags }, world);
+  const { items, messages } = await readStackFile(session, { stack, flags }, world, session);
   const copy = storeOf(session, await stackSurroundings(session, stack));
   const ignored = copy.view((tx) => unchangeableNetworks(tx, stack, items));
   const sent = items.filter((item) => item.object.case !== 'network' || !ignored.has(itemName(item)));

@@ -1,24 +1,23 @@
-import { nameOf } from '../../../api/index.js';
 import { oneLine, printable, refusal } from '../../../base/index.js';
-import type { RestorePlan } from '../../../features/deployments/manager/index.js';
+import { restoreText } from '../../../client/text/rollback-plan.js';
+import { submitNotes } from '../../../client/text/submit-notes.js';
 import {
   awaitRollbackPlan,
   followingRecord,
   submitRollback,
   type PlannedRollback,
 } from '../../../features/deployments/client/index.js';
+import { restoredIds } from '../../../features/deployments/client/roll-back.js';
+import { newOrder, type OrderDeps } from '../../../features/deployments/client/submit.js';
+import type { RestorePlan } from '../../../features/deployments/manager/index.js';
 import { rollbackChanges } from '../../../features/folders/client/sent-files.js';
 import { fileChangeLines } from '../../../features/folders/model/changes.js';
 import { confirm } from '../confirm.js';
 import { endingWithLeftDatabases, tellLeftDatabases } from '../left-databases.js';
-import { restoreText } from '../pages/stack.js';
-import type { World } from '../program.js';
-import { resolveService } from '../../../features/resolve.js';
 import { followService } from '../service/follow.js';
 import { timeoutOf, type WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { followStack } from './follow-stack.js';
-import { newOrder, submitNotes } from './submit.js';
 
 export interface RollbackFlags extends WaitFlags {
   readonly to?: string;
@@ -33,7 +32,7 @@ export async function rollBack(
   session: Session,
   { stack, revision }: { readonly stack: string; readonly revision: number },
   flags: RollbackFlags,
-  world: Pick<World, 'describeClient' | 'files'>,
+  world: OrderDeps,
 ): Promise<void> {
   const request = { stack, revision, prune: flags.prune === true };
   if (flags.dryRun === true) return show(session, await awaitRollbackPlan(session, request), flags);
@@ -61,14 +60,6 @@ async function show(session: Session, plan: PlannedRollback, flags: RollbackFlag
   for (const text of volumeSwitches) await session.note(oneLine(`warning: ${text}`));
 }
 
-/** For a rollback of which an older leader keeps no record. */
-export async function followServices(
-  session: Session,
-  { changed, created }: RestorePlan,
-  timeoutMs?: number,
-): Promise<void> {
-  for (const service of [...changed.map(({ now }) => now), ...created]) {
-    const { id } = await resolveService(session, nameOf(service));
-    await followService(session, id, { aim: 'forward', timeoutMs });
-  }
+async function followServices(session: Session, changes: RestorePlan, timeoutMs?: number): Promise<void> {
+  for await (const id of restoredIds(session, changes)) await followService(session, id, { aim: 'forward', timeoutMs });
 }

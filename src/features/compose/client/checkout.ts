@@ -2,17 +2,17 @@ import { posix } from 'node:path';
 
 import { msFromTimestamp } from '../../../api/index.js';
 import { FOLDERS_ABILITY } from '../../../specs/abilities.js';
+import type { Connection } from '../../connection.js';
+import { folderVolumesOf } from '../../data/model/sent-files.js';
+import { listSentFiles, readSentFiles } from '../../folders/client/sent-files.js';
 import { Checkout, type EarlierFile, type EarlierFiles, type KeptFile } from '../model/checkout.js';
 import { managersHave } from '../model/defaults.js';
 import { configsOfBinds, earlierInConfig, earlierInVolumes } from '../model/earlier-files.js';
 import { bindsOf, containersOfStack, type Bind, type ProjectPaths } from '../model/folder-roots.js';
-import type { ProjectDisk } from '../model/project-disk.js';
 import { missingFiles } from '../model/missing-files.js';
 import { isWithin } from '../model/mounts.js';
+import type { ProjectDisk } from '../model/project-disk.js';
 import type { Project } from '../model/project.js';
-import type { Connection } from '../../connection.js';
-import { folderVolumesOf } from '../../data/model/sent-files.js';
-import { listSentFiles, readSentFiles } from '../../folders/client/sent-files.js';
 
 /** Compares this machine's files with those that the stack was sent, and fetches those that only the swarm has. */
 export async function openCheckout(

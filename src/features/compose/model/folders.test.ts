@@ -7,13 +7,13 @@ import { dirname, resolve } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 
 import { create, DataRecordSchema, Mount_Type, NodeRole, NodeSchema, ServiceSchema } from '../../../api/index.js';
-import { processDocker } from '../../../cli/swarmctl/compose/process-docker.js';
+import { processDocker } from '../../../platform/docker-command/process-docker.js';
 import { abilityLabels, COMPOSE_ABILITY } from '../../../specs/abilities.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
 import { dataResource, outdatedFolder } from '../../data/model/index.js';
 import { unpacked } from '../../data/model/sent-files.js';
-import { Checkout } from './checkout.js';
 import { folderOfVolume, keyOfFolder } from '../../folders/model/folder-names.js';
+import { Checkout } from './checkout.js';
 import type { FolderFacts } from './folder-roots.js';
 import { folderSettingsOf } from './folder-settings.js';
 import { withFolders } from './folders.js';

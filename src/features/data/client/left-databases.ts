@@ -1,4 +1,7 @@
 import type { DataVolume, LeftDatabase } from '../../../api/index.js';
+import { errorText, isSwarmError } from '../../../base/index.js';
+import { withRetries, type Connection } from '../../connection.js';
+import { recordedVolumes } from './node-volumes.js';
 
 /** Whose databases are meant. */
 export type Subject = Pick<LeftDatabase, 'stack'> | Pick<LeftDatabase, 'service'>;
@@ -10,4 +13,14 @@ export function leftDatabaseNotes(volumes: readonly DataVolume[], subject: Subje
     .filter(({ stack, service }) => ('stack' in subject ? stack === subject.stack : service === subject.service))
     .sort((a, b) => Number(b.isMeant) - Number(a.isMeant))
     .map(({ text, isMeant }) => `${isMeant ? 'note' : 'warning'}: ${text}`);
+}
+
+/** A change that was made does not fail because this check does. */
+export async function readLeftDatabaseNotes(connection: Connection, subject: Subject): Promise<readonly string[]> {
+  try {
+    return leftDatabaseNotes(await withRetries(connection, () => recordedVolumes(connection)), subject);
+  } catch (error) {
+    if (!isSwarmError(error) || connection.signal.aborted) throw error;
+    return [`note: cannot check the volumes (${errorText(error)}): see swarmctl data ls`];
+  }
 }

@@ -1,5 +1,6 @@
-import type { Deployment, DeploymentOrder } from '../../../api/index.js';
+import { nameOf, type Deployment, type DeploymentOrder } from '../../../api/index.js';
 import { longCall, withRetries, type Connection, type Report } from '../../connection.js';
+import { resolveService } from '../../resolve.js';
 import type { RestorePlan } from '../manager/index.js';
 import { planRollback, type PlannedRollback, type RollbackRequest } from './plan-rollback.js';
 import { PlanOutdated, reportingLoss, untilPlanHolds, type SubmitEvent } from './submit.js';
@@ -35,4 +36,11 @@ export function submitRollback(
     if (outcome.case === 'outdated') throw new PlanOutdated(request.stack);
     return { deployment: outcome.case === 'accepted' ? outcome.value : undefined, changes: planned.changes };
   }, report);
+}
+
+/** The services to follow after a rollback of which an older leader keeps no record. */
+export async function* restoredIds(connection: Connection, { changed, created }: RestorePlan): AsyncIterable<string> {
+  for (const service of [...changed.map(({ now }) => now), ...created]) {
+    yield (await resolveService(connection, nameOf(service))).id;
+  }
 }

@@ -1,6 +1,15 @@
 import { create, DeploymentOrderSchema, type Deployment, type DeploymentOrder } from '../../../api/index.js';
-import { Code, isSwarmError, pollUntil, printable, sleep, SwarmError } from '../../../base/index.js';
-import { pollBy, ManagerSilent, type Connection, type Report } from '../../connection.js';
+import {
+  Code,
+  isSwarmError,
+  newId,
+  pollUntil,
+  printable,
+  sleep,
+  SwarmError,
+  type Random,
+} from '../../../base/index.js';
+import { ManagerSilent, pollBy, type Connection, type Report } from '../../connection.js';
 import { deployedBy, isInTheWay } from '../../stacks/model/index.js';
 import type { Following } from './follow.js';
 import type { PlannedDeployment } from './plan-deployment.js';
@@ -65,6 +74,24 @@ export class StackBusy extends SwarmError {
 
 export function orderOf(id: string, account: string, commit = ''): DeploymentOrder {
   return create(DeploymentOrderSchema, { id, account: printable(account).trim().slice(0, ACCOUNT_LENGTH_MAX), commit });
+}
+
+export type ClientFacts = Pick<DeploymentOrder, 'account' | 'commit'>;
+
+export interface OrderDeps {
+  /** Who runs this program, and the git commit of a directory. Absent where there is no machine. */
+  readonly describeClient?: (directory: string | undefined, signal: AbortSignal) => Promise<ClientFacts>;
+  readonly files: { readonly random: Random };
+}
+
+/** @param directory that of the project, if the deployment comes from one. */
+export async function newOrder(
+  { signal }: Connection,
+  { describeClient, files }: OrderDeps,
+  directory?: string,
+): Promise<DeploymentOrder> {
+  const { account = '', commit } = (await describeClient?.(directory, signal)) ?? {};
+  return orderOf(newId(files.random), account, commit);
 }
 
 /** Has the leader accept a plan that the user has seen. Whenever the stack has changed since, it begins again. */

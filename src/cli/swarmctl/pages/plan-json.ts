@@ -1,0 +1,28 @@
+import { PlannedStep_Action, PlannedStep_Kind, PlanServiceResponseSchema } from '../../../api/index.js';
+import { inOrder } from '../../../client/text/deploy-plan.js';
+import type { ShownStep } from '../../../features/deployments/client/plan-view.js';
+import type { ShownPlan } from '../../../features/explain/manager/shown-plan.js';
+import type { FileChange } from '../../../features/folders/model/changes.js';
+import { messageJson, renderJson } from '../render/json.js';
+
+const FILE_ACTIONS = { add: 'create', fill: 'create', change: 'update', remove: 'remove' } as const;
+
+export function deployPlanJson(steps: readonly ShownStep[], files: readonly FileChange[] = []): string {
+  const rows = inOrder(steps).map(({ kind, name, action, detail, stranded, volumeSwitches, plan }) => ({
+    kind: PlannedStep_Kind[kind].toLowerCase(),
+    name,
+    action: PlannedStep_Action[action].toLowerCase(),
+    ...(detail === '' ? {} : { detail }),
+    ...(stranded === 0 ? {} : { stranded }),
+    ...(volumeSwitches.length === 0 ? {} : { volumeSwitches }),
+    ...(plan === undefined ? {} : { plan: planJson(plan) }),
+  }));
+  return renderJson([
+    ...rows,
+    ...files.map(({ path, action }) => ({ kind: 'file', name: path, action: FILE_ACTIONS[action] })),
+  ]);
+}
+
+export function planJson(plan: ShownPlan): object {
+  return { ...messageJson(PlanServiceResponseSchema, plan), differences: plan.differences };
+}

@@ -1,0 +1,46 @@
+import { oneLine } from '../../base/index.js';
+import type { ComposeEvent } from '../../features/compose/client/deps.js';
+import { noteLines } from '../../features/compose/model/remarks.js';
+import type { Report } from '../../features/connection.js';
+import type { PushEvent } from '../../features/images/client/push.js';
+import { pushProgress, type PushWriter } from './transfers.js';
+
+export function composeNotes(writer: PushWriter): Report<ComposeEvent> {
+  let showPush: Report<PushEvent> | undefined;
+  return async (event) => {
+    if (event.kind === 'send-progress') return showPush?.(event.progress);
+    if (event.kind === 'sending')
+      showPush = pushProgress(writer, event.image, (line) => writer.note(`  ${oneLine(line)}`));
+    for (const text of [textOf(event)].flat()) await writer.note(text);
+  };
+}
+
+function textOf(event: Exclude<ComposeEvent, { kind: 'send-progress' }>): string | readonly string[] {
+  switch (event.kind) {
+    case 'translated':
+      return noteLines(event.notes).map((line) => `note: ${line}`);
+    case 'refused':
+      return `swarmctl: ${event.reason}`;
+    case 'compose-running':
+      return `note: ${oneLine(event.reason)}`;
+    case 'inactive-service':
+      return `${event.service} is not deployed, so it is read from the project in ${event.directory}`;
+    case 'not-built':
+      return `note: not built, so source changes are not included: ${event.services.join(', ')}`;
+    case 'building':
+      return `building on ${event.manager === undefined ? 'this machine' : `${event.manager}, the manager of context ${event.context}`}`;
+    case 'pulling':
+      return `pulling ${event.image} to see its volumes`;
+    case 'sending':
+      return `sending ${event.image}`;
+    case 'send-failed':
+      return `  ${oneLine(event.reason)}`;
+    case 'partly-sent':
+      return `warning: not every node has ${event.image}: a node asks a manager for it when it gets a task`;
+    case 'push-failed':
+      return `warning: cannot push ${event.images.join(', ')}, so the nodes get copies from now on: to push again, see docker login, and set pull_policy: build`;
+    case 'replanned':
+    case 'stack-file':
+      return event.messages;
+  }
+}

@@ -1,0 +1,88 @@
+import { expect, it } from 'vitest';
+
+import type { Named, Payload, Project } from '../model/project.js';
+import { Remarks } from '../model/remarks.js';
+import { withBackupJobs } from './backup-jobs.js';
+
+const SECRET: Payload = { name: 'shop-restic', external: true };
+const WEB = { volumes: [{ type: 'volume', source: 'files', target: '/files' }] };
+const DAILY = { 'com.swarmkit.backup': '@daily' };
+
+interface Given {
+  readonly labels?: Named<string>;
+  readonly services?: Named<object>;
+  readonly name?: string;
+  readonly stack?: string;
+  readonly hasSecret?: boolean;
+}
+
+function translated({ labels = DAILY, services, name = 'shop_files', stack = 'shop', hasSecret = true }: Given) {
+  const remarks = new Remarks();
+  const project: Project = { name: stack, services: { web: WEB, ...services }, volumes: { files: { name, labels } } };
+  const changed = withBackupJobs(project, hasSecret ? SECRET : undefined, remarks);
+  return { ...changed, obstacles: remarks.obstacles, notes: remarks.notes };
+}
+
+it('replaces the labels by a cron job whose snapshots follow the key, not the name', () => {
+  const labels = { ...DAILY, 'com.swarmkit.backup.keep': 'last=2, yearly=5', team: 'a' };
+  const { services, volumes, secrets, obstacles } = translated({ labels, name: 'restored' });
+  expect([obstacles, volumes, secrets]).toEqual([
+    [],
+    { files: { name: 'restored', labels: { team: 'a' } } },
+    { 'swarmkit-restic': SECRET },
+  ]);
+  expect(services['files-backup']).toMatchObject({
+    environment: { BACKUP_HOST: 'shop', BACKUP_KEEP: '--keep-last=2 --keep-yearly=5' },
+    volumes: [{ source: 'files', target: '/data/files', read_only: true }],
+    deploy: { replicas: 0, labels: { 'com.swarmkit.cron': '@daily', 'com.swarmkit.backup.of': 'restored' } },
+  });
+});
+
+it('takes image, secret, mounts and labels from a service with the name of the job', () => {
+  const own = { image: 'mine', secrets: [{ source: 'keys', target: '/run/secrets/restic.env' }] };
+  const labels = { 'com.swarmkit.cron.deadline': '48h' };
+  const nas = { type: 'volume', source: 'nas', target: '/nas' };
+  const base = { ...own, scale: 0, command: null, volumes: [nas], deploy: { labels } };
+  const { services, secrets, obstacles } = translated({ services: { 'files-backup': base }, hasSecret: false });
+  expect([obstacles, secrets]).toEqual([[], undefined]);
+  expect(services['files-backup']).toMatchObject({ ...own, volumes: [nas, { source: 'files' }], deploy: { labels } });
+});
+
+it('gives the job the schedule of its tests, and refuses a wrong one', () => {
+  const testing = (value: string) => translated({ labels: { ...DAILY, 'com.swarmkit.backup.test': value } });
+  expect(testing('off')).toMatchObject({
+    obstacles: [],
+    notes: [],
+    services: { 'files-backup': { environment: { BACKUP_TEST: 'off' } } },
+  });
+  expect(testing('')).toEqual(translated({}));
+  expect(JSON.stringify(testing('false').obstacles)).toMatch(/backup\.test.*off.*or a schedule/);
+});
+
+it('makes no job for a volume that only an inactive profile mounts', () => {
+  const { services, obstacles } = translated({ services: { web: {} }, hasSecret: false });
+  expect([Object.keys(services), obstacles]).toEqual([['web'], []]);
+});
+
+it.each<[Given, string]>([
+  [{ hasSecret: false }, 'with swarmctl cluster backup --to restic.env --recovery-file FILE. For this stack alone'],
+  [{ labels: { 'com.swarmkit.backup': 'true' } }, 'write a schedule such as'],
+  [{ labels: { ...DAILY, 'com.swarmkit.backup.keep': 'daily=0' } }, 'write counts for'],
+  [{ labels: { ...DAILY, 'com.swarmkit.backup.keep': '' } }, 'write counts for'],
+  [{ labels: { ...DAILY, 'com.swarmkit.backup.changing': 'yes' } }, 'write fail or allow'],
+  [{ name: 'files{{.Task.Slot}}' }, 'stands for several volumes'],
+  [{ services: { agent: { ...WEB, deploy: { mode: 'global' } } } }, 'service agent has different files on each'],
+  [{ services: { 'files-backup': { image: 'mine' } } }, 'a backup job has this name'],
+  [{ services: { 'files-backup': { scale: 0, command: ['dump'] } } }, 'a backup job has this name'],
+  [{ stack: 's'.repeat(40) }, "shorten the volume's key"],
+])('refuses %j', (given, words) => {
+  expect(translated(given).obstacles).toEqual([expect.stringContaining(words)]);
+});
+
+it.each(['com.swarmkit.backups', 'swarmkit.backup', 'com.swarmkit.backup.keep'])(
+  'says that %s alone does nothing',
+  (label) => {
+    const { services, notes } = translated({ labels: { [label]: '@daily' } });
+    expect([Object.keys(services), notes]).toEqual([['web'], [expect.stringContaining('has no effect')]]);
+  },
+);

@@ -1,0 +1,221 @@
+import { join } from 'node:path';
+
+import { LABEL_PREFIX } from '../../../api/index.js';
+import { argv, commandLine } from '../../../base/index.js';
+import { PAYLOAD_BYTES_LIMITS } from '../../../manager/control-api/index.js';
+import { testScheduleProblem } from '../../backups/client/schedule.js';
+import { hasSwarmRepository } from '../../backups/client/swarm-backups.js';
+import {
+  BACKUP_CHANGING_LABEL,
+  BACKUP_DUMP_LABEL,
+  BACKUP_KEEP_LABEL,
+  BACKUP_LABEL,
+  BACKUP_LOAD_LABEL,
+  BACKUP_PAUSE_LABEL,
+  BACKUP_TEST_LABEL,
+  jobEnvironment,
+  jobLabels,
+  KEEP_DEFAULT,
+  KEEP_RULE,
+  keepFlags,
+  PAUSE_RULE,
+  pauseMsIn,
+  RESTIC_IMAGE,
+  RETRY,
+  SECRET_FILE,
+  seriesOf,
+  serviceNameFor,
+  type JobSettings,
+} from '../../backups/model/index.js';
+import { ENTRYPOINT } from '../../backups/model/script.js';
+import { COPY_LABEL, isVolumeName } from '../../data/model/index.js';
+import { NAME_LENGTH_MAX, scheduleProblem } from '../../jobs/manager/index.js';
+import { localVolumesOf } from '../model/mounts.js';
+import { isSpread } from '../model/placement.js';
+import {
+  mapValues,
+  membersOf,
+  replicasOf,
+  type Declared,
+  type NamedService,
+  type Payload,
+  type Project,
+  type ProjectService,
+} from '../model/project.js';
+import type { Remarks } from '../model/remarks.js';
+import type { ProjectDeps } from './compose-cli.js';
+import { cutPasswordIn } from './env-files.js';
+import { checkKeysInBuilds } from './keys-in-builds.js';
+
+const LABELS: readonly string[] = [
+  BACKUP_LABEL,
+  BACKUP_KEEP_LABEL,
+  BACKUP_PAUSE_LABEL,
+  BACKUP_CHANGING_LABEL,
+  BACKUP_DUMP_LABEL,
+  BACKUP_LOAD_LABEL,
+  BACKUP_TEST_LABEL,
+];
+
+/** The key under which the stack file declares the secret. */
+const SECRET_KEY = 'swarmkit-restic';
+
+/** {@link withBackupJobs}, with the file restic.env of the project, or else the secret STACK-restic, or else the swarm's repository. */
+export async function withBackups(
+  { connection, machine, docker, compose }: ProjectDeps,
+  project: Project,
+  remarks: Remarks,
+): Promise<Project> {
+  const file = join(compose.invocation.directory, SECRET_FILE);
+  const isWanted = Object.values(project.volumes ?? {}).some(({ labels }) => labels?.[BACKUP_LABEL]);
+  if (docker.exists(file) && !docker.exists(`${file}/.`)) {
+    // Later steps name a file that cannot be read, or is too large.
+    const read = async (path: string) =>
+      docker.exists(path) ? machine.readFile(path, PAYLOAD_BYTES_LIMITS.secrets).catch(() => undefined) : undefined;
+    await checkKeysInBuilds(project, file, read, remarks);
+    const bytes = isWanted && (await read(file));
+    const cut = bytes ? cutPasswordIn(bytes) : undefined;
+    if (cut !== undefined) remarks.note('misread-file', SECRET_FILE, cut);
+    return withBackupJobs(project, { name: `${project.name}_${SECRET_KEY}`, file }, remarks);
+  }
+  const name = `${project.name}-restic`;
+  const found = isWanted && (await connection.control.listSecrets({ filters: { names: [name] } }, connection.call));
+  if (found && found.secrets.length > 0) return withBackupJobs(project, { name, external: true }, remarks);
+  return withBackupJobs(project, isWanted && (await hasSwarmRepository(connection)) ? 'swarm' : undefined, remarks);
+}
+
+/**
+ * Replaces the labels of volumes by cron jobs. The volumes lose them, or a new schedule would restart every task that
+ * mounts one. A service that has the name of a job gives that job its further settings.
+ */
+export function withBackupJobs(project: Project, secret: Payload | 'swarm' | undefined, remarks: Remarks): Project {
+  const jobs: Record<string, ProjectService> = {};
+  for (const [key, volume] of Object.entries(project.volumes ?? {})) {
+    const settings = settingsOf({ project, key, volume, turn: Object.keys(jobs).length }, remarks);
+    if (settings === undefined) continue;
+    const name = serviceNameFor(key, 'backup');
+    const base = project.services[name];
+    checkJob({ name, service: base ?? { scale: 0 }, project }, name in jobs, remarks);
+    if (secret === undefined && !hasSecret(base)) {
+      const remedy = `write RESTIC_REPOSITORY and RESTIC_PASSWORD into ${SECRET_FILE}, and give it to the whole swarm with ${commandLine(argv`swarmctl cluster backup --to restic.env --recovery-file FILE`)}. For this stack alone, put it beside the Compose file, or create the secret ${project.name}-restic from it`;
+      remarks.refuse(`volumes.${key}.labels`, `its backups need a repository: ${remedy}`);
+    }
+    jobs[name] = jobOf(key, settings, base ?? {}, secret !== 'swarm');
+  }
+  const needsSecret = Object.values(jobs).some(({ secrets }) => secrets?.some(({ source }) => source === SECRET_KEY));
+  return {
+    ...project,
+    services: { ...project.services, ...jobs },
+    volumes: mapValues(project.volumes, withoutOurLabels),
+    ...(needsSecret && typeof secret === 'object' && { secrets: { ...project.secrets, [SECRET_KEY]: secret } }),
+  };
+}
+
+interface Candidate {
+  readonly project: Project;
+  readonly key: string;
+  readonly volume: Declared;
+  readonly turn: number;
+}
+
+/** Undefined unless the volume asks for backups, and a service that is deployed mounts it. */
+function settingsOf({ project, key, volume, turn }: Candidate, remarks: Remarks): JobSettings | undefined {
+  const { name, labels = {} } = volume;
+  const place = (label: string): string => `volumes.${key}.labels.${label}`;
+  const { [BACKUP_LABEL]: schedule, [BACKUP_KEEP_LABEL]: rules, [BACKUP_CHANGING_LABEL]: changing = 'fail' } = labels;
+  for (const label of Object.keys(labels).filter(
+    (one) => (one.startsWith(LABEL_PREFIX) && one !== COPY_LABEL) || /swarmkit.*backup/i.test(one),
+  )) {
+    if (!LABELS.includes(label)) {
+      const effect = schedule === undefined ? 'it has no effect, and this volume gets NO BACKUP' : 'it has no effect';
+      remarks.note('backup-label', place(label), `${effect}: a volume takes ${LABELS.join(', ')}`);
+    } else if (schedule === undefined)
+      remarks.note('backup-label', place(label), `it has no effect without ${BACKUP_LABEL}`);
+  }
+  const users = membersOf(project).filter(({ service }) =>
+    service.volumes?.some(({ type, source }) => type === 'volume' && source === key),
+  );
+  if (!schedule || users.length === 0) return undefined;
+  const problem = scheduleProblem(schedule);
+  if (problem !== undefined) remarks.refuse(place(BACKUP_LABEL), `${problem}: write a schedule such as "0 3 * * *"`);
+  const keep = keepFlags(rules ?? KEEP_DEFAULT);
+  if (keep === undefined) remarks.refuse(place(BACKUP_KEEP_LABEL), KEEP_RULE);
+  if (changing !== 'fail' && changing !== 'allow') remarks.refuse(place(BACKUP_CHANGING_LABEL), 'write fail or allow');
+  const pauseMs = pauseMsIn(labels[BACKUP_PAUSE_LABEL] ?? '');
+  if (labels[BACKUP_PAUSE_LABEL] && pauseMs === undefined) remarks.refuse(place(BACKUP_PAUSE_LABEL), PAUSE_RULE);
+  const test = labels[BACKUP_TEST_LABEL]?.trim() || undefined;
+  const testProblem = testScheduleProblem(test);
+  if (testProblem !== undefined) remarks.refuse(place(BACKUP_TEST_LABEL), testProblem);
+  const spread = users.find((user) => localVolumesOf(user).some((own) => own.key === key) && isSpread(user));
+  if (!isVolumeName(name)) {
+    const remedy = 'remove the label, and give each its job with swarmctl data backup VOLUME --schedule';
+    remarks.refuse(place(BACKUP_LABEL), `${name} stands for several volumes: ${remedy}`);
+  } else if (spread !== undefined) {
+    const remedy = 'keep it on one node, or remove the label';
+    remarks.refuse(place(BACKUP_LABEL), `service ${spread.name} has different files on each of its nodes: ${remedy}`);
+  }
+  const [dump, load] = [BACKUP_DUMP_LABEL, BACKUP_LOAD_LABEL].map((label) => labels[label]?.trim() || undefined);
+  if (dump !== undefined && load === undefined) {
+    remarks.refuse(
+      place(BACKUP_LOAD_LABEL),
+      'a dump needs a load command: add the command that reads the dump from its input',
+    );
+  }
+  const allowsChanges = changing === 'allow';
+  return {
+    ...seriesOf(project.name, key),
+    volume: name,
+    schedule,
+    keep: keep ?? '',
+    allowsChanges,
+    pauseMs,
+    turn,
+    test,
+    dump,
+    load,
+  };
+}
+
+function checkJob({ name, service, project }: NamedService, isTaken: boolean, remarks: Remarks): void {
+  const key = `services.${name}`;
+  if (`${project.name}_${name}`.length > NAME_LENGTH_MAX) {
+    remarks.refuse(key, `with the stack's, its name has over ${NAME_LENGTH_MAX} characters: shorten the volume's key`);
+  }
+  if (isTaken) remarks.refuse(key, 'the backup jobs of two volumes would have this name: change the key of one');
+  if (replicasOf(service) === 0 && (service.command ?? service.entrypoint ?? undefined) === undefined) return;
+  const remedy = 'rename the service; or, to adjust the job, give it "scale: 0" and no command or entrypoint';
+  remarks.refuse(key, `a backup job has this name: ${remedy}`);
+}
+
+function jobOf(key: string, settings: JobSettings, base: ProjectService, needsSecret: boolean): ProjectService {
+  const { environment, volumes = [], secrets = [], deploy } = base;
+  return {
+    image: RESTIC_IMAGE,
+    ...base,
+    ...(base.build !== undefined && { image: base.image }),
+    entrypoint: ENTRYPOINT,
+    command: ['backup'],
+    environment: { ...environment, ...jobEnvironment(settings) },
+    volumes: [...volumes, { type: 'volume', source: key, target: settings.path, read_only: true }],
+    secrets: hasSecret(base) || !needsSecret ? secrets : [...secrets, { source: SECRET_KEY, target: SECRET_FILE }],
+    deploy: {
+      restart_policy: { condition: 'on-failure', max_attempts: RETRY.attempts, delay: `${RETRY.delaySeconds}s` },
+      ...deploy,
+      replicas: 0,
+      labels: { ...jobLabels(settings), ...deploy?.labels },
+    },
+  };
+}
+
+function hasSecret(service: ProjectService | undefined): boolean {
+  const paths = [SECRET_FILE, `/run/secrets/${SECRET_FILE}`];
+  return service?.secrets?.some(({ source, target = source }) => paths.includes(target)) === true;
+}
+
+function withoutOurLabels(volume: Declared): Declared {
+  if (volume.labels?.[BACKUP_LABEL] === undefined) return volume;
+  return {
+    ...volume,
+    labels: Object.fromEntries(Object.entries(volume.labels).filter(([key]) => !LABELS.includes(key))),
+  };
+}

@@ -1,0 +1,362 @@
+import { delimiter, dirname, join } from 'node:path';
+
+import { decodeText, encodingOf, invalid } from '../../../base/index.js';
+import { PAYLOAD_BYTES_LIMITS } from '../../../manager/control-api/index.js';
+import { isWithin } from '../model/mounts.js';
+import { withOnlyService } from '../model/only-service.js';
+import { mountedPayloads, noteStoredPayloads } from '../model/payloads.js';
+import {
+  mapValues,
+  type Mount,
+  type Named,
+  type Payload,
+  type Project,
+  type ProjectService,
+} from '../model/project.js';
+import type { Remarks } from '../model/remarks.js';
+import { swarmName, withKeys, withSwarmNames } from '../model/swarm-names.js';
+import type { Toolchain } from './deps.js';
+import type { DockerCommand, DockerResult, RunOptions } from './docker-command.js';
+import { misreadingOf } from './env-files.js';
+
+/** Which project to read: the flags that Compose has too. */
+export interface ProjectFlags {
+  readonly file?: readonly string[];
+  readonly profile?: readonly string[];
+  readonly envFile?: readonly string[];
+}
+
+export interface BuildFlags {
+  readonly pull?: boolean;
+  readonly cache?: boolean;
+}
+
+/** Compose takes the first that exists of each list. */
+const DEFAULT_FILES = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
+const OVERRIDE_FILES = [
+  'compose.override.yml',
+  'compose.override.yaml',
+  'docker-compose.override.yml',
+  'docker-compose.override.yaml',
+];
+
+/** Far more than any compose file or file of variables. */
+const FILE_BYTES_MAX = 16 * 2 ** 20;
+
+/** Compose's warning about a key that has no effect. */
+const OBSOLETE_VERSION = /`version` is obsolete/;
+
+/**
+ * What Compose prints only if it fills in no variables: the files under `env_file`, and the values of secrets. Nothing
+ * else tells a value from the .env of an included project.
+ */
+interface RawProject {
+  readonly services?: Named<ProjectService>;
+  readonly secrets?: Named<{ readonly 'x-#value'?: string }>;
+}
+
+interface Invocation {
+  readonly stack: string;
+  readonly directory: string;
+  /** Flags that choose files and profiles. */
+  readonly selection: readonly string[];
+  /** Flags that name files of variables. */
+  readonly variables: readonly string[];
+  readonly input: string | undefined;
+  /** False if no variable can name the Compose files, which saves a call of Compose. */
+  readonly mayNameFiles: boolean;
+  /** By path: what Compose misreads in the files of variables. */
+  readonly misreadings: ReadonlyMap<string, string | undefined>;
+}
+
+export interface ProjectDeps extends Toolchain {
+  readonly compose: ComposeCli;
+  /** Only a caller that goes on to `bindFolders` may set it. Otherwise a manager's folders stay bind mounts. */
+  readonly mayBindFolders?: boolean;
+  readonly wantsNewDefaults?: boolean;
+  /** The service of a one-off command. The others are left out. */
+  readonly only?: string;
+}
+
+/** `docker compose` for one project. Its callers know services only by their names in the swarm. */
+export class ComposeCli {
+  /** The names of services in the project, by those in the swarm. */
+  readonly #writtenNames = new Map<string, string>();
+
+  private constructor(
+    private readonly deps: Toolchain,
+    readonly invocation: Invocation,
+  ) {}
+
+  static async open(
+    deps: Toolchain,
+    { stack, file = [], profile = [], envFile = [] }: ProjectFlags & { readonly stack: string },
+  ): Promise<ComposeCli> {
+    const { machine, docker } = deps;
+    const { environment, files } = machine;
+    const first = file[0] ?? environment['COMPOSE_FILE']?.split(':')[0];
+    const directory = first
+      ? dirname(files.absolute(first))
+      : (nearestProject(files.absolute('.'), docker) ?? files.absolute('.'));
+    const variables: string[] = [];
+    const misreadings = new Map<string, string | undefined>();
+    const standard = [join(directory, '.env')].filter((path) => docker.exists(path) && !docker.exists(`${path}/.`));
+    let mayNameFiles =
+      directory !== files.absolute('.') || 'COMPOSE_FILE' in environment || 'COMPOSE_ENV_FILES' in environment;
+    for (const path of envFile.length > 0 ? envFile : standard) {
+      const bytes = await machine.readFile(path, FILE_BYTES_MAX);
+      // Compose reads variables only in UTF-8 with LF, and a pipe can be read only once.
+      const hasOnlyCr = bytes.includes(0x0d) && !bytes.includes(0x0a);
+      const needsCopy = encodingOf(bytes) !== 'utf-8' || hasOnlyCr || path.startsWith('/dev/');
+      if (needsCopy) variables.push(`--env-file=${docker.lend(decodeText(bytes, path))}`);
+      else if (envFile.length > 0) variables.push(`--env-file=${path}`);
+      if (!needsCopy) misreadings.set(path, misreadingOf(bytes));
+      mayNameFiles ||= needsCopy || Buffer.from(bytes).includes('COMPOSE_');
+    }
+    const selection = [...file.map((path) => `--file=${path}`), ...profile.map((name) => `--profile=${name}`)];
+    const input = file.includes('-') ? decodeText(await machine.readInput(FILE_BYTES_MAX), '--file -') : undefined;
+    return new ComposeCli(deps, { stack, directory, selection, variables, input, mayNameFiles, misreadings });
+  }
+
+  /**
+   * The project, with a file for every secret and config.
+   * @param only the service of a one-off command, as the files name it.
+   */
+  async read(remarks: Remarks, only?: string): Promise<Project> {
+    const { stack, selection, input, misreadings } = this.invocation;
+    const [{ printed: whole, warnings }, raw] = await Promise.all([
+      this.#config([`--project-name=${stack}`, ...selection], input),
+      this.#uninterpolated(),
+    ]);
+    const printed = only === undefined ? whole : withOnlyService(whole, only);
+    for (const [path, text] of [...misreadings, ...(await this.#misreadEnvFiles(printed, raw))]) {
+      if (text !== undefined) remarks.note('misread-file', path, text);
+    }
+    for (const warning of warnings) this.#judge(warning, remarks);
+    if (Object.keys({ ...printed.services }).length === 0) {
+      throw invalid('the project has no active service: add one, or use --profile');
+    }
+    await noteStoredPayloads(this.deps.connection, printed, remarks);
+    for (const name of Object.keys(printed.services)) this.#writtenNames.set(swarmName(name), name);
+    const project = withSwarmNames(printed, remarks);
+    return {
+      ...project,
+      services: await this.#withHostPathRules(project.services),
+      secrets: await this.#withFiles('secrets', mountedPayloads(printed, 'secrets'), remarks, raw.secrets),
+      configs: await this.#withFiles('configs', mountedPayloads(printed, 'configs'), remarks),
+    };
+  }
+
+  /** The variables that are not set, where the files say what holds then. None if Compose is too old to list them. */
+  async defaulted(): Promise<readonly string[]> {
+    const { code, out } = await this.#run(['config', '--variables', '--format=json']);
+    // Some versions print a table, whatever the format.
+    const isJson = code === 0 && out.startsWith('{');
+    const names = isJson ? Object.keys(JSON.parse(out) as object) : code === 0 ? (out.match(/(?<=\n)\w+/g) ?? []) : [];
+    const values = await this.#values(names);
+    return names.filter((name) => values[name] === null).sort();
+  }
+
+  /** The names of all services, also of those whose profile is off. */
+  async allServices(): Promise<readonly string[]> {
+    const { code, out, err } = await this.#run(['--profile=*', 'config', '--services']);
+    if (code !== 0) throw invalid(`with all profiles: ${failureText(messageOf(err))}`);
+    return out.split('\n').filter(Boolean).map(swarmName);
+  }
+
+  /** The sources of bind mounts that the files name relative to their folder or to `~`, by their whole paths. */
+  async relativePaths(project: Project): Promise<ReadonlyMap<string, string>> {
+    const { code, out } = await this.#run(['config', '--no-path-resolution', '--format=json']);
+    // Early versions of Compose 2 lack the flag.
+    const written = code === 0 ? withKeys((JSON.parse(out.replaceAll('$$', '$')) as Project).services, swarmName) : {};
+    return new Map(
+      Object.entries(project.services).flatMap(([name, { volumes = [] }]) =>
+        volumes.flatMap(({ type, source = '', target }) => {
+          const text = written[name]?.volumes?.find((one) => one.target === target)?.source ?? '';
+          return type === 'bind' && /^[.~]/.test(text) ? [[source, text] as const] : [];
+        }),
+      ),
+    );
+  }
+
+  /** The name that `docker compose up` gives the project. */
+  async usualName(): Promise<string> {
+    return (await this.#config(this.invocation.selection, this.invocation.input)).printed.name;
+  }
+
+  /** The value of a variable in the shell or in the project's files of variables. Empty if it is not set. */
+  async variable(name: string): Promise<string> {
+    return (await this.#values([name]))[name] ?? '';
+  }
+
+  /**
+   * Shows the progress. Returns whether it succeeded.
+   * @param override a last Compose file.
+   */
+  async build(
+    services: readonly string[],
+    override: { readonly services: Named<object> },
+    { pull, cache }: BuildFlags,
+  ): Promise<boolean> {
+    const written = (name: string): string => this.#writtenNames.get(name) ?? name;
+    const last = this.deps.docker.lend(JSON.stringify({ ...override, services: withKeys(override.services, written) }));
+    const flags = [...(pull === true ? ['--pull'] : []), ...(cache === false ? ['--no-cache'] : [])];
+    const words = ['build', ...flags, '--', ...services.map(written)];
+    if (this.invocation.selection.some((flag) => flag.startsWith('--file='))) {
+      return (await this.#run([`--file=${last}`, ...words], { isShown: true })).code === 0;
+    }
+    // With --file, Compose would no longer read the .env of the present folder.
+    const variables = { COMPOSE_FILE: [...(await this.#foundFiles()), last].join('\n'), COMPOSE_PATH_SEPARATOR: '\n' };
+    return (await this.#run(words, { isShown: true, variables })).code === 0;
+  }
+
+  async #uninterpolated(): Promise<RawProject> {
+    const { code, out } = await this.#run(['config', '--no-interpolate', '--format=json']);
+    return code === 0 && out.startsWith('{') ? (JSON.parse(out) as RawProject) : {};
+  }
+
+  async #misreadEnvFiles(
+    { services }: Project,
+    { services: written = {} }: RawProject,
+  ): Promise<ReadonlyMap<string, string | undefined>> {
+    const paths = Object.keys({ ...services })
+      .flatMap((name) => written[name]?.env_file ?? [])
+      .map((one) => (typeof one === 'string' ? one : one.path));
+    const hasVariables = paths.some((path) => path.includes('$'));
+    const filled = hasVariables ? ((await this.#sample({ command: paths })).command ?? []) : paths;
+    const found = new Map<string, string | undefined>();
+    for (const path of new Set(filled)) {
+      const [file] = this.deps.docker.filesAt(path, 1) ?? [];
+      if (file?.isPlain !== true || file.path !== '' || file.size > FILE_BYTES_MAX) continue;
+      found.set(path, misreadingOf(await this.deps.machine.readFile(path, FILE_BYTES_MAX)));
+    }
+    return found;
+  }
+
+  /** The files that Compose reads if the command names none. */
+  async #foundFiles(): Promise<readonly string[]> {
+    const { directory, mayNameFiles } = this.invocation;
+    const sample = mayNameFiles
+      ? await this.#sample({ environment: ['COMPOSE_FILE', 'COMPOSE_PATH_SEPARATOR'] }, '.')
+      : {};
+    const { COMPOSE_FILE, COMPOSE_PATH_SEPARATOR } = sample.environment ?? {};
+    if (COMPOSE_FILE) return COMPOSE_FILE.split(COMPOSE_PATH_SEPARATOR || delimiter);
+    return [DEFAULT_FILES, OVERRIDE_FILES].flatMap(
+      (names) => names.map((name) => join(directory, name)).find((path) => this.deps.docker.exists(path)) ?? [],
+    );
+  }
+
+  #run(words: readonly string[], options: RunOptions = {}): Promise<DockerResult> {
+    const { stack, selection, variables, input } = this.invocation;
+    const args = ['compose', `--project-name=${stack}`, ...selection, ...variables, ...words];
+    return this.deps.docker.run(args, { ...options, input }, this.deps.connection.signal);
+  }
+
+  /**
+   * Compose 2 leaves out `create_host_path` if it is false, and Compose 5 if it is true. Some builds have no version
+   * number, so a sample tells which one this is.
+   */
+  async #withHostPathRules(services: Named<ProjectService>): Promise<Named<ProjectService>> {
+    const isUnclear = ({ type, source = '', bind }: Mount): boolean =>
+      type === 'bind' &&
+      bind !== undefined &&
+      bind.create_host_path === undefined &&
+      !(isWithin(source, this.invocation.directory) && this.deps.docker.exists(source));
+    if (!Object.values(services).some(({ volumes }) => volumes?.some(isUnclear))) return services;
+    const sample = await this.#sample({ volumes: ['/a:/b'] });
+    const create_host_path = sample.volumes?.[0]?.bind?.create_host_path === undefined;
+    return mapValues(services, (service) => ({
+      ...service,
+      volumes: (service.volumes ?? []).map((one) =>
+        isUnclear(one) ? { ...one, bind: { ...one.bind, create_host_path } } : one,
+      ),
+    }));
+  }
+
+  #judge(warning: string, remarks: Remarks): void {
+    const unset = /"(\w+)" variable is not set/.exec(warning)?.[1];
+    if (unset === undefined) {
+      if (!OBSOLETE_VERSION.test(warning)) remarks.note('compose-warning', 'docker compose', warning);
+    } else if (this.deps.machine.environment['SUDO_USER'] === undefined) {
+      remarks.note('unset-variable', 'docker compose', 'these variables are not set, and so empty:', { about: unset });
+    } else {
+      const remedy = `use sudo --preserve-env=${unset}, or set it in .env, where it may be empty`;
+      remarks.refuse(`\${${unset}}`, `it is not set, and sudo hides the variables of your shell: ${remedy}`);
+    }
+  }
+
+  async #withFiles(
+    kind: 'secrets' | 'configs',
+    payloads: Named<Payload> | undefined,
+    remarks: Remarks,
+    raw?: RawProject['secrets'],
+  ): Promise<Named<Payload>> {
+    const values = await this.#values(Object.values(payloads ?? {}).flatMap(({ environment }) => environment ?? []));
+    return mapValues(payloads, (payload, key) => {
+      const { external, driver, file, environment, content = '' } = payload;
+      if (external === true || driver !== undefined) return payload;
+      if (file !== undefined) {
+        const isFile = this.deps.docker.exists(file) && !this.deps.docker.exists(`${file}/.`);
+        if (!isFile) remarks.refuse(`${kind}.${key}.file`, `${file} is not a file: create it, or correct the path`);
+        const { mode, size = 0 } = this.deps.docker.filesAt(file, 1)?.[0] ?? {};
+        if (isFile && size >= PAYLOAD_BYTES_LIMITS[kind]) {
+          const limit = `${kind} must have less than ${PAYLOAD_BYTES_LIMITS[kind]}`;
+          remarks.refuse(
+            `${kind}.${key}.file`,
+            `${file} has ${size} bytes, and ${limit}: correct the path, or mount it under volumes`,
+          );
+        }
+        return { ...payload, fileMode: mode };
+      }
+      const text = environment === undefined ? content : (values[environment] ?? raw?.[key]?.['x-#value'] ?? '');
+      const remedy = environment === undefined ? 'give it content' : `set ${environment} in .env`;
+      if (text === '') remarks.refuse(`${kind}.${key}`, `a swarm has no empty ${kind}: ${remedy}`);
+      return { ...payload, file: this.deps.docker.lend(text) };
+    });
+  }
+
+  /** Compose prints only the name of a secret's variable. It fills in the value for a project that holds nothing else. */
+  async #values(names: readonly string[]): Promise<Named<string | null>> {
+    return names.length === 0 ? {} : ((await this.#sample({ environment: [...new Set(names)] })).environment ?? {});
+  }
+
+  /** What Compose makes of a service with these keys, in the project's folder and with its variables. */
+  async #sample(keys: object, directory = this.invocation.directory): Promise<ProjectService> {
+    const { stack } = this.invocation;
+    const args = [`--project-name=${stack}`, `--project-directory=${directory}`, '--file=-'];
+    const { printed } = await this.#config(args, JSON.stringify({ services: { s: { image: 'i', ...keys } } }));
+    return printed.services['s'] ?? {};
+  }
+
+  async #config(
+    flags: readonly string[],
+    input: string | undefined,
+  ): Promise<{ printed: Project; warnings: string[] }> {
+    const args = ['compose', ...flags, ...this.invocation.variables, 'config', '--format=json'];
+    const { code, out, err } = await this.deps.docker.run(args, { input }, this.deps.connection.signal);
+    const warnings = [...new Set(err.split('\n').filter(Boolean).map(messageOf))];
+    if (code !== 0) throw invalid(failureText(warnings.join('; ')));
+    // Compose doubles every `$`, also in keys.
+    return { printed: JSON.parse(out.replaceAll('$$', '$')) as Project, warnings };
+  }
+}
+
+function nearestProject(directory: string, docker: DockerCommand): string | undefined {
+  if (DEFAULT_FILES.some((name) => docker.exists(join(directory, name)))) return directory;
+  return directory === dirname(directory) ? undefined : nearestProject(dirname(directory), docker);
+}
+
+function messageOf(line: string): string {
+  return /^time=.* msg="(.*)"$/.exec(line)?.[1]?.replaceAll('\\"', '"') ?? line;
+}
+
+function failureText(message: string): string {
+  if (message.includes('no configuration file provided')) {
+    return 'there is no compose.yaml in this folder or above: change to the project, or name its file with --file';
+  }
+  // Compose would quote a line of the file, with its value.
+  const wide = /failed to read (.*?): line \d+: .*\\x00/.exec(message)?.[1];
+  return wide === undefined
+    ? `docker compose: ${message}`
+    : `env_file ${wide}: Compose cannot read UTF-16: save the file as UTF-8`;
+}

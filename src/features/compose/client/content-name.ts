@@ -1,0 +1,29 @@
+import { createHash } from 'node:crypto';
+
+import { imageFingerprint, type ImageInspect } from '../../images/model/image-fingerprint.js';
+import { TAG_DIGITS } from '../../images/model/stack-image.js';
+
+/** Compose writes it into every image that it builds. */
+const COMPOSE_VERSION_LABEL = 'com.docker.compose.version';
+
+export interface WholeImage {
+  readonly image: ImageInspect;
+  /** Each platform by itself, if the image has several and the engine can show them. */
+  readonly parts: readonly ImageInspect[];
+}
+
+/** A tag for what an image holds. It is the same whichever version of Compose has built the image. */
+export function contentTag({ image, parts }: WholeImage): string {
+  const fingerprints = (parts.length > 0 ? parts : [image]).map((one) => imageFingerprint(withoutComposeVersion(one)));
+  return createHash('sha256').update(fingerprints.sort().join()).digest('hex').slice(0, TAG_DIGITS);
+}
+
+/** The tags that earlier releases gave this very image: for all its platforms, or up to 0.9.0 for one. */
+export function earlierTags({ image }: WholeImage): readonly string[] {
+  return [image, { ...image, Manifests: [] }].map((one) => imageFingerprint(one).slice(0, TAG_DIGITS));
+}
+
+function withoutComposeVersion(image: ImageInspect): ImageInspect {
+  const { [COMPOSE_VERSION_LABEL]: _, ...Labels } = (image.Config?.['Labels'] ?? {}) as Record<string, string>;
+  return { ...image, Config: { ...image.Config, Labels } };
+}

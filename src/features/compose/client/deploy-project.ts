@@ -1,0 +1,179 @@
+import { isSwarmImage, nameOf, stackOf, type Service, type StackPlan } from '../../../api/index.js';
+import { refusal } from '../../../base/index.js';
+import {
+  emptyStack,
+  planDeployment,
+  PlanOutdated,
+  type Agreed,
+  type PlannedDeployment,
+  type Submission,
+} from '../../deployments/client/index.js';
+import type { PlanView } from '../../deployments/client/plan-view.js';
+import { newOrder } from '../../deployments/client/submit.js';
+import type { Images } from '../model/builds.js';
+import { declare, printNotes, sparedServices } from '../model/declare.js';
+import { stackText, withImages } from '../model/stack-file.js';
+import { ComposeCli, type BuildFlags, type ProjectDeps, type ProjectFlags } from './compose-cli.js';
+import type { Toolchain } from './deps.js';
+import { ImageFinder } from './image-finder.js';
+import { pullNewImages } from './image-volumes.js';
+import { buildImages, copiedInstead, deliverImages, namesOf, pushNotes, unbuiltImages } from './images.js';
+import { machineLogins } from './machine-logins.js';
+import { prepare, type Prepared } from './prepare.js';
+import { bindFolders } from './project-folders.js';
+import { projectItems } from './project-items.js';
+import { projectSteps } from './project-plan.js';
+
+export interface ProjectOptions extends ProjectFlags, BuildFlags {
+  readonly plan?: boolean;
+  readonly print?: boolean;
+  readonly showValues?: boolean;
+  readonly prune?: boolean;
+  readonly newDefaults?: boolean;
+  readonly withRegistryAuth?: boolean;
+}
+
+interface TranslatedProject extends Prepared {
+  readonly flags: ProjectOptions;
+  /** The services that stay even with `--prune`, because their profile is not selected. */
+  readonly spared: readonly string[];
+}
+
+interface ProjectPlan {
+  readonly planned: PlannedDeployment;
+  /** Warnings and notes that the plan lacks. */
+  readonly messages: readonly string[];
+}
+
+/**
+ * Presents a plan, and throws unless it may be carried out.
+ * @param messages warnings and notes that the plan lacks.
+ */
+export type Review = (plan: StackPlan, messages: readonly string[], view: PlanView, isFirst: boolean) => Promise<void>;
+
+/** The project that a command is about, and who sees its plans. */
+export interface ProjectRequest {
+  readonly stack: string;
+  readonly flags: ProjectOptions;
+  readonly review: Review;
+}
+
+/** Reads and builds a Compose project, so that it can be submitted. Undefined after a preview. */
+export async function readyProject(
+  toolchain: Toolchain,
+  { stack, flags, review }: ProjectRequest,
+): Promise<Pick<Submission, 'order' | 'agree'> | undefined> {
+  const { connection, machine, isAdmin } = toolchain;
+  // An empty plan is refused for a stack that is not the user's, and so before the build.
+  if (!isAdmin && flags.print !== true) await planDeployment(connection, emptyStack(stack), machine.files.random);
+  const compose = await ComposeCli.open(toolchain, { ...flags, stack });
+  const tools = {
+    ...toolchain,
+    compose,
+    wantsNewDefaults: flags.newDefaults === true,
+    mayBindFolders: flags.print !== true,
+  };
+  const first = await prepare(tools);
+  const spared = await sparedBy(compose, first, flags);
+  if (isOnlyShown(flags)) {
+    await preview(tools, { ...first, flags, spared }, review);
+    return undefined;
+  }
+  if (first.conflict !== undefined) throw refusal(first.conflict);
+  let built = await buildImages(tools, first, flags);
+  const learnsVolumes = await pullNewImages({ ...tools, built }, first.project, first.site);
+  let prepared = learnsVolumes || built.size > 0 ? await prepare(tools, first, built) : first;
+  const order = await newOrder(connection, machine, compose.invocation.directory);
+  const agree = async (isFirst: boolean): Promise<Agreed> => {
+    // What the project becomes depends on what runs.
+    const now = isFirst ? prepared : await prepare(tools, prepared, built);
+    const left = isFirst ? spared : await sparedBy(compose, now, flags);
+    const images = namesOf(built);
+    return agreeOn(
+      tools,
+      { ...now, flags, spared: left, file: withImages(now.file, images) },
+      { images, isFirst, review },
+    ).catch(async (error: unknown) => {
+      [prepared, built] = await copiedInstead(tools, prepared, built, error);
+      return agree(false);
+    });
+  };
+  return { order, agree };
+}
+
+/** Has the plan reviewed, and then delivers the images. */
+async function agreeOn(
+  tools: ProjectDeps,
+  translated: TranslatedProject,
+  { images, isFirst, review }: { readonly images: Images; readonly isFirst: boolean; readonly review: Review },
+): Promise<Agreed> {
+  const { report, docker } = tools;
+  const { project, flags, site, claims, directories } = translated;
+  const finder = new ImageFinder(tools, translated, { ...flags, built: images, isPreview: false });
+  // A registry knows the digest of a built image only after the push, so such a project is planned again then.
+  const isPushed = [...images.values()].some((image) => !isSwarmImage(image));
+  const shown = await plan(tools, translated, finder);
+  await review(
+    shown.planned.plan,
+    [...shown.messages, ...(await pushNotes(images, finder))],
+    viewOf(translated),
+    isFirst,
+  );
+  await deliverImages(tools, { stack: project.name, images, steps: shown.planned.plan.steps, site }, finder);
+  const { planned, messages } = isPushed ? await plan(tools, translated, finder) : shown;
+  if (isPushed && (await shown.planned.isOutdated())) throw new PlanOutdated(project.name);
+  if (isPushed)
+    await report({ kind: 'replanned', messages: messages.filter((line) => !shown.messages.includes(line)) });
+  // Compose creates the sources of bind mounts too.
+  for (const path of directories) docker.makeDirectory(path);
+  await bindFolders(tools, translated.folders.bound);
+  return { planned, claim: { volumes: claims, nodeId: site.nodeId, node: site.hostnames.get(site.nodeId) ?? '' } };
+}
+
+/** Without `--prune` these only word the plan, so a profile that Compose cannot read is then no obstacle. */
+async function sparedBy(
+  compose: ComposeCli,
+  { project, site }: Prepared,
+  { prune }: ProjectOptions,
+): Promise<readonly string[]> {
+  const isLeftOut = (service: Service): boolean =>
+    stackOf(service.spec) === project.name && !(nameOf(service).slice(project.name.length + 1) in project.services);
+  if (prune !== true && !site.services.some(isLeftOut)) return [];
+  const all = await (prune === true ? compose.allServices() : compose.allServices().catch(() => []));
+  return sparedServices(project, all, site);
+}
+
+export function isOnlyShown({ plan: isPlan, print }: ProjectOptions): boolean {
+  return isPlan === true || print === true;
+}
+
+async function preview(tools: ProjectDeps, prepared: TranslatedProject, review: Review): Promise<void> {
+  const { report } = tools;
+  const images = unbuiltImages(prepared);
+  if (images.size > 0) await report({ kind: 'not-built', services: [...images.keys()] });
+  if (prepared.conflict !== undefined) await report({ kind: 'compose-running', reason: prepared.conflict });
+  if (prepared.flags.print === true) {
+    return report({ kind: 'stack-file', text: stackText(prepared.file, images), messages: printNotes(prepared.file) });
+  }
+  const finder = new ImageFinder(tools, prepared, { ...prepared.flags, built: images, isPreview: true });
+  const { planned, messages } = await plan(tools, { ...prepared, file: withImages(prepared.file, images) }, finder);
+  await review(planned.plan, [...messages, ...(await pushNotes(images, finder))], viewOf(prepared), true);
+}
+
+async function plan(tools: ProjectDeps, translated: TranslatedProject, { find }: ImageFinder): Promise<ProjectPlan> {
+  const { project, site, claims, flags, file } = translated;
+  const stack = project.name;
+  const { connection, machine, docker } = tools;
+  const read = (path: string, bytesMax: number) => (docker.exists(path) ? machine.readFile(path, bytesMax) : undefined);
+  const deps = { ...machine, clock: connection.clock, signal: connection.signal, read };
+  const loginFor = flags.withRegistryAuth === true ? await machineLogins(deps) : undefined;
+  const { items, messages } = await projectItems(tools, { stack, file, site, find, loginFor });
+  const claimed = Object.fromEntries(claims.map((volume) => [volume, site.nodeId]));
+  const { declared, notes } = declare(items, translated, flags.prune === true ? translated.spared : undefined);
+  const wanted = { stack, declared, claims: claimed };
+  return { planned: await planDeployment(connection, wanted, machine.files.random), messages: [...messages, ...notes] };
+}
+
+function viewOf({ project, spared, flags, folders }: TranslatedProject): PlanView {
+  return { showValues: flags.showValues, spared, adapt: projectSteps(project), files: folders.checkout.changes() };
+}

@@ -1,0 +1,61 @@
+import type { Random } from '../../../base/index.js';
+import type { Connection, Report } from '../../connection.js';
+import type { OrderDeps } from '../../deployments/client/submit.js';
+import type { ImageSource } from '../../images/client/image-source.js';
+import type { PushEvent } from '../../images/client/push.js';
+import type { CredentialHelpers } from '../../logins/model/index.js';
+import type { ManagerAddress } from '../../manager-address.js';
+import type { Note } from '../model/remarks.js';
+import type { DockerCommand, Environment } from './docker-command.js';
+
+/** The programs of the user's machine. `platform/deploy-tools.ts` has the real ones. */
+export interface DeployTools extends OrderDeps {
+  readonly files: { readonly random: Random; absolute(path: string): string };
+  /** Connects to the Docker Engine at this address. */
+  openEngine(address: string): ImageSource;
+  openDocker(): Promise<DockerCommand>;
+  readonly credentialHelpers?: CredentialHelpers;
+}
+
+export interface ComposeDeps {
+  readonly connection: Connection;
+  readonly manager: ManagerAddress;
+  readonly machine: DeployTools & {
+    readonly environment: Environment;
+    /** Both throw if there are more than `bytesMax`. */
+    readFile(path: string, bytesMax: number): Promise<Uint8Array>;
+    readInput(bytesMax: number): Promise<Uint8Array>;
+  };
+  readonly report: Report<ComposeEvent>;
+}
+
+/** The programs with which a project is built and deployed. */
+export interface Toolchain extends ComposeDeps {
+  /** It uses the engine that builds. */
+  readonly docker: DockerCommand;
+  /** The engine that builds answers about `/images`, and the manager about all else. */
+  readonly engine: ImageSource;
+  /** That of the manager's engine, for messages. */
+  readonly address: string;
+  /** Only an admin may use the manager's engine. Others build on their own machine. */
+  readonly isAdmin: boolean;
+}
+
+export type ComposeEvent =
+  | { readonly kind: 'translated'; readonly notes: readonly Note[] }
+  | { readonly kind: 'refused' | 'compose-running' | 'send-failed'; readonly reason: string }
+  | { readonly kind: 'inactive-service'; readonly service: string; readonly directory: string }
+  | { readonly kind: 'not-built'; readonly services: readonly string[] }
+  /** Without `manager`, it builds on the user's machine. */
+  | { readonly kind: 'building'; readonly manager: string | undefined; readonly context: string | undefined }
+  | { readonly kind: 'pulling' | 'sending' | 'partly-sent'; readonly image: string }
+  /** About the image of the last `sending`. */
+  | { readonly kind: 'send-progress'; readonly progress: PushEvent }
+  | { readonly kind: 'push-failed'; readonly images: readonly string[] }
+  /** The warnings that are new since the images were pushed. */
+  | { readonly kind: 'replanned'; readonly messages: readonly string[] }
+  /** The result of the option `print`. */
+  | { readonly kind: 'stack-file'; readonly text: string; readonly messages: readonly string[] };
+
+/** Follows the event `refused`, and has the same text. */
+export class ProjectRefused extends Error {}

@@ -1,0 +1,113 @@
+import { isSwarmImage } from '../../../api/index.js';
+import { isSwarmError, within } from '../../../base/index.js';
+import { isSettled, plainName, referenceIn, type ImageFacts, type ImageUse } from '../../images/client/image-choice.js';
+import { findImage, localImage } from '../../images/client/push.js';
+import { ADVICE_MS, askRegistry, failedAnswer, type RegistryAnswer } from '../../images/client/registry.js';
+import type { FindImage } from '../../images/client/stack-images.js';
+import { imageFingerprint } from '../../images/model/image-fingerprint.js';
+import { TAG_DIGITS } from '../../images/model/stack-image.js';
+import type { Images } from '../model/builds.js';
+import { membersOf } from '../model/project.js';
+import type { ProjectDeps } from './compose-cli.js';
+import type { Prepared } from './prepare.js';
+import { refusal } from './surroundings.js';
+
+const FOLLOWING_POLICY = /^(always|daily|weekly|every_)/;
+
+const UNASKED: RegistryAnswer = { kind: 'unasked' };
+
+interface Options {
+  readonly built: Images;
+  readonly isPreview: boolean;
+  /** Whether the services get this machine's logins. */
+  readonly withRegistryAuth?: boolean;
+}
+
+/** Finds out what a project's image names stand for. It asks once for each, so the plans before and after a push agree. */
+export class ImageFinder {
+  readonly #tools: ProjectDeps;
+  readonly #options: Options;
+  readonly #nodeId: string;
+  readonly #built: ReadonlySet<string>;
+  /** By image name: a service that asks for its newest image. */
+  readonly #followers: ReadonlyMap<string, string>;
+  readonly #facts = new Map<string, Promise<ImageFacts>>();
+  readonly #pushed = new Set<string>();
+
+  constructor(tools: ProjectDeps, { project, site }: Pick<Prepared, 'project' | 'site'>, options: Options) {
+    [this.#tools, this.#options, this.#nodeId] = [tools, options, site.nodeId];
+    this.#built = new Set([...options.built.values()].map(plainName));
+    const followers = membersOf(project).filter(
+      ({ name, service: { image = '', pull_policy = '' } }) =>
+        !options.built.has(name) && !image.includes('@') && FOLLOWING_POLICY.test(pull_policy),
+    );
+    this.#followers = new Map(followers.map(({ name, service }) => [plainName(service.image ?? ''), name]));
+  }
+
+  readonly find: FindImage = (use, registryAuth) => {
+    const facts =
+      this.#facts.get(use.name) ?? this.#examine(use, this.#options.withRegistryAuth === true ? registryAuth : '');
+    this.#facts.set(use.name, facts);
+    return facts;
+  };
+
+  /** Whether a built image runs in the stack, and its registry still has it. Another push could only move its tag. */
+  async isPublished(image: string): Promise<boolean> {
+    return (await this.#facts.get(plainName(image)))?.answer.kind === 'found';
+  }
+
+  /** A registry knows the digest of a built image only after the push. */
+  notePush(image: string): void {
+    this.#pushed.add(plainName(image));
+    this.#facts.delete(plainName(image));
+  }
+
+  async #examine(use: ImageUse, registryAuth: string): Promise<ImageFacts> {
+    const { name } = use;
+    const { isPreview } = this.#options;
+    const follower = this.#followers.get(name);
+    const policy = this.#built.has(name) ? 'built' : follower === undefined ? 'keep' : 'follow';
+    const isNeeded = !isPreview && (policy === 'follow' || !isSettled(use));
+    if (isSwarmImage(name) || referenceIn(name) === undefined) return { policy, answer: UNASKED };
+    if (policy === 'built' && !this.#pushed.has(name)) {
+      const answer = isPreview || isNeeded ? UNASKED : await this.#ask(name, registryAuth, false);
+      return { policy, answer: answer.kind === 'found' ? answer : UNASKED };
+    }
+    const answer = await this.#ask(name, registryAuth, isNeeded);
+    if (answer.kind === 'found' || policy === 'built') return { policy, answer };
+    if (follower !== undefined && !isPreview) return { policy, answer: (await this.#pull(name, follower)) ?? answer };
+    return { policy, answer, local: await this.#onManager(name) };
+  }
+
+  async #ask(name: string, registryAuth: string, isNeeded: boolean): Promise<RegistryAnswer> {
+    const { engine, connection } = this.#tools;
+    const ask = (signal: AbortSignal): Promise<RegistryAnswer> => askRegistry(engine, name, registryAuth, signal);
+    try {
+      return await (isNeeded ? ask(connection.signal) : within(connection.clock, ADVICE_MS, connection.signal, ask));
+    } catch (error) {
+      if (!isSwarmError(error) || connection.signal.aborted) throw error;
+      return failedAnswer(error);
+    }
+  }
+
+  /** The docker command may have a login that the swarm lacks. */
+  async #pull(name: string, follower: string): Promise<RegistryAnswer | undefined> {
+    const { connection, machine, docker, engine } = this.#tools;
+    const { code } = await docker.run(['pull', '--', name], { isShown: true }, connection.signal);
+    if (code !== 0) {
+      const remedy = 'correct the name, or see docker login';
+      throw refusal(machine, `services.${follower}.pull_policy: cannot pull ${name}: ${remedy}`);
+    }
+    const { RepoDigests } = await localImage(engine, name, connection.signal);
+    const prefix = `${name.slice(0, name.lastIndexOf(':'))}@`;
+    const digest = RepoDigests?.map(plainName).find((one) => one.startsWith(prefix));
+    return digest === undefined ? undefined : { kind: 'found', digest: digest.slice(prefix.length), platforms: [] };
+  }
+
+  async #onManager(name: string): Promise<ImageFacts['local']> {
+    const { connection, engine, isAdmin } = this.#tools;
+    // A manager may have no engine.
+    const image = isAdmin ? await findImage(engine, name, connection.signal).catch(() => undefined) : undefined;
+    return image && { nodeId: this.#nodeId, fingerprint: imageFingerprint(image).slice(0, TAG_DIGITS) };
+  }
+}

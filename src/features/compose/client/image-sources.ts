@@ -1,0 +1,81 @@
+import { isSwarmImage } from '../../../api/index.js';
+import { isSwarmError, within } from '../../../base/index.js';
+import { COMPOSE_ABILITY, CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
+import { isImageOf, plainName, referenceIn } from '../../images/client/image-choice.js';
+import { ADVICE_MS, askRegistry } from '../../images/client/registry.js';
+import { repositoryOf, withCopied } from '../model/builds.js';
+import { hasComposeDefaults, managersHave } from '../model/defaults.js';
+import { deployedImage, type DeployTarget } from '../model/placement.js';
+import { mapValues, membersOf, type NamedService, type Project } from '../model/project.js';
+import type { Remarks } from '../model/remarks.js';
+import type { Toolchain } from './deps.js';
+
+/** With these, Compose builds only what it cannot pull. */
+const PULLING_POLICY = /^(always|missing|if_not_present|daily|weekly|every_)/;
+
+/** Decides for each `image` beside a `build` whether it is pulled, or built and pushed, or built and copied to the nodes. */
+export async function withImageSources(
+  tools: Toolchain,
+  project: Project,
+  site: DeployTarget,
+  remarks: Remarks,
+): Promise<Project> {
+  const builders = membersOf(project).filter(({ service }) => service.build !== undefined && service.image);
+  const byImage = [...Map.groupBy(builders, ({ service }) => plainName(service.image ?? ''))];
+  const sources = await Promise.all(byImage.map(([image, members]) => sourceOf(tools, image, members, site)));
+  const namesWith = (...wanted: readonly Source[]): readonly string[] =>
+    byImage.flatMap(([, members], at) => (wanted.includes(sources[at]) ? members.map(({ name }) => name) : []));
+  for (const name of namesWith('published')) {
+    const text = 'its registry has an image of this name, so the build is copied to the nodes and not pushed';
+    const remedy = 'set pull_policy: missing to run that image, or pull_policy: build to push';
+    remarks.note('published-image', `services.${name}.image`, text, { remedy });
+  }
+  const pulled = new Set(namesWith('pulled'));
+  const services = mapValues(project.services, (service, name) => {
+    const { build: _, ...unbuilt } = service;
+    return pulled.has(name) ? unbuilt : service;
+  });
+  return withCopied({ ...project, services }, namesWith('copied', 'published'));
+}
+
+/** `published`: it is copied from now on, because others may use its repository. Undefined: as its name says. */
+type Source = 'pulled' | 'copied' | 'published' | undefined;
+
+async function sourceOf(
+  tools: Toolchain,
+  image: string,
+  members: readonly NamedService[],
+  site: DeployTarget,
+): Promise<Source> {
+  const [first] = members;
+  if (first === undefined || referenceIn(image) === undefined) return undefined;
+  const policies = members.map(({ service }) => service.pull_policy ?? '');
+  if (policies.includes('build')) return undefined;
+  const [usual, copied] = [repositoryOf(first), repositoryOf(first, true)];
+  const having = (repository: string): readonly NamedService[] =>
+    members.filter((one) => deployedImage(one, site).startsWith(`${repository}:`) && !isPulled(one));
+  const isPulled = (one: NamedService): boolean => isImageOf(deployedImage(one, site), image);
+  const staysBuilt = [...having(usual), ...having(copied)].some((one) => !hasComposeDefaults(one, site));
+  const mayPull = policies.some((policy) => PULLING_POLICY.test(policy)) && !staysBuilt;
+  if (mayPull && (members.some(isPulled) || (await isInRegistry(tools, image)))) return 'pulled';
+  if (isSwarmImage(usual) || having(usual).length > 0) return undefined;
+  if (having(copied).length > 0) return 'copied';
+  return !mayPull && canCopy(tools, site) && (await isInRegistry(tools, image)) ? 'published' : undefined;
+}
+
+/** Whether a copy serves as well as a registry. */
+export function canCopy({ isAdmin }: Pick<Toolchain, 'isAdmin'>, site: DeployTarget): boolean {
+  return (
+    site.nodes.every((node) => hasAbility(node, CONTAINERS_ABILITY)) && (isAdmin || managersHave(COMPOSE_ABILITY, site))
+  );
+}
+
+async function isInRegistry({ connection, engine }: Toolchain, image: string): Promise<boolean> {
+  try {
+    await within(connection.clock, ADVICE_MS, connection.signal, (signal) => askRegistry(engine, image, '', signal));
+    return true;
+  } catch (error) {
+    if (!isSwarmError(error) || connection.signal.aborted) throw error;
+    return false;
+  }
+}

@@ -1,0 +1,352 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+
+import {
+  create,
+  imageOfSpec,
+  Images,
+  NodeSchema,
+  OfferedNode_Answer,
+  TaskSchema,
+  TaskState,
+} from '../../../api/index.js';
+import { Code, SwarmError } from '../../../base/index.js';
+import { TestWorld, workerNode } from '../../../cli/swarmctl/world.test-helper.js';
+import { imageFingerprint, type ImageInspect } from '../../../platform/docker-client/index.js';
+import { bindService } from '../../../rpc/index.js';
+import { CONTAINERS_ABILITY } from '../../../specs/abilities.js';
+import { runImagesOf } from '../model/builds.js';
+import type { Named, ProjectService } from '../model/project.js';
+import { contentTag } from './content-name.js';
+import type { RunOptions } from './docker-command.js';
+
+const [OLD, NEW] = ['1', '2'].map((digit) => `sha256:${digit.repeat(64)}`) as [string, string];
+
+let world: TestWorld;
+let services: Named<ProjectService>;
+/** The engine's images by name, and the registry's digests or errors. */
+let images: Map<string, ImageInspect>;
+let registry: Map<string, string | Code>;
+/** What the next build yields. */
+let result: ImageInspect;
+let isPushDenied: boolean;
+let variables: Named<string>;
+let files: readonly string[];
+let calls: (RunOptions & { readonly line: string })[];
+let answers: Named<OfferedNode_Answer>;
+
+function imageOf(layer: string, compose = '2.40.3', Architecture = 'amd64'): ImageInspect {
+  const Config = { Labels: { 'com.docker.compose.version': compose } };
+  return { Id: `${layer}-${compose}-${Architecture}`, Architecture, Config, RootFS: { Layers: [layer] } };
+}
+
+const deploy = (flags = '--yes --detach') => world.run(`stack deploy shop ${flags}`);
+const deployedImage = () => imageOfSpec(world.service().spec?.task);
+const count = (word: string) => calls.filter(({ line }) => line.split(' ').includes(word)).length;
+
+async function putNode(id: string, architecture: string): Promise<void> {
+  const node = workerNode(id, `host-${id}`);
+  const engine = { labels: { [`com.swarmkit.can.${CONTAINERS_ABILITY}`]: 'true' } };
+  const description = { hostname: `host-${id}`, platform: { os: 'linux', architecture }, engine };
+  await world.put('node', { ...node, description: create(NodeSchema, { description }).description });
+}
+
+/** Does what Compose and the docker command would. Another deployment builds the usual names right afterwards. */
+function docker([command = '', ...args]: readonly string[], input: string | undefined, lent: string): string {
+  const [first = '', second = ''] = args;
+  if (args.includes('build')) {
+    const override = JSON.parse(lent) as { services: Named<{ image: string; build: { tags: string[] } }> };
+    for (const { image, build } of Object.values(override.services)) {
+      images.set(image, result).set(build.tags[0] ?? '', imageOf('foreign'));
+    }
+  }
+  if (command === 'tag') images.set(second, [...images.values()].find(({ Id }) => Id === first) as ImageInspect);
+  if (command === 'rmi') for (const name of args) images.delete(name);
+  if (command === 'push') registry.set(first, OLD);
+  if (!args.includes('config')) return command === 'context' ? 'unix:///run/docker.sock' : 'dev';
+  const secrets = { key: { name: 'shop_key', content: 'x' } };
+  return JSON.stringify({
+    name: 'shop',
+    secrets,
+    services: input === undefined ? services : { s: { environment: variables } },
+  });
+}
+
+function engineAnswer(path: string): unknown {
+  if (path === '/info') return { Architecture: 'x86_64', Swarm: { NodeID: 'n1', Cluster: { ID: 'cluster1' } } };
+  const [, kind, name = ''] = /^\/(images|distribution)\/(.+)\/json$/.exec(decodeURIComponent(path)) ?? [];
+  if (kind === undefined) return [];
+  const found = (kind === 'images' ? images.get(name) : registry.get(name)) ?? Code.NOT_FOUND;
+  if (typeof found === 'number') throw new SwarmError(found, 'the words do not count');
+  const Platforms = ['amd64', 'arm', 'arm', 'unknown'].map((one) => ({
+    architecture: one,
+    os: one === 'unknown' ? one : 'linux',
+  }));
+  return typeof found === 'string' ? { Descriptor: { digest: found }, Platforms } : found;
+}
+
+beforeEach(async () => {
+  world = new TestWorld();
+  await world.putCluster();
+  await putNode('n1', 'x86_64');
+  [services, result, variables, files, calls] = [{ web: { build: {} } }, imageOf('own'), {}, [], []];
+  [images, registry, answers] = [new Map(), new Map(), { n1: OfferedNode_Answer.HAS_IMAGE }];
+  isPushDenied = false;
+  let lent = '';
+  world.openDocker = async () => ({
+    run: async (args, options) => {
+      calls.push({ ...options, line: args.join(' ') });
+      if (args[0] === 'push' && isPushDenied) return { code: 1, out: '', err: '' };
+      return { code: 0, out: docker(args, options.input, lent), err: '' };
+    },
+    lend: (text) => {
+      lent = String(text);
+      return '/lent';
+    },
+    exists: (path) => files.includes(path),
+    treeAt: () => [],
+    trackedIn: () => undefined,
+    ignoredIn: () => new Set(),
+    deletedIn: () => new Set(),
+    filesAt: () => undefined,
+    reach: () => expect.unreachable(),
+    makeDirectory: () => undefined,
+    [Symbol.dispose]: () => undefined,
+  });
+  world.openEngine = () => ({
+    json: async <T>({ path }: { readonly path: string }) => engineAnswer(path) as T,
+    stream: () => ReadableStream.from([]),
+    [Symbol.dispose]: () => undefined,
+  });
+  const offerImage = async () => ({
+    nodes: Object.entries(answers).map(([nodeId, answer]) => ({ nodeId, answer, error: 'no space left' })),
+  });
+  world.extraServices = [bindService(Images, { offerImage })];
+});
+
+describe('a build', () => {
+  it('is deployed although another has taken its name, and leaves no name of its run', async () => {
+    expect(await deploy()).toMatchObject({ code: 0 });
+    expect(Object.fromEntries(images)).toEqual({ 'shop-web': imageOf('foreign'), [deployedImage()]: result });
+  });
+
+  it('gives the names of its run to bases too, but not to a service that only shares a build', () => {
+    const api = { build: { additional_contexts: { first: 'service:base' } } };
+    const all = { web: { build: {} }, base: { build: {} }, twin: { build: {} }, api, db: { image: 'db' } };
+    expect([...runImagesOf({ name: 'shop', services: all }, 'run').keys()]).toEqual(['web', 'base', 'api']);
+  });
+
+  it.each<[string, Named<string>, string | undefined]>([
+    ['', {}, '/home/compose.yml\n/home/compose.override.yaml\n/lent'],
+    ['', { COMPOSE_FILE: 'a.yml:b.yml' }, 'a.yml\nb.yml\n/lent'],
+    ['', { COMPOSE_FILE: 'a:1.yml,b.yml', COMPOSE_PATH_SEPARATOR: ',' }, 'a:1.yml\nb.yml\n/lent'],
+    ['--file a.yml', { COMPOSE_FILE: 'b.yml' }, undefined],
+  ])('reads the files of the project first: "%s" with %j', async (flags, given, wanted) => {
+    [variables, files] = [given, ['/home/compose.yml', '/home/docker-compose.yml', '/home/compose.override.yaml']];
+    files = [...files, '/home/.env'];
+    world.terminal.files.set(
+      '/home/.env',
+      Object.entries(given)
+        .map((entry) => `${entry.join('=')}\n`)
+        .join(''),
+    );
+    await deploy(`--yes --detach ${flags}`);
+    const build = calls.find(({ line }) => line.includes(' build '));
+    expect(build?.variables?.['COMPOSE_FILE']).toBe(wanted);
+    expect(build?.line.includes('--file=a.yml --file=/lent build')).toBe(wanted === undefined);
+  });
+
+  it.each([undefined, 'hub.example/web'])(
+    'keeps its name and image under another Compose (image: %s)',
+    async (image) => {
+      services = { web: { build: {}, ...(image && { image }) } };
+      await deploy();
+      const [first, name] = [result, deployedImage()];
+      result = imageOf('own', '5.5.1');
+      expect((await deploy('--yes --detach --take-over')).out).toContain('shop_web: stays');
+      expect([deployedImage(), images.get(name.split('@')[0] ?? '')]).toEqual([name, first]);
+      expect([name.endsWith(OLD), count('push')]).toEqual(image === undefined ? [false, 0] : [true, 1]);
+    },
+  );
+
+  it.each([
+    ['the same Compose on another engine', 'own', '2.40.3', false, true],
+    ['another Compose', 'own', '5.5.1', true, true],
+    ['other sources', 'edited', '2.40.3', true, false],
+  ])('compares the name that release 0.10.0 gave with what %s built', async (_what, layer, compose, isHere, stays) => {
+    const name = `swarmkit.invalid/shop-web:${imageFingerprint(result).slice(0, 12)}`;
+    const labels = `com.docker.stack.namespace=shop,com.docker.stack.image=${name}`;
+    await world.run(`service create --name shop_web --image ${name} --label ${labels} --detach`);
+    if (isHere) images.set(name, result);
+    result = imageOf(layer, compose);
+    expect(await deploy()).toMatchObject({ code: 0 });
+    expect([deployedImage() === name, images.get(deployedImage())?.RootFS]).toEqual([stays, result.RootFS]);
+  });
+
+  it('of several platforms has a tag that covers each, but not the version of Compose', () => {
+    const tagOf = (layer: string, compose: string) =>
+      contentTag({ image: imageOf('a', compose), parts: [imageOf('a', compose), imageOf(layer, compose, 'arm64')] });
+    expect(tagOf('b', '2')).toBe(tagOf('b', '5'));
+    expect(tagOf('b', '2')).not.toBe(tagOf('c', '2'));
+  });
+});
+
+describe('a build beside the name of a registry', () => {
+  const [IMAGE, COPY] = ['hub.example:5000/vendor/app:1', /^swarmkit.invalid\/hub.example.5000\/vendor\/app:\w{12}$/];
+  const again = () => deploy('--yes --detach --take-over');
+  beforeEach(() => void (services = { web: { build: {}, image: IMAGE } }));
+
+  it('is named by the plan before it is pushed, and takes the flags of a build', async () => {
+    expect((await deploy('--plan')).err).toContain('note: the deployment pushes hub.example:5000/vendor/app\n');
+    expect((await deploy('--yes --detach --pull --no-cache')).err).toMatch(/pushes \S+app:\w{12}\nsending/);
+    expect(calls.map(({ line }) => line)).toContainEqual(expect.stringMatching(/ build --pull --no-cache -- web$/));
+    expect((await again()).err).not.toContain('pushes');
+  });
+
+  it('is copied if the push fails, and from then on without another attempt', async () => {
+    isPushDenied = true;
+    expect(await deploy()).toMatchObject({ code: 0, err: expect.stringContaining('so the nodes get copies') });
+    expect(deployedImage()).toMatch(COPY);
+    expect([(await again()).out.includes('shop_web: stays'), count('push')]).toEqual([true, 1]);
+    [isPushDenied, services] = [false, { web: { build: {}, image: IMAGE, pull_policy: 'build' } }];
+    await again();
+    expect(deployedImage()).toMatch(/^hub.example:5000/);
+  });
+
+  it('is refused if the push fails and a node takes no copies', async () => {
+    await world.put('node', workerNode('n2', 'stock'));
+    isPushDenied = true;
+    expect(await deploy()).toMatchObject({ code: 1, err: expect.stringContaining('no service was changed') });
+  });
+
+  it.each<[string | undefined, RegExp, number, number]>([
+    [undefined, COPY, 1, 0],
+    ['build', /^hub.example:5000\/vendor\/app:\w{12}@/, 1, 1],
+    ['missing', /app:1@sha256:2+$/, 0, 0],
+  ])('follows pull_policy %s if the registry has the image', async (pull_policy, name, builds, pushes) => {
+    registry.set(IMAGE, NEW);
+    services = { web: { build: {}, image: IMAGE, ...(pull_policy && { pull_policy }) } };
+    const { err } = await deploy();
+    expect([deployedImage(), count('build'), count('push')]).toEqual([expect.stringMatching(name), builds, pushes]);
+    expect(err.includes('copied to the nodes and not pushed')).toBe(pull_policy === undefined);
+  });
+
+  it.each([undefined, 'missing'])(
+    'stays built and pushed where it was so before (pull_policy %s)',
+    async (pull_policy) => {
+      services = { web: { build: {}, image: IMAGE, ...(pull_policy && { pull_policy }) } };
+      await deploy();
+      registry.set(IMAGE, NEW);
+      expect((await again()).out).toContain('shop_web: stays');
+    },
+  );
+});
+
+describe('an image for another processor', () => {
+  beforeEach(() => void (result = imageOf('own', '2', 'arm64')));
+  const constraints = () => world.service().spec?.task?.placement?.constraints;
+
+  it.each<[ProjectService, Named<string>, string]>([
+    [
+      { build: {} },
+      { DOCKER_DEFAULT_PLATFORM: 'linux/arm64' },
+      'built with DOCKER_DEFAULT_PLATFORM=linux/arm64, so unset',
+    ],
+    [{ build: {}, image: 'hub.example/web', platform: 'linux/arm64' }, {}, 'name their platform'],
+    [{ image: 'mine', pull_policy: 'never' }, {}, 'build or pull the image for their platform'],
+  ])('is refused before anything is sent if no node fits: %j', async (web, given, remedy) => {
+    [services, variables] = [{ web }, given];
+    images.set('mine', result);
+    const { code, err } = await deploy();
+    expect(err).toContain('services.web: its image is for arm64, and the nodes are x86_64: ');
+    expect([code, err.includes(remedy), err.includes('sending')]).toEqual([1, true, false]);
+  });
+
+  it('runs on the nodes that fit, and a plan keeps it there', async () => {
+    await putNode('n2', 'aarch64');
+    expect(await deploy()).toMatchObject({ code: 0 });
+    expect(constraints()).toContain('node.platform.arch==aarch64');
+    expect((await deploy('--plan')).out).toContain('shop_web: stays');
+  });
+
+  it.each([
+    [TaskState.RUNNING, 0],
+    [TaskState.FAILED, 1],
+  ])('stays on a node only if that emulates the processor (state of the task: %s)', async (state, code) => {
+    const flags = '--label com.docker.stack.namespace=shop --constraint node.platform.arch==x86_64 --detach';
+    await world.run(`service create --name shop_web --image swarmkit.invalid/shop-web:1 ${flags}`);
+    images.set('swarmkit.invalid/shop-web:1', imageOf('earlier', '2', 'arm64'));
+    const { id, spec } = world.service();
+    const task = { id: 't', serviceId: id, slot: 1n, nodeId: 'n1', spec: spec?.task, desiredState: TaskState.RUNNING };
+    await world.put('task', create(TaskSchema, { ...task, status: { state } }));
+    expect(await deploy()).toMatchObject({ code });
+    expect(constraints()).toContain('node.platform.arch==x86_64');
+  });
+});
+
+it.each([
+  ['gets a task and refuses it', 'n2', OfferedNode_Answer.REFUSED, 1, 'host-n2 would run'],
+  ['gets no task and refuses it', 'n1', OfferedNode_Answer.REFUSED, 0, 'warning: not every node has'],
+  ['does not answer', 'n2', OfferedNode_Answer.NONE, 0, 'warning: not every node has'],
+])('tells when an image is sent to a node that %s', async (_what, home, n2, code, text) => {
+  await putNode('n2', 'x86_64');
+  services = { web: { build: {}, deploy: { placement: { constraints: [`node.id==${home}`] } } } };
+  answers = { ...answers, n2 };
+  expect(await deploy()).toMatchObject({ code, err: expect.stringContaining(text) });
+  expect(world.store.view((tx) => tx.find('service', { kind: 'all' }))).toHaveLength(1 - code);
+});
+
+describe('an image of a registry', () => {
+  const allImages = () =>
+    world.store.view((tx) => tx.find('service', { kind: 'all' })).map(({ spec }) => imageOfSpec(spec?.task));
+
+  it('moves in all services if one follows its tag, which the plan shows', async () => {
+    services = { web: { image: 'm' }, worker: { image: 'm:latest' } };
+    registry.set('m:latest', OLD);
+    await deploy();
+    const platforms = world.service().spec?.task?.placement?.platforms;
+    expect(platforms?.map(({ architecture }) => architecture)).toEqual(['amd64', '']);
+    registry.set('m:latest', NEW);
+    expect((await deploy('--plan')).err).toContain('the tag m:latest has moved');
+    services = { ...services, worker: { image: 'm:latest', pull_policy: 'always' } };
+    expect((await deploy('--plan')).out).toContain('shop_web: changes');
+    await deploy('--yes --detach --take-over');
+    expect(allImages()).toEqual([`m:latest@${NEW}`, `m:latest@${NEW}`]);
+  });
+
+  it('is followed with the login of the docker command if the swarm has none', async () => {
+    services = { web: { image: 'm', pull_policy: 'always' } };
+    registry.set('m:latest', Code.UNAUTHENTICATED);
+    images.set('m:latest', { Id: 'm', RepoDigests: [`other@${OLD}`, `m@${NEW}`] });
+    await deploy();
+    expect([deployedImage(), count('pull') > 0]).toEqual([`m:latest@${NEW}`, true]);
+  });
+
+  it.each([
+    [Code.NOT_FOUND, 'm:typo does not exist in its registry'],
+    [Code.PERMISSION_DENIED, 'the registry lacks m:typo or requires a login'],
+    [Code.UNKNOWN, 'no registry gave the digest of m:typo'],
+  ])("is reported by the engine's status %s, and still deployed", async (status, text) => {
+    services = { web: { image: 'm:typo' } };
+    registry.set('m:typo', status);
+    expect(await deploy()).toMatchObject({ code: 0, err: expect.stringContaining(`warning: ${text}`) });
+  });
+});
+
+it('keeps the engine and the lent files until the stack is sent', async () => {
+  const events: string[] = [];
+  const command = await world.openDocker();
+  world.openDocker = async () => ({ ...command, [Symbol.dispose]: () => void events.push('closed') });
+  services = { web: { image: 'x', secrets: [{ source: 'key' }] } };
+  world.terminal.readFile = async () => {
+    events.push('read');
+    return Uint8Array.of(1);
+  };
+  await deploy();
+  expect(events).toEqual(['read', 'closed']);
+});
+
+it('copies an image for all services with its name if one has pull_policy: never', async () => {
+  services = { web: { image: 'mine' }, worker: { image: 'mine:latest', pull_policy: 'never' } };
+  images.set('mine', result);
+  expect((await deploy('--print')).out.match(/swarmkit.invalid\/mine:/g)).toHaveLength(2);
+});

@@ -1,0 +1,77 @@
+import { Code, isSwarmError, refusal } from '../../../base/index.js';
+import { DIRECTORY_LABEL } from '../../data/model/index.js';
+import type { Checkout } from '../model/checkout.js';
+import { containersOfStack, knownFolders, type FolderFacts } from '../model/folder-roots.js';
+import { folderSettingsOf } from '../model/folder-settings.js';
+import { withFolders, type BoundFolder, type WithFolders } from '../model/folders.js';
+import type { EngineInventory } from '../model/local-data.js';
+import { hostPathsOf, isWithin } from '../model/mounts.js';
+import type { DeployTarget } from '../model/placement.js';
+import { membersOf, type Project } from '../model/project.js';
+import type { Remarks } from '../model/remarks.js';
+import { openCheckout } from './checkout.js';
+import type { ProjectDeps } from './compose-cli.js';
+
+export interface ProjectFolders extends WithFolders, Pick<FolderFacts, 'relativePaths'> {
+  readonly checkout: Checkout;
+}
+
+/** {@link withFolders}, with what this machine and the manager have. */
+export async function readFolders(
+  tools: ProjectDeps,
+  project: Project,
+  site: DeployTarget,
+  remarks: Remarks,
+): Promise<ProjectFolders> {
+  const { connection, machine, docker, compose, isAdmin, mayBindFolders = false } = tools;
+  const paths = membersOf(project).flatMap(hostPathsOf);
+  const engine = isAdmin && paths.length > 0 ? await engineFacts(tools) : undefined;
+  const hasOuterFolders = knownFolders(project, { site, engine }).some(({ path }) => /^(\.\.|~)/.test(path));
+  const isUnclear =
+    (site.isRemote === true || hasOuterFolders) && paths.some((path) => !isWithin(path, site.directory));
+  const relativePaths = isUnclear ? await compose.relativePaths(project) : new Map<string, string>();
+  const where = { directory: site.directory, home: machine.environment['HOME'] ?? '/' };
+  const facts = { ...where, site, relativePaths, settings: folderSettingsOf(project, where, remarks) };
+  const checkout = await openCheckout(connection, project, { ...facts, docker });
+  const folders = withFolders(project, { ...facts, docker: checkout, engine, mayBindFolders }, remarks);
+  return { ...folders, relativePaths, checkout };
+}
+
+/** Whether the stack has the same files in both states of the swarm. What a checkout sends depends on them. */
+export function hasSameFiles(stack: string, one: DeployTarget, other: DeployTarget): boolean {
+  const idsIn = (site: DeployTarget): string =>
+    containersOfStack(stack, site)
+      .flatMap(({ secrets, configs }) => [
+        ...secrets.map(({ secretId }) => secretId),
+        ...configs.map(({ configId }) => configId),
+      ])
+      .sort()
+      .join();
+  return idsIn(one) === idsIn(other);
+}
+
+/** The specs name only the volume, so they stay the same wherever the next deployment comes from, and after a move. */
+export async function bindFolders({ connection, docker }: ProjectDeps, bound: readonly BoundFolder[]): Promise<void> {
+  for (const { volume, directory } of bound) {
+    const options = ['type=none', 'o=bind', `device=${directory}`].map((option) => `--opt=${option}`);
+    const args = ['volume', 'create', `--label=${DIRECTORY_LABEL}=true`, ...options, volume];
+    const { code, err } = await docker.run(args, {}, connection.signal);
+    if (code !== 0)
+      throw refusal(`cannot create the volume ${volume} for ${directory}, so no service was changed: ${err}`);
+  }
+}
+
+async function engineFacts({ engine, connection }: ProjectDeps): Promise<FolderFacts['engine']> {
+  const get = <T>(path: string): Promise<T> => engine.json<T>({ method: 'GET', path }, connection.signal);
+  try {
+    const [{ Volumes }, containers] = await Promise.all([
+      get<{ readonly Volumes: EngineInventory['volumes'] | null }>('/volumes'),
+      get<EngineInventory['containers']>('/containers/json?all=1'),
+    ]);
+    return { volumes: Volumes ?? [], containers };
+  } catch (error) {
+    // A manager may have no engine.
+    if (isSwarmError(error, Code.NOT_FOUND) || isSwarmError(error, Code.UNIMPLEMENTED)) return undefined;
+    throw error;
+  }
+}

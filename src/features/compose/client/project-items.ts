@@ -1,0 +1,118 @@
+import {
+  containerOfSpec,
+  ContainerSpec_PullOptionsSchema,
+  create,
+  imageOfSpec,
+  nameOf,
+  stackOf,
+  withoutMesh,
+  withPullOptions,
+  type Annotations,
+  type StackItem,
+} from '../../../api/index.js';
+import { argv, commandLine, errorText } from '../../../base/index.js';
+import { PAYLOAD_BYTES_LIMITS } from '../../../manager/control-api/index.js';
+import { withExactImages, type FindImage } from '../../images/client/stack-images.js';
+import { swarmctlFor } from '../../manager-address.js';
+import type { DeployTarget } from '../model/placement.js';
+import { Remarks } from '../model/remarks.js';
+import type { StackFile } from '../model/stack-file.js';
+import { externalsOf, filesOf, stackItems } from '../model/stack-items.js';
+import type { ComposeDeps } from './deps.js';
+import { refuseObstacles } from './prepare.js';
+
+export interface ItemSource {
+  readonly stack: string;
+  readonly file: StackFile;
+  readonly site: DeployTarget;
+  readonly find: FindImage;
+  /** The `X-Registry-Auth` header for an image. Without it, services keep the logins that they have. */
+  readonly loginFor: ((image: string) => Promise<string>) | undefined;
+}
+
+interface Stored {
+  readonly id: string;
+  readonly spec?: { readonly annotations?: Annotations | undefined } | undefined;
+}
+
+/** The specs of a translated project, with its files, logins and exact images, and the warnings about them. */
+export async function projectItems(
+  deps: ComposeDeps,
+  { stack, file, site, find, loginFor }: ItemSource,
+): Promise<{ readonly items: readonly StackItem[]; readonly messages: readonly string[] }> {
+  const remarks = new Remarks();
+  const [contents, configIds] = await Promise.all([readFiles(deps, file, remarks), findExternals(deps, file, remarks)]);
+  const given = stackItems(file, { stack, contents, configIds }, remarks);
+  await refuseObstacles(deps, stack, remarks);
+  const deployed = site.services.filter(({ spec }) => stackOf(spec) === stack);
+  const logins = new Map(deployed.map((one) => [nameOf(one), containerOfSpec(one.spec?.task)?.pullOptions]));
+  const [items, warnings]: [StackItem[], string[]] = [[], []];
+  for (const item of given) {
+    if (item.object.case !== 'service') {
+      items.push(item);
+      continue;
+    }
+    const spec = item.object.value;
+    const login =
+      loginFor === undefined
+        ? logins.get(spec.annotations?.name ?? '')
+        : create(ContainerSpec_PullOptionsSchema, { registryAuth: await loginFor(imageOfSpec(spec.task)) });
+    items.push({ ...item, object: { case: 'service', value: withPullOptions(spec, login) } });
+    const warning = withoutMesh(spec, site.nodes, 'mode: host');
+    if (warning !== undefined) warnings.push(warning);
+  }
+  const exact = await withExactImages(items, deployed, { find, command: swarmctlFor(deps.manager) });
+  return { items: exact.items, messages: [...warnings, ...exact.messages] };
+}
+
+async function readFiles(
+  { machine }: ComposeDeps,
+  file: StackFile,
+  remarks: Remarks,
+): Promise<ReadonlyMap<string, Uint8Array>> {
+  const contents = new Map<string, Uint8Array>();
+  for (const { key, path } of filesOf(file)) {
+    try {
+      if (!contents.has(path)) contents.set(path, await machine.readFile(path, PAYLOAD_BYTES_LIMITS.configs));
+    } catch (error) {
+      remarks.refuse(key, errorText(error));
+    }
+  }
+  return contents;
+}
+
+/** Refuses what is declared as external and missing. Returns the ids of the configs that credential specs can name. */
+async function findExternals(
+  { connection: { control, call }, manager }: ComposeDeps,
+  file: StackFile,
+  remarks: Remarks,
+): Promise<ReadonlyMap<string, string>> {
+  const idsOf = async (names: string[], list: (filters: { names: string[] }) => Promise<readonly Stored[]>) =>
+    new Map(
+      names.length === 0 ? [] : (await list({ names })).map(({ id, spec }) => [spec?.annotations?.name ?? '', id]),
+    );
+  const namesOf = (kind: 'networks' | 'secrets' | 'configs') => externalsOf(file, kind).map(([, name]) => name);
+  const credentials = Object.values(file.services).flatMap(
+    ({ credential_spec: spec }) => file.configs[spec?.config ?? '']?.name ?? [],
+  );
+  const [networks, secrets, configs] = await Promise.all([
+    idsOf(namesOf('networks'), async (filters) => (await control.listNetworks({ filters }, call)).networks),
+    idsOf(namesOf('secrets'), async (filters) => (await control.listSecrets({ filters }, call)).secrets),
+    idsOf(
+      [...namesOf('configs'), ...credentials],
+      async (filters) => (await control.listConfigs({ filters }, call)).configs,
+    ),
+  ]);
+  const command = swarmctlFor(manager);
+  const kinds = [
+    ['networks', networks, (name: string) => argv`docker network create --driver overlay --attachable ${name}`],
+    ['secrets', secrets, (name: string) => argv`swarmctl secret create ${name} --file FILE`],
+    ['configs', configs, (name: string) => argv`swarmctl config create ${name} --file FILE`],
+  ] as const;
+  for (const [kind, found, remedy] of kinds) {
+    for (const [key, name] of externalsOf(file, kind).filter(([, one]) => !found.has(one))) {
+      remarks.refuse(`${kind}.${key}.external`, `the swarm has no ${name}: run ${commandLine(remedy(name), command)}`);
+    }
+  }
+  return configs;
+}

@@ -1,0 +1,59 @@
+import { HIDDEN, type FieldChange } from '../../../api/index.js';
+import { AUTO_LABEL } from '../../automation/model/index.js';
+import type { ShownStep } from '../../deployments/client/plan-view.js';
+import type { Change } from '../../explain/manager/index.js';
+import { isJob, membersOf, type Project } from '../model/project.js';
+
+const ENVIRONMENT = 'task.container.env';
+const PAYLOADS = ['task.container.secrets', 'task.container.configs'];
+
+/** Adapts the steps of a project's plan. */
+export function projectSteps(project: Project): (step: ShownStep) => ShownStep {
+  const jobs = membersOf(project)
+    .filter(isJob)
+    .map(({ name }) => `${project.name}_${name}`);
+  return ({ plan, ...step }) => {
+    if (plan === undefined) return step;
+    // The earlier runs of a job are of no interest.
+    const slots = plan.slots.filter(({ start }) => start !== undefined || !jobs.includes(step.name));
+    const changes = plan.changes.flatMap((change) => inJson(change, plan.differences));
+    return { ...step, plan: { ...plan, slots, changes } };
+  };
+}
+
+/** The JSON of a project's plan has a field for each variable, secret and config. */
+function inJson(change: FieldChange, differences: readonly Change[]): readonly FieldChange[] {
+  if (change.field === `annotations.labels["${AUTO_LABEL}"]`) return [];
+  if (PAYLOADS.includes(change.field)) return asNewData(change) ?? [change];
+  if (change.field !== ENVIRONMENT) return [change];
+  return differences
+    .filter(({ title }) => title.startsWith('variable '))
+    .map(({ kind, title }) => ({
+      ...change,
+      field: title.replace('variable ', `${ENVIRONMENT}.`),
+      before: kind === 'added' ? '' : HIDDEN,
+      after: kind === 'removed' ? '' : HIDDEN,
+    }));
+}
+
+/** One field for each secret or config of which the service gets another version; undefined if more changes. */
+function asNewData(change: FieldChange): readonly FieldChange[] | undefined {
+  const [before, after] = [referencesIn(change.before), referencesIn(change.after)];
+  if (before.map(({ file }) => file).join() !== after.map(({ file }) => file).join()) return undefined;
+  return after
+    .filter(({ id }, at) => id !== before[at]?.id)
+    .map(({ name }) => ({
+      ...change,
+      field: `${change.field}.${String(name)}`,
+      before: '(old data)',
+      after: '(new data)',
+    }));
+}
+
+function referencesIn(json: string): readonly Record<'id' | 'name' | 'file', unknown>[] {
+  return (JSON.parse(json || '[]') as readonly Record<string, unknown>[]).map((one) => ({
+    id: one['secretId'] ?? one['configId'],
+    name: one['secretName'] ?? one['configName'],
+    file: JSON.stringify(one['file']),
+  }));
+}

@@ -1,0 +1,97 @@
+import { networkName } from '../../../api/index.js';
+import { Code, SwarmError } from '../../../base/index.js';
+import { DATA_KIND, dataRecordIn } from '../../data/model/index.js';
+import type { DeployTarget } from '../model/placement.js';
+import type { ComposeDeps, Toolchain } from './deps.js';
+import type { DockerCommand } from './docker-command.js';
+
+/** The first docker command whose stack files may have jobs. */
+const DOCKER_MAJOR_MIN = 23;
+
+interface Info {
+  readonly Architecture: string;
+  readonly SecurityOptions?: readonly string[] | null;
+  readonly Swarm?: { readonly NodeID?: string; readonly Cluster?: { readonly ID?: string } | null };
+}
+
+/** Checks the docker command and Compose. Returns the address of the engine that they use. */
+export async function checkTools(
+  { connection, manager, machine }: ComposeDeps,
+  docker: DockerCommand,
+): Promise<string> {
+  const ask = (...args: readonly string[]) => docker.run(args, {}, connection.signal);
+  const [cli, compose, context] = await Promise.all([
+    ask('--version'),
+    ask('compose', 'version', '--short'),
+    ask('context', 'inspect', '--format={{.Endpoints.docker.Host}}'),
+  ]);
+  const lacking = [
+    ...(majorOf(cli.out) >= DOCKER_MAJOR_MIN ? [] : [`docker ${DOCKER_MAJOR_MIN} or later (package docker-ce-cli)`]),
+    ...(compose.code === 0 && majorOf(compose.out) >= 2 ? [] : ['Compose 2 or later (package docker-compose-plugin)']),
+  ];
+  if (lacking.length > 0) throw refusal(machine, `to deploy a Compose project, install ${lacking.join(' and ')}`);
+  if (context.code !== 0 && manager.context === undefined) throw refusal(machine, `docker: ${context.err}`);
+  return context.out.trim();
+}
+
+/** Without a context, the files of the project and the engine have to be on one machine. */
+export function checkEngine({ machine }: ComposeDeps, address: string): void {
+  if (address.startsWith('unix://')) return;
+  const remedy = 'add --context default, or the name of your docker context';
+  throw refusal(machine, `the docker command uses ${address}, which is not a socket on this machine: ${remedy}`);
+}
+
+/** Checks that the docker command and swarmctl reach the same swarm, and reads it. */
+export async function readSite(
+  { connection, manager, machine, engine, address }: Toolchain,
+  directory: string,
+): Promise<DeployTarget> {
+  const { control, call, signal } = connection;
+  const isRemote = manager.context !== undefined;
+  const [{ nodes }, { services }, { resources }, { networks }] = await Promise.all([
+    control.listNodes({}, call),
+    control.listServices({}, call),
+    control.listResources({ filters: { kind: DATA_KIND } }, call),
+    control.listNetworks({}, call),
+  ]);
+  const { Swarm, Architecture, SecurityOptions } = await engine
+    .json<Info>({ method: 'GET', path: '/info' }, signal)
+    .catch((error: unknown) => {
+      throw isRemote ? error : wrongEngine(machine, address, 'does not answer');
+    });
+  // The cluster's id would tell too, but it comes with the join tokens.
+  if (!nodes.some(({ id }) => id === Swarm?.NodeID) || Swarm?.Cluster?.ID === undefined) {
+    throw wrongEngine(machine, address, `is not a manager of the swarm at ${manager.socket}`);
+  }
+  const hostnames = new Map(nodes.map(({ id, description }) => [id, description?.hostname ?? id]));
+  const records = resources.map(dataRecordIn);
+  return {
+    directory,
+    nodeId: Swarm.NodeID ?? '',
+    isRemote,
+    architecture: Architecture,
+    hasSelinux: SecurityOptions?.includes('name=selinux') === true,
+    hostnames,
+    nodes,
+    services,
+    records,
+    closedNetworks: new Set(networks.filter(({ spec }) => spec?.attachable !== true).map(networkName)),
+  };
+}
+
+/** An error about the docker command, whose cause may be sudo. */
+export function refusal({ environment }: ComposeDeps['machine'], text: string): SwarmError {
+  const isRoots = environment['SUDO_USER'] !== undefined && environment['DOCKER_CONFIG'] === undefined;
+  const hint = isRoots ? "; under sudo, docker has root's plugins, logins and variables, not yours" : '';
+  return new SwarmError(Code.FAILED_PRECONDITION, text + hint);
+}
+
+function wrongEngine(machine: ComposeDeps['machine'], address: string, fault: string): SwarmError {
+  const remedy = 'set DOCKER_HOST to the socket that this swarmd serves with --engine-api';
+  return refusal(machine, `the docker command uses ${address}, which ${fault}: ${remedy}`);
+}
+
+/** Some builds have no number, and call themselves `dev`. */
+function majorOf(version: string): number {
+  return Number(/(\d+)\.\d/.exec(version)?.[1] ?? Infinity);
+}

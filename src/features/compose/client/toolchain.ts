@@ -1,0 +1,82 @@
+import { engineArchitecture, USER_PATH, type ToldUser } from '../../../api/index.js';
+import type { Connection } from '../../connection.js';
+import type { ImageSource } from '../../images/client/image-source.js';
+import { unlessUnknown } from '../../leader-abilities.js';
+import type { ComposeDeps, Toolchain } from './deps.js';
+import { withContext, withoutEngine, type DockerCommand, type Reach } from './docker-command.js';
+import { checkEngine, checkTools } from './surroundings.js';
+
+/** How BuildKit names what engines call otherwise. */
+const PLATFORMS: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64', armv7l: 'arm/v7' };
+
+/** On a manager, or through a docker context. */
+export async function openToolchain(deps: ComposeDeps): Promise<Toolchain & Disposable> {
+  const { manager, machine } = deps;
+  using opened = new DisposableStack();
+  const docker = opened.use(await machine.openDocker());
+  const toolchain = await (manager.context === undefined
+    ? onManager(deps, docker, opened)
+    : throughContext(deps, docker, manager.context, opened));
+  const kept = opened.move();
+  return { ...toolchain, [Symbol.dispose]: () => kept.dispose() };
+}
+
+async function onManager(deps: ComposeDeps, docker: DockerCommand, opened: DisposableStack): Promise<Toolchain> {
+  const address = await checkTools(deps, docker);
+  checkEngine(deps, address);
+  return { ...deps, docker, engine: opened.use(deps.machine.openEngine(address)), address, isAdmin: true };
+}
+
+async function throughContext(
+  deps: ComposeDeps,
+  docker: DockerCommand,
+  context: string,
+  opened: DisposableStack,
+): Promise<Toolchain> {
+  const { connection, machine } = deps;
+  const [{ signal }, { environment }] = [connection, machine];
+  const inspect = ['context', 'inspect', '--format={{.Endpoints.docker.Host}}', '--', context];
+  // The login takes longest, and its call has the best words for a context that does not work.
+  const login = Promise.all([connection.health.check({}, connection.call), carriesEngine(connection)]);
+  login.catch(() => undefined);
+  const [usual, inspected] = await Promise.all([checkTools(deps, docker), docker.run(inspect, {}, signal)]);
+  const [, carries] = await login;
+  const address = inspected.out.trim();
+  const carried =
+    carries && address.startsWith('ssh://') ? docker.carry?.(connection, environment, context) : undefined;
+  const manager = opened.use(carried ?? docker.reach(withContext(environment, context)));
+  const { Role } = carried
+    ? { Role: 'admin' }
+    : await manager.engine.json<ToldUser>({ method: 'GET', path: USER_PATH }, signal);
+  if (Role === 'admin') return { ...deps, docker: manager.docker, engine: manager.engine, address, isAdmin: true };
+  const variables = usual === address ? withoutEngine(environment) : environment;
+  const own = opened.use(docker.reach(variables));
+  const [wanted, present] = await Promise.all([architectureOf(manager, signal), architectureOf(own, signal)]);
+  // Without it, a laptop with another processor would build images that no node can run.
+  const platform = wanted && present && wanted !== present ? `linux/${PLATFORMS[wanted] ?? wanted}` : undefined;
+  const builder = platform ? opened.use(docker.reach({ ...variables, DOCKER_DEFAULT_PLATFORM: platform })) : own;
+  const engineFor = (path: string): ImageSource => (path.startsWith('/images/') ? own : manager).engine;
+  const engine: ImageSource = {
+    json: (request, inner) => engineFor(request.path).json(request, inner),
+    stream: (request, inner) => engineFor(request.path).stream(request, inner),
+    [Symbol.dispose]: () => undefined,
+  };
+  return { ...deps, docker: builder.docker, engine, address, isAdmin: false };
+}
+
+/** Older managers do not, and none does for a user with a certificate. */
+async function carriesEngine({ engineConnections, call }: Connection): Promise<boolean> {
+  const attempt = async (): Promise<true> => {
+    for await (const _ of engineConnections.connect(ReadableStream.from([]), call));
+    return true;
+  };
+  return (await attempt().catch(unlessUnknown)) ?? false;
+}
+
+/** Undefined without an engine, which a project needs only for builds. */
+function architectureOf({ engine }: Reach, signal: AbortSignal): Promise<string | undefined> {
+  return engine.json<{ readonly Architecture: string }>({ method: 'GET', path: '/info' }, signal).then(
+    ({ Architecture }) => engineArchitecture(Architecture),
+    () => undefined,
+  );
+}
