@@ -1,4 +1,6 @@
 /** What `swarmkit-ts/simulation` exports: a cluster of real nodes in one process, on virtual time. */
+import { nodeVersionProblem } from './base/node-version.js';
+
 export { create } from '@bufbuild/protobuf';
 export * from './api/index.js';
 export * from './base/host-port.js';
@@ -7,3 +9,6 @@ export * from './gossip/bootstrap-keys.js';
 export * from './rpc/index.js';
 export * from './sim/cluster.js';
 export { by } from './store/index.js';
+
+const tooOld = nodeVersionProblem('the simulation');
+if (tooOld !== undefined) throw new Error(tooOld);

@@ -140,6 +140,16 @@ requires({ cli: true })('the package', () => {
     expect(checked).toMatchObject({ code: 0, stdout: '' });
   });
 
+  it.each([
+    ['client', "(await import('swarmkit-ts/client')).connect()", 'ClientError'],
+    ['simulation', "import('swarmkit-ts/simulation')", 'Error'],
+  ])('says that its %s needs a newer Node.js', async (name, use, error) => {
+    const [node, prelude] = await olderNode();
+    const script = `${prelude}; await ${use}.catch((error) => console.log(String(error)));`;
+    const { stdout, stderr } = await runCommand(node, ['--input-type=module', '--eval', script], { cwd: home });
+    expect(stdout + stderr).toMatch(new RegExp(`^${error}: the ${name} needs Node.js 24 or later, not v`));
+  });
+
   requires({ ...MACHINES, newestClients: true, postgres: true })('its client', () => {
     const tools = lab.makeDirectory();
     let host: OurMachine;
@@ -192,3 +202,14 @@ requires({ cli: true })('the package', () => {
     });
   });
 });
+
+/** An older Node.js from PATH. Without one: ours, and code that gives it an older version and hides `node:sqlite`. */
+async function olderNode(): Promise<readonly [path: string, prelude: string]> {
+  for (const node of (process.env['PATH'] ?? '').split(':').map((directory) => `${directory}/node`)) {
+    if (existsSync(node) && /^v2[0-3]\./.test((await runCommand(node, ['--version'])).stdout)) return [node, ''];
+  }
+  const prelude = `Object.defineProperty(process.versions, 'node', { value: '20.20.0' });
+    const { registerHooks } = await import('node:module');
+    registerHooks({ resolve: (name, context, next) => next(name === 'node:sqlite' ? 'node:no-sqlite' : name, context) })`;
+  return [NODE, prelude];
+}

@@ -1,5 +1,6 @@
 /** What `swarmkit-ts/client` exports. docs/reference/client.md describes it. */
 import { errorText } from '../base/index.js';
+import { nodeVersionProblem } from '../base/node-version.js';
 import { isContextName } from '../features/machines/client/ssh-target.js';
 import { DEFAULT_SOCKET } from '../features/manager-address.js';
 import { socketProblem } from '../platform/user-paths.js';
@@ -10,15 +11,12 @@ import { ClientError, type Client, type ConnectOptions } from './types.js';
 export { ClientError } from './types.js';
 export type * from './types.js';
 
-const NODE_MAJOR_MIN = 24;
-
 /** Connects to a manager, and checks that it answers. */
 export async function connect(options: ConnectOptions = {}): Promise<Client> {
   checkOptions('connect', options);
   const { context, socket = DEFAULT_SOCKET } = options;
-  if (Number.parseInt(process.versions.node, 10) < NODE_MAJOR_MIN) {
-    throw new ClientError('refused', `the client needs Node.js ${NODE_MAJOR_MIN} or later, not ${process.version}`);
-  }
+  const tooOld = nodeVersionProblem('the client');
+  if (tooOld !== undefined) throw new ClientError('refused', tooOld);
   if (context !== undefined && options.socket !== undefined) {
     throw new ClientError('refused', 'socket and context both name the manager: give one');
   }

@@ -27,7 +27,7 @@ import { NEVER } from '../../../src/base/index.js';
 import type { DockerCommand } from '../../../src/features/compose/client/docker-command.js';
 import { processDocker } from '../../../src/platform/docker-command/process-docker.js';
 import { Session } from '../../../src/cli/swarmctl/session.js';
-import { conflictNotes } from '../../../src/cli/swarmctl/stack/conflicts.js';
+import { conflictNotes } from '../../../src/client/text/conflicts.js';
 import { TestWorld } from '../../../src/cli/swarmctl/world.test-helper.js';
 import { prepareFolders } from '../../../src/executors/docker/folder-volumes.js';
 import { isWithin } from '../../../src/features/compose/model/mounts.js';
