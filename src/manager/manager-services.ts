@@ -15,10 +15,9 @@ import { membershipService, raftServices, withSecondMember, type PeerTransport }
 import { auditedService } from '../features/audit/manager/index.js';
 import type { ActKind } from '../features/automation/manager/index.js';
 import { holdsSwarmKeys } from '../features/backups/model/index.js';
-import { runsOf } from '../features/jobs/manager/index.js';
 import { PullLogins } from '../features/logins/model/index.js';
 import type { BoundService, RpcNetwork } from '../rpc/index.js';
-import { runOf } from '../specs/job-kinds.js';
+import { runOf, runsOf } from '../specs/job-kinds.js';
 import { AgentRequests } from './agent-requests/index.js';
 import { Allocator } from './allocator/index.js';
 import { controlService } from './control-api/index.js';

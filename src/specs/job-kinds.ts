@@ -1,4 +1,5 @@
 import { stackOf, type Annotations, type Service } from '../api/index.js';
+import { by, type ReadTransaction } from '../store/index.js';
 import { CRON_LABEL, CRON_OF_LABEL, ONE_OFF_OF_LABEL } from './labels.js';
 
 /** With its suffix, the name must fit into the 63 characters of a service's name. */
@@ -31,4 +32,9 @@ export function runOf({ spec }: Service): string | undefined {
 
 export function isCronJob({ spec }: Service): boolean {
   return spec?.annotations?.labels[CRON_LABEL] !== undefined;
+}
+
+/** The existing runs of a cron job. */
+export function runsOf(tx: ReadTransaction, name: string): readonly Service[] {
+  return tx.find('service', by.namePrefix(`${name}-`)).filter((service) => runOf(service) === name);
 }

@@ -11,4 +11,4 @@ export { Sharing } from './sharing.js';
 export * from './store.js';
 export { isTooLarge } from './store-error.js';
 export * from './tables.js';
-export { declareKind, putInternalSecret, putResource, removeResource } from './records.js';
+export { declareKind, putResource, removeResource, resourceKind, secretKind, secretText } from './records.js';

@@ -2,9 +2,9 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 
 import { Control, create, Mount_Type, RestartPolicy_RestartCondition, ServiceSpecSchema } from '../../src/api/index.js';
 import { lastBackups } from '../../src/features/backups/model/index.js';
-import { runsOf } from '../../src/features/jobs/manager/index.js';
 import { createClient } from '../../src/rpc/index.js';
 import type { SimScript } from '../../src/sim/index.js';
+import { runsOf } from '../../src/specs/job-kinds.js';
 import { by } from '../../src/store/index.js';
 import { ServiceWorld } from './service-world.js';
 

@@ -10,9 +10,10 @@ import {
   type RestartPolicySchema,
   type Service,
 } from '../../src/api/index.js';
-import { cronFindings, cronRun, runsOf, skippedTimes } from '../../src/features/jobs/manager/index.js';
+import { cronFindings, cronRun, skippedTimes } from '../../src/features/jobs/manager/index.js';
 import { createClient } from '../../src/rpc/index.js';
 import type { SimScript } from '../../src/sim/index.js';
+import { runsOf } from '../../src/specs/job-kinds.js';
 import { by } from '../../src/store/index.js';
 import { ServiceWorld } from './service-world.js';
 

@@ -14,10 +14,9 @@ import {
   type SubscriptionMessage,
 } from '../../api/index.js';
 import { AsyncQueue, Code, SILENT_LOGGER, type SwarmError } from '../../base/index.js';
-import { runsOf } from '../../features/jobs/manager/index.js';
 import { createClient, LocalChannel, type RpcClient } from '../../rpc/index.js';
 import { SeededRandom, SimClock } from '../../sim/index.js';
-import { runOf } from '../../specs/job-kinds.js';
+import { runOf, runsOf } from '../../specs/job-kinds.js';
 import { CRON_OF_LABEL } from '../../specs/labels.js';
 import { MemoryStore } from '../../store/index.js';
 import { LogBroker } from './index.js';

@@ -12,9 +12,10 @@ import {
 import type { Random } from '../../../base/index.js';
 import {
   by,
-  putInternalSecret,
   putResource,
   removeResource,
+  secretKind,
+  secretText,
   type ReadTransaction,
   type WriteTransaction,
 } from '../../../store/index.js';
@@ -24,7 +25,7 @@ export const ALERT_KIND = 'com.swarmkit.alert';
 export const ALERT_EXTENSION = { annotations: { name: ALERT_KIND }, description: 'What was sent, for swarmctl alert' };
 const KIND = { name: ALERT_KIND, description: ALERT_EXTENSION.description };
 
-/** Of a target's secret and of its ledger. No secret of a user has a slash in its name. */
+/** Of a target's secret and of its ledger. */
 const NAME_PREFIX = `${ALERT_KIND}/`;
 const MUTE_NAME = `${ALERT_KIND}.mute`;
 
@@ -34,32 +35,32 @@ export interface StoredTarget extends Target {
   readonly version: bigint;
 }
 
+const TARGETS = secretKind(NAME_PREFIX, (secret, name): StoredTarget => {
+  const { format = '', min: minSeverity = '' } = secret.spec?.annotations?.labels ?? {};
+  return {
+    id: secret.id,
+    version: secret.meta?.version?.index ?? 0n,
+    name,
+    url: secretText(secret),
+    format,
+    minSeverity,
+  };
+});
+
+export const targetNamed = TARGETS.get;
+
 export function recordName({ name }: Target): string {
   return NAME_PREFIX + name;
 }
 
 /** Sorted by name. */
 export function targetsOf(tx: ReadTransaction): readonly StoredTarget[] {
-  return tx
-    .find('secret', by.namePrefix(NAME_PREFIX))
-    .map(({ id, meta, spec }) => ({
-      id,
-      version: meta?.version?.index ?? 0n,
-      name: spec?.annotations?.name.slice(NAME_PREFIX.length) ?? '',
-      url: new TextDecoder().decode(spec?.data),
-      format: spec?.annotations?.labels['format'] ?? '',
-      minSeverity: spec?.annotations?.labels['min'] ?? '',
-    }))
-    .sort((a, b) => (a.name < b.name ? -1 : 1));
-}
-
-export function targetNamed(tx: ReadTransaction, name: string): StoredTarget | undefined {
-  return targetsOf(tx).find((target) => target.name.toLowerCase() === name.toLowerCase());
+  return TARGETS.all(tx).sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 export function putTarget(tx: WriteTransaction, target: Target, ledger: AlertLedger, random: Random): void {
   const name = recordName(target);
-  putInternalSecret(tx, random, { name, labels: { format: target.format, min: target.minSeverity }, text: target.url });
+  TARGETS.put(tx, random, target.name, target.url, { format: target.format, min: target.minSeverity });
   putResource(tx, random, KIND, create(ResourceSchema, { annotations: { name }, payload: payloadOf(ledger) }));
 }
 

@@ -2,12 +2,10 @@ import {
   BackupAttemptsSchema,
   create,
   msFromTimestamp,
-  recordKind,
   timestampFromMs,
   type BackupAttempts,
 } from '../../../api/index.js';
-import type { Random } from '../../../base/index.js';
-import { by, putResource, removeResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { by, removeResource, resourceKind, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 
 export const ATTEMPTS_KIND = {
   name: 'com.swarmkit.backup.attempts',
@@ -17,24 +15,17 @@ export const ATTEMPTS_KIND = {
 /** The subject of the swarm's own backups. All others are repositories. */
 export const STATE_SUBJECT = 'state';
 
-const nameOf = (subject: string): string => `${ATTEMPTS_KIND.name}/${subject}`;
+const ATTEMPTS = resourceKind(ATTEMPTS_KIND, BackupAttemptsSchema, ({ subject }) => subject);
 
-const { resourceOf, recordIn } = recordKind(ATTEMPTS_KIND.name, BackupAttemptsSchema, ({ subject }) => ({
-  name: nameOf(subject),
-}));
+export const putAttempts = ATTEMPTS.put;
 
 export function attemptsOf(tx: ReadTransaction, subject: string): BackupAttempts {
-  const [resource] = tx.find('resource', by.name(nameOf(subject)));
-  return (resource && recordIn(resource)) ?? create(BackupAttemptsSchema, { subject });
-}
-
-export function putAttempts(tx: WriteTransaction, random: Random, attempts: BackupAttempts): void {
-  putResource(tx, random, ATTEMPTS_KIND, resourceOf(attempts));
+  return ATTEMPTS.get(tx, subject) ?? create(BackupAttemptsSchema, { subject });
 }
 
 export function removeAttempts(tx: WriteTransaction, isGone: (subject: string) => boolean): void {
   for (const resource of tx.find('resource', by.resourceKind(ATTEMPTS_KIND.name))) {
-    if (isGone(recordIn(resource)?.subject ?? '')) removeResource(tx, resource.annotations?.name ?? '');
+    if (isGone(ATTEMPTS.recordIn(resource)?.subject ?? '')) removeResource(tx, resource.annotations?.name ?? '');
   }
 }
 

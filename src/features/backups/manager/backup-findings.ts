@@ -8,6 +8,7 @@ import {
   type Service,
 } from '../../../api/index.js';
 import { argv, remedy, type Remedy } from '../../../base/index.js';
+import { runsOf } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isHeld } from '../../automation/model/index.js';
 import { isPerSlot, volumeInSlot, volumePattern } from '../../data/model/index.js';
@@ -17,7 +18,6 @@ import {
   cronSettings,
   nextTime,
   recordOf,
-  runsOf,
   scheduledSinceMs,
   type CronRun,
 } from '../../jobs/manager/index.js';

@@ -1,6 +1,5 @@
 import {
   create,
-  recordKind,
   ReplacementSchema,
   Restore_State,
   RestoreMode,
@@ -10,32 +9,21 @@ import {
   type RestoredVolume,
 } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
-import { by, putResource, removeResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { resourceKind, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { beingRestored } from '../../data/manager/index.js';
 import { recordResults } from './test-results.js';
 
 export const RESTORE_KIND = { name: 'com.swarmkit.restore', description: 'Restores of volumes that are in progress' };
 
-const { resourceOf, recordIn } = recordKind(RESTORE_KIND.name, RestoreSchema, ({ id }) => ({ name: nameFor(id) }));
+const RESTORES = resourceKind(RESTORE_KIND, RestoreSchema, ({ id }) => id);
 
-export function restoreOf(tx: ReadTransaction, id: string): Restore | undefined {
-  const [resource] = tx.find('resource', by.name(nameFor(id)));
-  return resource && recordIn(resource);
-}
-
-export function restores(tx: ReadTransaction): readonly Restore[] {
-  return tx.find('resource', by.resourceKind(RESTORE_KIND.name)).flatMap((resource) => recordIn(resource) ?? []);
-}
+export const { get: restoreOf, all: restores, remove: removeRestore } = RESTORES;
 
 /** The transaction that ends a restore also records its result, so no change of leader can lose that. */
 export function putRestore(tx: WriteTransaction, random: Random, restore: Restore): void {
   const before = restoreOf(tx, restore.id);
   if (before !== undefined && isUnderWay(before) && !isUnderWay(restore)) recordResults(tx, random, restore);
-  putResource(tx, random, RESTORE_KIND, resourceOf(restore));
-}
-
-export function removeRestore(tx: WriteTransaction, id: string): void {
-  removeResource(tx, nameFor(id));
+  RESTORES.put(tx, random, restore);
 }
 
 export function isUnderWay({ state }: Restore): boolean {
@@ -70,8 +58,4 @@ function writtenBy(restore: Restore): readonly string[] {
   const mode = modeOf(restore);
   const isElsewhere = mode === RestoreMode.COPY || mode === RestoreMode.TEST;
   return restore.volumes.map(placeOf).map(({ volume, incoming }) => (isElsewhere ? incoming : volume));
-}
-
-function nameFor(id: string): string {
-  return `${RESTORE_KIND.name}/${id}`;
 }

@@ -31,9 +31,10 @@ import {
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import {
   by,
-  putInternalSecret,
   removeResource,
   runReconciler,
+  secretKind,
+  secretText,
   type Reconciler,
   type WriteTransaction,
 } from '../../../store/index.js';
@@ -62,7 +63,8 @@ import { storeState, type StoreStateDeps } from './store-state.js';
 
 const SCHEDULE_DEFAULT = '0 * * * *';
 
-const BACKUP_KEY_NAME = 'com.swarmkit.backup/key';
+const BACKUP_KEY = secretKind('com.swarmkit.backup/key', secretText);
+const REPOSITORY_KEYS = secretKind(SWARM_KEYS_PREFIX, ({ id }) => id);
 
 /** Time between two looks for changes. A new leader waits as long, so that the agents have reached it. */
 const POLL_MS = 20_000;
@@ -161,12 +163,13 @@ export class SwarmBackupServer implements Component {
 
   async #set(request: SetRepositoryRequest, signal: AbortSignal) {
     const { store, clock, random, clusterId } = this.#deps;
-    const settings = wantedSettings(request, store.view(swarmRepositorySettings), newId(random));
+    const suffix = newId(random);
+    const settings = wantedSettings(request, store.view(swarmRepositorySettings), suffix);
     try {
       if (request.keys !== '') {
         settings.secretId = await store.update((tx) => {
-          putInternalSecret(tx, random, { name: settings.secretName, labels: {}, text: `${onlyKeys(request.keys)}\n` });
-          return tx.find('secret', by.name(settings.secretName))[0]?.id ?? '';
+          REPOSITORY_KEYS.put(tx, random, suffix, `${onlyKeys(request.keys)}\n`);
+          return REPOSITORY_KEYS.get(tx, suffix) ?? '';
         });
         await withSession(this.#deps, taskWithKeys(settings), (session) => session(['open']), signal);
       }
@@ -183,10 +186,10 @@ export class SwarmBackupServer implements Component {
 
   /** It outlasts every repository, so that a recovery file stays valid. */
   #backupKey(tx: WriteTransaction): string {
-    const [secret] = tx.find('secret', by.name(BACKUP_KEY_NAME));
-    if (secret !== undefined) return new TextDecoder().decode(secret.spec?.data);
+    const stored = BACKUP_KEY.get(tx);
+    if (stored !== undefined) return stored;
     const text = generateBackupKey(this.#deps.random);
-    putInternalSecret(tx, this.#deps.random, { name: BACKUP_KEY_NAME, labels: {}, text });
+    BACKUP_KEY.put(tx, this.#deps.random, '', text);
     return text;
   }
 }
@@ -231,7 +234,7 @@ function removeLeftovers(tx: WriteTransaction): void {
   }
   const secrets = tx.find('service', by.all()).flatMap(({ spec }) => containerOfSpec(spec?.task)?.secrets ?? []);
   const used = new Set([swarmRepositorySettings(tx), ...secrets].map((user) => user?.secretId));
-  for (const { id } of tx.find('secret', by.namePrefix(SWARM_KEYS_PREFIX))) if (!used.has(id)) tx.remove('secret', id);
+  for (const id of REPOSITORY_KEYS.all(tx)) if (!used.has(id)) tx.remove('secret', id);
 }
 
 function noRepository(): SwarmError {

@@ -10,18 +10,12 @@ import {
 } from '../../../api/index.js';
 import { compareTexts, humanSize } from '../../../base/index.js';
 import { COMPOSE_ABILITY, hasAbility } from '../../../specs/abilities.js';
+import { runsOf } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isHeld } from '../../automation/model/index.js';
 import { isNodeLost, nodeName } from '../../data/manager/index.js';
 import { byLastUse, dataRecord, dataRecords, nodeTrouble } from '../../data/model/index.js';
-import {
-  cronProblem,
-  cronSettings,
-  nextTime,
-  parseSchedule,
-  runsOf,
-  scheduleProblem,
-} from '../../jobs/manager/index.js';
+import { cronProblem, cronSettings, nextTime, parseSchedule, scheduleProblem } from '../../jobs/manager/index.js';
 import { allDeployments, isInTheWay } from '../../stacks/model/index.js';
 import { resticActionOf } from '../model/background-jobs.js';
 import { backedUpBy, backupsBy, jobOfVolume, lastFailure, settingsOf, TESTS_OFF, testsOf } from '../model/index.js';

@@ -2,6 +2,7 @@ import {
   create,
   createdMs,
   isComplete,
+  nameOf,
   ResourceSchema,
   statusMs,
   TaskState,
@@ -9,7 +10,7 @@ import {
   type Service,
 } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
-import { CRON_OF_LABEL } from '../../../specs/labels.js';
+import { runsOf } from '../../../specs/job-kinds.js';
 import { by, putResource, removeResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import type { BackupOf } from '../../data/model/last-backup.js';
 import { CRON_STOPPED_LABEL } from '../../jobs/model/labels.js';
@@ -51,11 +52,8 @@ export function backupsBy(
   tx: ReadTransaction,
   job: Service,
 ): { readonly succeeded: EndedBackup | undefined; readonly failed: (EndedBackup & { run: Service }) | undefined } {
-  const name = job.spec?.annotations?.name ?? '';
   const volume = backedUpBy(job);
-  const runs = tx
-    .find('service', by.namePrefix(`${name}-`))
-    .filter(({ spec }) => spec?.annotations?.labels[CRON_OF_LABEL] === name)
+  const runs = runsOf(tx, nameOf(job))
     .filter(({ spec }) => volumeMountsOf(spec?.task).some(({ source }) => source === volume))
     .flatMap((run) => endOf(tx, run) ?? []);
   const succeeded = newest([...runs.filter(({ isGood }) => isGood), ...recorded(tx, job)]);

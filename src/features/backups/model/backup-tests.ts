@@ -2,15 +2,13 @@ import {
   BackupTestsSchema,
   BackupTestStatusSchema,
   create,
-  recordKind,
   withCaseKept,
   type BackupTestResult,
   type BackupTests,
   type BackupTestStatus,
   type Service,
 } from '../../../api/index.js';
-import type { Random } from '../../../base/index.js';
-import { by, putResource, removeResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { resourceKind, type ReadTransaction } from '../../../store/index.js';
 import { settingsOf } from './job-settings.js';
 
 export const TESTS_KIND = { name: 'com.swarmkit.backup.tests', description: 'The results of restore tests' };
@@ -20,25 +18,12 @@ export const TESTS_OFF = 'off';
 
 const nameFor = (volume: string): string => `${TESTS_KIND.name}/${withCaseKept(volume)}`;
 
-const { resourceOf, recordIn } = recordKind(TESTS_KIND.name, BackupTestsSchema, ({ volume }) => ({
-  name: nameFor(volume),
-}));
+const TESTS = resourceKind(TESTS_KIND, BackupTestsSchema, ({ volume }) => volume, nameFor);
+
+export const { all: allTests, put: putTests, remove: removeTests } = TESTS;
 
 export function testsOf(tx: ReadTransaction, volume: string): BackupTests {
-  const [resource] = tx.find('resource', by.name(nameFor(volume)));
-  return (resource && recordIn(resource)) ?? create(BackupTestsSchema, { volume });
-}
-
-export function allTests(tx: ReadTransaction): readonly BackupTests[] {
-  return tx.find('resource', by.resourceKind(TESTS_KIND.name)).flatMap((resource) => recordIn(resource) ?? []);
-}
-
-export function putTests(tx: WriteTransaction, random: Random, tests: BackupTests): void {
-  putResource(tx, random, TESTS_KIND, resourceOf(tests));
-}
-
-export function removeTests(tx: WriteTransaction, volume: string): void {
-  removeResource(tx, nameFor(volume));
+  return TESTS.get(tx, volume) ?? create(BackupTestsSchema, { volume });
 }
 
 export function lastFailure({ results }: BackupTests): BackupTestResult | undefined {

@@ -3,7 +3,6 @@ import {
   create,
   Mount_Type,
   nameOf,
-  recordKind,
   SwarmRepositorySchema,
   TaskSpecSchema,
   type Secret,
@@ -12,9 +11,8 @@ import {
   type SwarmRepository,
   type TaskSpec,
 } from '../../../api/index.js';
-import type { Random } from '../../../base/index.js';
 import { ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
-import { by, putResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { resourceKind, type ReadTransaction } from '../../../store/index.js';
 import { backedUpBy, ownSeries } from './backup-job.js';
 import { SECRET_FILE } from './job-settings.js';
 
@@ -29,18 +27,12 @@ export const SESSION_NAME = 'swarmkit-backup';
 /** A volume that was mounted elsewhere could replace restic, and so get the keys. */
 const SERIES_PATH = /^\/data\/\w[\w.-]*$/;
 
-const { resourceOf, recordIn } = recordKind(SWARM_REPOSITORY_KIND.name, SwarmRepositorySchema, () => ({
-  name: SWARM_REPOSITORY_KIND.name,
-}));
-
-export function swarmRepositorySettings(tx: ReadTransaction): SwarmRepository | undefined {
-  const [resource] = tx.find('resource', by.name(SWARM_REPOSITORY_KIND.name));
-  return resource && recordIn(resource);
-}
-
-export function putSwarmRepository(tx: WriteTransaction, random: Random, settings: SwarmRepository): void {
-  putResource(tx, random, SWARM_REPOSITORY_KIND, resourceOf(settings));
-}
+export const { get: swarmRepositorySettings, put: putSwarmRepository } = resourceKind(
+  SWARM_REPOSITORY_KIND,
+  SwarmRepositorySchema,
+  () => '',
+  () => SWARM_REPOSITORY_KIND.name,
+);
 
 /** A task that reaches the swarm's repository; undefined if it has none. */
 export function swarmRepository(tx: ReadTransaction): TaskSpec | undefined {

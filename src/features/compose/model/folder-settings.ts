@@ -1,5 +1,6 @@
 import { posix } from 'node:path';
 
+import { isObject } from '../../../base/index.js';
 import { isWithin } from './mounts.js';
 import type { Named, Project } from './project.js';
 import type { Remarks } from './remarks.js';
@@ -25,7 +26,7 @@ const RULES: Named<readonly [(value: unknown) => boolean, string]> = {
   send: [(value) => isText(value) && ['always', 'once', 'never'].includes(value), 'write always, once or never'],
   from: [(value) => isText(value) && (value === HERE || value.startsWith('/')), `write an absolute path, or ${HERE}`],
   name: [(value) => isText(value) && /^[a-z\d][\w.-]+$/i.test(value), 'write the name of a volume'],
-  labels: [(value) => isMapping(value) && Object.values(value).every(isText), 'write a mapping of names to strings'],
+  labels: [(value) => isObject(value) && Object.values(value).every(isText), 'write a mapping of names to strings'],
 };
 
 /** Where the project's paths are on this machine. */
@@ -46,11 +47,11 @@ export function folderSettingsOf(
 ): ReadonlyMap<string, FolderSettings> {
   const { [FOLDERS_KEY]: written = {} } = project as { readonly [FOLDERS_KEY]?: unknown };
   const example = 'write a mapping such as "./data: { send: once }"';
-  if (!isMapping(written)) remarks.refuse(FOLDERS_KEY, example);
-  const settings = Object.entries(isMapping(written) ? written : {}).flatMap(([path, entry]) => {
+  if (!isObject(written)) remarks.refuse(FOLDERS_KEY, example);
+  const settings = Object.entries(isObject(written) ? written : {}).flatMap(([path, entry]) => {
     const before = remarks.obstacles.length;
-    if (!isMapping(entry)) remarks.refuse(`${FOLDERS_KEY}.${path}`, example);
-    for (const [key, value] of Object.entries(isMapping(entry) ? entry : {})) {
+    if (!isObject(entry)) remarks.refuse(`${FOLDERS_KEY}.${path}`, example);
+    for (const [key, value] of Object.entries(isObject(entry) ? entry : {})) {
       const [isRight, remedy = `a folder takes ${Object.keys(RULES).join(', ')}: remove it`] = RULES[key] ?? [];
       if (isRight?.(value) !== true) remarks.refuse(`${FOLDERS_KEY}.${path}.${key}`, remedy);
     }
@@ -76,8 +77,4 @@ export function settingText(paths: string | readonly string[], key: keyof Folder
 function scalar(text: string): string {
   if (/^[\w./~-]+$/.test(text) && text !== '~') return text;
   return /\p{Cc}/u.test(text) ? JSON.stringify(text) : `'${text.replaceAll("'", "''")}'`;
-}
-
-function isMapping(value: unknown): value is Named<unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

@@ -1,4 +1,4 @@
-import type { RebalanceRequest, Service } from '../../../api/index.js';
+import { nameOf, type RebalanceRequest, type Service } from '../../../api/index.js';
 import { Code, invalid, Pace, SwarmError } from '../../../base/index.js';
 import type { CallContext } from '../../../rpc/index.js';
 import { by } from '../../../store/index.js';
@@ -89,8 +89,4 @@ async function collect(
     });
     if (pace.isDue()) await pace.rest();
   }
-}
-
-function nameOf(service: Service): string {
-  return service.spec?.annotations?.name ?? service.id;
 }

@@ -7,7 +7,6 @@ import {
   FolderRevisionSchema,
   Mount_Type,
   msFromTimestamp,
-  recordKind,
   withCaseKept,
   type FolderRecord,
   type Secret,
@@ -15,7 +14,7 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import { compareTexts, type Random } from '../../../base/index.js';
-import { by, putResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { by, resourceKind, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { automaticChange } from '../../automation/model/index.js';
 import { archiveIdOf, digestOfPacked, folderVolumesOf, partsOf, type Sending } from '../../data/model/sent-files.js';
 import { HISTORY_MAX, ordered, type Holder } from './order.js';
@@ -26,7 +25,7 @@ const KIND = { name: FOLDER_KIND, description: 'The order of the settings that p
 
 const nameFor = (volume: string): string => `${KIND.name}/${withCaseKept(volume)}`;
 
-const { resourceOf, recordIn } = recordKind(KIND.name, FolderRecordSchema, ({ volume }) => ({ name: nameFor(volume) }));
+const RECORDS = resourceKind(KIND, FolderRecordSchema, ({ volume }) => volume, nameFor);
 
 /** The services by the folder volumes that they mount. */
 export function byFolder(services: readonly Service[]): ReadonlyMap<string, readonly Service[]> {
@@ -68,7 +67,7 @@ export function folderRecord(
   services: readonly Service[],
   restored?: number,
 ): FolderRecord {
-  const record = storedRecord(tx, volume) ?? create(FolderRecordSchema, { volume });
+  const record = RECORDS.get(tx, volume) ?? create(FolderRecordSchema, { volume });
   return ordered(record, holdersOf(tx, volume, services), archiveAt(record, restored));
 }
 
@@ -79,16 +78,16 @@ export function archiveAt({ stackRevisions }: FolderRecord, revision: number | u
 
 /** A new record removes those of the volumes that no service mounts any more. */
 export function putFolderRecord(tx: WriteTransaction, random: Random, record: FolderRecord): void {
-  const stored = storedRecord(tx, record.volume);
+  const stored = RECORDS.get(tx, record.volume);
   if (record.archiveIds.length === 0 || (stored && equals(FolderRecordSchema, stored, record))) return;
   if (stored === undefined) {
     const mounted = byFolder(tx.find('service', by.all()));
     const all = tx.find('resource', by.resourceKind(KIND.name));
     // Two at a time keep up with the new ones, and leave space in the transaction.
-    const unused = all.filter((resource) => !mounted.has(recordIn(resource)?.volume ?? '')).slice(0, 2);
+    const unused = all.filter((resource) => !mounted.has(RECORDS.recordIn(resource)?.volume ?? '')).slice(0, 2);
     for (const { id } of unused) tx.remove('resource', id);
   }
-  putResource(tx, random, KIND, resourceOf(record));
+  RECORDS.put(tx, random, record);
 }
 
 /** Notes which settings are current in a new revision of a stack. After a rollback, they are those of `from`. */
@@ -104,11 +103,6 @@ export function recordFolders(
     const added = create(FolderRevisionSchema, { number, archiveId: record.archiveIds.at(-1) ?? '' });
     putFolderRecord(tx, random, { ...record, stackRevisions: [...earlier, added] });
   }
-}
-
-function storedRecord(tx: ReadTransaction, volume: string): FolderRecord | undefined {
-  const [resource] = tx.find('resource', by.name(nameFor(volume)));
-  return resource && recordIn(resource);
 }
 
 function holdersOf(tx: ReadTransaction, volume: string, services: readonly Service[]): readonly Holder[] {

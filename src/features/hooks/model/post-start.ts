@@ -1,4 +1,5 @@
 import { wrongLabel, type ContainerSpec } from '../../../api/index.js';
+import { isObject, readJson } from '../../../base/index.js';
 import { POST_START_LABEL } from './labels.js';
 
 /** A variable holds the hooks, because they may contain passwords, and every role sees labels. */
@@ -22,7 +23,7 @@ const FIELDS = new Map<string, (value: unknown) => boolean>([
   ['user', isText],
   ['privileged', (value) => typeof value === 'boolean'],
   ['working_dir', isText],
-  ['environment', (value) => isMap(value) && Object.values(value).every((one) => one === null || isText(one))],
+  ['environment', (value) => isObject(value) && Object.values(value).every((one) => one === null || isText(one))],
 ]);
 
 export const HOOK_KEYS = [...FIELDS.keys()];
@@ -48,7 +49,7 @@ export function hooksOf(container: Pick<ContainerSpec, 'labels' | 'env'> | undef
   if (container === undefined || value === undefined) return [];
   const wrong = (problem: string): Error => wrongLabel(POST_START_LABEL, value, problem, '');
   if (value !== 'true' && value !== PRIVILEGED) throw wrong(`must be true or ${PRIVILEGED}`);
-  const hooks = parsed(container.env.findLast(isHookVariable)?.slice(VARIABLE.length + 1));
+  const hooks = readJson(container.env.findLast(isHookVariable)?.slice(VARIABLE.length + 1) ?? '');
   if (!Array.isArray(hooks) || !hooks.every(isHook)) {
     throw wrong(
       `the variable ${VARIABLE} must be a JSON list such as [{"command":["touch","/ready"]}], with no other keys than ${HOOK_KEYS.join(', ')}`,
@@ -63,20 +64,8 @@ export function isHookVariable(entry: string): boolean {
   return entry.startsWith(`${VARIABLE}=`);
 }
 
-function parsed(text = ''): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-}
-
 function isHook(value: unknown): value is Hook {
-  return isMap(value) && 'command' in value && Object.entries(value).every(([key, one]) => FIELDS.get(key)?.(one));
-}
-
-function isMap(value: unknown): value is object {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
+  return isObject(value) && 'command' in value && Object.entries(value).every(([key, one]) => FIELDS.get(key)?.(one));
 }
 
 function isText(value: unknown): boolean {

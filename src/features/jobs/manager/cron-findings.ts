@@ -1,9 +1,9 @@
 import { msFromTimestamp, taskReason, type Finding, type Service } from '../../../api/index.js';
 import { argv, remedy } from '../../../base/index.js';
+import { runsOf } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { CRON_DEADLINE_LABEL } from '../model/labels.js';
 import { recordOf, type CronRecord, type SkippedTimes } from './cron-record.js';
-import { runsOf } from './cron-run.js';
 import { comparedRun, type ComparedRun, type CronRun } from './cron-state.js';
 
 /** How long a run may wait for a node before that is a problem. */

@@ -1,6 +1,6 @@
 import { nameOf, withLabels, type Service, type ServiceSpec } from '../../../api/index.js';
 import { Code, SwarmError, type Random } from '../../../base/index.js';
-import { isCronJob, runOf } from '../../../specs/job-kinds.js';
+import { isCronJob, runOf, runsOf } from '../../../specs/job-kinds.js';
 import { CRON_LABEL, CRON_OF_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { changedByItself } from '../../automation/model/index.js';
@@ -14,7 +14,7 @@ import {
 } from '../model/labels.js';
 import type { CronDeps, CronHooks } from './cron-hooks.js';
 import { recordOf, removeRecord, writeRecord } from './cron-record.js';
-import { newRun, runsOf } from './cron-run.js';
+import { newRun } from './cron-run.js';
 import { cronProblem, cronSettings } from './cron-settings.js';
 import { cronRun } from './cron-state.js';
 

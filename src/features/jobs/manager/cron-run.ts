@@ -17,7 +17,6 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import { Code, newId, SwarmError } from '../../../base/index.js';
-import { runOf } from '../../../specs/job-kinds.js';
 import { CRON_OF_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { DATA_LABEL } from '../../data/model/index.js';
@@ -40,11 +39,6 @@ export interface NewRun {
   /** The scheduled time; undefined if a user wants the run now. */
   readonly timeMs: number | undefined;
   readonly nowMs: number;
-}
-
-/** The existing runs of a cron job. */
-export function runsOf(tx: ReadTransaction, name: string): readonly Service[] {
-  return tx.find('service', by.namePrefix(`${name}-`)).filter((service) => runOf(service) === name);
 }
 
 /** Creates the job for a run. Undefined if the time has already had its run. */

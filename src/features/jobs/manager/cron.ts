@@ -1,6 +1,6 @@
 import { nameOf, taskReason, TaskState, withLabels, type Service } from '../../../api/index.js';
 import { errorText, isSwarmError, type Component } from '../../../base/index.js';
-import { isCronJob, runOf } from '../../../specs/job-kinds.js';
+import { isCronJob, runOf, runsOf } from '../../../specs/job-kinds.js';
 import {
   by,
   runReconciler,
@@ -17,7 +17,7 @@ import { CRON_STOPPED_LABEL } from '../model/labels.js';
 import type { CronDeps, CronHooks } from './cron-hooks.js';
 import { planCron, type CronPlan, type RunToStop } from './cron-plan.js';
 import { CRON_RECORD_KIND, recordOf, removeRecord, writeRecord } from './cron-record.js';
-import { newRun, runsOf, timedName } from './cron-run.js';
+import { newRun, timedName } from './cron-run.js';
 import { cronSettings, type CronSettings } from './cron-settings.js';
 import { comparedRun, isUnfinished, scheduledSinceMs } from './cron-state.js';
 

@@ -1,7 +1,6 @@
 export { cronFindings } from './cron-findings.js';
 export { nextRun, type CronSurroundings } from './cron-next.js';
 export { CRON_RECORD_KIND, skippedTimes, type SkippedTimes, recordOf } from './cron-record.js';
-export { runsOf } from './cron-run.js';
 export { cronSettings, NAME_LENGTH_MAX, scheduleProblem, cronProblem } from './cron-settings.js';
 export { cronRun, type CronRun, scheduledSinceMs } from './cron-state.js';
 export { readRuns, surroundingsOf, tasksWithRuns } from './read-cron.js';

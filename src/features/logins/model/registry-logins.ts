@@ -1,10 +1,10 @@
 import { imageOfSpec, msFromTimestamp, type Secret, type ServiceSpec } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
-import { by, putInternalSecret, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { secretKind, secretText, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import type { RegistryCredentials } from './registry-auth.js';
 import { prefixesOf } from './registry-prefix.js';
 
-const NAME_PREFIX = 'com.swarmkit.registry/';
+const LOGINS = secretKind('com.swarmkit.registry/', loginIn);
 
 /** Has either credentials or a helper; the other fields are empty. */
 export interface Login extends RegistryCredentials {
@@ -25,19 +25,12 @@ export interface StoredLogin extends Login {
 
 /** Sorted by prefix. */
 export function loginsOf(tx: ReadTransaction): readonly StoredLogin[] {
-  return tx
-    .find('secret', by.namePrefix(NAME_PREFIX))
-    .map(loginIn)
-    .sort((a, b) => (a.prefix < b.prefix ? -1 : 1));
+  return LOGINS.all(tx).sort((a, b) => (a.prefix < b.prefix ? -1 : 1));
 }
 
 /** The login of the first of these prefixes that has one. */
 export function loginAt(tx: ReadTransaction, prefixes: readonly string[]): StoredLogin | undefined {
-  for (const prefix of prefixes) {
-    const [secret] = tx.find('secret', by.name(NAME_PREFIX + prefix));
-    if (secret !== undefined) return loginIn(secret);
-  }
-  return undefined;
+  return prefixes.flatMap((prefix) => LOGINS.get(tx, prefix) ?? [])[0];
 }
 
 export function loginForImage(tx: ReadTransaction, image: string): StoredLogin | undefined {
@@ -52,13 +45,12 @@ export function loginLosses(tx: ReadTransaction, spec: ServiceSpec | undefined):
 
 export function putLogin(tx: WriteTransaction, random: Random, login: Login): void {
   const { prefix, username, password, helper, error } = login;
-  putInternalSecret(tx, random, { name: NAME_PREFIX + prefix, labels: { username, helper, error }, text: password });
+  LOGINS.put(tx, random, prefix, password, { username, helper, error });
 }
 
-function loginIn({ id, meta, spec }: Secret): StoredLogin {
+function loginIn(secret: Secret, prefix: string): StoredLogin {
+  const { id, meta, spec } = secret;
   const { username = '', helper = '', error = '' } = spec?.annotations?.labels ?? {};
-  const prefix = spec?.annotations?.name.slice(NAME_PREFIX.length) ?? '';
-  const password = new TextDecoder().decode(spec?.data);
   const [createdAtMs, updatedAtMs] = [msFromTimestamp(meta?.createdAt), msFromTimestamp(meta?.updatedAt)];
-  return { id, prefix, username, password, helper, error, createdAtMs, updatedAtMs };
+  return { id, prefix, username, password: secretText(secret), helper, error, createdAtMs, updatedAtMs };
 }

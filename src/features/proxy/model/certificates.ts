@@ -6,27 +6,26 @@ import {
   HostRecordSchema,
   SiteCertificateSchema,
   toBinary,
-  type Secret,
   type SiteCertificate,
 } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
-import { by, putInternalSecret, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { secretKind, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 
 /** The names of all internal secrets about certificates begin with this. */
 export const CERTIFICATE_RECORDS = 'com.swarmkit.certificates/';
 
 /** There is one account, with the empty id. */
-export const ACCOUNTS = secretKind(
+export const ACCOUNTS = messageKind(
   'account',
   () => AcmeAccountSchema,
   () => '',
 );
-export const HOST_RECORDS = secretKind(
+export const HOST_RECORDS = messageKind(
   'host',
   () => HostRecordSchema,
   ({ name }) => name,
 );
-export const OWN_CERTIFICATES = secretKind(
+export const OWN_CERTIFICATES = messageKind(
   'own',
   () => SiteCertificateSchema,
   ({ id }) => id,
@@ -46,27 +45,15 @@ export function bestFor(certificates: readonly SiteCertificate[], name: string):
 }
 
 /** Stores messages of one type as internal secrets. The schema is a function, so that only managers build it. */
-function secretKind<Schema extends DescMessage>(
+function messageKind<Schema extends DescMessage>(
   kind: string,
   schema: () => Schema,
   idOf: (record: MessageShape<Schema>) => string,
 ) {
-  const prefix = `${CERTIFICATE_RECORDS}${kind}/`;
-  const decoded = new WeakMap<Secret, MessageShape<Schema>>();
-  const recordIn = (secret: Secret): MessageShape<Schema> => {
-    const record = decoded.get(secret) ?? fromBinary(schema(), secret.spec?.data ?? new Uint8Array());
-    decoded.set(secret, record);
-    return record;
-  };
-  return {
-    holds: ({ spec }: Secret): boolean => spec?.annotations?.name.startsWith(prefix) === true,
-    recordIn,
-    all: (tx: ReadTransaction) => tx.find('secret', by.namePrefix(prefix)).map(recordIn),
-    get: (tx: ReadTransaction, id: string) => tx.find('secret', by.name(prefix + id)).map(recordIn)[0],
-    put: (tx: WriteTransaction, random: Random, record: MessageShape<Schema>): void =>
-      putInternalSecret(tx, random, { name: prefix + idOf(record), labels: {}, text: toBinary(schema(), record) }),
-    remove: (tx: WriteTransaction, id: string): void => {
-      for (const secret of tx.find('secret', by.name(prefix + id))) tx.remove('secret', secret.id);
-    },
-  };
+  const secrets = secretKind(`${CERTIFICATE_RECORDS}${kind}/`, ({ spec }) =>
+    fromBinary(schema(), spec?.data ?? new Uint8Array()),
+  );
+  const put = (tx: WriteTransaction, random: Random, record: MessageShape<Schema>): void =>
+    secrets.put(tx, random, idOf(record), toBinary(schema(), record));
+  return { ...secrets, put };
 }

@@ -2,12 +2,11 @@ import {
   create,
   ProxySettingsSchema,
   ProxyStateSchema,
-  recordKind,
   type ProxySettings,
   type ProxyState,
 } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
-import { by, putResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { resourceKind, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 
 /** Of its service and its network. */
 export const PROXY_NAME = 'swarm-proxy';
@@ -28,10 +27,11 @@ export const DEFAULT_SETTINGS = {
 
 export const PROXY_KIND = { name: 'com.swarmkit.proxy', description: 'the settings and the state of the proxy' };
 
-export const PROXY_STATE_NAME = `${PROXY_KIND.name}/state`;
-const SETTINGS_NAME = `${PROXY_KIND.name}/settings`;
-const SETTINGS = recordKind(PROXY_KIND.name, ProxySettingsSchema, () => ({ name: SETTINGS_NAME }));
-const STATE = recordKind(PROXY_KIND.name, ProxyStateSchema, () => ({ name: PROXY_STATE_NAME }));
+const SETTINGS = resourceKind(PROXY_KIND, ProxySettingsSchema, () => 'settings');
+const STATE = resourceKind(PROXY_KIND, ProxyStateSchema, () => 'state');
+
+export const PROXY_STATE_NAME = STATE.nameFor('state');
+export const putState = STATE.put;
 
 /** The settings, while the proxy is enabled. */
 export function enabledProxy(tx: ReadTransaction): ProxySettings | undefined {
@@ -41,8 +41,7 @@ export function enabledProxy(tx: ReadTransaction): ProxySettings | undefined {
 
 /** They outlast the proxy, so that it comes back as it was. */
 export function storedSettings(tx: ReadTransaction): ProxySettings | undefined {
-  const [resource] = tx.find('resource', by.name(SETTINGS_NAME));
-  const stored = resource && SETTINGS.recordIn(resource);
+  const stored = SETTINGS.get(tx, 'settings');
   if (stored === undefined || stored.protectedServiceId === '') return stored;
   // If both ids are stored, an older leader has enabled the proxy again.
   return stored.serviceId === ''
@@ -52,14 +51,9 @@ export function storedSettings(tx: ReadTransaction): ProxySettings | undefined {
 
 export function putSettings(tx: WriteTransaction, random: Random, settings: ProxySettings): void {
   const hidden = settings.protectedServiceId !== '' && { serviceId: '', protectedServiceId: settings.serviceId };
-  putResource(tx, random, PROXY_KIND, SETTINGS.resourceOf({ ...settings, ...hidden }));
+  SETTINGS.put(tx, random, { ...settings, ...hidden });
 }
 
 export function proxyState(tx: ReadTransaction): ProxyState {
-  const [resource] = tx.find('resource', by.name(PROXY_STATE_NAME));
-  return (resource && STATE.recordIn(resource)) ?? create(ProxyStateSchema);
-}
-
-export function putState(tx: WriteTransaction, random: Random, state: ProxyState): void {
-  putResource(tx, random, PROXY_KIND, STATE.resourceOf(state));
+  return STATE.get(tx, 'state') ?? create(ProxyStateSchema);
 }

@@ -1,30 +1,18 @@
 import { hash } from 'node:crypto';
 
-import {
-  containerOfSpec,
-  create,
-  recordKind,
-  SiteStatesSchema,
-  type Service,
-  type SiteStates,
-} from '../../../api/index.js';
-import type { Random } from '../../../base/index.js';
-import { by, putResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { containerOfSpec, create, SiteStatesSchema, type Service, type SiteStates } from '../../../api/index.js';
+import { resourceKind, type ReadTransaction } from '../../../store/index.js';
 import { hostsOf, routeKey, type Host } from './labels.js';
 import { enabledProxy } from './records.js';
 import { MONITORING_FLAGS } from './traefik-monitoring.js';
 
 const KIND = { name: 'com.swarmkit.sites', description: 'which sites behind the proxy work' };
-const NAME = `${KIND.name}/states`;
-const STATES = recordKind(KIND.name, SiteStatesSchema, () => ({ name: NAME }));
+const STATES = resourceKind(KIND, SiteStatesSchema, () => 'states');
+
+export const putSiteStates = STATES.put;
 
 export function siteStates(tx: ReadTransaction): SiteStates {
-  const [resource] = tx.find('resource', by.name(NAME));
-  return (resource && STATES.recordIn(resource)) ?? create(SiteStatesSchema);
-}
-
-export function putSiteStates(tx: WriteTransaction, random: Random, states: SiteStates): void {
-  putResource(tx, random, KIND, STATES.resourceOf(states));
+  return STATES.get(tx, 'states') ?? create(SiteStatesSchema);
 }
 
 /** It stays the same while other routes come and go, so Traefik's counters keep their meaning. */

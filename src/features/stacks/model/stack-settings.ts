@@ -1,5 +1,4 @@
-import { stackOf, type Service, type ServiceSpec } from '../../../api/index.js';
-import { isSwarmError } from '../../../base/index.js';
+import { stackOf, unlessWrong, type Service, type ServiceSpec } from '../../../api/index.js';
 import { countOf, wrongLabel } from '../feature.js';
 import { STACK_ON_FAILURE_LABEL, STACK_REVISIONS_LABEL, STACK_ROLLBACK_LABEL } from './labels.js';
 
@@ -38,15 +37,8 @@ export function requestedStackSettings(spec: ServiceSpec | undefined): StackSett
 
 /** What the services of a stack request together; undefined if they request nothing. */
 export function stackSettings(services: readonly Service[]): StackSettings | undefined {
-  const requests = services.flatMap(({ spec }) => {
-    try {
-      return requestedStackSettings(spec) ?? [];
-    } catch (error) {
-      // A manager that does not know the label accepted an invalid one.
-      if (isSwarmError(error)) return [];
-      throw error;
-    }
-  });
+  // A manager that does not know a label may have accepted an invalid one.
+  const requests = services.flatMap(({ spec }) => unlessWrong(() => requestedStackSettings(spec)) ?? []);
   if (requests.length === 0) return undefined;
   return { kept: Math.max(...requests.map(({ kept }) => kept)), goesBack: requests.some(({ goesBack }) => goesBack) };
 }

@@ -1,4 +1,5 @@
 import { wrongLabel, type Service } from '../../../api/index.js';
+import { isCronJob } from '../../../specs/job-kinds.js';
 import { CRON_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { afterNames } from './after.js';
@@ -14,16 +15,13 @@ export function checkOrder(tx: ReadTransaction, service: Service, old?: Service)
 
 function problemOf(tx: ReadTransaction, service: Service): string | undefined {
   if (afterNames(service.spec).length === 0) return undefined;
-  if (isCron(service)) return `a cron job starts by its schedule and cannot wait; remove this label or ${CRON_LABEL}`;
+  if (isCronJob(service))
+    return `a cron job starts by its schedule and cannot wait; remove this label or ${CRON_LABEL}`;
   const upstreams = upstreamOf(service, (name) => tx.find('service', by.name(name))[0]);
   const itself = upstreams.find((each) => each.service === service);
   if (itself !== undefined) return `a cycle: ${cycleWords(itself)}; first remove one of these names from its label`;
-  const cron = upstreams.find((each) => each.via === undefined && isCron(each.service));
+  const cron = upstreams.find((each) => each.via === undefined && each.service && isCronJob(each.service));
   return cron && `${cron.name} is a cron job, which never completes; name a service, or a job without a schedule`;
-}
-
-function isCron(service: Service | undefined): boolean {
-  return service?.spec?.annotations?.labels[CRON_LABEL] !== undefined;
 }
 
 function cycleWords(itself: Upstream): string {
